@@ -51,8 +51,7 @@ static int open_cassandra(struct ph_test_mail *mail, struct ph_error *err)
     return ph_cassandra_store_open(&blobs, mail->store.db, &mail->blobs, err);
 }
 
-/* Where POSTHOUSE_TEST_S3 names a service, as src/blob/blob_contract_test.c says. */
-static bool is_in_s3(const struct ph_test_mail *mail)
+bool ph_test_mail_is_in_s3(const struct ph_test_mail *mail)
 {
     const struct ph_db_traits *traits = ph_db_traits(mail->store.db);
     return getenv("POSTHOUSE_TEST_S3") != NULL && !traits->is_local && !traits->is_shared;
@@ -88,9 +87,9 @@ static void start(struct ph_test_mail *mail)
 {
     struct ph_error err = {0};
     const struct ph_db_traits *traits = ph_db_traits(mail->store.db);
-    int result = traits->is_local ? open_segments(mail, &err)
-                 : is_in_s3(mail) ? open_s3(mail, &err)
-                                  : open_cassandra(mail, &err);
+    int result = traits->is_local              ? open_segments(mail, &err)
+                 : ph_test_mail_is_in_s3(mail) ? open_s3(mail, &err)
+                                               : open_cassandra(mail, &err);
     if (result != PH_OK) {
         fail_msg("%s", err.text);
     }
@@ -117,7 +116,7 @@ static void stop(struct ph_test_mail *mail)
     ph_mailboxes_free(&mail->mailboxes);
     if (ph_db_traits(mail->store.db)->is_local) {
         ph_segment_store_close(&mail->blobs);
-    } else if (is_in_s3(mail)) {
+    } else if (ph_test_mail_is_in_s3(mail)) {
         ph_s3_store_close(&mail->blobs);
     } else {
         ph_cassandra_store_close(&mail->blobs);

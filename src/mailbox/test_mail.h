@@ -23,6 +23,8 @@ extern const struct ph_access ph_test_mail_administrator;
 /* These end the test where they fail. */
 void ph_test_mail_init(struct ph_test_mail *mail, const struct ph_test_engine *engine);
 void ph_test_mail_fini(struct ph_test_mail *mail);
+/* Whether content is in the service that POSTHOUSE_TEST_S3 names, as src/blob/blob_contract_test.c says. */
+bool ph_test_mail_is_in_s3(const struct ph_test_mail *mail);
 void ph_test_mail_restart(struct ph_test_mail *mail);
 
 struct ph_access ph_test_mail_access(const char *user);

@@ -161,6 +161,12 @@ static void a_store_that_needs_none_says_so(void **state)
 
 /* ---- Where it can ---- */
 
+/* In S3 header and body are an object each. */
+static unsigned blobs_of_a_message(const struct fixture *f)
+{
+    return ph_test_mail_is_in_s3(&f->mail) ? 2 : 1;
+}
+
 static void what_a_message_refers_to_stays(void **state)
 {
     struct fixture *f = *state;
@@ -168,7 +174,7 @@ static void what_a_message_refers_to_stays(void **state)
     deliver(f, BOB);
     assert_int_equal(run(f), PH_OK);
     assert_int_equal(f->counts.message_rows, 2);
-    assert_int_equal(f->counts.blobs, 2);
+    assert_int_equal(f->counts.blobs, 2 * blobs_of_a_message(f));
     assert_int_equal(f->counts.doubted, 0);
     assert_readable(f, ALICE, 1);
     assert_readable(f, BOB, 1);
@@ -228,7 +234,7 @@ static void what_gets_a_message_between_the_looks_stays(void **state)
     f->options.second_look_ms = 1500;
     assert_int_equal(run(f), PH_OK);
     assert_null(f->between_looks);
-    assert_int_equal(f->counts.doubted, 1);
+    assert_int_equal(f->counts.doubted, blobs_of_a_message(f));
     assert_int_equal(f->counts.found, 0);
     assert_readable(f, ALICE, 1);
 }
