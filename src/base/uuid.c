@@ -37,19 +37,24 @@ static void put_time(struct ph_uuid *id, uint64_t ticks)
     id->b[7] = (uint8_t)high;
 }
 
-static uint64_t get_time(const struct ph_uuid *id)
+uint64_t ph_uuid_ticks(const struct ph_uuid *id)
 {
     return ((uint64_t)(id->b[6] & 0x0FU) << 56) | ((uint64_t)id->b[7] << 48) | ((uint64_t)id->b[4] << 40) |
            ((uint64_t)id->b[5] << 32) | ((uint64_t)id->b[0] << 24) | ((uint64_t)id->b[1] << 16) |
            ((uint64_t)id->b[2] << 8) | (uint64_t)id->b[3];
 }
 
-struct ph_uuid ph_uuid_first_of_us(uint64_t unix_us)
+struct ph_uuid ph_uuid_bound(uint64_t ticks, bool is_highest)
 {
     struct ph_uuid id;
-    put_time(&id, unix_us * TICKS_PER_US + GREGORIAN_TICKS);
-    memset(id.b + 8, 0x80, 8); /* signed octets: the lowest there are */
+    put_time(&id, ticks);
+    memset(id.b + 8, is_highest ? 0x7F : 0x80, 8); /* signed octets */
     return id;
+}
+
+struct ph_uuid ph_uuid_first_of_us(uint64_t unix_us)
+{
+    return ph_uuid_bound(unix_us * TICKS_PER_US + GREGORIAN_TICKS, false);
 }
 
 struct ph_uuid ph_uuid_gen_next(struct ph_uuid_gen *gen)
@@ -69,7 +74,7 @@ struct ph_uuid ph_uuid_gen_next(struct ph_uuid_gen *gen)
 
 void ph_uuid_gen_advance(struct ph_uuid_gen *gen, const struct ph_uuid *seen)
 {
-    uint64_t ticks = get_time(seen);
+    uint64_t ticks = ph_uuid_ticks(seen);
     pthread_mutex_lock(&gen->lock);
     if (gen->last_ticks < ticks) {
         gen->last_ticks = ticks;
@@ -170,8 +175,8 @@ bool ph_uuid_eq(const struct ph_uuid *a, const struct ph_uuid *b)
 
 int ph_uuid_compare(const struct ph_uuid *a, const struct ph_uuid *b)
 {
-    uint64_t time_a = get_time(a);
-    uint64_t time_b = get_time(b);
+    uint64_t time_a = ph_uuid_ticks(a);
+    uint64_t time_b = ph_uuid_ticks(b);
     if (time_a != time_b) {
         return time_a < time_b ? -1 : 1;
     }
@@ -185,7 +190,7 @@ bool ph_uuid_is_time(const struct ph_uuid *id)
 
 uint64_t ph_uuid_unix_us(const struct ph_uuid *id)
 {
-    uint64_t ticks = get_time(id);
+    uint64_t ticks = ph_uuid_ticks(id);
     return ticks < GREGORIAN_TICKS ? 0 : (ticks - GREGORIAN_TICKS) / TICKS_PER_US;
 }
 

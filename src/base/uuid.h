@@ -59,6 +59,10 @@ uint64_t ph_uuid_unix_us(const struct ph_uuid *id);
 
 /* The lowest TimeUUID of a microsecond, as Cassandra orders them: a bound, no name for anything. */
 struct ph_uuid ph_uuid_first_of_us(uint64_t unix_us);
+/* Its time as it stands there: 60 bits, of 100 ns since 1582. */
+uint64_t ph_uuid_ticks(const struct ph_uuid *id);
+/* The lowest or the highest TimeUUID of such a time, as Cassandra orders them. */
+struct ph_uuid ph_uuid_bound(uint64_t ticks, bool is_highest);
 
 /* The high time bits first; the reverse is exact. */
 void ph_uuid_to_sortable(const struct ph_uuid *id, uint8_t out[PH_UUID_BYTES]);

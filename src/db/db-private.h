@@ -66,6 +66,7 @@ struct ph_rows {
     enum ph_stmt stmt;
     uint64_t started_us;
     bool has_failed;
+    bool was_sliced;
 };
 
 /* For engines: fills what the front keeps in ROWS, of a read that began at STARTED_US. */

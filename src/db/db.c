@@ -87,6 +87,7 @@ void ph_db_rows_begin(struct ph_rows *rows, struct ph_db *db, enum ph_stmt stmt,
     rows->stmt = stmt;
     rows->started_us = started_us;
     rows->has_failed = false;
+    rows->was_sliced = false;
 }
 
 int ph_db_query_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
@@ -114,6 +115,11 @@ int ph_rows_next(struct ph_rows *rows, struct ph_error *err)
     int result = rows->db->engine->next(rows, err);
     rows->has_failed = rows->has_failed || result < 0;
     return result;
+}
+
+bool ph_rows_were_sliced(const struct ph_rows *rows)
+{
+    return rows->was_sliced;
 }
 
 void ph_rows_end(struct ph_rows **rows)

@@ -46,6 +46,8 @@ int ph_db_query_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
 
 /* 1: a row stands; 0: no more; negative: failed. */
 int ph_rows_next(struct ph_rows *rows, struct ph_error *err) PH_MUST_USE;
+/* Whether so many deleted rows lay among those so far that they could not be read at once. That is slow. */
+bool ph_rows_were_sliced(const struct ph_rows *rows);
 void ph_rows_end(struct ph_rows **rows);
 
 /* Cells of the row that stands, by column from 0. False for NULL (or a value of another type), and the output is

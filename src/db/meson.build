@@ -12,6 +12,7 @@ sources = files(
   'cassandra/request.c',
   'cassandra/restored.c',
   'cassandra/rows.c',
+  'cassandra/slices.c',
   'cassandra/run.c',
   'cassandra/schema.c',
   'cassandra/steps.c',
@@ -42,6 +43,7 @@ endif
 unit_tests = files(
   'cassandra/cell_test.c',
   'cassandra/cql_test.c',
+  'cassandra/slices_test.c',
   'lists_test.c',
   'sqlite/engine_test.c',
   'sqlite/fault_test.c',

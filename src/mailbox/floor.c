@@ -13,9 +13,6 @@ enum {
     SLOTS = 4096,
     QUEUE_MAX = 1024,
     DELETIONS = 500,
-    STEPS_MAX = 200,
-    STEP_MIN_US = 1000000,
-    STEP_MIN_KEYS = 1000,
     BEHIND_SECONDS = 7 * 24 * 3600,
     FIRST_SECONDS = 600, /* of a maildrop without a floor: many never keep mail for so long, and need none */
 };
@@ -42,7 +39,7 @@ struct raise {
     struct ph_uuid mailbox;
     struct ph_uuid to;
     uint64_t to_key; /* of the list */
-    bool is_asked;   /* for a listing that failed: the two do not matter */
+    bool is_asked;   /* for a listing that was slow: the two do not matter */
     bool is_for_age; /* not because of many deletions */
 };
 
@@ -116,44 +113,12 @@ static int raise_maildrop(const struct ph_floors *floors, const struct ph_uuid *
     return result;
 }
 
-static int raise_list(const struct ph_floors *floors, const struct ph_uuid *mailbox, uint64_t to,
-                      struct ph_error *err)
-{
-    return ph_list_floor_raise(floors->options.mailboxes, mailbox, to, err);
-}
-
 static bool is_stopping(struct ph_floors *floors)
 {
     pthread_mutex_lock(&floors->lock);
     bool stops = floors->is_stopping;
     pthread_mutex_unlock(&floors->lock);
     return stops;
-}
-
-/* Cassandra does not say that it was tombstones of which there were too many. What it reads at once is found by halving, from the
- * beginning of time; behind that each step may be twice as long. */
-static int raise_by_steps(struct ph_floors *floors, const struct ph_uuid *mailbox, uint64_t to,
-                          uint64_t step_min,
-                          int (*raise)(const struct ph_floors *floors, const struct ph_uuid *mailbox,
-                                       uint64_t to, struct ph_error *err),
-                          struct ph_error *err)
-{
-    uint64_t at = 0;
-    uint64_t step = to;
-    int result = PH_OK;
-    for (unsigned i = 0; i < STEPS_MAX && at < to && !is_stopping(floors); i++) {
-        uint64_t end = to - at > step ? at + step : to;
-        result = raise(floors, mailbox, end, err);
-        if (result == PH_OK) {
-            at = end;
-            step *= 2;
-        } else if (result == PH_EUNAVAILABLE && step > step_min) {
-            step /= 2;
-        } else {
-            break;
-        }
-    }
-    return result;
 }
 
 /* Behind the last that was deleted, where that is old enough. */
@@ -164,21 +129,15 @@ static int look(struct ph_floors *floors, const struct raise *raise, bool *out_i
     const uint64_t now_us = ph_real_us(options->clock);
     const uint64_t limit_us = now_us - (uint64_t)options->age_ms * 1000;
     const uint64_t limit_key = ph_allotment_key(limit_us);
-    const uint64_t to_us = ph_uuid_unix_us(&raise->to) + 1;
-    const uint64_t to_key = raise->to_key + 1;
-    if (raise->is_asked) {
-        int result = raise_by_steps(floors, &raise->mailbox, limit_us, STEP_MIN_US, raise_maildrop, err);
-        return result != PH_OK || !has_list
-                   ? result
-                   : raise_by_steps(floors, &raise->mailbox, limit_key, STEP_MIN_KEYS, raise_list, err);
-    }
+    const uint64_t to_us = raise->is_asked ? limit_us : ph_uuid_unix_us(&raise->to) + 1;
+    const uint64_t to_key = raise->is_asked ? limit_key : raise->to_key + 1;
     /* Of a keyspace that was of profile lwt-free some keys are of the future, and come no nearer. */
     *out_is_early =
         to_us > limit_us || (has_list && to_key > limit_key && to_key <= ph_allotment_key(now_us));
     int result = raise_maildrop(floors, &raise->mailbox, to_us > limit_us ? limit_us : to_us, err);
-    return result != PH_OK || !has_list
-               ? result
-               : raise_list(floors, &raise->mailbox, to_key > limit_key ? limit_key : to_key, err);
+    return result != PH_OK || !has_list ? result
+                                        : ph_list_floor_raise(options->mailboxes, &raise->mailbox,
+                                                              to_key > limit_key ? limit_key : to_key, err);
 }
 
 static void end(struct ph_floors *floors, const struct raise *raise)

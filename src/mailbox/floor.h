@@ -40,8 +40,8 @@ void ph_floors_note(struct ph_floors *floors, const struct ph_uuid *mailbox, con
 void ph_floors_note_age(struct ph_floors *floors, const struct ph_uuid *mailbox, const struct ph_uuid *floor,
                         const struct ph_uuid *to);
 
-/* MAILBOX could not be listed. If that is because Cassandra refuses to read over so many tombstones, its floor is raised
- * until it can be: no deletion would ever come to do it. One maildrop at a time; who is refused again asks again. Never blocks. */
+/* MAILBOX had to be listed in slices, for its tombstones. Its floor is raised as far as may be: perhaps no deletion comes to do
+ * it. One maildrop at a time; who is slow again asks again. Never blocks. */
 void ph_floors_ask(struct ph_floors *floors, const struct ph_uuid *mailbox);
 
 /* Waits until everything noted has been looked at: for tests. */

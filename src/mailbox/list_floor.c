@@ -43,13 +43,13 @@ static void sort_keys(struct keys *keys)
 /* ---- Reading ---- */
 
 struct reads {
+    struct ph_mailboxes *mailboxes;
     const struct ph_list_reading *list;
     struct ph_arena *arena;
     struct ph_db_read *reads;
     size_t *owners; /* of each read, its place in LIST */
     size_t count;
     size_t room;
-    size_t at;         /* the read that is being taken */
     struct keys *late; /* of each list; NULL in the round that reads them */
 };
 
@@ -92,26 +92,19 @@ static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
     const size_t owner = reads->owners[index];
     struct taking taking = {&reads->list[owner], reads->arena,
                             reads->late == NULL ? NULL : &reads->late[owner]};
-    reads->at = index;
     int result = ph_store_allotment_list_take(rows, take_row, &taking, err);
-    reads->at += result == PH_OK ? 1 : 0;
+    if (ph_rows_were_sliced(rows) && reads->mailboxes->floors != NULL && !taking.reading->is_everywhere) {
+        ph_known_floors_forget(reads->mailboxes->known_floors, taking.reading->mailbox);
+        ph_floors_ask(reads->mailboxes->floors, taking.reading->mailbox);
+    }
     return result;
 }
 
-/* Cassandra may refuse to read over so many tombstones: then a floor is wanted. */
-static int run(struct ph_mailboxes *mailboxes, struct reads *reads, struct ph_error *err)
+static int run(struct reads *reads, struct ph_error *err)
 {
-    reads->at = 0;
     int result = reads->count == 0 ? PH_OK
-                                   : ph_db_query_each(mailboxes->db, reads->reads, reads->count, NULL,
+                                   : ph_db_query_each(reads->mailboxes->db, reads->reads, reads->count, NULL,
                                                       take_rows, reads, err);
-    if (result == PH_EUNAVAILABLE && mailboxes->floors != NULL && reads->at < reads->count) {
-        const struct ph_list_reading *refused = &reads->list[reads->owners[reads->at]];
-        if (!refused->is_everywhere) {
-            ph_known_floors_forget(mailboxes->known_floors, refused->mailbox);
-            ph_floors_ask(mailboxes->floors, refused->mailbox);
-        }
-    }
     reads->count = 0;
     return result;
 }
@@ -132,13 +125,13 @@ int ph_lists_read(struct ph_mailboxes *mailboxes, const struct ph_list_reading *
                   struct ph_arena *arena, struct ph_error *err)
 {
     struct keys *late = ph_zalloc((count + 1) * sizeof *late);
-    struct reads reads = {.list = list, .arena = arena, .late = late};
+    struct reads reads = {.mailboxes = mailboxes, .list = list, .arena = arena, .late = late};
     for (size_t i = 0; i < count; i++) {
         reads.count +=
             ph_store_list_reads(list[i].mailbox, &list[i].floor, 1, list[i].last, list[i].is_everywhere,
                                 arena, make_room(&reads, i, PH_LIST_FLOOR_READS));
     }
-    int result = run(mailboxes, &reads, err);
+    int result = run(&reads, err);
     reads.late = NULL;
     for (size_t i = 0; i < count; i++) {
         if (result == PH_OK) {
@@ -146,7 +139,7 @@ int ph_lists_read(struct ph_mailboxes *mailboxes, const struct ph_list_reading *
         }
         free(late[i].list);
     }
-    result = result == PH_OK ? run(mailboxes, &reads, err) : result;
+    result = result == PH_OK ? run(&reads, err) : result;
     free(reads.reads);
     free(reads.owners);
     free(late);

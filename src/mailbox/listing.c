@@ -50,7 +50,11 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
 {
     struct listing *listing = ctx;
     if (index < listing->row_reads) {
-        return ph_pop3_listing_take(&listing->rows, rows, err);
+        int result = ph_pop3_listing_take(&listing->rows, rows, err);
+        if (ph_rows_were_sliced(rows) && listing->mailboxes->floors != NULL) {
+            ph_floors_ask(listing->mailboxes->floors, listing->mailbox);
+        }
+        return result;
     }
     return listing->floor.has_late && index == listing->row_reads
                ? ph_pop3_listing_take(&listing->late, rows, err)
@@ -95,9 +99,6 @@ int ph_listing_read(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbo
     int result = prepare(&listing, err);
     if (result == PH_OK) {
         result = read_all(&listing, err);
-        if (result == PH_EUNAVAILABLE && mailboxes->floors != NULL) {
-            ph_floors_ask(mailboxes->floors, mailbox);
-        }
     }
     if (result == PH_OK && lock != NULL) {
         result = ph_node_lock_settle(lock, err);

@@ -142,42 +142,31 @@ struct ph_db_read ph_store_pop3_late_read(const struct ph_uuid *mailbox_id, stru
 /* What is left up to the next floor. */
 struct left {
     struct ph_db_read reads[PH_POP3_FLOOR_READS];
-    struct ph_uuid
-        ids[2 * PH_POP3_KEPT_MAX + 1]; /* in order: the kept ones, then the last of those above the floor */
+    struct ph_uuid ids[2 * PH_POP3_KEPT_MAX]; /* the last ones, in order; of too many, more than are kept */
     size_t count;
     bool has_oldest;
     struct ph_uuid oldest; /* the first of the oldest range */
 };
 
-static void reverse(struct ph_uuid *ids, size_t count)
-{
-    for (size_t i = 0; i < count / 2; i++) {
-        struct ph_uuid id = ids[i];
-        ids[i] = ids[count - 1 - i];
-        ids[count - 1 - i] = id;
-    }
-}
-
 static int take_left(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct left *left = ctx;
-    const enum ph_stmt stmt = left->reads[index].stmt;
-    const size_t before = left->count;
     struct ph_uuid id;
     int result;
     while ((result = ph_rows_next(rows, err)) == 1) {
-        if (!ph_row_uuid(rows, 0, &id) || left->count == sizeof left->ids / sizeof left->ids[0]) {
-            return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row without messageId, or too many of them");
+        if (!ph_row_uuid(rows, 0, &id)) {
+            return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row without messageId");
         }
-        if (stmt == PH_STMT_POP3_FLOOR_CHECK_OLDEST) {
+        if (left->reads[index].stmt == PH_STMT_POP3_FLOOR_CHECK_OLDEST) {
             left->has_oldest = true;
             left->oldest = id;
-        } else {
-            left->ids[left->count++] = id;
+            return PH_OK;
         }
-    }
-    if (stmt == PH_STMT_POP3_FLOOR_CHECK) {
-        reverse(left->ids + before, left->count - before);
+        if (left->count == sizeof left->ids / sizeof id) {
+            left->count = PH_POP3_KEPT_MAX;
+            memcpy(left->ids, left->ids + left->count, left->count * sizeof id);
+        }
+        left->ids[left->count++] = id;
     }
     return result;
 }

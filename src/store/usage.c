@@ -27,8 +27,8 @@ struct ph_db_read ph_store_usage_read(const struct ph_uuid *mailbox, const struc
 
 int ph_store_usage_take(struct ph_rows *rows, struct ph_usage *usage, struct ph_error *err)
 {
-    int result = ph_rows_next(rows, err);
-    if (result == 1) {
+    int result;
+    while ((result = ph_rows_next(rows, err)) == 1) { /* one for each slice */
         int64_t messages = 0;
         int64_t octets = 0;
         (void)ph_row_i64(rows, 0, &messages);
@@ -36,5 +36,5 @@ int ph_store_usage_take(struct ph_rows *rows, struct ph_usage *usage, struct ph_
         usage->messages += (uint64_t)messages;
         usage->octets += (uint64_t)octets;
     }
-    return result < 0 ? result : PH_OK;
+    return result;
 }

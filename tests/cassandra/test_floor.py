@@ -2,7 +2,6 @@
 """A mailbox of which one old message is kept and all the rest is deleted: what Cassandra reads for a STAT and for a query of JMAP, by its own
 count, and that it refuses neither, nor a first look by IMAP. The past is written straight into the tables, as POP3 would have left it."""
 
-import poplib
 import time
 import uuid
 
@@ -13,7 +12,7 @@ from one_node import DOMAIN, key_of
 
 from support.account import Account
 from support.imap import Client
-from support.jmap import Jmap, Refused
+from support.jmap import Jmap
 from support.posthouse import Server
 
 pytestmark = pytest.mark.timeout(900)
@@ -78,14 +77,14 @@ def tombstones(session, server, table):
 def tombstones_of_a_stat(session, server, owner, sessions):
     for _ in range(sessions):
         assert owner.count() == 2
-    return tombstones(session, server, "pop3metadata").p50th
+    return tombstones(session, server, "pop3metadata")
 
 
 def test_a_stat_reads_none_of_the_tombstones_around_an_old_message(server, session, owner):
     old = make_past(session, server, owner, DELETED)
     listed = owner.uidl()
     assert listed[0] == old and len(listed) == 2
-    assert tombstones_of_a_stat(session, server, owner, SESSIONS) >= DELETED
+    assert tombstones_of_a_stat(session, server, owner, 1).max >= DELETED
 
     owner.deliver(*[MAIL] * NOTED)
     with owner.pop3() as client:
@@ -93,7 +92,7 @@ def test_a_stat_reads_none_of_the_tombstones_around_an_old_message(server, sessi
             client.dele(number)
     wait_for_floor(session, server, uuid.UUID(old).bytes)
     # Those of the last two minutes; the count is a little too high, for it is that of a histogram.
-    assert tombstones_of_a_stat(session, server, owner, 5 * SESSIONS) < 2 * NOTED
+    assert tombstones_of_a_stat(session, server, owner, 5 * SESSIONS).p50th < 2 * NOTED
     assert owner.uidl() == listed
     with owner.pop3() as client:
         client.dele(1)
@@ -111,18 +110,11 @@ def wait_for_floor(session, server, old, column="kept"):
     raise AssertionError("no floor has passed over it")
 
 
-def test_who_was_refused_his_mail_has_it_back(server, session, owner):
+def test_who_has_more_tombstones_than_cassandra_reads_has_his_mail_and_then_a_floor(server, session, owner):
     old = make_past(session, server, owner, REFUSED_FROM + BATCH)
-    with pytest.raises(poplib.error_proto, match="SYS/TEMP"):
-        owner.count()
-    deadline = time.monotonic() + PATIENCE_S
-    while time.monotonic() < deadline:
-        try:
-            assert owner.uidl()[0] == old
-            return
-        except poplib.error_proto:
-            time.sleep(1)
-    raise AssertionError("he cannot read his mail")
+    assert owner.uidl()[0] == old
+    wait_for_floor(session, server, uuid.UUID(old).bytes)
+    assert owner.count() == 2
 
 
 # ---- The list, by which JMAP and IMAP go ----
@@ -173,21 +165,13 @@ def test_a_query_reads_none_of_the_tombstones_around_an_old_message(server, sess
         assert tombstones(session, server, "messageidtable").p50th < 2 * NOTED
 
 
-def test_who_was_refused_a_query_has_it_back_and_a_first_look_too(server, session, owner):
-    """So no statement of any of these reads over the gap."""
-    make_listed_past(session, server, owner, REFUSED_FROM + BATCH)
+def test_so_has_who_sends_a_query_and_a_first_look_too(server, session, owner):
+    old = make_listed_past(session, server, owner, REFUSED_FROM + BATCH)
     owner.deliver(MAIL)
     with jmap_of(server, owner) as jmap:
-        with pytest.raises(Refused):
-            jmap.call("Email/query")
-        deadline = time.monotonic() + PATIENCE_S
-        ids = []
-        while not ids:
-            assert time.monotonic() < deadline, "he cannot read his mail"
-            try:
-                ids = jmap.call("Email/query")["ids"]
-            except Refused:
-                time.sleep(1)
+        ids = jmap.call("Email/query")["ids"]
+    wait_for_floor(session, server, old.to_bytes(8, "big"), "listed")
+    with jmap_of(server, owner) as jmap:
         emails = jmap.call("Email/get", ids=ids, properties=["subject", "threadId"])["list"]
         assert [one["subject"] for one in emails] == ["one", "one"]
     with Client(server.address("imap"), owner.user, owner.password) as client:

@@ -52,6 +52,7 @@ enum ph_cql_status {
     PH_CQL_INVALID,     /* the request is wrong: syntax, types, no such table */
     PH_CQL_DENIED,      /* the login, or a permission */
     PH_CQL_FAILED,      /* anything else; of a write the outcome is unknown */
+    PH_CQL_TOMBSTONES,  /* a read met more of them than a node allows (tombstone_failure_threshold) */
 };
 
 /* Blocks until one node of the local datacenter answers, or gives up: *OUT_SESSION is then NULL and ERROR says why.

@@ -96,10 +96,17 @@ fn of_pool(error: &ConnectionPoolError) -> Status {
     }
 }
 
+/// Protocol v4 has the reason in the text alone.
+pub fn is_for_tombstones(error: &RequestAttemptError) -> bool {
+    matches!(error, RequestAttemptError::DbError(DbError::ReadFailure { .. }, text)
+        if text.to_lowercase().contains("tombstone"))
+}
+
 fn of_attempt(error: &RequestAttemptError) -> Status {
     match error {
         RequestAttemptError::SerializationError(_) | RequestAttemptError::CqlRequestSerialization(_) => Status::Invalid,
         RequestAttemptError::UnableToAllocStreamId => Status::Overloaded,
+        _ if is_for_tombstones(error) => Status::Tombstones,
         RequestAttemptError::DbError(error, _) => of_answer(error),
         _ => Status::Failed,
     }

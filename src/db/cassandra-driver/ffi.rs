@@ -35,6 +35,7 @@ pub enum Status {
     Invalid,
     Denied,
     Failed,
+    Tombstones,
 }
 
 /// `enum ph_cql_consistency`. An integer: C may hold any value in an enum, Rust may not.

@@ -19,9 +19,20 @@ use scylla::policies::load_balancing::{DefaultPolicy, FallbackPlan, LoadBalancin
 use scylla::policies::retry::{RequestInfo, RetryDecision, RetryPolicy, RetrySession};
 use scylla::routing::Shard;
 
+use crate::error;
+
+/// What became of the attempts of one request.
+#[derive(Default)]
+pub struct Tried {
+    /// One failed in a way that leaves open whether it was done.
+    pub is_unsure: Cell<bool>,
+    /// One was refused as every node would refuse it. The crate would keep that to itself until it is time to ask another.
+    pub refusal: Cell<Option<Box<RequestAttemptError>>>,
+}
+
 tokio::task_local! {
-    /// Of the request that this task runs: an attempt failed in a way that leaves open whether it was done.
-    pub static IS_UNSURE: Cell<bool>;
+    /// Of the request that this task runs.
+    pub static TRIED: Tried;
 }
 
 // ---- Figures ----
@@ -122,11 +133,14 @@ struct Attempts {
 
 impl RetrySession for Attempts {
     fn decide_should_retry(&mut self, info: RequestInfo) -> RetryDecision {
-        let done = is_surely_not_done(info.error);
-        if !done {
-            // Outside of a request of ours (the crate's own) there is nobody to tell.
-            let _ = IS_UNSURE.try_with(|is_unsure| is_unsure.set(true));
-        }
+        // Outside of a request of ours (the crate's own) there is nobody to tell.
+        let _ = TRIED.try_with(|tried| {
+            if error::is_for_tombstones(info.error) {
+                tried.refusal.set(Some(Box::new(info.error.clone())));
+            } else if !is_surely_not_done(info.error) {
+                tried.is_unsure.set(true);
+            }
+        });
         let decision = decide(&mut self.was_retried, info.error, info.is_idempotent, info.consistency.is_serial());
         if decision != RetryDecision::DontRetry {
             self.figures.retries.fetch_add(1, Relaxed);

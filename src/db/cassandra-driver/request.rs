@@ -2,13 +2,14 @@
 //! Running statements. A request waits in the session's queue, then is one task on the driver's threads; it ends with
 //! the completion.
 
-use std::cell::Cell;
 use std::ffi::{CStr, c_char, c_void};
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::net::{Ipv4Addr, SocketAddr};
+use std::pin::{Pin, pin};
 use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
 use std::time::Duration;
 
 use scylla::errors::ExecutionError;
@@ -25,7 +26,7 @@ use scylla::statement::bound::BoundStatement;
 use crate::error;
 use crate::ffi::{Completion, NULL, Settings, Status, UNSET, Value, array, put_error};
 use crate::handover::{self, Inside};
-use crate::policy::IS_UNSURE;
+use crate::policy::{TRIED, Tried};
 use crate::result::ph_cql_result;
 use crate::runtime;
 use crate::session::{Shared, ph_cql_session};
@@ -167,7 +168,7 @@ pub struct Job {
 
 impl Job {
     pub async fn run(self, shared: Arc<Shared>) {
-        let answer = async {
+        let answer = pin!(async {
             match self.what {
                 What::One(bound, paging) => shared.session.execute_bound_single_page(&bound, paging).await,
                 What::Many(batch, rows) => {
@@ -180,21 +181,27 @@ impl Job {
                 }
                 What::Refused(error) => Err(ExecutionError::from(error)),
             }
-        };
+        });
         let result = finish(&shared, self.is_serial, answer).await;
         self.call.complete(result);
         shared.end();
     }
 }
 
-/// Runs FUTURE, counts it and makes a result of it.
-async fn finish(shared: &Shared, is_serial: bool, future: impl Future<Output = Answer>) -> Box<ph_cql_result> {
-    let (answer, is_unsure) = IS_UNSURE
-        .scope(Cell::new(false), async {
-            let answer = future.await;
-            (answer, IS_UNSURE.with(Cell::get))
+/// Runs FUTURE, counts it and makes a result of it. It is borrowed because it is kilobytes, which each move would copy.
+async fn finish(
+    shared: &Shared,
+    is_serial: bool,
+    mut future: Pin<&mut impl Future<Output = Answer>>,
+) -> Box<ph_cql_result> {
+    let answered = poll_fn(|context| {
+        let polled = future.as_mut().poll(context);
+        TRIED.with(|tried| match (polled, tried.refusal.take()) {
+            (Poll::Pending, Some(refusal)) => Poll::Ready((Err(ExecutionError::LastAttemptError(*refusal)), false)),
+            (polled, _) => polled.map(|answer| (answer, tried.is_unsure.get())),
         })
-        .await;
+    });
+    let (answer, is_unsure) = TRIED.scope(Tried::default(), answered).await;
     let result = match answer {
         Ok((answer, paging)) => ph_cql_result::good(answer, paging),
         Err(error) => ph_cql_result::failed(error::of_execution(&error, is_serial, is_unsure)),
@@ -316,11 +323,11 @@ pub unsafe extern "C" fn ph_cql_run(
     let shared = session.shared.clone();
     let result = runtime::wait(session.handle(), async move {
         shared.begin();
-        let result = finish(&shared, false, async {
+        let answer = pin!(async {
             let answer = shared.session.query_unpaged(statement, ()).await?;
             Ok((answer, PagingStateResponse::NoMorePages))
-        })
-        .await;
+        });
+        let result = finish(&shared, false, answer).await;
         shared.end();
         result
     });

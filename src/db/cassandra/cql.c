@@ -75,6 +75,39 @@ static size_t table_follows(const char *text, size_t at)
     return 0;
 }
 
+/* Which column of a SELECT is the word that ends at END; -1: none. */
+static int column_of(const char *text, const char *end)
+{
+    const char *word = end;
+    while (word > text && word[-1] != ' ') {
+        word--;
+    }
+    const size_t len = (size_t)(end - word);
+    const char *from = strstr(text, " FROM ");
+    int column = 0;
+    for (const char *at = text; from != NULL && at < from; at++) {
+        if (*at == ' ' && strncmp(at + 1, word, len) == 0 && (at[len + 1] == ',' || at + len + 1 == from)) {
+            return column;
+        }
+        column += *at == ',' ? 1 : 0;
+    }
+    return -1;
+}
+
+/* Of the lower bound whose "?" is at MARK. */
+static int read_range(const char *text, size_t mark, struct ph_cql_ready *ready, struct ph_error *err)
+{
+    const char *upper = strchr(text + mark + 1, '?');
+    if (ready->range_count == PH_CQL_RANGES_MAX || mark < 3 || strncmp(text + mark - 3, " > ", 3) != 0 ||
+        upper == NULL || strncmp(upper - 4, " <= ", 4) != 0 ||
+        upper[1 + strspn(upper + 1, "0123456789")] != 'h') {
+        return ph_fail(err, PH_EBUG, "no range, or too many: %s", text);
+    }
+    ready->ranges[ready->range_count++] =
+        (struct ph_cql_range){ready->param_count - 1, column_of(text, text + mark - 3)};
+    return PH_OK;
+}
+
 static int read_param(const char *text, size_t *at, struct ph_cql_ready *ready, struct ph_error *err)
 {
     unsigned number = 0;
@@ -88,12 +121,12 @@ static int read_param(const char *text, size_t *at, struct ph_cql_ready *ready, 
     char form = 0;
     if (isalpha((unsigned char)text[*at])) {
         form = text[(*at)++];
-        if (strchr("pranudte", form) == NULL || (number == 0) != (form == 't' || form == 'e')) {
+        if (strchr(number == 0 ? "telh" : "pranudlfh", form) == NULL) {
             return ph_fail(err, PH_EBUG, "no form %c of a parameter: %s", form, text);
         }
     }
     ready->params[ready->param_count++] = (struct ph_cql_param){(uint8_t)number, form};
-    return PH_OK;
+    return form == 'l' || form == 'f' ? read_range(text, from - 1, ready, err) : PH_OK;
 }
 
 /* The length of "?3+ " in front of a text. */

@@ -16,6 +16,10 @@
  * days, by whatever clock; and ?0 is a timestamp in microseconds that is the smaller the later it is: with it the first write wins.
  * In EACH_WRITE and EACH_LOOSE the parameters are the columns of a row of EACH_READ.
  *
+ * "key > ?2l AND key <= ?3h" in a read is a range that may be read in slices (db/cassandra/slices.h). ?0l and ?0h are the lowest and
+ * the highest there is; ?2f, of a number, is one less, so that the range begins with it. Rows ascend by the key, and it is among
+ * their columns, unless all there is is one row. A sum then has a row for each slice, and a LIMIT is that of each.
+ *
  * A write that begins with "?3+ " is left out where parameter 3 is null or false, one that begins with "?3- " where it is not false.
  *
  * A null parameter leaves its column alone in an INSERT (no tombstone) and empties it in an UPDATE.
@@ -81,11 +85,16 @@ const char *ph_cql_level_name(enum ph_cql_level level, unsigned variant);
 
 /* ---- A text made ready for the driver ---- */
 
-enum { PH_CQL_PARAMS_MAX = 32 };
+enum { PH_CQL_PARAMS_MAX = 32, PH_CQL_RANGES_MAX = 2 };
 
 struct ph_cql_param {
     uint8_t number; /* from 1; 0: the falling timestamp */
     char form;      /* 0: as it is; else the letter */
+};
+
+struct ph_cql_range {
+    unsigned param; /* its lower bound, of `params`; the upper one is the next */
+    int column;     /* of its key; -1: none */
 };
 
 struct ph_cql_ready {
@@ -93,6 +102,8 @@ struct ph_cql_ready {
     unsigned param_count;
     struct ph_cql_param params[PH_CQL_PARAMS_MAX];
     struct ph_cql_param when; /* form '+' or '-'; 0: it is never left out */
+    unsigned range_count;
+    struct ph_cql_range ranges[PH_CQL_RANGES_MAX];
 };
 
 /* PH_EBUG for a text that is not as above. */

@@ -62,10 +62,29 @@ static void a_text_says_when_it_is_left_out(void **state)
     free(ready.text);
 }
 
+static void ranges_know_their_bounds_and_their_columns(void **state)
+{
+    (void)state;
+    struct ph_cql_ready ready;
+    struct ph_error err = {0};
+    assert_int_equal(
+        ph_cql_make_ready("SELECT token(id), uids, uid FROM t WHERE a = ?1 AND token(id) > ?2l AND "
+                          "token(id) <= ?0h AND uid > ?3f AND uid <= ?4h",
+                          "ks", &ready, &err),
+        PH_OK);
+    const struct ph_cql_range wanted[] = {{.param = 1, .column = 0}, {.param = 3, .column = 2}};
+    assert_int_equal(ready.range_count, 2);
+    assert_memory_equal(ready.ranges, wanted, sizeof wanted);
+    free(ready.text);
+}
+
 static void a_text_that_is_wrong_is_our_bug(void **state)
 {
     (void)state;
-    static const char *const texts[] = {"SELECT ?", "SELECT ?x", "SELECT ?1z", "SELECT ?99", "SELECT ?0p"};
+    static const char *const texts[] = {"SELECT ?",       "SELECT ?x",
+                                        "SELECT ?1z",     "SELECT ?99",
+                                        "SELECT ?0p",     "SELECT a >= ?1l AND a <= ?2h",
+                                        "SELECT a > ?1l", "SELECT a > ?1l AND a <= ?2"};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         struct ph_cql_ready ready;
         struct ph_error err = {0};
@@ -84,6 +103,11 @@ static void what_the_list_promises_of_profiles(void **state)
         struct ph_error err = {0};
         assert_int_equal(ph_cql_make_ready(info->text, "ks", &ready, &err), PH_OK);
         free(ready.text);
+        /* What may have a second page can go on behind its first. */
+        for (unsigned j = 0; j < ready.range_count; j++) {
+            assert_true(ready.ranges[j].column >= 0 || strstr(info->text, "count(") != NULL);
+            assert_true(info->role <= PH_CQL_ROLE_READ_PAGE);
+        }
         /* Nothing that needs consensus in profile lwt-free, by its role or by its text. */
         bool is_conditional = info->role == PH_CQL_ROLE_CONDITIONAL;
         bool says_if = strstr(info->text, " IF ") != NULL;
@@ -114,6 +138,7 @@ int main(void)
         cmocka_unit_test(parameters_become_marks_with_an_order),
         cmocka_unit_test(tables_get_their_keyspace_and_nothing_else_does),
         cmocka_unit_test(a_text_says_when_it_is_left_out),
+        cmocka_unit_test(ranges_know_their_bounds_and_their_columns),
         cmocka_unit_test(a_text_that_is_wrong_is_our_bug),
         cmocka_unit_test(what_the_list_promises_of_profiles),
         cmocka_unit_test(levels_have_names),

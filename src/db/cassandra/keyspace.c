@@ -22,6 +22,7 @@ int ph_cassandra_fail(struct ph_error *err, enum ph_cql_status status, bool is_w
         [PH_CQL_INVALID] = PH_EINVALID,
         [PH_CQL_DENIED] = PH_EDENIED,
         [PH_CQL_FAILED] = PH_EUNAVAILABLE,
+        [PH_CQL_TOMBSTONES] = PH_EUNAVAILABLE,
     };
     int class = is_write && (status == PH_CQL_TIMEOUT || status == PH_CQL_FAILED) ? PH_EUNKNOWN_OUTCOME
                                                                                   : classes[status];

@@ -67,6 +67,10 @@ static uint64_t behind_us(const struct ph_value *value, uint64_t now_us)
 static int derive(const struct ph_cql_param *param, const struct ph_value *params, unsigned param_count,
                   struct ph_arena *arena, uint64_t now_us, struct ph_value *out, struct ph_error *err)
 {
+    if (param->form == 'l' || param->form == 'f' || param->form == 'h') {
+        *out = ph_null(); /* who reads knows which slice */
+        return PH_OK;
+    }
     if (param->form == 't') {
         *out = ph_i64((int64_t)now_us);
         return PH_OK;

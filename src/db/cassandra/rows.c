@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "db/cassandra/engine.h"
+#include "db/cassandra/slices.h"
 #include "net/pool.h"
 
 enum { ROWS_ARENA_BYTES = 512, SIDE_BY_SIDE_MAX = 64 };
@@ -22,7 +23,8 @@ struct ph_cassandra_rows {
     struct ph_value *params;
     unsigned param_count;
     const struct ph_cassandra_texts *texts;
-    unsigned text; /* the next one to ask */
+    unsigned text;           /* the next one to ask */
+    struct ph_slices slices; /* of the one that was asked last */
 
     const struct ph_cassandra_statement *statement; /* of the page */
     struct ph_cql_result *page;
@@ -55,6 +57,56 @@ static void free_rows(struct ph_cassandra_rows *rows)
     free(rows);
 }
 
+/* ---- Ranges ---- */
+
+static int begin_slices(struct ph_cassandra_rows *rows, const struct ph_cassandra_statement *statement,
+                        struct ph_error *err)
+{
+    const struct ph_cql_ready *ready = &statement->ready;
+    rows->slices = (struct ph_slices){0};
+    for (unsigned i = 0; i < ready->range_count; i++) {
+        const struct ph_cql_param *bounds = &ready->params[ready->ranges[i].param];
+        if (bounds[0].number > rows->param_count || bounds[1].number > rows->param_count) {
+            return ph_fail(err, PH_EBUG, "%s: too few parameters", statement->info->name);
+        }
+        struct ph_value after = bounds[0].number == 0 ? ph_null() : rows->params[bounds[0].number - 1];
+        struct ph_value last = bounds[1].number == 0 ? ph_null() : rows->params[bounds[1].number - 1];
+        if (bounds[0].form == 'f') {
+            after.i64--;
+        }
+        ph_slices_add(&rows->slices, statement->types[ready->ranges[i].param] == PH_CQL_TYPE_TIMEUUID, after,
+                      last);
+    }
+    return PH_OK;
+}
+
+/* The request borrows the bounds: they stay until it is answered. */
+static int bind_slice(const struct ph_slices *slices, struct ph_cassandra_request *request,
+                      struct ph_error *err)
+{
+    const struct ph_cassandra_statement *statement = request->statement;
+    int result = PH_OK;
+    for (unsigned i = 0; i < 2 * slices->count && result == PH_OK; i++) {
+        const struct ph_slice *slice = &slices->ranges[i / 2].slice;
+        const unsigned at = statement->ready.ranges[i / 2].param + i % 2;
+        result = ph_cassandra_encode(i % 2 == 0 ? &slice->after : &slice->last,
+                                     (enum ph_cql_type)statement->types[at], &request->arena,
+                                     &request->values[at], err);
+    }
+    return result;
+}
+
+/* So that no row comes twice, should the next page be refused. */
+static void pass_page(struct ph_cassandra_rows *rows)
+{
+    const struct ph_cql_ready *ready = &rows->statement->ready;
+    for (unsigned i = 0; i < ready->range_count && rows->row_count > 0; i++) {
+        const struct ph_cassandra_cell key = ph_cassandra_answer_cell(
+            rows->statement, rows->page, rows->row_count - 1, (unsigned)ready->ranges[i].column);
+        rows->slices.ranges[i].passed = ph_cassandra_cell_value(&key, &rows->row_arena);
+    }
+}
+
 /* ---- Pages ---- */
 
 static void on_page(struct ph_cassandra_request *request, int result, struct ph_cql_result **answer,
@@ -84,6 +136,11 @@ static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_stateme
     if (result != PH_OK) {
         return result;
     }
+    result = bind_slice(&rows->slices, request, err);
+    if (result != PH_OK) {
+        ph_cassandra_request_drop(request);
+        return result;
+    }
     request->done = on_page;
     request->ctx = rows;
     request->is_admitted = is_admitted;
@@ -107,14 +164,16 @@ static int ask_next_text(struct ph_cassandra_rows *rows, bool is_admitted, struc
     while (rows->text < rows->texts->count) {
         enum ph_cql_id id = (enum ph_cql_id)rows->texts->ids[rows->text++];
         if (!is_left_out(rows, ph_cql_info(id))) {
-            return ask(rows, ph_cassandra_statement(&rows->engine->prepared, id), NULL, 0, is_admitted, err);
+            const struct ph_cassandra_statement *statement =
+                ph_cassandra_statement(&rows->engine->prepared, id);
+            int result = begin_slices(rows, statement, err);
+            return result == PH_OK ? ask(rows, statement, NULL, 0, is_admitted, err) : result;
         }
     }
     return PH_OK;
 }
 
-/* Makes what was asked the page that stands. */
-static int take_page(struct ph_cassandra_rows *rows, struct ph_error *err)
+static void await_page(struct ph_cassandra_rows *rows)
 {
     pthread_mutex_lock(&rows->lock);
     if (rows->is_asked) {
@@ -128,6 +187,23 @@ static int take_page(struct ph_cassandra_rows *rows, struct ph_error *err)
         pthread_mutex_unlock(&rows->lock);
     }
     rows->has_coming = false;
+}
+
+/* Makes what was asked the page that stands. */
+static int take_page(struct ph_cassandra_rows *rows, struct ph_error *err)
+{
+    await_page(rows);
+    while (rows->coming != NULL && ph_cql_result_status(rows->coming) == PH_CQL_TOMBSTONES &&
+           ph_slices_narrow(&rows->slices)) {
+        rows->base.was_sliced = true;
+        ph_cql_result_free(rows->coming);
+        rows->coming = NULL;
+        int result = ask(rows, rows->coming_statement, NULL, 0, true, err);
+        if (result != PH_OK) {
+            return result;
+        }
+        await_page(rows);
+    }
     if (rows->coming_result != PH_OK) {
         if (err != NULL) {
             *err = rows->coming_error;
@@ -142,6 +218,7 @@ static int take_page(struct ph_cassandra_rows *rows, struct ph_error *err)
     rows->statement = rows->coming_statement;
     rows->row = 0;
     rows->row_count = ph_cql_result_row_count(rows->page);
+    pass_page(rows);
     const uint8_t *paging;
     size_t paging_len;
     if (rows->statement->info->role != PH_CQL_ROLE_READ_PAGE &&
@@ -160,7 +237,8 @@ static int next_page(struct ph_cassandra_rows *rows, struct ph_error *err)
     if (!rows->has_coming && rows->page != NULL && ph_cql_result_paging(rows->page, &paging, &paging_len)) {
         result = ask(rows, rows->statement, paging, paging_len, true, err);
     } else if (!rows->has_coming) {
-        result = ask_next_text(rows, true, err);
+        result = ph_slices_next(&rows->slices) ? ask(rows, rows->statement, NULL, 0, true, err)
+                                               : ask_next_text(rows, true, err);
     }
     if (result != PH_OK || !rows->has_coming) {
         return result;
