@@ -175,9 +175,7 @@ void ph_db_submit(struct ph_db *db, struct ph_plan *plan,
 }
 
 struct waiter {
-    pthread_mutex_t lock;
-    pthread_cond_t is_over;
-    bool is_done;
+    sem_t is_over;
     int result;
 };
 
@@ -185,29 +183,20 @@ static void wake(struct ph_plan *plan, int result, void *ctx)
 {
     (void)plan;
     struct waiter *waiter = ctx;
-    pthread_mutex_lock(&waiter->lock);
     waiter->result = result;
-    waiter->is_done = true;
-    pthread_cond_signal(&waiter->is_over);
-    pthread_mutex_unlock(&waiter->lock);
+    sem_post(&waiter->is_over);
+}
+
+static void submit_for(struct ph_db *db, struct ph_plan *plan, struct waiter *waiter)
+{
+    sem_init(&waiter->is_over, 0, 0);
+    ph_db_submit(db, plan, wake, waiter);
 }
 
 static int wait_for(struct waiter *waiter, const struct ph_plan *plan, struct ph_error *err)
 {
-    pthread_mutex_lock(&waiter->lock);
-    bool has_to_wait = !waiter->is_done;
-    pthread_mutex_unlock(&waiter->lock);
-    if (has_to_wait) {
-        ph_pool_blocking_begin();
-        pthread_mutex_lock(&waiter->lock);
-        while (!waiter->is_done) {
-            pthread_cond_wait(&waiter->is_over, &waiter->lock);
-        }
-        pthread_mutex_unlock(&waiter->lock);
-        ph_pool_blocking_end();
-    }
-    pthread_cond_destroy(&waiter->is_over);
-    pthread_mutex_destroy(&waiter->lock);
+    ph_pool_wait(&waiter->is_over);
+    sem_destroy(&waiter->is_over);
     if (waiter->result != PH_OK && err != NULL) {
         *err = plan->error;
     }
@@ -216,8 +205,8 @@ static int wait_for(struct waiter *waiter, const struct ph_plan *plan, struct ph
 
 int ph_db_apply(struct ph_db *db, struct ph_plan *plan, struct ph_error *err)
 {
-    struct waiter waiter = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, false, PH_OK};
-    ph_db_submit(db, plan, wake, &waiter);
+    struct waiter waiter;
+    submit_for(db, plan, &waiter);
     return wait_for(&waiter, plan, err);
 }
 
@@ -238,8 +227,7 @@ void ph_db_apply_each(struct ph_db *db, struct ph_plan *plans, size_t count, int
 {
     struct waiter *waiters = ph_alloc((count + 1) * sizeof *waiters);
     for (size_t i = 0; i < count; i++) {
-        waiters[i] = (struct waiter){PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, false, PH_OK};
-        ph_db_submit(db, &plans[i], wake, &waiters[i]);
+        submit_for(db, &plans[i], &waiters[i]);
     }
     for (size_t i = 0; i < count; i++) {
         out_results[i] = wait_for(&waiters[i], &plans[i], NULL);
@@ -269,9 +257,9 @@ int ph_db_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t co
                      int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                      void *ctx, struct ph_error *err)
 {
-    struct waiter waiter = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, false, PH_OK};
+    struct waiter waiter;
     if (beside != NULL) {
-        ph_db_submit(db, beside, wake, &waiter);
+        submit_for(db, beside, &waiter);
     }
     int result = db->engine->query_each != NULL
                      ? db->engine->query_each(db, reads, count, beside != NULL, each, ctx, err)

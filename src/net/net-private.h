@@ -156,9 +156,8 @@ struct ph_pool {
 
     /* The gate: who may run. */
     pthread_mutex_t gate_lock;
-    pthread_cond_t has_slot;
-    atomic_uint running; /* changed under the lock, but for ph_pool_blocking_end */
-    unsigned spare;      /* threads that would take a slot: they wait for one, or are being started */
+    atomic_uint running;     /* changed under the lock, but for ph_pool_blocking_end */
+    struct ph_spare *spares; /* threads that wait for a slot */
     unsigned thread_count;
     pthread_t *threads;
     bool is_ending;

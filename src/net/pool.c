@@ -3,9 +3,10 @@
  * The gate and the housekeeper.
  *
  * The gate counts threads that run or wait in epoll ("running"); at most options.workers may pass it. A worker that
- * begins to block leaves the gate and lets a spare thread in, made if there is none for the free slot and the
- * maximum allows. When it comes back it does not wait: it finishes its session above the number, then, if there are
- * too many, goes to the spares. So a return from the store costs no wake-up.
+ * begins to block leaves the gate. Where that leaves fewer than half of them, by default fewer than there are processors, it
+ * lets a spare thread in, made if there is none and the maximum allows. When it comes back it does not wait: it finishes its
+ * session above the number, then, if there are too many, goes to the spares. So a return from the store costs no wake-up,
+ * and between half and all nobody comes or goes.
  *
  * The thread that calls ph_pool_run is the housekeeper: deadlines, paused listeners, the stop.
  */
@@ -36,36 +37,44 @@ static _Thread_local unsigned blocking_depth;
 
 /* ---- The gate ---- */
 
-/* For a thread that is counted as spare. */
-static void wait_for_slot_locked(struct ph_pool *pool)
-{
-    while (atomic_load(&pool->running) >= pool->options.workers && !pool->is_ending) {
-        pthread_cond_wait(&pool->has_slot, &pool->gate_lock);
-    }
-    pool->spare--;
-    atomic_fetch_add(&pool->running, 1);
-}
+struct ph_spare {
+    struct ph_spare *next;
+    sem_t has_slot;
+};
 
-static void pass_gate(struct ph_pool *pool)
+static void take(sem_t *semaphore)
 {
-    pthread_mutex_lock(&pool->gate_lock);
-    wait_for_slot_locked(pool);
-    pthread_mutex_unlock(&pool->gate_lock);
+    while (sem_wait(semaphore) != 0) {
+        assert(errno == EINTR);
+    }
 }
 
 /* After a session: makes way where more run than shall. */
-static void leave_if_too_many(struct ph_pool *pool)
+static void leave_if_too_many(struct ph_pool *pool, struct ph_spare *self)
 {
     if (atomic_load_explicit(&pool->running, memory_order_relaxed) <= pool->options.workers) {
         return;
     }
     pthread_mutex_lock(&pool->gate_lock);
-    if (atomic_load(&pool->running) > pool->options.workers) {
+    bool leaves = atomic_load(&pool->running) > pool->options.workers && !pool->is_ending;
+    if (leaves) {
         atomic_fetch_sub(&pool->running, 1);
-        pool->spare++;
-        wait_for_slot_locked(pool);
+        self->next = pool->spares;
+        pool->spares = self;
     }
     pthread_mutex_unlock(&pool->gate_lock);
+    if (leaves) {
+        take(&self->has_slot);
+    }
+}
+
+/* The one that left last, whose memory is still warm. It counts as running, and is the caller's to wake. */
+static struct ph_spare *call_spare_locked(struct ph_pool *pool)
+{
+    struct ph_spare *spare = pool->spares;
+    pool->spares = spare->next;
+    atomic_fetch_add(&pool->running, 1);
+    return spare;
 }
 
 static void *worker_main(void *arg);
@@ -75,7 +84,7 @@ static int add_thread_locked(struct ph_pool *pool)
     int errnum = pthread_create(&pool->threads[pool->thread_count], NULL, worker_main, pool);
     if (errnum == 0) {
         pool->thread_count++;
-        pool->spare++;
+        atomic_fetch_add(&pool->running, 1);
     }
     return errnum;
 }
@@ -86,24 +95,36 @@ void ph_pool_blocking_begin(void)
     if (pool == NULL || blocking_depth++ > 0) {
         return;
     }
+    struct ph_spare *spare = NULL;
     pthread_mutex_lock(&pool->gate_lock);
     unsigned now_running = atomic_fetch_sub(&pool->running, 1) - 1;
-    if (now_running < pool->options.workers && !pool->is_ending) {
-        /* A spare thread that was woken and has not come yet has a slot already. */
-        if (pool->spare >= pool->options.workers - now_running) {
-            pthread_cond_signal(&pool->has_slot);
+    if (2 * now_running < pool->options.workers && !pool->is_ending) {
+        if (pool->spares != NULL) {
+            spare = call_spare_locked(pool);
         } else if (pool->thread_count < pool->options.threads_max) {
             /* Without another thread the others go on with one less. */
             (void)add_thread_locked(pool);
         }
     }
     pthread_mutex_unlock(&pool->gate_lock);
+    if (spare != NULL) {
+        sem_post(&spare->has_slot);
+    }
 }
 
 void ph_pool_blocking_end(void)
 {
     if (current_pool != NULL && --blocking_depth == 0) {
         atomic_fetch_add(&current_pool->running, 1);
+    }
+}
+
+void ph_pool_wait(sem_t *semaphore)
+{
+    if (sem_trywait(semaphore) != 0) {
+        ph_pool_blocking_begin();
+        take(semaphore);
+        ph_pool_blocking_end();
     }
 }
 
@@ -118,7 +139,8 @@ static void *worker_main(void *arg)
     worker.shard = ph_metrics_shard_new(pool->metrics);
     pthread_setname_np(pthread_self(), "worker");
     current_pool = pool;
-    pass_gate(pool);
+    struct ph_spare self;
+    sem_init(&self.has_slot, 0, 0);
     for (;;) {
         struct epoll_event event;
         int count = epoll_wait(pool->epoll_fd, &event, 1, -1);
@@ -135,8 +157,9 @@ static void *worker_main(void *arg)
                 ph_buf_fini(&worker.out); /* one great answer is no reason to keep a megabyte a thread */
             }
         }
-        leave_if_too_many(pool);
+        leave_if_too_many(pool, &self);
     }
+    sem_destroy(&self.has_slot);
     atomic_fetch_sub(&pool->running, 1);
     current_pool = NULL;
     ph_compress_worker_fini(&worker);
@@ -181,7 +204,6 @@ int ph_pool_new(const struct ph_pool_options *options, struct ph_pool **out_pool
     pool->metrics = ph_metrics_new();
     ph_rand_fill(&ph_rand_system, pool->address_hash_key, sizeof pool->address_hash_key);
     pthread_mutex_init(&pool->gate_lock, NULL);
-    pthread_cond_init(&pool->has_slot, NULL);
     pthread_mutex_init(&pool->list_lock, NULL);
     /* Level-triggered and never read: every worker sees it. */
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = &pool->stop_pollable};
@@ -225,7 +247,6 @@ void ph_pool_free(struct ph_pool **pool_ptr)
     ph_registry_table_free(&pool->addresses);
     ph_metrics_free(&pool->metrics);
     pthread_mutex_destroy(&pool->list_lock);
-    pthread_cond_destroy(&pool->has_slot);
     pthread_mutex_destroy(&pool->gate_lock);
     free(pool->threads);
     free(pool);
@@ -283,7 +304,9 @@ static void end_workers(struct ph_pool *pool)
 {
     pthread_mutex_lock(&pool->gate_lock);
     pool->is_ending = true;
-    pthread_cond_broadcast(&pool->has_slot);
+    while (pool->spares != NULL) {
+        sem_post(&call_spare_locked(pool)->has_slot);
+    }
     unsigned count = pool->thread_count;
     pthread_mutex_unlock(&pool->gate_lock);
     poke(pool->stop_fd);

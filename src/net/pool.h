@@ -12,6 +12,8 @@
 #ifndef PH_NET_POOL_H
 #define PH_NET_POOL_H
 
+#include <semaphore.h>
+
 #include "base/log.h"
 #include "net/conn.h"
 
@@ -109,5 +111,7 @@ struct ph_metrics *ph_pool_metrics(struct ph_pool *pool);
 /* For the thread that runs a session; elsewhere both do nothing. They nest. */
 void ph_pool_blocking_begin(void);
 void ph_pool_blocking_end(void);
+/* sem_wait, between those two if it has to wait. Unlike with a condition, who is woken needs no lock that the waker still has. */
+void ph_pool_wait(sem_t *semaphore);
 
 #endif

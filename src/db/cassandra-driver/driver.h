@@ -39,7 +39,7 @@ struct ph_cql_options {
     unsigned request_timeout_ms;   /* for a request with its retries; the answer is then PH_CQL_TIMEOUT */
     unsigned connect_timeout_ms;   /* for one connection */
     unsigned connections_per_node; /* 0: the driver's default */
-    unsigned threads;              /* of the driver; 0: 1, which costs the least CPU */
+    unsigned threads;              /* of the driver; 0: one to each four processors, eight at most */
 };
 
 enum { PH_CQL_ERROR_MAX = 256 };

@@ -37,7 +37,7 @@ pub async fn serve(shared: Arc<Shared>) {
             shared.queue.news.notified().await;
         }
         for job in jobs.drain(..) {
-            tokio::spawn(job.run(shared.clone()));
+            tokio::spawn(Box::pin(job.run(shared.clone())));
         }
     }
 }

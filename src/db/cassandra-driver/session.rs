@@ -27,7 +27,6 @@ use crate::runtime::{self, Threads};
 use crate::tls;
 
 const DEFAULT_PORT: u16 = 9042;
-const DEFAULT_THREADS: u32 = 1;
 const DEFAULT_REQUEST_TIMEOUT_MS: u32 = 5_000;
 const DEFAULT_CONNECT_TIMEOUT_MS: u32 = 5_000;
 /// Of PREPARE, and of reading the cluster's metadata. PREPARE waits for every node: longer than it takes to give up one
@@ -57,7 +56,7 @@ pub struct Shared {
     pub blocking_timeout: Duration,
     pub queue: Queue,
     under_way: AtomicU64,
-    idle_lock: Mutex<()>,
+    is_closing: Mutex<bool>,
     idle: Condvar,
 }
 
@@ -70,14 +69,14 @@ impl Shared {
     /// Behind the completion: who waits in close may free what the completion used.
     pub fn end(&self) {
         handover::give(self.address());
-        if self.under_way.fetch_sub(1, Ordering::Release) == 1 {
-            drop(self.idle_lock.lock().unwrap());
+        if self.under_way.fetch_sub(1, Ordering::Release) == 1 && *self.is_closing.lock().unwrap() {
             self.idle.notify_all();
         }
     }
 
     fn wait_idle(&self) {
-        let mut lock = self.idle_lock.lock().unwrap();
+        let mut lock = self.is_closing.lock().unwrap();
+        *lock = true;
         while self.under_way.load(Ordering::Acquire) != 0 {
             lock = self.idle.wait(lock).unwrap();
         }
@@ -104,6 +103,11 @@ struct Wanted {
 
 fn or_default(value: u32, default: u32) -> u32 {
     if value == 0 { default } else { value }
+}
+
+/// The driver's part of the work is about a quarter, and threads beyond that only wake each other.
+fn default_threads() -> u32 {
+    std::thread::available_parallelism().map_or(1, |processors| processors.get().div_ceil(4).min(8) as u32)
 }
 
 /// "host:port" of "host:port", "host", "[::1]:port" or "::1".
@@ -147,7 +151,7 @@ impl Wanted {
             request_timeout: ms(options.request_timeout_ms, DEFAULT_REQUEST_TIMEOUT_MS),
             connect_timeout: ms(options.connect_timeout_ms, DEFAULT_CONNECT_TIMEOUT_MS),
             connections_per_node: NonZeroUsize::new(options.connections_per_node as usize),
-            threads: or_default(options.threads, DEFAULT_THREADS),
+            threads: or_default(options.threads, default_threads()),
         })
     }
 
@@ -231,8 +235,8 @@ fn open(options: &Options) -> Result<ph_cql_session, Failure> {
     match runtime::wait(threads.handle(), connected) {
         Ok(session) => {
             let blocking_timeout = wanted.request_timeout.max(BLOCKING_TIMEOUT);
-            let (queue, under_way, idle_lock, idle) = Default::default();
-            let shared = Arc::new(Shared { session, figures, blocking_timeout, queue, under_way, idle_lock, idle });
+            let (queue, under_way, is_closing, idle) = Default::default();
+            let shared = Arc::new(Shared { session, figures, blocking_timeout, queue, under_way, is_closing, idle });
             threads.handle().spawn(queue::serve(shared.clone()));
             Ok(ph_cql_session { shared, threads })
         }

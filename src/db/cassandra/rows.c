@@ -32,10 +32,10 @@ struct ph_cassandra_rows {
     size_t row_count;
     bool has_coming; /* a page was asked that has not been taken */
 
-    pthread_mutex_t lock; /* of the rest */
-    pthread_cond_t changed;
-    bool is_asked;
-    bool is_ended;
+    bool is_asked; /* nor has it been waited for */
+
+    atomic_bool is_left; /* by the answer or by the reader, whoever is first: the other one frees */
+    sem_t answered;      /* then the rest is the reader's */
     const struct ph_cassandra_statement *coming_statement;
     struct ph_cql_result *coming;
     int coming_result;
@@ -50,8 +50,7 @@ static void free_rows(struct ph_cassandra_rows *rows)
     if (rows->coming != NULL) {
         ph_cql_result_free(rows->coming);
     }
-    pthread_cond_destroy(&rows->changed);
-    pthread_mutex_destroy(&rows->lock);
+    sem_destroy(&rows->answered);
     ph_arena_fini(&rows->arena);
     ph_arena_fini(&rows->row_arena);
     free(rows);
@@ -113,17 +112,14 @@ static void on_page(struct ph_cassandra_request *request, int result, struct ph_
                     struct ph_error *err)
 {
     struct ph_cassandra_rows *rows = request->ctx;
-    pthread_mutex_lock(&rows->lock);
-    rows->is_asked = false;
     rows->coming = *answer;
     rows->coming_result = result;
     rows->coming_error = *err;
     *answer = NULL;
-    bool is_ended = rows->is_ended;
-    pthread_cond_signal(&rows->changed);
-    pthread_mutex_unlock(&rows->lock);
-    if (is_ended) {
+    if (atomic_exchange(&rows->is_left, true)) {
         free_rows(rows);
+    } else {
+        sem_post(&rows->answered);
     }
 }
 
@@ -148,6 +144,7 @@ static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_stateme
     rows->coming_statement = statement;
     rows->has_coming = true;
     rows->is_asked = true;
+    atomic_store(&rows->is_left, false);
     ph_cassandra_request_send(request);
     return PH_OK;
 }
@@ -175,18 +172,10 @@ static int ask_next_text(struct ph_cassandra_rows *rows, bool is_admitted, struc
 
 static void await_page(struct ph_cassandra_rows *rows)
 {
-    pthread_mutex_lock(&rows->lock);
     if (rows->is_asked) {
-        ph_pool_blocking_begin();
-        while (rows->is_asked) {
-            pthread_cond_wait(&rows->changed, &rows->lock);
-        }
-        pthread_mutex_unlock(&rows->lock);
-        ph_pool_blocking_end();
-    } else {
-        pthread_mutex_unlock(&rows->lock);
+        ph_pool_wait(&rows->answered);
+        rows->is_asked = false;
     }
-    rows->has_coming = false;
 }
 
 /* Makes what was asked the page that stands. */
@@ -204,6 +193,7 @@ static int take_page(struct ph_cassandra_rows *rows, struct ph_error *err)
         }
         await_page(rows);
     }
+    rows->has_coming = false;
     if (rows->coming_result != PH_OK) {
         if (err != NULL) {
             *err = rows->coming_error;
@@ -260,8 +250,7 @@ static int start(struct ph_cassandra *engine, const struct ph_db_read *read, boo
     rows->engine = engine;
     ph_arena_init(&rows->arena, ROWS_ARENA_BYTES);
     ph_arena_init(&rows->row_arena, ROWS_ARENA_BYTES);
-    pthread_mutex_init(&rows->lock, NULL);
-    pthread_cond_init(&rows->changed, NULL);
+    sem_init(&rows->answered, 0, 0);
     rows->texts = &engine->prepared.texts[read->stmt];
     rows->param_count = read->param_count;
     rows->params = ph_arena_alloc(&rows->arena, (read->param_count + 1) * sizeof *rows->params);
@@ -325,6 +314,10 @@ int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, si
                 sent++;
             }
         }
+        if (result == PH_OK && sent == count) {
+            /* Most others are there by then: this thread is woken once. */
+            await_page(under_way[(sent - 1) % SIDE_BY_SIDE_MAX]);
+        }
         if (result == PH_OK) {
             struct ph_cassandra_rows *rows = under_way[taken % SIDE_BY_SIDE_MAX];
             result = await_first(rows, err);
@@ -371,11 +364,8 @@ int ph_cassandra_next(struct ph_rows *base, struct ph_error *err)
 void ph_cassandra_end(struct ph_rows *base)
 {
     struct ph_cassandra_rows *rows = (struct ph_cassandra_rows *)base;
-    pthread_mutex_lock(&rows->lock);
-    rows->is_ended = true;
-    bool is_asked = rows->is_asked;
-    pthread_mutex_unlock(&rows->lock);
-    if (!is_asked) {
+    if (!rows->is_asked || atomic_exchange(&rows->is_left, true)) {
+        await_page(rows);
         free_rows(rows);
     }
 }
