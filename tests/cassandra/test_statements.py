@@ -21,7 +21,8 @@ def test_all_are_prepared_when_a_server_starts(variant, session):
 
 def test_no_change_of_keywords_writes_all_of_them(variant, session):
     """A set that is written as a whole leaves a tombstone in every row, and takes away what others have added meanwhile."""
-    changes = [text for text in prepared_of(session, variant.keyspace) if text.startswith("UPDATE") and "userFlags" in text]
+    changes = [text for text in prepared_of(session, variant.keyspace) if not text.startswith("SELECT") and "userFlags" in text]
     for text in changes:
+        assert "INSERT" not in text
         assert set(re.findall(r"userFlags = ([^,]+?)(?:,| WHERE)", text)) <= {"userFlags + ?", "userFlags - ?"}, text
     assert changes
