@@ -143,6 +143,8 @@ static const struct {
     {"MESSAGE_ID_", "messages by mailbox: delivery, IMAP, deletion, export"},
     {"MESSAGE_", "messages by id: delivery, reading, deletion"},
     {"IMAP_UID_", "messages by id: delivery, reading, flags, deletion"},
+    {"ALLOTMENT_", "UIDs and MODSEQs by who looks: IMAP, JMAP, flags, deletion"},
+    {"LIST_FLOOR_", "from where on a mailbox is listed: IMAP, JMAP, deletion"},
     {"OLD_KEYS_", "messages by mailbox: on the way from another profile to lwt"},
     {"POP3_", "maildrops: delivery, login, deletion, repair"},
     {"MAILDROP_", "maildrops: login"},

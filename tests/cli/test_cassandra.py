@@ -93,6 +93,7 @@ def test_statements_are_told_without_a_node(away):
     told = away.json("schema", "statements")
     assert {"name", "statement", "kind", "role", "conditional", "consistency", "used", "text"} == set(told[0])
     assert [one["name"] for one in told if one["conditional"]] == ["ALLOTMENT_ADVANCE"]
+    assert [one["name"] for one in told if not one["used"]] == []
     free = away.json("schema", "statements", "--profile", "lwt-free")
     assert not [one for one in free if one["conditional"]]
     lines = away.lines("schema", "statements")
