@@ -4,8 +4,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "mailbox/mailbox-private.h"
+#include "mailbox/content_ahead.h"
 #include "mailbox/maildrop.h"
+#include "store/message.h"
 
 /* What a statement costs on its own is an eighth then, and a session that rests keeps a kilobyte. */
 enum { AHEAD_MAX = 8 };
@@ -24,6 +25,11 @@ void ph_removals_note(struct ph_removals *removals, const struct ph_uuid *mailbo
 
 void ph_ahead_forget(struct ph_ahead *ahead)
 {
+    if (ahead->content != NULL) {
+        ph_content_ahead_fini(ahead->content);
+        free(ahead->content);
+        ahead->content = NULL;
+    }
     free(ahead->list);
     ahead->list = NULL;
     ahead->count = ahead->at = 0;
@@ -38,6 +44,8 @@ void ph_ahead_begin(struct ph_maildrop *drop)
 {
     drop->ahead.listed = removals_of(drop);
 }
+
+/* ---- A store that is local: where content lies ---- */
 
 static void read_ahead(struct ph_maildrop *drop, size_t at, unsigned removals)
 {
@@ -81,12 +89,10 @@ static bool open_noted(const struct ph_maildrop *drop, const struct ph_message_a
     return true;
 }
 
-bool ph_ahead_open(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader)
+static bool open_local(struct ph_maildrop *drop, size_t at, bool is_whole,
+                       struct ph_message_reader *out_reader)
 {
     struct ph_ahead *ahead = &drop->ahead;
-    if (!ph_db_traits(drop->mailboxes->db)->is_local) {
-        return false;
-    }
     const struct ph_uuid *id = &drop->entries[at].id;
     struct ph_message_ahead recent;
     unsigned removals = removals_of(drop);
@@ -113,4 +119,113 @@ bool ph_ahead_open(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph
         ph_ahead_forget(ahead);
     }
     return is_open;
+}
+
+/* ---- A store that is far away: content itself ---- */
+
+struct fetching {
+    struct ph_message_row rows[PH_MESSAGES_AT_ONCE];
+    unsigned count;
+};
+
+static int note_row(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                    struct ph_error *err)
+{
+    struct fetching *fetching = ctx;
+    (void)id;
+    (void)err;
+    if (row != NULL) {
+        fetching->rows[fetching->count++] = *row;
+    }
+    return PH_OK;
+}
+
+static bool says_enough(const struct ph_message_row *row, bool is_whole)
+{
+    return is_whole ? ph_message_row_is_complete(row) : ph_message_row_has_header(row);
+}
+
+/* What is gone or damaged is left out: whoever looks for the message on its own complains. */
+static int fetch(struct ph_maildrop *drop, const struct ph_uuid *ids, size_t count, bool is_whole,
+                 struct ph_error *err)
+{
+    struct ph_db *db = drop->mailboxes->db;
+    struct fetching fetching = {.count = 0};
+    struct ph_message_row *lacking[PH_MESSAGES_AT_ONCE];
+    const struct ph_message_row *known[PH_MESSAGES_AT_ONCE];
+    unsigned lacking_count = 0;
+    unsigned known_count = 0;
+    int result = ph_store_imap_uid_get_each(db, &drop->mailbox.id, ids, count, note_row, &fetching, err);
+    for (unsigned i = 0; i < fetching.count; i++) {
+        if (!says_enough(&fetching.rows[i], is_whole)) {
+            lacking[lacking_count++] = &fetching.rows[i];
+        }
+    }
+    if (result == PH_OK && lacking_count > 0) {
+        result = ph_store_message_complete_all(db, lacking, lacking_count, err);
+    }
+    for (unsigned i = 0; result == PH_OK && i < fetching.count; i++) {
+        if (says_enough(&fetching.rows[i], is_whole)) {
+            known[known_count++] = &fetching.rows[i];
+        }
+    }
+    if (known_count > 0) {
+        drop->ahead.content = ph_zalloc(sizeof *drop->ahead.content);
+        result = ph_content_ahead_fetch(drop->ahead.content, drop->mailboxes, known, known_count,
+                                        is_whole ? PH_MESSAGE_WHOLE : PH_MESSAGE_HEADER, err);
+    }
+    return result;
+}
+
+static int fetch_from(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_error *err)
+{
+    struct ph_uuid ids[PH_MESSAGES_AT_ONCE];
+    size_t count = 0;
+    for (uint64_t octets = 0; count < PH_MESSAGES_AT_ONCE && at + count < drop->count; count++) {
+        octets += drop->entries[at + count].size;
+        if (octets > PH_CONTENT_AHEAD_OCTETS) {
+            break;
+        }
+        ids[count] = drop->entries[at + count].id;
+    }
+    drop->ahead.fetched = at + count;
+    struct ph_error trouble = {0};
+    if (count > 1 && fetch(drop, ids, count, is_whole, &trouble) == PH_EUNAVAILABLE) {
+        return ph_fail(err, PH_EUNAVAILABLE, "%s", trouble.text); /* he has waited once already */
+    }
+    return PH_OK;
+}
+
+/* Not for the first that is read: it may be the only one. */
+static int open_far(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader,
+                    struct ph_error *err)
+{
+    struct ph_ahead *ahead = &drop->ahead;
+    const unsigned removals = removals_of(drop);
+    const bool is_next = at > 0 && at == ahead->next && is_whole == ahead->was_whole;
+    if (!is_next || removals != ahead->removals) {
+        ph_ahead_forget(ahead);
+    }
+    ahead->next = at + 1;
+    ahead->was_whole = is_whole;
+    ahead->removals = removals;
+    if (!is_next) {
+        ahead->fetched = 0;
+    } else if (at >= ahead->fetched && fetch_from(drop, at, is_whole, err) != PH_OK) {
+        ph_ahead_forget(ahead);
+        return PH_EUNAVAILABLE;
+    }
+    bool is_open =
+        ahead->content != NULL && ph_content_ahead_take(ahead->content, &drop->entries[at].id, out_reader);
+    if (ahead->next >= ahead->fetched) {
+        ph_ahead_forget(ahead);
+    }
+    return is_open;
+}
+
+int ph_ahead_open(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader,
+                  struct ph_error *err)
+{
+    return ph_db_traits(drop->mailboxes->db)->is_local ? open_local(drop, at, is_whole, out_reader)
+                                                       : open_far(drop, at, is_whole, out_reader, err);
 }

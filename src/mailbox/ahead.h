@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Reading ahead in a maildrop: whoever reads one message and then the next mostly reads them all, so where the content of a few
- * more lies is read with it. On a store that is local; elsewhere nothing is ever known ahead. Of messages that came lately the store remembers it.
+ * more lies is read with it. Of messages that came lately the store remembers it. Of a store that is far away their content itself is
+ * fetched, side by side (mailbox/content_ahead.h).
  *
- * What is known so counts until some message of the mailbox goes, whoever takes it away: who reads it then is told so,
- * as if nothing had been kept. A session that rests in the midst of its messages keeps a kilobyte at most.
+ * What is known so counts until some message of the mailbox goes, whoever in this process takes it away: who reads it then is told so,
+ * as if nothing had been kept. A session that rests in the midst of its messages keeps a kilobyte at most, or that content.
  *
  * Threads: a struct ph_ahead is its maildrop's; the counts are for any.
  */
@@ -15,6 +16,7 @@
 
 #include "store/message_ahead.h"
 
+struct ph_content_ahead;
 struct ph_mailboxes;
 struct ph_maildrop;
 struct ph_message_reader;
@@ -35,13 +37,18 @@ struct ph_ahead {
     unsigned removals; /* the count of the mailbox, before LIST was read */
     unsigned listed;   /* the same, before the maildrop was */
     size_t next;       /* the entry behind the one that was read last */
+
+    struct ph_content_ahead *content; /* NULL: none */
+    size_t fetched;                   /* the entry behind those that were asked for */
+    bool was_whole;                   /* the one that was read last */
 };
 
 /* Before the entries of DROP are read. */
 void ph_ahead_begin(struct ph_maildrop *drop);
-/* Opens entry AT of DROP, where its content's place is known or now read with those of the next. False: it is to be looked for
- * on its own, and OUT_READER holds nothing. */
-bool ph_ahead_open(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader);
+/* Opens entry AT of DROP, where its content's place is known or now read with those of the next. 1: it is open. 0: it is to be looked for
+ * on its own, and OUT_READER holds nothing. PH_EUNAVAILABLE. */
+int ph_ahead_open(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader,
+                  struct ph_error *err);
 void ph_ahead_forget(struct ph_ahead *ahead);
 
 #endif

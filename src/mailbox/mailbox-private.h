@@ -103,10 +103,11 @@ int ph_message_row_get(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
 int ph_message_row_open(struct ph_mailboxes *mailboxes, struct ph_message_row *row, enum ph_message_part part,
                         struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
 
-/* The same of the whole content of COUNT messages, side by side: all are open, or none is. */
+/* The same of COUNT messages, side by side: all are open, or none is. */
 enum { PH_MESSAGES_AT_ONCE = 8 };
 int ph_message_rows_open(struct ph_mailboxes *mailboxes, const struct ph_message_row *const *rows,
-                         unsigned count, struct ph_message_reader *readers, struct ph_error *err) PH_MUST_USE;
+                         unsigned count, enum ph_message_part part, struct ph_message_reader *readers,
+                         struct ph_error *err) PH_MUST_USE;
 
 /* Adds to PLAN that MAILBOX, into which it puts messages, has a name when they are there. */
 void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,

@@ -149,13 +149,14 @@ static void remove_stale(struct ph_maildrop *drop, const struct ph_uuid *id)
 static int open_message(struct ph_maildrop *drop, size_t at, enum ph_message_part part,
                         struct ph_message_reader *out_reader, struct ph_error *err)
 {
-    if (ph_ahead_open(drop, at, part == PH_MESSAGE_WHOLE, out_reader)) {
-        return PH_OK;
+    *out_reader = (struct ph_message_reader){.size = 0};
+    int result = ph_ahead_open(drop, at, part == PH_MESSAGE_WHOLE, out_reader, err);
+    if (result != 0) {
+        return result < 0 ? result : PH_OK;
     }
     const struct ph_uuid *id = &drop->entries[at].id;
-    *out_reader = (struct ph_message_reader){.size = 0};
     struct ph_message_row row;
-    int result = ph_store_imap_uid_get(drop->mailboxes->db, id, &drop->mailbox.id, &row, err);
+    result = ph_store_imap_uid_get(drop->mailboxes->db, id, &drop->mailbox.id, &row, err);
     if (result == PH_ECORRUPT) {
         /* It is the database that is damaged: the message may be there once that is restored. */
         return ph_fail(err, PH_EUNAVAILABLE, "%s", err->text);

@@ -182,17 +182,21 @@ int ph_message_row_open(struct ph_mailboxes *mailboxes, struct ph_message_row *r
 }
 
 int ph_message_rows_open(struct ph_mailboxes *mailboxes, const struct ph_message_row *const *rows,
-                         unsigned count, struct ph_message_reader *readers, struct ph_error *err)
+                         unsigned count, enum ph_message_part part, struct ph_message_reader *readers,
+                         struct ph_error *err)
 {
     struct ph_blob_reader *parts[2 * PH_MESSAGES_AT_ONCE];
+    unsigned part_count = 0;
     int result = PH_OK;
     for (unsigned i = 0; i < count; i++) {
         int made = init_reader(rows[i], &readers[i], err);
         result = result == PH_OK ? made : result;
-        parts[2 * i] = &readers[i].header;
-        parts[2 * i + 1] = &readers[i].body;
+        parts[part_count++] = &readers[i].header;
+        if (part == PH_MESSAGE_WHOLE) {
+            parts[part_count++] = &readers[i].body;
+        }
     }
-    result = result == PH_OK ? ph_blob_open_first(mailboxes->blobs, parts, 2 * count, err) : result;
+    result = result == PH_OK ? ph_blob_open_first(mailboxes->blobs, parts, part_count, err) : result;
     for (unsigned i = 0; result != PH_OK && i < count; i++) {
         ph_message_close(&readers[i]);
     }

@@ -14,6 +14,7 @@
 
 #include "auth/auth.h"
 #include "mailbox/test_nodes.h"
+#include "store/imap_uid.h"
 #include "store/maildrop_node.h"
 #include "store/pop3_metadata.h"
 
@@ -322,6 +323,45 @@ static void retr_takes_two_statements_in_two_rounds(void **state)
     ph_buf_fini(&whole);
 }
 
+static int retrieve(struct ph_test_nodes *f, struct ph_maildrop *drop, size_t at, enum ph_message_part part)
+{
+    struct ph_message_reader reader;
+    int result = ph_maildrop_read(drop, at, part, &reader, &f->err);
+    assert_true(result != PH_OK || ph_uuid_eq(&reader.header.id.uuid, &drop->entries[at].id));
+    ph_message_close(&reader);
+    return result;
+}
+
+static void who_reads_one_after_the_next_has_eight_in_two_rounds(void **state)
+{
+    enum { COUNT = 1 + 2 * 8 };
+    struct ph_test_nodes *f = *state;
+    struct ph_db *db = f->mail.store.db;
+    struct ph_maildrop *drop;
+    for (size_t i = 0; i < COUNT; i++) {
+        ph_test_nodes_deliver(f);
+    }
+    assert_int_equal(ph_test_maildrop_open(f->mail.mailboxes, &drop), PH_OK);
+    for (enum ph_message_part part = PH_MESSAGE_WHOLE; part <= PH_MESSAGE_HEADER; part++) {
+        const uint64_t reads = ph_test_cost(db).reads;
+        const uint64_t rounds = ph_db_rounds(db);
+        for (size_t at = 0; at < COUNT; at++) {
+            assert_int_equal(retrieve(f, drop, at, part), PH_OK);
+        }
+        assert_int_equal(ph_db_rounds(db) - rounds, 3 * 2);
+        assert_int_equal(ph_test_cost(db).reads - reads, COUNT * 2);
+    }
+    /* One that is gone costs its neighbours nothing. */
+    struct ph_plan plan;
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_store_imap_uid_remove(&plan, &drop->entries[3].id, &f->inbox.id);
+    assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
+    for (size_t at = 0; at < 6; at++) {
+        assert_int_equal(retrieve(f, drop, at, PH_MESSAGE_WHOLE), at == 3 ? PH_EUNAVAILABLE : PH_OK);
+    }
+    ph_test_maildrop_quit(drop, NULL);
+}
+
 /* Rounds of a QUIT that deletes COUNT messages. */
 static uint64_t rounds_of(struct ph_test_nodes *f, size_t count)
 {
@@ -378,6 +418,7 @@ int main(void)
     const struct CMUnitTest of_ours[] = {
         TEST(what_is_listed_while_it_is_written_is_waited_for),
         TEST(retr_takes_two_statements_in_two_rounds),
+        TEST(who_reads_one_after_the_next_has_eight_in_two_rounds),
     };
 #undef TEST
     int failed = 0;

@@ -7,10 +7,10 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/content_ahead.h"
 #include "mailbox/history.h"
 #include "mailbox/message_summary.h"
 #include "mailbox/row_cache.h"
-#include "mailbox/view_ahead.h"
 #include "mailbox/view_session.h"
 #include "store/message.h"
 #include "store/message_listing.h"
@@ -42,7 +42,7 @@ struct ph_view_rows {
     struct ph_row_run *run; /* of a page from memory */
     struct ph_summary summary;
     bool has_summary;
-    struct ph_view_ahead ahead;
+    struct ph_content_ahead ahead;
 };
 
 int ph_view_rows_begin(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
@@ -74,7 +74,7 @@ void ph_view_rows_end(struct ph_view_rows **rows)
     if (one->has_summary) {
         ph_summary_fini(&one->summary);
     }
-    ph_view_ahead_fini(&one->ahead);
+    ph_content_ahead_fini(&one->ahead);
     ph_row_run_release(&one->run);
     ph_arena_fini(&one->arena);
     ph_view_list_unref(&one->list);
@@ -514,7 +514,7 @@ static void fetch_ahead(struct ph_view_rows *rows)
     unsigned count = 0;
     for (unsigned at = rows->page_at - 1; at < rows->page_count && count < PH_MESSAGES_AT_ONCE; at++) {
         const struct wanted *wanted = &rows->page[at];
-        if (wanted->is_there && !ph_view_ahead_fits(&wanted->row, &total)) {
+        if (wanted->is_there && !ph_content_ahead_fits(&wanted->row, &total)) {
             break;
         }
         if (wanted->is_there) {
@@ -522,7 +522,9 @@ static void fetch_ahead(struct ph_view_rows *rows)
         }
     }
     if (count > 1) {
-        ph_view_ahead_fetch(&rows->ahead, rows->session->mailboxes, list, count);
+        struct ph_error ignored = {0};
+        (void)ph_content_ahead_fetch(&rows->ahead, rows->session->mailboxes, list, count, PH_MESSAGE_WHOLE,
+                                     &ignored);
     }
 }
 
@@ -531,10 +533,10 @@ int ph_view_rows_open(struct ph_view_rows *rows, struct ph_view_row *row, enum p
 {
     struct ph_view_session *session = rows->session;
     if (part == PH_MESSAGE_WHOLE && session->mailboxes->has_nodes && !row->is_gone) {
-        bool is_here = ph_view_ahead_take(&rows->ahead, &row->message.id, out_reader);
+        bool is_here = ph_content_ahead_take(&rows->ahead, &row->message.id, out_reader);
         if (!is_here) {
             fetch_ahead(rows);
-            is_here = ph_view_ahead_take(&rows->ahead, &row->message.id, out_reader);
+            is_here = ph_content_ahead_take(&rows->ahead, &row->message.id, out_reader);
         }
         if (is_here) {
             tell_read(session, row);

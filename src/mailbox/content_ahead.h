@@ -5,12 +5,14 @@
  *
  * Memory: up to 128 KiB for a client that is reading, twice that while content is shared by header and body: no more than one large message holds.
  */
-#ifndef PH_MAILBOX_VIEW_AHEAD_H
-#define PH_MAILBOX_VIEW_AHEAD_H
+#ifndef PH_MAILBOX_CONTENT_AHEAD_H
+#define PH_MAILBOX_CONTENT_AHEAD_H
 
 #include "mailbox/mailbox-private.h"
 
-struct ph_view_ahead {
+enum { PH_CONTENT_AHEAD_OCTETS = 128 << 10 };
+
+struct ph_content_ahead {
     struct ph_uuid ids[PH_MESSAGES_AT_ONCE];
     struct ph_message_reader readers[PH_MESSAGES_AT_ONCE]; /* in the order of IDS */
     unsigned count;
@@ -19,14 +21,15 @@ struct ph_view_ahead {
 };
 
 /* Whether ROW, which would make TOTAL octets, may be fetched with others. */
-bool ph_view_ahead_fits(const struct ph_message_row *row, uint64_t *total);
-/* Opens the content of ROWS, COUNT up to PH_MESSAGES_AT_ONCE, in place of what was not taken. Where that fails there is none: who opens
+bool ph_content_ahead_fits(const struct ph_message_row *row, uint64_t *total);
+/* Opens PART of ROWS, COUNT up to PH_MESSAGES_AT_ONCE, in place of what was not taken. Where that fails there is none: who opens
  * each by itself finds which one it was, and nothing more is fetched until he has come past them. */
-void ph_view_ahead_fetch(struct ph_view_ahead *ahead, struct ph_mailboxes *mailboxes,
-                         const struct ph_message_row *const *rows, unsigned count);
+int ph_content_ahead_fetch(struct ph_content_ahead *ahead, struct ph_mailboxes *mailboxes,
+                           const struct ph_message_row *const *rows, unsigned count,
+                           enum ph_message_part part, struct ph_error *err);
 /* The reader of the message ID, from then on the caller's. Those before it are closed. */
-bool ph_view_ahead_take(struct ph_view_ahead *ahead, const struct ph_uuid *id,
-                        struct ph_message_reader *out_reader);
-void ph_view_ahead_fini(struct ph_view_ahead *ahead);
+bool ph_content_ahead_take(struct ph_content_ahead *ahead, const struct ph_uuid *id,
+                           struct ph_message_reader *out_reader);
+void ph_content_ahead_fini(struct ph_content_ahead *ahead);
 
 #endif
