@@ -10,6 +10,7 @@ STEPS = (
 )  # fmt: skip
 # What is wanted: throughput at saturation, times that of lwt; and the CPU of one node.
 TIMES = {"1": 6, "20": 10}
+TIMES_JAMES = 3
 DELIVERY_MS, SESSION_MS = (0.6, 2), (0.5, 3)
 
 
@@ -65,6 +66,13 @@ def saturation_table(results):
     return markdown(head, rows)
 
 
+def beside_james(results):
+    """Sentences on profile deferred against the rows that James wants, where both ran."""
+    return [f"With {delay} ms, `deferred` takes {rate(one['deferred']['saturation']) / rate(one['lwt-free+james']['saturation']):.1f} "
+            f"times as many as `lwt-free+james`; {TIMES_JAMES} are wanted."
+            for delay, one in results["delays"].items() if {"deferred", "lwt-free+james"} <= set(one)]  # fmt: skip
+
+
 def statements_table(results):
     """Of the fixed rate: how often each was sent for a mail that was accepted, and how long it took on average."""
     found = profiles_of(results)
@@ -112,7 +120,7 @@ def alone_tables(results):
 
 
 def is_whole(results):
-    return set(results["delays"]) == {"1", "20"} and all(len(one) == 2 for one in results["delays"].values()) and "alone" in results
+    return set(results["delays"]) == {"1", "20"} and all({"lwt", "lwt-free"} <= set(one) for one in results["delays"].values()) and "alone" in results
 
 
 def as_text(results):
@@ -155,6 +163,8 @@ def circumstances(results):
                   f"{options['rate']} mails of 2 KB a second offered for {options['seconds']} s by "
                   f"{options.get('offering', options['connections'])} connections, then {options['saturation']} s as fast as "
                   f"they go by {options['connections']}.")  # fmt: skip
+        if options["lwt_seconds"] != options["seconds"]:
+            about += f" Profile `lwt` had the fixed rate for {options['lwt_seconds']} s."
     return about
 
 
@@ -163,7 +173,7 @@ def record(results, docs, section):
     if results["delays"]:
         image = f"performance-{section}.svg"
         plot(results, docs / image)
-        body += ["At the fixed rate:", mission_table(results), "At saturation:", saturation_table(results),
+        body += ["At the fixed rate:", mission_table(results), "At saturation:", saturation_table(results), *beside_james(results),
                  f"![Throughput and latency of the profiles]({image})", steps_table(results), statements_table(results)]  # fmt: skip
     body += [deletions_table(results)] if section == "deletions" else alone_tables(results)
     path = docs / "performance.md"

@@ -237,19 +237,20 @@ def compare(accepted_path, found_path):
 
 
 def run_profiles(cluster, options, directory, release):
-    """{profile: results} on a cluster that runs."""
+    """{profile: results} on a cluster that runs. Profile lwt is last: Cassandra goes on with its rounds of Paxos long after it."""
     results = {}
-    for profile in options.profiles:
+    for profile in sorted(options.profiles, key=lambda name: name == "lwt"):
+        seconds = options.lwt_seconds if profile == "lwt" else options.seconds
         before = cluster.paxos_writes()
         with Trial(cluster, profile, options.posthouse, directory, release) as trial:
-            trial.warm_up(options.warm_up)
+            trial.warm_up(max(1, options.warm_up // (3 if results else 1)))
             results[profile] = {
-                "mission": trial.mission(options.rate, options.seconds, options.offering),
+                "mission": trial.mission(options.rate, seconds, options.offering),
                 "saturation": trial.saturation(options.saturation, options.connections),
             }
         results[profile]["paxos_writes"] = cluster.paxos_writes() - before
         results[profile]["cassandra_mib"] = cluster.memory_mib()
-    return results
+    return {profile: results[profile] for profile in options.profiles}
 
 
 def run_alone(cluster, options, directory, release):
