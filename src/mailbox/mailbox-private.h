@@ -55,7 +55,7 @@ struct ph_mailboxes {
     bool has_vault;
     struct ph_removals removals;
     atomic_uint last_uid_validity;
-    atomic_uint_fast64_t allot_after_us; /* monotonic: numbers could not be given a moment ago */
+    atomic_uint_fast64_t warn_after_us; /* monotonic: the log was told that numbers wait */
 };
 
 /* Finds USER's mailbox NAME (canonical). An INBOX that has no row yet has its id all the same, and *OUT_EXISTS says

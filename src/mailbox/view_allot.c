@@ -20,7 +20,8 @@ enum {
     CHANGES_MAX = 5000, /* more are not read one by one */
     PAUSE_DOUBLINGS = 6,
 };
-/* After it was found that nobody can give numbers now: what came waits, and nobody who looks waits with it. */
+/* After it was found that a mailbox cannot be given numbers now: what came waits, and nobody who looks waits with it. That says nothing
+ * of other mailboxes, which have other replicas and other rows. */
 static const uint64_t AGAIN_US = 5ULL * 1000 * 1000;
 /* What was deleted for longer lies below a floor, if it was much. */
 static const uint64_t FLOOR_US = 600ULL * 1000 * 1000;
@@ -382,9 +383,28 @@ static void show_without_numbers(struct looking *looking, const struct ph_allott
     }
 }
 
-static bool can_allot(struct ph_mailboxes *mailboxes)
+static int check_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err)
 {
-    return ph_mono_us(mailboxes->clock) >= atomic_load(&mailboxes->allot_after_us);
+    return ph_mono_us(mailboxes->clock) >= atomic_load(&view->allot_after_us)
+               ? PH_OK
+               : ph_fail(err, PH_EUNAVAILABLE, "the mailbox could not be given numbers a moment ago");
+}
+
+/* With the link down it is all mailboxes: the log hears of one at a time. */
+static void begin_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, const struct ph_error *why)
+{
+    uint64_t now_us = ph_mono_us(mailboxes->clock);
+    if (now_us < atomic_load(&view->allot_after_us)) {
+        return;
+    }
+    atomic_store(&view->allot_after_us, now_us + AGAIN_US);
+    if (now_us >= atomic_load(&mailboxes->warn_after_us)) {
+        struct ph_log_line line;
+        atomic_store(&mailboxes->warn_after_us, now_us + AGAIN_US);
+        ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "numbers-wait");
+        ph_log_error(&line, why);
+        ph_log_end(&line);
+    }
 }
 
 enum outcome { SETTLED, HAS_MORE, IS_BEHIND, WAS_LATE };
@@ -424,7 +444,8 @@ static enum outcome settle(struct looking *looking)
                                .since_ms = later(looking->known.since_ms, looking->passed_ms),
                                .floor = looking->floor};
     struct ph_error err = {0};
-    int result = can_allot(mailboxes) ? ph_allot(allot, &err) : PH_EUNAVAILABLE;
+    int result = check_wait(mailboxes, looking->view, &err);
+    result = result == PH_OK ? ph_allot(allot, &err) : result;
     if (result == PH_OK) {
         looking->has_last_everywhere = true;
         if (allot->now.batch_count > 0) {
@@ -440,13 +461,7 @@ static enum outcome settle(struct looking *looking)
     if (result == PH_ECONFLICT) {
         return WAS_LATE;
     }
-    if (can_allot(mailboxes)) {
-        struct ph_log_line line;
-        ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "numbers-wait");
-        ph_log_error(&line, &err);
-        ph_log_end(&line);
-        atomic_store(&mailboxes->allot_after_us, ph_mono_us(mailboxes->clock) + AGAIN_US);
-    }
+    begin_wait(mailboxes, looking->view, &err);
     show_without_numbers(looking, named, named_count);
     return SETTLED;
 }

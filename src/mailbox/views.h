@@ -38,6 +38,7 @@ struct ph_view {
     unsigned users;
     size_t counted_bytes; /* while nobody uses it */
     struct ph_uuid mailbox;
+    atomic_uint_fast64_t allot_after_us; /* monotonic: numbers could not be given a moment ago */
 
     pthread_mutex_t lock; /* for all below */
     pthread_cond_t loaded;

@@ -4,6 +4,8 @@ promises is in test_imap.py, what delivery and POP3 cost in test_budgets.py."""
 
 import contextlib
 import itertools
+import re
+import uuid
 
 import pytest
 from one_node import DOMAIN
@@ -89,6 +91,23 @@ def test_thousands_of_messages_get_their_numbers(server):
     account = new_account(server)
     account.deliver(*[SMALL] * 2300)
     assert uids(account) == list(range(1, 2301))
+
+
+def status(account, item):
+    with Client(account.server.address("imap"), account.user, account.password) as client:
+        client.command(b"STATUS INBOX (%s)" % item)
+        return re.search(rb"([-\w]+)\)", client.lines[0].octets).group(1).decode()
+
+
+def test_a_mailbox_that_gets_no_numbers_holds_up_no_other(server, session):
+    full, other = new_account(server), new_account(server)
+    full.deliver(SMALL)
+    session.execute(f"UPDATE {server.config['cassandra']['keyspace']}.messageIdTable SET imapUid = %s WHERE mailboxId = %s AND uid = %s",
+                    [2**32 - 2, uuid.UUID(status(full, b"MAILBOXID")), -(2**63)])  # fmt: skip
+    full.deliver(SMALL)
+    other.deliver(SMALL)
+    assert uids(full) == [1] and server.events("numbers-wait")
+    assert uids(other) == [1]
 
 
 @pytest.fixture
