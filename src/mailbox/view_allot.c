@@ -362,25 +362,27 @@ static size_t find_open(struct looking *looking, struct ph_allotted **out_named,
 }
 
 /* Nobody can give numbers now: flags and deletions show all the same, and what came has to wait. */
-static void show_without_numbers(struct looking *looking, const struct ph_allotted *named, size_t count)
+static int show_without_numbers(struct looking *looking, struct ph_error *err)
 {
+    struct ph_allotted *named;
+    bool has_new;
+    size_t count = find_open(looking, &named, &has_new);
     uint64_t *keys = ph_arena_alloc(&looking->arena, (count + 1) * sizeof *keys);
     struct ph_allot_rows rows;
-    struct ph_error ignored = {0};
     for (size_t i = 0; i < count; i++) {
         keys[i] = named[i].key;
     }
-    if (read_keys(looking, keys, count, &rows, &ignored) != PH_OK) {
-        return;
-    }
-    for (size_t i = 0; i < count; i++) {
+    int result = read_keys(looking, keys, count, &rows, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
         const struct ph_allotment_row *row = ph_allot_rows_find(&rows, keys[i]);
+        const struct ph_view_message *shown = ph_view_list_get(looking->list, named[i].uid);
         if (row == NULL) {
             take_away(looking, named[i].uid, keys[i]);
-        } else if (!row->is_mark && row->uid != 0 && row->uid < looking->known.uid_next) {
-            put(looking, &row->message, row->uid, row->message.modseq);
+        } else if (!row->is_mark && shown != NULL) {
+            put(looking, &row->message, shown->uid, shown->modseq);
         }
     }
+    return result;
 }
 
 static int check_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err)
@@ -407,7 +409,7 @@ static void begin_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, con
     }
 }
 
-enum outcome { SETTLED, HAS_MORE, IS_BEHIND, WAS_LATE };
+enum outcome { SETTLED, HAS_MORE, HAS_TO_WAIT, IS_BEHIND, WAS_LATE };
 
 /* All that is left below the floor was in every datacenter when that was raised: it has its numbers now, and nothing comes there without a
  * mark above. */
@@ -462,8 +464,7 @@ static enum outcome settle(struct looking *looking)
         return WAS_LATE;
     }
     begin_wait(mailboxes, looking->view, &err);
-    show_without_numbers(looking, named, named_count);
-    return SETTLED;
+    return HAS_TO_WAIT;
 }
 
 static void pause_after(unsigned tries)
@@ -494,8 +495,9 @@ static int look(struct looking *looking, bool is_new, struct ph_error *err)
         is_new = outcome == HAS_MORE && looking->has_strays;
         looking->counter = looking->known.modseq;
         looking->since_ms = looking->known.since_ms;
-        if (outcome >= IS_BEHIND && ++tries == TRIES_MAX) {
-            return PH_OK; /* others do it all the time; the next look goes on */
+        /* The second: others do it all the time, and the next look goes on. */
+        if (outcome == HAS_TO_WAIT || (outcome >= IS_BEHIND && ++tries == TRIES_MAX)) {
+            return show_without_numbers(looking, err);
         }
         if (outcome == WAS_LATE) {
             pause_after(tries);
@@ -548,8 +550,8 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view, 
     pthread_mutex_lock(&view->lock);
     if (result == PH_OK) {
         take_list(view, looking);
-        view->looked_us = view->is_doubtful ? 0 : ph_mono_us(mailboxes->clock);
     }
+    view->looked_us = view->is_doubtful || result != PH_OK ? 0 : ph_mono_us(mailboxes->clock);
     view->state = result == PH_OK || was_ready ? PH_VIEW_READY : PH_VIEW_ABSENT;
     ph_view_list_unref(&looking->list);
     ph_arena_fini(&looking->arena);

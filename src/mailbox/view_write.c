@@ -536,6 +536,10 @@ void ph_view_expunge(struct ph_view_session *session, const struct ph_uid_range 
 {
     begin(write);
     int result = check(session, PH_RIGHT_EXPUNGE, &write->error);
+    if (result == PH_OK && session->mailboxes->is_deferred) {
+        /* The look behind a STORE of \Deleted may have failed. */
+        result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_RECENT, &write->error);
+    }
     if (result != PH_OK) {
         refuse(write, result);
         return;
