@@ -257,6 +257,12 @@ static uint64_t later(uint64_t one_ms, uint64_t other_ms)
     return one_ms > other_ms ? one_ms : other_ms;
 }
 
+/* A day ahead, as mailbox/allot.c has it. */
+static uint64_t last_key(const struct ph_mailboxes *mailboxes)
+{
+    return ph_allotment_key(ph_real_us(mailboxes->clock) + 86400ULL * 1000 * 1000);
+}
+
 static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
 {
     looking->rows = (struct ph_allot_rows){.arena = &looking->arena};
@@ -277,8 +283,7 @@ static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
     struct ph_db_read reads[PH_LIST_FLOOR_READS + 1];
     /* The last batch that is known, too, where it is not known to be in every datacenter: who allots sees to that first. */
     bool wants_last = looking->counter > 0 && !looking->has_last_everywhere;
-    /* A day ahead, as mailbox/allot.c has it. */
-    uint64_t last = since_us == 0 ? INT64_MAX : ph_allotment_key(now_us + 86400ULL * 1000 * 1000);
+    uint64_t last = since_us == 0 ? INT64_MAX : last_key(looking->mailboxes);
     reads[0] = ph_store_allotment_read(mailbox, looking->counter - (wants_last ? 1 : 0), false, own);
     size_t count =
         1 + ph_store_list_reads(mailbox, &looking->floor, since_us == 0 ? 1 : ph_allotment_key(since_us),
@@ -556,6 +561,55 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view, 
     ph_view_list_unref(&looking->list);
     ph_arena_fini(&looking->arena);
     free(looking);
+    return result;
+}
+
+/* ---- For who changes on condition ---- */
+
+struct asking {
+    struct ph_allot_rows *changed;
+    uint64_t modseq;
+};
+
+static int take_mark(const struct ph_allotment_row *row, void *ctx, struct ph_error *err)
+{
+    struct asking *asking = ctx;
+    if (!row->is_mark || (row->is_counted && row->message.modseq <= asking->modseq)) {
+        return PH_OK;
+    }
+    struct ph_allotted *named;
+    size_t count = ph_allotted_decode(row->changes, asking->changed->arena, &named);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        const struct ph_allotment_row message = {.message.uid = named[i].key};
+        result = ph_allot_rows_add(&message, asking->changed, err);
+    }
+    return result;
+}
+
+static int take_marks(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    (void)index;
+    return ph_store_allotment_list_take(rows, take_mark, ctx, err);
+}
+
+/* A mark is on a quorum of its datacenter before anything that it is about is written; those that are older than what is read here were counted
+ * by batches that the view has. */
+int ph_view_find_marked(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t modseq,
+                        struct ph_allot_rows *changed, struct ph_error *err)
+{
+    pthread_mutex_lock(&view->lock);
+    uint64_t since_us = later(view->since_ms, view->passed_ms) * 1000;
+    pthread_mutex_unlock(&view->lock);
+    struct asking asking = {changed, modseq};
+    struct ph_value params[3];
+    const struct ph_db_read read = ph_store_allotment_list(
+        &view->mailbox, since_us == 0 ? 1 : ph_allotment_key(since_us), last_key(mailboxes), true, params);
+    int result = check_wait(mailboxes, view, err);
+    if (result == PH_OK) {
+        result = ph_db_query_each(mailboxes->db, &read, 1, NULL, take_marks, &asking, err);
+    }
+    ph_allot_rows_sort(changed);
     return result;
 }
 

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "mailbox/allot.h"
 #include "mailbox/expunge_log.h"
 #include "mailbox/flag_words.h"
 #include "mailbox/history.h"
@@ -30,6 +31,7 @@ struct change {
     struct ph_arena arena; /* of the plan */
     struct ph_plan plan;
     struct ph_view_flag_change flags; /* of a store; its keywords are memory's */
+    struct ph_allot_rows marked;      /* changed since, whatever MODSEQ the view has; the arena's */
     unsigned rights;
     bool only_deleted;
     uint32_t *uids; /* all that are to be changed, by UID */
@@ -298,6 +300,17 @@ uint64_t ph_view_count_changes(struct ph_view_session *session)
                : 0;
 }
 
+/* For UNCHANGEDSINCE: a change that has no MODSEQ yet is a change. */
+static int find_changed(struct change *change, struct ph_error *err)
+{
+    struct ph_view_session *session = change->session;
+    change->marked.arena = &change->arena;
+    int result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, err);
+    return result == PH_OK ? ph_view_find_marked(session->mailboxes, session->view,
+                                                 change->flags.unchanged_since, &change->marked, err)
+                           : result;
+}
+
 /* By ids, as everybody does there. */
 static void store_deferred(struct change *change)
 {
@@ -346,7 +359,8 @@ static int pick_for_store(const struct ph_view_message *seen, const struct ph_vi
     if (now == NULL) {
         return PH_OK;
     }
-    if (change->flags.has_unchanged_since && now->modseq > change->flags.unchanged_since) {
+    if (change->flags.has_unchanged_since && (now->modseq > change->flags.unchanged_since ||
+                                              ph_allot_rows_find(&change->marked, now->key) != NULL)) {
         add_modified(change->write, seen->uid);
     } else {
         keep_uid(change, seen->uid);
@@ -457,7 +471,7 @@ void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *u
     change->build = build_store;
     bool is_deferred = session->mailboxes->is_deferred;
     if (is_deferred && flags->has_unchanged_since) {
-        result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, &write->error);
+        result = find_changed(change, &write->error);
     }
     (void)ph_view_pick(session, uids, count, pick_for_store, change);
     if (result != PH_OK) {

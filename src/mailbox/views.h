@@ -16,6 +16,7 @@
 #include "mailbox/news.h"
 #include "mailbox/view_list.h"
 
+struct ph_allot_rows;
 struct ph_views;
 
 /* IS_DEFERRED: as the store (db/db.h). */
@@ -86,6 +87,11 @@ int ph_views_load(struct ph_mailboxes *mailboxes, struct ph_view *view, struct p
  * given up meanwhile. Blocking. */
 int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
                           struct ph_error *err) PH_MUST_USE;
+
+/* There too: adds to CHANGED, by their keys alone, the messages that were changed after MODSEQ in whichever datacenter, as far as VIEW
+ * may not say so yet. Fails unless all datacenters answer. Blocking. */
+int ph_view_find_marked(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t modseq,
+                        struct ph_allot_rows *changed, struct ph_error *err) PH_MUST_USE;
 
 enum ph_views_look {
     PH_VIEWS_LOOK_RECENT, /* not if somebody has looked within half of the interval */

@@ -5,10 +5,12 @@ promises is in test_imap.py, what delivery and POP3 cost in test_budgets.py."""
 import contextlib
 import itertools
 import re
+import struct
+import time
 import uuid
 
 import pytest
-from one_node import DOMAIN
+from one_node import DOMAIN, key_of
 from test_budgets import SMALL, Costs
 
 from support.account import Account
@@ -108,6 +110,19 @@ def test_a_mailbox_that_gets_no_numbers_holds_up_no_other(server, session):
     other.deliver(SMALL)
     assert uids(full) == [1] and server.events("numbers-wait")
     assert uids(other) == [1]
+
+
+def test_a_change_that_is_not_counted_yet_is_a_change(server, session):
+    """Its mark does not say that all is written."""
+    account = new_account(server)
+    account.deliver(SMALL, SMALL)
+    table, mailbox = f"{server.config['cassandra']['keyspace']}.messageIdTable", uuid.UUID(status(account, b"MAILBOXID"))
+    key = session.execute(f"SELECT uid FROM {table} WHERE mailboxId = %s AND uid > 0", [mailbox]).one().uid
+    session.execute(f"INSERT INTO {table} (mailboxId, uid, changes) VALUES (%s, %s, %s)",
+                    [mailbox, key_of(time.time()), struct.pack(">BQI", 0, key, 0)])  # fmt: skip
+    with look(account) as client:
+        assert client.command(b"STORE 1:2 (UNCHANGEDSINCE %d) +FLAGS (tea)" % client.mailbox.highest_modseq).startswith(b"[MODIFIED 1]")
+        assert [message.flags for message in client.mailbox.messages] == [set(), {b"tea"}]
 
 
 @pytest.fixture
