@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "mailbox/allot.h"
 #include "mailbox/flag_words.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/news.h"
@@ -89,6 +90,45 @@ static int finish_batch(struct flagging *f, struct batch *batch, struct ph_plan 
     return result;
 }
 
+/* ---- What broke off ---- */
+
+static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    (void)index;
+    return ph_store_allotment_list_take(rows, ph_allot_rows_add, ctx, err);
+}
+
+/* Who died between truth and projection left a change that nobody is shown, and his client asks for it again. So where the truth
+ * is as it is wanted, what is to be done goes by the projection. */
+static int go_by_listed(struct flagging *f, struct ph_message_state *states, size_t count,
+                        struct ph_error *err)
+{
+    uint64_t *keys = ph_arena_alloc(&f->arena, count * sizeof *keys);
+    size_t key_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct ph_flag_change change;
+        if (states[i].exists && states[i].row.has_uid && !find_change(f, &states[i], &change)) {
+            keys[key_count++] = states[i].row.uid;
+        }
+    }
+    if (key_count == 0) {
+        return PH_OK;
+    }
+    struct ph_allot_rows rows = {.arena = &f->arena};
+    const struct ph_db_read read = ph_store_allotment_list_of(f->mailbox, keys, key_count, false, &f->arena);
+    int result = ph_db_query_each(f->mailboxes->db, &read, 1, NULL, take_listed, &rows, err);
+    ph_allot_rows_sort(&rows);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        const struct ph_allotment_row *listed =
+            states[i].exists ? ph_allot_rows_find(&rows, states[i].row.uid) : NULL;
+        if (listed != NULL && !listed->is_mark) {
+            states[i].kept.flags = listed->message.flags;
+            states[i].kept.keywords = listed->message.keywords;
+        }
+    }
+    return result;
+}
+
 /* ---- A plan's worth ---- */
 
 /* Of random length, or who was second would be so again. */
@@ -114,6 +154,9 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, size_t cou
         ph_arena_reset(&f->arena);
         ph_plan_init(&plan, &f->arena);
         result = ph_store_message_state_get(f->mailboxes->db, f->mailbox, ids, count, &f->arena, states, err);
+        if (result == PH_OK && f->mailboxes->is_deferred) {
+            result = go_by_listed(f, states, count, err);
+        }
         struct batch batch = {
             .slots = ph_arena_alloc(&f->arena, 2 * count * sizeof *batch.slots),
             .items = ph_arena_alloc(&f->arena, count * sizeof *batch.items),
