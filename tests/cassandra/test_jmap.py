@@ -20,7 +20,7 @@ LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
              for protocol, tls in (("lmtp", "none"), ("pop3", "starttls"), ("jmap", "none"))]  # fmt: skip
 
 
-@pytest.mark.parametrize("kind", ["lwt-free own", "lwt-free shared", "lwt own", "lwt shared"])
+@pytest.mark.parametrize("kind", ["lwt-free own", "lwt-free shared", "deferred own", "lwt own", "lwt shared"])
 def test_mail_by_jmap(make_keyspace, kind):
     profile, owner = kind.split()
     settings = make_keyspace(profile=profile, shared_with_james=owner == "shared")
@@ -75,14 +75,15 @@ def test_mail_by_jmap(make_keyspace, kind):
         client.quit()
 
 
-@pytest.mark.parametrize("profile", ["lwt-free", "lwt"])
+@pytest.mark.parametrize("profile", ["lwt-free", "deferred", "lwt"])
 def test_a_copy_that_is_kept_by_changes(make_keyspace, profile):
     with Server(make_keyspace(profile=profile), listeners=LISTENERS) as server:
         server.domain_add(DOMAIN)
         account = Account(server, f"copy@{DOMAIN}", PASSWORD)
         server.user_add(account.user, PASSWORD)
-        with Jmap(server.address("jmap", "none"), account.user, account.password) as jmap:
+        with Jmap(server.address("jmap", "none"), account.user, account.password) as jmap, Costs(server).of() as cost:
             change_at_random(jmap, account.deliver, profile, 50)
+        assert profile == "lwt" or cost.conditional == 0, cost.names
 
 
 class Wanderer(Jmap):
@@ -98,7 +99,7 @@ class Wanderer(Jmap):
         return super().http(*arguments, **options)
 
 
-@pytest.mark.parametrize("kind", ["lwt-free own", "lwt-free shared", "lwt own"])
+@pytest.mark.parametrize("kind", ["lwt-free own", "lwt-free shared", "deferred own", "lwt own"])
 def test_any_server_tells_what_changed(make_keyspace, kind):
     settings = make_keyspace(profile=kind.split()[0], shared_with_james=kind.endswith("shared"))
     with Server(settings, listeners=LISTENERS) as one, Server(settings, listeners=LISTENERS) as other:
@@ -122,7 +123,7 @@ def test_any_server_tells_what_changed(make_keyspace, kind):
                 jmap.call("Email/changes", sinceState=state)
 
 
-@pytest.mark.parametrize("profile", ["lwt-free", "lwt"])
+@pytest.mark.parametrize("profile", ["lwt-free", "deferred", "lwt"])
 def test_a_list_is_three_rounds(make_keyspace, profile):
     """However many mailboxes there are, and wherever the messages lie: what they are called, what is in them, rows."""
     with Server(make_keyspace(profile=profile), listeners=LISTENERS) as server:
@@ -142,7 +143,7 @@ def test_a_list_is_three_rounds(make_keyspace, profile):
             for _ in range(60):
                 with Costs(server).of() as cost:
                     jmap.request(calls)
-                if profile == "lwt-free" or "MESSAGE_ID_VIEW" not in cost.names:
+                if profile != "lwt" or "MESSAGE_ID_VIEW" not in cost.names:
                     break
                 time.sleep(1)
             time.sleep(10.5)  # what others share is not known any more
@@ -165,10 +166,13 @@ BUDGETS = {
     "Email/set": (9, 6),
     "Email/set destroy": (16, 12),
 }
+# In profile deferred a mark is written before a change, and behind it.
+WITH_MARKS = {"Email/set": (11, 8), "Email/set destroy": (18, 14)}
 
 
-def test_what_a_method_costs(make_keyspace):
-    with Server(make_keyspace(profile="lwt-free"), listeners=LISTENERS) as server:
+@pytest.mark.parametrize("profile", ["lwt-free", "deferred"])
+def test_what_a_method_costs(make_keyspace, profile):
+    with Server(make_keyspace(profile=profile), listeners=LISTENERS) as server:
         server.domain_add(DOMAIN)
         account = Account(server, f"costs@{DOMAIN}", PASSWORD)
         server.user_add(account.user, PASSWORD)
@@ -194,5 +198,6 @@ def test_what_a_method_costs(make_keyspace):
                     [[answered, _, _]] = jmap.request([[name.split()[0], {"accountId": own, **given}, "0"]])["methodResponses"]
                 assert answered == name.split()[0] and cost.conditional == 0
                 found[name] = (cost.count, cost.rounds, cost.names)
-    over = {name: cost for name, cost in found.items() if cost[0] > BUDGETS[name][0] or cost[1] > BUDGETS[name][1]}
+    budgets = {**BUDGETS, **(WITH_MARKS if profile == "deferred" else {})}
+    over = {name: cost for name, cost in found.items() if cost[0] > budgets[name][0] or cost[1] > budgets[name][1]}
     assert not over, over
