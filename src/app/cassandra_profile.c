@@ -9,10 +9,12 @@
 #include "app/cassandra.h"
 #include "app/layers.h"
 #include "db/cassandra/profile.h"
+#include "store/allotment.h"
 #include "task/rekey.h"
 
 enum { TEXT_BYTES = 512 };
 static const uint64_t SAY_MS = 5000;
+static const uint64_t CLOCKS_APART_MS = 60000;
 
 struct saying {
     void (*each)(const char *text, const char *statement, void *ctx);
@@ -113,6 +115,20 @@ static int rekey(const struct ph_config *config, struct ph_cql_session *session,
     return result;
 }
 
+/* Other profiles leave no marks of what they delete (mailbox/allot.h). Before the change, so that none is without it. */
+static int note_beginning(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                          struct ph_error *err)
+{
+    struct ph_cassandra_remembered before;
+    char number[24];
+    int result = ph_cassandra_remembered_read(session, keyspace->name, &before, err);
+    if (result != PH_OK || !before.is_there || before.is_shared || before.profile == PH_CASSANDRA_DEFERRED) {
+        return result;
+    }
+    snprintf(number, sizeof number, "%" PRIu64, ph_real_us(&ph_clock_system) / 1000 + CLOCKS_APART_MS);
+    return ph_cassandra_setting_put(session, keyspace->name, PH_ALLOTMENT_BEGUN, number, err);
+}
+
 int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_session *session,
                              const struct ph_app_schema_request *request,
                              void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
@@ -125,7 +141,13 @@ int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_sessi
     if (request->is_dry_run) {
         return look(session, &request->keyspace, &saying, err);
     }
-    int result = ph_cassandra_profile_change(session, &request->keyspace, &done, err);
+    int result = request->keyspace.profile == PH_CASSANDRA_DEFERRED
+                     ? note_beginning(session, &request->keyspace, err)
+                     : PH_OK;
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_cassandra_profile_change(session, &request->keyspace, &done, err);
     say_findings(&saying, &done);
     ph_schema_findings_free(&done);
     if (result == PH_OK) {

@@ -84,10 +84,11 @@ bool ph_allot_is_due(const struct ph_allotment_row *mark, uint64_t now_us)
            (mark->is_over || ph_allotment_key_us(mark->message.uid) + SETTLED_US < now_us);
 }
 
-bool ph_allot_is_outdated(const struct ph_allotment *known, uint64_t now_us)
+bool ph_allot_is_outdated(const struct ph_mailboxes *mailboxes, const struct ph_allotment *known)
 {
     const uint64_t kept_ms = (PH_ALLOTMENT_DAYS - 1) * 86400ULL * 1000;
-    return known->modseq != 0 && known->made_ms + kept_ms < now_us / 1000;
+    return known->made_ms < mailboxes->deferred_since_ms ||
+           (known->modseq != 0 && known->made_ms + kept_ms < ph_real_us(mailboxes->clock) / 1000);
 }
 
 /* ---- What every datacenter has ---- */
@@ -361,11 +362,12 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, str
 {
     uint64_t now_us = ph_real_us(allot->mailboxes->clock);
     struct building building = {.allot = allot, .looking = looking, .first_left = UINT64_MAX};
-    bool is_outdated = ph_allot_is_outdated(allot->known, now_us);
+    bool is_outdated = ph_allot_is_outdated(allot->mailboxes, allot->known);
+    uint64_t begun_ms = allot->mailboxes->deferred_since_ms;
     struct ph_allotment after = {.modseq = allot->now.modseq + (is_outdated ? 2 : 1),
                                  .uid_next = allot->now.uid_next,
                                  .since_ms = settled_ms(looking, now_us),
-                                 .made_ms = now_us / 1000};
+                                 .made_ms = now_us / 1000 > begun_ms ? now_us / 1000 : begun_ms};
     struct ph_plan whole;
     ph_plan_init(&building.plan, allot->arena);
     ph_plan_init(&whole, allot->arena);
@@ -412,7 +414,8 @@ int ph_allot(struct ph_allot *allot, struct ph_error *err)
     }
     allot->now.batch_count = 0;
     allot->has_more = looking.is_cut;
-    return result == PH_OK ? make_batch(allot, &looking, err) : result;
+    bool never_had_mail = known->modseq == 0 && allot->rows.count == 0 && allot->now.uid_next == 1;
+    return result == PH_OK && !never_had_mail ? make_batch(allot, &looking, err) : result;
 }
 
 /* ---- Marks ---- */

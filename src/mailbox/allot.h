@@ -59,9 +59,10 @@ bool ph_allot_is_stray(const struct ph_allotment_row *row, const struct ph_allot
 /* Whether a mark is to be counted. */
 bool ph_allot_is_due(const struct ph_allotment_row *mark, uint64_t now_us);
 
-/* Whether marks that nobody counted may have gone since the last batch: they are kept for PH_ALLOTMENT_DAYS. Then the mailbox is read anew,
- * and the next batch leaves a MODSEQ out, by which all others know that they have to, and mail programs that were away. */
-bool ph_allot_is_outdated(const struct ph_allotment *known, uint64_t now_us);
+/* Whether marks that nobody counted may have gone since the last batch, for they are kept for PH_ALLOTMENT_DAYS, or were never written,
+ * under another profile. Then the mailbox is read anew, and the next batch leaves a MODSEQ out, by which all others know that they have to,
+ * and mail programs that were away. */
+bool ph_allot_is_outdated(const struct ph_mailboxes *mailboxes, const struct ph_allotment *known);
 
 struct ph_allot {
     struct ph_mailboxes *mailboxes;

@@ -55,6 +55,7 @@ struct ph_mailboxes {
     bool has_vault;
     struct ph_removals removals;
     atomic_uint last_uid_validity;
+    uint64_t deferred_since_ms;         /* before that the keyspace had another profile; 0: never */
     atomic_uint_fast64_t warn_after_us; /* monotonic: the log was told that numbers wait */
 };
 

@@ -29,6 +29,7 @@
 #include "mailbox/vault.h"
 #include "mailbox/views.h"
 #include "store/acl.h"
+#include "store/allotment.h"
 #include "store/annotation.h"
 #include "store/message_id.h"
 #include "store/pop3_floor.h"
@@ -68,6 +69,9 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->db = options->db;
     mailboxes->clock = options->clock;
     int result = ph_uid_validity_start(mailboxes, err);
+    if (result == PH_OK && mailboxes->is_deferred) {
+        result = ph_store_allotment_begun(options->db, &mailboxes->deferred_since_ms, err);
+    }
     if (result == PH_OK && options->keeps_floors && mailboxes->has_nodes) {
         const struct ph_floors_options floors = {
             .mailboxes = mailboxes,

@@ -263,6 +263,12 @@ static uint64_t last_key(const struct ph_mailboxes *mailboxes)
     return ph_allotment_key(ph_real_us(mailboxes->clock) + 86400ULL * 1000 * 1000);
 }
 
+static bool is_outdated(const struct looking *looking)
+{
+    bool never_had_mail = looking->known.modseq == 0 && looking->has_last_everywhere;
+    return !never_had_mail && ph_allot_is_outdated(looking->mailboxes, &looking->known);
+}
+
 static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
 {
     looking->rows = (struct ph_allot_rows){.arena = &looking->arena};
@@ -289,7 +295,7 @@ static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
         1 + ph_store_list_reads(mailbox, &looking->floor, since_us == 0 ? 1 : ph_allotment_key(since_us),
                                 last, false, &looking->arena, reads + 1);
     result = ph_db_query_each(looking->mailboxes->db, reads, count, NULL, take_own, looking, err);
-    if (result == PH_OK && ph_allot_is_outdated(&looking->known, now_us)) {
+    if (result == PH_OK && is_outdated(looking)) {
         return ph_fail(err, PH_ELIMIT, "marks may be missing");
     }
     return result == PH_OK ? follow(looking, err) : result;
@@ -434,8 +440,7 @@ static enum outcome settle(struct looking *looking)
     size_t named_count = find_open(looking, &named, &has_new);
     /* One of profile lwt has no row of its own yet. */
     bool is_first = looking->known.modseq == 0 && ph_view_list_count(looking->list) > 0;
-    if (!has_new && named_count == 0 && !is_first && !looking->has_strays &&
-        !ph_allot_is_outdated(&looking->known, ph_real_us(mailboxes->clock))) {
+    if (!has_new && named_count == 0 && !is_first && !looking->has_strays && !is_outdated(looking)) {
         pass_floor(looking);
         return SETTLED;
     }

@@ -2,6 +2,7 @@
 #include "store/allotment.h"
 
 #include <endian.h>
+#include <stdlib.h>
 
 enum { ITEM_BYTES = 13, IS_NEW = 1, IS_GONE = 2 };
 
@@ -168,6 +169,24 @@ void ph_store_allotment_number(struct ph_plan *plan, const struct ph_uuid *mailb
         ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_ALLOTMENT_UID_SET, ph_uuid_value(mailbox),
                     ph_i64((int64_t)key), ph_i64(uid), ph_i64((int64_t)modseq));
     }
+}
+
+int ph_store_allotment_begun(struct ph_db *db, uint64_t *out_ms, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    struct ph_bytes value;
+    char text[24] = "";
+    int result = ph_db_query(db, &rows, err, PH_STMT_SETTING_GET, ph_text_str(PH_ALLOTMENT_BEGUN));
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_rows_next(rows, err);
+    if (result == 1 && ph_row_bytes(rows, 0, &value) && value.len > 0 && value.len < sizeof text) {
+        memcpy(text, value.ptr, value.len);
+    }
+    ph_rows_end(&rows);
+    *out_ms = strtoull(text, NULL, 10);
+    return result < 0 ? result : PH_OK;
 }
 
 /* ---- Messages and marks ---- */

@@ -115,6 +115,14 @@ int ph_store_allotment_list_take(struct ph_rows *rows,
                                              struct ph_error *err),
                                  void *ctx, struct ph_error *err) PH_MUST_USE;
 
+/* ---- A keyspace that had another profile ---- */
+
+/* In `settings`: a time behind all that was done under it, in milliseconds. */
+#define PH_ALLOTMENT_BEGUN "deferred_since"
+
+/* 0: it never had. */
+int ph_store_allotment_begun(struct ph_db *db, uint64_t *out_ms, struct ph_error *err) PH_MUST_USE;
+
 /* ---- A batch: for ph_db_apply_whole, in this order ---- */
 
 /* The mailbox's own row from BEFORE to AFTER; the plan fails with PH_ECONFLICT where another batch came between. */

@@ -14,7 +14,7 @@ from one_node import DOMAIN, key_of
 from test_budgets import SMALL, Costs
 
 from support.account import Account
-from support.imap import Client
+from support.imap import Client, uids_of
 from support.jmap import Jmap
 from support.posthouse import Server
 
@@ -218,3 +218,41 @@ def test_what_had_random_uids_gets_others(former):
     account.deliver(SMALL)
     assert uids(account) == [1, 2, 3, 4, 5, 6]
     assert account.uidl()[:5] == before
+
+
+@pytest.mark.parametrize("first", ["lwt", "deferred"])
+def test_what_clients_knew_before_lwt_free_stays_true(make_keyspace, first):
+    """UIDVALIDITY stays: so no UID may be given again, no number fall, and what went meanwhile has to be told."""
+    with Server(make_keyspace(profile=first)) as server:
+
+        def go_over(profile):
+            server.stop()
+            server.cli("schema", "upgrade", "--profile", profile, timeout=300)
+            server.config["cassandra"]["profile"] = profile
+            server.config["listeners"] = server.standard_listeners()
+            server.write_config()
+            server.start()
+
+        def numbers_of(account):
+            return [int(status(account, item)) for item in (b"UIDVALIDITY", b"HIGHESTMODSEQ", b"UIDNEXT")]
+
+        server.domain_add(DOMAIN)
+        cases = [(new_account(server), gone, new) for gone, new in (([3], [4]), ([2], []), ([1, 2, 3], []))]
+        for account, _, _ in cases:
+            account.deliver(*[SMALL] * 3)
+        before = [numbers_of(account) for account, _, _ in cases]
+        go_over("lwt-free")
+        for account, gone, new in cases:
+            with account.pop3() as client:
+                for number in gone:
+                    client.dele(number)
+            account.deliver(*[SMALL] * len(new))
+        go_over("deferred")
+        for (account, gone, new), (validity, highest, _) in zip(cases, before):
+            now = numbers_of(account)
+            assert now[0] == validity and now[1] > highest and now[2] == 4 + len(new)
+            assert uids(account) == sorted({1, 2, 3, *new} - set(gone))
+            with Client(server.address("imap"), account.user, account.password) as client:
+                client.command(b"ENABLE QRESYNC")
+                client.select(b"INBOX", parameters=b" (QRESYNC (%d %d))" % (validity, highest))
+                assert [uid for line in client.lines if line.words[1] == b"VANISHED" for uid in uids_of(line.words[3])] == gone
