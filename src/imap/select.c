@@ -149,13 +149,27 @@ static enum ph_step begin_resync(struct ph_conn *conn, struct ph_imap_session *s
     return put_resync(conn, session);
 }
 
+static int open_view(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes name,
+                     bool is_examine, struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = ph_imap_context_of(conn)->mailboxes;
+    struct ph_access access = ph_imap_access(session);
+    struct ph_imap_place place = ph_imap_place_of(session, name);
+    struct ph_mailbox mailbox;
+    int result =
+        ph_view_open_again(mailboxes, &access, place.user, place.name, is_examine, &session->view, err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    result = ph_imap_open_made(conn, session, name, &session->arena, &mailbox, err);
+    return result == PH_OK ? ph_view_open(mailboxes, &access, &mailbox, is_examine, &session->view, err)
+                           : result;
+}
+
 enum ph_step ph_imap_select(struct ph_conn *conn, struct ph_imap_session *session,
                             const struct ph_imap_command *command)
 {
     const struct ph_imap_select *select = &command->select;
-    struct ph_mailboxes *mailboxes = ph_imap_context_of(conn)->mailboxes;
-    struct ph_access access = ph_imap_access(session);
-    struct ph_mailbox mailbox;
     struct ph_error err = {0};
     bool is_examine = ph_bytes_ieq(ph_bytes_str(command->row->name), PH_BYTES("EXAMINE"));
     if (select->has_qresync && !ph_imap_is_enabled(session, PH_IMAP_ENABLED_QRESYNC)) {
@@ -168,8 +182,7 @@ enum ph_step ph_imap_select(struct ph_conn *conn, struct ph_imap_session *sessio
         ph_imap_unselect(session);
         ph_buf_str(ph_conn_out(conn), "* OK [CLOSED] The mailbox before is closed\r\n");
     }
-    if (ph_imap_open_made(conn, session, select->mailbox, &session->arena, &mailbox, &err) != PH_OK ||
-        ph_view_open(mailboxes, &access, &mailbox, is_examine, &session->view, &err) != PH_OK) {
+    if (open_view(conn, session, select->mailbox, is_examine, &err) != PH_OK) {
         return ph_imap_fail(conn, session, &err);
     }
     session->mailbox = *ph_view_mailbox(session->view);
@@ -179,7 +192,7 @@ enum ph_step ph_imap_select(struct ph_conn *conn, struct ph_imap_session *sessio
         ph_imap_enable_condstore(session);
     }
     put_state(conn, session);
-    bool is_known = select->has_qresync && select->uid_validity == mailbox.uid_validity;
+    bool is_known = select->has_qresync && select->uid_validity == session->mailbox.uid_validity;
     return is_known ? begin_resync(conn, session, select) : end_select(conn, session);
 }
 

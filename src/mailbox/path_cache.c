@@ -67,12 +67,13 @@ static bool holds(const struct slot *slot, const struct ph_mailbox_row *row)
            memcmp(slot->key + row->user.len, row->name.ptr, row->name.len) == 0;
 }
 
-bool ph_path_cache_get(struct ph_path_cache *cache, struct ph_mailbox_row *row, uint64_t *out_ticket)
+static bool get(struct ph_path_cache *cache, uint64_t max_age_us, struct ph_mailbox_row *row,
+                uint64_t *out_ticket)
 {
     uint64_t now_us = cache->max_age_us == 0 ? 0 : ph_mono_us(cache->clock);
     pthread_mutex_lock(&cache->lock);
     const struct slot *slot = slot_of(cache, row);
-    bool is_hit = holds(slot, row) && now_us - slot->put_us <= cache->max_age_us;
+    bool is_hit = holds(slot, row) && now_us - slot->put_us <= max_age_us;
     if (is_hit) {
         row->id = slot->id;
         row->uid_validity = slot->uid_validity;
@@ -80,6 +81,17 @@ bool ph_path_cache_get(struct ph_path_cache *cache, struct ph_mailbox_row *row, 
     *out_ticket = cache->drops;
     pthread_mutex_unlock(&cache->lock);
     return is_hit;
+}
+
+bool ph_path_cache_get(struct ph_path_cache *cache, struct ph_mailbox_row *row, uint64_t *out_ticket)
+{
+    return get(cache, cache->max_age_us, row, out_ticket);
+}
+
+bool ph_path_cache_guess(struct ph_path_cache *cache, struct ph_mailbox_row *row)
+{
+    uint64_t ticket;
+    return get(cache, UINT64_MAX, row, &ticket);
 }
 
 void ph_path_cache_put(struct ph_path_cache *cache, const struct ph_mailbox_row *row, uint64_t ticket)

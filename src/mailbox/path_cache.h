@@ -20,6 +20,8 @@ void ph_path_cache_free(struct ph_path_cache **cache);
 
 /* Fills id and uid_validity of *ROW by user and name. On a miss *OUT_TICKET is for ph_path_cache_put. */
 bool ph_path_cache_get(struct ph_path_cache *cache, struct ph_mailbox_row *row, uint64_t *out_ticket);
+/* The same however old it is, for who has the store confirm it. */
+bool ph_path_cache_guess(struct ph_path_cache *cache, struct ph_mailbox_row *row);
 /* Nothing happens if something was dropped since the ticket was given. */
 void ph_path_cache_put(struct ph_path_cache *cache, const struct ph_mailbox_row *row, uint64_t ticket);
 void ph_path_cache_drop(struct ph_path_cache *cache, const struct ph_mailbox_row *row);

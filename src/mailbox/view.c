@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/name.h"
 #include "mailbox/rights.h"
 #include "mailbox/view_session.h"
 
@@ -99,9 +100,10 @@ static uint32_t count_recent(const struct ph_view_session *session)
     return count;
 }
 
-int ph_view_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                 const struct ph_mailbox *mailbox, bool is_read_only, struct ph_view_session **out_session,
-                 struct ph_error *err)
+/* PATH: what MAILBOX is a guess by, or NULL. */
+static int open_view(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                     const struct ph_mailbox *mailbox, const struct ph_mailbox_row *path, bool is_read_only,
+                     struct ph_view_session **out_session, struct ph_error *err)
 {
     struct ph_view *view = NULL;
     unsigned rights = 0;
@@ -113,7 +115,8 @@ int ph_view_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
         result = ph_view_check_store(mailboxes, err);
     }
     if (result == PH_OK) {
-        result = ph_views_get(mailboxes, &mailbox->id, &view, err);
+        result = path == NULL ? ph_views_get(mailboxes, &mailbox->id, &view, err)
+                              : ph_views_get_again(mailboxes, path, &view, err);
     }
     if (result != PH_OK) {
         return result;
@@ -131,6 +134,29 @@ int ph_view_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     pthread_mutex_unlock(&view->lock);
     *out_session = session;
     return PH_OK;
+}
+
+int ph_view_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                 const struct ph_mailbox *mailbox, bool is_read_only, struct ph_view_session **out_session,
+                 struct ph_error *err)
+{
+    return open_view(mailboxes, access, mailbox, NULL, is_read_only, out_session, err);
+}
+
+int ph_view_open_again(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                       struct ph_bytes name, bool is_read_only, struct ph_view_session **out_session,
+                       struct ph_error *err)
+{
+    struct ph_mailbox_row path = {.user = user, .name = name};
+    uint64_t ticket;
+    /* An INBOX that is known is found without a statement. */
+    if (!mailboxes->is_deferred || name.len == 0 || !ph_rights_are_owners(access, user) ||
+        (ph_mailbox_name_is_inbox(name) && ph_path_cache_get(mailboxes->paths, &path, &ticket)) ||
+        !ph_path_cache_guess(mailboxes->paths, &path)) {
+        return ph_fail(err, PH_ENOTFOUND, "the mailbox is to be found first");
+    }
+    const struct ph_mailbox mailbox = {path.id, user, name, path.uid_validity};
+    return open_view(mailboxes, access, &mailbox, &path, is_read_only, out_session, err);
 }
 
 void ph_view_close(struct ph_view_session **session)

@@ -29,6 +29,8 @@ static const uint64_t FLOOR_US = 600ULL * 1000 * 1000;
 struct looking {
     struct ph_mailboxes *mailboxes;
     struct ph_view *view;
+    const struct ph_mailbox_row *path; /* to be confirmed, */
+    size_t path_index;                 /* by this one of the reads */
     struct ph_view_list *list;
     int64_t unseen; /* what changes of the two */
     int64_t deleted;
@@ -112,9 +114,23 @@ static int take_new(const struct ph_allotment_row *row, void *ctx, struct ph_err
     return row->is_counted ? PH_OK : ph_allot_rows_add(row, &looking->rows, err);
 }
 
+static int confirm_path(struct ph_rows *rows, const struct ph_mailbox_row *path, struct ph_error *err)
+{
+    struct ph_mailbox_row now = *path;
+    int result = ph_store_mailbox_take(rows, &now, err);
+    return result != PH_OK || (ph_uuid_eq(&now.id, &path->id) && now.uid_validity == path->uid_validity)
+               ? result
+               : ph_fail(err, PH_ENOTFOUND, "the name is another mailbox's now");
+}
+
 static int take_own(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct looking *looking = ctx;
+    if (index == looking->path_index) {
+        const struct ph_mailbox_row *path = looking->path;
+        looking->path = NULL;
+        return confirm_path(rows, path, err);
+    }
     return index == 0 ? ph_store_allotment_take(rows, &looking->arena, &looking->known, err)
                       : ph_store_allotment_list_take(rows, take_new, looking, err);
 }
@@ -286,7 +302,8 @@ static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
         return result;
     }
     struct ph_value own[2];
-    struct ph_db_read reads[PH_LIST_FLOOR_READS + 1];
+    struct ph_value name[2];
+    struct ph_db_read reads[PH_LIST_FLOOR_READS + 2];
     /* The last batch that is known, too, where it is not known to be in every datacenter: who allots sees to that first. */
     bool wants_last = looking->counter > 0 && !looking->has_last_everywhere;
     uint64_t last = since_us == 0 ? INT64_MAX : last_key(looking->mailboxes);
@@ -294,6 +311,10 @@ static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
     size_t count =
         1 + ph_store_list_reads(mailbox, &looking->floor, since_us == 0 ? 1 : ph_allotment_key(since_us),
                                 last, false, &looking->arena, reads + 1);
+    looking->path_index = count;
+    if (looking->path != NULL) {
+        reads[count++] = ph_store_mailbox_read(looking->path, name);
+    }
     result = ph_db_query_each(looking->mailboxes->db, reads, count, NULL, take_own, looking, err);
     if (result == PH_OK && is_outdated(looking)) {
         return ph_fail(err, PH_ELIMIT, "marks may be missing");
@@ -539,12 +560,14 @@ static void take_list(struct ph_view *view, struct looking *looking)
     view->highest_modseq = highest > view->highest_modseq ? highest : view->highest_modseq;
 }
 
-int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err)
+int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
+                          const struct ph_mailbox_row *path, struct ph_error *err)
 {
     bool was_ready = view->state == PH_VIEW_READY;
     struct looking *looking = ph_zalloc(sizeof *looking);
     *looking = (struct looking){.mailboxes = mailboxes,
                                 .view = view,
+                                .path = path,
                                 .list = ph_view_list_ref(view->list),
                                 .has_last_everywhere = view->has_last_everywhere,
                                 .counter = view->counter,
@@ -557,6 +580,9 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view, 
     view->has_nodes = true;
     pthread_mutex_unlock(&view->lock);
     int result = look(looking, !was_ready, err);
+    if (result == PH_OK && looking->path != NULL) {
+        result = ph_fail(err, PH_ENOTFOUND, "the name was not confirmed");
+    }
     pthread_mutex_lock(&view->lock);
     if (result == PH_OK) {
         take_list(view, looking);

@@ -76,6 +76,10 @@ struct ph_view {
 /* The view of MAILBOX, ready; to be released. Reads all of the mailbox where it has to. */
 int ph_views_get(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, struct ph_view **out_view,
                  struct ph_error *err) PH_MUST_USE;
+/* Where the store is deferred: the same of the mailbox that PATH was when it was read last, and in the same round whether it is so still.
+ * PH_ENOTFOUND: it is not, or there is no view of it. */
+int ph_views_get_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *path,
+                       struct ph_view **out_view, struct ph_error *err) PH_MUST_USE;
 void ph_views_release(struct ph_views *views, struct ph_view *view);
 /* Those of COUNT mailboxes, ready, into OUT_VIEWS; whether other nodes changed them is asked of all at once. On failure there is none to be released. */
 int ph_views_get_each(struct ph_mailboxes *mailboxes, const struct ph_uuid *const *mailbox_ids, size_t count,
@@ -84,9 +88,9 @@ int ph_views_get_each(struct ph_mailboxes *mailboxes, const struct ph_uuid *cons
 int ph_views_load(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err) PH_MUST_USE;
 
 /* Where the store is deferred: reads VIEW, or what has changed of it, and gives numbers to what has none. With the view's lock, which is
- * given up meanwhile. Blocking. */
+ * given up meanwhile. PATH, where VIEW is ready, or NULL: read in the same round; PH_ENOTFOUND if it is not so any more. Blocking. */
 int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
-                          struct ph_error *err) PH_MUST_USE;
+                          const struct ph_mailbox_row *path, struct ph_error *err) PH_MUST_USE;
 
 /* There too: adds to CHANGED, by their keys alone, the messages that were changed after MODSEQ in whichever datacenter, as far as VIEW
  * may not say so yet. Fails unless all datacenters answer. Blocking. */

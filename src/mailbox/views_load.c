@@ -87,14 +87,20 @@ static int rekey(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, 
                : ph_rekey_mailbox(mailboxes->rekey, mailbox, REKEY_WITHIN_MS, &ignored, err);
 }
 
+static int load_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
+                         const struct ph_mailbox_row *path, struct ph_error *err)
+{
+    uint64_t generation = view->generation;
+    int result = ph_view_look_deferred(mailboxes, view, path, err);
+    finish_loading(view, view->generation != generation);
+    return result;
+}
+
 /* With the view's lock, which is given up meanwhile. MODSEQ: as it was before, where the view is ready. */
 static int load(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t modseq, struct ph_error *err)
 {
     if (mailboxes->is_deferred) {
-        uint64_t generation = view->generation;
-        int looked = ph_view_look_deferred(mailboxes, view, err);
-        finish_loading(view, view->generation != generation);
-        return looked;
+        return load_deferred(mailboxes, view, NULL, err);
     }
     struct ph_view_read loaded = {.list = NULL};
     uint64_t begun_us = ph_real_us(mailboxes->clock);
@@ -289,4 +295,21 @@ int ph_views_get(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, 
 {
     *out_view = NULL;
     return ph_views_get_each(mailboxes, &mailbox, 1, out_view, err);
+}
+
+int ph_views_get_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *path,
+                       struct ph_view **out_view, struct ph_error *err)
+{
+    struct ph_view *view = ph_views_take(mailboxes->views, &path->id, true);
+    pthread_mutex_lock(&view->lock);
+    wait_loaded(view);
+    int result = view->state == PH_VIEW_READY && !view->is_deleted
+                     ? load_deferred(mailboxes, view, path, err)
+                     : ph_fail(err, PH_ENOTFOUND, "nobody had the mailbox open lately");
+    pthread_mutex_unlock(&view->lock);
+    *out_view = result == PH_OK ? view : NULL;
+    if (result != PH_OK) {
+        ph_views_release(mailboxes->views, view);
+    }
+    return result;
 }

@@ -14,7 +14,7 @@ from one_node import DOMAIN, key_of
 from test_budgets import SMALL, Costs
 
 from support.account import Account
-from support.imap import Client, uids_of
+from support.imap import Client, Refused, uids_of
 from support.jmap import Jmap
 from support.posthouse import Server
 
@@ -64,6 +64,35 @@ def test_what_a_look_costs(server):
         with costs.of() as cost:
             client.command(b"STORE 1:50 +FLAGS.SILENT (\\Seen)", may_expunge=False)
         assert cost.conditional == 1, "fifty changes, one batch"
+
+
+@pytest.mark.parametrize("name, statements", [(b"INBOX", 2), (b"folder", 3)])
+def test_a_select_with_nothing_new_is_one_round(server, name, statements):
+    account = new_account(server)
+    account.deliver(SMALL)
+    with look(account) as client:
+        client.command(b"CREATE folder")
+        client.command(b"COPY 1 folder")
+        with Costs(server).of() as cost:
+            client.select(name)
+        assert len(client.mailbox.messages) == 1
+        assert (cost.count, cost.rounds, cost.conditional) == (statements, 1, 0), cost.names
+
+
+def test_a_select_goes_by_what_a_name_means_now(server):
+    account = new_account(server)
+    account.deliver(SMALL)
+    settings = {key: server.config[key] for key in ("store", "cassandra")}
+    with Server(settings) as other, look(Account(other, account.user, account.password)) as there:
+        for name in (b"renamed", b"deleted"):
+            there.command(b"CREATE " + name)
+            there.command(b"COPY 1 " + name)
+            assert uids(account, name) == [1]
+        for command in (b"RENAME renamed away", b"CREATE renamed", b"DELETE deleted"):
+            there.command(command)
+    assert uids(account, b"renamed") == []
+    with look(account) as client, pytest.raises(Refused, match="NONEXISTENT"):
+        client.select(b"deleted")
 
 
 def test_a_mailbox_that_nobody_looks_at_asks_for_no_consensus(server):
