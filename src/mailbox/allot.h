@@ -20,7 +20,7 @@
  *   2. UIDs ascend in the order in which anybody is shown messages, and whoever is told a UIDNEXT has all messages below it. A reader
  *      takes UIDNEXT first, and rows after it. All batches but the last are on a quorum of his datacenter by 1; what the last one
  *      gave stands in the batch, which lies in the same partition as the mailbox's row and came with it; and the messages themselves were
- *      on a quorum of every datacenter before it was made.
+ *      on a quorum of every datacenter before it was made, as far as a view has them. Who wants more of one may have to come again (mend.h).
  *   3. Whoever is told a HIGHESTMODSEQ has all changes up to it, by the same: a mark counts when it says that all is written, or when
  *      it is so old that nothing of its plan is sent any more. Then the messages that it names are read from every datacenter.
  *   4. Nothing comes back. A batch writes numbers alone, and a row that has only those is no message.

@@ -54,18 +54,73 @@ static void note_there(size_t index, uint64_t uid, void *ctx)
     mending->is_there[index] |= uid == mending->listed[index].uid;
 }
 
+static int find_truth(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, size_t count,
+                      void (*note)(size_t index, uint64_t uid, void *ctx), struct mending *mending,
+                      struct ph_error *err)
+{
+    struct ph_uuid *ids = ph_alloc((count + 1) * sizeof *ids);
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = mending->listed[i].id;
+    }
+    int result = ph_store_imap_uids_get(mailboxes->db, mailbox, ids, count, note, mending, err);
+    free(ids);
+    return result;
+}
+
+static int has_row(struct ph_db *db, enum ph_stmt stmt, struct ph_value one, struct ph_value other,
+                   struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, stmt, one, other);
+    if (result == PH_OK) {
+        result = ph_rows_next(rows, err);
+        ph_rows_end(&rows);
+    }
+    return result;
+}
+
+/* Of one without a truth here. Who deletes begins with the row that lists it: then no other datacenter is asked. */
+static int check_gone(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_news_item *item,
+                      struct ph_error *err)
+{
+    int result = has_row(db, PH_STMT_MESSAGE_ID_GET, ph_uuid_value(mailbox), ph_i64((int64_t)item->uid), err);
+    if (result == 1) {
+        result =
+            has_row(db, PH_STMT_IMAP_UID_GET_ANYWHERE, ph_uuid_value(&item->id), ph_uuid_value(mailbox), err);
+    }
+    return result == 1 ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole") : result;
+}
+
+static void note_any(size_t index, uint64_t uid, void *ctx)
+{
+    (void)uid;
+    ((struct mending *)ctx)->is_there[index] = true;
+}
+
+int ph_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                     const struct ph_news_item *listed, size_t count, struct ph_error *err)
+{
+    if (!mailboxes->is_deferred || count == 0) {
+        return PH_OK;
+    }
+    struct mending mending = {.listed = listed, .is_there = ph_zalloc(count * sizeof(bool))};
+    int result = find_truth(mailboxes, mailbox, count, note_any, &mending, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        result = mending.is_there[i] ? PH_OK : check_gone(mailboxes->db, mailbox, &listed[i], err);
+    }
+    free(mending.is_there);
+    return result;
+}
+
 int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                    const struct ph_news_item *listed, size_t count, struct ph_error *err)
 {
-    struct ph_uuid *ids = ph_alloc((count + 1) * sizeof *ids);
     struct mending mending = {.listed = listed, .is_there = ph_zalloc((count + 1) * sizeof(bool))};
-    for (size_t i = 0; i < count; i++) {
-        ids[i] = listed[i].id;
-    }
-    int result = ph_store_imap_uids_get(mailboxes->db, mailbox, ids, count, note_there, &mending, err);
+    int result = ph_check_arrived(mailboxes, mailbox, listed, count, err);
+    result = result == PH_OK ? find_truth(mailboxes, mailbox, count, note_there, &mending, err) : result;
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (!mending.is_there[i]) {
-            take_away(&mending, &ids[i], listed[i].uid);
+            take_away(&mending, &listed[i].id, listed[i].uid);
         }
     }
     if (result == PH_OK) {
@@ -73,6 +128,5 @@ int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
     }
     free(mending.gone);
     free(mending.is_there);
-    free(ids);
     return result;
 }

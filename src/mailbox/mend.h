@@ -12,4 +12,9 @@
 int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                    const struct ph_news_item *listed, size_t count, struct ph_error *err) PH_MUST_USE;
 
+/* Where the store is deferred a message may have its UID here before its truth has come, and is not to be taken for one that is gone.
+ * PH_EUNAVAILABLE: that may be so of one of LISTED, whose uid is the key of the row. Blocking. */
+int ph_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                     const struct ph_news_item *listed, size_t count, struct ph_error *err) PH_MUST_USE;
+
 #endif

@@ -379,6 +379,16 @@ static int read_page(struct ph_view_rows *rows, struct ph_error *err)
     return result;
 }
 
+/* Who gave a message its UID brought the columns here that he read. The others, and its truth, come by replication: after a cut link
+ * much later. A client that is told that it is gone never asks again. */
+static int complete_places(struct ph_mailboxes *mailboxes, struct ph_message_row *row, struct ph_error *err)
+{
+    int result = ph_message_places_complete(mailboxes, row, err);
+    return result == PH_ENOTFOUND && mailboxes->is_deferred
+               ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole")
+               : result;
+}
+
 /* One that a page could not complete, or whose structure is made from its content. */
 static int complete(struct ph_view_rows *rows, struct ph_message_row *row, struct ph_error *err)
 {
@@ -387,7 +397,7 @@ static int complete(struct ph_view_rows *rows, struct ph_message_row *row, struc
     bool lacks_structure = (rows->wants & PH_VIEW_WANT_STRUCTURE) != 0 && row->bodystructure.ptr == NULL;
     int result = PH_OK;
     if (!ph_message_row_has_header(row) || lacks_structure) {
-        result = ph_message_places_complete(mailboxes, row, err);
+        result = complete_places(mailboxes, row, err);
     }
     if (result != PH_OK || (!lacks_envelope && !lacks_structure)) {
         return result;
@@ -492,7 +502,7 @@ int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *ro
         return ph_fail(err, PH_ENOTFOUND, "the message was expunged meanwhile");
     }
     if (part == PH_MESSAGE_WHOLE && !row->has_body) {
-        int result = ph_message_places_complete(session->mailboxes, &message, err);
+        int result = complete_places(session->mailboxes, &message, err);
         if (result != PH_OK) {
             return result;
         }

@@ -312,19 +312,34 @@ static int find_changed(struct change *change, struct ph_error *err)
 }
 
 /* By ids, as everybody does there. */
-static void store_deferred(struct change *change)
+static int store_by_ids(struct change *change, bool *out_has_all)
 {
     struct ph_view_session *session = change->session;
-    uint64_t counter = counter_now(session->view);
-    size_t found;
+    size_t found = 0;
+    size_t changed = 0;
     size_t count;
     struct ph_uuid *ids = ids_now(change, &count);
-    int result = count == 0 ? PH_OK
-                            : ph_message_change_flags(session->mailboxes, &session->access, &session->mailbox,
-                                                      ids, count, change->flags.how, change->flags.flags,
-                                                      change->flags.keywords, &found, &change->write->count,
-                                                      &change->write->error);
+    int result =
+        count == 0 ? PH_OK
+                   : ph_message_change_flags(session->mailboxes, &session->access, &session->mailbox, ids,
+                                             count, change->flags.how, change->flags.flags,
+                                             change->flags.keywords, &found, &changed, &change->write->error);
     free(ids);
+    change->write->count += changed;
+    *out_has_all = found == count;
+    return result;
+}
+
+/* What was not found is gone, or still to come, or has come this moment. */
+static void store_deferred(struct change *change, const struct ph_uid_range *uids, size_t count)
+{
+    uint64_t counter = counter_now(change->session->view);
+    bool has_all;
+    int result = store_by_ids(change, &has_all);
+    if (result == PH_OK && !has_all) {
+        result = ph_view_check_arrived(change->session, uids, count, &change->write->error);
+        result = result == PH_OK ? store_by_ids(change, &has_all) : result;
+    }
     if (result == PH_OK) {
         show(change, counter);
     }
@@ -477,7 +492,7 @@ void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *u
     if (result != PH_OK) {
         end(change, result);
     } else if (is_deferred) {
-        store_deferred(change);
+        store_deferred(change, uids, count);
     } else {
         run(change);
     }
@@ -666,6 +681,7 @@ void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *ui
         result = ph_message_check_transfer(session->mailboxes, &session->access, &session->mailbox, to,
                                            is_move, &to_rights, &write->error);
     }
+    result = result == PH_OK ? ph_view_check_arrived(session, uids, count, &write->error) : result;
     if (result != PH_OK) {
         refuse(write, result);
         return;

@@ -154,6 +154,26 @@ def test_a_change_that_is_not_counted_yet_is_a_change(server, session):
         assert [message.flags for message in client.mailbox.messages] == [set(), {b"tea"}]
 
 
+def test_what_has_not_come_as_a_whole_is_not_gone(server, session):
+    """As in another datacenter, which has of its rows what was read from all."""
+    account = new_account(server)
+    account.deliver(SMALL)
+    keyspace, mailbox = server.config["cassandra"]["keyspace"], uuid.UUID(status(account, b"MAILBOXID"))
+    row = session.execute(f"SELECT uid, messageId FROM {keyspace}.messageIdTable WHERE mailboxId = %s AND uid > 0", [mailbox]).one()
+    with look(account) as client:
+        client.command(b"CREATE folder")
+        client.command(b"STORE 1 +FLAGS (\\Deleted)")
+        where = "WHERE mailboxId = %s AND uid = %s"
+        session.execute(f"DELETE headerContent, bodyContent, envelope FROM {keyspace}.messageIdTable {where}", [mailbox, row.uid])
+        session.execute(f"DELETE flagDraft FROM {keyspace}.imapUidTable {where} AND messageId = %s", [mailbox, *row])
+        for command in (b"FETCH 1 ENVELOPE", b"FETCH 1 BODY.PEEK[]", b"STORE 1 +FLAGS (tea)", b"COPY 1 folder", b"MOVE 1 folder", b"EXPUNGE"):
+            with pytest.raises(Refused, match="UNAVAILABLE"):
+                client.command(command)
+        session.execute(f"DELETE FROM {keyspace}.imapUidTable WHERE messageId = %s", [row.messageid])
+        client.command(b"EXPUNGE")
+    assert uids(account) == []
+
+
 @pytest.fixture
 def former(request, make_keyspace):
     """Mail on a keyspace of another profile; `go_over` makes it one of deferred."""
