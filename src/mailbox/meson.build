@@ -67,6 +67,7 @@ sources = files(
   'vault.c',
   'view.c',
   'view_allot.c',
+  'view_copy.c',
   'view_list.c',
   'view_mend.c',
   'view_rows.c',

@@ -59,4 +59,10 @@ int ph_view_mend(struct ph_view_session *session, uint32_t *uids, size_t count, 
 int ph_view_check_arrived(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                           struct ph_error *err) PH_MUST_USE;
 
+/* Of every write: nothing is done yet; whether the session may, by RIGHT; its end where nothing was begun. */
+void ph_view_write_begin(struct ph_view_write *write);
+int ph_view_write_check(const struct ph_view_session *session, unsigned right,
+                        struct ph_error *err) PH_MUST_USE;
+void ph_view_write_refuse(struct ph_view_write *write, int result);
+
 #endif

@@ -47,13 +47,13 @@ struct change {
     bool (*build)(struct change *change, struct ph_error *err, int *out_result);
 };
 
-static void refuse(struct ph_view_write *write, int result)
+void ph_view_write_refuse(struct ph_view_write *write, int result)
 {
     write->error.code = result;
     write->done(write, result);
 }
 
-static void begin(struct ph_view_write *write)
+void ph_view_write_begin(struct ph_view_write *write)
 {
     write->error = (struct ph_error){0};
     write->modseq = 0;
@@ -65,7 +65,7 @@ static void begin(struct ph_view_write *write)
     write->pair_count = 0;
 }
 
-static int check(const struct ph_view_session *session, unsigned right, struct ph_error *err)
+int ph_view_write_check(const struct ph_view_session *session, unsigned right, struct ph_error *err)
 {
     return session->is_examine
                ? ph_fail(err, PH_EDENIED, "the mailbox is selected read-only")
@@ -466,15 +466,15 @@ static bool build_store(struct change *change, struct ph_error *err, int *out_re
 void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                    const struct ph_view_flag_change *flags, struct ph_view_write *write)
 {
-    begin(write);
+    ph_view_write_begin(write);
     unsigned rights = 0;
-    int result = check(session, PH_RIGHT_READ, &write->error);
+    int result = ph_view_write_check(session, PH_RIGHT_READ, &write->error);
     if (result == PH_OK) {
         result = ph_rights_check_store(session->mailboxes, &session->access, &session->mailbox, flags->flags,
                                        flags->keywords, &rights, &write->error);
     }
     if (result != PH_OK) {
-        refuse(write, result);
+        ph_view_write_refuse(write, result);
         return;
     }
     struct change *change = change_new(session, write);
@@ -563,14 +563,14 @@ static int keep_in_vault(struct change *change)
 void ph_view_expunge(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                      bool only_deleted, struct ph_view_write *write)
 {
-    begin(write);
-    int result = check(session, PH_RIGHT_EXPUNGE, &write->error);
+    ph_view_write_begin(write);
+    int result = ph_view_write_check(session, PH_RIGHT_EXPUNGE, &write->error);
     if (result == PH_OK && session->mailboxes->is_deferred) {
         /* The look behind a STORE of \Deleted may have failed. */
         result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_RECENT, &write->error);
     }
     if (result != PH_OK) {
-        refuse(write, result);
+        ph_view_write_refuse(write, result);
         return;
     }
     struct change *change = change_new(session, write);
@@ -603,7 +603,8 @@ int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_pla
 {
     struct ph_mailboxes *mailboxes = session->mailboxes;
     *out_modseq = NULL;
-    int result = check(session, PH_RIGHT_DELETE_MESSAGES | PH_RIGHT_EXPUNGE, err); /* RFC 8508 section 5 */
+    int result = ph_view_write_check(session, PH_RIGHT_DELETE_MESSAGES | PH_RIGHT_EXPUNGE,
+                                     err); /* RFC 8508 section 5 */
     if (result != PH_OK) {
         return result;
     }
@@ -624,100 +625,4 @@ int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_pla
     }
     ph_quota_free_up(mailboxes, session->mailbox.user, plan);
     return result == PH_OK && found == 0 ? ph_fail(err, PH_ENOTFOUND, "a message that is gone") : result;
-}
-
-/* ---- COPY and MOVE ---- */
-
-struct picking {
-    struct ph_view_message *list; /* of what is there */
-    size_t count;
-};
-
-static int pick_for_copy(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
-{
-    (void)seen;
-    struct picking *picking = ctx;
-    if (now != NULL) {
-        if ((picking->count & (picking->count - 1)) == 0) {
-            size_t capacity = picking->count == 0 ? 1 : picking->count * 2;
-            picking->list = ph_realloc(picking->list, capacity * sizeof picking->list[0]);
-        }
-        picking->list[picking->count++] = *now;
-    }
-    return PH_OK;
-}
-
-/* Of several plans none is to be done where the last would be refused. */
-static int look_for_room(struct ph_view_session *session, const struct picking *picking,
-                         const struct ph_mailbox *to, struct ph_error *err)
-{
-    struct ph_usage usage = {picking->count, 0};
-    for (size_t i = 0; i < picking->count; i++) {
-        usage.octets += picking->list[i].size == PH_VIEW_UNKNOWN ? 0 : picking->list[i].size;
-    }
-    return ph_quota_look(session->mailboxes, to->user, &usage, err);
-}
-
-/* The UIDs that messages have in TO now, if anybody can give some; a move is shown in its source. */
-static void find_numbers(struct ph_view_session *session, bool is_move, const struct ph_mailbox *to,
-                         const struct ph_uuid *ids, size_t count, struct ph_numbers *numbers)
-{
-    struct ph_error ignored = {0};
-    if (ph_view_numbers_find(session->mailboxes, &to->id, ids, count, numbers, &ignored) != PH_OK) {
-        memset(numbers, 0, count * sizeof *numbers);
-    }
-    if (is_move) {
-        (void)!ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, &ignored);
-    }
-}
-
-void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
-                  const struct ph_mailbox *to, bool is_move, struct ph_view_write *write)
-{
-    begin(write);
-    unsigned to_rights = 0;
-    int result = is_move ? check(session, PH_RIGHT_EXPUNGE, &write->error) : PH_OK;
-    if (result == PH_OK) {
-        result = ph_message_check_transfer(session->mailboxes, &session->access, &session->mailbox, to,
-                                           is_move, &to_rights, &write->error);
-    }
-    result = result == PH_OK ? ph_view_check_arrived(session, uids, count, &write->error) : result;
-    if (result != PH_OK) {
-        refuse(write, result);
-        return;
-    }
-    struct picking picking = {NULL, 0};
-    (void)ph_view_pick(session, uids, count, pick_for_copy, &picking);
-    bool is_within = is_move && ph_bytes_eq(to->user, session->mailbox.user);
-    if (picking.count > CHUNK && !is_within) {
-        result = look_for_room(session, &picking, to, &write->error);
-    }
-    struct ph_uuid *ids = ph_alloc((picking.count + 1) * sizeof *ids);
-    struct ph_numbers *numbers = ph_zalloc((picking.count + 1) * sizeof *numbers);
-    for (size_t i = 0; i < picking.count; i++) {
-        ids[i] = picking.list[i].id;
-    }
-    if (result == PH_OK) {
-        result = ph_message_transfer(session->mailboxes, &session->mailbox, ids, picking.count, to, to_rights,
-                                     is_move, numbers, &write->count, &write->error);
-    }
-    if (result == PH_OK) {
-        ph_message_tell_transfer(session->mailboxes, &session->access, &session->mailbox, ids, picking.count,
-                                 to, is_move);
-    }
-    if (result == PH_OK && session->mailboxes->is_deferred) {
-        find_numbers(session, is_move, to, ids, picking.count, numbers);
-    }
-    struct ph_view_pair *pairs = ph_arena_alloc(write->arena, (picking.count + 1) * sizeof *pairs);
-    for (size_t i = 0; i < picking.count; i++) {
-        if (numbers[i].uid != 0 && numbers[i].uid <= UINT32_MAX) {
-            pairs[write->pair_count++] = (struct ph_view_pair){picking.list[i].uid, (uint32_t)numbers[i].uid};
-        }
-    }
-    write->pairs = pairs;
-    free(numbers);
-    free(ids);
-    free(picking.list);
-    write->error.code = result;
-    write->done(write, result);
 }
