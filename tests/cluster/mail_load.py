@@ -319,13 +319,30 @@ def read_maildrops(places, accounts, patience_seconds=30):
 # ---- What a living datacenter owes its clients ----
 
 
+def owed_of(history):
+    """is_owed(an event `unfetched`): whether RETR had to succeed. Not where the message came in another datacenter, or was not
+    acknowledged yet when the session began, for a listing may be ahead of its other rows; nor where a session of another datacenter has
+    deleted it since, for between datacenters the lock is advisory."""
+    fetched, quitting = history.of("fetched"), history.of("quitting")  # first: their sessions began before
+    sessions = {event["session"]: event for event in history.of("session")}
+    names = {event["uidl"]: (sessions[event["session"]]["user"], event["token"]) for event in fetched}
+    stored = {(attempt["user"], attempt["token"]): (attempt["datacenter"], answer["at"]) for attempt, answer in history.answers()
+              if answer["outcome"] == ACKNOWLEDGED}  # fmt: skip
+
+    def is_owed(event):
+        session = sessions[event["session"]]
+        home, since = stored.get(names.get(event["uidl"]), (None, 0))
+        deleters = {sessions[one["session"]]["datacenter"] for one in quitting if one["at"] < event["at"] and event["uidl"] in one["uidls"]}
+        return {home, *deleters} == {session["datacenter"]} and since < session["at"]
+
+    return is_owed
+
+
 def trouble(history, nodes, since, until=float("inf")):
     """What clients of those nodes were told instead of yes, if they began in that time: a list of texts. No trouble are a
-    maildrop that is in use, and a message from another datacenter that has not arrived as a whole."""
+    maildrop that is in use, and a message that is not owed."""
     begun = {}
-    homes = {(event["user"], event["token"]): event["datacenter"] for event in history.of("attempt")}
-    owners = {event["session"]: event for event in history.of("session")}
-    home = {event["uidl"]: homes.get((owners[event["session"]]["user"], event["token"])) for event in history.of("fetched")}
+    is_owed = owed_of(history)
     found = []
     for event in history.events:
         if event["what"] in ("attempt", "session"):
@@ -335,7 +352,7 @@ def trouble(history, nodes, since, until=float("inf")):
         elif event["what"] == "answer" and (event["user"], event["token"]) in begun and event["outcome"] != ACKNOWLEDGED:
             found.append(f"{event['at']:.3f} {event['token']} at {begun[event['user'], event['token']]['node']}: "
                          f"{event['outcome']} {event['reply']}")
-        elif event["what"] == "unfetched" and home.get(event["uidl"]) != owners[event["session"]]["datacenter"]:
+        elif event["what"] == "unfetched" and not is_owed(event):
             if not event["reply"].startswith("-ERR"):
                 begun.pop(event["session"], None)  # broken off in the middle, as POP3 must when the rest is not there
         elif event["what"] in ("refused", "unfetched", "quit") and event["session"] in begun:
