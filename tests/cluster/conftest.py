@@ -2,6 +2,8 @@
 """Datacenters of Apache Cassandra for a whole run: two with one node each, or with three (POSTHOUSE_TEST_LONG, as
 `make test-cluster` has it). Tests marked `long` run only then. Each test begins with all nodes running and the link whole."""
 
+import contextlib
+import functools
 import os
 
 import pytest
@@ -17,6 +19,7 @@ DELAY_MS = 1
 PATIENCE = 3 if IS_LONG else 1
 REQUEST_TIMEOUT_MS = 5000 * PATIENCE
 KEYSPACE = "mail"
+KEYSPACES = {"lwt-free": KEYSPACE, "deferred": "deferred"}
 
 
 def pytest_configure(config):
@@ -58,30 +61,40 @@ def cluster(running_cluster):
 
 
 @pytest.fixture(scope="session")
-def keyspace(running_cluster):
-    """Made by Posthouse, for profile lwt-free."""
-    server = ClusterServer(running_cluster, "dc1", 7, KEYSPACE)
-    try:
-        replication = ",".join(f"{datacenter.name}={min(3, NODES)}" for datacenter in running_cluster.datacenters)
-        server.cli("schema", "create", "--replication", replication, timeout=600)
-    finally:
-        server.remove()
-    return KEYSPACE
+def keyspaces(running_cluster):
+    """keyspaces(profile): the name of one, made by Posthouse."""
+
+    @functools.cache
+    def make(profile):
+        server = ClusterServer(running_cluster, "dc1", 7, KEYSPACES[profile], profile=profile)
+        try:
+            replication = ",".join(f"{datacenter.name}={min(3, NODES)}" for datacenter in running_cluster.datacenters)
+            server.cli("schema", "create", "--replication", replication, timeout=600)
+            server.domain_add(DOMAIN)
+        finally:
+            server.remove()
+        return KEYSPACES[profile]
+
+    return make
 
 
-@pytest.fixture(scope="session")
-def posthouses(running_cluster, keyspace):
+@pytest.fixture
+def profile():
+    """Of a test that has no such parameter."""
+    return "lwt-free"
+
+
+@pytest.fixture
+def keyspace(keyspaces, profile):
+    return keyspaces(profile)
+
+
+@pytest.fixture
+def posthouses(cluster, keyspace, profile):
     """Two nodes in each datacenter."""
-    places = [ClusterServer(running_cluster, datacenter.name, index, keyspace, request_timeout_ms=REQUEST_TIMEOUT_MS)
-              for datacenter in running_cluster.datacenters for index in range(2)]  # fmt: skip
-    try:
-        for place in places:
-            place.start()
-        places[0].domain_add(DOMAIN)
-        yield places
-    finally:
-        for place in places:
-            place.close()
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(ClusterServer(cluster, datacenter.name, index, keyspace, profile=profile, request_timeout_ms=REQUEST_TIMEOUT_MS))
+               for datacenter in cluster.datacenters for index in range(2)]  # fmt: skip
 
 
 @pytest.fixture
@@ -89,9 +102,6 @@ def scenario(cluster, keyspace, posthouses, tmp_path):
     made = Scenario(cluster, keyspace, posthouses, tmp_path)
     yield made
     made.history.close()
-    for place in posthouses:
-        if place.process is None:
-            place.start()
 
 
 @pytest.fixture

@@ -17,6 +17,7 @@ PROJECTION_COLUMNS = ["messageid", *TRUTH_COLUMNS[1:]]
 
 @dataclasses.dataclass
 class Tables:
+    is_deferred: bool = False  # then a list has marks too, and a MODSEQ only once somebody has looked through IMAP
     inboxes: dict = dataclasses.field(default_factory=dict)  # user -> mailbox id
     maildrops: dict = dataclasses.field(default_factory=lambda: collections.defaultdict(dict))  # mailbox -> message -> size
     truth: dict = dataclasses.field(default_factory=lambda: collections.defaultdict(dict))  # mailbox -> message -> row
@@ -27,11 +28,13 @@ class Tables:
 def read_lists(session, keyspace):
     """Which mailbox lists what; as read_tables."""
     found = Tables()
+    found.is_deferred = session.execute(f"SELECT value FROM {keyspace}.settings WHERE name = 'profile'").one().value == "deferred"
     for row in session.execute(f"SELECT user, mailboxname, mailboxid FROM {keyspace}.mailboxpathv3"):
         if row.mailboxname == "INBOX":
             found.inboxes[row.user] = row.mailboxid
     for row in session.execute(f"SELECT * FROM {keyspace}.messageidtable"):
-        found.projection[row.mailboxid][row.messageid or f"uid {row.uid}"] = row
+        if not (found.is_deferred and row.changes is not None):
+            found.projection[row.mailboxid][row.messageid or f"uid {row.uid}"] = row
     return found
 
 
@@ -56,6 +59,7 @@ def check_tables(tables, maildrops, events):
     """Violations of kind `table`. `maildrops`: {user: [Held]} of one datacenter in the end."""
     found = []
     orphans = 0
+    listed = [column for column in PROJECTION_COLUMNS if column != "modseq" or not tables.is_deferred]
     for user, messages in maildrops.items():
         mailbox = tables.inboxes.get(user)
         shown = {uuid.UUID(held.uidl) for held in messages}
@@ -67,7 +71,7 @@ def check_tables(tables, maildrops, events):
         found += [f"{user}: {message} is in pop3metadata, and not shown" for message in drop.keys() - shown]
         for message in shown:
             found += [f"{user}: {message}: {what}" for what in faults_of(message, drop, truth, projection, tables.content)]
-        for name, rows, columns in (("imapUidTable", truth, TRUTH_COLUMNS), ("messageIdTable", projection, PROJECTION_COLUMNS)):
+        for name, rows, columns in (("imapUidTable", truth, TRUTH_COLUMNS), ("messageIdTable", projection, listed)):
             for message, row in rows.items():
                 lacking = [column for column in columns if getattr(row, column) is None]
                 found += [f"{user}: {message}: half a row in {name}, without {', '.join(lacking)}"] if lacking else []

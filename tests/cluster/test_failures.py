@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Nodes, links, datacenters and clocks that fail under load, profile `lwt-free`.
+"""Nodes, links, datacenters and clocks that fail under load, profile `lwt-free`, and some on `deferred` too.
 
 In each test clients deliver and fetch at every Posthouse node throughout. Those of a datacenter that lives notice nothing;
 and in the end the checker (history_checker.py) finds what all of them were told true, in every datacenter and in the tables,
@@ -21,6 +21,7 @@ MESSAGE = b"Subject: there\r\n\r\nthrough it all\r\n"
 HASH_THREADS = 2  # of Posthouse; each has a login in hand beside those that wait
 STALL = 14  # seconds
 BEFORE = 4  # seconds of load before the fault
+on_both_profiles = pytest.mark.parametrize("profile", ["lwt-free", "deferred"])
 
 
 def seconds(short, long):
@@ -78,6 +79,7 @@ def test_a_cassandra_node_is_paused(scenario, cluster):
     scenario.judge()
 
 
+@on_both_profiles
 def test_the_link_between_datacenters_is_cut(scenario, cluster):
     with scenario.load:
         scenario.steady(BEFORE)
@@ -107,6 +109,7 @@ def test_a_whole_datacenter_is_stopped(scenario, cluster):
     scenario.judge(is_repaired=True)
 
 
+@on_both_profiles
 def test_a_posthouse_node_is_killed(scenario):
     """SIGKILL, again and again. Its clients get no answer; the neighbour in its datacenter serves all users."""
     victim = scenario.place("dc1-b")
