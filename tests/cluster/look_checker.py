@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Judges what IMAP clients of one mailbox were told, wherever and whenever they looked: the promises of src/mailbox/allot.h.
 
-A Look is one SELECT and FETCH of all. `deleted` are the tokens of messages that somebody tried to delete, `acknowledged` those that
+A Look is one SELECT and FETCH of all, or what a session that lasts has to believe after a NOOP, by all the EXISTS, EXPUNGE and FETCH that it was
+sent. A Deed is an attempt to delete a message, or to give it a flag that nobody takes away. `acknowledged` are the tokens of messages that
 somebody was told are stored."""
 
 import bisect
 import collections
 import dataclasses
+import math
+
+DELETE = "delete"
+FLAG = b"\\Flagged"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -17,14 +22,31 @@ class Look:
     ended: float
     uid_next: int
     highest_modseq: int
-    tokens: dict  # UID -> token
-    modseqs: dict  # UID -> MODSEQ
+    tokens: dict  # UID -> token, but for those that went before it was fetched
+    modseqs: dict  # UID -> MODSEQ, of all
+    flags: dict  # UID -> set
+    uid_validity: int
+    session: int = 0  # one that lasts. Its uid_next is behind the last UID that it heard of, its highest_modseq that of its SELECT
+
+    @property
+    def state(self):
+        return self.tokens, self.modseqs, self.flags
+
+
+@dataclasses.dataclass
+class Deed:
+    what: object  # DELETE or FLAG
+    token: str
+    datacenter: str
+    acknowledged: float = math.inf  # when
 
 
 def check_names(looks):
     """A message has one UID, and a UID is one message's, for all and for ever."""
     uid_of, token_of = {}, {}
     for look in looks:
+        if look.uid_validity != looks[0].uid_validity:
+            yield f"UIDVALIDITY was {looks[0].uid_validity} and is {look.uid_validity} at {look.node}"
         for uid, token in look.tokens.items():
             if uid_of.setdefault(token, uid) != uid:
                 yield f"{token} had UID {uid_of[token]} and has {uid} at {look.node}"
@@ -73,12 +95,60 @@ def check_time(looks):
                        f"and {modseq}")  # fmt: skip
 
 
-def check(looks, acknowledged, deleted, last):
-    """All violations, as sentences. `last`: a look at each datacenter when all is at rest."""
-    found = [*check_names(looks), *check_order(looks, deleted), *check_changes(looks), *check_time(looks)]
+def check_returns(looks):
+    """What a node, or a session, has shown to be gone it never shows again."""
+    before = {}
+    for look in sorted(looks, key=lambda look: look.started):
+        last = before.get((look.node, look.session))
+        if last is not None and last.ended <= look.started:
+            for uid in look.modseqs.keys() - last.modseqs.keys():
+                if uid < last.uid_next:
+                    yield f"UID {uid} was gone and is back at {look.node}"
+        before[look.node, look.session] = look
+
+
+def check_deeds(looks, deeds, last):
+    """What was acknowledged holds in its datacenter from then on, and in the end everywhere. But who finds the work of another half done
+    may leave it to him: so a deletion counts when all who tried were told yes, and a flag where nobody tried to delete."""
+    uid_of = {token: uid for look in looks for uid, token in look.tokens.items()}
+    attempts = collections.defaultdict(list)
+    for deed in deeds:
+        attempts[deed.what, deed.token].append(deed)
+    for (what, token), tried in attempts.items():
+        uid, since = uid_of.get(token), max(deed.acknowledged for deed in tried)
+        if since == math.inf or (what == FLAG and (DELETE, token) in attempts):
+            continue
+        where = {deed.datacenter for deed in tried}
+        later = [look for look in looks if not look.session and look.started > since and {look.datacenter} == where]
+        for look in later + last:
+            if uid in look.flags and what == DELETE:
+                yield f"{token} was deleted, and {look.node} shows it"
+            elif uid in look.flags and FLAG not in look.flags[uid]:
+                yield f"{token} was flagged, and is not at {look.node}"
+    for look in looks:
+        for uid, token in look.tokens.items():
+            if FLAG in look.flags.get(uid, ()) and (FLAG, token) not in attempts:
+                yield f"nobody flagged {token}, and it is at {look.node}"
+
+
+def check_end(kept, last):
     for look in last:
-        there = set(look.tokens.values())
-        found += [f"{token} is not in {look.datacenter}" for token in sorted(acknowledged - deleted - there)]
-        if look.tokens != last[0].tokens or look.modseqs != last[0].modseqs:
-            found.append(f"{look.datacenter} and {last[0].datacenter} differ in the end")
-    return found
+        for token in sorted(kept - set(look.tokens.values())):
+            yield f"{token} is not in {look.datacenter}"
+        apart = [(uid, one.get(uid), other.get(uid)) for one, other in zip(look.state, last[0].state)
+                 for uid in one.keys() | other.keys() if one.get(uid) != other.get(uid)]  # fmt: skip
+        if apart:
+            yield f"{look.node}{' in a session' if look.session else ''} and {last[0].node} differ in the end: {apart[:4]}"
+
+
+def deleted_by(deeds):
+    """What may be gone."""
+    return {deed.token for deed in deeds if deed.what == DELETE}
+
+
+def check(looks, acknowledged, deeds, last):
+    """All violations, as sentences. `last`: looks at each datacenter when all is at rest."""
+    deleted = deleted_by(deeds)
+    selects = [look for look in looks if not look.session]
+    return [*check_names(looks), *check_order(looks, deleted), *check_changes(looks), *check_time(selects), *check_returns(looks),
+            *check_deeds(looks, deeds, last), *check_end(acknowledged - deleted, last)]  # fmt: skip

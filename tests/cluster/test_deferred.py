@@ -5,21 +5,32 @@ fail. look_checker.py says whether what all of them were told can be true.
 LOOK_ROUNDS is how many minutes the test lasts in which everything fails at once (it runs where that is said, and with all that
 takes minutes); LOOK_SEED repeats what went wrong."""
 
+import contextlib
+import itertools
 import os
 import random
+import signal
+import ssl
 import time
 
 import look_checker
+import mail_load
 import pytest
+from cassandra import ConsistencyLevel
 from cluster_server import PORTS, ClusterServer
-from conftest import IS_LONG, NODES, REQUEST_TIMEOUT_MS
-from lookers import TROUBLE, Crowd
+from conftest import IS_LONG, KEYSPACES, NODES, REQUEST_TIMEOUT_MS
+from lookers import MESSAGE, TROUBLE, Crowd, Reader, tokens_of
 
-KEYSPACE = "deferred"
+from support.imap import Refused, uids_of
+from support.jmap import Jmap
+
+KEYSPACE = KEYSPACES["deferred"]
+MORE_PORTS = {("imap", "none"): 143, ("jmap", "implicit"): 443}
 DOMAIN = "example.org"
 PASSWORD = "correct-horse"
 SECONDS = 60 if IS_LONG else 8
 REST_SECONDS = 120
+MARK_SECONDS = 120  # after which the mark of somebody who died counts
 LOST_REPLIES = 40  # one in so many
 ROUNDS = int(os.environ.get("LOOK_ROUNDS", "2"))
 SEED = os.environ.get("LOOK_SEED") or str(time.time_ns())
@@ -28,34 +39,46 @@ SEED = os.environ.get("LOOK_SEED") or str(time.time_ns())
 class ImapServer(ClusterServer):
     def __init__(self, cluster, datacenter, index):
         super().__init__(cluster, datacenter, index, KEYSPACE, profile="deferred", request_timeout_ms=REQUEST_TIMEOUT_MS)
+        self.cluster = cluster
 
     def standard_listeners(self):
-        return [*super().standard_listeners(), {"protocol": "imap", "address": f"{self.host}:143", "tls": "none"}]
+        more = [{"protocol": protocol, "address": f"{self.host}:{port}", "tls": tls} for (protocol, tls), port in MORE_PORTS.items()]
+        return super().standard_listeners() + more
 
     def address(self, protocol, tls="starttls"):
-        return self.host, 143 if protocol == "imap" else PORTS[protocol, tls]
+        return self.host, {**PORTS, **MORE_PORTS}[protocol, tls]
 
 
 @pytest.fixture(scope="module")
-def places(running_cluster):
+def places(running_cluster, keyspaces):
     """Two nodes in each datacenter."""
     made = [ImapServer(running_cluster, datacenter.name, index) for datacenter in running_cluster.datacenters for index in (3, 4)]
-    replication = ",".join(f"{datacenter.name}={min(3, NODES)}" for datacenter in running_cluster.datacenters)
     try:
-        made[0].cli("schema", "create", "--replication", replication, timeout=600)
+        keyspaces("deferred")
         for place in made:
             place.start()
-        made[0].domain_add(DOMAIN)
         yield made
     finally:
         for place in made:
             place.close()
 
 
+def spread(cluster, *tables):
+    """What one datacenter has of them all have."""
+    def read():
+        with cluster.session(level=ConsistencyLevel.ALL) as session:
+            for table in tables:
+                list(session.execute(f"SELECT * FROM {KEYSPACE}.{table}"))
+
+    cluster.repeat(read)
+
+
 def gather(places, name):
     """Clients of a mailbox of their own."""
     places[0].user_add(f"{name}@{DOMAIN}", PASSWORD)
     made = Crowd(places, f"{name}@{DOMAIN}", PASSWORD)
+    await_look(made, places[0])
+    spread(places[0].cluster, "mailboxpathv3")  # or the other datacenter may make the INBOX again, with another UIDVALIDITY
     for place in places:
         await_look(made, place)
     made.looks.clear()
@@ -64,20 +87,26 @@ def gather(places, name):
 
 @pytest.fixture
 def crowd(cluster, places, request):
-    yield gather(places, request.node.name.replace("_", "-")[5:40].strip("-"))
+    made = gather(places, request.node.name.replace("_", "-")[5:40].strip("-"))
+    yield made
+    made.close()
     for place in places:
         if place.process is None:
             place.start()
 
 
-def await_look(crowd, place):
+def persist(work, place):
     deadline = time.monotonic() + REST_SECONDS
     while True:
         try:
-            return crowd.look(place)
+            return work(place)
         except TROUBLE:
             assert time.monotonic() < deadline, place.log_tail()
             time.sleep(0.5)
+
+
+def await_look(crowd, place):
+    return persist(crowd.look, place)
 
 
 def await_all(crowd, place):
@@ -89,22 +118,39 @@ def await_all(crowd, place):
     return look
 
 
-def judge(crowd, places, since=None, until=None):
-    """Once datacenters have told each other all, and marks of who died count: two minutes after, so not waited for."""
-    ends = {place.datacenter: place for place in places}
-    deadline = time.monotonic() + REST_SECONDS
-    while True:
-        last = [await_look(crowd, place) for place in ends.values()]
-        is_whole = all(crowd.acknowledged - crowd.deleted <= set(look.tokens.values()) for look in last)
-        if (is_whole and last[0].tokens == last[1].tokens and last[0].modseqs == last[1].modseqs) or time.monotonic() > deadline:
-            break
-        time.sleep(1)
-    violations = look_checker.check(crowd.looks, crowd.acknowledged, crowd.deleted, last)
-    print(f"{len(crowd.looks)} looks, {len(crowd.acknowledged)} messages, {len(crowd.deleted)} deleted, {len(crowd.troubles)} troubles")
+def assert_true(crowd, places, some_broke_off=False):
+    """Once datacenters have told each other all. The marks of what broke off count after two minutes: a node whose clock has come so far
+    saves the wait. Returns what all show."""
+    with contextlib.ExitStack() as stack:
+        if some_broke_off:
+            later = stack.enter_context(ImapServer(places[0].cluster, "dc1", 5))
+            later.restart_with_clock(MARK_SECONDS)
+            places = [later, *places]
+        deadline = time.monotonic() + REST_SECONDS
+        while True:
+            last = [await_look(crowd, place) for place in places] + [persist(crowd.watch, place) for place in list(crowd.readers)]
+            if not look_checker.check(last, crowd.acknowledged, crowd.deeds, last) or time.monotonic() > deadline:
+                break
+            time.sleep(1)
+    crowd.close()
+    violations = look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last)
+    print(f"{len(crowd.looks)} looks, {len(crowd.acknowledged)} messages, {len(crowd.deeds)} deeds, {len(crowd.troubles)} troubles")
     assert violations == [], "\n".join(violations[:12])
+    return last[0]
+
+
+def unexcused(crowd, places, since, until):
+    """Troubles of that time, but for those about a message of the other datacenter that had its UID before all its rows."""
+    early = {place.name for place in places if any("a message has not arrived" in line.get("reason", "") for line in place.events("trouble"))}
+    return [(when, name, work, text) for when, name, work, text in crowd.troubles
+            if since < when < until and not (name in early and "[UNAVAILABLE]" in text)]  # fmt: skip
+
+
+def judge(crowd, places, since=None, until=None):
+    assert_true(crowd, places, some_broke_off=bool(crowd.troubles))
     assert len(crowd.acknowledged) > 20 and len(crowd.looks) > 10, crowd.troubles[:5]
     if since is not None:
-        told = [trouble for trouble in crowd.troubles if since < trouble[0] < until]
+        told = unexcused(crowd, places, since, until)
         logs = [place.log_tail() for place in places if told and place.name == told[0][1]]
         assert told == [], (told[:5], logs)
 
@@ -125,9 +171,211 @@ def test_the_link_is_cut(crowd, places, cluster):
         until = time.monotonic()
         cluster.heal()
         time.sleep(SECONDS / 2)
-    refused = [trouble for trouble in crowd.troubles if since < trouble[0] < until and trouble[2] in ("deliver", "look", "fetch")]
+    refused = [trouble for trouble in unexcused(crowd, places, since, until) if trouble[2] in ("deliver", "look", "fetch")]
     assert refused == [], refused[:5]
     judge(crowd, places)
+
+
+def test_a_cassandra_node_is_paused(crowd, places, cluster):
+    """For longer than anybody waits for it: it does late what it was asked, and has the rest by hints."""
+    victim = cluster.nodes_of("dc2")[-1]
+    with crowd:
+        time.sleep(SECONDS / 2)
+        cluster.pause(victim)
+        time.sleep(REQUEST_TIMEOUT_MS / 1000 + 1)
+        cluster.resume(victim)
+        time.sleep(SECONDS / 2)
+    judge(crowd, places)
+
+
+def await_same(read, places, wanted):
+    deadline = time.monotonic() + REST_SECONDS
+    for place in places:
+        while (found := persist(read, place)) != wanted and time.monotonic() < deadline:
+            time.sleep(0.5)
+        assert found == wanted, place.name
+
+
+def by_imap(crowd, place):
+    """[(mailbox, token, keywords)], in order."""
+    found = []
+    with crowd.connect(place) as client:
+        for name in ("INBOX", "one", "other"):
+            look = Reader(client, place, name.encode()).look(0)
+            found += [(name, look.tokens.get(uid, ""), sorted(flag.decode().lower().replace("\\", "$") for flag in flags))
+                      for uid, flags in look.flags.items()]  # fmt: skip
+    return sorted(found)
+
+
+def by_jmap(crowd, place):
+    tls = ssl.create_default_context()
+    tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
+    with Jmap(place.address("jmap", "implicit"), crowd.user, crowd.password, tls) as jmap:
+        names = {box["id"]: box["name"] for box in jmap.call("Mailbox/get", ids=None)["list"]}
+        emails = jmap.call("Email/get", ids=jmap.call("Email/query")["ids"], properties=["mailboxIds", "subject", "keywords"])["list"]
+    return sorted((names[box], email["subject"], sorted(email["keywords"])) for email in emails for box in email["mailboxIds"])
+
+
+DELETION = ["STORE # +FLAGS (\\Deleted)", "EXPUNGE #"]
+# A message: what is done to it on one side of the cut, what after that on the other, and where it is in the end, with which keywords.
+CONFLICTS = {
+    "untouched": ([], [], {"INBOX": []}),
+    "two-flags": (["STORE # +FLAGS (\\Seen)"], ["STORE # +FLAGS (tea)"], {"INBOX": ["$seen", "tea"]}),
+    "one-flag": (["STORE # +FLAGS (\\Seen)"], ["STORE # +FLAGS (\\Seen)", "STORE # -FLAGS (\\Seen)"], {"INBOX": []}),
+    "flagged-here": (["STORE # +FLAGS (\\Seen)"], [], {"INBOX": ["$seen"]}),
+    "flagged-deleted": (["STORE # +FLAGS (\\Seen)"], DELETION, {}),
+    "deleted-flagged": (DELETION, ["STORE # +FLAGS (\\Seen \\Draft tea)"], {}),
+    "deleted-twice": (DELETION, DELETION, {}),
+    "copied-twice": (["COPY # one"], ["COPY # one"], {"INBOX": [], "one": []}),
+    "moved-twice": (["MOVE # one"], ["MOVE # one"], {"one": []}),
+    "moved-apart": (["MOVE # one"], ["MOVE # other"], {"one": [], "other": []}),
+    "moved-deleted": (["MOVE # one"], DELETION, {"one": []}),
+    "deleted-copied": (DELETION, ["COPY # other"], {"other": []}),
+}
+# A known defect (docs/consistency.md): who deletes the last copy that his side knows of takes the content along.
+WITHOUT_CONTENT = {"moved-deleted", "deleted-copied"}
+
+
+def append(client, token):
+    message = MESSAGE % token.encode()
+    return client.command(b"APPEND INBOX {%d+}\r\n%s" % (len(message), message))
+
+
+def test_what_wins_when_the_link_is_back(crowd, places, cluster):
+    sides = places[0], places[-1]
+    with crowd.connect(sides[0]) as client:
+        client.command(b"CREATE one")
+        client.command(b"CREATE other")
+        for token in CONFLICTS:
+            append(client, token)
+    spread(cluster, "mailboxpathv3", "messageidtable", "imapuidtable", "content")
+    await_same(lambda place: by_imap(crowd, place), places, sorted(("INBOX", token, []) for token in CONFLICTS))
+    before = await_look(crowd, sides[0])
+    uids = {token: uid for uid, token in before.tokens.items()}
+    conditional = b"UID STORE %d (UNCHANGEDSINCE %d) +FLAGS (late)" % (uids["flagged-here"], before.highest_modseq)
+
+    cluster.cut()
+    for side, place in enumerate(sides):
+        with crowd.connect(place) as client:
+            client.select(b"INBOX")
+            for token, conflict in CONFLICTS.items():
+                for command in conflict[side]:
+                    assert b"COPYUID" not in client.command(b"UID " + command.replace("#", str(uids[token])).encode())
+            assert b"APPENDUID" not in append(client, place.datacenter)
+            with pytest.raises(Refused, match="UNAVAILABLE"):
+                client.command(conditional)
+        look = crowd.look(place)
+        assert (look.uid_next, look.highest_modseq) == (before.uid_next, before.highest_modseq)
+        assert look.flags[uids["two-flags"]] and uids["deleted-twice"] not in look.flags
+        at_once = by_jmap(crowd, place)
+        assert ("INBOX", place.datacenter, []) in at_once and ("one", "moved-twice", []) in at_once
+    cluster.heal()
+
+    wanted = [(name, token, keywords) for token, (_, _, end) in CONFLICTS.items() for name, keywords in end.items()]
+    wanted = sorted(wanted + [("INBOX", place.datacenter, []) for place in sides])
+    await_same(lambda place: by_imap(crowd, place), places, wanted)
+    await_same(lambda place: by_jmap(crowd, place), sides, wanted)
+
+    def come_back(place):
+        """What a client is told that knows the mailbox as it was before."""
+        with crowd.connect(place) as client:
+            client.command(b"ENABLE QRESYNC")
+            client.command(b"STATUS INBOX (MESSAGES UIDNEXT)")
+            status = [int(number) for number in client.lines[0].words[3][1::2]]
+            client.select(b"INBOX", parameters=b" (QRESYNC (%d %d))" % (before.uid_validity, before.highest_modseq))
+            gone = {before.tokens[uid] for line in client.lines if line.words[1] == b"VANISHED" for uid in uids_of(line.words[3])}
+            changed = {before.tokens.get(int(items[b"UID"]), "new") for _, items in client.fetched}
+            assert client.command(conditional).startswith(b"[MODIFIED")
+            for name in (b"one", b"other"):
+                client.select(name)
+                for uid in [uid for uid, token in tokens_of(client).items() if token not in WITHOUT_CONTENT]:
+                    client.command(b"UID FETCH %d (BODY.PEEK[TEXT])" % uid)
+                    assert client.fetched[0][1][b"BODY[TEXT]"] == b"Hello.\r\n"
+        return status, gone, changed
+
+    gone = {token for token, (_, _, end) in CONFLICTS.items() if "INBOX" not in end}
+    status = [len(CONFLICTS) - len(gone) + 2, before.uid_next + 2]
+    await_same(come_back, sides, (status, gone, {"two-flags", "one-flag", "flagged-here", "new"}))
+
+
+def test_who_asks_his_own_datacenter_alone_is_found_out(crowd, places, cluster):
+    """That the checker sees: with a step of the scheme left out each side of a cut gives the same UID."""
+    sides = places[0], places[-1]
+    try:
+        for place in sides:
+            place.restart_with("requests", REQUESTS_STAY_LOCAL=1)
+        cluster.cut()
+        for place in sides:
+            token = crowd.deliver(place)
+            await_same(lambda place: list(crowd.look(place).tokens.values()), [place], [token])
+    finally:
+        cluster.heal()
+        for place in sides:
+            place.restart_with(None)
+    assert f"UID 1 was token-1 and is token-2 at {sides[1].name}" in look_checker.check(crowd.looks, crowd.acknowledged, [], [])
+
+
+def dies_in(victim, client, command, statements):
+    """Whether the command takes more statements than that; the node runs again then."""
+    left = victim.directory / "requests-left"
+    left.write_text(str(statements))
+    try:
+        with contextlib.suppress(Refused):
+            client.command(command)
+        return False
+    except OSError:
+        assert victim.process.wait(60) == -signal.SIGKILL
+        return True
+    finally:
+        victim.kill9()
+        left.unlink()
+        victim.start()
+
+
+def test_a_node_is_killed_between_any_two_statements(crowd, places):
+    """Of a look that gives a UID, of STORE, of EXPUNGE. The client, which has no answer, says the same to the neighbour."""
+    victim, neighbour, far = places[0], places[1], places[-1]
+    victim.restart_with("requests", REQUESTS_LEFT=victim.directory / "requests-left")
+    wanted = {}
+
+    def say(place, command):
+        with crowd.connect(place) as client:
+            client.select(b"INBOX")
+            client.command(command)
+
+    def uid_of(token):
+        await_same(lambda place: token in crowd.look(place).tokens.values(), [neighbour], True)
+        return next(uid for uid, one in crowd.looks[-1].tokens.items() if one == token)
+
+    try:
+        for what in ("look", look_checker.FLAG, look_checker.DELETE):
+            for statements in itertools.count():
+                token = crowd.deliver(neighbour)
+                crowd.deeds += [] if what == "look" else [look_checker.Deed(what, token, victim.datacenter)]
+                if what == "look":
+                    command, wanted[token] = b"STATUS INBOX (UIDNEXT)", set()
+                elif what == look_checker.FLAG:
+                    command, wanted[token] = b"UID STORE %d +FLAGS (%s)" % (uid_of(token), what), {what}
+                else:
+                    uid = uid_of(token)
+                    command = b"UID EXPUNGE %d" % uid
+                    say(neighbour, b"UID STORE %d +FLAGS (\\Deleted)" % uid)
+                with crowd.connect(victim) as client:
+                    if what != "look":
+                        client.select(b"INBOX")
+                    has_died = dies_in(victim, client, command, statements)
+                persist(crowd.watch, far)
+                await_look(crowd, victim)
+                persist(lambda place: say(place, command), neighbour)
+                if not has_died:
+                    break
+            print(f"{command}: {statements} statements")
+            assert statements >= 4, "it was not killed"
+    finally:
+        victim.restart_with(None)
+    end = assert_true(crowd, places, some_broke_off=True)
+    assert {end.tokens.get(uid): flags for uid, flags in end.flags.items()} == wanted
+    assert len(mail_load.read_maildrop(neighbour, mail_load.Account(crowd.user, crowd.password), REST_SECONDS)) == len(wanted)
 
 
 def test_nodes_are_killed(crowd, places):
