@@ -21,7 +21,6 @@ MESSAGE = b"Subject: there\r\n\r\nthrough it all\r\n"
 HASH_THREADS = 2  # of Posthouse; each has a login in hand beside those that wait
 STALL = 14  # seconds
 BEFORE = 4  # seconds of load before the fault
-on_both_profiles = pytest.mark.parametrize("profile", ["lwt-free", "deferred"])
 
 
 def seconds(short, long):
@@ -79,7 +78,7 @@ def test_a_cassandra_node_is_paused(scenario, cluster):
     scenario.judge()
 
 
-@on_both_profiles
+@pytest.mark.parametrize("profile", ["lwt-free", "deferred"])
 def test_the_link_between_datacenters_is_cut(scenario, cluster):
     with scenario.load:
         scenario.steady(BEFORE)
@@ -109,7 +108,7 @@ def test_a_whole_datacenter_is_stopped(scenario, cluster):
     scenario.judge(is_repaired=True)
 
 
-@on_both_profiles
+@pytest.mark.parametrize("profile", [pytest.param("lwt-free", marks=pytest.mark.long), "deferred"])
 def test_a_posthouse_node_is_killed(scenario):
     """SIGKILL, again and again. Its clients get no answer; the neighbour in its datacenter serves all users."""
     victim = scenario.place("dc1-b")
