@@ -8,6 +8,7 @@
  * behind the last row that came: the reader sees the rows that one read would have shown, in their order.
  *
  * A walk has two ranges: of tokens, and of keys within each partition. The second is cut only where the first is down to one token.
+ * Of rows that have both keys alike (a message twice in one mailbox) those behind the end of a page may be passed over.
  *
  * Pure: who asks Cassandra is rows.c.
  */
