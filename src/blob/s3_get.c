@@ -168,8 +168,15 @@ int ph_s3_open_all(struct ph_blob_store *base, struct ph_blob_reader *const *rea
             return result;
         }
         readers[i]->place[HAS_SIZE] = 1;
-        if (readers[i]->size > 0 && wanted_count < PH_S3_GETS_MAX) {
+        if (readers[i]->size > 0) {
             wanted[wanted_count++] = readers[i];
+        }
+        if (wanted_count == PH_S3_GETS_MAX) {
+            result = open_readers(store, wanted, wanted_count, err);
+            wanted_count = 0;
+        }
+        if (result != PH_OK) {
+            return result;
         }
     }
     return wanted_count == 0 ? PH_OK : open_readers(store, wanted, wanted_count, err);

@@ -125,6 +125,19 @@ def test_a_body_is_stored_once_for_all_who_get_it(server, service, user):
         assert b"\r\n".join(client.retr(1)[1]).endswith(LARGE[-1000:].rstrip())
 
 
+def test_objects_that_have_not_come_are_not_taken_for_gone_by_who_reads_ahead(service, user):
+    user.deliver(SMALL, SMALL)
+    before = set(service.objects("own"))
+    user.deliver(SMALL)
+    for path in set(service.objects("own")) - before:
+        path.unlink()
+    with user.pop3() as client:
+        client.retr(1)
+        client.retr(2)
+        with pytest.raises(poplib.error_proto, match="SYS/TEMP"):
+            client.retr(3)
+
+
 def test_a_connection_that_breaks_in_the_middle_of_retr_costs_nothing(server, user):
     user.deliver(LARGE)
     client = poplib.POP3(*server.address("pop3"), timeout=60)
