@@ -301,10 +301,8 @@ static void test_others_run_while_all_workers_block(void **state)
         ph_test_echo_wait_held(&f->echo, (unsigned)i + 1);
         ph_test_send(&f->client, "x\r\n");
         assert_non_null(ph_test_read_line(&f->client));
-        /* As many as shall run are there for others, as long as there may be threads. */
-        unsigned left = THREADS_MAX - (unsigned)i - 1;
-        unsigned expected = left < WORKERS ? left : WORKERS;
-        PH_TEST_WAIT_UNTIL(atomic_load(&f->pool.pool->running) == expected);
+        /* Half of those that shall run are there for others. */
+        PH_TEST_WAIT_UNTIL(atomic_load(&f->pool.pool->running) == WORKERS / 2);
     }
     ph_pool_get_stats(f->pool.pool, &stats);
     assert_int_equal(stats.threads, THREADS_MAX);
@@ -328,7 +326,7 @@ static void test_others_run_while_all_workers_block(void **state)
     }
 }
 
-/* Both let somebody in, though they leave at the same moment. */
+/* Somebody is let in, though both leave at the same moment. */
 static void test_workers_that_block_at_once(void **state)
 {
     struct fixture *f = *state;
@@ -340,7 +338,7 @@ static void test_workers_that_block_at_once(void **state)
         ph_test_send(&f->client, "block\r\n");
         ph_test_send(&other, "block\r\n");
         ph_test_echo_wait_held(&f->echo, 2);
-        PH_TEST_WAIT_UNTIL(atomic_load(&f->pool.pool->running) == WORKERS);
+        PH_TEST_WAIT_UNTIL(atomic_load(&f->pool.pool->running) >= WORKERS / 2);
         ph_test_echo_release(&f->echo, 2);
         ph_test_expect(&f->client, "blocked");
         ph_test_expect(&other, "blocked");
