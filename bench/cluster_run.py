@@ -16,6 +16,7 @@ import yaml
 USERS = 80
 MESSAGE_BYTES = 2048
 START_SECONDS = 120
+REMOVAL_SECONDS = 900
 SETUP_ATTEMPTS = 20
 STATS = 200  # sessions, to see how long STAT takes
 MAILDROP = 5000  # messages that one session deletes
@@ -200,9 +201,18 @@ class Trial:
         seconds or more."""
         for _ in range(12):
             if self.sessions("delete")["refused"] == 0 and self.sessions("stat")["messages"] == 0:
+                self.await_removals()
                 return
             time.sleep(5)
         raise RuntimeError(f"profile {self.profile}: maildrops could not be emptied")
+
+    def await_removals(self):
+        """Content goes behind its messages, and would be counted against what is measured next."""
+        deadline = time.monotonic() + REMOVAL_SECONDS
+        while any(node.status()["cassandra"]["put_off"] for node in self.nodes):
+            if time.monotonic() > deadline:
+                raise RuntimeError(f"profile {self.profile}: content is not removed")
+            time.sleep(1)
 
     # ---- The mission's test ----
 
@@ -216,6 +226,7 @@ class Trial:
         steps["collect"] = self.sessions("collect", record=found)
         steps["delete"] = self.sessions("delete")
         steps["empty"] = self.sessions("stat")
+        self.await_removals()
         return {"steps": steps, **compare(accepted, found)}
 
     def saturation(self, seconds, connections):

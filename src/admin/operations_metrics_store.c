@@ -118,6 +118,7 @@ void ph_scrape_remote(struct ph_scrape *scrape, enum ph_metric metric)
     if (metric == PH_METRIC_REMOTE_PENDING) {
         ph_scrape_value(scrape, metric, "under_way", number_of(scrape->remote, "under_way"));
         ph_scrape_value(scrape, metric, "queued", number_of(scrape->remote, "queued"));
+        ph_scrape_value(scrape, metric, "put_off", number_of(scrape->remote, "put_off"));
     } else {
         ph_scrape_number(scrape, metric, number_of(scrape->remote, keys[metric]));
     }

@@ -371,11 +371,12 @@ json_t *ph_app_cassandra_figures(struct ph_db *db)
     const struct ph_cassandra_keyspace *keyspace = ph_cassandra_keyspace_of(db);
     struct ph_db_remote_stats stats;
     ph_db_remote_stats(db, &stats);
-    return json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "keyspace",
+    return json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "keyspace",
                      keyspace->name, "profile", ph_cassandra_profile_name(keyspace->profile),
                      "shared_with_james", (int)keyspace->is_shared, "requests", (json_int_t)stats.requests,
-                     "under_way", (json_int_t)stats.under_way, "queued", (json_int_t)stats.queued, "refused",
-                     (json_int_t)stats.refused, "retries", (json_int_t)stats.retries, "timeouts",
-                     (json_int_t)stats.timeouts, "serial_timeouts", (json_int_t)stats.serial_timeouts,
-                     "connections", (json_int_t)stats.connections, "nodes", nodes(db));
+                     "under_way", (json_int_t)stats.under_way, "queued", (json_int_t)stats.queued, "put_off",
+                     (json_int_t)stats.put_off, "refused", (json_int_t)stats.refused, "retries",
+                     (json_int_t)stats.retries, "timeouts", (json_int_t)stats.timeouts, "serial_timeouts",
+                     (json_int_t)stats.serial_timeouts, "connections", (json_int_t)stats.connections, "nodes",
+                     nodes(db));
 }

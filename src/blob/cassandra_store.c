@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Removal: what no other message can share goes in the plan that removes the message, if the message is in no other
- * mailbox. A shared blob needs a look behind a write, so it goes behind the plan: the message gives it up (a row of
+ * mailbox; with several datacenters the engine puts that off. A shared blob needs a look behind a write, so it goes behind the plan: the message gives it up (a row of
  * contentrefs), and who then finds as many such rows as messages share it removes it.
  */
 #include "blob/cassandra_store.h"

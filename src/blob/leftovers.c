@@ -9,7 +9,8 @@
 
 #include "base/mem.h"
 
-enum { THREADS = 4, WAITING_MAX = 20000, TRIES = 5, FIRST_PAUSE_MS = 200 };
+/* Threads mostly wait, for the farthest datacenter. */
+enum { THREADS = 16, WAITING_MAX = 20000, TRIES = 5, FIRST_PAUSE_MS = 200 };
 
 struct ph_leftovers {
     struct ph_leftovers_options options;

@@ -139,6 +139,7 @@ struct ph_db_remote_stats {
     uint64_t requests;
     uint64_t under_way; /* sent and not answered */
     uint64_t queued;    /* not sent yet */
+    uint64_t put_off;   /* removals of content that wait for every datacenter */
     uint64_t refused;   /* never sent: too many waited, or for too long */
     uint64_t retries;
     uint64_t timeouts;

@@ -9,6 +9,7 @@ sources = files(
   'cassandra/prepared.c',
   'cassandra/presence.c',
   'cassandra/profile.c',
+  'cassandra/removals.c',
   'cassandra/request.c',
   'cassandra/restored.c',
   'cassandra/rows.c',

@@ -7,6 +7,7 @@ takes minutes); LOOK_SEED repeats what went wrong."""
 
 import contextlib
 import itertools
+import json
 import os
 import random
 import signal
@@ -232,8 +233,23 @@ CONFLICTS = {
     "moved-deleted": (["MOVE # one"], DELETION, {"one": []}),
     "deleted-copied": (DELETION, ["COPY # other"], {"other": []}),
 }
-# A known defect (docs/consistency.md): who deletes the last copy that his side knows of takes the content along.
-WITHOUT_CONTENT = {"moved-deleted", "deleted-copied"}
+
+
+def put_off(place):
+    """Removals of content that wait."""
+    return json.loads(place.cli("--json", "status").stdout)["cassandra"]["put_off"]
+
+
+def content_of(cluster):
+    """Its ids. All datacenters have it then."""
+    found = set()
+
+    def read():
+        with cluster.session(level=ConsistencyLevel.ALL) as session:
+            found.update(row.id for row in session.execute(f"SELECT * FROM {KEYSPACE}.content"))
+
+    cluster.repeat(read)
+    return found
 
 
 def append(client, token):
@@ -248,7 +264,9 @@ def test_what_wins_when_the_link_is_back(crowd, places, cluster):
         client.command(b"CREATE other")
         for token in CONFLICTS:
             append(client, token)
-    spread(cluster, "mailboxpathv3", "messageidtable", "imapuidtable", "content")
+    spread(cluster, "mailboxpathv3", "messageidtable", "imapuidtable")
+    await_same(put_off, places, 0)
+    content = content_of(cluster)
     await_same(lambda place: by_imap(crowd, place), places, sorted(("INBOX", token, []) for token in CONFLICTS))
     before = await_look(crowd, sides[0])
     uids = {token: uid for uid, token in before.tokens.items()}
@@ -269,7 +287,10 @@ def test_what_wins_when_the_link_is_back(crowd, places, cluster):
         assert look.flags[uids["two-flags"]] and uids["deleted-twice"] not in look.flags
         at_once = by_jmap(crowd, place)
         assert ("INBOX", place.datacenter, []) in at_once and ("one", "moved-twice", []) in at_once
+        assert put_off(place) > 0
     cluster.heal()
+    await_same(put_off, places, 0)
+    assert len(content - content_of(cluster)) == sum(not end for _, _, end in CONFLICTS.values())
 
     wanted = [(name, token, keywords) for token, (_, _, end) in CONFLICTS.items() for name, keywords in end.items()]
     wanted = sorted(wanted + [("INBOX", place.datacenter, []) for place in sides])
@@ -288,7 +309,7 @@ def test_what_wins_when_the_link_is_back(crowd, places, cluster):
             assert client.command(conditional).startswith(b"[MODIFIED")
             for name in (b"one", b"other"):
                 client.select(name)
-                for uid in [uid for uid, token in tokens_of(client).items() if token not in WITHOUT_CONTENT]:
+                for uid in tokens_of(client):
                     client.command(b"UID FETCH %d (BODY.PEEK[TEXT])" % uid)
                     assert client.fetched[0][1][b"BODY[TEXT]"] == b"Hello.\r\n"
         return status, gone, changed

@@ -53,6 +53,7 @@ const char *ph_cql_level_name(enum ph_cql_level level, unsigned variant)
     case PH_CQL_LEVEL_ONE: return "LOCAL_ONE";
     case PH_CQL_LEVEL_EACH: return "EACH_QUORUM";
     case PH_CQL_LEVEL_SERIAL: return is_lwt ? "SERIAL" : "LOCAL_QUORUM";
+    case PH_CQL_LEVEL_EVERYWHERE: return is_lwt ? "SERIAL" : "EACH_QUORUM";
     case PH_CQL_LEVEL_REGULAR: break;
     }
     return is_lwt ? "QUORUM" : "LOCAL_QUORUM";

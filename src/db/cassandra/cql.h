@@ -59,8 +59,15 @@ enum ph_cql_role {
 #undef PH_CQL_ROLE_ENUM
 };
 
-/* REGULAR: LOCAL_QUORUM, QUORUM in profile lwt. SERIAL: lwt's reads of what is written conditionally, else REGULAR. */
-enum ph_cql_level { PH_CQL_LEVEL_REGULAR, PH_CQL_LEVEL_ONE, PH_CQL_LEVEL_SERIAL, PH_CQL_LEVEL_EACH };
+/* REGULAR: LOCAL_QUORUM, QUORUM in profile lwt. SERIAL: lwt's reads of what is written conditionally, else REGULAR.
+ * EVERYWHERE: sees what any datacenter has acknowledged: SERIAL in lwt, else EACH; a write that looks so may be put off (db/cassandra/removals.h). */
+enum ph_cql_level {
+    PH_CQL_LEVEL_REGULAR,
+    PH_CQL_LEVEL_ONE,
+    PH_CQL_LEVEL_SERIAL,
+    PH_CQL_LEVEL_EACH,
+    PH_CQL_LEVEL_EVERYWHERE
+};
 
 enum ph_cql_id {
 #define CQL(id, stmt, where, role, level, text) PH_CQL_ID_##id,

@@ -34,7 +34,8 @@ struct ph_cassandra_statement {
 struct ph_cassandra_texts {
     const uint16_t *ids; /* enum ph_cql_id */
     unsigned count;
-    unsigned roles; /* bit N: one has role N */
+    unsigned roles;       /* bit N: one has role N */
+    bool asks_everywhere; /* one has that level */
 };
 
 struct ph_cassandra_prepared {
@@ -171,6 +172,7 @@ struct ph_cassandra {
     struct ph_cassandra_requests requests;
     struct ph_cassandra_disk disk;
     struct ph_cassandra_presence presence;
+    struct ph_cassandra_removals *removals;
     pthread_mutex_t lock; /* of plans */
     pthread_cond_t is_idle;
     unsigned plans; /* under way */

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "db/cassandra/engine.h"
+#include "db/cassandra/removals.h"
 #include "db/cassandra/schema.h"
 
 static void set_companion(struct ph_db *db, const struct ph_db_companion *companion)
@@ -34,6 +34,7 @@ static void remote_stats(struct ph_db *db, struct ph_db_remote_stats *out_stats)
         .requests = metrics.requests,
         .under_way = under_way,
         .queued = queued,
+        .put_off = ph_cassandra_removals_waiting(engine->removals),
         .refused = atomic_load(&engine->requests.refused),
         .retries = metrics.retries,
         .timeouts = metrics.timeouts,
@@ -58,14 +59,21 @@ static int copy(struct ph_db *db, const char *path, uint64_t bytes_per_second, s
 
 /* ---- Life ---- */
 
-static void close_engine(struct ph_db *db)
+static void await_plans(struct ph_cassandra *engine)
 {
-    struct ph_cassandra *engine = (struct ph_cassandra *)db;
     pthread_mutex_lock(&engine->lock);
     while (engine->plans > 0) {
         pthread_cond_wait(&engine->is_idle, &engine->lock);
     }
     pthread_mutex_unlock(&engine->lock);
+}
+
+static void close_engine(struct ph_db *db)
+{
+    struct ph_cassandra *engine = (struct ph_cassandra *)db;
+    await_plans(engine);
+    ph_cassandra_removals_free(&engine->removals);
+    await_plans(engine);
     ph_cassandra_requests_drain(&engine->requests);
     ph_cassandra_presence_end(&engine->presence);
     ph_cassandra_prepared_fini(&engine->prepared);
@@ -179,6 +187,9 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     ph_cassandra_prepared_init(&engine->prepared, session, &engine->keyspace);
     if (result == PH_OK && !options->prepares_when_used) {
         result = ph_cassandra_prepare_all(&engine->prepared, err);
+    }
+    if (result == PH_OK) {
+        result = ph_cassandra_removals_new(engine, &engine->removals, err);
     }
     if (result != PH_OK) {
         close_engine(&engine->db);

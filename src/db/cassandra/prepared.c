@@ -26,6 +26,7 @@ void ph_cassandra_prepared_init(struct ph_cassandra_prepared *prepared, struct p
                 prepared->ids[at++] = (uint16_t)id;
                 texts->count++;
                 texts->roles |= 1U << info->role;
+                texts->asks_everywhere |= info->level == PH_CQL_LEVEL_EVERYWHERE;
             }
         }
     }
@@ -69,6 +70,7 @@ static struct ph_cql_settings settings_of(const struct ph_cql_info *info, unsign
     case PH_CQL_LEVEL_ONE: settings.consistency = PH_CQL_LOCAL_ONE; break;
     case PH_CQL_LEVEL_EACH: settings.consistency = PH_CQL_EACH_QUORUM; break;
     case PH_CQL_LEVEL_SERIAL: settings.consistency = is_lwt ? PH_CQL_SERIAL : regular; break;
+    case PH_CQL_LEVEL_EVERYWHERE: settings.consistency = is_lwt ? PH_CQL_SERIAL : PH_CQL_EACH_QUORUM; break;
     case PH_CQL_LEVEL_REGULAR: break;
     }
     return settings;

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/cassandra/removals.h"
 #include "db/cassandra/run.h"
 
 enum { WINDOW = 128, RUN_ARENA_BYTES = 1024, LOG_EVERY_MS = 1000 };
@@ -311,9 +312,12 @@ static void finish(struct ph_cassandra_run *run)
     if (result != PH_OK) {
         plan->error = run->error;
         plan->error.code = result;
-        if (result == PH_EUNAVAILABLE || result == PH_EUNKNOWN_OUTCOME || result == PH_EBUG) {
+        if ((result == PH_EUNAVAILABLE || result == PH_EUNKNOWN_OUTCOME || result == PH_EBUG) &&
+            !ph_cassandra_removals_own(plan)) {
             log_failure(engine, plan);
         }
+    } else if (run->puts_off) {
+        ph_cassandra_removals_add(engine->removals, plan);
     }
     for (struct ph_cassandra_seen *seen = run->seen; seen != NULL; seen = seen->next) {
         ph_cql_result_free(seen->answer);
@@ -410,6 +414,7 @@ void ph_cassandra_submit(struct ph_db *db, struct ph_plan *plan)
     struct ph_cassandra_run *run = ph_zalloc(sizeof *run);
     run->engine = engine;
     run->plan = plan;
+    run->puts_off = ph_cassandra_removals_are_put_off(engine, plan);
     run->begun_us = ph_real_us(db->clock);
     ph_arena_init(&run->arena, RUN_ARENA_BYTES);
     pthread_mutex_init(&run->lock, NULL);

@@ -37,6 +37,7 @@ struct ph_cassandra_run {
     struct ph_plan_entry **entries;
     bool *is_left_out; /* of each entry: what UNLESS found */
     bool *is_early;    /* of each entry: written with the content of the same key, a round before its stage */
+    bool puts_off;     /* what asks every datacenter: removals.h */
     struct ph_cassandra_seen *seen;
 
     /* Of whoever pumps. */
