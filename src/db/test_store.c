@@ -107,6 +107,10 @@ uint64_t ph_test_count(struct ph_db *db, enum ph_stmt stmt)
 struct ph_test_cost ph_test_cost(struct ph_db *db)
 {
     struct ph_test_cost cost = {0};
+    struct ph_db_remote_stats remote;
+    for (ph_db_remote_stats(db, &remote); remote.under_way > 0; ph_db_remote_stats(db, &remote)) {
+        usleep(1000); /* what nobody waits for, as James's counters, is counted when it is answered */
+    }
     for (unsigned i = 0; i < PH_STMT_COUNT; i++) {
         const struct ph_stmt_info *info = ph_stmt_info((enum ph_stmt)i);
         struct ph_stmt_stats stats;

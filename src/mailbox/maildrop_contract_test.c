@@ -206,9 +206,6 @@ static void opening_is_one_statement(void **state)
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "INBOX", HEADER, "1", NULL), PH_OK);
     quit(open_drop(mail, ALICE));
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "INBOX", HEADER, "2", NULL), PH_OK);
-    if (!traits->is_local) {
-        quit(open_drop(mail, ALICE)); /* nobody waited for James's counters */
-    }
     for (int local_reads = 1; local_reads >= 0; local_reads--) {
         struct ph_test_cost before = ph_test_cost(mail->store.db);
         uint64_t rounds = ph_db_rounds(mail->store.db);
