@@ -57,6 +57,9 @@ struct ph_mailboxes {
     atomic_uint last_uid_validity;
     uint64_t deferred_since_ms;         /* before that the keyspace had another profile; 0: never */
     atomic_uint_fast64_t warn_after_us; /* monotonic: the log was told that numbers wait */
+    atomic_uint_fast64_t
+        last_wait_us; /* the end of the latest wait of a mailbox; 0: numbers were given since */
+    atomic_uint_fast64_t allot_after_us; /* until then all mailboxes wait */
 };
 
 /* Finds USER's mailbox NAME (canonical). An INBOX that has no row yet has its id all the same, and *OUT_EXISTS says

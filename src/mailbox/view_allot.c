@@ -419,19 +419,25 @@ static int show_without_numbers(struct looking *looking, struct ph_error *err)
 
 static int check_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err)
 {
-    return ph_mono_us(mailboxes->clock) >= atomic_load(&view->allot_after_us)
+    const uint64_t now_us = ph_mono_us(mailboxes->clock);
+    return now_us >= atomic_load(&view->allot_after_us) && now_us >= atomic_load(&mailboxes->allot_after_us)
                ? PH_OK
                : ph_fail(err, PH_EUNAVAILABLE, "the mailbox could not be given numbers a moment ago");
 }
 
-/* With the link down it is all mailboxes: the log hears of one at a time. */
+/* Where two mailboxes fail one behind the other it is taken for the link, and all wait: else a list of folders would time out once
+ * for each. */
 static void begin_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, const struct ph_error *why)
 {
     uint64_t now_us = ph_mono_us(mailboxes->clock);
-    if (now_us < atomic_load(&view->allot_after_us)) {
+    if (check_wait(mailboxes, view, NULL) != PH_OK) {
         return;
     }
-    atomic_store(&view->allot_after_us, now_us + AGAIN_US);
+    const uint64_t own_us = atomic_exchange(&view->allot_after_us, now_us + AGAIN_US);
+    const uint64_t last_us = atomic_exchange(&mailboxes->last_wait_us, now_us + AGAIN_US);
+    if (last_us != 0 && last_us != own_us && now_us < last_us + AGAIN_US) {
+        atomic_store(&mailboxes->allot_after_us, now_us + AGAIN_US);
+    }
     if (now_us >= atomic_load(&mailboxes->warn_after_us)) {
         struct ph_log_line line;
         atomic_store(&mailboxes->warn_after_us, now_us + AGAIN_US);
@@ -480,6 +486,7 @@ static enum outcome settle(struct looking *looking)
     int result = check_wait(mailboxes, looking->view, &err);
     result = result == PH_OK ? ph_allot(allot, &err) : result;
     if (result == PH_OK) {
+        atomic_store(&mailboxes->last_wait_us, 0);
         looking->has_last_everywhere = true;
         if (allot->now.batch_count > 0) {
             apply_batch(looking, &allot->now.batches[0], &allot->rows);
@@ -639,6 +646,9 @@ int ph_view_find_marked(struct ph_mailboxes *mailboxes, struct ph_view *view, ui
     int result = check_wait(mailboxes, view, err);
     if (result == PH_OK) {
         result = ph_db_query_each(mailboxes->db, &read, 1, NULL, take_marks, &asking, err);
+    }
+    if (result == PH_EUNAVAILABLE) {
+        begin_wait(mailboxes, view, err);
     }
     ph_allot_rows_sort(changed);
     return result;
