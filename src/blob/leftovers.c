@@ -4,6 +4,7 @@
  */
 #include "blob/leftovers.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -15,6 +16,8 @@ enum { THREADS = 16, WAITING_MAX = 20000, TRIES = 5, FIRST_PAUSE_MS = 200 };
 struct ph_leftovers {
     struct ph_leftovers_options options;
     struct ph_jobs *jobs;
+    atomic_uint_fast64_t logged_second;
+    atomic_uint_fast64_t unlogged; /* blobs that were left since then */
     bool is_closing;
     bool is_hopeless; /* while closing, one could not be cleared for a reason that holds for all */
 };
@@ -32,14 +35,18 @@ struct awaiting {
     struct ph_leftover leftover;
 };
 
-static void log_left(const struct ph_leftovers *leftovers, const struct ph_leftover *leftover,
+/* A line a second: with the link to a datacenter down it is all that is deleted. */
+static void log_left(struct ph_leftovers *leftovers, const struct ph_leftover *leftover,
                      const struct ph_error *err)
 {
-    for (unsigned i = 0; i < leftover->count; i++) {
+    const uint64_t second = 1 + ph_mono_ms(&ph_clock_system) / 1000;
+    atomic_fetch_add(&leftovers->unlogged, leftover->count);
+    if (leftover->count > 0 && atomic_exchange(&leftovers->logged_second, second) != second) {
         struct ph_log_line line;
         char id[PH_BLOB_ID_TEXT_MAX + 1];
         ph_log_begin(&line, leftovers->options.log, PH_LOG_WARNING, "content-left");
-        ph_log_bytes(&line, "blob", ph_blob_id_format(&leftover->blobs[i], id));
+        ph_log_bytes(&line, "blob", ph_blob_id_format(&leftover->blobs[0], id));
+        ph_log_u64(&line, "count", atomic_exchange(&leftovers->unlogged, 0));
         ph_log_error(&line, err);
         ph_log_end(&line);
     }

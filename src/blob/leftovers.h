@@ -3,7 +3,7 @@
  * Content that is, or may be, of no more use, on its way out: what cannot be part of the plan that made it so.
  *
  * Threads of its own, of a bounded queue. What fails for the moment is tried again some times; what does not get done
- * (trouble that lasts, a full queue, the end of the process) stays as garbage, with a line in the log for each.
+ * (trouble that lasts, a full queue, the end of the process) stays as garbage, of which the log tells.
  *
  * Threads: any.
  */

@@ -41,6 +41,10 @@ int ph_sharing_give_up(struct ph_db *db, const struct ph_blob_id *id, const stru
     unsigned holders = 0;
     *out_is_free = false;
     int result = count_rows(db, PH_STMT_CONTENT_HOLDER_GET, message, 1, &holders, err);
+    if (result == PH_OK && holders == 0) {
+        /* That read has brought the deletion to every datacenter; this one sees what was copied until then (docs/adr/0014). */
+        result = count_rows(db, PH_STMT_CONTENT_HOLDER_GET, message, 1, &holders, err);
+    }
     if (result != PH_OK || holders > 0) {
         return result;
     }

@@ -220,10 +220,11 @@ def test_what_could_not_be_removed_from_a_missing_bucket_is_named(server, servic
         with account.pop3() as client:
             client.dele(1)
         deadline = time.monotonic() + 60
-        while not {path.name for path in left} <= {line["blob"] for line in server.events("content-left")}:
+        while not {path.name for path in left} & {line["blob"] for line in server.events("content-left")}:
             assert time.monotonic() < deadline, server.events("content-left")
             time.sleep(0.02)
         assert "NoSuchBucket" in server.events("content-left")[-1]["reason"]
+        assert int(server.events("content-left")[-1]["count"]) >= len(left)
     finally:
         aside.rename(bucket)
     assert service.objects("own") == left

@@ -14,7 +14,7 @@
 enum {
     BATCH_MAX = 1000,
     WAITING_MAX = 200000,
-    DELAY_MS = 5000, /* by then the deletion has come everywhere, and who copies later sees it */
+    DELAY_MS = 5000, /* by then the deletion has come everywhere, and no read has to repair */
     CLOSING_MS = 5000,
     NAP_MS = 100,
 };
@@ -23,8 +23,14 @@ struct batch {
     struct ph_job job;
     struct ph_cassandra_removals *owner;
     struct ph_arena arena;
-    struct ph_plan plan;
+    struct ph_plan plan; /* is never run itself */
     uint64_t due_ms;
+};
+
+/* One try at a batch. */
+struct attempt {
+    const struct ph_plan_entry *next;
+    struct ph_plan unheld;
     sem_t is_over;
     int result;
 };
@@ -49,10 +55,10 @@ static uint64_t now_ms(void)
 
 static void done(struct ph_plan *plan, int result, void *ctx)
 {
-    struct batch *batch = ctx;
+    struct attempt *attempt = ctx;
     (void)plan;
-    batch->result = result;
-    sem_post(&batch->is_over);
+    attempt->result = result;
+    sem_post(&attempt->is_over);
 }
 
 bool ph_cassandra_removals_own(const struct ph_plan *plan)
@@ -60,16 +66,41 @@ bool ph_cassandra_removals_own(const struct ph_plan *plan)
     return plan->done == done;
 }
 
-static void warn(const struct ph_cassandra_removals *removals, const char *event, uint64_t count,
-                 const struct ph_error *err)
+static int take_holder(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
-    struct ph_log_line line;
-    ph_log_begin(&line, removals->engine->log, PH_LOG_WARNING, event);
-    ph_log_u64(&line, "count", count);
-    if (err != NULL) {
-        ph_log_error(&line, err);
+    struct attempt *attempt = ctx;
+    const struct ph_plan_entry *entry = attempt->next;
+    (void)index;
+    attempt->next = entry->next;
+    int result = ph_rows_next(rows, err);
+    if (result == 0) {
+        ph_plan_add_values(&attempt->unheld, entry->stage, entry->stmt, 0, entry->params, entry->param_count);
     }
-    ph_log_end(&line);
+    return result < 0 ? result : PH_OK;
+}
+
+/* The first of the two looks; the second is the statements' own. */
+static int look_and_remove(struct ph_db *db, const struct ph_plan *plan, struct ph_error *err)
+{
+    struct attempt attempt = {.next = plan->first};
+    struct ph_arena arena;
+    size_t count = 0;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&attempt.unheld, &arena);
+    struct ph_db_read *reads = ph_arena_alloc(&arena, plan->count * sizeof *reads);
+    for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        reads[count++] = (struct ph_db_read){PH_STMT_CONTENT_HOLDER_GET, 1, entry->params};
+    }
+    attempt.result = ph_db_query_each(db, reads, count, NULL, take_holder, &attempt, err);
+    if (attempt.result == PH_OK) {
+        sem_init(&attempt.is_over, 0, 0);
+        ph_db_submit(db, &attempt.unheld, done, &attempt);
+        ph_pool_wait(&attempt.is_over);
+        sem_destroy(&attempt.is_over);
+        *err = attempt.unheld.error;
+    }
+    ph_arena_fini(&arena);
+    return attempt.result;
 }
 
 /* False: the process ends, and it is too late or in vain. */
@@ -87,27 +118,30 @@ static void run(struct ph_job *job)
 {
     struct batch *batch = (struct batch *)job;
     struct ph_cassandra_removals *removals = batch->owner;
+    struct ph_log_line line;
     pthread_mutex_lock(&removals->lock);
     removals->open = removals->open == batch ? NULL : removals->open;
     pthread_mutex_unlock(&removals->lock);
-    sem_init(&batch->is_over, 0, 0);
-    batch->result = PH_EUNAVAILABLE;
-    while ((batch->result == PH_EUNAVAILABLE || batch->result == PH_EUNKNOWN_OUTCOME) && await_turn(batch)) {
-        ph_db_submit(&removals->engine->db, &batch->plan, done, batch);
-        ph_pool_wait(&batch->is_over);
-        if (batch->result != PH_OK && !removals->is_failing) {
-            warn(removals, "content-removal-waits", atomic_load(&removals->waiting), &batch->plan.error);
+    int result = PH_EUNAVAILABLE;
+    while ((result == PH_EUNAVAILABLE || result == PH_EUNKNOWN_OUTCOME) && await_turn(batch)) {
+        struct ph_error err = {0};
+        result = look_and_remove(&removals->engine->db, &batch->plan, &err);
+        if (result != PH_OK && !removals->is_failing) {
+            ph_log_begin(&line, removals->engine->log, PH_LOG_WARNING, "content-removal-waits");
+            ph_log_u64(&line, "count", atomic_load(&removals->waiting));
+            ph_log_error(&line, &err);
+            ph_log_end(&line);
         }
-        removals->is_failing = batch->result != PH_OK;
+        removals->is_failing = result != PH_OK;
         batch->due_ms = now_ms() + DELAY_MS;
     }
-    uint64_t dropped =
-        atomic_exchange(&removals->dropped, 0) + (batch->result == PH_OK ? 0 : batch->plan.count);
+    uint64_t dropped = atomic_exchange(&removals->dropped, 0) + (result == PH_OK ? 0 : batch->plan.count);
     if (dropped > 0) {
-        warn(removals, "content-left", dropped, NULL);
+        ph_log_begin(&line, removals->engine->log, PH_LOG_WARNING, "content-left");
+        ph_log_u64(&line, "count", dropped);
+        ph_log_end(&line);
     }
     atomic_fetch_sub(&removals->waiting, batch->plan.count);
-    sem_destroy(&batch->is_over);
     ph_arena_fini(&batch->arena);
     free(batch);
 }

@@ -4,7 +4,7 @@
  *
  * Content may go when no mailbox has its message, and a copy may have been made in any datacenter: so all are asked (level
  * EVERYWHERE), and no deletion may wait for that, nor fail with the link. Such statements are taken out of their plan and run some
- * seconds later, many together, again and again until all datacenters answer.
+ * seconds later, many together, again and again until all datacenters answer. Their first parameter is the message.
  *
  * They wait in memory, 200,000 at most. What is lost there is content that nothing refers to (task/orphans.h), never mail.
  *
