@@ -8,7 +8,7 @@ import uuid
 import pytest
 from cassandra.query import BatchStatement, BatchType
 from cassandra.util import uuid_from_time
-from one_node import DOMAIN, key_of
+from one_node import DATACENTER, DOMAIN, key_of, on_cassandra
 
 from support.account import Account
 from support.imap import Client
@@ -31,8 +31,11 @@ LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
 
 
 @pytest.fixture(scope="module")
-def server(make_keyspace):
-    with Server(make_keyspace(profile="deferred"), listeners=LISTENERS) as running:
+def server(node):
+    """On a keyspace that nobody had before: reads are counted since it was made, and a change of profile hides floors for two minutes."""
+    running = Server(on_cassandra(node, f"floor_{uuid.uuid4().hex[:8]}", profile="deferred"), listeners=LISTENERS)
+    running.cli("schema", "create", "--replication", f"{DATACENTER}=1", timeout=300)
+    with running:
         running.domain_add(DOMAIN)
         yield running
 
