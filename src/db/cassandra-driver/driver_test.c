@@ -425,8 +425,8 @@ static void test_a_timeout_says_whether_it_was_of_consensus(void **state)
     char error[PH_CQL_ERROR_MAX];
     struct ph_cql_settings settings = {
         .consistency = PH_CQL_LOCAL_QUORUM, .serial_consistency = PH_CQL_LOCAL_SERIAL, .timeout_ms = 1};
-    /* More than a node does in a millisecond. */
-    enum { SIZE = 4 * 1024 * 1024 };
+    /* More than a node does in a millisecond, and less than its largest mutation: it would try to finish that round for ever. */
+    enum { SIZE = 3 * 1024 * 1024 };
     uint8_t *octets = calloc(1, SIZE);
     struct number numbers[] = {number(7), number(1)};
     struct ph_cql_value values[] = {
