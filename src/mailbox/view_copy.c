@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/mend.h"
 #include "mailbox/quota.h"
 #include "mailbox/rights.h"
 #include "mailbox/view_session.h"
@@ -14,7 +15,7 @@ struct picking {
     size_t count;
 };
 
-static int pick_for_copy(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
+static int pick_present(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
 {
     (void)seen;
     struct picking *picking = ctx;
@@ -26,6 +27,27 @@ static int pick_for_copy(const struct ph_view_message *seen, const struct ph_vie
         picking->list[picking->count++] = *now;
     }
     return PH_OK;
+}
+
+static int check_arrived(struct ph_view_session *session, const struct picking *picking, struct ph_error *err)
+{
+    struct ph_news_item *items = ph_alloc((picking->count + 1) * sizeof *items);
+    for (size_t i = 0; i < picking->count; i++) {
+        items[i] = (struct ph_news_item){.id = picking->list[i].id, .uid = picking->list[i].key};
+    }
+    int result = ph_check_arrived(session->mailboxes, &session->view->mailbox, items, picking->count, err);
+    free(items);
+    return result;
+}
+
+int ph_view_check_arrived(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
+                          struct ph_error *err)
+{
+    struct picking picking = {NULL, 0};
+    (void)ph_view_pick(session, uids, count, pick_present, &picking);
+    int result = check_arrived(session, &picking, err);
+    free(picking.list);
+    return result;
 }
 
 /* Of several plans none is to be done where the last would be refused. */
@@ -62,15 +84,15 @@ void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *ui
         result = ph_message_check_transfer(session->mailboxes, &session->access, &session->mailbox, to,
                                            is_move, &to_rights, &write->error);
     }
-    result = result == PH_OK ? ph_view_check_arrived(session, uids, count, &write->error) : result;
     if (result != PH_OK) {
         ph_view_write_refuse(write, result);
         return;
     }
     struct picking picking = {NULL, 0};
-    (void)ph_view_pick(session, uids, count, pick_for_copy, &picking);
+    (void)ph_view_pick(session, uids, count, pick_present, &picking);
+    result = check_arrived(session, &picking, &write->error);
     bool is_within = is_move && ph_bytes_eq(to->user, session->mailbox.user);
-    if (picking.count > PH_EXPUNGE_CHUNK && !is_within) {
+    if (result == PH_OK && picking.count > PH_EXPUNGE_CHUNK && !is_within) {
         result = look_for_room(session, &picking, to, &write->error);
     }
     struct ph_uuid *ids = ph_alloc((picking.count + 1) * sizeof *ids);

@@ -11,7 +11,6 @@
 
 #include "base/mem.h"
 #include "mailbox/flag_words.h"
-#include "mailbox/mend.h"
 #include "mailbox/rights.h"
 #include "mailbox/view_session.h"
 
@@ -83,38 +82,5 @@ int ph_view_mend(struct ph_view_session *session, uint32_t *uids, size_t count, 
     ph_arena_fini(&mending.arena);
     free(truths);
     free(shown);
-    return result;
-}
-
-/* ---- What has not come yet ---- */
-
-struct awaited {
-    struct ph_news_item *items;
-    size_t count;
-};
-
-static int await_one(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
-{
-    (void)seen;
-    struct awaited *awaited = ctx;
-    if (now != NULL) {
-        if ((awaited->count & (awaited->count - 1)) == 0) {
-            awaited->items = ph_realloc(awaited->items, (2 * awaited->count + 1) * sizeof *awaited->items);
-        }
-        awaited->items[awaited->count++] = (struct ph_news_item){.id = now->id, .uid = now->key};
-    }
-    return PH_OK;
-}
-
-int ph_view_check_arrived(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
-                          struct ph_error *err)
-{
-    struct awaited awaited = {NULL, 0};
-    if (session->mailboxes->is_deferred) {
-        (void)ph_view_pick(session, uids, count, await_one, &awaited);
-    }
-    int result =
-        ph_check_arrived(session->mailboxes, &session->view->mailbox, awaited.items, awaited.count, err);
-    free(awaited.items);
     return result;
 }

@@ -55,7 +55,7 @@ int ph_view_pick(struct ph_view_session *session, const struct ph_uid_range *uid
 int ph_view_mend(struct ph_view_session *session, uint32_t *uids, size_t count, unsigned round,
                  struct ph_error *err) PH_MUST_USE;
 
-/* As ph_check_arrived (mailbox/mend.h), of the messages that UIDS mean. */
+/* view_copy.c: as ph_check_arrived (mailbox/mend.h), of the messages that UIDS mean. */
 int ph_view_check_arrived(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                           struct ph_error *err) PH_MUST_USE;
 
