@@ -20,7 +20,7 @@ enum {
     CHANGES_MAX = 5000, /* more are not read one by one */
     PAUSE_DOUBLINGS = 6,
 };
-/* After it was found that a mailbox cannot be given numbers now: what came waits, and nobody who looks waits with it. That says nothing
+/* After it was found that a mailbox cannot be given numbers now: what came waits, and nobody who looks waits with it. One alone says nothing
  * of other mailboxes, which have other replicas and other rows. */
 static const uint64_t AGAIN_US = 5ULL * 1000 * 1000;
 /* What was deleted for longer lies below a floor, if it was much. */
