@@ -105,7 +105,7 @@ int ph_op_mailbox_status(struct ph_operation *op)
     int result = open_mailbox(op, &mailbox);
     bool has_view = ph_view_check_store(op->admin->mailboxes, NULL) == PH_OK;
     if (result == PH_OK && has_view) {
-        result = ph_mailbox_status(op->admin->mailboxes, &administrator, &mailbox, &status, op->err);
+        result = ph_mailbox_status(op->admin->mailboxes, &administrator, &mailbox, true, &status, op->err);
         counts = (struct counts){status.messages, status.size};
     } else if (result == PH_OK) {
         result =

@@ -223,8 +223,8 @@ static bool is_news(struct ph_conn *conn, const struct ph_imap_session *session,
     struct ph_view_status status;
     struct ph_error err;
     return reported->events != PH_FEED_WATCHED ||
-           (ph_mailbox_status(ph_imap_context_of(conn)->mailboxes, &access, &reported->mailbox, &status,
-                              &err) == PH_OK &&
+           (ph_mailbox_status(ph_imap_context_of(conn)->mailboxes, &access, &reported->mailbox, false,
+                              &status, &err) == PH_OK &&
             status.uid_next > 1);
 }
 

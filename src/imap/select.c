@@ -259,7 +259,9 @@ int ph_imap_put_status(struct ph_conn *conn, struct ph_imap_session *session,
 {
     struct ph_access access = ph_imap_access(session);
     struct ph_view_status status;
-    int result = ph_mailbox_status(ph_imap_context_of(conn)->mailboxes, &access, mailbox, &status, err);
+    bool wants_size = (items & (PH_IMAP_STATUS_SIZE | PH_IMAP_STATUS_DELETED_STORAGE)) != 0;
+    int result =
+        ph_mailbox_status(ph_imap_context_of(conn)->mailboxes, &access, mailbox, wants_size, &status, err);
     if (result != PH_OK) {
         return result;
     }

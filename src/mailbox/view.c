@@ -264,25 +264,22 @@ void ph_view_keywords_each(const struct ph_view_session *session,
 
 void ph_view_status(const struct ph_view_session *session, struct ph_view_status *out_status)
 {
+    const struct ph_message_counts *counts = ph_view_list_counts(session->seen);
     *out_status = (struct ph_view_status){
         .messages = ph_view_list_count(session->seen),
+        .unseen = (uint32_t)counts->unseen,
+        .deleted = (uint32_t)counts->deleted,
         .recent = count_recent(session),
         .uid_next = session->uid_next,
         .uid_validity = session->mailbox.uid_validity,
         .highest_modseq = session->highest_modseq,
     };
-    uint32_t number = 0;
-    for (struct ph_view_cursor at = ph_view_list_first(session->seen);; ph_view_cursor_next(&at)) {
-        const struct ph_view_message *message = ph_view_cursor_get(&at);
-        if (message == NULL) {
+    for (struct ph_view_cursor at = ph_view_list_first(session->seen); counts->unseen > 0;
+         ph_view_cursor_next(&at)) {
+        out_status->first_unseen++;
+        if ((ph_view_cursor_get(&at)->flags & PH_FLAG_SEEN) == 0) {
             return;
         }
-        number++;
-        if ((message->flags & PH_FLAG_SEEN) == 0) {
-            out_status->first_unseen = out_status->unseen == 0 ? number : out_status->first_unseen;
-            out_status->unseen++;
-        }
-        out_status->deleted += (message->flags & PH_FLAG_DELETED) != 0;
     }
 }
 

@@ -110,9 +110,10 @@ struct ph_view_status {
 };
 /* As the client knows it. */
 void ph_view_status(const struct ph_view_session *session, struct ph_view_status *out_status);
-/* STATUS: as it is now, of any mailbox, without a session. first_unseen is not filled in. Blocking. */
+/* STATUS: as it is now, of any mailbox, without a session. first_unseen is not filled in. Without WANTS_SIZE the sizes leave out
+ * what old rows do not say. Blocking. */
 int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                      const struct ph_mailbox *mailbox, struct ph_view_status *out_status,
+                      const struct ph_mailbox *mailbox, bool wants_size, struct ph_view_status *out_status,
                       struct ph_error *err) PH_MUST_USE;
 
 /* ---- News ---- */

@@ -32,8 +32,6 @@ struct looking {
     const struct ph_mailbox_row *path; /* to be confirmed, */
     size_t path_index;                 /* by this one of the reads */
     struct ph_view_list *list;
-    int64_t unseen; /* what changes of the two */
-    int64_t deleted;
     struct ph_arena arena;
     struct ph_allotment known;
     struct ph_allot_rows rows; /* messages without a UID, and marks */
@@ -49,15 +47,8 @@ struct looking {
 
 /* ---- The list ---- */
 
-static void count(struct looking *looking, const struct ph_view_message *message, int by)
-{
-    looking->unseen += (message->flags & PH_FLAG_SEEN) == 0 ? by : 0;
-    looking->deleted += (message->flags & PH_FLAG_DELETED) != 0 ? by : 0;
-}
-
 static void put(struct looking *looking, const struct ph_message_viewed *row, uint32_t uid, uint64_t modseq)
 {
-    const struct ph_view_message *before = ph_view_list_get(looking->list, uid);
     struct ph_view_message message = {
         .id = row->message_id,
         .key = row->uid,
@@ -74,10 +65,6 @@ static void put(struct looking *looking, const struct ph_message_viewed *row, ui
         pthread_mutex_unlock(&looking->view->lock);
         message.keywords = keywords;
     }
-    if (before != NULL) {
-        count(looking, before, -1);
-    }
-    count(looking, &message, 1);
     ph_view_list_put(&looking->list, &message);
 }
 
@@ -92,7 +79,6 @@ static void take_away(struct looking *looking, uint32_t uid, uint64_t key)
     }
     if (message != NULL && message->key == key) {
         uid = message->uid;
-        count(looking, message, -1);
         ph_view_list_remove(&looking->list, &uid, 1);
     }
 }
@@ -186,8 +172,6 @@ static int load_all(struct looking *looking, struct ph_error *err)
 {
     ph_view_list_unref(&looking->list);
     looking->list = ph_view_list_new();
-    looking->unseen = -(int64_t)looking->view->unseen;
-    looking->deleted = -(int64_t)looking->view->deleted;
     looking->has_last_everywhere = false;
     looking->has_strays = false;
     int result = look_before(looking, true, err);
@@ -555,8 +539,6 @@ static void take_list(struct ph_view *view, struct looking *looking)
     ph_view_list_unref(&view->list);
     view->list = looking->list;
     looking->list = NULL;
-    view->unseen = (uint32_t)((int64_t)view->unseen + looking->unseen);
-    view->deleted = (uint32_t)((int64_t)view->deleted + looking->deleted);
     view->counter = known->modseq;
     view->since_ms = looking->since_ms;
     view->passed_ms = looking->passed_ms;

@@ -446,7 +446,7 @@ static void status_needs_no_session(void **state)
     struct ph_error err = {0};
     struct ph_view_status status;
     ph_test_view_deliver(f, 3);
-    assert_int_equal(ph_mailbox_status(f->mail.mailboxes, &f->access, &f->inbox, &status, &err), PH_OK);
+    assert_int_equal(ph_mailbox_status(f->mail.mailboxes, &f->access, &f->inbox, true, &status, &err), PH_OK);
     assert_int_equal(status.messages, 3);
     assert_int_equal(status.recent, 3);
     assert_int_equal(status.unseen, 3);
@@ -454,7 +454,7 @@ static void status_needs_no_session(void **state)
     uint32_t next = status.uid_next;
     ph_test_view_deliver(f, 1);
     uint64_t reads = ph_test_count(f->mail.store.db, PH_STMT_MESSAGE_ID_VIEW);
-    assert_int_equal(ph_mailbox_status(f->mail.mailboxes, &f->access, &f->inbox, &status, &err), PH_OK);
+    assert_int_equal(ph_mailbox_status(f->mail.mailboxes, &f->access, &f->inbox, true, &status, &err), PH_OK);
     assert_int_equal(status.messages, 4);
     assert_true(status.uid_next > next);
     if (ph_db_traits(f->mail.store.db)->is_local) {

@@ -30,6 +30,7 @@ struct place {
 struct ph_view_list {
     atomic_uint refs;
     uint32_t count;
+    struct ph_message_counts counts;
     uint32_t chunk_count;
     uint32_t capacity;
     uint32_t per_message; /* chunks, as a fraction of 2^32: where to look for a number first */
@@ -135,6 +136,7 @@ static struct ph_view_list *own(struct ph_view_list **list)
     }
     struct ph_view_list *copy = ph_view_list_new();
     copy->count = shared->count;
+    copy->counts = shared->counts;
     copy->chunk_count = shared->chunk_count;
     copy->capacity = shared->chunk_count + 1;
     copy->per_message = shared->per_message;
@@ -153,6 +155,11 @@ static struct ph_view_list *own(struct ph_view_list **list)
 uint32_t ph_view_list_count(const struct ph_view_list *list)
 {
     return list->count;
+}
+
+const struct ph_message_counts *ph_view_list_counts(const struct ph_view_list *list)
+{
+    return &list->counts;
 }
 
 /* The last chunk that does not begin behind UID; 0 where all do. Who fills a list asks for the last. */
@@ -219,6 +226,11 @@ const struct ph_view_message *ph_view_list_get(const struct ph_view_list *list, 
 
 /* ---- Changing ---- */
 
+static void note(struct ph_view_list *list, const struct ph_view_message *message, int by)
+{
+    ph_message_counts_note(&list->counts, message->flags, message->size, by);
+}
+
 /* Of the chunks from FROM on: what the head says of them. */
 static void count_from(struct ph_view_list *list, uint32_t from)
 {
@@ -272,7 +284,9 @@ void ph_view_list_put(struct ph_view_list **shared, const struct ph_view_message
     uint32_t at = chunk_of_uid(list, message->uid);
     const struct chunk *found = list->places[at].chunk;
     unsigned where = search_chunk(found, message->uid);
+    note(list, message, 1);
     if (where < found->count && found->list[where].uid == message->uid) {
+        note(list, &found->list[where], -1);
         chunk_own(&list->places[at], 0)->list[where] = *message;
         return;
     }
@@ -303,13 +317,15 @@ void ph_view_list_append(struct ph_view_list **shared, struct ph_view_list **beh
         memcpy(list->places + from, more->places, more->chunk_count * sizeof list->places[0]);
         list->chunk_count = list->capacity;
         more->chunk_count = 0;
+        ph_message_counts_add(&list->counts, &more->counts);
         count_from(list, from);
     }
     ph_view_list_unref(behind);
 }
 
 /* Takes those of UIDS from *NEXT on that CHUNK may have out of it. */
-static void remove_from_chunk(struct place *place, const uint32_t *uids, size_t count, size_t *next)
+static void remove_from_chunk(struct ph_view_list *list, struct place *place, const uint32_t *uids,
+                              size_t count, size_t *next)
 {
     const struct chunk *seen = place->chunk;
     uint32_t last_uid = seen->list[seen->count - 1].uid;
@@ -321,6 +337,7 @@ static void remove_from_chunk(struct place *place, const uint32_t *uids, size_t 
             (*next)++;
         }
         if (*next < count && uids[*next] == message->uid) {
+            note(list, message, -1);
             own_chunk = chunk_own(place, 0);
         } else {
             if (own_chunk != NULL) {
@@ -363,7 +380,7 @@ void ph_view_list_remove(struct ph_view_list **shared, const uint32_t *uids, siz
     for (uint32_t i = from; i < list->chunk_count; i++) {
         struct place place = list->places[i];
         if (next < count) {
-            remove_from_chunk(&place, uids, count, &next);
+            remove_from_chunk(list, &place, uids, count, &next);
         }
         if (place.chunk->count == 0) {
             chunk_unref(place.chunk);

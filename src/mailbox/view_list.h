@@ -14,6 +14,7 @@
 #define PH_MAILBOX_VIEW_LIST_H
 
 #include "mailbox/view.h"
+#include "store/message_counts.h"
 
 _Static_assert(sizeof(struct ph_view_message) <= 48, "a mailbox in memory is small");
 
@@ -25,6 +26,8 @@ struct ph_view_list *ph_view_list_ref(struct ph_view_list *list);
 void ph_view_list_unref(struct ph_view_list **list);
 
 uint32_t ph_view_list_count(const struct ph_view_list *list);
+/* Kept with every change. */
+const struct ph_message_counts *ph_view_list_counts(const struct ph_view_list *list);
 /* INDEX from 0. */
 const struct ph_view_message *ph_view_list_at(const struct ph_view_list *list, uint32_t index);
 /* The index of the first message whose UID is at least UID; the count where there is none. */

@@ -28,6 +28,7 @@ static uint32_t next_random(uint32_t *state)
 
 static void assert_same(const struct model *model)
 {
+    struct ph_message_counts counts = {0};
     uint32_t count = 0;
     for (uint32_t uid = 1; uid <= UIDS; uid++) {
         const struct ph_view_message *found = ph_view_list_get(model->list, uid);
@@ -39,8 +40,10 @@ static void assert_same(const struct model *model)
         assert_non_null(found);
         assert_int_equal(found->modseq, model->modseq[uid]);
         assert_ptr_equal(ph_view_list_at(model->list, count), found);
+        ph_message_counts_note(&counts, found->flags, found->size, 1);
         count++;
     }
+    assert_memory_equal(ph_view_list_counts(model->list), &counts, sizeof counts);
     assert_int_equal(ph_view_list_count(model->list), count);
 }
 
@@ -69,7 +72,10 @@ static void change(struct model *model, uint32_t *state, uint64_t modseq)
 {
     uint32_t uid = 1 + next_random(state) % UIDS;
     if (next_random(state) % 5 != 0) {
-        const struct ph_view_message message = {.uid = uid, .modseq = modseq & PH_VIEW_MODSEQ_MAX};
+        const struct ph_view_message message = {.uid = uid,
+                                                .modseq = modseq & PH_VIEW_MODSEQ_MAX,
+                                                .flags = modseq & PH_VIEW_FLAGS,
+                                                .size = modseq % 7 == 0 ? PH_VIEW_UNKNOWN : (uint32_t)modseq};
         ph_view_list_put(&model->list, &message);
         model->modseq[uid] = modseq;
         return;

@@ -5,46 +5,65 @@
 #include "mailbox/rights.h"
 #include "mailbox/views.h"
 
-int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                      const struct ph_mailbox *mailbox, struct ph_view_status *out_status,
-                      struct ph_error *err)
+static void take_counts(const struct ph_message_counts *counts, struct ph_view_status *status)
 {
-    struct ph_view *view = NULL;
-    int result = ph_rights_check(mailboxes, access, mailbox, PH_RIGHT_READ, err);
-    if (result == PH_OK) {
-        result = ph_views_get(mailboxes, &mailbox->id, &view, err);
+    status->messages = (uint32_t)counts->messages;
+    status->unseen = (uint32_t)counts->unseen;
+    status->deleted = (uint32_t)counts->deleted;
+    status->size = (uint64_t)counts->octets;
+    status->deleted_size = (uint64_t)counts->deleted_octets;
+}
+
+/* Of rows from before they had a size: a read for each. */
+static int add_unsized(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                       const struct ph_view_list *list, struct ph_view_status *status, struct ph_error *err)
+{
+    const struct ph_view_message *message;
+    for (struct ph_view_cursor at = ph_view_list_first(list); (message = ph_view_cursor_get(&at)) != NULL;
+         ph_view_cursor_next(&at)) {
+        if (message->size != PH_VIEW_UNKNOWN) {
+            continue;
+        }
+        struct ph_message_row row;
+        int result = ph_message_row_get(mailboxes, mailbox, &message->id, &row, err);
+        if (result == PH_OK) {
+            status->size += row.full_content_octets;
+            status->deleted_size += (message->flags & PH_FLAG_DELETED) != 0 ? row.full_content_octets : 0;
+        } else if (result != PH_ENOTFOUND && result != PH_ECORRUPT) {
+            return result;
+        }
     }
+    return PH_OK;
+}
+
+static int ask_view(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, bool wants_size,
+                    struct ph_view_status *status, struct ph_error *err)
+{
+    struct ph_view *view;
+    int result = ph_views_get(mailboxes, &mailbox->id, &view, err);
     if (result != PH_OK) {
         return result;
     }
     pthread_mutex_lock(&view->lock);
     struct ph_view_list *list = ph_view_list_ref(view->list);
-    *out_status = (struct ph_view_status){
-        .messages = ph_view_list_count(list),
-        .unseen = view->unseen,
-        .deleted = view->deleted,
-        .uid_next = view->uid_next,
-        .uid_validity = mailbox->uid_validity,
-        .highest_modseq = view->highest_modseq,
-        .recent = ph_view_list_count(list) - ph_view_list_find(list, view->recent_uid + 1),
-    };
+    status->uid_next = view->uid_next;
+    status->highest_modseq = view->highest_modseq;
+    status->recent = ph_view_list_count(list) - ph_view_list_find(list, view->recent_uid + 1);
     pthread_mutex_unlock(&view->lock);
-    for (struct ph_view_cursor at = ph_view_list_first(list);; ph_view_cursor_next(&at)) {
-        const struct ph_view_message *message = ph_view_cursor_get(&at);
-        if (message == NULL) {
-            break;
-        }
-        uint64_t size = message->size;
-        if (size == PH_VIEW_UNKNOWN) {
-            struct ph_message row;
-            struct ph_error gone;
-            size =
-                ph_message_get(mailboxes, access, mailbox, &message->id, &row, &gone) == PH_OK ? row.size : 0;
-        }
-        out_status->size += size;
-        out_status->deleted_size += (message->flags & PH_FLAG_DELETED) != 0 ? size : 0;
+    take_counts(ph_view_list_counts(list), status);
+    if (wants_size && ph_view_list_counts(list)->unsized > 0) {
+        result = add_unsized(mailboxes, &mailbox->id, list, status, err);
     }
     ph_view_list_unref(&list);
     ph_views_release(mailboxes->views, view);
-    return PH_OK;
+    return result;
+}
+
+int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                      const struct ph_mailbox *mailbox, bool wants_size, struct ph_view_status *out_status,
+                      struct ph_error *err)
+{
+    *out_status = (struct ph_view_status){.uid_validity = mailbox->uid_validity};
+    int result = ph_rights_check(mailboxes, access, mailbox, PH_RIGHT_READ, err);
+    return result == PH_OK ? ask_view(mailboxes, mailbox, wants_size, out_status, err) : result;
 }

@@ -23,8 +23,6 @@ struct ph_view *ph_views_take(struct ph_views *views, const struct ph_uuid *mail
 /* What the rows of a mailbox say. */
 struct ph_view_read {
     struct ph_view_list *list;
-    uint32_t unseen;
-    uint32_t deleted;
     uint32_t last_uid;
     bool is_holding; /* the rest waits for what may come before it */
     uint64_t highest_modseq;

@@ -174,27 +174,11 @@ static void remove_from_registry(struct ph_views *views, struct ph_view *view)
 
 /* ---- What happens, under the view's lock ---- */
 
-static void count(struct ph_view *view, const struct ph_view_message *message, int by)
-{
-    if ((message->flags & PH_FLAG_SEEN) == 0) {
-        view->unseen += (uint32_t)by;
-    }
-    if ((message->flags & PH_FLAG_DELETED) != 0) {
-        view->deleted += (uint32_t)by;
-    }
-}
-
 /* NUMBER: of those that it has, where there is no room for others. */
 uint16_t ph_view_put_keywords(struct ph_view *view, struct ph_bytes words, uint16_t number)
 {
     (void)ph_keywords_put(&view->keywords, words, &number);
     return number;
-}
-
-static void put(struct ph_view *view, const struct ph_view_message *message)
-{
-    count(view, message, 1);
-    ph_view_list_put(&view->list, message);
 }
 
 static void add(struct ph_view *view, const struct ph_view_event *event)
@@ -210,7 +194,7 @@ static void add(struct ph_view *view, const struct ph_view_event *event)
     }
     message.keywords = ph_view_put_keywords(view, event->keywords, 0);
     message.modseq = event->modseq & PH_VIEW_MODSEQ_MAX;
-    put(view, &message);
+    ph_view_list_put(&view->list, &message);
     view->uid_next = message.uid >= view->uid_next ? message.uid + 1 : view->uid_next;
 }
 
@@ -222,11 +206,10 @@ static void set_flags(struct ph_view *view, const struct ph_news_item *item, uin
         return;
     }
     struct ph_view_message message = *found;
-    count(view, &message, -1);
     message.flags = item->flags & PH_VIEW_FLAGS;
     message.keywords = ph_view_put_keywords(view, item->keywords, message.keywords);
     message.modseq = modseq & PH_VIEW_MODSEQ_MAX;
-    put(view, &message);
+    ph_view_list_put(&view->list, &message);
 }
 
 static int compare_ids(const void *a, const void *b)
@@ -280,11 +263,6 @@ static void expunge(struct ph_view *view, const struct ph_view_event *event)
         uid_count += find_uids(view, ids, id_count, uids + uid_count);
     }
     qsort(uids, uid_count, sizeof uids[0], compare_uids);
-    for (size_t i = 0; i < uid_count; i++) {
-        if (i == 0 || uids[i] != uids[i - 1]) {
-            count(view, ph_view_list_get(view->list, uids[i]), -1);
-        }
-    }
     ph_view_list_remove(&view->list, uids, uid_count);
     free(ids);
     free(uids);
@@ -303,8 +281,6 @@ void ph_view_apply(struct ph_view *view, const struct ph_view_event *event)
     case PH_VIEW_DELETED:
         ph_view_list_unref(&view->list);
         view->list = ph_view_list_new();
-        view->unseen = 0;
-        view->deleted = 0;
         view->is_deleted = true;
         break;
     case PH_VIEW_RIGHTS: break; /* sessions look at theirs */

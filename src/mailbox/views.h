@@ -53,9 +53,7 @@ struct ph_view {
     uint64_t highest_modseq;
     uint64_t generation; /* one more with every change */
     uint32_t uid_next;
-    uint32_t recent_uid; /* \Recent of messages up to it has been given to some session */
-    uint32_t unseen;
-    uint32_t deleted;
+    uint32_t recent_uid;              /* \Recent of messages up to it has been given to some session */
     struct ph_view_session *sessions; /* that wait for news */
     struct ph_view_missed *missed;
     struct ph_view_missed **last_missed;

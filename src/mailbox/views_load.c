@@ -36,8 +36,6 @@ static void take_loaded(struct ph_view *view, struct ph_view_read *loaded, uint6
     ph_view_list_unref(&view->list);
     view->list = loaded->list;
     loaded->list = NULL;
-    view->unseen = loaded->unseen;
-    view->deleted = loaded->deleted;
     uid = loaded->last_uid > uid || loaded->is_holding ? loaded->last_uid : uid;
     uint32_t next = uid >= UINT32_MAX ? UINT32_MAX : (uint32_t)uid + 1;
     view->uid_next = next > view->uid_next ? next : view->uid_next;

@@ -106,8 +106,6 @@ static void put(struct reading *reading, const struct ph_message_viewed *viewed)
         message.keywords = ph_view_put_keywords(reading->view, viewed->keywords, 0);
         pthread_mutex_unlock(&reading->view->lock);
     }
-    read->unseen += (message.flags & PH_FLAG_SEEN) == 0;
-    read->deleted += (message.flags & PH_FLAG_DELETED) != 0;
     read->last_uid = message.uid;
     read->highest_modseq = message.modseq > read->highest_modseq ? message.modseq : read->highest_modseq;
     ph_view_list_put(&read->list, &message);
@@ -172,8 +170,6 @@ static void read_part(unsigned number, void *ctx)
 /* Behind what READ has already. */
 static void add(struct ph_view_read *read, struct ph_view_read *part)
 {
-    read->unseen += part->unseen;
-    read->deleted += part->deleted;
     read->last_uid = part->last_uid > read->last_uid ? part->last_uid : read->last_uid;
     read->highest_modseq =
         part->highest_modseq > read->highest_modseq ? part->highest_modseq : read->highest_modseq;

@@ -17,6 +17,7 @@ sources = files(
   'mapping.c',
   'message.c',
   'message_ahead.c',
+  'message_counts.c',
   'message_state.c',
   'message_id.c',
   'message_listing.c',
