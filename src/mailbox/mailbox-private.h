@@ -19,6 +19,7 @@
 #include "mailbox/uid_policy.h"
 #include "mailbox/vacation.h"
 
+struct ph_indexer;
 struct ph_list_cache;
 struct ph_rekey;
 struct ph_row_cache;
@@ -39,6 +40,7 @@ struct ph_mailboxes {
     struct ph_crew *readers;     /* who help to read a large mailbox */
     struct ph_row_cache *rows;   /* NULL: others have the store too */
     struct ph_list_cache *lists; /* the same */
+    struct ph_indexer *indexer;  /* the same */
     struct ph_feeds *feeds;
     struct ph_threads *threads;           /* of JMAP: which message is in which */
     struct ph_floors *floors;             /* NULL: none are kept */

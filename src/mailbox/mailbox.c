@@ -14,6 +14,7 @@
 #include "mailbox/expunge_log.h"
 #include "mailbox/hidden.h"
 #include "mailbox/history.h"
+#include "mailbox/indexer.h"
 #include "mailbox/list_cache.h"
 #include "mailbox/listener.h"
 #include "mailbox/mailbox-private.h"
@@ -82,6 +83,8 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
             .deletions = options->floor_deletions,
         };
         result = ph_floors_new(&floors, &mailboxes->floors, err);
+    } else if (result == PH_OK && !mailboxes->has_nodes) {
+        result = ph_indexer_new(options->db, options->clock, options->log, &mailboxes->indexer, err);
     }
     if (result != PH_OK) {
         free(mailboxes);
@@ -132,6 +135,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
 {
     if (*mailboxes != NULL) {
         ph_text_index_free(&(*mailboxes)->texts);
+        ph_indexer_free(&(*mailboxes)->indexer);
         ph_floors_free(&(*mailboxes)->floors);
         ph_feeds_free(&(*mailboxes)->feeds);
         ph_threads_free(&(*mailboxes)->threads);

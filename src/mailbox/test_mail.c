@@ -199,6 +199,24 @@ int ph_test_mail_deliver(struct ph_test_mail *mail, const char *user, const char
     return result;
 }
 
+void ph_test_mail_fill(struct ph_test_mail *mail, const char *user, unsigned count)
+{
+    struct ph_error err = {0};
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    for (unsigned i = 0; i < count; i++) {
+        char header[64];
+        struct ph_append message = {0};
+        snprintf(header, sizeof header, "Subject: %*u\r\n\r\n", (int)(1 + i % 30), i % 10);
+        assert_int_equal(
+            ph_test_mail_append(mail, user, "INBOX", header, "Hello.\r\n", &message, &plan, &err), PH_OK);
+    }
+    assert_int_equal(ph_db_apply(mail->store.db, &plan, &err), PH_OK);
+    ph_arena_fini(&arena);
+}
+
 void ph_test_mail_open(struct ph_test_mail *mail, const char *user, const char *mailbox,
                        struct ph_mailbox *out_mailbox)
 {

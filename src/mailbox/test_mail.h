@@ -38,6 +38,9 @@ int ph_test_mail_append(struct ph_test_mail *mail, const char *user, const char 
 int ph_test_mail_deliver(struct ph_test_mail *mail, const char *user, const char *mailbox, const char *header,
                          const char *body, struct ph_uuid *out_id);
 
+/* Small messages of different sizes to the INBOX, by one plan. */
+void ph_test_mail_fill(struct ph_test_mail *mail, const char *user, unsigned count);
+
 void ph_test_mail_open(struct ph_test_mail *mail, const char *user, const char *mailbox,
                        struct ph_mailbox *out_mailbox);
 /* How many messages; their ids in order where IDS is not NULL (room for MAX). */

@@ -102,6 +102,18 @@ int ph_test_view_wait(struct ph_test_waiting *waiting)
     return waiting->result;
 }
 
+void ph_test_view_add_flags(struct ph_test_view *f, struct ph_view_session *session,
+                            struct ph_uid_range range, unsigned flags, const char *keywords)
+{
+    const struct ph_view_flag_change change = {
+        .how = PH_FLAGS_ADD, .flags = flags, .keywords = ph_bytes_str(keywords)};
+    struct ph_test_waiting waiting;
+    struct ph_view_write write;
+    ph_test_view_begin(f, &write, &waiting);
+    ph_view_store(session, &range, 1, &change, &write);
+    assert_int_equal(ph_test_view_wait(&waiting), PH_OK);
+}
+
 size_t ph_test_view_expunge(struct ph_test_view *f, struct ph_view_session *session,
                             const struct ph_uid_range *range, bool only_deleted)
 {

@@ -39,6 +39,8 @@ struct ph_test_waiting {
 };
 void ph_test_view_begin(struct ph_test_view *f, struct ph_view_write *write, struct ph_test_waiting *waiting);
 int ph_test_view_wait(struct ph_test_waiting *waiting);
+void ph_test_view_add_flags(struct ph_test_view *f, struct ph_view_session *session,
+                            struct ph_uid_range range, unsigned flags, const char *keywords);
 /* RANGE: NULL for all. How many went. */
 size_t ph_test_view_expunge(struct ph_test_view *f, struct ph_view_session *session,
                             const struct ph_uid_range *range, bool only_deleted);

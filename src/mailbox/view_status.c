@@ -1,9 +1,20 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * STATUS: from the mailbox's view, which stays in memory for the next one and for SELECT.
+ * STATUS. Mail programs ask it of every folder, again and again, and open few of them. So it goes by the counts of the mailbox's view
+ * only where there is one, or where one is small; else by those of the store, and the mailbox is neither read nor kept in memory.
  */
+#include "mailbox/indexer.h"
 #include "mailbox/rights.h"
 #include "mailbox/views.h"
+#include "store/mailbox_index.h"
+
+enum { SMALL_MESSAGES = 64 };
+
+struct ph_status_row {
+    struct ph_message_counts counts;
+    uint64_t modseq;
+    uint32_t uid_next;
+};
 
 static void take_counts(const struct ph_message_counts *counts, struct ph_view_status *status)
 {
@@ -59,11 +70,44 @@ static int ask_view(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
     return result;
 }
 
+/* The numbers first: what is counted is not older than they say. */
+static int ask_index(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                     struct ph_status_row *out_stored, struct ph_error *err)
+{
+    uint64_t uid;
+    struct ph_index_sum sum;
+    int result = mailboxes->uids->look(mailboxes->uids, mailbox, &uid, &out_stored->modseq, err);
+    if (result == PH_OK) {
+        result = ph_store_index_sum(mailboxes->db, mailbox, &sum, err);
+    }
+    if (result == PH_OK) {
+        uid = sum.last_loose_uid > uid ? sum.last_loose_uid : uid;
+        out_stored->uid_next = uid >= UINT32_MAX ? UINT32_MAX : (uint32_t)uid + 1;
+        out_stored->counts = sum.counts;
+        ph_indexer_note(mailboxes->indexer, mailbox, sum.loose);
+    }
+    return result;
+}
+
 int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                       const struct ph_mailbox *mailbox, bool wants_size, struct ph_view_status *out_status,
                       struct ph_error *err)
 {
     *out_status = (struct ph_view_status){.uid_validity = mailbox->uid_validity};
     int result = ph_rights_check(mailboxes, access, mailbox, PH_RIGHT_READ, err);
-    return result == PH_OK ? ask_view(mailboxes, mailbox, wants_size, out_status, err) : result;
+    struct ph_status_row stored = {.modseq = 0};
+    if (result == PH_OK && !mailboxes->has_nodes && !ph_views_have(mailboxes->views, &mailbox->id)) {
+        result = ask_index(mailboxes, &mailbox->id, &stored, err);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    if (stored.counts.messages < SMALL_MESSAGES || (wants_size && stored.counts.unsized > 0)) {
+        return ask_view(mailboxes, mailbox, wants_size, out_status, err);
+    }
+    take_counts(&stored.counts, out_status);
+    out_status->uid_next = stored.uid_next;
+    out_status->highest_modseq = stored.modseq;
+    out_status->recent = out_status->messages; /* as to who selects it next */
+    return PH_OK;
 }

@@ -23,6 +23,7 @@ struct ph_view *ph_views_take(struct ph_views *views, const struct ph_uuid *mail
 /* What the rows of a mailbox say. */
 struct ph_view_read {
     struct ph_view_list *list;
+    size_t loose; /* messages that the mailbox's index has not */
     uint32_t last_uid;
     bool is_holding; /* the rest waits for what may come before it */
     uint64_t highest_modseq;

@@ -132,6 +132,14 @@ struct ph_view *ph_views_take(struct ph_views *views, const struct ph_uuid *mail
     return view;
 }
 
+bool ph_views_have(struct ph_views *views, const struct ph_uuid *mailbox)
+{
+    pthread_mutex_lock(&views->lock);
+    bool has = *find(views, mailbox) != NULL;
+    pthread_mutex_unlock(&views->lock);
+    return has;
+}
+
 void ph_views_release(struct ph_views *views, struct ph_view *view)
 {
     struct ph_view *freed = NULL;

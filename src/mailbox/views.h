@@ -78,6 +78,8 @@ int ph_views_get(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, 
  * PH_ENOTFOUND: it is not, or there is no view of it. */
 int ph_views_get_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *path,
                        struct ph_view **out_view, struct ph_error *err) PH_MUST_USE;
+/* Whether there is one, or somebody reads it. */
+bool ph_views_have(struct ph_views *views, const struct ph_uuid *mailbox);
 void ph_views_release(struct ph_views *views, struct ph_view *view);
 /* Those of COUNT mailboxes, ready, into OUT_VIEWS; whether other nodes changed them is asked of all at once. On failure there is none to be released. */
 int ph_views_get_each(struct ph_mailboxes *mailboxes, const struct ph_uuid *const *mailbox_ids, size_t count,

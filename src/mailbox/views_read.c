@@ -2,7 +2,7 @@
 /*
  * The rows of a mailbox, made into the list of its view.
  *
- * Of a mailbox that nobody had open for long, each few rows are another page of the disk, and a disk is quickest when it is
+ * The embedded store has most of them in the mailbox's index. Of the others, each few rows are another page of the disk, and a disk is quickest when it is
  * asked for many at once. So where the first rows say that the rest takes long, it is cut into parts by UID, and
  * helpers read them side by side, each on a connection of its own. The parts are of different moments: what happened since the
  * view was registered is done to the list once it is whole (views_load.c), whichever part has it.
@@ -14,10 +14,11 @@
 #include "base/crew.h"
 #include "base/mem.h"
 #include "mailbox/expunge_log.h"
+#include "mailbox/indexer.h"
 #include "mailbox/view_session.h"
 #include "mailbox/views-private.h"
 #include "net/pool.h"
-#include "store/message_view.h"
+#include "store/mailbox_index.h"
 
 enum { SAMPLE_ROWS = 512, PARTS_MAX = 32, WAITS_A_HELPER = 4 };
 
@@ -150,6 +151,18 @@ static int take_one(const struct ph_message_viewed *viewed, void *ctx, struct ph
     return is_long(reading, (uint32_t)viewed->uid) ? IS_LONG : PH_OK;
 }
 
+static int read_behind(struct reading *reading, uint64_t after, struct ph_error *err)
+{
+    struct ph_db *db = reading->mailboxes->db;
+    if (reading->mailboxes->has_nodes) {
+        return ph_store_message_view(db, &reading->view->mailbox, after, take_one, reading, err);
+    }
+    struct ph_index_walk walk = {.each = take_one, .ctx = reading, .after = after};
+    int result = ph_store_index_walk(db, &reading->view->mailbox, &walk, err);
+    reading->read->loose += walk.loose;
+    return result;
+}
+
 /* ---- Side by side ---- */
 
 struct part {
@@ -163,8 +176,7 @@ struct part {
 static void read_part(unsigned number, void *ctx)
 {
     struct part *part = (struct part *)ctx + number;
-    part->result = ph_store_message_view(part->reading.mailboxes->db, &part->reading.view->mailbox,
-                                         part->after, take_one, &part->reading, &part->err);
+    part->result = read_behind(&part->reading, part->after, &part->err);
 }
 
 /* Behind what READ has already. */
@@ -173,6 +185,7 @@ static void add(struct ph_view_read *read, struct ph_view_read *part)
     read->last_uid = part->last_uid > read->last_uid ? part->last_uid : read->last_uid;
     read->highest_modseq =
         part->highest_modseq > read->highest_modseq ? part->highest_modseq : read->highest_modseq;
+    read->loose += part->loose;
     ph_view_list_append(&read->list, &part->list);
 }
 
@@ -232,10 +245,13 @@ int ph_view_read(struct ph_mailboxes *mailboxes, struct ph_view *view, uint32_t 
         .known_uid = known_uid,
     };
     ph_arena_init(&reading.arena, 0);
-    int result = ph_store_message_view(mailboxes->db, &view->mailbox, 0, take_one, &reading, err);
+    int result = read_behind(&reading, 0, err);
     if (result == IS_LONG) {
         result = read_rest(&reading, err);
     }
     ph_arena_fini(&reading.arena);
+    if (result >= 0 && !mailboxes->has_nodes) {
+        ph_indexer_note(mailboxes->indexer, &view->mailbox, out_read->loose);
+    }
     return result < 0 ? result : PH_OK;
 }

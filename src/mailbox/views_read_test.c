@@ -7,12 +7,11 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
-#include <stdio.h>
 
 #include <cmocka.h>
 
 #include "mailbox/mailbox-private.h"
-#include "mailbox/test_mail.h"
+#include "mailbox/test_nodes.h"
 #include "mailbox/view.h"
 
 enum { MESSAGES = 3000, AT_ONCE = 250, ROUNDS = 6, DELETED_EVERY = 7 };
@@ -39,47 +38,11 @@ static uint64_t slow_real_us(void *ctx)
     return ph_real_us(&ph_clock_system);
 }
 
-static void deliver_many(struct fixture *f, unsigned count)
-{
-    struct ph_error err = {0};
-    struct ph_arena arena;
-    struct ph_plan plan;
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    for (unsigned i = 0; i < count; i++) {
-        char header[64];
-        struct ph_append message = {0};
-        snprintf(header, sizeof header, "Subject: %*u\r\n\r\n", (int)(1 + i % 30), i % 10);
-        assert_int_equal(
-            ph_test_mail_append(&f->mail, user, "INBOX", header, "Hello.\r\n", &message, &plan, &err), PH_OK);
-    }
-    assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &err), PH_OK);
-    ph_arena_fini(&arena);
-}
-
-struct quitting {
-    pthread_mutex_t lock;
-    pthread_cond_t is_done;
-    bool has_ended;
-    int result;
-};
-
-static void quit(void *ctx, int result)
-{
-    struct quitting *quitting = ctx;
-    pthread_mutex_lock(&quitting->lock);
-    quitting->result = result;
-    quitting->has_ended = true;
-    pthread_cond_signal(&quitting->is_done);
-    pthread_mutex_unlock(&quitting->lock);
-}
-
 /* One message of every few, from the one with index FIRST on. */
 static void delete_some(struct fixture *f, unsigned first, unsigned every)
 {
     static bool is_deleted[2 * MESSAGES];
     const struct ph_access access = ph_test_mail_access(user);
-    struct quitting quitting = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_COND_INITIALIZER, false, 0};
     struct ph_error err = {0};
     struct ph_maildrop *drop;
     assert_int_equal(ph_maildrop_open(f->mail.mailboxes, &access, &drop, &err), PH_OK);
@@ -87,14 +50,7 @@ static void delete_some(struct fixture *f, unsigned first, unsigned every)
     for (size_t i = first; i < drop->count; i += every) {
         is_deleted[i] = true;
     }
-    ph_maildrop_delete(drop, is_deleted, quit, &quitting);
-    pthread_mutex_lock(&quitting.lock);
-    while (!quitting.has_ended) {
-        pthread_cond_wait(&quitting.is_done, &quitting.lock);
-    }
-    pthread_mutex_unlock(&quitting.lock);
-    assert_int_equal(quitting.result, PH_OK);
-    ph_maildrop_close(&drop);
+    ph_test_maildrop_quit(drop, is_deleted);
 }
 
 static int set_up(void **state)
@@ -103,7 +59,7 @@ static int set_up(void **state)
     f->slow = (struct ph_clock){slow_real_us, slow_mono_us, f};
     ph_test_mail_init(&f->mail, &ph_test_engines[0]);
     for (unsigned i = 0; i < MESSAGES / AT_ONCE; i++) {
-        deliver_many(f, AT_ONCE);
+        ph_test_mail_fill(&f->mail, user, AT_ONCE);
     }
     delete_some(f, 3, DELETED_EVERY);
     *state = f;
@@ -121,7 +77,7 @@ static int tear_down(void **state)
 static uint64_t count_reads(struct fixture *f)
 {
     struct ph_stmt_stats stats;
-    ph_db_stats(f->mail.store.db, PH_STMT_MESSAGE_ID_VIEW, &stats);
+    ph_db_stats(f->mail.store.db, PH_STMT_MAILBOX_INDEX_LIST, &stats);
     return stats.count;
 }
 
@@ -144,7 +100,7 @@ static struct ph_view_session *open_view(struct fixture *f)
     return session;
 }
 
-/* What SESSION shows is what the next server reads row by row. */
+/* What SESSION shows is what the next server reads in one go. */
 static void assert_true_to_store(struct fixture *f, struct ph_view_session *session)
 {
     static struct ph_view_message seen[2 * MESSAGES];
@@ -190,7 +146,7 @@ static void *write_on(void *ctx)
 {
     struct fixture *f = ctx;
     for (unsigned i = 0; !atomic_load(&f->is_over); i++) {
-        deliver_many(f, 1 + i % 3);
+        ph_test_mail_fill(&f->mail, user, 1 + i % 3);
         delete_some(f, i * 37 % 500, 600);
     }
     return NULL;

@@ -10,8 +10,10 @@ sources = files(
   'expunged.c',
   'imap_uid.c',
   'import_state.c',
+  'index_entries.c',
   'james_list.c',
   'list_floor.c',
+  'mailbox_index.c',
   'mailbox_path.c',
   'maildrop_node.c',
   'mapping.c',
@@ -41,3 +43,4 @@ needs = [zstd]
 unit_tests = files('pop3_listing_test.c')
 contract_tests = files('account_test.c')
 test_support = files('store_fixture.c')
+fuzzers = files('fuzz_index_entries.c')

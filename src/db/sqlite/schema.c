@@ -8,7 +8,8 @@
  * alone come to mean something that an older program does not know. Since 5: header and body of a message may be one blob, a message needs
  * no row of its own in messageV3, and what changes of it stands in messageIdTable alone.
  *
- * Triggers are no data: where a store's are of another text than ours, ours replace them, and those that we have no more go.
+ * Triggers are no data: where a store's are of another text than ours, ours replace them, and those that we have no more go. Nor is
+ * the index of mailboxes, which is made where it is missing, and emptied with any such trigger: nobody may have kept it true.
  */
 #include "db/sqlite/engine.h"
 
@@ -88,8 +89,9 @@ static int has_trigger(struct ph_sqlite_connection *connection, const char *sql,
 static int replace_trigger(struct ph_sqlite_connection *connection, const char *sql, struct ph_error *err)
 {
     struct ph_bytes name = trigger_name(sql);
-    char drop[96];
-    snprintf(drop, sizeof drop, "DROP TRIGGER IF EXISTS %.*s", (int)name.len, (const char *)name.ptr);
+    char drop[128];
+    snprintf(drop, sizeof drop, "DELETE FROM mailboxindex; DROP TRIGGER IF EXISTS %.*s", (int)name.len,
+             (const char *)name.ptr);
     int result = ph_sqlite_exec(connection, "BEGIN IMMEDIATE", err);
     if (result == PH_OK) {
         result = ph_sqlite_exec(connection, drop, err);
@@ -288,6 +290,9 @@ int ph_sqlite_schema(struct ph_sqlite_connection *connection, struct ph_error *e
     }
     if (result == PH_OK) {
         result = check_complete(connection, version, err);
+    }
+    if (result == PH_OK) {
+        result = ph_sqlite_exec(connection, text_of("CREATE TABLE IF NOT EXISTS mailboxindex"), err);
     }
     return result == PH_OK ? renew_triggers(connection, err) : result;
 }
