@@ -32,6 +32,7 @@
 #include "store/acl.h"
 #include "store/allotment.h"
 #include "store/annotation.h"
+#include "store/mailbox_status.h"
 #include "store/message_id.h"
 #include "store/pop3_floor.h"
 #include "store/subscription.h"
@@ -507,6 +508,7 @@ static int remove_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
         ph_store_pop3_late_remove_mailbox(&plan, &row->id);
     }
     ph_store_message_id_remove_mailbox(&plan, &row->id);
+    ph_store_status_remove(&plan, &row->id);
     ph_store_annotation_remove_all(&plan, &row->id);
     ph_expunge_log_remove(mailboxes, &row->id, &plan);
     ph_store_acl_remove_mailbox(&plan, &row->id);

@@ -257,12 +257,6 @@ static uint64_t later(uint64_t one_ms, uint64_t other_ms)
     return one_ms > other_ms ? one_ms : other_ms;
 }
 
-/* A day ahead, as mailbox/allot.c has it. */
-static uint64_t last_key(const struct ph_mailboxes *mailboxes)
-{
-    return ph_allotment_key(ph_real_us(mailboxes->clock) + 86400ULL * 1000 * 1000);
-}
-
 static bool is_outdated(const struct looking *looking)
 {
     bool never_had_mail = looking->known.modseq == 0 && looking->has_last_everywhere;
@@ -290,7 +284,7 @@ static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
     struct ph_db_read reads[PH_LIST_FLOOR_READS + 2];
     /* The last batch that is known, too, where it is not known to be in every datacenter: who allots sees to that first. */
     bool wants_last = looking->counter > 0 && !looking->has_last_everywhere;
-    uint64_t last = since_us == 0 ? INT64_MAX : last_key(looking->mailboxes);
+    uint64_t last = since_us == 0 ? INT64_MAX : ph_allot_last_key(looking->mailboxes);
     reads[0] = ph_store_allotment_read(mailbox, looking->counter - (wants_last ? 1 : 0), false, own);
     size_t count =
         1 + ph_store_list_reads(mailbox, &looking->floor, since_us == 0 ? 1 : ph_allotment_key(since_us),
@@ -540,6 +534,7 @@ static void take_list(struct ph_view *view, struct looking *looking)
     view->list = looking->list;
     looking->list = NULL;
     view->counter = known->modseq;
+    view->is_settled = !looking->has_strays && !looking->is_behind;
     view->since_ms = looking->since_ms;
     view->passed_ms = looking->passed_ms;
     view->floor_us = looking->floor_us;
@@ -623,8 +618,9 @@ int ph_view_find_marked(struct ph_mailboxes *mailboxes, struct ph_view *view, ui
     pthread_mutex_unlock(&view->lock);
     struct asking asking = {changed, modseq};
     struct ph_value params[3];
-    const struct ph_db_read read = ph_store_allotment_list(
-        &view->mailbox, since_us == 0 ? 1 : ph_allotment_key(since_us), last_key(mailboxes), true, params);
+    const struct ph_db_read read =
+        ph_store_allotment_list(&view->mailbox, since_us == 0 ? 1 : ph_allotment_key(since_us),
+                                ph_allot_last_key(mailboxes), true, params);
     int result = check_wait(mailboxes, view, err);
     if (result == PH_OK) {
         result = ph_db_query_each(mailboxes->db, &read, 1, NULL, take_marks, &asking, err);

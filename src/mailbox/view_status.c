@@ -3,18 +3,21 @@
  * STATUS. Mail programs ask it of every folder, again and again, and open few of them. So it goes by the counts of the mailbox's view
  * only where there is one, or where one is small; else by those of the store, and the mailbox is neither read nor kept in memory.
  */
+#include "mailbox/allot.h"
 #include "mailbox/indexer.h"
 #include "mailbox/rights.h"
 #include "mailbox/views.h"
+#include "store/counter.h"
 #include "store/mailbox_index.h"
+#include "store/mailbox_status.h"
 
 enum { SMALL_MESSAGES = 64 };
 
-struct ph_status_row {
-    struct ph_message_counts counts;
-    uint64_t modseq;
-    uint32_t uid_next;
-};
+/* Rows that are still taken over from another profile change without a MODSEQ. */
+static bool has_status_rows(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->has_nodes && !ph_db_traits(mailboxes->db)->is_shared && mailboxes->rekey == NULL;
+}
 
 static void take_counts(const struct ph_message_counts *counts, struct ph_view_status *status)
 {
@@ -24,6 +27,8 @@ static void take_counts(const struct ph_message_counts *counts, struct ph_view_s
     status->size = (uint64_t)counts->octets;
     status->deleted_size = (uint64_t)counts->deleted_octets;
 }
+
+/* ---- By the view ---- */
 
 /* Of rows from before they had a size: a read for each. */
 static int add_unsized(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
@@ -47,6 +52,29 @@ static int add_unsized(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
     return PH_OK;
 }
 
+/* With the view's lock: what is to be written for other nodes, once for each MODSEQ. NULL: nothing. */
+static struct ph_background *plan_note(const struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                                       struct ph_view *view)
+{
+    bool is_whole = view->state == PH_VIEW_READY && view->is_settled && !view->is_doubtful &&
+                    view->highest_modseq == view->counter;
+    if (!has_status_rows(mailboxes) || !is_whole || view->noted == view->counter ||
+        ph_view_list_count(view->list) < SMALL_MESSAGES) {
+        return NULL;
+    }
+    const struct ph_status_row row = {
+        .counts = *ph_view_list_counts(view->list),
+        .uid_validity = mailbox->uid_validity,
+        .uid_next = view->uid_next,
+        .modseq = view->counter,
+        .since_ms = view->since_ms > view->passed_ms ? view->since_ms : view->passed_ms,
+    };
+    struct ph_background *note = ph_background_new(mailboxes->log, PH_LOG_DEBUG, "mailbox-status-noted");
+    ph_store_status_put(&note->plan, &mailbox->id, &row);
+    view->noted = view->counter;
+    return note;
+}
+
 static int ask_view(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, bool wants_size,
                     struct ph_view_status *status, struct ph_error *err)
 {
@@ -60,7 +88,11 @@ static int ask_view(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
     status->uid_next = view->uid_next;
     status->highest_modseq = view->highest_modseq;
     status->recent = ph_view_list_count(list) - ph_view_list_find(list, view->recent_uid + 1);
+    struct ph_background *note = plan_note(mailboxes, mailbox, view);
     pthread_mutex_unlock(&view->lock);
+    if (note != NULL) {
+        ph_background_submit(note, mailboxes->db);
+    }
     take_counts(ph_view_list_counts(list), status);
     if (wants_size && ph_view_list_counts(list)->unsized > 0) {
         result = add_unsized(mailboxes, &mailbox->id, list, status, err);
@@ -69,6 +101,8 @@ static int ask_view(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
     ph_views_release(mailboxes->views, view);
     return result;
 }
+
+/* ---- By the store ---- */
 
 /* The numbers first: what is counted is not older than they say. */
 static int ask_index(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
@@ -89,6 +123,30 @@ static int ask_index(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailb
     return result;
 }
 
+/* *OUT_STORED stays as it is unless the row still holds. */
+static int ask_status_row(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                          struct ph_status_row *out_stored, struct ph_error *err)
+{
+    struct ph_status_row row;
+    int result = ph_store_status_get(mailboxes->db, &mailbox->id, &row, err);
+    if (result != PH_OK || row.modseq == 0 || row.uid_validity != mailbox->uid_validity) {
+        return result;
+    }
+    bool holds;
+    if (mailboxes->is_deferred) {
+        result = ph_allot_is_unchanged(mailboxes, &mailbox->id, row.modseq, row.since_ms, &holds, err);
+    } else {
+        uint64_t modseq;
+        uint64_t given_us;
+        result = ph_store_modseq_look(mailboxes->db, &mailbox->id, &modseq, &given_us, err);
+        holds = result == PH_OK && modseq == row.modseq;
+    }
+    if (holds) {
+        *out_stored = row;
+    }
+    return result;
+}
+
 int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                       const struct ph_mailbox *mailbox, bool wants_size, struct ph_view_status *out_status,
                       struct ph_error *err)
@@ -96,8 +154,12 @@ int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     *out_status = (struct ph_view_status){.uid_validity = mailbox->uid_validity};
     int result = ph_rights_check(mailboxes, access, mailbox, PH_RIGHT_READ, err);
     struct ph_status_row stored = {.modseq = 0};
-    if (result == PH_OK && !mailboxes->has_nodes && !ph_views_have(mailboxes->views, &mailbox->id)) {
-        result = ask_index(mailboxes, &mailbox->id, &stored, err);
+    if (result == PH_OK && !ph_views_have(mailboxes->views, &mailbox->id)) {
+        if (!mailboxes->has_nodes) {
+            result = ask_index(mailboxes, &mailbox->id, &stored, err);
+        } else if (has_status_rows(mailboxes)) {
+            result = ask_status_row(mailboxes, mailbox, &stored, err);
+        }
     }
     if (result != PH_OK) {
         return result;

@@ -15,6 +15,7 @@ sources = files(
   'list_floor.c',
   'mailbox_index.c',
   'mailbox_path.c',
+  'mailbox_status.c',
   'maildrop_node.c',
   'mapping.c',
   'message.c',
