@@ -6,6 +6,7 @@
 #include "mailbox/flag_words.h"
 #include "mailbox/history.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/mend.h"
 #include "mailbox/message_summary.h"
 #include "store/message_listing.h"
 #include "store/message_state.h"
@@ -115,9 +116,10 @@ static int complete_all(struct ph_mailboxes *mailboxes, struct ph_email *emails,
     return result;
 }
 
-int ph_emails_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                   const struct ph_mailbox *among, size_t among_count, const struct ph_uuid *ids,
-                   size_t count, struct ph_arena *arena, struct ph_email *out_emails, struct ph_error *err)
+static int read_truths(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                       const struct ph_mailbox *among, size_t among_count, const struct ph_uuid *ids,
+                       size_t count, struct ph_arena *arena, struct ph_email *out_emails,
+                       struct ph_error *err)
 {
     struct reading reading = {among, among_count, arena, out_emails, NULL};
     struct ph_uuid *wanted = ph_arena_alloc(arena, (count + 1) * sizeof *wanted);
@@ -229,6 +231,68 @@ static void list_one(const struct ph_mailbox *mailbox, const struct ph_roll *rol
     }
 }
 
+/* Of EMAILS those that were not found, and that ROLLS have all the same, may be on their way from another datacenter: a client that
+ * is told that they are gone never asks again. */
+static int look_again(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                      const struct ph_mailbox *among, const struct ph_roll *rolls, size_t among_count,
+                      struct ph_email *emails, size_t count, struct ph_arena *arena, struct ph_error *err)
+{
+    struct listing missing = {.sought = ph_arena_alloc(arena, count * sizeof *missing.sought)};
+    int result = PH_OK;
+    for (size_t i = 0; i < count; i++) {
+        if (emails[i].mailbox_count == 0) {
+            missing.sought[missing.count++] = (struct sought){.id = emails[i].id, .index = i};
+        }
+    }
+    qsort(missing.sought, missing.count, sizeof *missing.sought, by_id);
+    for (size_t i = 0; i < among_count; i++) {
+        for (size_t at = 0; result == PH_OK && at < rolls[i].count; at++) {
+            const struct ph_roll_message *message = &rolls[i].list[at];
+            const struct sought *sought = find_sought(&missing, &message->id);
+            if (sought == NULL || (message->flags & PH_FLAG_DELETED) != 0) {
+                continue;
+            }
+            const struct ph_news_item item = {.id = message->id, .uid = message->uid};
+            result = ph_check_arrived(mailboxes, &among[i].id, &item, 1, err);
+            if (result == PH_OK) { /* it is gone, or has come just now */
+                result = read_truths(mailboxes, access, among, among_count, &item.id, 1, arena,
+                                     &emails[sought->index], err);
+            }
+        }
+    }
+    return result;
+}
+
+static bool may_be_on_the_way(const struct ph_mailboxes *mailboxes, const struct ph_email *emails,
+                              size_t count)
+{
+    for (size_t i = 0; mailboxes->is_deferred && i < count; i++) {
+        if (emails[i].mailbox_count == 0 && ph_uuid_is_time(&emails[i].id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int ph_emails_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                   const struct ph_mailbox *among, size_t among_count, const struct ph_uuid *ids,
+                   size_t count, struct ph_arena *arena, struct ph_email *out_emails, struct ph_error *err)
+{
+    int result = read_truths(mailboxes, access, among, among_count, ids, count, arena, out_emails, err);
+    if (result != PH_OK || !may_be_on_the_way(mailboxes, out_emails, count)) {
+        return result;
+    }
+    struct ph_arena of_rolls;
+    ph_arena_init(&of_rolls, 0);
+    struct ph_roll *rolls = ph_arena_zalloc(&of_rolls, (among_count + 1) * sizeof *rolls);
+    result = ph_rolls_read(mailboxes, access, among, among_count, &of_rolls, rolls, err);
+    if (result == PH_OK) {
+        result = look_again(mailboxes, access, among, rolls, among_count, out_emails, count, arena, err);
+    }
+    ph_arena_fini(&of_rolls);
+    return result;
+}
+
 int ph_emails_read_listed(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           const struct ph_mailbox *among, const struct ph_roll *rolls, size_t among_count,
                           const struct ph_uuid *ids, size_t count, struct ph_arena *arena,
@@ -261,10 +325,13 @@ int ph_emails_read_listed(struct ph_mailboxes *mailboxes, const struct ph_access
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (out_emails[i].mailbox_count > 0 && !out_emails[i].row.has_uid) {
             result =
-                ph_emails_read(mailboxes, access, among, among_count, &ids[i], 1, arena, &out_emails[i], err);
+                read_truths(mailboxes, access, among, among_count, &ids[i], 1, arena, &out_emails[i], err);
         }
     }
-    return result == PH_OK ? complete_all(mailboxes, out_emails, count, arena, err) : result;
+    result = result == PH_OK ? complete_all(mailboxes, out_emails, count, arena, err) : result;
+    return result == PH_OK && may_be_on_the_way(mailboxes, out_emails, count)
+               ? look_again(mailboxes, access, among, rolls, among_count, out_emails, count, arena, err)
+               : result;
 }
 
 int ph_email_open(struct ph_mailboxes *mailboxes, struct ph_email *email, enum ph_message_part part,

@@ -23,7 +23,8 @@ struct ph_email {
 };
 
 /* Those of COUNT messages that are in one of MAILBOXES, in the order of IDS, into OUT_EMAILS. PH_EDENIED, or
- * PH_ENOTFOUND: one of MAILBOXES may not be read, or not be known of. */
+ * PH_ENOTFOUND: one of MAILBOXES may not be read, or not be known of. PH_EUNAVAILABLE also where one is listed and has not
+ * arrived as a whole (mailbox/mend.h): so in profile `deferred` an id that is not found costs the lists of MAILBOXES. */
 int ph_emails_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                    const struct ph_mailbox *among, size_t among_count, const struct ph_uuid *ids,
                    size_t count, struct ph_arena *arena, struct ph_email *out_emails,

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "mailbox/listing.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/mend.h"
 #include "store/message.h"
 #include "store/message_id.h"
 
@@ -137,7 +138,11 @@ static int judge_missing(struct ph_mailboxes *mailboxes, const struct ph_message
                          struct ph_error *err)
 {
     struct ph_message_row now;
-    int result = ph_store_imap_uid_get(mailboxes->db, &row->message_id, &row->mailbox_id, &now, err);
+    const struct ph_news_item listed = {.id = row->message_id, .uid = row->uid};
+    int result = row->has_uid ? ph_check_arrived(mailboxes, &row->mailbox_id, &listed, 1, err) : PH_OK;
+    if (result == PH_OK) {
+        result = ph_store_imap_uid_get(mailboxes->db, &row->message_id, &row->mailbox_id, &now, err);
+    }
     if (result == PH_OK) {
         char text[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&row->message_id, text);

@@ -4,6 +4,7 @@
 import itertools
 import poplib
 import time
+import uuid
 
 import pytest
 from one_node import DOMAIN
@@ -201,3 +202,31 @@ def test_what_a_method_costs(make_keyspace, profile):
     budgets = {**BUDGETS, **(WITH_MARKS if profile == "deferred" else {})}
     over = {name: cost for name, cost in found.items() if cost[0] > budgets[name][0] or cost[1] > budgets[name][1]}
     assert not over, over
+
+
+@pytest.mark.parametrize("lacks", ["nothing else", "columns", "content"])
+def test_what_is_listed_before_its_truth_has_come_is_not_gone(make_keyspace, session, lacks):
+    """As in another datacenter. A truth without flagDraft is no message here, and is found by who asks everywhere."""
+    with Server(make_keyspace(profile="deferred"), listeners=LISTENERS) as server:
+        server.domain_add(DOMAIN)
+        account = Account(server, f"half@{DOMAIN}", PASSWORD)
+        server.user_add(account.user, PASSWORD)
+        account.deliver(b"Subject: tea\r\n\r\nAssam\r\n")
+        keyspace = server.config["cassandra"]["keyspace"]
+        row = session.execute(f"SELECT mailboxId, uid, messageId FROM {keyspace}.imapUidTable").one()
+        half, where = str(row.messageid), f"WHERE mailboxId = {row.mailboxid} AND uid = {row.uid}"
+        session.execute(f"DELETE flagDraft FROM {keyspace}.imapUidTable {where} AND messageId = {half}")
+        if lacks == "columns":
+            session.execute(f"DELETE headerContent, bodyContent, envelope FROM {keyspace}.messageIdTable {where}")
+        elif lacks == "content":
+            session.execute(f"TRUNCATE {keyspace}.content")
+        unknown = str(uuid.uuid1())
+        with Jmap(server.address("jmap", "none"), account.user, account.password) as jmap:
+            assert jmap.call("Email/query")["ids"] == [half]
+            for ids in [[half]] if lacks == "nothing else" else [[half, unknown], [half]]:  # several are read from the list
+                with pytest.raises(Refused, match="serverUnavailable"):
+                    jmap.call("Email/get", ids=ids, fetchTextBodyValues=True)
+            assert jmap.download(f"m{half}")[0].status == 503
+            assert jmap.call("Email/get", ids=[unknown])["notFound"] == [unknown]
+            session.execute(f"DELETE FROM {keyspace}.imapUidTable WHERE messageId = {half}")
+            assert jmap.call("Email/get", ids=[half])["notFound"] == [half]

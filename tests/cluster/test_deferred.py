@@ -24,6 +24,7 @@ from lookers import MESSAGE, TROUBLE, Crowd, Reader, tokens_of
 
 from support.imap import Refused, uids_of
 from support.jmap import Jmap
+from support.jmap import Refused as JmapRefused
 
 KEYSPACE = KEYSPACES["deferred"]
 MORE_PORTS = {("imap", "none"): 143, ("jmap", "implicit"): 443}
@@ -101,7 +102,7 @@ def persist(work, place):
     while True:
         try:
             return work(place)
-        except TROUBLE:
+        except (*TROUBLE, JmapRefused):
             assert time.monotonic() < deadline, place.log_tail()
             time.sleep(0.5)
 
