@@ -14,6 +14,7 @@
 #include "mailbox/list_floor.h"
 #include "mailbox/views.h"
 #include "net/pool.h"
+#include "store/counter.h"
 
 enum {
     TRIES_MAX = 12,
@@ -43,6 +44,8 @@ struct looking {
     uint64_t passed_ms;         /* and these, by what this process has seen */
     struct ph_list_floor floor; /* from which rows are read; the arena's */
     uint64_t floor_us;          /* monotonic: when it was read last */
+    uint64_t former_uid;        /* the last that profile lwt gave, while there is no batch; 0: none */
+    uint64_t former_modseq;
 };
 
 /* ---- The list ---- */
@@ -371,6 +374,19 @@ static size_t find_open(struct looking *looking, struct ph_allotted **out_named,
     return found;
 }
 
+/* A mailbox of profile lwt has no row of its own until its first batch, and clients know how far it had come. */
+static int find_former_numbers(struct looking *looking, struct ph_error *err)
+{
+    int result = ph_store_counters_look(looking->mailboxes->db, &looking->view->mailbox, &looking->former_uid,
+                                        &looking->former_modseq, err);
+    const struct ph_view_message *message;
+    for (struct ph_view_cursor at = ph_view_list_first(looking->list);
+         (message = ph_view_cursor_get(&at)) != NULL; ph_view_cursor_next(&at)) {
+        looking->former_uid = message->uid > looking->former_uid ? message->uid : looking->former_uid;
+    }
+    return result;
+}
+
 /* Nobody can give numbers now: flags and deletions show all the same, and what came has to wait. */
 static int show_without_numbers(struct looking *looking, struct ph_error *err)
 {
@@ -513,7 +529,8 @@ static int look(struct looking *looking, bool is_new, struct ph_error *err)
         looking->since_ms = looking->known.since_ms;
         /* The second: others do it all the time, and the next look goes on. */
         if (outcome == HAS_TO_WAIT || (outcome >= IS_BEHIND && ++tries == TRIES_MAX)) {
-            return show_without_numbers(looking, err);
+            result = looking->known.modseq == 0 ? find_former_numbers(looking, err) : PH_OK;
+            return result == PH_OK ? show_without_numbers(looking, err) : result;
         }
         if (outcome == WAS_LATE) {
             pause_after(tries);
@@ -539,8 +556,10 @@ static void take_list(struct ph_view *view, struct looking *looking)
     view->passed_ms = looking->passed_ms;
     view->floor_us = looking->floor_us;
     view->has_last_everywhere = looking->has_last_everywhere;
-    view->uid_next = known->uid_next > view->uid_next ? (uint32_t)known->uid_next : view->uid_next;
-    uint64_t highest = known->modseq == 0 ? 1 : known->modseq;
+    uint64_t uid_next = known->modseq == 0 ? looking->former_uid + 1 : known->uid_next;
+    view->uid_next = uid_next > view->uid_next ? (uint32_t)uid_next : view->uid_next;
+    uint64_t highest = known->modseq == 0 ? looking->former_modseq : known->modseq;
+    highest = highest == 0 ? 1 : highest;
     view->highest_modseq = highest > view->highest_modseq ? highest : view->highest_modseq;
 }
 

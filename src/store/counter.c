@@ -44,6 +44,29 @@ int ph_store_counters_get(struct ph_db *db, const struct ph_uuid *mailbox, uint6
                            : ph_store_counter_get(db, PH_COUNTER_MODSEQ, mailbox, out_modseq, &exists, err);
 }
 
+static int take_number(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    int64_t *numbers = ctx;
+    int result = ph_rows_next(rows, err);
+    if (result == 1) {
+        (void)ph_row_i64(rows, 0, &numbers[index]);
+    }
+    return result < 0 ? result : PH_OK;
+}
+
+int ph_store_counters_look(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,
+                           uint64_t *out_modseq, struct ph_error *err)
+{
+    const struct ph_value key = ph_uuid_value(mailbox);
+    const struct ph_db_read reads[] = {{PH_STMT_MESSAGE_COUNTER_LOOK, 1, &key},
+                                       {PH_STMT_MODSEQ_LOOK, 1, &key}};
+    int64_t numbers[2] = {0};
+    int result = ph_db_query_each(db, reads, 2, NULL, take_number, numbers, err);
+    *out_uid = (uint64_t)numbers[0];
+    *out_modseq = (uint64_t)numbers[1];
+    return result;
+}
+
 struct ph_db_read ph_store_modseq_look_read(const struct ph_uuid *mailbox, struct ph_value out_params[1])
 {
     out_params[0] = ph_uuid_value(mailbox);

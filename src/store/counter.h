@@ -20,6 +20,9 @@ void ph_store_counter_advance(struct ph_plan *plan, enum ph_counter counter, con
 /* 0 for a mailbox that has none. */
 int ph_store_counters_get(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,
                           uint64_t *out_modseq, struct ph_error *err) PH_MUST_USE;
+/* In profile `deferred`: the same, asked of this datacenter alone. */
+int ph_store_counters_look(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,
+                           uint64_t *out_modseq, struct ph_error *err) PH_MUST_USE;
 
 /* Of a store that others have too: the MODSEQ of a mailbox and when it was given, in microseconds; 0 and 0 for a mailbox that
  * has none. Cheaper than the others, for whoever looks again and again: one that is being given may be missed. */

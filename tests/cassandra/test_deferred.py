@@ -214,6 +214,19 @@ def test_uids_of_profile_lwt_stay(former):
     account.assert_holds(*[SMALL] * 3)
 
 
+@pytest.mark.parametrize("former", ["lwt"], indirect=True)
+def test_numbers_of_profile_lwt_do_not_fall_while_none_can_be_given(former, session):
+    """As with the link down; here no UID is left."""
+    account, go_over = former
+    highest = status(account, b"HIGHESTMODSEQ")
+    session.execute(f"UPDATE {account.server.config['cassandra']['keyspace']}.messageCounter SET nextUid = %s WHERE mailboxId = %s",
+                    [2**32 - 3, uuid.UUID(status(account, b"MAILBOXID"))])  # fmt: skip
+    go_over()
+    account.deliver(SMALL)
+    assert (status(account, b"UIDNEXT"), status(account, b"HIGHESTMODSEQ")) == (str(2**32 - 2), highest)
+    assert uids(account) == [1, 2, 3, 4, 5] and account.server.events("numbers-wait")
+
+
 @pytest.mark.parametrize("former", ["lwt-free"], indirect=True)
 def test_thousands_that_had_random_uids_get_others(former):
     account, go_over = former
