@@ -348,7 +348,7 @@ static int look_at(struct look *look, uint64_t after, struct ph_error *err)
 }
 
 /* COUNT doubts of one mailbox: looked at and mended until nothing is wrong with them. */
-static int settle_listed(struct fix *fix, struct doubt *doubts, size_t count, struct ph_error *err)
+static int mend_listed(struct fix *fix, struct doubt *doubts, size_t count, struct ph_error *err)
 {
     bool is_right = false;
     int result = PH_OK;
@@ -364,7 +364,8 @@ static int settle_listed(struct fix *fix, struct doubt *doubts, size_t count, st
         for (size_t i = 0; i < count; i++) {
             doubts[i].left = PH_FIX_LISTINGS_NONE; /* if it is not listed any more */
         }
-        result = find_hidden(fix, doubts, count, err);
+        /* What the second pass has listed has its mark. */
+        result = fix->walk.pass == PASS_LISTINGS ? find_hidden(fix, doubts, count, err) : PH_OK;
         result = result == PH_OK ? look_at(&look, doubts[0].uid - 1, err) : result;
         is_right = true;
         for (size_t i = 0; i < count; i++) {
@@ -375,6 +376,12 @@ static int settle_listed(struct fix *fix, struct doubt *doubts, size_t count, st
             break;
         }
     }
+    return result;
+}
+
+static int settle_listed(struct fix *fix, struct doubt *doubts, size_t count, struct ph_error *err)
+{
+    int result = mend_listed(fix, doubts, count, err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         result = doubts[i].found == PH_FIX_LISTINGS_NONE ? PH_OK : report(fix, &doubts[i], err);
     }
@@ -467,7 +474,9 @@ static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error 
     if (result == PH_OK && truth.exists && is_of_mailbox && doubt->found != PH_FIX_LISTINGS_NONE) {
         if (!fix->options->is_dry_run) {
             result = list_message(fix, &truth, &arena, err);
-            doubt->left = result == PH_OK ? PH_FIX_LISTINGS_NONE : doubt->left;
+            /* Its keywords were added to those that changes of flags had left there. */
+            result = result == PH_OK ? mend_listed(fix, doubt, 1, err) : result;
+            doubt->found = PH_FIX_LISTINGS_MISSING;
         }
         if (result == PH_OK || result == PH_ECONFLICT) { /* another has its UID */
             result = report(fix, doubt, err);

@@ -51,6 +51,17 @@ def test_mailboxes_list_what_they_have(variant, session, owner):
             assert len(set(client.mailbox.uids())) == 2
 
 
+def test_what_is_listed_again_has_no_keywords_of_a_remnant(variant, session, owner):
+    owner.deliver(MAIL)
+    [inbox] = json.loads(variant.server.cli("--json", "mailbox", "list", owner.user).stdout)
+    table, where = f"{variant.keyspace}.messageIdTable", f"WHERE mailboxId = {inbox['id']}"
+    row = session.execute(f"SELECT uid, messageId FROM {table} {where} AND uid > 0").one()
+    session.execute(f"UPDATE {table} SET messageId = null, userFlags = userFlags + {{'stale'}} {where} AND uid = {row.uid}")
+    found = run(variant.server, "solve-message-inconsistencies")
+    assert [(one["kind"], one["state"]) for one in found] == [("listing-missing", "repaired")]
+    assert tuple(session.execute(f"SELECT messageId, userFlags FROM {table} {where} AND uid = {row.uid}").one()) == (row.messageid, None)
+
+
 def test_what_was_expunged_and_is_back_is_told_of(variant, session, owner):
     """As when a replica missed the deletion, and no repair came within ten days."""
     if variant.profile == "lwt-free" or variant.is_shared:
