@@ -115,12 +115,70 @@ static void what_nobody_looked_at_for_a_month_is_told_anew(void **state)
     ph_test_node_stop(node);
 }
 
+/* One more message comes to the INBOX of USER; how many have a UID when NODE has looked. */
+static size_t deliver_and_look(struct ph_test_nodes *f, struct ph_test_node *node, const char *user)
+{
+    struct ph_access access = ph_test_mail_access(user);
+    struct ph_view_session *session;
+    struct ph_mailbox inbox;
+    struct ph_uuid id;
+    assert_int_equal(
+        ph_test_mail_deliver(&f->mail, user, "INBOX", PH_TEST_NODES_HEADER, PH_TEST_NODES_BODY, &id), PH_OK);
+    ph_test_mail_open(&f->mail, user, "INBOX", &inbox);
+    node->manual.mono_us += 1000;
+    assert_int_equal(ph_view_open(node->mailboxes, &access, &inbox, true, &session, &f->err), PH_OK);
+    size_t count = ph_view_count(session);
+    ph_view_close(&session);
+    return count;
+}
+
+static void use_up_uids(struct ph_test_nodes *f, const char *user)
+{
+    static const struct ph_allotment none;
+    static const struct ph_allotment full = {.modseq = 2, .uid_next = UINT32_MAX - 1};
+    struct ph_mailbox inbox;
+    struct ph_plan plan;
+    ph_test_mail_open(&f->mail, user, "INBOX", &inbox);
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_store_allotment_advance(&plan, &inbox.id, &none, &full);
+    assert_int_equal(ph_db_apply_whole(f->mail.store.db, &plan, &f->err), PH_OK);
+}
+
+static void all_wait_a_while_when_two_mailboxes_in_a_row_get_no_numbers(void **state)
+{
+    const uint64_t pause_us = 5000000;
+    const char *const full[] = {"bob@example.org", "carol@example.org"};
+    struct ph_test_nodes *f = *state;
+    struct ph_test_node *node = ph_test_node_start(f, 0);
+    use_up_uids(f, full[0]);
+    use_up_uids(f, full[1]);
+    /* Not for the same one twice, */
+    assert_int_equal(deliver_and_look(f, node, full[0]), 0);
+    node->manual.mono_us += pause_us;
+    assert_int_equal(deliver_and_look(f, node, full[0]), 0);
+    assert_int_equal(deliver_and_look(f, node, PH_TEST_NODES_USER), 1);
+    /* nor where numbers were given in between. */
+    assert_int_equal(deliver_and_look(f, node, full[1]), 0);
+    assert_int_equal(deliver_and_look(f, node, PH_TEST_NODES_USER), 2);
+
+    node->manual.mono_us += pause_us;
+    assert_int_equal(deliver_and_look(f, node, full[0]), 0);
+    assert_int_equal(deliver_and_look(f, node, full[1]), 0);
+    node->manual.mono_us += pause_us / 2;
+    assert_int_equal(deliver_and_look(f, node, PH_TEST_NODES_USER), 2);
+    /* Who looks meanwhile does not make it longer. */
+    node->manual.mono_us += pause_us / 2;
+    assert_int_equal(deliver_and_look(f, node, PH_TEST_NODES_USER), 4);
+    ph_test_node_stop(node);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
     const struct CMUnitTest tests[] = {
         TEST(a_mark_that_was_not_known_is_not_passed_over),
         TEST(what_nobody_looked_at_for_a_month_is_told_anew),
+        TEST(all_wait_a_while_when_two_mailboxes_in_a_row_get_no_numbers),
     };
 #undef TEST
     int failed = 0;
