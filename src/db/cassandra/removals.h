@@ -4,9 +4,10 @@
  *
  * Content may go when no mailbox has its message, and a copy may have been made in any datacenter: so all are asked (level
  * EVERYWHERE), and no deletion may wait for that, nor fail with the link. Such statements are taken out of their plan and run some
- * seconds later, many together, again and again until all datacenters answer. Their first parameter is the message.
+ * seconds later, side by side, each again and again until all datacenters answer for it. Their first parameter is the message.
  *
- * They wait in memory, 200,000 at most. What is lost there is content that nothing refers to (task/orphans.h), never mail.
+ * They wait in memory, 200,000 at most for their first try and as many for another.
+ * What is lost there is content that nothing refers to (task/orphans.h), never mail.
  *
  * Threads: any. Blocking: only ph_cassandra_removals_free.
  */
@@ -17,7 +18,7 @@
 
 int ph_cassandra_removals_new(struct ph_cassandra *engine, struct ph_cassandra_removals **out_removals,
                               struct ph_error *err) PH_MUST_USE;
-/* Runs what waits, for some seconds at most, and until something fails. No other plan is under way. */
+/* Tries what waits once, for some seconds at most. No other plan is under way. */
 void ph_cassandra_removals_free(struct ph_cassandra_removals **removals);
 
 /* Whether the statements of PLAN that ask every datacenter are to be left out of it. */

@@ -12,6 +12,7 @@
 
 #include <cmocka.h>
 
+#include "db/cassandra/removals.h"
 #include "db/cassandra/test_keyspace.h"
 
 enum { BURST = 60 };
@@ -432,6 +433,98 @@ static void where_nobody_answers_it_says_so(void **state)
     assert_true(strlen(err.text) > strlen("Cassandra: "));
 }
 
+/* ---- Keys that cannot be read ---- */
+
+static atomic_uint_fast64_t hasty_us;
+static atomic_uint_fast64_t leap_us; /* whenever somebody looks at the clock */
+
+static uint64_t leap(void *ctx)
+{
+    (void)ctx;
+    return atomic_fetch_add(&hasty_us, atomic_load(&leap_us));
+}
+
+static void open_hasty_db(uint64_t by_us)
+{
+    static struct ph_clock hasty;
+    hasty = (struct ph_clock){.real_us = ph_clock_system.real_us, .mono_us = leap};
+    atomic_store(&leap_us, by_us);
+    options.clock = &hasty;
+    open_db();
+}
+
+static const char *text_of(const struct ph_uuid *id)
+{
+    char *text = ph_arena_alloc(&arena, PH_UUID_TEXT_LEN + 1);
+    ph_uuid_format(id, text);
+    return text;
+}
+
+/* Rows 1 and 2 of a partition get more tombstones than Cassandra reads at once. */
+static void bury(const char *table, const char *where)
+{
+    enum { EACH = 50001, ROOM = 10 * EACH };
+    char *words = ph_arena_alloc(&arena, ROOM);
+    for (size_t i = 0, at = 0; i < EACH; i++) {
+        at += (size_t)snprintf(words + at, ROOM - at, ",'%zu'", i);
+    }
+    for (int uid = 1; uid <= 2; uid++) {
+        run(ph_arena_printf(&arena, "UPDATE %s.%s SET userFlags = userFlags - {%s} WHERE %s AND uid = %d",
+                            name, table, words + 1, where, uid));
+    }
+}
+
+/* Nobody could look whether these are empty. */
+static int teardown_buried(void **state)
+{
+    run(ph_arena_printf(&arena, "TRUNCATE %s.imapUidTable", name));
+    run(ph_arena_printf(&arena, "TRUNCATE %s.messageIdTable", name));
+    return teardown(state);
+}
+
+static void await_removals(struct ph_cassandra_removals *removals, uint64_t left)
+{
+    for (unsigned i = 0; i < 3000 && ph_cassandra_removals_waiting(removals) > left; i++) {
+        usleep(10000);
+    }
+    assert_int_equal(ph_cassandra_removals_waiting(removals), left);
+}
+
+static size_t count_content(void)
+{
+    const struct ph_value first = ph_i64(INT64_MIN);
+    return count_rows(PH_STMT_CONTENT_WALK, &first, 1);
+}
+
+/* As one whose replicas are down. */
+static void a_removal_that_fails_holds_up_no_other(void **state)
+{
+    (void)state;
+    begin(PH_CASSANDRA_LWT_FREE, false);
+    open_hasty_db(1000000);
+    struct ph_cassandra_removals *removals = ((struct ph_cassandra *)db)->removals;
+    const struct ph_uuid stuck = ph_uuid_gen_next(&ids);
+    bury("imapUidTable",
+         ph_arena_printf(&arena, "messageId = %s AND mailboxId = %s", text_of(&stuck), text_of(&stuck)));
+    for (int batch = 0; batch < 2; batch++) {
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        for (int i = 0; i < 2; i++) {
+            const struct ph_uuid id = batch + i == 0 ? stuck : ph_uuid_gen_next(&ids);
+            run(ph_arena_printf(&arena, "INSERT INTO %s.content (id, chunk) VALUES (%s, 0) USING TIMESTAMP 1",
+                                name, text_of(&id)));
+            ph_plan_add(&plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_CONTENT_DELETE_UNREFERENCED,
+                        ph_uuid_value(&id), ph_uuid_value(&id), ph_i64(2));
+        }
+        ph_cassandra_removals_add(removals, &plan);
+        await_removals(removals, 1);
+        assert_int_equal(count_content(), 1);
+    }
+    run(ph_arena_printf(&arena, "DELETE FROM %s.imapUidTable WHERE messageId = %s", name, text_of(&stuck)));
+    await_removals(removals, 0);
+    assert_int_equal(count_content(), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest alone[] = {
@@ -447,6 +540,7 @@ int main(void)
                                   teardown),
         cmocka_unit_test_teardown(a_truth_without_a_place_is_taken_back_with_its_content, teardown),
         cmocka_unit_test_teardown(what_is_too_much_is_refused_at_once_and_leaves_nothing, teardown),
+        cmocka_unit_test_teardown(a_removal_that_fails_holds_up_no_other, teardown_buried),
     };
     int failures = cmocka_run_group_tests(alone, NULL, NULL);
     if (getenv("POSTHOUSE_TEST_CASSANDRA") != NULL) {
