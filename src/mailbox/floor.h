@@ -40,8 +40,8 @@ void ph_floors_note(struct ph_floors *floors, const struct ph_uuid *mailbox, con
 void ph_floors_note_age(struct ph_floors *floors, const struct ph_uuid *mailbox, const struct ph_uuid *floor,
                         const struct ph_uuid *to);
 
-/* MAILBOX had to be listed in slices, for its tombstones. Its floor is raised as far as may be: perhaps no deletion comes to do
- * it. One maildrop at a time; who is slow again asks again. Never blocks. */
+/* MAILBOX had to be listed in slices for its tombstones, or could not be listed, perhaps for them. Its floor is raised as far as may
+ * be: perhaps no deletion comes to do it. One maildrop at a time; who is slow again asks again. Never blocks. */
 void ph_floors_ask(struct ph_floors *floors, const struct ph_uuid *mailbox);
 
 /* Waits until everything noted has been looked at: for tests. */

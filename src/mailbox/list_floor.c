@@ -48,6 +48,7 @@ struct reads {
     struct ph_arena *arena;
     struct ph_db_read *reads;
     size_t *owners; /* of each read, its place in LIST */
+    size_t taken;   /* so many reads have ended well */
     size_t count;
     size_t room;
     struct keys *late; /* of each list; NULL in the round that reads them */
@@ -86,6 +87,15 @@ static int take_row(const struct ph_allotment_row *row, void *ctx, struct ph_err
     return taking->reading->each(row, taking->reading->ctx, err);
 }
 
+static void ask_for_floor(const struct reads *reads, size_t index)
+{
+    const struct ph_list_reading *reading = &reads->list[reads->owners[index]];
+    if (reads->mailboxes->floors != NULL && !reading->is_everywhere) {
+        ph_known_floors_forget(reads->mailboxes->known_floors, reading->mailbox);
+        ph_floors_ask(reads->mailboxes->floors, reading->mailbox);
+    }
+}
+
 static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct reads *reads = ctx;
@@ -93,10 +103,10 @@ static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
     struct taking taking = {&reads->list[owner], reads->arena,
                             reads->late == NULL ? NULL : &reads->late[owner]};
     int result = ph_store_allotment_list_take(rows, take_row, &taking, err);
-    if (ph_rows_were_sliced(rows) && reads->mailboxes->floors != NULL && !taking.reading->is_everywhere) {
-        ph_known_floors_forget(reads->mailboxes->known_floors, taking.reading->mailbox);
-        ph_floors_ask(reads->mailboxes->floors, taking.reading->mailbox);
+    if (ph_rows_were_sliced(rows)) {
+        ask_for_floor(reads, index);
     }
+    reads->taken += result == PH_OK ? 1 : 0;
     return result;
 }
 
@@ -105,6 +115,10 @@ static int run(struct reads *reads, struct ph_error *err)
     int result = reads->count == 0 ? PH_OK
                                    : ph_db_query_each(reads->mailboxes->db, reads->reads, reads->count, NULL,
                                                       take_rows, reads, err);
+    if (result == PH_EUNAVAILABLE) {
+        ask_for_floor(reads, reads->taken);
+    }
+    reads->taken = 0;
     reads->count = 0;
     return result;
 }
@@ -130,6 +144,9 @@ int ph_lists_read(struct ph_mailboxes *mailboxes, const struct ph_list_reading *
         reads.count +=
             ph_store_list_reads(list[i].mailbox, &list[i].floor, 1, list[i].last, list[i].is_everywhere,
                                 arena, make_room(&reads, i, PH_LIST_FLOOR_READS));
+        if (list[i].is_everywhere) {
+            reads.reads[reads.count - 1].stmt = PH_STMT_LIST_FLOOR_CHECK; /* the range above the floor */
+        }
     }
     int result = run(&reads, err);
     reads.late = NULL;

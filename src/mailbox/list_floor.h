@@ -19,7 +19,7 @@ struct ph_list_reading {
     const struct ph_uuid *mailbox;
     struct ph_list_floor floor;
     uint64_t last;      /* the highest key */
-    bool is_everywhere; /* from a quorum of every datacenter */
+    bool is_everywhere; /* from a quorum of every datacenter, however long it takes: to raise a floor */
     /* Messages and marks, each once, by key but for messages that came below the floor. As for ph_store_allotment_list_take. */
     int (*each)(const struct ph_allotment_row *row, void *ctx, struct ph_error *err);
     void *ctx;

@@ -80,7 +80,11 @@ static int read_all(struct listing *listing, struct ph_error *err)
     if (listing->lock != NULL) {
         reads[count++] = ph_node_lock_read(listing->lock, lock_params);
     }
-    return ph_db_query_each(listing->mailboxes->db, reads, count, NULL, take_one, listing, err);
+    int result = ph_db_query_each(listing->mailboxes->db, reads, count, NULL, take_one, listing, err);
+    if (result == PH_EUNAVAILABLE && listing->mailboxes->floors != NULL) {
+        ph_floors_ask(listing->mailboxes->floors, listing->mailbox);
+    }
+    return result;
 }
 
 int ph_listing_read(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, size_t max,

@@ -36,6 +36,7 @@
     X(READ, "a read; of several, one after the other")                                                       \
     X(READ_WHOLE,                                                                                            \
       "a read that passes over rows whose last column is null: what a late update left of a row")            \
+    X(READ_PATIENT, "a read that no client waits for: its range is sliced after a timeout too")              \
     X(READ_PAGE, "as READ_WHOLE, for a caller who takes some hundred of them")                               \
     X(READ_AFTER, "a read that is left out where ?1 is empty")                                               \
     X(READ_DOMAIN, "a read of names that passes over those that are not of the domain, the last parameter")  \

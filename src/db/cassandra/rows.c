@@ -178,20 +178,53 @@ static void await_page(struct ph_cassandra_rows *rows)
     }
 }
 
+static bool was_answered(const struct ph_cassandra_rows *rows, enum ph_cql_status status)
+{
+    return rows->coming != NULL && ph_cql_result_status(rows->coming) == status;
+}
+
+/* Asks for the slice in place of what came, and waits. */
+static void ask_instead(struct ph_cassandra_rows *rows)
+{
+    struct ph_error err = {0};
+    ph_cql_result_free(rows->coming);
+    rows->coming = NULL;
+    int result = ask(rows, rows->coming_statement, NULL, 0, true, &err);
+    if (result != PH_OK) {
+        rows->coming_result = result;
+        rows->coming_error = err;
+    }
+    await_page(rows);
+}
+
+/* Tells replicas that had too much to read from those that are not there. */
+static bool answers_for_one_key(struct ph_cassandra_rows *rows)
+{
+    const struct ph_slices wanted = rows->slices;
+    while (ph_slices_narrow(&rows->slices)) {
+    }
+    ask_instead(rows);
+    rows->slices = wanted;
+    return rows->coming_result == PH_OK;
+}
+
+/* Whether the slice was too much for Cassandra, and is a smaller one now. A client's time is over with the first timeout. */
+static bool narrow(struct ph_cassandra_rows *rows)
+{
+    if (was_answered(rows, PH_CQL_TIMEOUT) &&
+        rows->coming_statement->info->role == PH_CQL_ROLE_READ_PATIENT) {
+        return ph_slices_narrow(&rows->slices) && answers_for_one_key(rows);
+    }
+    return was_answered(rows, PH_CQL_TOMBSTONES) && ph_slices_narrow(&rows->slices);
+}
+
 /* Makes what was asked the page that stands. */
 static int take_page(struct ph_cassandra_rows *rows, struct ph_error *err)
 {
     await_page(rows);
-    while (rows->coming != NULL && ph_cql_result_status(rows->coming) == PH_CQL_TOMBSTONES &&
-           ph_slices_narrow(&rows->slices)) {
+    while (narrow(rows)) {
         rows->base.was_sliced = true;
-        ph_cql_result_free(rows->coming);
-        rows->coming = NULL;
-        int result = ask(rows, rows->coming_statement, NULL, 0, true, err);
-        if (result != PH_OK) {
-            return result;
-        }
-        await_page(rows);
+        ask_instead(rows);
     }
     rows->has_coming = false;
     if (rows->coming_result != PH_OK) {
