@@ -14,7 +14,7 @@
 
 struct ph_db_engine {
     struct ph_db_traits traits;
-    /* Calls ph_db_count, ph_db_count_conditional and ph_db_count_round itself; else the front does for reads and rounds
+    /* Calls ph_db_rows_begin, ph_db_count, ph_db_count_conditional and ph_db_count_round itself; else the front does for reads and rounds
      * of reads, and the engine for writes. */
     bool counts_itself;
     int (*query)(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,

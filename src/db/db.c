@@ -106,7 +106,9 @@ int ph_db_query_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
         }
         return result;
     }
-    ph_db_rows_begin(*out_rows, db, stmt, started_us);
+    if (!db->engine->counts_itself) {
+        ph_db_rows_begin(*out_rows, db, stmt, started_us);
+    }
     return PH_OK;
 }
 

@@ -14,6 +14,7 @@
 #include "net/pool.h"
 
 enum { ROWS_ARENA_BYTES = 512, SIDE_BY_SIDE_MAX = 64 };
+static const uint64_t SLICED_MAX_US = 120ULL * 1000 * 1000; /* mail programs have given up by then */
 
 struct ph_cassandra_rows {
     struct ph_rows base;
@@ -25,6 +26,7 @@ struct ph_cassandra_rows {
     const struct ph_cassandra_texts *texts;
     unsigned text;           /* the next one to ask */
     struct ph_slices slices; /* of the one that was asked last */
+    uint64_t sliced_us;      /* how long slices were waited for */
 
     const struct ph_cassandra_statement *statement; /* of the page */
     struct ph_cql_result *page;
@@ -126,6 +128,11 @@ static void on_page(struct ph_cassandra_request *request, int result, struct ph_
 static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_statement *statement,
                const uint8_t *paging, size_t paging_len, bool is_admitted, struct ph_error *err)
 {
+    const bool is_walk = statement->key_param < 0;
+    if (rows->sliced_us > SLICED_MAX_US && !is_walk && statement->info->role != PH_CQL_ROLE_READ_PATIENT) {
+        return ph_fail(err, PH_EUNAVAILABLE, "%s: too many tombstones to read in time",
+                       statement->info->name);
+    }
     struct ph_cassandra_request *request;
     int result = ph_cassandra_request_new(rows->engine, statement, rows->params, rows->param_count, true,
                                           ph_real_us(rows->engine->db.clock), &request, err);
@@ -173,7 +180,9 @@ static int ask_next_text(struct ph_cassandra_rows *rows, bool is_admitted, struc
 static void await_page(struct ph_cassandra_rows *rows)
 {
     if (rows->is_asked) {
+        const uint64_t begun_us = rows->base.was_sliced ? ph_mono_us(rows->engine->db.clock) : 0;
         ph_pool_wait(&rows->answered);
+        rows->sliced_us += rows->base.was_sliced ? ph_mono_us(rows->engine->db.clock) - begun_us : 0;
         rows->is_asked = false;
     }
 }

@@ -525,6 +525,32 @@ static void a_removal_that_fails_holds_up_no_other(void **state)
     assert_int_equal(count_content(), 0);
 }
 
+static int read_to_the_end(enum ph_stmt stmt, const struct ph_uuid *mailbox)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, &err, stmt, ph_uuid_value(mailbox), ph_i64(1), ph_i64(3));
+    if (result == PH_OK) {
+        assert_true(ph_rows_were_sliced(rows));
+        while ((result = ph_rows_next(rows, &err)) == 1) {
+        }
+        ph_rows_end(&rows);
+    }
+    return result;
+}
+
+static void slices_that_somebody_waits_for_have_a_deadline(void **state)
+{
+    (void)state;
+    begin(PH_CASSANDRA_DEFERRED, false);
+    open_hasty_db(0);
+    const struct ph_uuid mailbox = ph_uuid_gen_next(&ids);
+    bury("messageIdTable", ph_arena_printf(&arena, "mailboxId = %s", text_of(&mailbox)));
+    assert_int_equal(read_to_the_end(PH_STMT_ALLOTMENT_LIST, &mailbox), PH_OK);
+    atomic_store(&leap_us, UINT64_C(3600000000));
+    assert_int_equal(read_to_the_end(PH_STMT_ALLOTMENT_LIST, &mailbox), PH_EUNAVAILABLE);
+    assert_int_equal(read_to_the_end(PH_STMT_LIST_FLOOR_CHECK_OLDEST, &mailbox), PH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest alone[] = {
@@ -541,6 +567,7 @@ int main(void)
         cmocka_unit_test_teardown(a_truth_without_a_place_is_taken_back_with_its_content, teardown),
         cmocka_unit_test_teardown(what_is_too_much_is_refused_at_once_and_leaves_nothing, teardown),
         cmocka_unit_test_teardown(a_removal_that_fails_holds_up_no_other, teardown_buried),
+        cmocka_unit_test_teardown(slices_that_somebody_waits_for_have_a_deadline, teardown_buried),
     };
     int failures = cmocka_run_group_tests(alone, NULL, NULL);
     if (getenv("POSTHOUSE_TEST_CASSANDRA") != NULL) {
