@@ -109,6 +109,9 @@ static int find_all(struct ph_jmap_call *call, const json_t *given, const char *
             json_array_append(there, id);
         }
     }
+    if (result != PH_OK) {
+        json_array_extend(there, known); /* the caller refuses them */
+    }
     json_decref(known);
     *out_count = kept;
     *out_ids = there;

@@ -226,6 +226,8 @@ def test_what_is_listed_before_its_truth_has_come_is_not_gone(make_keyspace, ses
             for ids in [[half]] if lacks == "nothing else" else [[half, unknown], [half]]:  # several are read from the list
                 with pytest.raises(Refused, match="serverUnavailable"):
                     jmap.call("Email/get", ids=ids, fetchTextBodyValues=True)
+            answer = jmap.call("Email/set", update={half: {"keywords/$seen": True}}, destroy=[half])
+            assert answer["notUpdated"][half]["type"] == answer["notDestroyed"][half]["type"] == "serverFail"
             assert jmap.download(f"m{half}")[0].status == 503
             assert jmap.call("Email/get", ids=[unknown])["notFound"] == [unknown]
             session.execute(f"DELETE FROM {keyspace}.imapUidTable WHERE messageId = {half}")
