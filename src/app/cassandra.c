@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "db/cassandra/cassandra.h"
+#include "db/cassandra/presence.h"
 
 enum { PASSWORD_MAX = 1024, NODES_MAX = 256, SCHEMA_CHANGE_MS = 120000 };
 
@@ -175,6 +176,31 @@ static int connect_to(const struct ph_config *config, unsigned timeout_ms,
     }
     ph_wipe_free(&password);
     return result;
+}
+
+/* ---- Following to another profile ---- */
+
+bool ph_app_cassandra_offer(struct ph_db *db, enum ph_cassandra_profile profile)
+{
+    return ph_cassandra_presence_offer(ph_cassandra_presence_of(db), profile);
+}
+
+int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassandra_profile *out_profile,
+                                 struct ph_error *err)
+{
+    struct ph_cql_session *session = NULL;
+    struct ph_cassandra_remembered now = {0};
+    int result = connect_to(config, 0, &session, err);
+    if (result == PH_OK) {
+        result = ph_cassandra_remembered_read(session, config->root->cassandra.keyspace, &now, err);
+        ph_cql_close(session);
+    }
+    *out_profile = now.profile;
+    return result == PH_OK && now.is_changing
+               ? ph_fail(
+                     err, PH_EBUSY,
+                     "`posthouse schema upgrade --profile` has not come to its end: give it again if it does not run")
+               : result;
 }
 
 /* ---- Schema ---- */

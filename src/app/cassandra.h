@@ -53,6 +53,12 @@ int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_sessi
                              void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
                              struct ph_error *err) PH_MUST_USE;
 
+/* For a server that follows: as ph_cassandra_presence_offer. */
+bool ph_app_cassandra_offer(struct ph_db *db, enum ph_cassandra_profile profile);
+/* Without opening the keyspace. PH_EBUSY: it is being changed. */
+int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassandra_profile *out_profile,
+                                 struct ph_error *err) PH_MUST_USE;
+
 /* Where the keyspace's copies are, for `doctor`. */
 enum { PH_APP_DATACENTERS_MAX = 16 };
 struct ph_app_datacenter {
@@ -73,17 +79,22 @@ int ph_app_cassandra_topology(const struct ph_config *config, struct ph_app_topo
 /* Whether the files that the section names can be read. */
 int ph_app_cassandra_check(const struct ph_config *config, struct ph_error *err) PH_MUST_USE;
 
-static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struct ph_config *config)
+static inline enum ph_cassandra_profile ph_app_cassandra_profile_of(enum ph_config_cassandra_profile profile)
 {
     static const enum ph_cassandra_profile profiles[] = {
         [PH_CONFIG_PROFILE_LWT] = PH_CASSANDRA_LWT,
         [PH_CONFIG_PROFILE_LWT_FREE] = PH_CASSANDRA_LWT_FREE,
         [PH_CONFIG_PROFILE_DEFERRED] = PH_CASSANDRA_DEFERRED,
     };
+    return profiles[profile];
+}
+
+static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struct ph_config *config)
+{
     const struct ph_config_cassandra *section = &config->root->cassandra;
     return (struct ph_cassandra_keyspace){
         .name = section->keyspace,
-        .profile = profiles[section->profile],
+        .profile = ph_app_cassandra_profile_of(section->profile),
         .is_shared = section->shared_with_james,
     };
 }

@@ -34,6 +34,20 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
     return refuse(err);
 }
 
+bool ph_app_cassandra_offer(struct ph_db *db, enum ph_cassandra_profile profile)
+{
+    (void)db;
+    (void)profile;
+    return false;
+}
+
+int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassandra_profile *out_profile,
+                                 struct ph_error *err)
+{
+    *out_profile = ph_app_cassandra_keyspace(config).profile;
+    return refuse(err);
+}
+
 int ph_app_cassandra_topology(const struct ph_config *config, struct ph_app_topology *out_topology,
                               struct ph_error *err)
 {

@@ -64,7 +64,8 @@ static int look(struct ph_cql_session *session, const struct ph_cassandra_keyspa
         say_rows(saying, keyspace->profile, &outlook);
     }
     if (result == PH_OK && outlook.is_change && outlook.process_count > 0) {
-        snprintf(text, sizeof text, "%zu to be stopped before: %s", outlook.process_count, outlook.processes);
+        snprintf(text, sizeof text, "%zu to be reloaded with it, or stopped, before: %s",
+                 outlook.process_count, outlook.processes);
         saying->each(text, NULL, saying->ctx);
     }
     ph_schema_findings_free(&outlook.missing);

@@ -570,8 +570,8 @@ const struct ph_cli_command ph_cli_commands[] = {
         .kind = PH_CLI_KIND_SCHEMA,
         .summary = "Add to the store's tables what is missing.",
         .text =
-            "In Cassandra while servers run, old and new; in SQLite while none does. With --profile the keyspace takes that profile, while all servers are "
-            "stopped: that takes moments, and --dry-run says what it would mean. What profile lwt wants of the rows is done behind it, with servers running; "
+            "In Cassandra while servers run, old and new; in SQLite while none does. With --profile the keyspace takes that profile; servers that have reloaded it "
+            "from their configuration pause for some seconds and follow, others have to be stopped. --dry-run says what it would mean. What profile lwt wants of the rows is done behind it, with servers running; "
             "interrupted, the same command goes on with that.",
     },
     {

@@ -46,18 +46,18 @@ int ph_http_services_listen(struct ph_http_services *services, const struct ph_c
         .address = listener->address,
         .unix_mode = (unsigned)strtoul(listener->mode, NULL, 8),
         .certificates = has_tls ? services->certificates : NULL,
-        .spool_directory = services->api.spool_directory,
+        .spool_directory = services->spool_directory,
         .connections_max = is_jmap ? USERS_MAX : ADMINISTRATORS_MAX,
         .is_behind_proxy = is_jmap && !has_tls,
         .timeout_seconds = TIMEOUT_SECONDS,
         .admit = is_jmap ? ph_jmap_admit : ph_api_admit,
         .answer = is_jmap ? ph_jmap_answer : ph_api_answer,
         .ctx = is_jmap ? (void *)&services->jmap : &services->api,
-        .pool = services->api.admin->pool,
+        .pool = services->pool,
         .protocol = is_jmap ? "jmap" : "admin",
         .is_for_operators = !is_jmap,
         .log = log,
-        .clock = services->api.admin->clock,
+        .clock = &ph_clock_system,
     };
     services->servers =
         ph_realloc(services->servers, (services->server_count + 1U) * sizeof(struct ph_http_server *));
@@ -79,6 +79,8 @@ static int start_pusher(struct ph_http_services *services, const struct ph_confi
 int ph_http_services_start(struct ph_http_services *services, const struct ph_config *config,
                            struct ph_error *err)
 {
+    services->jmap.visitors = ph_jmap_visitors_new();
+    services->jmap.snapshots = ph_jmap_snapshots_new();
     int result = start_pusher(services, &config->root->jmap, err);
     for (unsigned i = 0; result == PH_OK && i < services->server_count; i++) {
         result = ph_http_server_start(services->servers[i], err);
@@ -92,6 +94,16 @@ int ph_http_services_reload(struct ph_http_services *services, const struct ph_c
     return services->certificates == NULL ? PH_OK : open_certificates(services, config, err);
 }
 
+void ph_http_services_hold(struct ph_http_services *services)
+{
+    for (unsigned i = 0; i < services->server_count; i++) {
+        ph_http_server_stop(services->servers[i]);
+    }
+    ph_jmap_pusher_free(&services->jmap.pusher);
+    ph_jmap_snapshots_free(&services->jmap.snapshots);
+    ph_jmap_visitors_free(&services->jmap.visitors);
+}
+
 void ph_http_services_stop(struct ph_http_services *services)
 {
     for (unsigned i = 0; i < services->server_count; i++) {
@@ -100,8 +112,8 @@ void ph_http_services_stop(struct ph_http_services *services)
     free(services->servers);
     services->servers = NULL;
     services->server_count = 0;
+    ph_http_services_hold(services);
     ph_http_certificates_free(&services->certificates);
-    ph_jmap_pusher_free(&services->jmap.pusher);
-    ph_jmap_snapshots_free(&services->jmap.snapshots);
-    ph_jmap_visitors_free(&services->jmap.visitors);
+    free(services->spool_directory);
+    services->spool_directory = NULL;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * SIGHUP. What config.def marks LIVE is taken over: certificates (read again also where their names did not change)
- * and the log level. The rest keeps running as it was, and each changed key is logged. A configuration with errors
+ * and the log level; another profile once the keyspace is given it (profile_change.c).
+ * The rest keeps running as it was, and each changed key is logged. A configuration with errors
  * changes nothing, and so does a certificate in a directory that Landlock keeps shut (sandbox.h): what the server may
  * read was settled at its start, and nothing opens it again.
  */
@@ -90,6 +91,7 @@ static int take_over(struct ph_server *server, const struct ph_config *config, s
     ph_layers_log(config, &log);
     ph_log_set_level(&server->log, log.level);
     ph_log_set_tracing(&server->log, config->root->log.trace_one_in);
+    atomic_store(&server->next_profile, config->root->cassandra.profile);
     ph_config_compare(server->config, config, note_change, server);
     return PH_OK;
 }

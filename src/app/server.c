@@ -13,9 +13,7 @@
 #include "admin/client.h"
 #include "app/check_config.h"
 #include "app/notify.h"
-#include "app/schema.h"
 #include "base/mem.h"
-#include "jmap/snapshots.h"
 #include "mailbox/view.h"
 
 /* Descriptors besides those of connections: listeners, the store, spools, the standard ones. */
@@ -68,151 +66,6 @@ static void check_process(const struct ph_server *server)
         ph_log_event(&server->log, PH_LOG_WARNING, "open-data-dir", "%s has mode %04o: others may enter it",
                      data_dir, (unsigned)info.st_mode & 07777U);
     }
-}
-
-/* ---- What the protocols get ---- */
-
-/* The texts are checked: they parse. */
-static int parse_networks(char *const *texts, unsigned count, struct ph_networks *out_networks,
-                          struct ph_error *err)
-{
-    out_networks->list = ph_zalloc((count + 1U) * sizeof out_networks->list[0]);
-    for (unsigned i = 0; i < count; i++) {
-        int result = ph_network_parse(texts[i], &out_networks->list[i], err);
-        if (result != PH_OK) {
-            return result;
-        }
-        out_networks->count++;
-    }
-    return PH_OK;
-}
-
-static int check_schema(void *ctx, void (*each)(const char *text, const char *statement, void *each_ctx),
-                        void *each_ctx, struct ph_error *err)
-{
-    const struct ph_server *server = ctx;
-    const struct ph_app_schema_request request = {.work = PH_APP_SCHEMA_CHECK,
-                                                  .keyspace = ph_app_cassandra_keyspace(server->config)};
-    return ph_app_schema(server->config, &request, each, each_ctx, err);
-}
-
-static int reload_by_request(void *ctx, struct ph_error *err)
-{
-    return ph_server_reload(ctx, err);
-}
-
-/* Only the operator knows by which address clients come. */
-static const char *jmap_url(const struct ph_config_root *root)
-{
-    for (unsigned i = 0; i < root->listeners_count; i++) {
-        if (root->listeners[i].protocol == PH_CONFIG_PROTOCOL_JMAP && root->jmap.url[0] != '\0') {
-            return root->jmap.url;
-        }
-    }
-    return NULL;
-}
-
-static int fill_contexts(struct ph_server *server, struct ph_error *err)
-{
-    const struct ph_config_root *root = server->config->root;
-    int result = parse_networks(root->auth.plaintext_networks, root->auth.plaintext_networks_count,
-                                &server->plaintext_networks, err);
-    if (result == PH_OK) {
-        result = parse_networks(root->proxy_protocol.networks, root->proxy_protocol.networks_count,
-                                &server->proxy_networks, err);
-    }
-    if (result != PH_OK) {
-        return result;
-    }
-    if (root->pop3.login_delay_seconds > 0) {
-        server->login_delays = ph_login_delays_new(root->pop3.login_delay_seconds, &ph_clock_system);
-    }
-    server->pop3 = (struct ph_pop3_context){
-        .mailboxes = server->layers.mailboxes,
-        .auth = server->layers.auth,
-        .hostname = root->hostname,
-        .plaintext_networks = server->plaintext_networks.list,
-        .plaintext_network_count = server->plaintext_networks.count,
-        .login_delays = server->login_delays,
-        .expire_days = root->pop3.expire_days,
-        .errors_max = root->limits.errors,
-        .timeout_ms = root->pop3.idle_seconds * 1000U,
-        .login_timeout_ms = root->pop3.login_seconds * 1000U,
-    };
-    server->imap = (struct ph_imap_context){
-        .mailboxes = server->layers.mailboxes,
-        .blobs = server->layers.blobs,
-        .auth = server->layers.auth,
-        .hostname = root->hostname,
-        .plaintext_networks = server->plaintext_networks.list,
-        .plaintext_network_count = server->plaintext_networks.count,
-        .jmap_url = jmap_url(root),
-        .append_max_bytes = root->limits.message_bytes,
-        .metadata = {.entries_max = root->imap.metadata_entries,
-                     .value_max_bytes = (unsigned)root->imap.metadata_value_bytes,
-                     .server_comment = root->imap.server_comment,
-                     .server_admin = root->imap.server_admin},
-        .spool_dir = server->layers.spool_directory,
-        .errors_max = root->limits.errors,
-        .timeout_ms = root->imap.idle_seconds * 1000U,
-        .login_timeout_ms = root->imap.login_seconds * 1000U,
-        .progress_ms = root->imap.progress_ms,
-    };
-    server->smtp = (struct ph_smtp_context){
-        .deliveries = server->layers.deliveries,
-        .accounts = server->layers.accounts,
-        .auth = server->layers.auth,
-        .hostname = root->hostname,
-        .message_max_bytes = root->limits.message_bytes,
-        .recipients_max = root->limits.recipients,
-        .errors_max = root->limits.errors,
-        .unknown_max = root->smtp.unknown_commands,
-        .useless_max = root->smtp.useless_commands,
-        .command_timeout_ms = root->smtp.command_seconds * 1000U,
-        .data_timeout_ms = root->smtp.data_seconds * 1000U,
-        .message_timeout_ms = root->smtp.message_seconds * 1000U,
-        .plaintext_networks = server->plaintext_networks.list,
-        .plaintext_network_count = server->plaintext_networks.count,
-        .bare_newline = root->smtp.bare_newline == PH_CONFIG_BARE_NEWLINE_ACCEPT
-                            ? PH_SMTP_BARE_NEWLINE_ACCEPT
-                            : PH_SMTP_BARE_NEWLINE_REJECT,
-        .refuses_full_for_good = root->quota.reply == PH_CONFIG_QUOTA_PERMANENT,
-        .may_talk_early = root->smtp.early_talkers,
-        .may_send_as_others = root->smtp.send_as_others,
-        .subaddress_separator = root->smtp.subaddress_separator[0],
-    };
-    server->admin = ph_layers_admin(&server->layers);
-    server->admin.started_us = ph_real_us(&ph_clock_system);
-    server->admin_context = (struct ph_admin_context){
-        .admin = &server->admin,
-        .spool_directory = server->layers.spool_directory,
-        .request_bytes_max = root->limits.message_bytes + (UINT64_C(1) << 20),
-    };
-    server->http.api = (struct ph_api){
-        .admin = &server->admin,
-        .spool_directory = server->layers.spool_directory,
-        .reload = reload_by_request,
-        .check_schema = check_schema,
-        .server = server,
-    };
-    server->http.jmap = (struct ph_jmap){
-        .mailboxes = server->layers.mailboxes,
-        .blobs = server->layers.blobs,
-        .accounts = server->layers.accounts,
-        .auth = server->layers.auth,
-        .deliveries = server->layers.deliveries,
-        .clock = &ph_clock_system,
-        .log = &server->log,
-        .visitors = ph_jmap_visitors_new(),
-        .snapshots = ph_jmap_snapshots_new(),
-        .spool_directory = server->layers.spool_directory,
-        .url = root->jmap.url,
-        .message_max_bytes = root->limits.message_bytes,
-        .recipients_max = root->limits.recipients,
-        .subaddress_separator = root->smtp.subaddress_separator[0],
-        .may_send_as_others = root->smtp.send_as_others,
-    };
-    return PH_OK;
 }
 
 /* ---- Listeners ---- */
@@ -326,9 +179,9 @@ static int open_pool(struct ph_server *server, struct ph_error *err)
     if (result != PH_OK) {
         return result;
     }
-    server->admin.pool = server->pool;
-    server->http.jmap.metrics = ph_pool_metrics(server->pool);
-    (void)ph_metrics_add_protocol(server->http.jmap.metrics, "jmap", ph_jmap_method_name);
+    server->http.pool = server->pool;
+    server->http.spool_directory = ph_strdup(server->layers.spool_directory);
+    (void)ph_metrics_add_protocol(ph_pool_metrics(server->pool), "jmap", ph_jmap_method_name);
     result = listen_admin(server, err);
     for (unsigned i = 0; result == PH_OK && i < root->listeners_count; i++) {
         result = listen_one(server, &root->listeners[i], err);
@@ -358,9 +211,20 @@ static void stop_by_signal(void *ctx, int number)
     struct ph_server *server = ctx;
     ph_log_event(&server->log, PH_LOG_INFO, "stopping", "signal %d", number);
     ph_notify_stopping();
-    ph_tasks_stop(server->tasks);
+    server->is_stopping = true;
+    const bool has_store = server->layers.db != NULL; /* not between two profiles */
+    if (has_store) {
+        ph_tasks_stop(server->tasks);
+    }
     ph_pool_stop(server->pool);
-    ph_auth_hurry(server->layers.auth); /* sessions that wait for a login are waited for */
+    if (has_store) {
+        ph_auth_hurry(server->layers.auth); /* sessions that wait for a login are waited for */
+    }
+}
+
+static void tick(void *ctx)
+{
+    ph_server_follow_profile(ctx);
 }
 
 static void reload_by_signal(void *ctx)
@@ -372,7 +236,7 @@ static void reload_by_signal(void *ctx)
 static bool is_alive(void *ctx)
 {
     struct ph_server *server = ctx;
-    return ph_layers_answer(&server->layers);
+    return server->layers.db == NULL || ph_layers_answer(&server->layers);
 }
 
 static int serve(struct ph_server *server, struct ph_error *err)
@@ -382,6 +246,7 @@ static int serve(struct ph_server *server, struct ph_error *err)
         .stop = stop_by_signal,
         .reload = reload_by_signal,
         .is_alive = is_alive,
+        .tick = server->root.store.engine == PH_CONFIG_ENGINE_CASSANDRA ? tick : NULL,
     };
     int result = ph_signals_start(&server->signals, err);
     if (result != PH_OK) {
@@ -470,6 +335,24 @@ static int open_tasks(struct ph_server *server, struct ph_error *err)
     return result == PH_OK ? ph_schedule_new(&schedule, &server->schedule, err) : result;
 }
 
+int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
+{
+    ph_server_fill_contexts(server);
+    int result = open_health(server, err);
+    if (result == PH_OK) {
+        result = open_tasks(server, err);
+    }
+    return result == PH_OK ? ph_http_services_start(&server->http, server->config, err) : result;
+}
+
+void ph_server_end_work(struct ph_server *server)
+{
+    ph_http_services_hold(&server->http);
+    ph_health_free(&server->health); /* it looks at all that follows */
+    ph_schedule_free(&server->schedule);
+    ph_tasks_free(&server->tasks);
+}
+
 static int start(struct ph_server *server, struct ph_error *err)
 {
     struct ph_tls_context *tls = NULL;
@@ -489,13 +372,11 @@ static int start(struct ph_server *server, struct ph_error *err)
     }
     if (result == PH_OK) {
         check_process(server);
-        result = fill_contexts(server, err);
+        server->started_us = ph_real_us(&ph_clock_system);
+        result = ph_server_prepare_contexts(server, err);
     }
     if (result == PH_OK) {
         result = open_pool(server, err);
-    }
-    if (result == PH_OK) {
-        result = open_health(server, err);
     }
     if (result == PH_OK && tls != NULL) {
         ph_pool_set_tls(server->pool, tls);
@@ -508,10 +389,7 @@ static int start(struct ph_server *server, struct ph_error *err)
         result = ph_sandbox_calls(server->config, err);
     }
     if (result == PH_OK) {
-        result = open_tasks(server, err);
-    }
-    if (result == PH_OK) {
-        result = ph_http_services_start(&server->http, server->config, err);
+        result = ph_server_begin_work(server, err);
     }
     if (result == PH_OK) {
         check_keys(server);
@@ -523,9 +401,7 @@ static int start(struct ph_server *server, struct ph_error *err)
 static void undo(struct ph_server *server)
 {
     ph_http_services_stop(&server->http);
-    ph_health_free(&server->health); /* it looks at all that follows */
-    ph_schedule_free(&server->schedule);
-    ph_tasks_free(&server->tasks);
+    ph_server_end_work(server);
     if (server->pool != NULL) {
         ph_pool_free(&server->pool);
     }
@@ -544,7 +420,13 @@ static void undo(struct ph_server *server)
 
 int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, const struct ph_config *config)
 {
-    *server = (struct ph_server){.call = call, .config = config, .lock_fd = -1};
+    *server = (struct ph_server){.call = call,
+                                 .config = &server->running,
+                                 .running = *config,
+                                 .root = *config->root,
+                                 .next_profile = config->root->cassandra.profile,
+                                 .lock_fd = -1};
+    server->running.root = &server->root;
     pthread_mutex_init(&server->reload_lock, NULL);
     ph_layers_log(config, &server->log);
     ph_log_set_tracing(&server->log, config->root->log.trace_one_in);

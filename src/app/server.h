@@ -31,8 +31,13 @@ struct ph_networks {
 };
 
 struct ph_server {
-    const struct ph_cli_call *call; /* to load the configuration again */
-    const struct ph_config *config; /* what runs */
+    const struct ph_cli_call *call;                        /* to load the configuration again */
+    const struct ph_config *config;                        /* what runs: */
+    struct ph_config running;                              /* the one of the start, borrowed, */
+    struct ph_config_root root;                            /* but for the profile */
+    _Atomic enum ph_config_cassandra_profile next_profile; /* what the last reload found */
+    bool is_stopping;                                      /* of the thread of the signals */
+    uint64_t started_us;
     struct ph_log log;
     struct ph_privileges privileges;
     int landlock_version;
@@ -61,5 +66,19 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
 /* SIGHUP, or by the admin API: takes over what may change while running, and logs what would need a restart (reload.c). After
  * a failure, which is logged, everything is as it was. Any thread. */
 int ph_server_reload(struct ph_server *server, struct ph_error *err);
+
+/* ---- Between the server's own files ---- */
+
+/* Once (contexts.c). */
+int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err) PH_MUST_USE;
+/* Each time that the layers were opened, before the first session. */
+void ph_server_fill_contexts(struct ph_server *server);
+
+/* What stands on the layers and is not the pool's: contexts, health, tasks, HTTP. To be ended after a failure too. */
+int ph_server_begin_work(struct ph_server *server, struct ph_error *err) PH_MUST_USE;
+void ph_server_end_work(struct ph_server *server);
+
+/* Every second (profile_change.c). Where a stop is waiting it may return with the layers closed. */
+void ph_server_follow_profile(struct ph_server *server);
 
 #endif

@@ -2,6 +2,7 @@
 #include "app/signals.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <time.h>
 
@@ -9,6 +10,8 @@
 
 /* What ends the thread; nobody else sends it. */
 #define END_SIGNAL SIGRTMIN
+
+enum { TICK_US = 1000 * 1000 };
 
 static void fill(sigset_t *set)
 {
@@ -28,12 +31,30 @@ void ph_signals_block(void)
     sigaction(SIGPIPE, &ignore, NULL);
 }
 
+static bool has_stop(void)
+{
+    sigset_t pending;
+    sigpending(&pending);
+    return sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1 ||
+           sigismember(&pending, END_SIGNAL) == 1;
+}
+
+bool ph_signals_sleep(unsigned ms)
+{
+    ph_notify_alive();
+    poll(NULL, 0, (int)ms);
+    return !has_stop();
+}
+
 static void *thread_main(void *arg)
 {
     struct ph_signals *signals = arg;
     sigset_t set;
     fill(&set);
     uint64_t interval_us = ph_notify_interval_us();
+    if (signals->tick != NULL && (interval_us == 0 || interval_us > TICK_US)) {
+        interval_us = TICK_US;
+    }
     const struct timespec interval = {
         .tv_sec = (time_t)(interval_us / 1000000U),
         .tv_nsec = (long)(interval_us % 1000000U) * 1000L,
@@ -49,6 +70,9 @@ static void *thread_main(void *arg)
             signals->stop(signals->ctx, number);
         } else if (errno == EAGAIN && signals->is_alive(signals->ctx)) {
             ph_notify_alive();
+        }
+        if (signals->tick != NULL && !has_stop()) {
+            signals->tick(signals->ctx);
         }
     }
 }

@@ -18,6 +18,7 @@ struct ph_signals {
     void (*stop)(void *ctx, int number);
     void (*reload)(void *ctx);
     bool (*is_alive)(void *ctx); /* may block: then the watchdog is not answered */
+    void (*tick)(void *ctx);     /* every second; may be NULL */
     pthread_t thread;
 };
 
@@ -25,5 +26,8 @@ void ph_signals_block(void);
 /* SIGNALS stays where it is until ph_signals_end. */
 int ph_signals_start(struct ph_signals *signals, struct ph_error *err) PH_MUST_USE;
 void ph_signals_end(struct ph_signals *signals);
+
+/* For a call that takes long: answers the watchdog. False: a stop waits for it to return. */
+bool ph_signals_sleep(unsigned ms);
 
 #endif

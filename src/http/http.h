@@ -129,7 +129,10 @@ struct ph_http_server;
 int ph_http_server_new(const struct ph_http_options *options, struct ph_http_server **out_server,
                        char *out_bound, struct ph_error *err) PH_MUST_USE;
 int ph_http_server_start(struct ph_http_server *server, struct ph_error *err) PH_MUST_USE;
-/* Takes no more connections, and waits for those who are being answered, some seconds at most. */
+/* Takes no more connections, and waits for those who are being answered, some seconds at most. The socket stays, and it
+ * may be started again. */
+void ph_http_server_stop(struct ph_http_server *server);
+/* Stops it first. */
 void ph_http_server_free(struct ph_http_server **server);
 
 #endif

@@ -229,6 +229,17 @@ static void stop_daemon(struct ph_http_server *server)
     }
 }
 
+void ph_http_server_stop(struct ph_http_server *server)
+{
+    atomic_store(&server->is_ending, true);
+    if (server->daemon != NULL) {
+        stop_daemon(server);
+        server->daemon = NULL;
+    }
+    ph_http_dawdlers_free(&server->dawdlers);
+    atomic_store(&server->is_ending, false);
+}
+
 void ph_http_server_free(struct ph_http_server **server_ptr)
 {
     struct ph_http_server *server = *server_ptr;
@@ -237,12 +248,8 @@ void ph_http_server_free(struct ph_http_server **server_ptr)
         return;
     }
     ph_listen_socket_forget(&server->socket);
-    atomic_store(&server->is_ending, true);
-    if (server->daemon != NULL) {
-        stop_daemon(server);
-    }
+    ph_http_server_stop(server);
     ph_listen_socket_close(&server->socket);
-    ph_http_dawdlers_free(&server->dawdlers);
     ph_http_peers_free(&server->peers);
     free(server);
 }

@@ -94,8 +94,11 @@ static void accept_ready(struct ph_pollable *pollable, struct ph_worker *worker,
     struct ph_pool *pool = listener->pool;
     struct ph_conn *conn = NULL;
     atomic_fetch_add(&pool->accepting, 1);
-    if (!atomic_load(&pool->is_stopping) &&
-        !atomic_load(&listener->is_closed)) { /* else the socket is shut, and would be ready for ever */
+    if (atomic_load(&pool->is_held)) {
+        atomic_store(&listener->is_paused, true);
+    } else if (!atomic_load(&pool->is_stopping) &&
+               !atomic_load(
+                   &listener->is_closed)) { /* else the socket is shut, and would be ready for ever */
         conn = accept_one(listener);
     }
     atomic_fetch_sub(&pool->accepting, 1);

@@ -62,7 +62,7 @@ struct ph_listener {
     struct ph_address local; /* what it is bound to */
     bool is_wildcard;        /* and each connection has an address of its own */
     struct ph_listen_socket socket;
-    atomic_bool is_paused; /* out of descriptors: the housekeeper arms it again */
+    atomic_bool is_paused; /* out of descriptors, or the pool is held: the housekeeper arms it again */
     atomic_bool is_closed;
     _Atomic uint64_t complained_ms;
 };
@@ -190,6 +190,7 @@ struct ph_pool {
     atomic_uint drain_left;           /* how many that were */
     atomic_bool has_closed_listeners; /* and each session ends as soon as it is at rest */
 
+    atomic_bool is_held;
     atomic_bool is_stopping;
     atomic_uint accepting; /* workers that may still add a connection, though is_stopping was set meanwhile */
     _Atomic uint64_t events;

@@ -323,11 +323,22 @@ static unsigned count_connections(struct ph_pool *pool)
     return count;
 }
 
-static void end_connections(struct ph_pool *pool)
+void ph_pool_hold(struct ph_pool *pool, bool is_held)
 {
-    for (struct ph_listener *listener = pool->listeners; listener != NULL; listener = listener->next) {
-        ph_listener_close(listener);
+    atomic_store(&pool->is_held, is_held);
+}
+
+void ph_pool_await_sessions(struct ph_pool *pool, unsigned wait_ms)
+{
+    const uint64_t end_ms = ph_mono_ms(pool->options.clock) + wait_ms;
+    while ((atomic_load(&pool->accepting) > 0 || count_connections(pool) > 0) &&
+           ph_mono_ms(pool->options.clock) < end_ms) {
+        poll(NULL, 0, 10);
     }
+}
+
+void ph_pool_end_sessions(struct ph_pool *pool)
+{
     uint64_t give_up_ms = ph_mono_ms(pool->options.clock) + pool->options.stop_grace_ms;
     while (atomic_load(&pool->accepting) > 0) {
         poll(NULL, 0, 1); /* from here on nobody is added: each is told below */
@@ -363,7 +374,10 @@ int ph_pool_run(struct ph_pool *pool, struct ph_error *err)
         }
     }
     atomic_store(&pool->is_stopping, true);
-    end_connections(pool);
+    for (struct ph_listener *listener = pool->listeners; listener != NULL; listener = listener->next) {
+        ph_listener_close(listener);
+    }
+    ph_pool_end_sessions(pool);
     end_workers(pool);
     ph_wake_stop(pool);
     assert(count_connections(pool) == 0);

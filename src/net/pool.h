@@ -67,6 +67,15 @@ int ph_pool_run(struct ph_pool *pool, struct ph_error *err) PH_MUST_USE;
 /* Closes the listeners, lets each session finish its command, says goodbye. Safe from any thread, repeatedly. */
 void ph_pool_stop(struct ph_pool *pool);
 
+/* ---- For who has to be alone for a while; any thread but a worker ---- */
+
+/* While it is held the pool accepts nobody: who connects waits in the kernel's queue. */
+void ph_pool_hold(struct ph_pool *pool, bool is_held);
+/* Until all sessions have ended by themselves, or for WAIT_MS. */
+void ph_pool_await_sessions(struct ph_pool *pool, unsigned wait_ms);
+/* Of a pool that is held: ends them as a stop does. Every session has had closed() when it returns. */
+void ph_pool_end_sessions(struct ph_pool *pool);
+
 /* ---- For whoever operates the server; any thread ---- */
 
 enum { PH_CONNECTION_USER_MAX = 324 };

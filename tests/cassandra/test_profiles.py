@@ -2,21 +2,28 @@
 """A keyspace gets another profile: what clients see before, on the way and behind it. What profile deferred makes of mail that it finds is in
 test_deferred.py."""
 
+import contextlib
+import copy
+import itertools
 import json
 import random
 import re
 import signal
+import smtplib
+import socket
 import struct
 import subprocess
 import threading
 import time
 import types
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from one_node import DOMAIN, key_of
 
 from support.account import Account
 from support.imap import Client, Refused
+from support.jmap import Jmap
 from support.posthouse import Server
 
 PASSWORD = "correct-horse-battery"
@@ -277,7 +284,7 @@ def test_nobody_may_have_it_open_meanwhile(moving, session):
     assert "profile deferred becomes lwt" in texts and "no table expunged" in texts
     assert "1 mailboxes have 4 messages" in texts
     assert "4 of them get rows that have their UIDs for keys, while servers run" in texts
-    assert any(re.fullmatch(rf"1 to be stopped before: .* \({one.server.process.pid}\)", text) for text in texts), texts
+    assert any(re.fullmatch(rf"1 to be reloaded with it, or stopped, before: .* \({one.server.process.pid}\)", text) for text in texts), texts
     refused = one.server.cli("schema", "upgrade", "--profile", "lwt", check=False)
     assert refused.returncode == 75
     assert f"({one.server.process.pid})".encode() in refused.stderr
@@ -296,6 +303,105 @@ def test_who_starts_while_it_changes_waits(moving, session):
     assert refused.returncode == 69 and b"being given another profile" in refused.stderr
     one.server.cli("schema", "upgrade", "--profile", "deferred")
     one.server.start()
+
+
+def await_true(holds, server):
+    deadline = time.monotonic() + 60
+    while not holds():
+        assert time.monotonic() < deadline, server.log_tail()
+        time.sleep(0.05)
+
+
+def offer(session, server, profile):
+    """The server has it in its configuration, and has said so."""
+    server.config["cassandra"]["profile"] = profile
+    server.write_config()
+    server.reload()
+    rows = f"SELECT executedOn, operation FROM {server.config['cassandra']['keyspace']}.tasks WHERE kind = 'presence'"
+    await_true(lambda: any(f"({server.process.pid})" in (name or "") and to == profile for name, to in session.execute(rows)), server)
+
+
+def profiles_served(server):
+    return [line["profile"] for line in server.events("serving-again")]
+
+
+def deliver_until(is_over, account, first):
+    """The numbers that were acknowledged. A session that is slow may be sent away; no connection is ever refused."""
+    done = []
+    for number in itertools.count(first):
+        if is_over.wait(0.05):
+            return done
+        with contextlib.suppress(smtplib.SMTPException):
+            account.deliver(message(number))
+            done.append(number)
+
+
+def test_servers_follow_without_a_restart(moving, session):
+    one = moving("lwt")
+    account = new_account(one.server, "follows")
+    fill(account)
+    before = seen(account)
+    is_over = threading.Event()
+    listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in ("lmtp", "imap", "jmap")]
+    with Server({**copy.deepcopy(one.settings), "sandbox": {"seccomp": "kill"}}, listeners) as other, ThreadPoolExecutor() as pool:
+        servers = one.server, other
+        offer(session, one.server, "deferred")
+        refused = one.server.cli("schema", "upgrade", "--profile", "deferred", check=False)
+        assert refused.returncode == 75 and re.findall(rb"\((\d+)\)", refused.stderr) == [b"%d" % other.process.pid]
+        assert one.server.events("profile-changing") == []
+
+        senders = [pool.submit(deliver_until, is_over, Account(server, account.user, PASSWORD), 100000 * (i + 1))
+                   for i, server in enumerate(servers)]  # fmt: skip
+        try:
+            for done, profile in enumerate(("deferred", "lwt")):
+                for server in servers:
+                    offer(session, server, profile)
+                with socket.create_connection(other.address("imap", "none"), timeout=60) as resting:
+                    one.server.cli("schema", "upgrade", "--profile", profile, timeout=300)
+                    assert b"* BYE" in resting.makefile("rb").read()
+                for server in servers:
+                    await_true(lambda: profiles_served(server)[done:] == [profile], server)
+                    assert json.loads(server.cli("--json", "status").stdout)["cassandra"]["profile"] == profile
+                with Jmap(other.address("jmap", "none"), account.user, PASSWORD) as jmap:
+                    assert len(jmap.call("Email/query")["ids"]) >= len(before.messages)
+                    assert jmap.download(jmap.upload(b"x" * 500000))[1] == b"x" * 500000
+        finally:
+            is_over.set()
+        delivered = sorted(number for sender in senders for number in sender.result())
+    assert len(delivered) > 10
+    await_true(lambda: len(seen(account).messages) >= len(before.messages) + len(delivered), one.server)
+    now = seen(account)
+    assert_kept(before, now, new=len(delivered))
+    new = [row[3] for uid, row in now.messages.items() if uid >= before.uid_next]
+    assert sorted(int(re.search(rb"number (\d+)", text).group(1)) for text in new) == delivered
+    assert old_keys(session, one.keyspace) == (0, 0)
+
+
+def test_who_was_called_away_in_vain_comes_back_or_stops(moving, session):
+    one = moving("deferred")
+    account = new_account(one.server, "vain")
+    offer(session, one.server, "lwt")
+
+    def call_away():
+        session.execute(f"INSERT INTO {one.keyspace}.settings (name, value) VALUES ('change', 'lwt')")
+        await_true(lambda: not session.execute(f"SELECT id FROM {one.keyspace}.tasks WHERE kind = 'presence'").all(), one.server)
+
+    call_away()
+    with ThreadPoolExecutor() as pool:
+        waiting = pool.submit(account.deliver, message(1))
+        time.sleep(0.5)
+        was_early = waiting.done()
+        session.execute(f"DELETE FROM {one.keyspace}.settings WHERE name = 'change'")
+        waiting.result()
+    assert not was_early and account.count() == 1
+    await_true(lambda: profiles_served(one.server) == ["deferred"], one.server)
+
+    call_away()
+    one.server.reload()
+    one.server.stop()
+    one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
+    one.server.start()
+    assert sorted(seen(account).messages) == [1]
 
 
 def test_random_uids_become_real_ones(moving, session):

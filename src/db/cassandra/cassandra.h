@@ -47,6 +47,7 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
 /* Of a database that is a Cassandra; NULL of another. For schema, tasks and figures. */
 struct ph_cql_session *ph_cassandra_session(struct ph_db *db);
 const struct ph_cassandra_keyspace *ph_cassandra_keyspace_of(struct ph_db *db);
+struct ph_cassandra_presence *ph_cassandra_presence_of(struct ph_db *db);
 /* What the keyspace takes on the disk of the node with ADDRESS, as ph_cql_nodes has it and as it told ph_db_measure. False: not known, because it
  * may not be asked, or did not answer of late. Of a database that is a Cassandra. */
 bool ph_cassandra_disk_octets(struct ph_db *db, const char *address, uint64_t *out_octets);

@@ -91,7 +91,7 @@ int ph_cassandra_ask(struct ph_cql_session *session, const char *text, enum ph_c
 
 /* ---- What is remembered ---- */
 
-static bool cell_is(const struct ph_cql_result *result, size_t row, size_t column, const char *text)
+bool ph_cassandra_cell_is(const struct ph_cql_result *result, size_t row, size_t column, const char *text)
 {
     const uint8_t *ptr;
     size_t len;
@@ -111,11 +111,12 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
         return result;
     }
     for (size_t row = 0; row < ph_cql_result_row_count(found); row++) {
-        if (cell_is(found, row, 0, "profile")) {
+        if (ph_cassandra_cell_is(found, row, 0, "profile")) {
             out_remembered->is_there = true;
             unsigned profile = 0;
             while (profile < PH_CASSANDRA_PROFILE_COUNT &&
-                   !cell_is(found, row, 1, ph_cassandra_profile_name((enum ph_cassandra_profile)profile))) {
+                   !ph_cassandra_cell_is(found, row, 1,
+                                         ph_cassandra_profile_name((enum ph_cassandra_profile)profile))) {
                 profile++;
             }
             if (profile == PH_CASSANDRA_PROFILE_COUNT) {
@@ -124,13 +125,13 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
             } else {
                 out_remembered->profile = (enum ph_cassandra_profile)profile;
             }
-        } else if (cell_is(found, row, 0, "shared_with_james")) {
-            out_remembered->is_shared = cell_is(found, row, 1, "true");
-        } else if (cell_is(found, row, 0, PH_CASSANDRA_IDENTITY)) {
+        } else if (ph_cassandra_cell_is(found, row, 0, "shared_with_james")) {
+            out_remembered->is_shared = ph_cassandra_cell_is(found, row, 1, "true");
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_IDENTITY)) {
             out_remembered->has_identity = true;
-        } else if (cell_is(found, row, 0, PH_CASSANDRA_CHANGE)) {
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_CHANGE)) {
             out_remembered->is_changing = true;
-        } else if (cell_is(found, row, 0, PH_CASSANDRA_REKEY)) {
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_REKEY)) {
             out_remembered->has_old_keys = true;
         }
     }

@@ -131,6 +131,11 @@ const struct ph_cassandra_keyspace *ph_cassandra_keyspace_of(struct ph_db *db)
     return is_cassandra(db) ? &((struct ph_cassandra *)db)->keyspace : NULL;
 }
 
+struct ph_cassandra_presence *ph_cassandra_presence_of(struct ph_db *db)
+{
+    return is_cassandra(db) ? &((struct ph_cassandra *)db)->presence : NULL;
+}
+
 /* What is missing, a line each. */
 static int verify(const struct ph_cassandra_options *options, struct ph_cassandra *engine,
                   struct ph_error *err)

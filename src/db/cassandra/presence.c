@@ -7,7 +7,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 
-enum { TEXT_BYTES = 256, RENEW_US = 40 * 1000 * 1000, BRIEF_US = 20 * 1000 * 1000 };
+enum { TEXT_BYTES = 256, OFFER_SECONDS = 10, RENEW_US = 40 * 1000 * 1000, BRIEF_US = 20 * 1000 * 1000 };
 
 static int prepare(struct ph_cassandra_presence *presence, const char *text,
                    struct ph_cql_statement **out_statement, struct ph_error *err)
@@ -26,8 +26,14 @@ static int prepare_all(struct ph_cassandra_presence *presence, const char *keysp
              PH_CASSANDRA_PRESENCE_SECONDS);
     int result = prepare(presence, text, &presence->put, err);
     if (result == PH_OK) {
-        snprintf(text, sizeof text, "SELECT value FROM %s.settings WHERE name = 'profile'", keyspace);
-        result = prepare(presence, text, &presence->get_profile, err);
+        snprintf(text, sizeof text, "SELECT value FROM %s.settings WHERE name = ?", keyspace);
+        result = prepare(presence, text, &presence->get_setting, err);
+    }
+    if (result == PH_OK) {
+        snprintf(text, sizeof text,
+                 "INSERT INTO %s.tasks (kind, id, operation) VALUES ('presence', ?, ?) USING TTL %d",
+                 keyspace, OFFER_SECONDS);
+        result = prepare(presence, text, &presence->offer, err);
     }
     if (result == PH_OK) {
         snprintf(text, sizeof text, "DELETE FROM %s.tasks WHERE kind = 'presence' AND id = ?", keyspace);
@@ -39,15 +45,21 @@ static int prepare_all(struct ph_cassandra_presence *presence, const char *keysp
 static void free_statements(struct ph_cassandra_presence *presence)
 {
     ph_cql_statement_free(presence->put);
-    ph_cql_statement_free(presence->get_profile);
+    ph_cql_statement_free(presence->get_setting);
+    ph_cql_statement_free(presence->offer);
     ph_cql_statement_free(presence->remove);
+}
+
+static struct ph_cql_value text_value(const char *text)
+{
+    return (struct ph_cql_value){(const uint8_t *)text, (int32_t)strlen(text)};
 }
 
 /* ID, then the name. */
 static void fill_values(const struct ph_cassandra_presence *presence, struct ph_cql_value values[2])
 {
     values[0] = (struct ph_cql_value){presence->id.b, PH_UUID_BYTES};
-    values[1] = (struct ph_cql_value){(const uint8_t *)presence->name, (int32_t)strlen(presence->name)};
+    values[1] = text_value(presence->name);
 }
 
 int ph_cassandra_presence_begin(struct ph_cassandra_presence *presence, struct ph_cql_session *session,
@@ -125,14 +137,36 @@ bool ph_cassandra_presence_renew(struct ph_cassandra_presence *presence)
     if (now_us >= due_us && atomic_compare_exchange_strong(&presence->due_us, &due_us, now_us + RENEW_US)) {
         struct ph_cql_value values[2];
         fill_values(presence, values);
+        const struct ph_cql_value name = text_value("profile");
         pthread_mutex_lock(&presence->lock);
         presence->under_way += 2;
         presence->has_row = true;
         pthread_mutex_unlock(&presence->lock);
         ph_cql_execute(presence->session, presence->put, values, 2, NULL, 0, on_put, presence);
-        ph_cql_execute(presence->session, presence->get_profile, NULL, 0, NULL, 0, on_profile, presence);
+        ph_cql_execute(presence->session, presence->get_setting, &name, 1, NULL, 0, on_profile, presence);
     }
     return !atomic_load_explicit(&presence->is_outdated, memory_order_relaxed);
+}
+
+bool ph_cassandra_presence_offer(struct ph_cassandra_presence *presence, enum ph_cassandra_profile profile)
+{
+    const char *name = ph_cassandra_profile_name(profile);
+    const struct ph_cql_value values[] = {{presence->id.b, PH_UUID_BYTES}, text_value(name)};
+    const struct ph_cql_value change = text_value(PH_CASSANDRA_CHANGE);
+    struct ph_cql_result *done = NULL;
+    struct ph_cql_result *found = NULL;
+    struct ph_error ignored = {0};
+    if (presence->session == NULL || !ph_cassandra_presence_renew(presence)) {
+        return presence->session != NULL; /* it was changed without us */
+    }
+    bool has_begun = ph_cassandra_await(presence->session, presence->offer, values, 2, NULL, "presence",
+                                        &done, &ignored) == PH_OK &&
+                     ph_cassandra_await(presence->session, presence->get_setting, &change, 1, NULL,
+                                        "settings", &found, &ignored) == PH_OK &&
+                     ph_cql_result_row_count(found) == 1 && ph_cassandra_cell_is(found, 0, 0, name);
+    ph_cql_result_free(done);
+    ph_cql_result_free(found);
+    return has_begun;
 }
 
 void ph_cassandra_presence_end(struct ph_cassandra_presence *presence)
@@ -163,15 +197,17 @@ void ph_cassandra_presence_end(struct ph_cassandra_presence *presence)
 
 /* ---- Who is there ---- */
 
-int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace, char *out_names,
-                               size_t size, size_t *out_count, struct ph_error *err)
+int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace, const char *own_name,
+                               const char *but_for, char *out_names, size_t size, size_t *out_count,
+                               struct ph_error *err)
 {
     char text[TEXT_BYTES];
     struct ph_cql_result *found = NULL;
     size_t at = 0;
     *out_count = 0;
     out_names[0] = '\0';
-    snprintf(text, sizeof text, "SELECT executedOn FROM %s.tasks WHERE kind = 'presence'", keyspace);
+    snprintf(text, sizeof text, "SELECT executedOn, operation FROM %s.tasks WHERE kind = 'presence'",
+             keyspace);
     int result = ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM, NULL, 0, &found, err);
     if (result != PH_OK) {
         return result;
@@ -179,7 +215,8 @@ int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keysp
     for (size_t row = 0; row < ph_cql_result_row_count(found); row++) {
         const uint8_t *ptr;
         size_t len;
-        if (ph_cql_result_cell(found, row, 0, &ptr, &len)) {
+        if (ph_cql_result_cell(found, row, 0, &ptr, &len) && !ph_cassandra_cell_is(found, row, 0, own_name) &&
+            (but_for == NULL || !ph_cassandra_cell_is(found, row, 1, but_for))) {
             int wrote = snprintf(out_names + at, size - at, "%s%.*s", *out_count == 0 ? "" : ", ", (int)len,
                                  (const char *)ptr);
             at = at + (size_t)wrote < size ? at + (size_t)wrote : size - 1;

@@ -25,7 +25,8 @@ struct ph_cassandra_presence {
     struct ph_cql_session *session; /* NULL: it was not begun */
     const struct ph_log *log;
     struct ph_cql_statement *put;
-    struct ph_cql_statement *get_profile;
+    struct ph_cql_statement *get_setting;
+    struct ph_cql_statement *offer;
     struct ph_cql_statement *remove;
     struct ph_uuid id;
     enum ph_cassandra_profile profile;
@@ -44,15 +45,20 @@ int ph_cassandra_presence_begin(struct ph_cassandra_presence *presence, struct p
                                 const struct ph_log *log, struct ph_error *err) PH_MUST_USE;
 /* Cheap to call with every request. False: the keyspace has another profile now. */
 bool ph_cassandra_presence_renew(struct ph_cassandra_presence *presence);
-/* What such a process says then: PH_EUNAVAILABLE. */
+/* Says for some seconds that this process would close the keyspace for its change to PROFILE. True: that has begun. Blocks; what fails is
+ * false. */
+bool ph_cassandra_presence_offer(struct ph_cassandra_presence *presence, enum ph_cassandra_profile profile);
+/* What an outdated process says then: PH_EUNAVAILABLE. */
 static inline int ph_cassandra_fail_outdated(struct ph_error *err)
 {
     return ph_fail(err, PH_EUNAVAILABLE, "the keyspace was given another profile since this process began");
 }
 void ph_cassandra_presence_end(struct ph_cassandra_presence *presence);
 
-/* Those that live, "mx1 (1234), mx2 (5678)" as far as there is room, and how many. */
-int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace, char *out_names,
-                               size_t size, size_t *out_count, struct ph_error *err) PH_MUST_USE;
+/* Those that live, "mx1 (1234), mx2 (5678)" as far as there is room, and how many; without OWN_NAME, and those that offer to follow to
+ * the profile named BUT_FOR (NULL: none). */
+int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace, const char *own_name,
+                               const char *but_for, char *out_names, size_t size, size_t *out_count,
+                               struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -2,6 +2,7 @@
 #include "db/cassandra/profile.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 
 #include "base/bytes.h"
@@ -10,6 +11,9 @@
 
 /* A table that is larger is estimated by its beginning: partitions lie in the order of their tokens, which are spread evenly. */
 enum { TEXT_BYTES = 192, SAMPLE_ROWS = 100000 };
+
+/* The second is how long servers wait for a command that has died before it changed anything. */
+enum { LEAVE_SECONDS = 45, CALL_SECONDS = 60, LOOK_MS = 100 };
 
 /* ---- Whether it can be ---- */
 
@@ -159,25 +163,50 @@ int ph_cassandra_profile_look(struct ph_cql_session *session, const struct ph_ca
     out_outlook->has_old_keys = remembered.has_old_keys;
     result = ph_cassandra_schema_check(session, &after, &out_outlook->missing, err);
     if (result == PH_OK) {
-        result = ph_cassandra_presence_list(session, keyspace->name, out_outlook->processes,
-                                            sizeof out_outlook->processes, &out_outlook->process_count, err);
+        result = ph_cassandra_presence_list(
+            session, keyspace->name, "", ph_cassandra_profile_name(keyspace->profile), out_outlook->processes,
+            sizeof out_outlook->processes, &out_outlook->process_count, err);
     }
     return result == PH_OK ? count_rows(session, keyspace->name, out_outlook, err) : result;
 }
 
 /* ---- Changing ---- */
 
-static int refuse_company(struct ph_cql_session *session, const char *keyspace, struct ph_error *err)
+/* OWN: the row of who changes. */
+static int refuse_company(const struct ph_cassandra_presence *own, const char *keyspace, const char *but_for,
+                          struct ph_error *err)
 {
-    char names[128];
+    char names[96];
     size_t count;
-    int result = ph_cassandra_presence_list(session, keyspace, names, sizeof names, &count, err);
+    int result = ph_cassandra_presence_list(own->session, keyspace, own->name, but_for, names, sizeof names,
+                                            &count, err);
     return result != PH_OK || count == 0
                ? result
                : ph_fail(
                      err, PH_EBUSY,
-                     "%zu %s keyspace %s open, and must stop first: %s. (Who was killed counts for two minutes.)",
+                     "%zu %s keyspace %s open, and must reload with that profile, or stop, first: %s. (Who was killed counts for two minutes.)",
                      count, count == 1 ? "process has" : "processes have", keyspace, names);
+}
+
+/* Servers that follow close the keyspace when they read this. SECONDS 0: it stays. */
+static int call_away(const struct ph_cassandra_presence *own, const char *keyspace, const char *profile,
+                     int seconds, struct ph_error *err)
+{
+    char text[TEXT_BYTES];
+    struct ph_cql_result *done = NULL;
+    const uint64_t end_ms = ph_mono_ms(&ph_clock_system) + LEAVE_SECONDS * 1000ULL;
+    snprintf(text, sizeof text, "INSERT INTO %s.settings (name, value) VALUES ('%s', '%s') USING TTL %d",
+             keyspace, PH_CASSANDRA_CHANGE, profile, seconds);
+    int result = ph_cassandra_ask(own->session, text, PH_CQL_EACH_QUORUM, NULL, 0, &done, err);
+    ph_cql_result_free(done);
+    if (result != PH_OK) {
+        return result;
+    }
+    while ((result = refuse_company(own, keyspace, NULL, err)) == PH_EBUSY &&
+           ph_mono_ms(&ph_clock_system) < end_ms) {
+        poll(NULL, 0, LOOK_MS);
+    }
+    return result;
 }
 
 static int run(struct ph_cql_session *session, const char *text, struct ph_error *err)
@@ -225,23 +254,33 @@ static int change(struct ph_cql_session *session, const struct ph_cassandra_keys
     return result == PH_OK ? ph_cassandra_remembered_write(session, after, err) : result;
 }
 
-int ph_cassandra_profile_change(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
-                                struct ph_schema_findings *out_done, struct ph_error *err)
+static bool is_done(const struct ph_cassandra_keyspace *keyspace,
+                    const struct ph_cassandra_remembered *remembered)
 {
+    return !remembered->is_changing && remembered->profile == keyspace->profile;
+}
+
+/* Of two who begin at once at least one sees the other's row, and gives up. */
+static int change_alone(const struct ph_cassandra_presence *own, const struct ph_cassandra_keyspace *keyspace,
+                        struct ph_schema_findings *out_done, struct ph_error *err)
+{
+    struct ph_cql_session *session = own->session;
+    const char *profile = ph_cassandra_profile_name(keyspace->profile);
     struct ph_cassandra_remembered remembered;
-    *out_done = (struct ph_schema_findings){0};
-    int result = look_up(session, keyspace, &remembered, err);
-    if (result != PH_OK) {
+    /* Nobody is to pause for nothing. */
+    int result = refuse_company(own, keyspace->name, profile, err);
+    if (result == PH_OK) {
+        result = look_up(session, keyspace, &remembered, err);
+    }
+    if (result != PH_OK || is_done(keyspace, &remembered)) {
         return result;
     }
     const struct ph_cassandra_keyspace after = changed(keyspace, &remembered);
-    if (!remembered.is_changing && remembered.profile == keyspace->profile) {
-        return ph_cassandra_schema_add(session, &after, out_done, err);
+    if (!remembered.is_changing) {
+        result = call_away(own, keyspace->name, profile, CALL_SECONDS, err);
     }
-    result = ph_cassandra_setting_put(session, keyspace->name, PH_CASSANDRA_CHANGE,
-                                      ph_cassandra_profile_name(keyspace->profile), err);
     if (result == PH_OK) {
-        result = refuse_company(session, keyspace->name, err);
+        result = call_away(own, keyspace->name, profile, 0, err);
     }
     if (result == PH_OK) {
         result = change(session, &after, remembered.profile != keyspace->profile, out_done, err);
@@ -255,6 +294,32 @@ int ph_cassandra_profile_change(struct ph_cql_session *session, const struct ph_
             result = ended;
         }
     }
+    return result;
+}
+
+int ph_cassandra_profile_change(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                                struct ph_schema_findings *out_done, struct ph_error *err)
+{
+    struct ph_cassandra_remembered remembered;
+    *out_done = (struct ph_schema_findings){0};
+    int result = look_up(session, keyspace, &remembered, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (is_done(keyspace, &remembered)) {
+        const struct ph_cassandra_keyspace after = changed(keyspace, &remembered);
+        return ph_cassandra_schema_add(session, &after, out_done, err);
+    }
+    struct ph_cassandra_presence own; /* never renewed, so it has no log */
+    result = ph_cassandra_presence_begin(&own, session, keyspace, false, NULL, err);
+    if (result == PH_OK) {
+        result =
+            own.session != NULL
+                ? change_alone(&own, keyspace, out_done, err)
+                : ph_fail(err, PH_EINVALID, "keyspace %s lacks tables: run `posthouse schema upgrade` first",
+                          keyspace->name);
+    }
+    ph_cassandra_presence_end(&own);
     return result;
 }
 

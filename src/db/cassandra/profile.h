@@ -3,7 +3,8 @@
  * Giving a keyspace another profile.
  *
  * That takes moments, however much mail there is, and nobody may have the keyspace open meanwhile: the rows of presence.h say whether
- * somebody has, and who starts is told to wait. What the new profile wants of the rows is done afterwards, while servers work: in
+ * somebody has, and who starts is told to wait. Servers that offer it are called away, and come back by themselves (app/profile_change.c).
+ * What the new profile wants of the rows is done afterwards, while servers work: in
  * profile deferred by who looks (mailbox/allot.h), in profile lwt by who looks and by a command (mailbox/rekey.h, task/rekey.h).
  *
  * Interrupted anywhere it is done again from the start, which changes nothing of what was done. Until then no server starts.
@@ -20,7 +21,7 @@ struct ph_profile_outlook {
     enum ph_cassandra_profile from;
     bool has_old_keys; /* now, and rows are being given others */
     struct ph_schema_findings missing;
-    size_t process_count; /* that have it open, and would have to stop */
+    size_t process_count; /* that have it open, and would not follow */
     char processes[256];
     bool is_estimated; /* else all rows were counted */
     uint64_t mailboxes;
@@ -32,7 +33,7 @@ struct ph_profile_outlook {
 int ph_cassandra_profile_look(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                               struct ph_profile_outlook *out_outlook, struct ph_error *err) PH_MUST_USE;
 
-/* Adds what is missing too. PH_EBUSY: somebody has the keyspace open, and nothing was changed. */
+/* Adds what is missing too. PH_EBUSY: somebody keeps the keyspace open, and nothing was changed. */
 int ph_cassandra_profile_change(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                                 struct ph_schema_findings *out_done, struct ph_error *err) PH_MUST_USE;
 
