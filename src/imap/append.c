@@ -323,7 +323,8 @@ enum ph_step ph_imap_append_begin(struct ph_conn *conn, struct ph_imap_session *
     }
     if (append->refusal == NULL &&
         (ph_imap_open_made(conn, session, beginning.name, &append->arena, &append->mailbox, &err) != PH_OK ||
-         ph_rights_check(context->mailboxes, &access, &append->mailbox, PH_RIGHT_INSERT, &err) != PH_OK)) {
+         ph_rights_check(context->mailboxes, &access, &append->mailbox, PH_RIGHT_INSERT, &err) != PH_OK ||
+         ph_view_check_numbers(context->mailboxes, &append->mailbox.id, &err) != PH_OK)) {
         ph_imap_log_trouble(conn, &err);
         append->refusal = refusal_of(&err);
     }

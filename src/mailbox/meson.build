@@ -71,6 +71,7 @@ sources = files(
   'view_copy.c',
   'view_list.c',
   'view_mend.c',
+  'view_numbers.c',
   'view_rows.c',
   'view_status.c',
   'view_vanished.c',

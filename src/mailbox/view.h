@@ -287,6 +287,11 @@ int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_pla
 void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                   const struct ph_mailbox *to, bool is_move, struct ph_view_write *write);
 
+/* Before a client puts something into MAILBOX. PH_EUNAVAILABLE: the store is deferred, and not all datacenters answer. It would get no UID, and
+ * the client, which does not find it, would take it for lost or send it again. Blocking. */
+int ph_view_check_numbers(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                          struct ph_error *err) PH_MUST_USE;
+
 /* APPEND needs no session: ph_mailbox_append (mailbox.h) says in ph_append.out_numbers which UID it was. Where the store is deferred
  * that is none that IMAP knows, and this gives it one: 0 for what is not there, or cannot have one now. Blocking. */
 int ph_view_numbers_find(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,

@@ -84,6 +84,9 @@ void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *ui
         result = ph_message_check_transfer(session->mailboxes, &session->access, &session->mailbox, to,
                                            is_move, &to_rights, &write->error);
     }
+    if (result == PH_OK) {
+        result = ph_view_check_numbers(session->mailboxes, &to->id, &write->error);
+    }
     if (result != PH_OK) {
         ph_view_write_refuse(write, result);
         return;

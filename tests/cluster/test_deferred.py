@@ -209,10 +209,25 @@ def by_imap(crowd, place):
     return sorted(found)
 
 
-def by_jmap(crowd, place):
+def open_jmap(crowd, place):
     tls = ssl.create_default_context()
     tls.check_hostname, tls.verify_mode = False, ssl.CERT_NONE
-    with Jmap(place.address("jmap", "implicit"), crowd.user, crowd.password, tls) as jmap:
+    return Jmap(place.address("jmap", "implicit"), crowd.user, crowd.password, tls)
+
+
+def transfer(crowd, place, token, command):
+    """What "COPY # name" or "MOVE # name" would do."""
+    verb, _, name = command.split()
+    with open_jmap(crowd, place) as jmap:
+        [box] = [box["id"] for box in jmap.call("Mailbox/get", ids=None)["list"] if box["name"] == name]
+        emails = jmap.call("Email/get", ids=jmap.call("Email/query")["ids"], properties=["subject"])["list"]
+        [email] = [email["id"] for email in emails if email["subject"] == token]
+        patch = {f"mailboxIds/{box}": True} if verb == "COPY" else {"mailboxIds": {box: True}}
+        assert list(jmap.call("Email/set", update={email: patch})["updated"]) == [email]
+
+
+def by_jmap(crowd, place):
+    with open_jmap(crowd, place) as jmap:
         names = {box["id"]: box["name"] for box in jmap.call("Mailbox/get", ids=None)["list"]}
         emails = jmap.call("Email/get", ids=jmap.call("Email/query")["ids"], properties=["mailboxIds", "subject", "keywords"])["list"]
     return sorted((names[box], email["subject"], sorted(email["keywords"])) for email in emails for box in email["mailboxIds"])
@@ -274,27 +289,35 @@ def test_what_wins_when_the_link_is_back(crowd, places, cluster):
     conditional = b"UID STORE %d (UNCHANGEDSINCE %d) +FLAGS (late)" % (uids["flagged-here"], before.highest_modseq)
 
     cluster.cut()
+    delivered = []
     for side, place in enumerate(sides):
         with crowd.connect(place) as client:
             client.select(b"INBOX")
             for token, conflict in CONFLICTS.items():
                 for command in conflict[side]:
-                    assert b"COPYUID" not in client.command(b"UID " + command.replace("#", str(uids[token])).encode())
-            assert b"APPENDUID" not in append(client, place.datacenter)
+                    if command.startswith(("COPY", "MOVE")):
+                        transfer(crowd, place, token, command)
+                    else:
+                        client.command(b"UID " + command.replace("#", str(uids[token])).encode())
+            delivered.append(crowd.deliver(place))
+            with pytest.raises(Refused, match="UNAVAILABLE"):
+                append(client, "refused")
+            with pytest.raises(Refused, match="UNAVAILABLE"):
+                client.command(b"UID %s %d one" % ((b"COPY", b"MOVE")[side], uids["untouched"]))
             with pytest.raises(Refused, match="UNAVAILABLE"):
                 client.command(conditional)
         look = crowd.look(place)
         assert (look.uid_next, look.highest_modseq) == (before.uid_next, before.highest_modseq)
         assert look.flags[uids["two-flags"]] and uids["deleted-twice"] not in look.flags
         at_once = by_jmap(crowd, place)
-        assert ("INBOX", place.datacenter, []) in at_once and ("one", "moved-twice", []) in at_once
+        assert ("INBOX", delivered[-1], []) in at_once and ("one", "moved-twice", []) in at_once
         assert put_off(place) > 0
     cluster.heal()
     await_same(put_off, places, 0)
     assert len(content - content_of(cluster)) == sum(not end for _, _, end in CONFLICTS.values())
 
     wanted = [(name, token, keywords) for token, (_, _, end) in CONFLICTS.items() for name, keywords in end.items()]
-    wanted = sorted(wanted + [("INBOX", place.datacenter, []) for place in sides])
+    wanted = sorted(wanted + [("INBOX", token, []) for token in delivered])
     await_same(lambda place: by_imap(crowd, place), places, wanted)
     await_same(lambda place: by_jmap(crowd, place), sides, wanted)
 
