@@ -15,7 +15,8 @@
 #include "store/message.h"
 #include "store/message_listing.h"
 
-enum { PAGE_ROWS = 64, GAP_MAX = 8, KEPT_MIN = 8, FIELDS_MAX = 32 };
+/* Where a page is a round trip it is larger, unless it has structures, which may be four times as long as envelopes. */
+enum { PAGE_ROWS = 64, FAR_PAGE_ROWS = 256, GAP_MAX = 8, KEPT_MIN = 8, FIELDS_MAX = 32 };
 
 struct wanted {
     uint32_t number;
@@ -35,7 +36,8 @@ struct ph_view_rows {
     bool is_inside;        /* index is where the range begins, or behind */
     uint32_t index;        /* of the next message to look at, in the list */
     struct ph_arena arena; /* of the page */
-    struct wanted page[PAGE_ROWS];
+    struct wanted *page;
+    unsigned page_max;
     unsigned page_count;
     unsigned page_at;
     unsigned filled;        /* while a page is read: those before it had their row */
@@ -59,6 +61,10 @@ int ph_view_rows_begin(struct ph_view_session *session, const struct ph_uid_rang
     rows->ranges = ph_alloc((count + 1) * sizeof rows->ranges[0]);
     memcpy(rows->ranges, uids, count * sizeof rows->ranges[0]);
     rows->range_count = count;
+    rows->page_max = session->mailboxes->has_nodes && (wants & ~(unsigned)PH_VIEW_WANT_ENVELOPE) == 0
+                         ? FAR_PAGE_ROWS
+                         : PAGE_ROWS;
+    rows->page = ph_alloc(rows->page_max * sizeof *rows->page);
     ph_arena_init(&rows->arena, 64U << 10);
     *out_rows = rows;
     return PH_OK;
@@ -78,6 +84,7 @@ void ph_view_rows_end(struct ph_view_rows **rows)
     ph_row_run_release(&one->run);
     ph_arena_fini(&one->arena);
     ph_view_list_unref(&one->list);
+    free(one->page);
     free(one->ranges);
     free(one);
 }
@@ -124,11 +131,11 @@ static void begin_page(struct ph_view_rows *rows)
 }
 
 /* Of messages whose keys are below END. */
-static size_t choose_page(struct ph_view_rows *rows, uint64_t end, struct ph_listing_run runs[PAGE_ROWS])
+static size_t choose_page(struct ph_view_rows *rows, uint64_t end, struct ph_listing_run runs[FAR_PAGE_ROWS])
 {
     const uint32_t gap_max = rows->session->mailboxes->is_deferred ? 0 : GAP_MAX;
     size_t run_count = 0;
-    while (rows->page_count < PAGE_ROWS) {
+    while (rows->page_count < rows->page_max) {
         uint32_t number = 0;
         const struct ph_view_message *message = next_wanted(rows, &number);
         if (message == NULL) {
@@ -192,7 +199,7 @@ static void take_run(struct ph_view_rows *rows, struct ph_row_run *run)
     pthread_mutex_unlock(&view->lock);
     unsigned at = 0;
     bool is_true = true;
-    while (is_true && rows->page_count < PAGE_ROWS) {
+    while (is_true && rows->page_count < rows->page_max) {
         uint32_t number = 0;
         const struct ph_view_message *message = next_wanted(rows, &number);
         while (message != NULL && at < run->count && run->rows[at].key < message->key) {
@@ -327,7 +334,7 @@ static void complete_page(struct ph_view_rows *rows)
 {
     struct ph_mailboxes *mailboxes = rows->session->mailboxes;
     const struct ph_db_traits *traits = ph_db_traits(mailboxes->db);
-    struct ph_message_row *lacking[PAGE_ROWS];
+    struct ph_message_row *lacking[FAR_PAGE_ROWS];
     unsigned count = 0;
     for (unsigned i = 0; i < rows->page_count; i++) {
         if (rows->page[i].is_there && !ph_message_row_has_header(&rows->page[i].row)) {
@@ -358,7 +365,7 @@ static void complete_page(struct ph_view_rows *rows)
 
 static int read_page(struct ph_view_rows *rows, struct ph_error *err)
 {
-    struct ph_listing_run runs[PAGE_ROWS];
+    struct ph_listing_run runs[FAR_PAGE_ROWS];
     uint64_t end;
     begin_page(rows);
     ph_row_run_release(&rows->run);

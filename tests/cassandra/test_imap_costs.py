@@ -15,7 +15,7 @@ from support.imap import Client
 from support.posthouse import Server
 
 MESSAGES = 300
-PAGE = 64  # messages that one statement reads
+PAGE, PAGE_OF_ENVELOPES = 64, 256  # messages that one statement reads
 LISTING = b"(UID FLAGS INTERNALDATE RFC822.SIZE ENVELOPE BODY.PEEK[HEADER.FIELDS (From Subject References List-Post)])"
 USER = f"lister@{DOMAIN}"
 
@@ -62,7 +62,7 @@ def test_what_a_mailbox_costs(full):
             client.command(b"FETCH 1:* " + LISTING, may_expunge=False)
         assert len(client.fetched) == MESSAGES
         assert names(cost) == {"MESSAGE_ID_ROWS_ENVELOPE"}
-        assert cost.count <= math.ceil(MESSAGES / PAGE), cost.names
+        assert cost.count <= math.ceil(MESSAGES / PAGE_OF_ENVELOPES), cost.names
         with costs.of() as cost:
             client.command(b"FETCH 1:* (BODYSTRUCTURE ENVELOPE)", may_expunge=False)
         assert names(cost) == {"MESSAGE_ID_ROWS_SUMMARY"}
