@@ -3,6 +3,7 @@
  * `schema upgrade --profile`: another profile for a keyspace, and then, with servers running, what that wants of its rows.
  */
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -130,6 +131,24 @@ static int note_beginning(struct ph_cql_session *session, const struct ph_cassan
     return ph_cassandra_setting_put(session, keyspace->name, PH_ALLOTMENT_BEGUN, number, err);
 }
 
+/* All servers wait for its end: a terminal that goes away is not to leave them so. */
+static int change_undisturbed(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                              struct ph_schema_findings *out_done, struct ph_error *err)
+{
+    static const int signals[] = {SIGHUP, SIGINT, SIGTERM, SIGTSTP};
+    enum { COUNT = sizeof signals / sizeof signals[0] };
+    const struct sigaction ignore = {.sa_handler = SIG_IGN};
+    struct sigaction before[COUNT];
+    for (unsigned i = 0; i < COUNT; i++) {
+        sigaction(signals[i], &ignore, &before[i]);
+    }
+    int result = ph_cassandra_profile_change(session, keyspace, out_done, err);
+    for (unsigned i = 0; i < COUNT; i++) {
+        sigaction(signals[i], &before[i], NULL);
+    }
+    return result;
+}
+
 int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_session *session,
                              const struct ph_app_schema_request *request,
                              void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
@@ -148,7 +167,7 @@ int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_sessi
     if (result != PH_OK) {
         return result;
     }
-    result = ph_cassandra_profile_change(session, &request->keyspace, &done, err);
+    result = change_undisturbed(session, &request->keyspace, &done, err);
     say_findings(&saying, &done);
     ph_schema_findings_free(&done);
     if (result == PH_OK) {

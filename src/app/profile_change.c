@@ -14,9 +14,29 @@
 
 enum {
     PATIENCE_MS = 2000, /* most sessions are over by then */
+    GRACE_MS = 5000,    /* for answers that a client is slow to take: all servers wait meanwhile */
     LOOK_MS = 250,
     WARN_MS = 30 * 1000,
 };
+
+int ph_server_check_profile(const struct ph_server *server, enum ph_config_cassandra_profile profile,
+                            struct ph_error *err)
+{
+    const struct ph_config_root *root = &server->root;
+    if (root->store.engine != PH_CONFIG_ENGINE_CASSANDRA || profile == root->cassandra.profile) {
+        return PH_OK;
+    }
+    for (unsigned i = 0; profile == PH_CONFIG_PROFILE_LWT_FREE && i < root->listeners_count; i++) {
+        if (root->listeners[i].protocol == PH_CONFIG_PROTOCOL_IMAP) {
+            return ph_fail(err, PH_EINVALID,
+                           "profile lwt-free has no IMAP: restart without its listeners first");
+        }
+    }
+    /* Contact points and files may be others than at the start. */
+    enum ph_cassandra_profile now;
+    int result = ph_app_cassandra_profile_now(server->config, &now, err);
+    return result == PH_EBUSY ? PH_OK : result;
+}
 
 static void leave(struct ph_server *server)
 {
@@ -26,7 +46,7 @@ static void leave(struct ph_server *server)
     ph_pool_await_sessions(server->pool, PATIENCE_MS);
     ph_notify_alive();
     ph_auth_hurry(server->layers.auth);
-    ph_pool_end_sessions(server->pool);
+    ph_pool_end_sessions(server->pool, GRACE_MS);
     ph_notify_alive();
     ph_server_end_work(server);
     ph_layers_close(&server->layers);

@@ -109,6 +109,9 @@ int ph_server_reload(struct ph_server *server, struct ph_error *err)
     ph_notify_reloading();
     int result = ph_config_load(&source, &config, &problems, err);
     if (result == PH_OK) {
+        result = ph_server_check_profile(server, config->root->cassandra.profile, err);
+    }
+    if (result == PH_OK) {
         result = take_over(server, config, err);
     }
     log_problems(server, &problems);

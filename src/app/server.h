@@ -78,6 +78,9 @@ void ph_server_fill_contexts(struct ph_server *server);
 int ph_server_begin_work(struct ph_server *server, struct ph_error *err) PH_MUST_USE;
 void ph_server_end_work(struct ph_server *server);
 
+/* At a reload: whether it could follow to PROFILE. */
+int ph_server_check_profile(const struct ph_server *server, enum ph_config_cassandra_profile profile,
+                            struct ph_error *err) PH_MUST_USE;
 /* Every second (profile_change.c). Where a stop is waiting it may return with the layers closed. */
 void ph_server_follow_profile(struct ph_server *server);
 

@@ -337,9 +337,9 @@ void ph_pool_await_sessions(struct ph_pool *pool, unsigned wait_ms)
     }
 }
 
-void ph_pool_end_sessions(struct ph_pool *pool)
+void ph_pool_end_sessions(struct ph_pool *pool, unsigned grace_ms)
 {
-    uint64_t give_up_ms = ph_mono_ms(pool->options.clock) + pool->options.stop_grace_ms;
+    uint64_t give_up_ms = ph_mono_ms(pool->options.clock) + grace_ms;
     while (atomic_load(&pool->accepting) > 0) {
         poll(NULL, 0, 1); /* from here on nobody is added: each is told below */
     }
@@ -377,7 +377,7 @@ int ph_pool_run(struct ph_pool *pool, struct ph_error *err)
     for (struct ph_listener *listener = pool->listeners; listener != NULL; listener = listener->next) {
         ph_listener_close(listener);
     }
-    ph_pool_end_sessions(pool);
+    ph_pool_end_sessions(pool, pool->options.stop_grace_ms);
     end_workers(pool);
     ph_wake_stop(pool);
     assert(count_connections(pool) == 0);

@@ -74,7 +74,7 @@ void ph_pool_hold(struct ph_pool *pool, bool is_held);
 /* Until all sessions have ended by themselves, or for WAIT_MS. */
 void ph_pool_await_sessions(struct ph_pool *pool, unsigned wait_ms);
 /* Of a pool that is held: ends them as a stop does. Every session has had closed() when it returns. */
-void ph_pool_end_sessions(struct ph_pool *pool);
+void ph_pool_end_sessions(struct ph_pool *pool, unsigned grace_ms);
 
 /* ---- For whoever operates the server; any thread ---- */
 

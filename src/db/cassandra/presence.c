@@ -7,7 +7,12 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 
-enum { TEXT_BYTES = 256, OFFER_SECONDS = 10, RENEW_US = 40 * 1000 * 1000, BRIEF_US = 20 * 1000 * 1000 };
+enum {
+    TEXT_BYTES = 256,
+    OFFER_SECONDS = 10,
+    RENEW_US = 40 * 1000 * 1000,
+    BRIEF_US = PH_CASSANDRA_BRIEF_SECONDS * 1000 * 1000
+};
 
 static int prepare(struct ph_cassandra_presence *presence, const char *text,
                    struct ph_cql_statement **out_statement, struct ph_error *err)
@@ -197,16 +202,16 @@ void ph_cassandra_presence_end(struct ph_cassandra_presence *presence)
 
 /* ---- Who is there ---- */
 
-int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace, const char *own_name,
-                               const char *but_for, char *out_names, size_t size, size_t *out_count,
-                               struct ph_error *err)
+int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace,
+                               const struct ph_uuid *own, const char *but_for, char *out_names, size_t size,
+                               size_t *out_count, struct ph_error *err)
 {
     char text[TEXT_BYTES];
     struct ph_cql_result *found = NULL;
     size_t at = 0;
     *out_count = 0;
     out_names[0] = '\0';
-    snprintf(text, sizeof text, "SELECT executedOn, operation FROM %s.tasks WHERE kind = 'presence'",
+    snprintf(text, sizeof text, "SELECT executedOn, operation, id FROM %s.tasks WHERE kind = 'presence'",
              keyspace);
     int result = ph_cassandra_ask(session, text, PH_CQL_EACH_QUORUM, NULL, 0, &found, err);
     if (result != PH_OK) {
@@ -215,7 +220,9 @@ int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keysp
     for (size_t row = 0; row < ph_cql_result_row_count(found); row++) {
         const uint8_t *ptr;
         size_t len;
-        if (ph_cql_result_cell(found, row, 0, &ptr, &len) && !ph_cassandra_cell_is(found, row, 0, own_name) &&
+        bool is_own = own != NULL && ph_cql_result_cell(found, row, 2, &ptr, &len) &&
+                      ph_bytes_eq(ph_bytes_of(ptr, len), ph_bytes_of(own->b, PH_UUID_BYTES));
+        if (ph_cql_result_cell(found, row, 0, &ptr, &len) && !is_own &&
             (but_for == NULL || !ph_cassandra_cell_is(found, row, 1, but_for))) {
             int wrote = snprintf(out_names + at, size - at, "%s%.*s", *out_count == 0 ? "" : ", ", (int)len,
                                  (const char *)ptr);

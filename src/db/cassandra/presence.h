@@ -19,7 +19,7 @@
 #include "base/uuid.h"
 #include "db/cassandra/keyspace.h"
 
-enum { PH_CASSANDRA_PRESENCE_SECONDS = 120 };
+enum { PH_CASSANDRA_PRESENCE_SECONDS = 120, PH_CASSANDRA_BRIEF_SECONDS = 2 };
 
 struct ph_cassandra_presence {
     struct ph_cql_session *session; /* NULL: it was not begun */
@@ -55,10 +55,10 @@ static inline int ph_cassandra_fail_outdated(struct ph_error *err)
 }
 void ph_cassandra_presence_end(struct ph_cassandra_presence *presence);
 
-/* Those that live, "mx1 (1234), mx2 (5678)" as far as there is room, and how many; without OWN_NAME, and those that offer to follow to
+/* Those that live, "mx1 (1234), mx2 (5678)" as far as there is room, and how many; without OWN (NULL: none), and those that offer to follow to
  * the profile named BUT_FOR (NULL: none). */
-int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace, const char *own_name,
-                               const char *but_for, char *out_names, size_t size, size_t *out_count,
-                               struct ph_error *err) PH_MUST_USE;
+int ph_cassandra_presence_list(struct ph_cql_session *session, const char *keyspace,
+                               const struct ph_uuid *own, const char *but_for, char *out_names, size_t size,
+                               size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -164,8 +164,8 @@ int ph_cassandra_profile_look(struct ph_cql_session *session, const struct ph_ca
     result = ph_cassandra_schema_check(session, &after, &out_outlook->missing, err);
     if (result == PH_OK) {
         result = ph_cassandra_presence_list(
-            session, keyspace->name, "", ph_cassandra_profile_name(keyspace->profile), out_outlook->processes,
-            sizeof out_outlook->processes, &out_outlook->process_count, err);
+            session, keyspace->name, NULL, ph_cassandra_profile_name(keyspace->profile),
+            out_outlook->processes, sizeof out_outlook->processes, &out_outlook->process_count, err);
     }
     return result == PH_OK ? count_rows(session, keyspace->name, out_outlook, err) : result;
 }
@@ -178,7 +178,7 @@ static int refuse_company(const struct ph_cassandra_presence *own, const char *k
 {
     char names[96];
     size_t count;
-    int result = ph_cassandra_presence_list(own->session, keyspace, own->name, but_for, names, sizeof names,
+    int result = ph_cassandra_presence_list(own->session, keyspace, &own->id, but_for, names, sizeof names,
                                             &count, err);
     return result != PH_OK || count == 0
                ? result
@@ -202,7 +202,11 @@ static int call_away(const struct ph_cassandra_presence *own, const char *keyspa
     if (result != PH_OK) {
         return result;
     }
-    while ((result = refuse_company(own, keyspace, NULL, err)) == PH_EBUSY &&
+    if (seconds > 0) {
+        poll(NULL, 0,
+             (PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000); /* commands that began before have a row then */
+    }
+    while ((result = refuse_company(own, keyspace, NULL, err)) != PH_OK &&
            ph_mono_ms(&ph_clock_system) < end_ms) {
         poll(NULL, 0, LOOK_MS);
     }
@@ -282,11 +286,13 @@ static int change_alone(const struct ph_cassandra_presence *own, const struct ph
     if (result == PH_OK) {
         result = call_away(own, keyspace->name, profile, 0, err);
     }
+    bool is_as_before = !remembered.is_changing;
     if (result == PH_OK) {
         result = change(session, &after, remembered.profile != keyspace->profile, out_done, err);
+        is_as_before = is_as_before && result == PH_EINVALID;
     }
     /* Where it is not known whether it has another profile now nobody starts until this was done again. */
-    if (result == PH_OK || result == PH_EBUSY || result == PH_EINVALID) {
+    if (result == PH_OK || is_as_before) {
         struct ph_error trouble = {0};
         int ended = ph_cassandra_setting_put(session, keyspace->name, PH_CASSANDRA_CHANGE, NULL, &trouble);
         if (ended != PH_OK && result == PH_OK) {
