@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/allot.h"
 #include "mailbox/expunge_log.h"
 #include "store/message_id.h"
 
@@ -129,4 +130,16 @@ int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
     free(mending.gone);
     free(mending.is_there);
     return result;
+}
+
+int ph_mend_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                     const struct ph_news_item *changed, size_t count, struct ph_plan *plan,
+                     struct ph_error *err)
+{
+    if (mailboxes->is_deferred || count == 0) {
+        ph_allot_mark(mailboxes, mailbox, changed, count, false, plan);
+        return PH_OK;
+    }
+    const struct ph_number_slots slots = {.modseq = ph_arena_zalloc(plan->arena, sizeof *slots.modseq)};
+    return mailboxes->uids->number(mailboxes->uids, plan, mailbox, NULL, &slots, 1, err);
 }

@@ -4,13 +4,11 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "mailbox/allot.h"
 #include "mailbox/flag_words.h"
 #include "mailbox/list_floor.h"
 #include "mailbox/mend.h"
 #include "mailbox/rights.h"
 #include "store/mailbox_path.h"
-#include "store/mailbox_status.h"
 #include "store/message_id.h"
 #include "store/message_view.h"
 #include "store/metadata_walk.h"
@@ -281,11 +279,8 @@ static int mend_batch(struct look *look, const struct ph_message_state *truths, 
     if (!look->is_mending) {
         return PH_OK;
     }
-    ph_allot_mark(mailboxes, look->mailbox, changed, changed_count, false, &plan);
-    if (changed_count > 0) {
-        ph_store_status_remove(&plan, look->mailbox);
-    }
-    int result = plan.count == 0 ? PH_OK : ph_db_apply(look->fix->db, &plan, err);
+    int result = ph_mend_announce(mailboxes, look->mailbox, changed, changed_count, &plan, err);
+    result = result != PH_OK || plan.count == 0 ? result : ph_db_apply(look->fix->db, &plan, err);
     return result == PH_OK && stale_count > 0
                ? ph_mend_listed(mailboxes, look->mailbox, stale, stale_count, err)
                : result;
@@ -454,9 +449,8 @@ static int list_message(struct fix *fix, const struct ph_message_state *truth, s
     bool has_modseq = truth->has_modseq && !ph_db_traits(fix->db)->is_deferred;
     *slots.modseq = has_modseq ? ph_i64((int64_t)row.modseq) : ph_null();
     const struct ph_news_item item = {.id = row.message_id, .uid = row.uid};
-    ph_allot_mark(fix->options->mailboxes, &row.mailbox_id, &item, 1, false, &plan);
-    ph_store_status_remove(&plan, &row.mailbox_id);
-    int result = ph_db_apply(fix->db, &plan, err);
+    int result = ph_mend_announce(fix->options->mailboxes, &row.mailbox_id, &item, 1, &plan, err);
+    result = result == PH_OK ? ph_db_apply(fix->db, &plan, err) : result;
     return result == PH_OK ? ph_mend_listed(fix->options->mailboxes, &row.mailbox_id, &item, 1, err) : result;
 }
 

@@ -12,6 +12,7 @@
 
 #include "mailbox/roll.h"
 #include "mailbox/test_mail.h"
+#include "store/counter.h"
 #include "store/list_floor.h"
 #include "store/message_id.h"
 #include "store/message_state.h"
@@ -198,6 +199,15 @@ static void a_message_that_is_there_is_listed(void **state)
     assert_int_equal(again.modseq, ph_db_traits(repair->mail.store.db)->is_deferred ? 0 : message.row.modseq);
     assert_int_equal(again.flags, message.kept.flags);
     assert_int_equal(again.size, message.row.full_content_octets);
+    if (ph_db_traits(repair->mail.store.db)->has_conditions) { /* by which other nodes notice it */
+        uint64_t uid;
+        uint64_t modseq;
+        struct ph_error err = {0};
+        assert_int_equal(
+            ph_store_counters_get(repair->mail.store.db, &message.row.mailbox_id, &uid, &modseq, &err),
+            PH_OK);
+        assert_true(modseq > message.row.modseq);
+    }
 }
 
 static void flags_are_those_that_the_message_has(void **state)
