@@ -96,56 +96,6 @@ uint64_t ph_allot_last_key(const struct ph_mailboxes *mailboxes)
     return ph_allotment_key(ph_real_us(mailboxes->clock) + AHEAD_US);
 }
 
-/* ---- Whether there is anything to do ---- */
-
-enum { HAS_CHANGED = 1 }; /* ends the reads, and is no error */
-
-struct comparing {
-    const struct ph_mailboxes *mailboxes;
-    uint64_t modseq;
-    struct ph_arena arena;
-};
-
-static int compare_row(const struct ph_allotment_row *row, void *ctx, struct ph_error *err)
-{
-    (void)err;
-    const struct comparing *comparing = ctx;
-    bool has_number = row->is_mark ? row->is_counted : row->uid != 0;
-    return has_number && row->message.modseq <= comparing->modseq ? PH_OK : HAS_CHANGED;
-}
-
-static int compare_read(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
-{
-    struct comparing *comparing = ctx;
-    if (index > 0) {
-        return ph_store_allotment_list_take(rows, compare_row, comparing, err);
-    }
-    struct ph_allotment own;
-    int result = ph_store_allotment_take(rows, &comparing->arena, &own, err);
-    return result == PH_OK &&
-                   (own.modseq != comparing->modseq || ph_allot_is_outdated(comparing->mailboxes, &own))
-               ? HAS_CHANGED
-               : result;
-}
-
-int ph_allot_is_unchanged(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint64_t modseq,
-                          uint64_t since_ms, bool *out_is, struct ph_error *err)
-{
-    struct comparing comparing = {.mailboxes = mailboxes, .modseq = modseq};
-    struct ph_value own[2];
-    struct ph_value range[3];
-    const struct ph_db_read reads[] = {
-        ph_store_allotment_read(mailbox, modseq, false, own),
-        ph_store_allotment_list(mailbox, ph_allotment_key(since_ms * 1000), ph_allot_last_key(mailboxes),
-                                false, range),
-    };
-    ph_arena_init(&comparing.arena, 0);
-    int result = ph_db_query_each(mailboxes->db, reads, 2, NULL, compare_read, &comparing, err);
-    ph_arena_fini(&comparing.arena);
-    *out_is = result == PH_OK;
-    return result < 0 ? result : PH_OK;
-}
-
 /* ---- What every datacenter has ---- */
 
 struct looking {

@@ -59,11 +59,6 @@ bool ph_allot_is_stray(const struct ph_allotment_row *row, const struct ph_allot
 /* Up to which key it is looked for what came. */
 uint64_t ph_allot_last_key(const struct ph_mailboxes *mailboxes);
 
-/* Whether MODSEQ is the highest of MAILBOX, and nothing waits for a number that came or changed after SINCE_MS: as far as this datacenter
- * knows, in one round. Blocking. */
-int ph_allot_is_unchanged(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint64_t modseq,
-                          uint64_t since_ms, bool *out_is, struct ph_error *err) PH_MUST_USE;
-
 /* Whether a mark is to be counted. */
 bool ph_allot_is_due(const struct ph_allotment_row *mark, uint64_t now_us);
 

@@ -132,6 +132,19 @@ static void status_keeps_no_view(void **state)
     }
 }
 
+/* Else each STATUS would read all of it while the disk is full. */
+static void a_large_mailbox_without_an_index_is_read_once(void **state)
+{
+    struct ph_test_view *f = *state;
+    struct ph_error err = {0};
+    struct ph_view_status status;
+    ph_test_mail_fill(&f->mail, "anna@example.org", BLOCK);
+    assert_int_equal(ph_mailbox_status(f->mail.mailboxes, &f->access, &f->inbox, true, &status, &err), PH_OK);
+    assert_int_equal(status.messages, MESSAGES + BLOCK);
+    assert_true(ph_views_have(f->mail.mailboxes->views, &f->inbox.id));
+    assert_renewed(f);
+}
+
 static void only_who_wants_sizes_reads_for_old_rows(void **state)
 {
     struct ph_test_view *f = *state;
@@ -197,9 +210,13 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, ph_test_view_tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(a_change_loosens_its_block_alone),        TEST(status_keeps_no_view),
-        TEST(only_who_wants_sizes_reads_for_old_rows), TEST(uids_may_lie_far_apart),
-        TEST(a_damaged_block_is_made_again),           TEST(a_store_without_it_or_its_triggers_begins_anew),
+        TEST(a_change_loosens_its_block_alone),
+        TEST(status_keeps_no_view),
+        TEST(a_large_mailbox_without_an_index_is_read_once),
+        TEST(only_who_wants_sizes_reads_for_old_rows),
+        TEST(uids_may_lie_far_apart),
+        TEST(a_damaged_block_is_made_again),
+        TEST(a_store_without_it_or_its_triggers_begins_anew),
         TEST(what_changes_meanwhile_stays_loose),
     };
 #undef TEST

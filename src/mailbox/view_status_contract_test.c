@@ -9,6 +9,7 @@
 
 #include <cmocka.h>
 
+#include "mailbox/list_floor.h"
 #include "mailbox/test_nodes.h"
 #include "mailbox/views.h"
 
@@ -77,6 +78,12 @@ static void counts_hold_until_the_mailbox_changes(void **state)
     assert_int_equal(ph_view_open(f->mail.mailboxes, &alice, &f->inbox, true, &session, &f->err), PH_OK);
     ph_view_close(&session);
     assert_read_once(f, MESSAGES);
+
+    if (f->mail.mailboxes->is_deferred) {
+        const uint64_t key = ph_allotment_key(ph_real_us(&ph_clock_system));
+        assert_int_equal(ph_list_floor_raise(f->mail.mailboxes, &f->inbox.id, key, &f->err), PH_OK);
+        assert_read_once(f, MESSAGES);
+    }
 
     f->inbox.uid_validity++;
     assert_read_once(f, MESSAGES);

@@ -65,7 +65,8 @@ struct ph_view {
     uint64_t looked_us;  /* when the counter was read; 0: look at once */
     bool is_doubtful;    /* something is known not to be in the list: it is to be read again */
     bool is_settled;     /* when it was read nothing was under way that the counter does not tell of */
-    uint64_t noted;      /* the counter at which its counts were given to the store */
+    uint64_t noted;      /* the counter at which its counts were given to the store, */
+    uint64_t noted_us;   /* and when: monotonic */
     /* Where the store is deferred (view_allot.c), with the first and the last two. */
     uint64_t since_ms;        /* all older rows have their numbers, */
     uint64_t passed_ms;       /* and these */

@@ -9,6 +9,7 @@
 
 enum { BLOCK_UIDS = 512 /* as the triggers have it */, BLOCKS_AT_ONCE = 32, ARENA_BYTES = 32 << 10 };
 enum { COLUMN_BLOCK = PH_MESSAGE_COUNTS_VALUES, COLUMN_LAST_UID, COLUMN_ENTRIES };
+enum { SUM_LOOSE_MAX = 4 * BLOCK_UIDS };
 enum { IS_ENOUGH = 1 }; /* ends a walk, and is no error */
 
 static const uint64_t UID_MAX = UINT32_MAX - 1;
@@ -123,12 +124,11 @@ int ph_store_index_walk(struct ph_db *db, const struct ph_uuid *mailbox_id, stru
 
 static int count_loose(const struct ph_message_viewed *message, void *ctx, struct ph_error *err)
 {
-    (void)err;
     struct ph_index_sum *sum = ctx;
     ph_message_counts_note(&sum->counts, message->flags, message->size, 1);
     sum->last_loose_uid = message->uid;
-    sum->loose++;
-    return PH_OK;
+    return ++sum->loose <= SUM_LOOSE_MAX ? PH_OK
+                                         : ph_fail(err, PH_ELIMIT, "too many messages are not in the index");
 }
 
 int ph_store_index_sum(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_index_sum *out_sum,

@@ -40,7 +40,7 @@ struct ph_index_sum {
     size_t loose;
 };
 
-/* Of the same messages; no block's entries are read. */
+/* Of the same messages; no block's entries are read. PH_ELIMIT: thousands are loose. */
 int ph_store_index_sum(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_index_sum *out_sum,
                        struct ph_error *err) PH_MUST_USE;
 

@@ -35,16 +35,18 @@ static struct ph_status_row decode(struct ph_bytes stored)
     };
 }
 
-int ph_store_status_get(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_status_row *out_row,
-                        struct ph_error *err)
+struct ph_db_read ph_store_status_read(const struct ph_uuid *mailbox_id, struct ph_value out_params[1])
 {
-    struct ph_rows *rows;
+    out_params[0] = ph_uuid_value(mailbox_id);
+    return (struct ph_db_read){PH_STMT_MAILBOX_STATUS_GET, 1, out_params};
+}
+
+int ph_store_status_take(struct ph_rows *rows, struct ph_status_row *out_row, struct ph_error *err)
+{
     struct ph_bytes stored;
-    int result = ph_db_query(db, &rows, err, PH_STMT_MAILBOX_STATUS_GET, ph_uuid_value(mailbox_id));
-    result = result == PH_OK ? ph_rows_next(rows, err) : result;
+    int result = ph_rows_next(rows, err);
     bool is_there = result == 1 && ph_row_bytes(rows, 0, &stored) && stored.len == NUMBERS * sizeof(int64_t);
     *out_row = is_there ? decode(stored) : (struct ph_status_row){.modseq = 0};
-    ph_rows_end(&rows);
     return result < 0 ? result : PH_OK;
 }
 

@@ -19,12 +19,13 @@ struct ph_status_row {
     uint64_t since_ms; /* of profile deferred: all older rows had their numbers */
 };
 
-/* All 0 where there is none. */
-int ph_store_status_get(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_status_row *out_row,
-                        struct ph_error *err) PH_MUST_USE;
+/* For ph_db_query_each. The row is all 0 where there is none. */
+struct ph_db_read ph_store_status_read(const struct ph_uuid *mailbox_id, struct ph_value out_params[1]);
+int ph_store_status_take(struct ph_rows *rows, struct ph_status_row *out_row,
+                         struct ph_error *err) PH_MUST_USE;
 void ph_store_status_put(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                          const struct ph_status_row *row);
-/* For who changes a mailbox without a MODSEQ; on any store. */
+/* With its mailbox, which may come back and count anew; on any store. */
 void ph_store_status_remove(struct ph_plan *plan, const struct ph_uuid *mailbox_id);
 
 #endif
