@@ -508,6 +508,20 @@ static int end_mailbox(struct pass *pass, const struct ph_old_numbers *own, stru
     return ph_db_apply(pass->rekey->db, &plan, err);
 }
 
+/* Of a mailbox that had this profile before, and got no numbers under the other. The number of a change is its time. */
+static uint64_t last_uid_before_change(const struct pass *pass)
+{
+    const int64_t change_ms = strtoll(pass->rekey->change, NULL, 10) / 1000;
+    uint64_t last = 0;
+    for (size_t i = 0; i < pass->rows.count; i++) {
+        const struct ph_message_viewed *message = &pass->rows.list[i].message;
+        if (message->uid < PH_OLD_KEYS_FROM && message->uid > last && message->save_date_ms < change_ms) {
+            last = message->uid;
+        }
+    }
+    return last;
+}
+
 /* PH_ECONFLICT: somebody else was there too; once more. PH_EUNAVAILABLE where it is early: in a minute at most. */
 static int run_pass(struct pass *pass, struct ph_error *err)
 {
@@ -528,8 +542,9 @@ static int run_pass(struct pass *pass, struct ph_error *err)
         result = begin_numbers(pass, err);
     }
     if (result == PH_OK) {
-        if (own.uid_next > 1) {
-            ph_buf_printf(&pass->uids, "1:%" PRIu64, own.uid_next - 1);
+        const uint64_t given = own.uid_next > 1 ? own.uid_next - 1 : last_uid_before_change(pass);
+        if (given > 0) {
+            ph_buf_printf(&pass->uids, "1:%" PRIu64, given);
         }
         result = run_rows(pass, err);
     }

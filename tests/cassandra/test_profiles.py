@@ -273,6 +273,17 @@ def test_a_floor_of_an_earlier_time_hides_nothing(moving, session):
     assert_kept(before, seen(account), new=1)
 
 
+def test_there_and_back_at_once_nobody_waits_for_what_was_expunged(moving):
+    """Young mail behind a gap in the UIDs is held back, unless the log explains the gap; and the change empties that."""
+    one = moving("lwt")
+    account = new_account(one.server, "back")
+    fill(account)
+    before = seen(account)
+    one.go_over("deferred")
+    one.go_over("lwt")
+    assert_kept(before, seen(account))
+
+
 def test_nobody_may_have_it_open_meanwhile(moving, session):
     one = moving("deferred")
     session.execute(f"DROP TABLE IF EXISTS {one.keyspace}.expunged", timeout=60)
