@@ -190,8 +190,7 @@ static bool is_version(struct ph_cql_session *session, const char *text, uint8_t
     return is_same;
 }
 
-/* The driver sees to that in its own datacenter alone. A node that is down is not waited for longer than that. */
-static void wait_for_agreement(struct ph_cql_session *session)
+void ph_cassandra_await_agreement(struct ph_cql_session *session)
 {
     for (unsigned i = 0; i < AGREEMENT_LOOKS; i++) {
         uint8_t version[16];
@@ -219,7 +218,7 @@ int ph_cassandra_remembered_write(struct ph_cql_session *session,
                                   const struct ph_cassandra_keyspace *keyspace, struct ph_error *err)
 {
     struct ph_cassandra_remembered remembered;
-    wait_for_agreement(session);
+    ph_cassandra_await_agreement(session);
     int result = ph_cassandra_remembered_read(session, keyspace->name, &remembered, err);
     if (result == PH_OK && !remembered.has_identity) {
         result = put_identity(session, keyspace->name, err);

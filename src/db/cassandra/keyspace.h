@@ -111,6 +111,9 @@ int ph_cassandra_await(struct ph_cql_session *session, const struct ph_cql_state
 int ph_cassandra_fail(struct ph_error *err, enum ph_cql_status status, bool is_write, const char *what,
                       const char *text);
 
+/* Until all nodes know the same tables, for a while: one may be down. The driver sees to that in its own datacenter alone. */
+void ph_cassandra_await_agreement(struct ph_cql_session *session);
+
 /* Whether a cell of RESULT is TEXT. */
 bool ph_cassandra_cell_is(const struct ph_cql_result *result, size_t row, size_t column, const char *text);
 

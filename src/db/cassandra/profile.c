@@ -202,9 +202,8 @@ static int call_away(const struct ph_cassandra_presence *own, const char *keyspa
     if (result != PH_OK) {
         return result;
     }
-    if (seconds > 0) {
-        poll(NULL, 0,
-             (PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000); /* commands that began before have a row then */
+    if (seconds > 0) { /* until commands that began before have a row */
+        poll(NULL, 0, (PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000);
     }
     while ((result = refuse_company(own, keyspace, NULL, err)) != PH_OK &&
            ph_mono_ms(&ph_clock_system) < end_ms) {
@@ -226,6 +225,7 @@ static int run(struct ph_cql_session *session, const char *text, struct ph_error
 static int empty_log(struct ph_cql_session *session, const char *keyspace, struct ph_error *err)
 {
     char text[TEXT_BYTES];
+    ph_cassandra_await_agreement(session); /* the table may have been made just now */
     snprintf(text, sizeof text, "TRUNCATE %s.expunged", keyspace);
     return run(session, text, err);
 }
@@ -239,9 +239,9 @@ static int forget_floors(struct ph_cql_session *session, const char *keyspace, s
     return run(session, text, err);
 }
 
-/* Nobody has the keyspace open. The profile comes last: without it the rest counts for nothing. */
-static int change(struct ph_cql_session *session, const struct ph_cassandra_keyspace *after,
-                  bool is_former_other, struct ph_schema_findings *out_done, struct ph_error *err)
+/* Nobody has the keyspace open. None of this matters to the profile that it still has. */
+static int prepare(struct ph_cql_session *session, const struct ph_cassandra_keyspace *after,
+                   bool is_former_other, struct ph_schema_findings *out_done, struct ph_error *err)
 {
     int result = after->profile == PH_CASSANDRA_DEFERRED && is_former_other
                      ? forget_floors(session, after->name, err)
@@ -255,7 +255,7 @@ static int change(struct ph_cql_session *session, const struct ph_cassandra_keys
                      ? ph_cassandra_setting_put(session, after->name, PH_CASSANDRA_REKEY, number, err)
                      : result;
     }
-    return result == PH_OK ? ph_cassandra_remembered_write(session, after, err) : result;
+    return result;
 }
 
 static bool is_done(const struct ph_cassandra_keyspace *keyspace,
@@ -286,10 +286,12 @@ static int change_alone(const struct ph_cassandra_presence *own, const struct ph
     if (result == PH_OK) {
         result = call_away(own, keyspace->name, profile, 0, err);
     }
-    bool is_as_before = !remembered.is_changing;
     if (result == PH_OK) {
-        result = change(session, &after, remembered.profile != keyspace->profile, out_done, err);
-        is_as_before = is_as_before && result == PH_EINVALID;
+        result = prepare(session, &after, remembered.profile != keyspace->profile, out_done, err);
+    }
+    const bool is_as_before = result != PH_OK && !remembered.is_changing;
+    if (result == PH_OK) {
+        result = ph_cassandra_remembered_write(session, &after, err);
     }
     /* Where it is not known whether it has another profile now nobody starts until this was done again. */
     if (result == PH_OK || is_as_before) {
