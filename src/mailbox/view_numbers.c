@@ -40,16 +40,16 @@ int ph_view_numbers_find(struct ph_mailboxes *mailboxes, const struct ph_uuid *m
     pthread_mutex_lock(&view->lock);
     struct ph_view_list *list = ph_view_list_ref(view->list);
     pthread_mutex_unlock(&view->lock);
-    const struct ph_uuid **wanted = ph_alloc((count + 1) * sizeof *wanted);
+    const struct ph_uuid **wanted = ph_alloc((count + 1) * sizeof(void *));
     for (size_t i = 0; i < count; i++) {
         wanted[i] = &ids[i];
     }
-    qsort(wanted, count, sizeof *wanted, compare_ids);
+    qsort(wanted, count, sizeof(void *), compare_ids);
     const struct ph_view_message *message;
     for (struct ph_view_cursor at = ph_view_list_first(list); (message = ph_view_cursor_get(&at)) != NULL;
          ph_view_cursor_next(&at)) {
         const struct ph_uuid *id = &message->id;
-        const struct ph_uuid *const *found = bsearch(&id, wanted, count, sizeof *wanted, compare_ids);
+        const struct ph_uuid *const *found = bsearch(&id, wanted, count, sizeof(void *), compare_ids);
         if (found != NULL) {
             out_numbers[*found - ids] = (struct ph_numbers){message->uid, message->modseq};
         }
