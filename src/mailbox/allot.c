@@ -102,9 +102,10 @@ struct looking {
     struct ph_allot *allot;
     uint64_t *keys; /* in order: those that were asked for, and are not among the others */
     size_t key_count;
-    uint64_t from;   /* all rows from here, but for what the floor hides */
-    uint64_t behind; /* to here were read */
-    bool is_cut;     /* there is more that came */
+    uint64_t from;     /* all rows from here, but for what the floor hides */
+    uint64_t behind;   /* to here were read */
+    uint64_t begun_us; /* before the reads */
+    bool is_cut;       /* there is more that came */
 };
 
 /* Reads that go on side by side may each be cut: then what is behind the first cut has to wait. */
@@ -232,15 +233,26 @@ static bool is_covered(const struct looking *looking, const struct ph_allotted *
     return true;
 }
 
+/* Whether all of its change was written before the messages were read. */
+static bool was_due(const struct looking *looking, const struct ph_allotment_row *mark)
+{
+    const struct ph_allotment_row *seen = ph_allot_rows_find(&looking->allot->seen, mark->message.uid);
+    struct ph_allotment_row before = *mark;
+    before.is_over = seen != NULL && seen->is_over;
+    return ph_allot_is_due(&before, looking->begun_us);
+}
+
 static void count_mark(struct building *building, const struct ph_allotment_row *mark, uint64_t modseq)
 {
     struct ph_allot *allot = building->allot;
     struct ph_allotted *named;
     size_t count = ph_allotted_decode(mark->changes, allot->arena, &named);
-    if (!is_covered(building->looking, named, count)) {
+    const bool was_over = was_due(building->looking, mark);
+    if (!was_over || !is_covered(building->looking, named, count)) {
         uint64_t key = mark->message.uid;
         building->first_left = key < building->first_left ? key : building->first_left;
-        allot->has_more = true;
+        /* What ended just now is left to the next look, which reads from the floor on. */
+        allot->has_more |= was_over || key < allot->floor.floor;
         return;
     }
     for (size_t i = 0; i < count; i++) {
@@ -407,6 +419,7 @@ int ph_allot(struct ph_allot *allot, struct ph_error *err)
     const struct ph_allotment *known = allot->known;
     struct looking looking = {
         .allot = allot,
+        .begun_us = ph_real_us(allot->mailboxes->clock),
         .from = allot->since_ms == 0 || allot->has_strays ? 1 : ph_allotment_key(allot->since_ms * 1000)};
     int result = look(&looking, err);
     if (result == PH_OK && allot->now.modseq != known->modseq) {

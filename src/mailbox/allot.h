@@ -22,7 +22,8 @@
  *      gave stands in the batch, which lies in the same partition as the mailbox's row and came with it; and the messages themselves were
  *      on a quorum of every datacenter before it was made, as far as a view has them. Who wants more of one may have to come again (mend.h).
  *   3. Whoever is told a HIGHESTMODSEQ has all changes up to it, by the same: a mark counts when it says that all is written, or when
- *      it is so old that nothing of its plan is sent any more. Then the messages that it names are read from every datacenter.
+ *      it is so old that nothing of its plan is sent any more. Then the messages that it names are read from every datacenter:
+ *      by a later round, for of two reads side by side that of the message may be the earlier one.
  *   4. Nothing comes back. A batch writes numbers alone, and a row that has only those is no message.
  *
  * Times are compared where store/pop3_floor.h compares them, with the same leeway: the clocks of two servers may be 55 seconds
@@ -73,6 +74,7 @@ struct ph_allot {
     struct ph_arena *arena;
     /* What was read: by its own row, and messages that due marks name, by key, with the UIDs that are known of them. */
     const struct ph_allotment *known;
+    struct ph_allot_rows seen; /* marks among them, as they were then; by key */
     const struct ph_allotted *named;
     size_t named_count;
     bool has_strays;

@@ -43,6 +43,35 @@ static void mark(struct ph_test_nodes *f, struct ph_test_node *node, const struc
     assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &f->err), PH_OK);
 }
 
+/* The message may have been read before the change was written, and who counts the mark would keep it so under the new MODSEQ. */
+static void a_mark_that_ends_during_the_reads_waits_for_the_next_batch(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_access alice = ph_test_mail_access(PH_TEST_NODES_USER);
+    struct ph_view_session *session;
+    ph_test_nodes_deliver(f);
+    struct ph_test_node *node = ph_test_node_start(f, 0);
+    assert_int_equal(ph_view_open(node->mailboxes, &alice, &f->inbox, true, &session, &f->err), PH_OK);
+    const struct ph_allotted message = {.key = ph_view_at(session, 1)->key};
+    ph_view_close(&session);
+    ph_test_nodes_deliver(f);
+    struct ph_allotment known;
+    assert_int_equal(ph_store_allotment_get(f->mail.store.db, &f->inbox.id, &f->mail.arena, &known, &f->err),
+                     PH_OK);
+
+    mark(f, node, &message);
+    struct ph_allot allot = {
+        .mailboxes = node->mailboxes, .mailbox = &f->inbox.id, .arena = &f->mail.arena, .known = &known};
+    assert_int_equal(ph_allot(&allot, &f->err), PH_OK);
+    assert_int_equal(allot.now.batches[0].count, 1);
+    assert_true(allot.now.batches[0].list[0].is_new);
+
+    assert_int_equal(ph_view_open(node->mailboxes, &alice, &f->inbox, true, &session, &f->err), PH_OK);
+    assert_int_equal(ph_view_at(session, 1)->modseq, allot.now.modseq + 1);
+    ph_view_close(&session);
+    ph_test_node_stop(node);
+}
+
 /* As when the link was down for an hour, and the marks of the other side come while one here gives numbers. */
 static void a_mark_that_was_not_known_is_not_passed_over(void **state)
 {
@@ -176,6 +205,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
     const struct CMUnitTest tests[] = {
+        TEST(a_mark_that_ends_during_the_reads_waits_for_the_next_batch),
         TEST(a_mark_that_was_not_known_is_not_passed_over),
         TEST(what_nobody_looked_at_for_a_month_is_told_anew),
         TEST(all_wait_a_while_when_two_mailboxes_in_a_row_get_no_numbers),

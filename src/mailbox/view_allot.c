@@ -466,10 +466,12 @@ static enum outcome settle(struct looking *looking)
         return SETTLED;
     }
     struct ph_allot *allot = ph_arena_zalloc(&looking->arena, sizeof *allot);
+    ph_allot_rows_sort(&looking->rows);
     *allot = (struct ph_allot){.mailboxes = mailboxes,
                                .mailbox = &looking->view->mailbox,
                                .arena = &looking->arena,
                                .known = &looking->known,
+                               .seen = looking->rows,
                                .named = named,
                                .named_count = named_count,
                                .has_strays = looking->has_strays,
