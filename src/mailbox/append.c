@@ -21,6 +21,7 @@
 #include "store/message.h"
 #include "store/message_id.h"
 #include "store/message_state.h"
+#include "store/old_keys.h"
 #include "store/pop3_floor.h"
 
 /* A row whose id is old goes where floors do not hide it; one whose id is young is not written any more once it is
@@ -325,6 +326,9 @@ int ph_expunge(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, co
     if (!is_read) {
         expunge_unread(mailbox, ids, count, expunging.gone, plan);
         expunging.found = count;
+    } else if (mailboxes->rekey != NULL) {
+        result =
+            ph_store_old_keys_seize_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
     } else {
         result = ph_store_imap_uid_get_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
     }

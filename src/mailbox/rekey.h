@@ -15,7 +15,8 @@
  *   2. A message has one row in the truth at any time, for old row and new are of one partition and change in one conditional batch. So POP3 and
  *      JMAP, which go by ids, notice nothing.
  *   3. Flags that are changed meanwhile are changed before, and taken along, or after, on the new row: whoever changes them does that on condition, too.
- *   4. What is deleted meanwhile stays deleted: a deletion names the message and no key, and the row that lists it is written as if an hour ago.
+ *   4. What is deleted meanwhile stays deleted: who deletes takes a row with an old key away on condition, or finds the new one; and the row
+ *      that lists that is written as if an hour ago.
  *   5. Doing it again changes nothing. That a mailbox is through stands in its own row.
  *
  * Threads: any. Blocking.

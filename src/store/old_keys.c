@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/old_keys.h"
 
+#include "store/imap_uid.h"
 #include "store/message_id.h"
 
 enum { LISTED = 20, SWITCHED = LISTED + 2 };
@@ -128,4 +129,75 @@ void ph_store_old_keys_cut_log(struct ph_plan *plan, const struct ph_uuid *mailb
 {
     ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_OLD_KEYS_LOG, ph_uuid_value(mailbox),
                 ph_i64((int64_t)modseq), ph_text(uids));
+}
+
+/* ---- For who deletes ---- */
+
+enum { SEIZED_AT_ONCE = 64 };
+
+struct seizing {
+    int (*each)(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx, struct ph_error *err);
+    void *ctx;
+    struct ph_arena *arena;
+    struct ph_message_row rows[SEIZED_AT_ONCE];
+    struct ph_plan plans[SEIZED_AT_ONCE];
+    size_t count;
+};
+
+static int plan_seizure(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                        struct ph_error *err)
+{
+    struct seizing *seizing = ctx;
+    if (row == NULL || row->uid < PH_OLD_KEYS_FROM) {
+        return seizing->each(id, row, seizing->ctx, err);
+    }
+    struct ph_plan *plan = &seizing->plans[seizing->count];
+    seizing->rows[seizing->count++] = *row;
+    ph_plan_init(plan, seizing->arena);
+    ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_REMOVE_TRUTH, PH_STMT_OLD_KEYS_SEIZE, ph_uuid_value(id),
+                    ph_uuid_value(&row->mailbox_id), ph_i64((int64_t)row->uid));
+    return PH_OK;
+}
+
+/* Where it is not known who was first, and the row is gone, it was we. */
+static int seize(struct ph_db *db, struct seizing *seizing, struct ph_error *err)
+{
+    int results[SEIZED_AT_ONCE];
+    int result = PH_OK;
+    ph_db_apply_each(db, seizing->plans, seizing->count, results);
+    for (size_t i = 0; result == PH_OK && i < seizing->count; i++) {
+        const struct ph_message_row *old = &seizing->rows[i];
+        struct ph_message_row now;
+        result = results[i] == PH_OK
+                     ? PH_ENOTFOUND
+                     : ph_store_imap_uid_get(db, &old->message_id, &old->mailbox_id, &now, err);
+        if (result == PH_OK && now.uid == old->uid) {
+            result = ph_fail(err, PH_EUNAVAILABLE, "%s", seizing->plans[i].error.text);
+        } else if (result == PH_OK || result == PH_ENOTFOUND) {
+            result = seizing->each(&old->message_id, result == PH_OK ? &now : old, seizing->ctx, err);
+        }
+    }
+    return result;
+}
+
+int ph_store_old_keys_seize_each(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
+                                 size_t count,
+                                 int (*each)(const struct ph_uuid *id, const struct ph_message_row *row,
+                                             void *ctx, struct ph_error *err),
+                                 void *ctx, struct ph_error *err)
+{
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    for (size_t at = 0; result == PH_OK && at < count; at += SEIZED_AT_ONCE) {
+        struct seizing *seizing = ph_arena_alloc(&arena, sizeof *seizing);
+        *seizing = (struct seizing){.each = each, .ctx = ctx, .arena = &arena};
+        result = ph_store_imap_uid_get_each(db, mailbox, ids + at,
+                                            count - at < SEIZED_AT_ONCE ? count - at : SEIZED_AT_ONCE,
+                                            plan_seizure, seizing, err);
+        result = result == PH_OK ? seize(db, seizing, err) : result;
+        ph_arena_reset(&arena);
+    }
+    ph_arena_fini(&arena);
+    return result;
 }

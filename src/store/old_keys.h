@@ -40,6 +40,14 @@ void ph_store_old_keys_switch(struct ph_plan *plan, const struct ph_message_stat
 /* The list gets what STATE says, in place of the row with KEY: for who finds that half done. */
 void ph_store_old_keys_list(struct ph_plan *plan, const struct ph_message_state *state, uint64_t key);
 
+/* As ph_store_imap_uid_get_each, in any order, for who deletes the messages and has to know under which key they are listed. A row of the truth
+ * that has an old key is DELETED here, on condition, so that nobody gives it another; where somebody was quicker it is read again. */
+int ph_store_old_keys_seize_each(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
+                                 size_t count,
+                                 int (*each)(const struct ph_uuid *id, const struct ph_message_row *row,
+                                             void *ctx, struct ph_error *err),
+                                 void *ctx, struct ph_error *err) PH_MUST_USE;
+
 /* Who asks what went before MODSEQ learns that it is not known; and nobody waits for messages under UIDS, as IMAP writes them ("1:7,9"), that are
  * not there (mailbox/views_load.c). */
 void ph_store_old_keys_cut_log(struct ph_plan *plan, const struct ph_uuid *mailbox, uint64_t modseq,

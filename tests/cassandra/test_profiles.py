@@ -257,6 +257,26 @@ def test_a_server_takes_over_what_is_looked_at(moving, session):
     assert [account.uidl() for account in accounts[2:]] == uidls[2:]
 
 
+def test_what_pop3_deletes_while_it_is_taken_over_is_in_no_list(moving, session):
+    one = moving("deferred")
+    account = new_account(one.server, "race")
+    account.deliver(*[message(number) for number in range(300)])
+    process = one.begin("lwt")
+    process.kill()
+    process.wait()
+    one.server.start()
+    with ThreadPoolExecutor() as pool, imap(account) as looker:
+        with account.pop3() as client:
+            for number in range(300):
+                client.dele(number + 1)
+            looked = pool.submit(select, looker, b"INBOX")
+            await_true(lambda: old_keys(session, one.keyspace)[0] < 300, one.server)
+        looked.result()
+    one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
+    assert account.count() == 0
+    assert [row.uid for row in session.execute(f"SELECT uid, messageid FROM {one.keyspace}.messageidtable") if row.messageid] == []
+
+
 def test_a_floor_of_an_earlier_time_hides_nothing(moving, session):
     """From where on lists are read is a key, and those of lwt are others."""
     one = moving("deferred")
