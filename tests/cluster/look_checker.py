@@ -27,6 +27,7 @@ class Look:
     flags: dict  # UID -> set
     uid_validity: int
     session: int = 0  # one that lasts. Its uid_next is behind the last UID that it heard of, its highest_modseq that of its SELECT
+    is_of_lwt: bool = False  # that profile gives a MODSEQ before its change is written
 
     @property
     def state(self):
@@ -76,7 +77,7 @@ def check_changes(looks):
     for look in looks:
         for uid, modseq in look.modseqs.items():
             known = given[uid][:bisect.bisect_right(given[uid], look.highest_modseq)]
-            if known and modseq < known[-1]:
+            if known and modseq < known[-1] and not look.is_of_lwt:
                 yield f"{look.node} was at HIGHESTMODSEQ {look.highest_modseq}, and UID {uid} at {modseq}, not {known[-1]}"
 
 
