@@ -97,6 +97,15 @@ void ph_test_store_fini(struct ph_test_store *store)
     ph_test_remove_tree(store->directory);
 }
 
+struct ph_db_traits ph_test_traits(const struct ph_test_engine *engine)
+{
+    struct ph_test_store store;
+    ph_test_store_init(&store, engine);
+    const struct ph_db_traits traits = *ph_db_traits(store.db);
+    ph_test_store_fini(&store);
+    return traits;
+}
+
 uint64_t ph_test_count(struct ph_db *db, enum ph_stmt stmt)
 {
     struct ph_stmt_stats stats;

@@ -46,6 +46,9 @@ void ph_test_store_fini(struct ph_test_store *store);
 /* As a restart. */
 void ph_test_store_reopen(struct ph_test_store *store);
 
+/* What a store of ENGINE is like; one is opened for it. */
+struct ph_db_traits ph_test_traits(const struct ph_test_engine *engine);
+
 void ph_test_remove_tree(const char *directory);
 /* How often STMT ran. */
 uint64_t ph_test_count(struct ph_db *db, enum ph_stmt stmt);

@@ -350,10 +350,7 @@ int main(void)
     int failed = 0;
     for (unsigned i = 0; i < ph_test_engine_count; i++) {
         engine = &ph_test_engines[i];
-        struct ph_test_store store;
-        ph_test_store_init(&store, engine);
-        const struct ph_db_traits traits = *ph_db_traits(store.db);
-        ph_test_store_fini(&store);
+        const struct ph_db_traits traits = ph_test_traits(engine);
         if (!traits.is_local && !traits.is_shared) {
             failed += cmocka_run_group_tests_name(engine->name, tests, NULL, NULL);
         }
