@@ -104,7 +104,9 @@ def persist(work, place):
     while True:
         try:
             return work(place)
-        except (*TROUBLE, JmapRefused):
+        except (*TROUBLE, JmapRefused) as error:
+            if isinstance(error, JmapRefused) and error.args[0] != "serverUnavailable":
+                raise
             assert time.monotonic() < deadline, place.log_tail()
             time.sleep(0.5)
 
