@@ -379,11 +379,9 @@ static int find_former_numbers(struct looking *looking, struct ph_error *err)
 {
     int result = ph_store_counters_look(looking->mailboxes->db, &looking->view->mailbox, &looking->former_uid,
                                         &looking->former_modseq, err);
-    const struct ph_view_message *message;
-    for (struct ph_view_cursor at = ph_view_list_first(looking->list);
-         (message = ph_view_cursor_get(&at)) != NULL; ph_view_cursor_next(&at)) {
-        looking->former_uid = message->uid > looking->former_uid ? message->uid : looking->former_uid;
-    }
+    uint32_t count = ph_view_list_count(looking->list);
+    uint32_t last = count > 0 ? ph_view_list_at(looking->list, count - 1)->uid : 0;
+    looking->former_uid = last > looking->former_uid ? last : looking->former_uid;
     return result;
 }
 
