@@ -279,7 +279,7 @@ static void keep_page(struct ph_view_rows *rows)
     struct ph_row_cache *cache = rows->session->mailboxes->rows;
     const struct ph_uuid *mailbox = &rows->session->view->mailbox;
     const struct wanted *first = &rows->page[0];
-    struct ph_kept_row kept[PAGE_ROWS];
+    struct ph_kept_row kept[PAGE_ROWS]; /* a store with longer pages has no cache */
     bool is_dense = rows->page_count >= KEPT_MIN &&
                     rows->page[rows->page_count - 1].number - first->number == rows->page_count - 1;
     if (cache == NULL || rows->wants == 0 || (rows->wants & PH_VIEW_WANT_PREVIEW) != 0 || !is_dense ||

@@ -67,7 +67,7 @@ struct ph_view {
     bool is_settled;     /* when it was read nothing was under way that the counter does not tell of */
     uint64_t noted;      /* the counter at which its counts were given to the store, */
     uint64_t noted_us;   /* and when: monotonic */
-    /* Where the store is deferred (view_allot.c), with the first and the last two. */
+    /* Where the store is deferred (view_allot.c), beside those above. */
     uint64_t since_ms;        /* all older rows have their numbers, */
     uint64_t passed_ms;       /* and these */
     uint64_t floor_us;        /* monotonic: when it was asked from where rows are read */

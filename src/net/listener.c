@@ -96,10 +96,8 @@ static void accept_ready(struct ph_pollable *pollable, struct ph_worker *worker,
     atomic_fetch_add(&pool->accepting, 1);
     if (atomic_load(&pool->is_held)) {
         atomic_store(&listener->is_paused, true);
-    } else if (!atomic_load(&pool->is_stopping) &&
-               !atomic_load(
-                   &listener->is_closed)) { /* else the socket is shut, and would be ready for ever */
-        conn = accept_one(listener);
+    } else if (!atomic_load(&pool->is_stopping) && !atomic_load(&listener->is_closed)) {
+        conn = accept_one(listener); /* not of a socket that is shut: it would be ready for ever */
     }
     atomic_fetch_sub(&pool->accepting, 1);
     if (conn != NULL) {
