@@ -2,9 +2,7 @@
 /*
  * posthouse-nothing: a server that says what posthouse-load wants to hear, and does nothing else: no parser, no store, no
  * log. What it takes is what the kernel takes for the connections, the packets and the wake-ups of a client that waits
- * for each reply; no server of its kind (a few threads, one epoll set) takes less.
- *
- *   posthouse-nothing [THREADS]        two by default
+ * for each reply; one thread on one epoll set, which tells the kernel nothing between two commands.
  *
  * It listens on two free ports of 127.0.0.1 and prints them in one line: LMTP's, POP3's. Every message has 2 KB, every
  * maildrop a thousand of them, of which LIST and UIDL tell twenty. It runs until it is killed.
@@ -12,7 +10,6 @@
 #include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <pthread.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +19,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { INPUT_BYTES = 64 << 10, MESSAGE_BYTES = 2300, LISTED = 20, THREADS_MAX = 64 };
+enum { INPUT_BYTES = 64 << 10, MESSAGE_BYTES = 2300, LISTED = 20, EVENTS_MAX = 64 };
 
 struct endpoint {
     int fd;
@@ -62,10 +59,10 @@ static void make_texts(void)
     add(&listing, ".\r\n");
 }
 
-static void arm(struct endpoint *endpoint, int operation)
+static void watch(struct endpoint *endpoint)
 {
-    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = endpoint};
-    if (epoll_ctl(epoll_fd, operation, endpoint->fd, &event) != 0) {
+    struct epoll_event event = {.events = EPOLLIN, .data.ptr = endpoint};
+    if (epoll_ctl(epoll_fd, EPOLL_CTL_ADD, endpoint->fd, &event) != 0) {
         perror("epoll_ctl");
         exit(1);
     }
@@ -129,9 +126,7 @@ static void serve(struct endpoint *endpoint)
         goes_on =
             endpoint->is_lmtp ? answer_lmtp(endpoint, input, (size_t)len) : answer_pop3(endpoint, input);
     }
-    if (goes_on) {
-        arm(endpoint, EPOLL_CTL_MOD);
-    } else {
+    if (!goes_on) {
         close(endpoint->fd);
         free(endpoint);
     }
@@ -141,7 +136,6 @@ static void take_connection(struct endpoint *listener)
 {
     int one = 1;
     int fd = accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    arm(listener, EPOLL_CTL_MOD);
     struct endpoint *endpoint = fd < 0 ? NULL : calloc(1, sizeof *endpoint);
     if (endpoint == NULL) {
         return;
@@ -151,15 +145,16 @@ static void take_connection(struct endpoint *listener)
     static const char lmtp[] = "220 nothing\r\n";
     static const char pop3[] = "+OK nothing\r\n";
     say(endpoint, endpoint->is_lmtp ? lmtp : pop3, sizeof lmtp - 1);
-    arm(endpoint, EPOLL_CTL_ADD);
+    watch(endpoint);
 }
 
-static void *work(void *arg)
+static void work(void)
 {
-    struct epoll_event event;
+    struct epoll_event events[EVENTS_MAX];
     for (;;) {
-        if (epoll_wait(epoll_fd, &event, 1, -1) == 1) {
-            struct endpoint *endpoint = event.data.ptr;
+        int count = epoll_wait(epoll_fd, events, EVENTS_MAX, -1);
+        for (int i = 0; i < count; i++) {
+            struct endpoint *endpoint = events[i].data.ptr;
             if (endpoint->is_listener) {
                 take_connection(endpoint);
             } else {
@@ -167,7 +162,6 @@ static void *work(void *arg)
             }
         }
     }
-    return arg;
 }
 
 static int listen_on(struct endpoint *listener)
@@ -181,27 +175,20 @@ static int listen_on(struct endpoint *listener)
         perror("listen");
         exit(1);
     }
-    arm(listener, EPOLL_CTL_ADD);
+    watch(listener);
     return ntohs(address.sin_port);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     static struct endpoint lmtp = {.is_listener = true, .is_lmtp = true};
     static struct endpoint pop3 = {.is_listener = true};
-    long threads = argc > 1 ? strtol(argv[1], NULL, 10) : 2;
     make_texts();
     epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     int lmtp_port = listen_on(&lmtp);
     int pop3_port = listen_on(&pop3);
     printf("%d %d\n", lmtp_port, pop3_port);
     fflush(stdout);
-    for (long i = 1; i < threads && i < THREADS_MAX; i++) {
-        pthread_t thread;
-        if (pthread_create(&thread, NULL, work, NULL) != 0) {
-            return 1;
-        }
-    }
-    work(NULL);
+    work();
     return 0;
 }

@@ -3,21 +3,24 @@
  * One connection on one worker: from an event to the next hand-over.
  *
  * ph_conn_run is a loop over "what comes next" (net/turn.c). Each turn does one thing, never waits, and either goes
- * on or hands the connection over: to epoll (armed for input or output) or to whoever finishes a park. Replies
+ * on or hands the connection over: to the scheduler (armed for input or output) or to whoever finishes a park. Replies
  * gather in the worker's buffer and go out in one write before a hand-over, so a pipelined group costs one write.
  *
  * What was left of the output is written before anything new is made, so a connection never keeps more than the
  * high-water mark and one answer for a peer that does not read.
  */
-#include <assert.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "net/compress.h"
 #include "net/net-private.h"
+
+/* What epoll always tells; and what it tells of input that is not all octets. */
+enum { BROKEN = EPOLLERR | EPOLLHUP, MARKS = EPOLLRDHUP | EPOLLPRI };
 
 /* ---- Life ---- */
 
@@ -31,7 +34,7 @@ struct ph_conn *ph_conn_new(struct ph_listener *listener, int fd, const struct p
 {
     const struct ph_service *service = listener->options.service;
     struct ph_conn *conn = ph_zalloc(sizeof *conn + service->session_bytes);
-    conn->pollable = (struct ph_pollable){ready, fd};
+    conn->pollable = (struct ph_pollable){.ready = ready, .fd = fd};
     conn->listener = listener;
     conn->peer = *peer;
     conn->local = *local;
@@ -64,8 +67,9 @@ static void finish(struct ph_conn *conn)
     ph_io_stop_tls(conn);
     /* Out of the list first: the housekeeper must not meet a closed, perhaps reused, descriptor. */
     ph_registry_remove(conn->listener->pool, conn);
-    ph_io_close_descriptor(conn->pollable.fd);
     ph_wake_forget(conn);
+    ph_scheduler_forget(conn->listener->pool->scheduler, &conn->pollable);
+    close(conn->pollable.fd);
     free(conn->in_left);
     free(conn->out_left);
     free(conn->peer_text);
@@ -159,17 +163,6 @@ static void take_input(struct ph_conn *conn)
     }
 }
 
-bool ph_conn_hand_to_epoll(struct ph_conn *conn, uint32_t events)
-{
-    struct epoll_event event = {.events = events | EPOLLONESHOT, .data.ptr = &conn->pollable};
-    int operation = conn->is_in_epoll ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
-    int epoll_fd = conn->listener->pool->epoll_fd;
-    int fd = conn->pollable.fd;
-    conn->is_in_epoll = true;
-    atomic_fetch_add_explicit(&conn->handovers, 1, memory_order_release);
-    return epoll_ctl(epoll_fd, operation, fd, &event) == 0;
-}
-
 /* It waits for its peer's next command, and nothing was begun that a goodbye would undo. */
 static bool is_at_rest(struct ph_conn *conn)
 {
@@ -186,43 +179,11 @@ static void note_rest(struct ph_conn *conn)
     }
 }
 
-static bool stays_ours(struct ph_conn *conn, struct ph_worker *worker)
+static void hand_over(struct ph_conn *conn, uint32_t events)
 {
-    conn->worker = worker;
-    ph_conn_log_refused(conn, "no more descriptors can be watched: fs.epoll.max_user_watches");
-    return false;
-}
-
-static bool arm(struct ph_conn *conn, uint32_t events)
-{
-    struct ph_worker *worker = conn->worker;
-    note_rest(conn);
     keep_input(conn);
-    set_deadline(conn);
     conn->worker = NULL;
-    if (ph_conn_hand_to_epoll(conn, events)) {
-        return true;
-    }
-    /* The user's limit of watches (epoll(7)), which only a first arming can meet. */
-    return stays_ours(conn, worker);
-}
-
-/* True if the connection is gone to the idler; false where it was woken meanwhile (*OUT_IS_WOKEN), or cannot be watched. */
-static bool arm_idle(struct ph_conn *conn, bool *out_is_woken)
-{
-    struct ph_worker *worker = conn->worker;
-    *out_is_woken = !ph_wake_idle_begin(conn);
-    if (*out_is_woken) {
-        return false;
-    }
-    note_rest(conn);
-    keep_input(conn);
-    set_deadline(conn);
-    if (conn->was_woken && conn->bytes_in + conn->bytes_out == conn->bytes_before) {
-        atomic_store_explicit(&conn->deadline_ms, conn->deadline_before_ms, memory_order_relaxed);
-    }
-    conn->worker = NULL;
-    return ph_wake_idle(conn) || stays_ours(conn, worker);
+    ph_scheduler_give_back(conn->listener->pool->scheduler, &conn->pollable, events);
 }
 
 /* Whether what it waits for is its peer's next input, or news. */
@@ -231,32 +192,39 @@ static bool may_idle(const struct ph_conn *conn)
     return conn->expects_wakes && conn->next_action == PH_NEXT_INPUT && conn->out_left == NULL;
 }
 
-void ph_conn_resume(struct ph_conn *conn)
+/* Between a command and the next one the kernel need not be told anything: all that comes to a socket that is empty is an event. */
+static bool watch(struct ph_conn *conn, uint32_t events)
 {
-    unsigned char before = atomic_exchange(&conn->park, PH_PARK_RESUMED);
-    assert(before != PH_PARK_RESUMED); /* once a park */
-    if (before == PH_PARK_PARKED) {
-        set_deadline(conn);
-        /* Nearly always at once. Where the peer neither reads nor sends, its deadline. */
-        if (!ph_conn_hand_to_epoll(conn, EPOLLIN | EPOLLOUT)) {
-            abort(); /* parked before it was ever armed, by the last watch that the user's limit allows */
-        }
-    }
+    const bool goes_by_edges = events == EPOLLIN && !conn->has_mark;
+    const uint32_t watched = goes_by_edges ? events | MARKS : events;
+    return (goes_by_edges && conn->is_drained && conn->pollable.watched == watched) ||
+           ph_scheduler_watch(conn->listener->pool->scheduler, &conn->pollable, watched);
 }
 
-/* True if the connection is gone to its finisher; false if the work ended already and we go on. */
-static bool park(struct ph_conn *conn)
+/* False: it is still ours, and cannot be served. */
+static bool arm(struct ph_conn *conn, uint32_t events)
 {
-    struct ph_worker *worker = conn->worker;
-    unsigned char running = PH_PARK_RUNNING;
-    keep_input(conn);
-    conn->worker = NULL;
-    if (atomic_compare_exchange_strong(&conn->park, &running, PH_PARK_PARKED)) {
-        return true;
+    if (!watch(conn, events)) {
+        ph_conn_log_refused(conn, "no more descriptors can be watched: fs.epoll.max_user_watches");
+        return false;
     }
-    conn->worker = worker;
-    take_input(conn);
-    return false;
+    note_rest(conn);
+    set_deadline(conn);
+    if (events == EPOLLIN && may_idle(conn)) {
+        if (conn->was_woken && conn->deadline_before_ms != 0 &&
+            conn->bytes_in + conn->bytes_out == conn->bytes_before) {
+            atomic_store_explicit(&conn->deadline_ms, conn->deadline_before_ms, memory_order_relaxed);
+        }
+        ph_wake_idle(conn);
+        events |= PH_EVENT_WAKE;
+    }
+    hand_over(conn, events | BROKEN);
+    return true;
+}
+
+void ph_conn_resume(struct ph_conn *conn)
+{
+    ph_scheduler_signal(conn->listener->pool->scheduler, &conn->pollable, PH_EVENT_RESUME);
 }
 
 /* ---- The loop ---- */
@@ -324,19 +292,20 @@ static bool seems_dry(struct ph_conn *conn, uint32_t events)
 {
     bool must_retry = conn->is_read_blocked_on_output;
     conn->is_read_blocked_on_output = false;
-    return (events & ~(uint32_t)EPOLLOUT) == 0 && !must_retry &&
+    return (events & (EPOLLIN | BROKEN)) == 0 && !must_retry &&
            (conn->ssl == NULL || SSL_pending(conn->ssl) == 0) &&
            (conn->compress == NULL || !ph_compress_has_input(conn));
 }
 
 static void take_over(struct ph_conn *conn, struct ph_worker *worker, uint32_t events)
 {
-    (void)atomic_load_explicit(&conn->handovers, memory_order_acquire);
     unsigned char at_rest = PH_CLOSE_AT_REST;
     atomic_compare_exchange_strong(&conn->close_request, &at_rest, 0);
     conn->deadline_before_ms = atomic_exchange_explicit(&conn->deadline_ms, 0, memory_order_relaxed);
     conn->bytes_before = conn->bytes_in + conn->bytes_out;
-    conn->was_woken = false;
+    conn->was_woken = (events & PH_EVENT_WAKE) != 0;
+    conn->is_drained = conn->is_drained && (events & EPOLLIN) == 0;
+    conn->has_mark = conn->has_mark || (events & (MARKS | BROKEN)) != 0;
     conn->worker = worker;
     ph_buf_clear(&worker->out);
     take_input(conn);
@@ -352,15 +321,6 @@ static bool is_sent_away(struct ph_conn *conn)
         ph_conn_ask_close(conn, PH_CLOSE_SHUTDOWN);
     }
     return is_over;
-}
-
-static bool wait_for_input(struct ph_conn *conn, bool *out_is_woken)
-{
-    if (!may_idle(conn)) {
-        return arm(conn, EPOLLIN);
-    }
-    /* The idler can give back only what the workers' set knows. */
-    return conn->is_in_epoll ? arm_idle(conn, out_is_woken) : arm(conn, EPOLLIN | EPOLLOUT);
 }
 
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events)
@@ -382,21 +342,13 @@ void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events
             turn = settle(conn, turn);
         }
         bool is_gone = false;
-        bool is_woken = false;
         switch (turn) {
         case PH_TURN_GO_ON: continue;
-        case PH_TURN_WAIT_INPUT: is_gone = wait_for_input(conn, &is_woken); break;
+        case PH_TURN_WAIT_INPUT: is_gone = arm(conn, EPOLLIN); break;
         case PH_TURN_WAIT_OUTPUT: is_gone = arm(conn, EPOLLOUT); break;
         case PH_TURN_YIELD: is_gone = arm(conn, EPOLLIN | EPOLLOUT); break;
-        case PH_TURN_PARK:
-            if (park(conn)) {
-                return;
-            }
-            continue;
+        case PH_TURN_PARK: hand_over(conn, PH_EVENT_RESUME); return;
         case PH_TURN_FINISH: break;
-        }
-        if (is_woken) {
-            continue;
         }
         if (!is_gone) {
             finish(conn);

@@ -9,7 +9,6 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/mem.h"
 #include "net/compress.h"
@@ -34,11 +33,6 @@ static void log_tls_failure(struct ph_conn *conn, const char *what)
     ph_log_str(&line, "reason", reason == NULL ? what : reason);
     ph_log_end(&line);
     ERR_clear_error();
-}
-
-__attribute__((noinline)) void ph_io_close_descriptor(int fd)
-{
-    close(fd);
 }
 
 int ph_io_start_tls(struct ph_conn *conn)
@@ -98,6 +92,8 @@ static enum ph_io read_some(struct ph_conn *conn, uint8_t *at, size_t *out_got)
         do {
             result = recv(conn->pollable.fd, at, PH_CONN_READ_BYTES, MSG_DONTWAIT);
         } while (result < 0 && errno == EINTR);
+        /* A unix socket stops short at descriptors that are passed, too. */
+        conn->is_drained = result < PH_CONN_READ_BYTES && conn->listener->socket.unix_path == NULL;
         if (result < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
             conn->wants_output_event = false;
             return PH_IO_AGAIN;

@@ -14,11 +14,13 @@
 
 enum { COMPLAINT_MS = 10000 };
 
-void ph_listener_arm(struct ph_listener *listener)
+bool ph_listener_arm(struct ph_listener *listener)
 {
-    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &listener->pollable};
-    /* Fails only once the descriptor is closed, when there is nothing to arm. */
-    (void)epoll_ctl(listener->pool->epoll_fd, EPOLL_CTL_MOD, listener->pollable.fd, &event);
+    if (!ph_scheduler_watch(listener->pool->scheduler, &listener->pollable, EPOLLIN)) {
+        return false;
+    }
+    ph_scheduler_wait(listener->pool->scheduler, &listener->pollable, EPOLLIN);
+    return true;
 }
 
 static bool read_local_address(int fd, struct ph_address *out_address)
@@ -83,7 +85,7 @@ static struct ph_conn *accept_one(struct ph_listener *listener)
         atomic_store(&listener->is_paused, true);
         return NULL;
     }
-    ph_listener_arm(listener);
+    (void)ph_listener_arm(listener);
     return fd < 0 ? NULL : register_connection(listener, fd, &name.any);
 }
 
@@ -121,11 +123,9 @@ static bool is_any(const struct ph_address *address)
     return address->family == PH_ADDRESS_IP && memcmp(address->ip + from, zeros, sizeof zeros - from) == 0;
 }
 
-static int add_to_epoll(struct ph_listener *listener, struct ph_error *err)
+static int begin_listening(struct ph_listener *listener, struct ph_error *err)
 {
-    struct epoll_event event = {.events = EPOLLIN | EPOLLONESHOT, .data.ptr = &listener->pollable};
-    if (!read_local_address(listener->pollable.fd, &listener->local) ||
-        epoll_ctl(listener->pool->epoll_fd, EPOLL_CTL_ADD, listener->pollable.fd, &event) != 0) {
+    if (!read_local_address(listener->pollable.fd, &listener->local) || !ph_listener_arm(listener)) {
         return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "listen on %.120s", listener->options.address);
     }
     listener->is_wildcard = is_any(&listener->local);
@@ -138,13 +138,13 @@ int ph_pool_listen(struct ph_pool *pool, const struct ph_listener_options *optio
     struct ph_listener *listener = ph_zalloc(sizeof *listener);
     listener->options = *options;
     listener->pool = pool;
-    listener->pollable = (struct ph_pollable){accept_ready, -1};
+    listener->pollable = (struct ph_pollable){.ready = accept_ready, .fd = -1};
     listener->address = ph_strdup(options->address);
     listener->options.address = listener->address;
     int result = ph_listen_socket_open(options->address, options->unix_mode, &listener->socket, err);
     if (result == PH_OK) {
         listener->pollable.fd = listener->socket.fd;
-        result = add_to_epoll(listener, err);
+        result = begin_listening(listener, err);
     }
     if (result != PH_OK) {
         ph_listener_free(listener);
@@ -174,6 +174,7 @@ void ph_listener_close(struct ph_listener *listener)
 void ph_listener_free(struct ph_listener *listener)
 {
     ph_listener_close(listener);
+    ph_scheduler_forget(listener->pool->scheduler, &listener->pollable);
     ph_listen_socket_close(&listener->socket);
     free(listener->address);
     free(listener);

@@ -13,6 +13,7 @@ sources = files(
   'pool.c',
   'proxy.c',
   'registry.c',
+  'scheduler.c',
   'tls.c',
   'turn.c',
   'wake.c',
@@ -32,6 +33,7 @@ unit_tests = files(
   'pool_tls_test.c',
   'pool_wake_test.c',
   'proxy_test.c',
+  'scheduler_test.c',
   'tls_test.c',
 )
 fuzzers = files('fuzz_proxy.c')

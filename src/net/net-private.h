@@ -2,7 +2,7 @@
 /*
  * What the files of net share: the pool, its workers, and the connection behind net/conn.h.
  *
- * Ownership of a connection is a hand-over, never a lock: whoever arms it in epoll, or parks it, has lost it with
+ * Ownership of a connection is a hand-over, never a lock: whoever arms it, or parks it, has lost it with
  * that very call. The housekeeper (the thread in ph_pool_run) looks at deadlines under the list lock and only
  * ever calls shutdown(2) and sets close_request; the owner sees either and closes. A connection has a deadline
  * only while it is armed: neither a slow store nor a park is the peer's fault.
@@ -18,6 +18,7 @@
 #include "base/span.h"
 #include "net/listen_socket.h"
 #include "net/pool.h"
+#include "net/scheduler.h"
 
 enum {
     PH_CONN_INPUT_MAX = 64 * 1024,                       /* what a service may leave unconsumed */
@@ -32,13 +33,6 @@ enum {
 
 struct ph_compress;
 struct ph_compress_tools;
-struct ph_worker;
-
-/* Whatever stands in the epoll set. */
-struct ph_pollable {
-    void (*ready)(struct ph_pollable *pollable, struct ph_worker *worker, uint32_t events);
-    int fd;
-};
 
 struct ph_worker {
     struct ph_pool *pool;
@@ -84,8 +78,6 @@ enum ph_conn_next {
  * reason ends it there, before the owner-to-be has looked at another octet. */
 enum { PH_CLOSE_AT_REST = 255 };
 
-enum ph_park_state { PH_PARK_RUNNING, PH_PARK_PARKED, PH_PARK_RESUMED };
-
 struct ph_conn {
     struct ph_pollable pollable;
     struct ph_listener *listener;
@@ -105,14 +97,11 @@ struct ph_conn {
     uint64_t phase_end_ms;        /* of a PROXY header, handshake or drain as a whole; 0: not begun */
     _Atomic uint64_t deadline_ms; /* monotonic; 0: none */
     atomic_uchar close_request;   /* 0, PH_CLOSE_AT_REST, or 1 + enum ph_close_reason */
-    atomic_uchar park;            /* enum ph_park_state */
     atomic_bool has_tls;          /* for others than the owner, who looks at ssl */
-    /* Stored (release) just before a hand-over through epoll and loaded (acquire) by the next owner: the order that
-     * the kernel gives in fact, said in the language's terms. */
-    atomic_uint handovers;
-    uint8_t next_action; /* enum ph_conn_next */
+    uint8_t next_action;          /* enum ph_conn_next */
     uint8_t close_reason;
-    bool is_in_epoll : 1;
+    bool is_drained : 1;         /* the socket gave less than it was asked for, and no event has come since */
+    bool has_mark : 1;           /* in its input, at which a read stops short: the end, or urgent data */
     bool is_counted : 1;         /* in the addresses table */
     bool is_open : 1;            /* the service's open() was called */
     bool needs_input : 1;        /* what is left of the input was offered and is not enough */
@@ -148,19 +137,9 @@ struct ph_address_count;
 struct ph_pool {
     struct ph_pool_options options;
     struct ph_metrics *metrics;
-    int epoll_fd;
-    int stop_fd; /* eventfd: readable once the workers shall end */
+    struct ph_scheduler *scheduler;
     int wake_fd; /* eventfd: wakes the housekeeper */
-    struct ph_pollable stop_pollable;
     struct ph_listener *listeners;
-
-    /* The gate: who may run. */
-    pthread_mutex_t gate_lock;
-    atomic_uint running;     /* changed under the lock, but for ph_pool_blocking_end */
-    struct ph_spare *spares; /* threads that wait for a slot */
-    unsigned thread_count;
-    pthread_t *threads;
-    bool is_ending;
 
     /* Connections. */
     pthread_mutex_t list_lock;
@@ -174,15 +153,6 @@ struct ph_pool {
     uint64_t refused;
     struct ph_tls_context *tls;
 
-    /* Connections that expect to be woken: wake.c. */
-    int idle_fd;      /* the idler's epoll set */
-    int idle_wake_fd; /* eventfd in it */
-    pthread_t idler;
-    bool has_idler;
-    atomic_bool idler_ends;
-    pthread_mutex_t wake_lock;
-    struct ph_waker *wakers; /* that have work for the idler */
-
     /* The drain: connections.c. */
     atomic_bool is_draining;
     _Atomic uint64_t drain_close_ms;  /* when the listeners close */
@@ -193,7 +163,6 @@ struct ph_pool {
     atomic_bool is_held;
     atomic_bool is_stopping;
     atomic_uint accepting; /* workers that may still add a connection, though is_stopping was set meanwhile */
-    _Atomic uint64_t events;
     atomic_uint busy;
     _Atomic uint64_t rounds; /* of the housekeeper */
 };
@@ -209,26 +178,15 @@ struct ph_conn *ph_conn_new(struct ph_listener *listener, int fd, const struct p
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events);
 void ph_conn_ask_close(struct ph_conn *conn, enum ph_close_reason reason);
 
-/* For the workers: another may have it from here on; false where the kernel took it not, and it is still ours. */
-bool ph_conn_hand_to_epoll(struct ph_conn *conn, uint32_t events);
-
 /* wake.c */
-/* False where somebody woke it meanwhile; else the waker is locked, and ph_wake_idle follows. */
-bool ph_wake_idle_begin(struct ph_conn *conn);
-/* Gives the connection to the idler, and the lock back. False where the kernel took it not, and it is still ours. */
-bool ph_wake_idle(struct ph_conn *conn);
+/* It is about to wait for its peer and for news: its interval begins. */
+void ph_wake_idle(struct ph_conn *conn);
 /* Whether woken() is owed; it is no longer, then. */
 bool ph_wake_take(struct ph_conn *conn);
 /* The housekeeper's, under the list lock: its interval may have passed. */
 void ph_wake_tick(struct ph_conn *conn, uint64_t now_ms);
 /* The connection's end. */
 void ph_wake_forget(struct ph_conn *conn);
-bool ph_wake_open(struct ph_pool *pool);
-void ph_wake_close(struct ph_pool *pool);
-/* 0 or an errno value. */
-int ph_wake_start(struct ph_pool *pool);
-/* When no connection is left. */
-void ph_wake_stop(struct ph_pool *pool);
 
 /* turn.c: one step of a connection; none waits */
 enum ph_turn {
@@ -276,14 +234,12 @@ enum ph_io ph_io_read(struct ph_conn *conn);
 /* Writes what was left and the worker's output. AGAIN: the rest is left with the connection. */
 enum ph_io ph_io_flush(struct ph_conn *conn);
 int ph_io_start_tls(struct ph_conn *conn);
-/* Of a connection or of the epoll set. The kernel orders it behind the epoll_ctl of the last hand-over, which
- * ThreadSanitizer does not know: tools/tsan.supp names this function. */
-void ph_io_close_descriptor(int fd);
 void ph_io_stop_tls(struct ph_conn *conn);
 
 /* listener.c */
 void ph_listener_close(struct ph_listener *listener);
 void ph_listener_free(struct ph_listener *listener);
-void ph_listener_arm(struct ph_listener *listener);
+/* False, with errno, the first time alone: see ph_scheduler_watch. */
+bool ph_listener_arm(struct ph_listener *listener);
 
 #endif

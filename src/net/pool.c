@@ -1,12 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The gate and the housekeeper.
- *
- * The gate counts threads that run or wait in epoll ("running"); at most options.workers may pass it. A worker that
- * begins to block leaves the gate. Where that leaves fewer than half of them, by default fewer than there are processors, it
- * lets a spare thread in, made if there is none and the maximum allows. When it comes back it does not wait: it finishes its
- * session above the number, then, if there are too many, goes to the spares. So a return from the store costs no wake-up,
- * and between half and all nobody comes or goes.
+ * The workers, which net/scheduler.h gives sessions to, and the housekeeper.
  *
  * The thread that calls ph_pool_run is the housekeeper: deadlines, paused listeners, the stop.
  */
@@ -15,7 +9,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
@@ -35,87 +28,19 @@ enum {
 static _Thread_local struct ph_pool *current_pool;
 static _Thread_local unsigned blocking_depth;
 
-/* ---- The gate ---- */
-
-struct ph_spare {
-    struct ph_spare *next;
-    sem_t has_slot;
-};
-
-static void take(sem_t *semaphore)
-{
-    while (sem_wait(semaphore) != 0) {
-        assert(errno == EINTR);
-    }
-}
-
-/* After a session: makes way where more run than shall. */
-static void leave_if_too_many(struct ph_pool *pool, struct ph_spare *self)
-{
-    if (atomic_load_explicit(&pool->running, memory_order_relaxed) <= pool->options.workers) {
-        return;
-    }
-    pthread_mutex_lock(&pool->gate_lock);
-    bool leaves = atomic_load(&pool->running) > pool->options.workers && !pool->is_ending;
-    if (leaves) {
-        atomic_fetch_sub(&pool->running, 1);
-        self->next = pool->spares;
-        pool->spares = self;
-    }
-    pthread_mutex_unlock(&pool->gate_lock);
-    if (leaves) {
-        take(&self->has_slot);
-    }
-}
-
-/* The one that left last, whose memory is still warm. It counts as running, and is the caller's to wake. */
-static struct ph_spare *call_spare_locked(struct ph_pool *pool)
-{
-    struct ph_spare *spare = pool->spares;
-    pool->spares = spare->next;
-    atomic_fetch_add(&pool->running, 1);
-    return spare;
-}
-
-static void *worker_main(void *arg);
-
-static int add_thread_locked(struct ph_pool *pool)
-{
-    int errnum = pthread_create(&pool->threads[pool->thread_count], NULL, worker_main, pool);
-    if (errnum == 0) {
-        pool->thread_count++;
-        atomic_fetch_add(&pool->running, 1);
-    }
-    return errnum;
-}
+/* ---- Waiting for what is not the peer ---- */
 
 void ph_pool_blocking_begin(void)
 {
-    struct ph_pool *pool = current_pool;
-    if (pool == NULL || blocking_depth++ > 0) {
-        return;
-    }
-    struct ph_spare *spare = NULL;
-    pthread_mutex_lock(&pool->gate_lock);
-    unsigned now_running = atomic_fetch_sub(&pool->running, 1) - 1;
-    if (2 * now_running < pool->options.workers && !pool->is_ending) {
-        if (pool->spares != NULL) {
-            spare = call_spare_locked(pool);
-        } else if (pool->thread_count < pool->options.threads_max) {
-            /* Without another thread the others go on with one less. */
-            (void)add_thread_locked(pool);
-        }
-    }
-    pthread_mutex_unlock(&pool->gate_lock);
-    if (spare != NULL) {
-        sem_post(&spare->has_slot);
+    if (current_pool != NULL && blocking_depth++ == 0) {
+        ph_scheduler_blocking_begin(current_pool->scheduler);
     }
 }
 
 void ph_pool_blocking_end(void)
 {
     if (current_pool != NULL && --blocking_depth == 0) {
-        atomic_fetch_add(&current_pool->running, 1);
+        ph_scheduler_blocking_end(current_pool->scheduler);
     }
 }
 
@@ -123,7 +48,9 @@ void ph_pool_wait(sem_t *semaphore)
 {
     if (sem_trywait(semaphore) != 0) {
         ph_pool_blocking_begin();
-        take(semaphore);
+        while (sem_wait(semaphore) != 0) {
+            assert(errno == EINTR);
+        }
         ph_pool_blocking_end();
     }
 }
@@ -139,28 +66,16 @@ static void *worker_main(void *arg)
     worker.shard = ph_metrics_shard_new(pool->metrics);
     pthread_setname_np(pthread_self(), "worker");
     current_pool = pool;
-    struct ph_spare self;
-    sem_init(&self.has_slot, 0, 0);
-    for (;;) {
-        struct epoll_event event;
-        int count = epoll_wait(pool->epoll_fd, &event, 1, -1);
-        if (count == 1) {
-            struct ph_pollable *pollable = event.data.ptr;
-            if (pollable == &pool->stop_pollable) {
-                break;
-            }
-            atomic_fetch_add_explicit(&pool->events, 1, memory_order_relaxed);
-            atomic_fetch_add_explicit(&pool->busy, 1, memory_order_relaxed);
-            pollable->ready(pollable, &worker, event.events);
-            atomic_fetch_sub_explicit(&pool->busy, 1, memory_order_relaxed);
-            if (worker.out.cap > (size_t)2 * PH_CONN_HIGH_WATER) {
-                ph_buf_fini(&worker.out); /* one great answer is no reason to keep a megabyte a thread */
-            }
+    struct ph_pollable *pollable;
+    uint32_t events;
+    while ((pollable = ph_scheduler_next(pool->scheduler, &events)) != NULL) {
+        atomic_fetch_add_explicit(&pool->busy, 1, memory_order_relaxed);
+        pollable->ready(pollable, &worker, events);
+        atomic_fetch_sub_explicit(&pool->busy, 1, memory_order_relaxed);
+        if (worker.out.cap > (size_t)2 * PH_CONN_HIGH_WATER) {
+            ph_buf_fini(&worker.out); /* one great answer is no reason to keep a megabyte a thread */
         }
-        leave_if_too_many(pool, &self);
     }
-    sem_destroy(&self.has_slot);
-    atomic_fetch_sub(&pool->running, 1);
     current_pool = NULL;
     ph_compress_worker_fini(&worker);
     ph_buf_fini(&worker.out);
@@ -196,33 +111,21 @@ int ph_pool_new(const struct ph_pool_options *options, struct ph_pool **out_pool
     struct ph_pool *pool = ph_zalloc(sizeof *pool);
     pool->options = *options;
     apply_defaults(&pool->options);
-    pool->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-    pool->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    pool->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    pool->threads = ph_zalloc(pool->options.threads_max * sizeof pool->threads[0]);
     pool->addresses = ph_registry_table_new();
     pool->metrics = ph_metrics_new();
     ph_rand_fill(&ph_rand_system, pool->address_hash_key, sizeof pool->address_hash_key);
-    pthread_mutex_init(&pool->gate_lock, NULL);
     pthread_mutex_init(&pool->list_lock, NULL);
-    /* Level-triggered and never read: every worker sees it. */
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = &pool->stop_pollable};
-    bool has_idle_set = ph_wake_open(pool);
-    if (pool->epoll_fd < 0 || pool->stop_fd < 0 || pool->wake_fd < 0 || !has_idle_set ||
-        epoll_ctl(pool->epoll_fd, EPOLL_CTL_ADD, pool->stop_fd, &event) != 0) {
-        int errnum = errno;
+    const struct ph_scheduler_options scheduling = {pool->options.workers, pool->options.threads_max,
+                                                    worker_main, pool};
+    pool->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    int result = pool->wake_fd < 0 ? ph_fail_errno(err, PH_EUNAVAILABLE, errno, "set-up of the worker pool")
+                                   : ph_scheduler_new(&scheduling, &pool->scheduler, err);
+    if (result != PH_OK) {
         ph_pool_free(&pool);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "set-up of the worker pool");
+        return result;
     }
     *out_pool = pool;
     return PH_OK;
-}
-
-static void close_fd(int fd)
-{
-    if (fd >= 0) {
-        close(fd);
-    }
 }
 
 void ph_pool_free(struct ph_pool **pool_ptr)
@@ -237,18 +140,14 @@ void ph_pool_free(struct ph_pool **pool_ptr)
         ph_listener_free(listener);
         listener = next;
     }
-    if (pool->epoll_fd >= 0) {
-        ph_io_close_descriptor(pool->epoll_fd);
+    ph_scheduler_free(&pool->scheduler);
+    if (pool->wake_fd >= 0) {
+        close(pool->wake_fd);
     }
-    close_fd(pool->stop_fd);
-    close_fd(pool->wake_fd);
-    ph_wake_close(pool);
     ph_tls_context_unref(&pool->tls);
     ph_registry_table_free(&pool->addresses);
     ph_metrics_free(&pool->metrics);
     pthread_mutex_destroy(&pool->list_lock);
-    pthread_mutex_destroy(&pool->gate_lock);
-    free(pool->threads);
     free(pool);
 }
 
@@ -269,50 +168,22 @@ struct ph_tls_context *ph_pool_tls(struct ph_pool *pool)
     return tls;
 }
 
-static void poke(int fd)
-{
-    uint64_t one = 1;
-    ssize_t written = write(fd, &one, sizeof one);
-    (void)written; /* a full counter is readable too */
-}
-
 void ph_pool_stop(struct ph_pool *pool)
 {
     atomic_store(&pool->is_stopping, true);
-    poke(pool->wake_fd);
+    (void)eventfd_write(pool->wake_fd, 1);
 }
 
 static int start_workers(struct ph_pool *pool, struct ph_error *err)
 {
     sigset_t all;
     sigset_t old;
-    int errnum = 0;
     /* Signals are the main thread's; a write to a closed socket must not end the process. */
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    pthread_mutex_lock(&pool->gate_lock);
-    while (errnum == 0 && pool->thread_count < pool->options.workers) {
-        errnum = add_thread_locked(pool);
-    }
-    pthread_mutex_unlock(&pool->gate_lock);
-    errnum = errnum == 0 ? ph_wake_start(pool) : errnum;
+    int result = ph_scheduler_start(pool->scheduler, err);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
-    return errnum == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of a worker thread");
-}
-
-static void end_workers(struct ph_pool *pool)
-{
-    pthread_mutex_lock(&pool->gate_lock);
-    pool->is_ending = true;
-    while (pool->spares != NULL) {
-        sem_post(&call_spare_locked(pool)->has_slot);
-    }
-    unsigned count = pool->thread_count;
-    pthread_mutex_unlock(&pool->gate_lock);
-    poke(pool->stop_fd);
-    for (unsigned i = 0; i < count; i++) {
-        pthread_join(pool->threads[i], NULL);
-    }
+    return result;
 }
 
 static unsigned count_connections(struct ph_pool *pool)
@@ -369,7 +240,7 @@ int ph_pool_run(struct ph_pool *pool, struct ph_error *err)
         atomic_fetch_add(&pool->rounds, 1);
         for (struct ph_listener *listener = pool->listeners; listener != NULL; listener = listener->next) {
             if (atomic_exchange(&listener->is_paused, false)) {
-                ph_listener_arm(listener);
+                (void)ph_listener_arm(listener);
             }
         }
     }
@@ -378,8 +249,7 @@ int ph_pool_run(struct ph_pool *pool, struct ph_error *err)
         ph_listener_close(listener);
     }
     ph_pool_end_sessions(pool, pool->options.stop_grace_ms);
-    end_workers(pool);
-    ph_wake_stop(pool);
+    ph_scheduler_stop(pool->scheduler);
     assert(count_connections(pool) == 0);
     return result;
 }
@@ -396,9 +266,9 @@ void ph_pool_get_stats(struct ph_pool *pool, struct ph_pool_stats *out_stats)
     out_stats->accepted = pool->accepted;
     out_stats->refused = pool->refused;
     pthread_mutex_unlock(&pool->list_lock);
-    pthread_mutex_lock(&pool->gate_lock);
-    out_stats->threads = pool->thread_count;
-    pthread_mutex_unlock(&pool->gate_lock);
+    struct ph_scheduler_stats scheduled;
+    ph_scheduler_get_stats(pool->scheduler, &scheduled);
+    out_stats->threads = scheduled.threads;
+    out_stats->events = scheduled.taken;
     out_stats->busy = atomic_load_explicit(&pool->busy, memory_order_relaxed);
-    out_stats->events = atomic_load_explicit(&pool->events, memory_order_relaxed);
 }

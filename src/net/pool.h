@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The worker pool: threads that wait on one epoll set and run whatever session has an event.
+ * The worker pool: threads that run whatever session has an event.
  *
- * Every socket is armed one-shot. The worker that gets its event owns it until it arms it again, parks it or
- * closes it. `workers` threads run or wait in epoll at a time. A worker about to wait for something that is not
+ * The worker that gets a connection owns it until it arms it again, parks it or closes it. As many threads are awake as the
+ * work needs, `workers` at most (net/scheduler.h). A worker about to wait for something that is not
  * the peer brackets it with ph_pool_blocking_begin and ph_pool_blocking_end, and a spare thread takes its place;
  * so a slow store does not stop other sessions, and few threads are awake when nothing is slow.
  *

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The orderly stop, and the gate that lets others run while some wait for the store. */
+/* The orderly stop, and others that run while some wait for the store. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -284,7 +284,14 @@ static void test_stop_at_any_moment(void **state)
     }
 }
 
-/* ---- The gate ---- */
+/* ---- Workers that block ---- */
+
+static unsigned awake(struct fixture *f)
+{
+    struct ph_scheduler_stats stats;
+    ph_scheduler_get_stats(f->pool.pool->scheduler, &stats);
+    return stats.awake;
+}
 
 static void test_others_run_while_all_workers_block(void **state)
 {
@@ -301,8 +308,6 @@ static void test_others_run_while_all_workers_block(void **state)
         ph_test_echo_wait_held(&f->echo, (unsigned)i + 1);
         ph_test_send(&f->client, "x\r\n");
         assert_non_null(ph_test_read_line(&f->client));
-        /* Half of those that shall run are there for others. */
-        PH_TEST_WAIT_UNTIL(atomic_load(&f->pool.pool->running) == WORKERS / 2);
     }
     ph_pool_get_stats(f->pool.pool, &stats);
     assert_int_equal(stats.threads, THREADS_MAX);
@@ -313,12 +318,7 @@ static void test_others_run_while_all_workers_block(void **state)
     }
     ph_test_send(&f->client, "x\r\n");
     assert_non_null(ph_test_read_line(&f->client));
-    /* Those that came back above the number make way, one after each session; the rest is spare. */
-    for (int i = 0; i < 100 && atomic_load(&f->pool.pool->running) > WORKERS; i++) {
-        ph_test_send(&f->client, "x\r\n");
-        assert_non_null(ph_test_read_line(&f->client));
-    }
-    PH_TEST_WAIT_UNTIL(atomic_load(&f->pool.pool->running) == WORKERS);
+    PH_TEST_WAIT_UNTIL(awake(f) == WORKERS); /* the rest is spare */
     ph_pool_get_stats(f->pool.pool, &stats);
     assert_int_equal(stats.threads, THREADS_MAX);
     for (int i = 0; i < THREADS_MAX; i++) {
@@ -338,7 +338,7 @@ static void test_workers_that_block_at_once(void **state)
         ph_test_send(&f->client, "block\r\n");
         ph_test_send(&other, "block\r\n");
         ph_test_echo_wait_held(&f->echo, 2);
-        PH_TEST_WAIT_UNTIL(atomic_load(&f->pool.pool->running) >= WORKERS / 2);
+        PH_TEST_WAIT_UNTIL(awake(f) > 0);
         ph_test_echo_release(&f->echo, 2);
         ph_test_expect(&f->client, "blocked");
         ph_test_expect(&other, "blocked");

@@ -239,12 +239,11 @@ static struct held largest(struct fixture *f)
     struct held held = {0};
     pthread_mutex_lock(&pool->list_lock);
     for (struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
-        (void)atomic_load_explicit(&conn->handovers, memory_order_acquire);
         held.output = conn->out_left_len > held.output ? conn->out_left_len : held.output;
         held.input = conn->in_left_len > held.input ? conn->in_left_len : held.input;
-        atomic_fetch_add_explicit(&conn->handovers, 1, memory_order_release);
     }
     pthread_mutex_unlock(&pool->list_lock);
+    ph_test_pool_settle(&f->pool); /* by the scheduler's lock, this is before what owners do next */
     return held;
 }
 
@@ -367,6 +366,37 @@ static void test_many_slow_steps_let_others_in_between(void **state)
     }
 }
 
+/* A read stops short before it, and no later event would tell of the rest. */
+static void test_input_behind_urgent_data(void **state)
+{
+    struct fixture *f = *state;
+    ph_test_send(&f->client, "park after\r\n");
+    ph_test_echo_wait_held(&f->echo, 1);
+    ph_test_send(&f->client, "a\r\n");
+    assert_int_equal(send(f->client.fd, "!", 1, MSG_OOB), 1);
+    ph_test_send(&f->client, "b\r\n");
+    ph_test_pool_settle(&f->pool);
+    ph_test_echo_release(&f->echo, 1);
+    ph_test_expect(&f->client, "resumed");
+    ph_test_expect(&f->client, "1 a");
+    ph_test_expect(&f->client, "2 b");
+    ph_test_pool_settle(&f->pool);
+}
+
+static void test_the_end_comes_with_the_last_command(void **state)
+{
+    struct fixture *f = *state;
+    ph_test_send(&f->client, "park after\r\n");
+    ph_test_echo_wait_held(&f->echo, 1);
+    ph_test_send(&f->client, "a\r\n");
+    ph_test_half_close(&f->client);
+    ph_test_pool_settle(&f->pool);
+    ph_test_echo_release(&f->echo, 1);
+    ph_test_expect(&f->client, "resumed");
+    ph_test_expect(&f->client, "1 a");
+    ph_test_expect_end(&f->client);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -378,6 +408,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_much_input, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_half_close_after_pipelined_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_last_line_survives_unread_input, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_input_behind_urgent_data, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_end_comes_with_the_last_command, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_parks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_nothing_happens_while_parked, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_peer_that_goes_while_parked, set_up, tear_down),

@@ -221,10 +221,9 @@ static void test_memory_for_a_peer_that_does_not_read(void **state)
     struct ph_pool *pool = f->pool.pool;
     pthread_mutex_lock(&pool->list_lock);
     struct ph_conn *conn = pool->connections;
-    (void)atomic_load_explicit(&conn->handovers, memory_order_acquire);
     assert_in_range(conn->out_left_len, 1, PH_CONN_HIGH_WATER + 100000);
-    atomic_fetch_add_explicit(&conn->handovers, 1, memory_order_release);
     pthread_mutex_unlock(&pool->list_lock);
+    ph_test_pool_settle(&f->pool); /* by the scheduler's lock, this is before what its owner does next */
     ph_test_expect(&f->client, "hello over TLS");
     for (int i = 0; i < 20; i++) {
         ph_test_echo_expect_octets(&f->client, 200000);

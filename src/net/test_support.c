@@ -101,8 +101,9 @@ unsigned ph_test_pool_connections(struct ph_test_pool *test)
 /* What came and no worker has taken yet: on a busy machine that may take longer than anybody would wait for stillness. */
 static bool has_events(const struct ph_test_pool *test)
 {
-    struct pollfd events = {.fd = test->pool->epoll_fd, .events = POLLIN};
-    return poll(&events, 1, 0) > 0;
+    struct ph_scheduler_stats stats;
+    ph_scheduler_get_stats(test->pool->scheduler, &stats);
+    return !stats.is_idle;
 }
 
 void ph_test_pool_settle(struct ph_test_pool *test)

@@ -256,7 +256,6 @@ static enum ph_turn turn_input(struct ph_conn *conn)
 
 static enum ph_turn turn_resume(struct ph_conn *conn)
 {
-    atomic_store(&conn->park, PH_PARK_RUNNING);
     return after_step(conn, conn->listener->options.service->resume(conn));
 }
 

@@ -41,7 +41,8 @@ class Traced:
 
     def __init__(self):
         # Segments are looked at once a minute, for a few statements: a slow machine would have that counted.
-        self.server = Server(settings={"workers": {"threads": 2}, "store": {"compact_interval_seconds": 86400}})
+        # A second worker would take events or not, as the first is quick.
+        self.server = Server(settings={"workers": {"threads": 1}, "store": {"compact_interval_seconds": 86400}})
         self.trace = self.server.directory / "trace"
         wrapper = self.server.directory / "traced"
         wrapper.write_text(
