@@ -19,9 +19,9 @@ struct ph_db_engine {
     bool counts_itself;
     int (*query)(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
                  struct ph_rows **out_rows, struct ph_error *err);
-    /* As ph_db_query_each, the plan left out: IS_BESIDE says that there is one, so the round is its. NULL: the front
+    /* As ph_db_query_each. NULL: the front
      * runs one read behind the other. Rows are given to ph_db_rows_begin before EACH sees them. */
-    int (*query_each)(struct ph_db *db, const struct ph_db_read *reads, size_t count, bool is_beside,
+    int (*query_each)(struct ph_db *db, const struct ph_db_read *reads, size_t count, struct ph_plan *beside,
                       int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                       void *ctx, struct ph_error *err);
     int (*next)(struct ph_rows *rows, struct ph_error *err);

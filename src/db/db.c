@@ -259,13 +259,14 @@ int ph_db_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t co
                      int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                      void *ctx, struct ph_error *err)
 {
+    if (db->engine->query_each != NULL) {
+        return db->engine->query_each(db, reads, count, beside, each, ctx, err);
+    }
     struct waiter waiter;
     if (beside != NULL) {
         submit_for(db, beside, &waiter);
     }
-    int result = db->engine->query_each != NULL
-                     ? db->engine->query_each(db, reads, count, beside != NULL, each, ctx, err)
-                     : query_in_turn(db, reads, count, each, ctx, err);
+    int result = query_in_turn(db, reads, count, each, ctx, err);
     int written = beside == NULL ? PH_OK : wait_for(&waiter, beside, result == PH_OK ? err : NULL);
     return result != PH_OK ? result : written;
 }

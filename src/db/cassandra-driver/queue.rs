@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Requests on their way from C to the driver's threads. A thread that sleeps must be woken, which is a system call on
-//! both sides: only who finds the queue empty wakes it, so that the statements of a round, or of many sessions at once,
+//! both sides: it is woken once for all that is there, so that the statements of a round, or of many sessions at once,
 //! cost one.
 
 use std::sync::{Arc, Mutex};
@@ -11,18 +11,27 @@ use crate::request::Job;
 use crate::session::Shared;
 
 #[derive(Default)]
+struct Waiting {
+    jobs: Vec<Job>,
+    is_told: bool,
+}
+
+#[derive(Default)]
 pub struct Queue {
-    jobs: Mutex<Vec<Job>>,
+    waiting: Mutex<Waiting>,
     news: Notify,
 }
 
 impl Queue {
     pub fn push(&self, job: Job) {
-        let mut jobs = self.jobs.lock().unwrap();
-        jobs.push(job);
-        let is_first = jobs.len() == 1;
-        drop(jobs);
-        if is_first {
+        self.waiting.lock().unwrap().jobs.push(job);
+    }
+
+    pub fn flush(&self) {
+        let mut waiting = self.waiting.lock().unwrap();
+        let is_news = !waiting.jobs.is_empty() && !std::mem::replace(&mut waiting.is_told, true);
+        drop(waiting);
+        if is_news {
             self.news.notify_one();
         }
     }
@@ -32,7 +41,7 @@ impl Queue {
 pub async fn serve(shared: Arc<Shared>) {
     let mut jobs = Vec::new();
     loop {
-        std::mem::swap(&mut jobs, &mut *shared.queue.jobs.lock().unwrap());
+        jobs = std::mem::replace(&mut *shared.queue.waiting.lock().unwrap(), Waiting { jobs, is_told: false }).jobs;
         if jobs.is_empty() {
             shared.queue.news.notified().await;
         }

@@ -216,10 +216,25 @@ async fn finish(
     result
 }
 
-fn start(session: &ph_cql_session, what: What, is_serial: bool, call: Call) {
+fn queue(session: &ph_cql_session, what: What, is_serial: bool, call: Call) {
     session.shared.begin();
     handover::give(call.ctx);
     session.shared.queue.push(Job { what, is_serial, call });
+}
+
+/// Who has the answer may close the session at once, so it is held until the driver's thread is told.
+fn start(session: &ph_cql_session, what: What, is_serial: bool, call: Call) {
+    let shared = session.shared.clone();
+    queue(session, what, is_serial, call);
+    shared.queue.flush();
+}
+
+unsafe fn bind(statement: &ph_cql_statement, values: &[Value], paging: &[u8]) -> What {
+    let paging = if paging.is_empty() { PagingState::start() } else { PagingState::new_from_raw_bytes(paging) };
+    match statement.prepared.clone().bind(&Borrowed(values)) {
+        Ok(bound) => What::One(bound, paging),
+        Err(error) => What::Refused(error),
+    }
 }
 
 #[unsafe(no_mangle)]
@@ -234,18 +249,32 @@ pub unsafe extern "C" fn ph_cql_execute(
     ctx: *mut c_void,
 ) {
     let _inside = Inside::enter();
-    let session = unsafe { &*session };
     let statement = unsafe { &*statement };
-    let paging = match unsafe { array(paging, paging_len) } {
-        [] => PagingState::start(),
-        octets => PagingState::new_from_raw_bytes(octets),
-    };
-    let bound = statement.prepared.clone().bind(&Borrowed(unsafe { array(values, value_count) }));
-    let what = match bound {
-        Ok(bound) => What::One(bound, paging),
-        Err(error) => What::Refused(error),
-    };
-    start(session, what, statement.is_serial, Call { done, ctx });
+    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len)) };
+    start(unsafe { &*session }, what, statement.is_serial, Call { done, ctx });
+}
+
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ph_cql_queue(
+    session: *mut ph_cql_session,
+    statement: *const ph_cql_statement,
+    values: *const Value,
+    value_count: usize,
+    paging: *const u8,
+    paging_len: usize,
+    done: Completion,
+    ctx: *mut c_void,
+) {
+    let _inside = Inside::enter();
+    let statement = unsafe { &*statement };
+    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len)) };
+    queue(unsafe { &*session }, what, statement.is_serial, Call { done, ctx });
+}
+
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn ph_cql_flush(session: *mut ph_cql_session) {
+    let _inside = Inside::enter();
+    unsafe { &*session }.shared.queue.flush();
 }
 
 #[unsafe(no_mangle)]

@@ -71,8 +71,9 @@ struct ph_cassandra_request {
     void (*done)(struct ph_cassandra_request *request, int result, struct ph_cql_result **answer,
                  struct ph_error *err);
     void *ctx;
-    unsigned index;   /* the caller's */
-    bool is_admitted; /* part of something that has begun: it may wait however many do */
+    unsigned index;        /* the caller's */
+    bool is_admitted;      /* part of something that has begun: it may wait however many do */
+    bool is_flushed_later; /* by who sends it, who has more: ph_cql_queue */
     bool was_sent;
     uint64_t queued_ms;
     uint64_t started_us;
@@ -131,7 +132,8 @@ bool ph_cassandra_row_counts(const struct ph_cassandra_statement *statement,
 
 int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
                        unsigned param_count, struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
-int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t count, bool is_beside,
+int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t count,
+                            struct ph_plan *beside,
                             int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                             void *ctx, struct ph_error *err) PH_MUST_USE;
 int ph_cassandra_next(struct ph_rows *rows, struct ph_error *err) PH_MUST_USE;

@@ -204,8 +204,9 @@ static void execute(struct ph_cassandra_request *request)
         ph_cassandra_request_execute_batch(request, &request->statement->settings, on_answer, request);
         return;
     }
-    ph_cql_execute(request->engine->session, request->statement->handle, request->values,
-                   request->value_count, request->paging.ptr, request->paging.len, on_answer, request);
+    (request->is_flushed_later ? ph_cql_queue : ph_cql_execute)(
+        request->engine->session, request->statement->handle, request->values, request->value_count,
+        request->paging.ptr, request->paging.len, on_answer, request);
 }
 
 static void turn_away(struct ph_cassandra_request *request, int class)
@@ -295,6 +296,7 @@ void ph_cassandra_request_send(struct ph_cassandra_request *request)
         requests->under_way++;
     } else if (requests->queued < requests->queue_max || request->is_admitted) {
         when = LATER;
+        request->is_flushed_later = false;
         request->queued_ms = ph_mono_ms(request->engine->db.clock);
         requests->queued++;
         *requests->last = request;

@@ -13,8 +13,15 @@
 #include "db/cassandra/slices.h"
 #include "net/pool.h"
 
-enum { ROWS_ARENA_BYTES = 512, SIDE_BY_SIDE_MAX = 64 };
+enum { ROWS_ARENA_BYTES = 512, FLIGHT_READS = 32 };
 static const uint64_t SLICED_MAX_US = 120ULL * 1000 * 1000; /* mail programs have given up by then */
+
+/* What is sent at once wakes the driver's thread once, and its answers the reader's. */
+struct round {
+    atomic_uint left; /* answers, and the reader until he waits */
+    sem_t is_over;
+    int written; /* the result of the plan beside the reads */
+};
 
 struct ph_cassandra_rows {
     struct ph_rows base;
@@ -34,7 +41,8 @@ struct ph_cassandra_rows {
     size_t row_count;
     bool has_coming; /* a page was asked that has not been taken */
 
-    bool is_asked; /* nor has it been waited for */
+    struct round *round; /* of the page that is asked; NULL: it is on its own */
+    bool is_asked;       /* nor has it been waited for */
 
     atomic_bool is_left; /* by the answer or by the reader, whoever is first: the other one frees */
     sem_t answered;      /* then the rest is the reader's */
@@ -110,10 +118,19 @@ static void pass_page(struct ph_cassandra_rows *rows)
 
 /* ---- Pages ---- */
 
+static void leave_round(struct round *round)
+{
+    if (round != NULL && atomic_fetch_sub(&round->left, 1) == 1) {
+        sem_post(&round->is_over);
+    }
+}
+
 static void on_page(struct ph_cassandra_request *request, int result, struct ph_cql_result **answer,
                     struct ph_error *err)
 {
     struct ph_cassandra_rows *rows = request->ctx;
+    struct round *round = rows->round;
+    rows->round = NULL;
     rows->coming = *answer;
     rows->coming_result = result;
     rows->coming_error = *err;
@@ -123,6 +140,7 @@ static void on_page(struct ph_cassandra_request *request, int result, struct ph_
     } else {
         sem_post(&rows->answered);
     }
+    leave_round(round);
 }
 
 static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_statement *statement,
@@ -152,6 +170,10 @@ static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_stateme
     rows->has_coming = true;
     rows->is_asked = true;
     atomic_store(&rows->is_left, false);
+    if (rows->round != NULL) {
+        request->is_flushed_later = true;
+        atomic_fetch_add(&rows->round->left, 1);
+    }
     ph_cassandra_request_send(request);
     return PH_OK;
 }
@@ -282,7 +304,7 @@ static int next_page(struct ph_cassandra_rows *rows, struct ph_error *err)
 /* ---- Beginning ---- */
 
 static int start(struct ph_cassandra *engine, const struct ph_db_read *read, bool is_admitted,
-                 struct ph_cassandra_rows **out_rows, struct ph_error *err)
+                 struct round *round, struct ph_cassandra_rows **out_rows, struct ph_error *err)
 {
     int result = ph_cassandra_prepare(&engine->prepared, read->stmt, err);
     if (result != PH_OK) {
@@ -290,6 +312,7 @@ static int start(struct ph_cassandra *engine, const struct ph_db_read *read, boo
     }
     struct ph_cassandra_rows *rows = ph_zalloc(sizeof *rows);
     rows->engine = engine;
+    rows->round = round;
     ph_arena_init(&rows->arena, ROWS_ARENA_BYTES);
     ph_arena_init(&rows->row_arena, ROWS_ARENA_BYTES);
     sem_init(&rows->answered, 0, 0);
@@ -327,7 +350,7 @@ int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
 {
     const struct ph_db_read read = {stmt, param_count, params};
     struct ph_cassandra_rows *rows;
-    int result = start((struct ph_cassandra *)db, &read, false, &rows, err);
+    int result = start((struct ph_cassandra *)db, &read, false, NULL, &rows, err);
     if (result == PH_OK) {
         if (rows->has_coming) {
             ph_db_count_round(db);
@@ -338,45 +361,101 @@ int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
     return result;
 }
 
-int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t count, bool is_beside,
+/* ---- Side by side ---- */
+
+/* Reads are sent in flights, of which two are under way: one is answered while the other is read. */
+struct flight {
+    struct round round;
+    struct ph_cassandra_rows *rows[FLIGHT_READS];
+    size_t first; /* of all reads */
+    size_t count;
+};
+
+struct reading {
+    struct ph_cassandra *engine;
+    const struct ph_db_read *reads;
+    size_t count;
+    size_t sent;
+    bool has_asked;
+    int result; /* behind a failure nothing is sent or read any more */
+    struct ph_error *err;
+};
+
+static void on_written(struct ph_plan *plan, int result, void *ctx)
+{
+    (void)plan;
+    struct round *round = ctx;
+    round->written = result;
+    leave_round(round);
+}
+
+static void send_flight(struct reading *reading, struct ph_plan *beside, struct flight *flight)
+{
+    *flight = (struct flight){.round.left = beside == NULL ? 1 : 2, .first = reading->sent};
+    sem_init(&flight->round.is_over, 0, 0);
+    while (reading->result == PH_OK && reading->sent < reading->count && flight->count < FLIGHT_READS) {
+        struct ph_cassandra_rows **rows = &flight->rows[flight->count];
+        reading->result = start(reading->engine, &reading->reads[reading->sent], reading->sent > 0,
+                                &flight->round, rows, reading->err);
+        if (reading->result == PH_OK) {
+            reading->has_asked = reading->has_asked || (*rows)->has_coming;
+            reading->sent++;
+            flight->count++;
+        }
+    }
+    if (beside != NULL) {
+        ph_db_submit(&reading->engine->db, beside, on_written, &flight->round);
+    }
+    if (flight->count > 0) {
+        ph_cql_flush(reading->engine->session);
+    }
+}
+
+static void take_flight(struct reading *reading, struct flight *flight,
+                        int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
+                        void *ctx)
+{
+    leave_round(&flight->round);
+    ph_pool_wait(&flight->round.is_over);
+    sem_destroy(&flight->round.is_over);
+    for (size_t i = 0; i < flight->count; i++) {
+        struct ph_cassandra_rows *rows = flight->rows[i];
+        if (reading->result == PH_OK && rows->has_coming) {
+            reading->result = take_page(rows, reading->err);
+        }
+        if (reading->result == PH_OK) {
+            reading->result = each(&rows->base, flight->first + i, ctx, reading->err);
+        }
+        ph_cassandra_end(&rows->base);
+    }
+}
+
+int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t count,
+                            struct ph_plan *beside,
                             int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                             void *ctx, struct ph_error *err)
 {
-    struct ph_cassandra_rows *under_way[SIDE_BY_SIDE_MAX];
-    size_t sent = 0;
-    size_t taken = 0;
-    int result = PH_OK;
-    bool has_asked = false;
-    while (result == PH_OK && taken < count) {
-        while (result == PH_OK && sent < count && sent - taken < SIDE_BY_SIDE_MAX) {
-            struct ph_cassandra_rows **rows = &under_way[sent % SIDE_BY_SIDE_MAX];
-            result = start((struct ph_cassandra *)db, &reads[sent], sent > 0, rows, err);
-            if (result == PH_OK) {
-                has_asked = has_asked || (*rows)->has_coming;
-                sent++;
-            }
+    struct reading reading = {
+        .engine = (struct ph_cassandra *)db, .reads = reads, .count = count, .err = err};
+    struct flight flights[2];
+    int written = PH_OK;
+    send_flight(&reading, beside, &flights[0]);
+    bool has_more = true;
+    for (unsigned at = 0; has_more; at = 1 - at) {
+        has_more = reading.result == PH_OK && reading.sent < count;
+        if (has_more) {
+            send_flight(&reading, NULL, &flights[1 - at]);
         }
-        if (result == PH_OK && sent == count) {
-            /* Most others are there by then: this thread is woken once. */
-            await_page(under_way[(sent - 1) % SIDE_BY_SIDE_MAX]);
-        }
-        if (result == PH_OK) {
-            struct ph_cassandra_rows *rows = under_way[taken % SIDE_BY_SIDE_MAX];
-            result = await_first(rows, err);
-            if (result == PH_OK) {
-                result = each(&rows->base, taken, ctx, err);
-                ph_cassandra_end(&rows->base);
-            }
-            taken++;
-        }
+        take_flight(&reading, &flights[at], each, ctx);
+        written = written == PH_OK ? flights[at].round.written : written;
     }
-    for (; taken < sent; taken++) {
-        ph_cassandra_end(&under_way[taken % SIDE_BY_SIDE_MAX]->base);
-    }
-    if (has_asked && !is_beside) {
+    if (reading.has_asked && beside == NULL) {
         ph_db_count_round(db);
     }
-    return result;
+    if (reading.result == PH_OK && beside != NULL && written != PH_OK && err != NULL) {
+        *err = beside->error;
+    }
+    return reading.result != PH_OK ? reading.result : written;
 }
 
 /* ---- Rows ---- */
