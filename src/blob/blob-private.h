@@ -33,6 +33,10 @@ struct ph_blob_functions {
     /* As ph_blob_find_recent. NULL: never. */
     bool (*find_recent)(struct ph_blob_store *store, const struct ph_uuid *message,
                         struct ph_blob_note *out_header, struct ph_blob_note *out_body);
+    /* As ph_blob_guess and ph_blob_take_guess, where it was right. NULL: never. */
+    bool (*guess)(const struct ph_blob_store *store, const struct ph_uuid *message, struct ph_value params[2],
+                  struct ph_db_read *out_read);
+    void (*take_guess)(struct ph_blob_store *store, struct ph_rows *rows, struct ph_blob_reader *header);
     /* As ph_blob_check. NULL: content lies in the database. */
     int (*check)(struct ph_blob_store *store, struct ph_error *err);
 };

@@ -72,6 +72,20 @@ bool ph_blob_find_recent(struct ph_blob_store *store, const struct ph_uuid *mess
            store->functions->find_recent(store, message, out_header, out_body);
 }
 
+bool ph_blob_guess(const struct ph_blob_store *store, const struct ph_uuid *message,
+                   struct ph_value params[2], struct ph_db_read *out_read)
+{
+    return store->functions->guess != NULL && store->functions->guess(store, message, params, out_read);
+}
+
+void ph_blob_take_guess(struct ph_blob_store *store, const struct ph_uuid *message, struct ph_rows *rows,
+                        struct ph_blob_reader *header)
+{
+    if (header->id.has_uuid && ph_uuid_eq(&header->id.uuid, message)) {
+        store->functions->take_guess(store, rows, header);
+    }
+}
+
 int ph_blob_open_first(struct ph_blob_store *store, struct ph_blob_reader *const *readers, unsigned count,
                        struct ph_error *err)
 {

@@ -135,6 +135,13 @@ void ph_blob_reader_init_noted(struct ph_blob_reader *reader, const struct ph_bl
 /* Header and body of MESSAGE, if it came lately and the store remembers where it was put: of whoever knows that it is there. */
 bool ph_blob_find_recent(struct ph_blob_store *store, const struct ph_uuid *message,
                          struct ph_blob_note *out_header, struct ph_blob_note *out_body);
+/* For who has yet to read the row that names MESSAGE's content: a read (ph_db_query_each) to go beside it, which most likely brings the
+ * header, and all of a small message. False: this store has none. */
+bool ph_blob_guess(const struct ph_blob_store *store, const struct ph_uuid *message,
+                   struct ph_value params[2], struct ph_db_read *out_read);
+/* ROWS are those of that read. HEADER is not open yet, and has less to fetch then if the guess was right. */
+void ph_blob_take_guess(struct ph_blob_store *store, const struct ph_uuid *message, struct ph_rows *rows,
+                        struct ph_blob_reader *header);
 /* Opens the first of READERS, so that content that is not there is known before anything of it has gone out. A
  * store that is far away fetches the beginnings of all of them, at once. */
 int ph_blob_open_first(struct ph_blob_store *store, struct ph_blob_reader *const *readers, unsigned count,

@@ -243,6 +243,29 @@ int ph_cassandra_open_blob(struct ph_blob_store *base, struct ph_blob_reader *re
     return store->options.is_shared ? open_unknown_shared(store, reader, err) : fetch(store, reader, 0, err);
 }
 
+static void believe_size(struct ph_blob_reader *reader)
+{
+    reader->place[CHUNK_BYTES] = PH_CONTENT_CHUNK_BYTES;
+    reader->place[HAS_SIZE] = 1;
+}
+
+bool ph_cassandra_guess(const struct ph_blob_store *base, const struct ph_uuid *message,
+                        struct ph_value params[2], struct ph_db_read *out_read)
+{
+    params[0] = ph_uuid_value(message);
+    params[1] = ph_i64(0);
+    *out_read = (struct ph_db_read){PH_STMT_CONTENT_GET, 2, params};
+    return !((const struct ph_cassandra_store *)base)->options.is_shared;
+}
+
+void ph_cassandra_take_guess(struct ph_blob_store *base, struct ph_rows *rows, struct ph_blob_reader *header)
+{
+    struct asking asking = {.store = (struct ph_cassandra_store *)base, .readers = {header}};
+    struct ph_error ignored = {0}; /* who opens it asks again, and complains */
+    believe_size(header);
+    (void)take(rows, 0, &asking, &ignored);
+}
+
 /* Of a message in one blob the body comes with the header. */
 static void share_held(const struct ph_blob_reader *first, struct ph_blob_reader *second)
 {
@@ -267,10 +290,10 @@ int ph_cassandra_open_all(struct ph_blob_store *base, struct ph_blob_reader *con
         if (result != PH_OK) {
             return result;
         }
-        readers[i]->place[CHUNK_BYTES] = PH_CONTENT_CHUNK_BYTES;
-        readers[i]->place[HAS_SIZE] = 1;
+        believe_size(readers[i]);
         bool is_twin = i > 0 && readers[i]->is_part && ph_blob_id_eq(&readers[i]->id, &readers[i - 1]->id);
-        if (readers[i]->size > 0 && !(is_twin && readers[i - 1]->size > 0) && wanted < AT_ONCE_MAX) {
+        if (readers[i]->size > 0 && readers[i]->held == NULL && !(is_twin && readers[i - 1]->size > 0) &&
+            wanted < AT_ONCE_MAX) {
             asking.readers[wanted++] = readers[i];
         }
     }

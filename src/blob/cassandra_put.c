@@ -120,6 +120,13 @@ static int put_together(struct putting *p, struct ph_blob_item *items, struct ph
     return PH_OK;
 }
 
+/* What begins with a message's header has its id: see ph_blob_guess. */
+static struct ph_uuid name_for(struct ph_cassandra_store *store, const struct ph_blob_item *item)
+{
+    const bool is_own = item->message != NULL && item->kind == PH_BLOB_HEADER && !store->options.is_shared;
+    return is_own ? *item->message : ph_uuid_gen_next(store->options.ids);
+}
+
 int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_blob_item *items,
                      unsigned count, struct ph_error *err)
 {
@@ -144,7 +151,7 @@ int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph
     struct ph_leftover leftover = {.is_discarded = true};
     int result = PH_OK;
     if (is_together) {
-        p.id = items[0].message != NULL ? *items[0].message : ph_uuid_gen_next(store->options.ids);
+        p.id = name_for(store, &items[0]);
         leftover.blobs[leftover.count++] = ph_blob_id_of(&p.id);
         result = put_together(&p, items, plan, err);
     }
@@ -154,7 +161,7 @@ int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph
             break;
         }
         p.item = &items[i];
-        p.id = ph_uuid_gen_next(store->options.ids);
+        p.id = name_for(store, &items[i]);
         items[i].id = ph_blob_id_shared(&p.id, (uint16_t)items[i].references);
         leftover.blobs[leftover.count++] = ph_blob_id_of(&p.id);
         result = put_item(&p, plan, err);

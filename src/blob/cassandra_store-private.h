@@ -29,6 +29,9 @@ int ph_cassandra_open_blob(struct ph_blob_store *base, struct ph_blob_reader *re
                            struct ph_error *err) PH_MUST_USE;
 int ph_cassandra_open_all(struct ph_blob_store *base, struct ph_blob_reader *const *readers, unsigned count,
                           struct ph_error *err) PH_MUST_USE;
+bool ph_cassandra_guess(const struct ph_blob_store *base, const struct ph_uuid *message,
+                        struct ph_value params[2], struct ph_db_read *out_read);
+void ph_cassandra_take_guess(struct ph_blob_store *base, struct ph_rows *rows, struct ph_blob_reader *header);
 int ph_cassandra_read_blob(struct ph_blob_store *base, struct ph_blob_reader *reader, size_t len,
                            struct ph_buf *out, struct ph_error *err) PH_MUST_USE;
 

@@ -105,6 +105,11 @@ int ph_message_row_get(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
                        const struct ph_uuid *id, struct ph_message_row *out_row,
                        struct ph_error *err) PH_MUST_USE;
 
+/* Reads the row and opens the content, in one round where that can be. PH_ENOTFOUND. */
+int ph_message_open_by_id(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                          const struct ph_uuid *id, enum ph_message_part part,
+                          struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
+
 /* Opens the content of a message whose row was read. PH_ENOTFOUND: it was deleted since. */
 int ph_message_row_open(struct ph_mailboxes *mailboxes, struct ph_message_row *row, enum ph_message_part part,
                         struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;

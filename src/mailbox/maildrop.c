@@ -154,17 +154,8 @@ static int open_message(struct ph_maildrop *drop, size_t at, enum ph_message_par
     if (result != 0) {
         return result < 0 ? result : PH_OK;
     }
-    const struct ph_uuid *id = &drop->entries[at].id;
-    struct ph_message_row row;
-    result = ph_store_imap_uid_get(drop->mailboxes->db, id, &drop->mailbox.id, &row, err);
-    if (result == PH_ECORRUPT) {
-        /* It is the database that is damaged: the message may be there once that is restored. */
-        return ph_fail(err, PH_EUNAVAILABLE, "%s", err->text);
-    }
-    if (result == PH_OK && (part != PH_MESSAGE_HEADER || !ph_message_row_has_header(&row))) {
-        result = ph_message_row_complete(drop->mailboxes, &row, err);
-    }
-    return result != PH_OK ? result : ph_message_row_open(drop->mailboxes, &row, part, out_reader, err);
+    return ph_message_open_by_id(drop->mailboxes, &drop->mailbox.id, &drop->entries[at].id, part, out_reader,
+                                 err);
 }
 
 /* Where several nodes write, a session may list a message whose other rows are written at this very moment. */

@@ -171,19 +171,72 @@ static int init_reader(const struct ph_message_row *row, struct ph_message_reade
     return PH_OK;
 }
 
-int ph_message_row_open(struct ph_mailboxes *mailboxes, struct ph_message_row *row, enum ph_message_part part,
-                        struct ph_message_reader *out_reader, struct ph_error *err)
+static int open_reader(struct ph_mailboxes *mailboxes, const struct ph_message_row *row,
+                       enum ph_message_part part, struct ph_message_reader *out_reader, struct ph_error *err)
 {
-    int result = init_reader(row, out_reader, err);
-    if (result != PH_OK) {
-        return result;
-    }
     struct ph_blob_reader *const readers[] = {&out_reader->header, &out_reader->body};
-    result = ph_blob_open_first(mailboxes->blobs, readers, part == PH_MESSAGE_WHOLE ? 2 : 1, err);
+    int result = ph_blob_open_first(mailboxes->blobs, readers, part == PH_MESSAGE_WHOLE ? 2 : 1, err);
     if (result != PH_OK) {
         ph_message_close(out_reader);
     }
     return result == PH_ENOTFOUND ? judge_missing(mailboxes, row, err) : result;
+}
+
+int ph_message_row_open(struct ph_mailboxes *mailboxes, struct ph_message_row *row, enum ph_message_part part,
+                        struct ph_message_reader *out_reader, struct ph_error *err)
+{
+    int result = init_reader(row, out_reader, err);
+    return result == PH_OK ? open_reader(mailboxes, row, part, out_reader, err) : result;
+}
+
+struct finding {
+    struct ph_blob_store *blobs;
+    const struct ph_uuid *mailbox;
+    const struct ph_uuid *id;
+    struct ph_message_reader *reader;
+    struct ph_message_row row;
+    bool has_reader;
+};
+
+/* The row, then the guess at its content. */
+static int take_found(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    struct finding *finding = ctx;
+    struct ph_error ignored = {0};
+    if (index == 0) {
+        int result = ph_store_imap_uid_take(rows, finding->id, finding->mailbox, &finding->row, err);
+        return result == 1   ? PH_OK
+               : result == 0 ? ph_fail(err, PH_ENOTFOUND, "no such message in this mailbox")
+                             : result;
+    }
+    finding->has_reader = ph_message_row_is_complete(&finding->row) &&
+                          init_reader(&finding->row, finding->reader, &ignored) == PH_OK;
+    if (finding->has_reader) {
+        ph_blob_take_guess(finding->blobs, finding->id, rows, &finding->reader->header);
+    }
+    return PH_OK;
+}
+
+int ph_message_open_by_id(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                          const struct ph_uuid *id, enum ph_message_part part,
+                          struct ph_message_reader *out_reader, struct ph_error *err)
+{
+    struct finding finding = {.blobs = mailboxes->blobs, .mailbox = mailbox, .id = id, .reader = out_reader};
+    struct ph_value params[2][2];
+    struct ph_db_read reads[2] = {ph_store_imap_uid_read(id, mailbox, params[0])};
+    const size_t count = ph_blob_guess(mailboxes->blobs, id, params[1], &reads[1]) ? 2 : 1;
+    int result = ph_db_query_each(mailboxes->db, reads, count, NULL, take_found, &finding, err);
+    if (finding.has_reader) {
+        return open_reader(mailboxes, &finding.row, part, out_reader, err);
+    }
+    if (result == PH_ECORRUPT) {
+        /* It is the database that is damaged: the message may be there once that is restored. */
+        return ph_fail(err, PH_EUNAVAILABLE, "%s", err->text);
+    }
+    if (result == PH_OK && (part != PH_MESSAGE_HEADER || !ph_message_row_has_header(&finding.row))) {
+        result = ph_message_row_complete(mailboxes, &finding.row, err);
+    }
+    return result != PH_OK ? result : ph_message_row_open(mailboxes, &finding.row, part, out_reader, err);
 }
 
 int ph_message_rows_open(struct ph_mailboxes *mailboxes, const struct ph_message_row *const *rows,

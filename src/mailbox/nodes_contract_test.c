@@ -296,7 +296,7 @@ static void login_to_stat_takes_three_rounds(void **state)
     ph_accounts_free(&accounts);
 }
 
-static void retr_takes_two_statements_in_two_rounds(void **state)
+static void retr_takes_two_statements_in_one_round(void **state)
 {
     struct ph_test_nodes *f = *state;
     struct ph_db *db = f->mail.store.db;
@@ -315,7 +315,7 @@ static void retr_takes_two_statements_in_two_rounds(void **state)
     } while (whole.len > len);
     ph_message_close(&reader);
     assert_true(ph_bytes_eq(ph_buf_view(&whole), PH_BYTES(PH_TEST_NODES_HEADER PH_TEST_NODES_BODY)));
-    assert_int_equal(ph_db_rounds(db) - rounds, 2);
+    assert_int_equal(ph_db_rounds(db) - rounds, 1);
     assert_int_equal(ph_test_cost(db).reads - before.reads, 2);
     assert_int_equal(ph_test_count(db, PH_STMT_MESSAGE_GET), 0);
     assert_no_conditions(f);
@@ -348,7 +348,7 @@ static void who_reads_one_after_the_next_has_eight_in_two_rounds(void **state)
         for (size_t at = 0; at < COUNT; at++) {
             assert_int_equal(retrieve(f, drop, at, part), PH_OK);
         }
-        assert_int_equal(ph_db_rounds(db) - rounds, 3 * 2);
+        assert_int_equal(ph_db_rounds(db) - rounds, 1 + 2 * 2);
         assert_int_equal(ph_test_cost(db).reads - reads, COUNT * 2);
     }
     /* One that is gone costs its neighbours nothing. */
@@ -417,7 +417,7 @@ int main(void)
     };
     const struct CMUnitTest of_ours[] = {
         TEST(what_is_listed_while_it_is_written_is_waited_for),
-        TEST(retr_takes_two_statements_in_two_rounds),
+        TEST(retr_takes_two_statements_in_one_round),
         TEST(who_reads_one_after_the_next_has_eight_in_two_rounds),
     };
 #undef TEST

@@ -16,7 +16,6 @@ enum {
              ROLE(LOOSE),
     EACH = ROLE(EACH_WRITE) | ROLE(EACH_LOOSE),
     GROUPS_MAX = PH_STAGE_COUNT,
-    CONTENT_MAX = 16, /* of a plan with more the truth goes in its own stage */
 };
 
 #define STAGE(name) (1U << PH_STAGE_##name)
@@ -121,22 +120,15 @@ static void add_entry(struct ph_cassandra_run *run, unsigned entry_index, unsign
     }
 }
 
-static bool is_of_content(const struct ph_cassandra_run *run, unsigned content, const struct ph_uuid *key)
-{
-    struct ph_uuid other;
-    for (unsigned i = 0; i < content; i++) {
-        if (ph_cassandra_job_key(&run->jobs[i], &other) && ph_uuid_eq(&other, key)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The truth of a message whose content has its key goes with that: neither is there without the other. */
+/* The truth of a message whose content has its key goes with that: neither is there without the other. Not where there is more
+ * content, which may be its body. */
 static void add_truth_of_content(struct ph_cassandra_run *run)
 {
-    unsigned content = run->job_count;
-    for (unsigned i = 0; i < run->plan->count && content > 0 && content <= CONTENT_MAX; i++) {
+    struct ph_uuid content;
+    if (run->job_count != 1 || !ph_cassandra_job_key(&run->jobs[0], &content)) {
+        return;
+    }
+    for (unsigned i = 0; i < run->plan->count; i++) {
         const struct ph_plan_entry *entry = run->entries[i];
         const struct ph_cassandra_texts *texts = &run->engine->prepared.texts[entry->stmt];
         if (entry->stage != PH_STAGE_TRUTH || (texts->roles & ~(unsigned)(GUARDS | ROLE(WRITE))) != 0) {
@@ -147,8 +139,8 @@ static void add_truth_of_content(struct ph_cassandra_run *run)
         struct ph_uuid key;
         run->is_early[i] = run->job_count > before;
         for (unsigned j = before; j < run->job_count; j++) {
-            run->is_early[i] = run->is_early[i] && ph_cassandra_job_key(&run->jobs[j], &key) &&
-                               is_of_content(run, content, &key);
+            run->is_early[i] =
+                run->is_early[i] && ph_cassandra_job_key(&run->jobs[j], &key) && ph_uuid_eq(&key, &content);
         }
         run->job_count = run->is_early[i] ? run->job_count : before;
     }
