@@ -138,7 +138,7 @@ void ph_expunge_stale(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
  * the time for which others wait grows with their number. */
 enum { PH_EXPUNGE_CHUNK = 1000 };
 
-/* As ph_message_expunge without asking for rights; COUNT up to PH_EXPUNGE_CHUNK, read side by side. Of an id that has
+/* As ph_message_expunge without asking for rights; COUNT up to PH_EXPUNGE_CHUNK (more: maildrop.c), read side by side. Of an id that has
  * no message it takes away what projections may still say. HAS_LATE: as ph_listing_read said; the repair puts rows into
  * pop3late that do not say so themselves.
  * OUT_FOUND NULL: nobody asks, and a store that is local is spared the reads.

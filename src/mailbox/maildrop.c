@@ -13,7 +13,7 @@
 #include "mailbox/vault.h"
 #include "net/pool.h"
 
-enum { COMING_MS = 60 * 1000 };
+enum { COMING_MS = 60 * 1000, UNNUMBERED_CHUNK = 16 * PH_EXPUNGE_CHUNK };
 
 _Static_assert(sizeof(struct ph_maildrop_entry) == sizeof(struct ph_pop3_entry) &&
                    offsetof(struct ph_maildrop_entry, size) == offsetof(struct ph_pop3_entry, size),
@@ -240,12 +240,21 @@ static void deleted(struct ph_plan *plan, int result, void *ctx)
     finish(deletion, result);
 }
 
+/* Where no deletion gets a number nobody waits for a plan, and no row names all that it takes. But James's counters are updated for each
+ * message, all at once, and more would not find room among the requests. */
+static size_t plan_max(const struct ph_mailboxes *mailboxes)
+{
+    const bool is_counted =
+        mailboxes->uids->has_imap_numbers || mailboxes->is_deferred || ph_db_traits(mailboxes->db)->is_shared;
+    return is_counted ? PH_EXPUNGE_CHUNK : UNNUMBERED_CHUNK;
+}
+
 /* The next ids that are marked, from *AT on, up to a plan's worth. */
 static size_t take_marked(const struct ph_maildrop *drop, const bool *is_deleted, size_t *at,
                           struct ph_uuid *out_ids)
 {
     size_t count = 0;
-    while (*at < drop->count && count < PH_EXPUNGE_CHUNK) {
+    while (*at < drop->count && count < plan_max(drop->mailboxes)) {
         if (is_deleted[*at]) {
             out_ids[count++] = drop->entries[*at].id;
         }
@@ -254,13 +263,25 @@ static size_t take_marked(const struct ph_maildrop *drop, const bool *is_deleted
     return count;
 }
 
+/* In lines of usual length. */
+static void tell_deleted(struct deletion *deletion, const struct ph_uuid *ids)
+{
+    for (size_t at = 0; at < deletion->count; at += PH_EXPUNGE_CHUNK) {
+        const size_t left = deletion->count - at;
+        const struct ph_history_ids some = {ids + at, sizeof ids[0],
+                                            left < PH_EXPUNGE_CHUNK ? left : PH_EXPUNGE_CHUNK};
+        tell(deletion->drop, "deleted", some, &deletion->plan);
+    }
+}
+
 /* All plans but the last are waited for here. */
 static int plan_deletion(struct deletion *deletion, const bool *is_deleted, struct ph_error *err)
 {
     struct ph_maildrop *drop = deletion->drop;
     struct ph_mailboxes *mailboxes = drop->mailboxes;
-    struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
-    size_t at = is_deleted == NULL ? drop->count : 0;
+    struct ph_uuid *ids =
+        ph_alloc((drop->count < plan_max(mailboxes) ? drop->count : plan_max(mailboxes)) * sizeof *ids);
+    size_t at = 0;
     int result = PH_OK;
     for (;;) {
         deletion->count = take_marked(drop, is_deleted, &at, ids);
@@ -277,8 +298,7 @@ static int plan_deletion(struct deletion *deletion, const bool *is_deleted, stru
                 result = ph_listing_expunge_late(mailboxes, &drop->mailbox.id, ids, deletion->count,
                                                  &deletion->plan, err);
             }
-            tell(drop, "deleted", (struct ph_history_ids){ids, sizeof ids[0], deletion->count},
-                 &deletion->plan);
+            tell_deleted(deletion, ids);
         }
         if (result != PH_OK || at == drop->count) {
             break;
@@ -305,7 +325,7 @@ void ph_maildrop_delete(struct ph_maildrop *drop, const bool *is_deleted, void (
     ph_arena_init(&deletion->arena, 16U << 10);
     ph_plan_init(&deletion->plan, &deletion->arena);
     struct ph_error err = {0};
-    int result = plan_deletion(deletion, is_deleted, &err);
+    int result = is_deleted == NULL ? PH_OK : plan_deletion(deletion, is_deleted, &err);
     if (result == PH_OK) {
         ph_node_lock_release_with(&drop->lock, &deletion->plan);
     }

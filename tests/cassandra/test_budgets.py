@@ -150,8 +150,25 @@ def test_retr_of_a_small_message(variant, owner, costs):
         assert cost.conditional == 0
 
 
-@pytest.mark.parametrize("count", [1, 40])
-def test_rounds_of_quit_do_not_grow_with_what_was_deleted(variant, owner, costs, count):
+def test_retr_of_one_message_alone(variant, owner, costs):
+    """Its header is fetched beside its row, and with it the body, unless that is another recipient's too."""
+    other = "other." + owner.user
+    variant.server.user_add(other, owner.password)
+    deliver(owner, SMALL, 1)
+    with smtplib.SMTP(*variant.server.address("smtp"), local_hostname="client.example.org", timeout=60) as smtp:
+        assert smtp.sendmail("sender@example.net", [other, owner.user], SMALL) == {}
+    client = log_in(owner)
+    for number, wanted in ((2, RETR), (1, RETR if variant.is_shared else (2, 1))):
+        with costs.of(times=10) as cost:
+            for _ in range(10):
+                assert b"\r\n".join([*client.retr(number)[1], b""]).endswith(SMALL)
+        assert (int(cost.count), int(cost.rounds)) == wanted, cost.names
+    client.quit()
+
+
+@pytest.mark.parametrize("is_many", [False, True])
+def test_rounds_of_quit_do_not_grow_with_what_was_deleted(variant, owner, costs, is_many):
+    count = 1 if not is_many else 1100 if variant.profile == "lwt-free" and not variant.is_shared else 40
     deliver(owner, SMALL, count)
     client = log_in(owner)
     for number in range(1, count + 1):
