@@ -5,11 +5,12 @@
 
 #include "base/mem.h"
 #include "store/counter.h"
+#include "store/import_state.h"
 #include "store/message_id.h"
 #include "store/pop3_floor.h"
 
 /* What came is given numbers a thousand at a time. A row may be made by a clock that is a day ahead of ours and is found all the
- * same; keys of profile lwt-free are random, and lie behind nearly all. */
+ * same. */
 enum { BATCH_MAX = 1000 };
 static const uint64_t SETTLED_US = (uint64_t)PH_POP3_FLOOR_MS * 1000;
 static const uint64_t AHEAD_US = 86400ULL * 1000 * 1000;
@@ -68,14 +69,22 @@ const struct ph_allotment_row *ph_allot_rows_find(const struct ph_allot_rows *ro
                             : bsearch(&wanted, rows->list, rows->count, sizeof *rows->list, compare_rows);
 }
 
+int ph_allot_compare_coming(const struct ph_allotment_row *left, const struct ph_allotment_row *right)
+{
+    if (left->message.save_date_ms != right->message.save_date_ms) {
+        return left->message.save_date_ms < right->message.save_date_ms ? -1 : 1;
+    }
+    return ph_uuid_compare(&left->message.message_id, &right->message.message_id);
+}
+
 bool ph_allot_is_stray(const struct ph_allotment_row *row, const struct ph_allotment *known, uint64_t now_us)
 {
     if (row->is_mark) {
         return false;
     }
-    return row->uid == 0 ? row->message.uid < ph_allotment_key(known->since_ms * 1000) ||
-                               row->message.uid > ph_allotment_key(now_us + AHEAD_US)
-                         : row->message.modseq > known->modseq + MODSEQS_AHEAD;
+    return row->message.modseq > known->modseq + MODSEQS_AHEAD ||
+           (row->uid == 0 && (row->message.uid < ph_allotment_key(known->since_ms * 1000) ||
+                              row->message.uid > ph_allotment_key(now_us + AHEAD_US)));
 }
 
 bool ph_allot_is_due(const struct ph_allotment_row *mark, uint64_t now_us)
@@ -186,7 +195,7 @@ static int look(struct looking *looking, struct ph_error *err)
         reads[count++] =
             ph_store_allotment_list_of(allot->mailbox, looking->keys, looking->key_count, true, allot->arena);
     }
-    allot->rows = (struct ph_allot_rows){.arena = allot->arena, .new_max = BATCH_MAX};
+    allot->rows = (struct ph_allot_rows){.arena = allot->arena, .new_max = allot->has_strays ? 0 : BATCH_MAX};
     looking->behind = INT64_MAX;
     int result = ph_db_query_each(allot->mailboxes->db, reads, count, NULL, take, looking, err);
     drop_behind_cut(looking);
@@ -202,7 +211,7 @@ struct building {
     struct ph_allotted *list;
     size_t count;
     size_t room;
-    uint64_t first_left; /* mark that is to be counted next time; UINT64_MAX: none */
+    uint64_t first_left; /* key of a row that is left to the next batch; UINT64_MAX: none */
 };
 
 static void add(struct building *building, const struct ph_allotted *one)
@@ -356,19 +365,52 @@ static int drop_doubles(struct building *building, struct ph_error *err)
     return plan.count == 0 ? PH_OK : ph_db_apply(allot->mailboxes->db, &plan, err);
 }
 
-/* What the batch is about, but for the mailbox's own row. */
-static void choose(struct building *building, struct ph_allotment *after, uint64_t now_us)
+static int compare_coming(const void *a, const void *b)
+{
+    return ph_allot_compare_coming(*(const struct ph_allotment_row *const *)a,
+                                   *(const struct ph_allotment_row *const *)b);
+}
+
+/* Mail programs take the highest UIDs for the newest mail. */
+static void choose_new(struct building *building, struct ph_allotment *after)
+{
+    struct ph_allot *allot = building->allot;
+    const struct ph_allotment_row **list =
+        ph_arena_alloc(allot->arena, (allot->rows.count + 1) * sizeof(void *));
+    size_t count = 0;
+    for (size_t i = 0; i < allot->rows.count; i++) {
+        const struct ph_allotment_row *row = list[count] = &allot->rows.list[i];
+        count += !row->is_mark && row->uid == 0 && !row->is_dropped ? 1 : 0;
+    }
+    if (allot->has_strays) {
+        qsort(list, count, sizeof(void *), compare_coming);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t key = list[i]->message.uid;
+        if (i < BATCH_MAX || !allot->has_strays) {
+            add(building,
+                &(struct ph_allotted){.key = key, .uid = (uint32_t)after->uid_next++, .is_new = true});
+        } else {
+            building->first_left = key < building->first_left ? key : building->first_left;
+            allot->has_more = true;
+        }
+    }
+}
+
+static void choose_changed(struct building *building, const struct ph_allotment *after, uint64_t now_us)
 {
     const struct ph_allot_rows *rows = &building->allot->rows;
+    size_t strays = 0; /* as many as were imported, perhaps */
     for (size_t i = 0; i < rows->count; i++) {
         const struct ph_allotment_row *row = &rows->list[i];
         if (row->is_mark && ph_allot_is_due(row, now_us)) {
             count_mark(building, row, after->modseq);
-        } else if (!row->is_mark && row->uid == 0 && !row->is_dropped) {
-            add(building, &(struct ph_allotted){
-                              .key = row->message.uid, .uid = (uint32_t)after->uid_next++, .is_new = true});
-        } else if (!row->is_mark && !row->is_dropped && row->message.modseq > after->modseq + MODSEQS_AHEAD) {
-            add(building, &(struct ph_allotted){.key = row->message.uid, .uid = row->uid});
+        } else if (!row->is_mark && row->uid != 0 && !row->is_dropped &&
+                   row->message.modseq > after->modseq + MODSEQS_AHEAD) {
+            building->allot->has_more |= ++strays > BATCH_MAX;
+            if (strays <= BATCH_MAX) {
+                add(building, &(struct ph_allotted){.key = row->message.uid, .uid = row->uid});
+            }
         }
     }
 }
@@ -390,7 +432,8 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, str
     if (result != PH_OK) {
         return result;
     }
-    choose(&building, &after, now_us);
+    choose_changed(&building, &after, now_us);
+    choose_new(&building, &after);
     uint64_t left_ms = ph_allotment_key_us(building.first_left) / 1000;
     after.since_ms = left_ms < after.since_ms ? left_ms : after.since_ms;
     bool is_first = allot->known->modseq == 0 && allot->rows.count > 0;
@@ -427,6 +470,11 @@ int ph_allot(struct ph_allot *allot, struct ph_error *err)
     }
     if (result == PH_OK && known->modseq == 0) {
         result = begin_numbers(allot, err);
+    }
+    if (result == PH_OK && (known->modseq == 0 || ph_allot_is_outdated(allot->mailboxes, known))) {
+        uint64_t uid = allot->now.uid_next - 1;
+        result = ph_store_import_pass_limit(allot->mailboxes->db, allot->mailbox, &uid, err);
+        allot->now.uid_next = uid + 1;
     }
     allot->now.batch_count = 0;
     allot->has_more = looking.is_cut;

@@ -53,8 +53,11 @@ void ph_allot_rows_sort(struct ph_allot_rows *rows);
 /* NULL: there is none. */
 const struct ph_allotment_row *ph_allot_rows_find(const struct ph_allot_rows *rows, uint64_t key);
 
+/* Which came to the mailbox first, as strcmp says it: of messages whose keys may be random. */
+int ph_allot_compare_coming(const struct ph_allotment_row *left, const struct ph_allotment_row *right);
+
 /* Whether a message is one of profile lwt-free that nobody has given numbers: its key is no time of these days, or its MODSEQ is random. Who finds
- * such reads all of the mailbox, and so does who gives them theirs. */
+ * such reads all of the mailbox, and so does who gives them theirs, in the order of their coming. */
 bool ph_allot_is_stray(const struct ph_allotment_row *row, const struct ph_allotment *known, uint64_t now_us);
 
 /* Up to which key it is looked for what came. */

@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "mailbox/allot.h"
 #include "store/counter.h"
+#include "store/import_state.h"
 #include "store/message_id.h"
 #include "store/old_keys.h"
 
@@ -166,8 +167,12 @@ static int take_numbers(struct ph_rekey *rekey, const struct ph_uuid *mailbox, s
 {
     uint64_t from;
     int result = ph_store_old_keys_own(rekey->db, mailbox, ph_bytes_str(rekey->change), out_own, err);
-    if (result == PH_OK && out_own->uid_next > 1) {
-        result = count_up(rekey, PH_COUNTER_UID, mailbox, out_own->uid_next - 1, 0, &from, err);
+    uint64_t uid = result == PH_OK && out_own->uid_next > 0 ? out_own->uid_next - 1 : 0;
+    if (result == PH_OK && !out_own->is_over) {
+        result = ph_store_import_pass_limit(rekey->db, mailbox, &uid, err);
+    }
+    if (result == PH_OK && uid > 0) {
+        result = count_up(rekey, PH_COUNTER_UID, mailbox, uid, 0, &from, err);
     }
     if (result == PH_OK && out_own->modseq > 0) {
         result = count_up(rekey, PH_COUNTER_MODSEQ, mailbox, out_own->modseq, 0, &from, err);
@@ -246,10 +251,7 @@ static int compare_coming(const void *a, const void *b)
                : left->uid < right->uid ? -1
                                         : left->uid > right->uid;
     }
-    if (left->message.save_date_ms != right->message.save_date_ms) {
-        return left->message.save_date_ms < right->message.save_date_ms ? -1 : 1;
-    }
-    return ph_uuid_compare(&left->message.message_id, &right->message.message_id);
+    return ph_allot_compare_coming(left, right);
 }
 
 /* ---- Some messages, side by side ---- */

@@ -15,9 +15,11 @@
 #include "mailbox/views.h"
 #include "net/pool.h"
 #include "store/counter.h"
+#include "store/import_state.h"
 
 enum {
     TRIES_MAX = 12,
+    IN_VAIN_MAX = 3,
     CHANGES_MAX = 5000, /* more are not read one by one */
     PAUSE_DOUBLINGS = 6,
 };
@@ -37,6 +39,7 @@ struct looking {
     struct ph_allotment known;
     struct ph_allot_rows rows; /* messages without a UID, and marks */
     bool has_last_everywhere;
+    size_t random_count;        /* of strays that have a UID, and a random MODSEQ */
     bool has_strays;            /* ph_allot_is_stray; only who reads all finds them */
     bool is_behind;             /* the mailbox's own row is older than what was read beside it */
     uint64_t counter;           /* the list has all up to this MODSEQ */
@@ -135,6 +138,7 @@ static int load_one(const struct ph_allotment_row *row, void *ctx, struct ph_err
     if ((uid == 0 || row->uid != 0) &&
         ph_allot_is_stray(row, &looking->known, ph_real_us(looking->mailboxes->clock))) {
         looking->has_strays = true;
+        looking->random_count += row->uid != 0 ? 1 : 0;
     } else {
         compare_with_own(looking, row);
     }
@@ -175,8 +179,10 @@ static int load_all(struct looking *looking, struct ph_error *err)
 {
     ph_view_list_unref(&looking->list);
     looking->list = ph_view_list_new();
+    ph_arena_reset(&looking->arena); /* strays have it read once for each batch */
     looking->has_last_everywhere = false;
     looking->has_strays = false;
+    looking->random_count = 0;
     int result = look_before(looking, true, err);
     const struct ph_list_reading all = {.mailbox = &looking->view->mailbox,
                                         .floor = looking->floor,
@@ -382,7 +388,9 @@ static int find_former_numbers(struct looking *looking, struct ph_error *err)
     uint32_t count = ph_view_list_count(looking->list);
     uint32_t last = count > 0 ? ph_view_list_at(looking->list, count - 1)->uid : 0;
     looking->former_uid = last > looking->former_uid ? last : looking->former_uid;
-    return result;
+    return result == PH_OK ? ph_store_import_pass_limit(looking->mailboxes->db, &looking->view->mailbox,
+                                                        &looking->former_uid, err)
+                           : result;
 }
 
 /* Nobody can give numbers now: flags and deletions show all the same, and what came has to wait. */
@@ -514,7 +522,9 @@ static int look(struct looking *looking, bool is_new, struct ph_error *err)
 {
     enum outcome outcome = HAS_MORE;
     unsigned tries = 0;
+    unsigned in_vain = 0;
     while (outcome != SETTLED) {
+        const size_t random_before = looking->random_count;
         int result = look_once(looking, is_new, err);
         if (result == PH_ELIMIT && !is_new) {
             is_new = true;
@@ -522,6 +532,12 @@ static int look(struct looking *looking, bool is_new, struct ph_error *err)
         }
         if (result != PH_OK) {
             return result;
+        }
+        /* Rows that were imported or copied in the last minute have times that lie ahead, and no batch prevails yet. */
+        in_vain += is_new && random_before > 0 && looking->random_count >= random_before ? 1 : 0;
+        if (in_vain == IN_VAIN_MAX) {
+            return ph_fail(err, PH_EUNAVAILABLE,
+                           "the mailbox is on its way to another profile: try again in a minute");
         }
         outcome = looking->is_behind ? IS_BEHIND : settle(looking);
         is_new = outcome == HAS_MORE && looking->has_strays;
@@ -552,6 +568,7 @@ static void take_list(struct ph_view *view, struct looking *looking)
     looking->list = NULL;
     view->counter = known->modseq;
     view->is_settled = !looking->has_strays && !looking->is_behind;
+    view->has_strays = looking->has_strays;
     view->since_ms = looking->since_ms;
     view->passed_ms = looking->passed_ms;
     view->floor_us = looking->floor_us;
@@ -567,6 +584,7 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
                           const struct ph_mailbox_row *path, struct ph_error *err)
 {
     bool was_ready = view->state == PH_VIEW_READY;
+    bool reads_all = !was_ready || view->has_strays;
     struct looking *looking = ph_zalloc(sizeof *looking);
     *looking = (struct looking){.mailboxes = mailboxes,
                                 .view = view,
@@ -582,7 +600,7 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
     view->is_doubtful = false;
     view->has_nodes = true;
     pthread_mutex_unlock(&view->lock);
-    int result = look(looking, !was_ready, err);
+    int result = look(looking, reads_all, err);
     if (result == PH_OK && looking->path != NULL) {
         result = ph_fail(err, PH_ENOTFOUND, "the name was not confirmed");
     }

@@ -71,6 +71,7 @@ struct ph_view {
     uint64_t since_ms;        /* all older rows have their numbers, */
     uint64_t passed_ms;       /* and these */
     uint64_t floor_us;        /* monotonic: when it was asked from where rows are read */
+    bool has_strays;          /* mailbox/allot.h: some are left without numbers */
     bool has_last_everywhere; /* every datacenter has the batch that made the counter */
 };
 

@@ -23,6 +23,15 @@ int ph_store_import_get(struct ph_db *db, const struct ph_uuid *mailbox_id, stru
     return result;
 }
 
+int ph_store_import_pass_limit(struct ph_db *db, const struct ph_uuid *mailbox_id, uint64_t *uid,
+                               struct ph_error *err)
+{
+    struct ph_import_state state = {0};
+    int result = ph_store_import_get(db, mailbox_id, &state, err);
+    *uid = state.uid_limit > *uid ? state.uid_limit : *uid;
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
 struct ph_value *ph_store_import_put(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                      const struct ph_import_state *state)
 {

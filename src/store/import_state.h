@@ -24,6 +24,9 @@ struct ph_import_state {
 /* PH_ENOTFOUND: this mailbox has UIDs of its own. */
 int ph_store_import_get(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_import_state *out_state,
                         struct ph_error *err) PH_MUST_USE;
+/* Raises *UID to the limit, if there is one: of what is imported under profile lwt-free no counter knows. */
+int ph_store_import_pass_limit(struct ph_db *db, const struct ph_uuid *mailbox_id, uint64_t *uid,
+                               struct ph_error *err) PH_MUST_USE;
 /* The limit's value is for whoever knows it only when the plan runs. */
 struct ph_value *ph_store_import_put(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                      const struct ph_import_state *state);

@@ -6,13 +6,14 @@
 
 enum { LISTED = 20, SWITCHED = LISTED + 2 };
 
-int ph_store_old_keys_mailboxes(struct ph_db *db, int64_t after,
+int ph_store_old_keys_mailboxes(struct ph_db *db, bool are_imported, int64_t after,
                                 int (*each)(int64_t token, const struct ph_uuid *mailbox, void *ctx,
                                             struct ph_error *err),
                                 void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result = ph_db_query(db, &rows, err, PH_STMT_OLD_KEYS_MAILBOXES, ph_i64(after));
+    int result = ph_db_query(
+        db, &rows, err, are_imported ? PH_STMT_OLD_KEYS_IMPORTS : PH_STMT_OLD_KEYS_MAILBOXES, ph_i64(after));
     if (result != PH_OK) {
         return result;
     }
@@ -21,7 +22,7 @@ int ph_store_old_keys_mailboxes(struct ph_db *db, int64_t after,
         struct ph_uuid mailbox;
         result = ph_row_i64(rows, 0, &token) && ph_row_uuid(rows, 1, &mailbox)
                      ? each(token, &mailbox, ctx, err)
-                     : ph_fail(err, PH_ECORRUPT, "messageIdTable: a row without mailboxId");
+                     : ph_fail(err, PH_ECORRUPT, "a row without mailboxId");
         if (result != PH_OK) {
             break;
         }

@@ -11,8 +11,8 @@
 
 #define PH_OLD_KEYS_FROM (UINT64_C(1) << 32)
 
-/* Every mailbox that has rows of any kind in messageIdTable, from behind a token on; see store/walk.h. */
-int ph_store_old_keys_mailboxes(struct ph_db *db, int64_t after,
+/* Every mailbox that has rows of any kind in messageIdTable, or with ARE_IMPORTED one in imports, from behind a token on; see store/walk.h. */
+int ph_store_old_keys_mailboxes(struct ph_db *db, bool are_imported, int64_t after,
                                 int (*each)(int64_t token, const struct ph_uuid *mailbox, void *ctx,
                                             struct ph_error *err),
                                 void *ctx, struct ph_error *err) PH_MUST_USE;

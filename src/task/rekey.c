@@ -16,8 +16,8 @@
 
 enum { THREADS = 8, GROUP = 64 };
 
-enum pass { PASS_MAILBOXES, PASS_MESSAGES };
-static const char *const pass_names[] = {"mailboxes", "messages", NULL};
+enum pass { PASS_MAILBOXES, PASS_MESSAGES, PASS_IMPORTS };
+static const char *const pass_names[] = {"mailboxes", "messages", "imports", NULL};
 
 struct running {
     const struct ph_rekey_options *options;
@@ -32,7 +32,7 @@ struct running {
 static int tell(void *ctx, struct ph_error *err)
 {
     struct running *running = ctx;
-    running->counts->is_second = running->walk.pass == PASS_MESSAGES;
+    running->counts->is_second = running->walk.pass != PASS_MAILBOXES;
     running->counts->part = ph_walk_part(running->token);
     return running->options->went_on == NULL
                ? PH_OK
@@ -121,6 +121,19 @@ static int each_message(const struct ph_metadata_row *row, void *ctx, struct ph_
     return result == PH_OK ? ph_long_walk_pace(&running->walk, 1, err) : result;
 }
 
+/* ---- Mailboxes that were imported empty: they have no row, and a UIDNEXT ---- */
+
+static int each_import(int64_t token, const struct ph_uuid *mailbox, void *ctx, struct ph_error *err)
+{
+    struct running *running = ctx;
+    running->token = token;
+    int result = ph_rekey_numbers(running->rekey, mailbox, err);
+    if (result == PH_OK && ph_long_walk_wants_save(&running->walk)) {
+        result = ph_long_walk_save(&running->walk, token, err);
+    }
+    return result == PH_OK ? ph_long_walk_pace(&running->walk, 1, err) : result;
+}
+
 /* ---- All ---- */
 
 static int run_pass(void *ctx, struct ph_error *err)
@@ -133,7 +146,10 @@ static int run_pass(void *ctx, struct ph_error *err)
         return ph_store_metadata_walk(running->options->db, PH_METADATA_TRUTH,
                                       ph_bytes_of(&from, sizeof from), each_message, running, err);
     }
-    int result = ph_store_old_keys_mailboxes(running->options->db, from, each_mailbox, running, err);
+    if (running->walk.pass == PASS_IMPORTS) {
+        return ph_store_old_keys_mailboxes(running->options->db, true, from, each_import, running, err);
+    }
+    int result = ph_store_old_keys_mailboxes(running->options->db, false, from, each_mailbox, running, err);
     return result == PH_OK && running->group_count > 0 ? run_group(running, err) : result;
 }
 

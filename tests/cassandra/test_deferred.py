@@ -228,11 +228,15 @@ def test_numbers_of_profile_lwt_do_not_fall_while_none_can_be_given(former, sess
 
 
 @pytest.mark.parametrize("former", ["lwt-free"], indirect=True)
-def test_thousands_that_had_random_uids_get_others(former):
+def test_thousands_that_had_random_uids_get_others_in_the_order_of_their_coming(former):
     account, go_over = former
-    account.deliver(*[SMALL] * 1300)
+    account.deliver(*[b"Subject: %d\r\n\r\nA line.\r\n" % uid for uid in range(6, 1306)])
     go_over()
-    assert uids(account) == list(range(1, 1306))
+    account.deliver(b"Subject: 1306\r\n\r\nA line.\r\n")
+    assert uids(account) == list(range(1, 1307))
+    with look(account) as client:
+        client.command(b"FETCH 6:* (ENVELOPE)")
+        assert [int(items[b"ENVELOPE"][1]) for _, items in client.fetched] == list(range(6, 1307))
 
 
 def test_what_came_under_lwt_free_is_found_when_deferred_is_back(make_keyspace):

@@ -2,6 +2,7 @@
 """A keyspace gets another profile: what clients see before, on the way and behind it. What profile deferred makes of mail that it finds is in
 test_deferred.py."""
 
+import collections
 import contextlib
 import copy
 import itertools
@@ -459,6 +460,41 @@ def test_random_uids_become_real_ones(moving, session):
     assert all(0 < row[1] <= now.highest < OLD_KEYS for row in now.messages.values())
     assert account.uidl() == uidl
     assert old_keys(session, one.keyspace) == (0, 0)
+
+
+def imported(server, maildir, uids):
+    """An account that came from Dovecot, with UIDVALIDITY 1234 and UIDNEXT 2000."""
+    account = new_account(server, maildir.name)
+    for folder in ("cur", "new", "tmp"):
+        (maildir / folder).mkdir(parents=True)
+    for uid in uids:
+        (maildir / "cur" / f"{uid}.host:2,S").write_bytes(message(uid))
+    (maildir / "dovecot-uidlist").write_text("3 V1234 N2000\n" + "".join(f"{uid} :{uid}.host\n" for uid in uids))
+    server.cli("import", account.user, str(maildir), timeout=300)
+    return account
+
+
+def test_uids_that_were_imported_into_lwt_free_are_not_given_again(moving, tmp_path):
+    """Both ways in one test: what was just imported has to wait for a minute."""
+    ways = []
+    for profile, uids in (("deferred", range(1, 1101)), ("lwt", [1, 2, 7])):
+        one = moving("lwt-free")
+        full = imported(one.server, tmp_path / profile / "full", uids)
+        full.deliver(message(2000))
+        ways.append((one, profile, full, uids, imported(one.server, tmp_path / profile / "empty", [])))
+    for one, profile, full, uids, empty in ways:
+        one.configure(profile)
+        one.server.config["listeners"] = one.server.standard_listeners()
+        one.go_over(profile)
+        assert seen(empty).uid_next == 2000
+        empty.deliver(message(2000))
+        for account, kept in ((full, uids), (empty, [])):
+            account.deliver(message(2001))
+            now = seen(account)
+            assert (now.validity, sorted(now.messages)) == (1234, [*kept, 2000, 2001])
+            assert all(row[3].endswith(message(uid)) for uid, row in now.messages.items())
+            batches = collections.Counter(now.messages[uid][1] for uid in kept)
+            assert all(count <= 1000 and modseq <= now.highest < 200 for modseq, count in batches.items())
 
 
 class User(threading.Thread):
