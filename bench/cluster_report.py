@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The results of bench/cluster as text, and as tables and plots in docs/performance.md between its markers."""
 
+import statistics
+
 import report
 from report import markdown, number
 
@@ -20,6 +22,24 @@ def profiles_of(results):
 
 def rate(result):
     return result["done"] / result["seconds"]
+
+
+def middle(rounds):
+    """The round of the median rate."""
+    return sorted(rounds, key=rate)[(len(rounds) - 1) // 2]
+
+
+def spread(values, digits):
+    return report.spread((min(values), statistics.median(values), max(values)), digits) if values[1:] else number(values[0], digits)
+
+
+def times_as_much(figure, rounds, others):
+    """Round by round."""
+    return spread([figure(one) / max(figure(other), 0.01) for one, other in zip(rounds, others)], 1)
+
+
+def p50(result):
+    return result["steps"]["deliver"]["p50_ms"]
 
 
 def mission_table(results):
@@ -54,21 +74,23 @@ def saturation_table(results):
             "Cassandra CPU ms a mail", "Posthouse CPU ms a mail"]  # fmt: skip
     rows = []
     for delay, profile, one in profiles_of(results):
-        sent = one["saturation"]
+        rounds = one["saturation"]
+        sent = middle(rounds)
         times = sent["steps"]["deliver"]
         lwt = results["delays"][delay].get("lwt", {}).get("saturation")
         is_free = profile != "lwt" and lwt is not None
         rows.append([f"{delay} ms, `{profile}`", number(rate(sent), 0),
-                     number(rate(sent) / max(rate(lwt), 0.01), 1) if is_free else "-",
-                     f"{TIMES[delay]}" if is_free and delay in TIMES else "-", str(sent["refused"]), number(times["p50_ms"], 1),
-                     number(times["p99_ms"], 1), number(lwt["steps"]["deliver"]["p50_ms"] / times["p50_ms"], 1) if is_free else "-",
+                     times_as_much(rate, rounds, lwt) if is_free else "-",
+                     f"{TIMES[delay]}" if is_free and delay in TIMES else "-",
+                     str(sum(each["refused"] for each in rounds)), number(times["p50_ms"], 1),
+                     number(times["p99_ms"], 1), times_as_much(p50, lwt, rounds) if is_free else "-",
                      number(sent["cassandra_cpu_ms"], 2), number(sent["posthouse_cpu_ms"], 3)])  # fmt: skip
     return markdown(head, rows)
 
 
 def beside_james(results):
     """Sentences on profile deferred against the rows that James wants, where both ran."""
-    return [f"With {delay} ms, `deferred` takes {rate(one['deferred']['saturation']) / rate(one['lwt-free+james']['saturation']):.1f} "
+    return [f"With {delay} ms, `deferred` takes {times_as_much(rate, one['deferred']['saturation'], one['lwt-free+james']['saturation'])} "
             f"times as many as `lwt-free+james`; {TIMES_JAMES} are wanted."
             for delay, one in results["delays"].items() if {"deferred", "lwt-free+james"} <= set(one)]  # fmt: skip
 
@@ -97,9 +119,9 @@ def alone_table(results):
     head = ["one node of each, warm", "a second", "Posthouse CPU ms", "wanted at most", "Cassandra CPU ms", "wanted at most"]
     rows = []
     for key, title, wanted in (("delivery", "delivery of 2 KB", DELIVERY_MS), ("session", "STAT, LIST, UIDL, one RETR", SESSION_MS)):
-        one = results["alone"][key]
-        rows.append([title, number(rate(one), 0), number(one["posthouse_cpu_ms"], 3), str(wanted[0]),
-                     number(one["cassandra_cpu_ms"], 2), str(wanted[1])])  # fmt: skip
+        rounds = results["alone"][key]
+        rows.append([title, number(rate(middle(rounds)), 0), spread([one["posthouse_cpu_ms"] for one in rounds], 3), str(wanted[0]),
+                     spread([one["cassandra_cpu_ms"] for one in rounds], 2), str(wanted[1])])  # fmt: skip
     return markdown(head, rows)
 
 
@@ -139,7 +161,7 @@ def plot(results, path):
     figure, (left, right) = pyplot.subplots(1, 2, figsize=(9, 3.6))
     found = profiles_of(results)
     names = [f"{delay} ms\n{profile}" for delay, profile, _ in found]
-    left.bar(names, [rate(one["saturation"]) for _, _, one in found], color=[colours[profile] for _, profile, _ in found])
+    left.bar(names, [rate(middle(one["saturation"])) for _, _, one in found], color=[colours[profile] for _, profile, _ in found])
     left.set_ylabel("mails a second at saturation")
     for place, (_, profile, one) in enumerate(found):
         times = one["mission"]["steps"]["deliver"]["steps"]["deliver"]
@@ -161,7 +183,7 @@ def circumstances(results):
     if results["delays"]:
         about += (f" Heaps of {options['heap']} MiB. Two datacenters of {options['nodes']} Cassandra and {options['posthouse']} Posthouse nodes; "
                   f"{options['rate']} mails of 2 KB a second offered for {options['seconds']} s by "
-                  f"{options.get('offering', options['connections'])} connections, then {options['saturation']} s as fast as "
+                  f"{options['offering']} connections, then {options['rounds']} rounds of {options['saturation']} s as fast as "
                   f"they go by {options['connections']}.")  # fmt: skip
         if options["lwt_seconds"] != options["seconds"]:
             about += f" Profile `lwt` had the fixed rate for {options['lwt_seconds']} s."

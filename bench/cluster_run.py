@@ -2,6 +2,7 @@
 """What bench/cluster does with a cluster: Posthouse nodes in its datacenters, one profile after the other, the same work."""
 
 import collections
+import contextlib
 import dataclasses
 import json
 import re
@@ -18,6 +19,7 @@ MESSAGE_BYTES = 2048
 START_SECONDS = 120
 REMOVAL_SECONDS = 900
 SETUP_ATTEMPTS = 20
+QUIET_SECONDS, QUIET_CPU = 30, 0.5  # at most so long, until all nodes together take less of a processor
 STATS = 200  # sessions, to see how long STAT takes
 MAILDROP = 5000  # messages that one session deletes
 FLOOR_SECONDS, FLOOR_DELETIONS = 140, 1000
@@ -229,11 +231,6 @@ class Trial:
         self.await_removals()
         return {"steps": steps, **compare(accepted, found)}
 
-    def saturation(self, seconds, connections):
-        result = self.deliver(seconds=seconds, connections=connections)
-        self.empty()
-        return result
-
 
 def compare(accepted_path, found_path):
     """Was each message that was accepted found exactly once?"""
@@ -247,20 +244,32 @@ def compare(accepted_path, found_path):
     }
 
 
+def await_quiet(cluster):
+    """What a load leaves to do (compactions, hints, Java's compiler) is not to be counted against the next."""
+    for _ in range(QUIET_SECONDS):
+        before = cluster.cpu_seconds()
+        time.sleep(1)
+        if cluster.cpu_seconds() - before < QUIET_CPU:
+            return
+
+
 def run_profiles(cluster, options, directory, release):
-    """{profile: results} on a cluster that runs. Profile lwt is last: Cassandra goes on with its rounds of Paxos long after it."""
-    results = {}
-    for profile in sorted(options.profiles, key=lambda name: name == "lwt"):
-        seconds = options.lwt_seconds if profile == "lwt" else options.seconds
-        before = cluster.paxos_writes()
-        with Trial(cluster, profile, options.posthouse, directory, release) as trial:
-            trial.warm_up(max(1, options.warm_up // (3 if results else 1)))
-            results[profile] = {
-                "mission": trial.mission(options.rate, seconds, options.offering),
-                "saturation": trial.saturation(options.saturation, options.connections),
-            }
-        results[profile]["paxos_writes"] = cluster.paxos_writes() - before
-        results[profile]["cassandra_mib"] = cluster.memory_mib()
+    """{profile: results} on a cluster that runs. Profile lwt has the fixed rate last: Cassandra goes on with its rounds of Paxos
+    long after it. Saturation is in rounds, each profile in turn: Java gets several times as fast within a run."""
+    results, trials = {}, []
+    with contextlib.ExitStack() as stack:
+        for profile in sorted(options.profiles, key=lambda name: name == "lwt"):
+            seconds = options.lwt_seconds if profile == "lwt" else options.seconds
+            before = cluster.paxos_writes()
+            trials.append(stack.enter_context(Trial(cluster, profile, options.posthouse, directory, release)))
+            trials[-1].warm_up(max(1, options.warm_up // (3 if results else 1)))
+            results[profile] = {"mission": trials[-1].mission(options.rate, seconds, options.offering), "saturation": []}
+            results[profile]["paxos_writes"] = cluster.paxos_writes() - before
+            results[profile]["cassandra_mib"] = cluster.memory_mib()
+        for number in range(options.rounds):
+            for trial in trials[::-1] if number % 2 else trials:
+                await_quiet(cluster)
+                results[trial.profile]["saturation"].append(trial.deliver(seconds=options.saturation, connections=options.connections))
     return {profile: results[profile] for profile in options.profiles}
 
 
@@ -272,10 +281,12 @@ def run_alone(cluster, options, directory, release):
             trial.deliver(count=count, connections=20)
             trial.sessions("session", count=count, connections=20)
             trial.empty()
-        delivery = trial.deliver(count=count, connections=20)
-        session = trial.sessions("session", count=count, connections=20)
+        await_quiet(cluster)
+        found = {"delivery": [trial.deliver(count=count, connections=20)], "session": []}
+        for _ in range(options.rounds):
+            await_quiet(cluster)
+            found["session"].append(trial.sessions("session", count=count, connections=20))
         trial.empty()
-        found = {"delivery": delivery, "session": session}
         if options.deletions:
             found["deletions"] = deletions(trial, options.deletions)
         return found
