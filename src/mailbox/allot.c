@@ -211,6 +211,7 @@ struct building {
     struct ph_allotted *list;
     size_t count;
     size_t room;
+    bool has_left_new;   /* then no mark is counted: it may be all that leads to one of them */
     uint64_t first_left; /* key of a row that is left to the next batch; UINT64_MAX: none */
 };
 
@@ -257,7 +258,7 @@ static void count_mark(struct building *building, const struct ph_allotment_row 
     struct ph_allotted *named;
     size_t count = ph_allotted_decode(mark->changes, allot->arena, &named);
     const bool was_over = was_due(building->looking, mark);
-    if (!was_over || !is_covered(building->looking, named, count)) {
+    if (!was_over || building->has_left_new || !is_covered(building->looking, named, count)) {
         uint64_t key = mark->message.uid;
         building->first_left = key < building->first_left ? key : building->first_left;
         /* What ended just now is left to the next look, which reads from the floor on. */
@@ -392,7 +393,7 @@ static void choose_new(struct building *building, struct ph_allotment *after)
                 &(struct ph_allotted){.key = key, .uid = (uint32_t)after->uid_next++, .is_new = true});
         } else {
             building->first_left = key < building->first_left ? key : building->first_left;
-            allot->has_more = true;
+            allot->has_more = building->has_left_new = true;
         }
     }
 }
@@ -432,8 +433,8 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, str
     if (result != PH_OK) {
         return result;
     }
-    choose_changed(&building, &after, now_us);
     choose_new(&building, &after);
+    choose_changed(&building, &after, now_us);
     uint64_t left_ms = ph_allotment_key_us(building.first_left) / 1000;
     after.since_ms = left_ms < after.since_ms ? left_ms : after.since_ms;
     bool is_first = allot->known->modseq == 0 && allot->rows.count > 0;

@@ -17,6 +17,7 @@
 #include "base/mem.h"
 #include "mailbox/uid_policy.h"
 #include "store/allotment.h"
+#include "store/counter.h"
 #include "store/pop3_floor.h"
 
 enum { RANDOM_MASK = 0xFFF, TRIES_MAX = 32 };
@@ -86,9 +87,13 @@ static int reserve(struct ph_uid_policy *policy, struct ph_plan *plan, const str
         struct ph_allotment *before = ph_arena_zalloc(&arena, sizeof *before);
         result = ph_store_allotment_get(uids->db, mailbox, &arena, before, err);
         uint64_t given = result != PH_OK || before->modseq == 0 ? 0 : before->uid_next - 1;
+        uint64_t modseq = before->modseq;
+        if (result == PH_OK && modseq == 0) { /* it may be of profile lwt, and not looked at since */
+            result = ph_store_counters_get(uids->db, mailbox, &given, &modseq, err);
+        }
         if (result == PH_OK && given <= old_limit && given < limit) {
             struct ph_allotment after = *before;
-            after.modseq = before->modseq == 0 ? 2 : before->modseq + 1;
+            after.modseq = modseq == 0 ? 2 : modseq + 1;
             after.uid_next = limit + 1;
             after.made_ms = ph_real_us(uids->clock) / 1000;
             struct ph_plan batch;

@@ -138,6 +138,7 @@ static int load_one(const struct ph_allotment_row *row, void *ctx, struct ph_err
     if ((uid == 0 || row->uid != 0) &&
         ph_allot_is_stray(row, &looking->known, ph_real_us(looking->mailboxes->clock))) {
         looking->has_strays = true;
+        looking->passed_ms = 0;
         looking->random_count += row->uid != 0 ? 1 : 0;
     } else {
         compare_with_own(looking, row);
@@ -518,6 +519,13 @@ static void pause_after(unsigned tries)
     ph_pool_blocking_end();
 }
 
+/* A client that was shown such a MODSEQ would take no later one for news. */
+static int fail_random(struct ph_error *err)
+{
+    return ph_fail(err, PH_EUNAVAILABLE,
+                   "the mailbox is on its way to another profile: try again in a minute");
+}
+
 static int look(struct looking *looking, bool is_new, struct ph_error *err)
 {
     enum outcome outcome = HAS_MORE;
@@ -534,17 +542,19 @@ static int look(struct looking *looking, bool is_new, struct ph_error *err)
             return result;
         }
         /* Rows that were imported or copied in the last minute have times that lie ahead, and no batch prevails yet. */
-        in_vain += is_new && random_before > 0 && looking->random_count >= random_before ? 1 : 0;
+        in_vain += outcome == HAS_MORE && random_before > 0 && looking->random_count >= random_before ? 1 : 0;
         if (in_vain == IN_VAIN_MAX) {
-            return ph_fail(err, PH_EUNAVAILABLE,
-                           "the mailbox is on its way to another profile: try again in a minute");
+            return fail_random(err);
         }
         outcome = looking->is_behind ? IS_BEHIND : settle(looking);
-        is_new = outcome == HAS_MORE && looking->has_strays;
+        is_new = looking->has_strays;
         looking->counter = looking->known.modseq;
         looking->since_ms = looking->known.since_ms;
         /* The second: others do it all the time, and the next look goes on. */
         if (outcome == HAS_TO_WAIT || (outcome >= IS_BEHIND && ++tries == TRIES_MAX)) {
+            if (looking->random_count > 0) {
+                return fail_random(err);
+            }
             result = looking->known.modseq == 0 ? find_former_numbers(looking, err) : PH_OK;
             return result == PH_OK ? show_without_numbers(looking, err) : result;
         }

@@ -302,7 +302,7 @@ int ph_views_get_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_r
     struct ph_view *view = ph_views_take(mailboxes->views, &path->id, true);
     pthread_mutex_lock(&view->lock);
     wait_loaded(view);
-    int result = view->state == PH_VIEW_READY && !view->is_deleted
+    int result = view->state == PH_VIEW_READY && !view->is_deleted && !view->has_strays
                      ? load_deferred(mailboxes, view, path, err)
                      : ph_fail(err, PH_ENOTFOUND, "nobody had the mailbox open lately");
     pthread_mutex_unlock(&view->lock);

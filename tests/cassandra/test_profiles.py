@@ -497,6 +497,19 @@ def test_uids_that_were_imported_into_lwt_free_are_not_given_again(moving, tmp_p
             assert all(count <= 1000 and modseq <= now.highest < 200 for modseq, count in batches.items())
 
 
+def test_a_second_import_before_the_first_look_takes_no_uid_that_lwt_gave(moving, tmp_path):
+    one = moving("lwt")
+    account = imported(one.server, tmp_path / "twice", [1, 2])
+    account.deliver(message(2000), message(2001))
+    one.go_over("deferred")
+    (tmp_path / "twice" / "cur" / "late.host:2,S").write_bytes(message(2002))
+    (tmp_path / "twice" / "dovecot-uidlist").write_text("3 V1234 N2001\n1 :1.host\n2 :2.host\n2000 :late.host\n")
+    one.server.cli("import", account.user, str(tmp_path / "twice"))
+    now = seen(account)
+    assert sorted(now.messages) == [1, 2, 2000, 2001, 2002]
+    assert all(row[3].endswith(message(uid)) and row[1] <= now.highest for uid, row in now.messages.items())
+
+
 class User(threading.Thread):
     """Uses an account by all protocols, and knows what it must hold."""
 
