@@ -93,7 +93,7 @@ static enum ph_io read_some(struct ph_conn *conn, uint8_t *at, size_t *out_got)
             result = recv(conn->pollable.fd, at, PH_CONN_READ_BYTES, MSG_DONTWAIT);
         } while (result < 0 && errno == EINTR);
         /* A unix socket stops short at descriptors that are passed, too. */
-        conn->is_drained = result < PH_CONN_READ_BYTES && conn->listener->socket.unix_path == NULL;
+        conn->is_drained = result < PH_CONN_READ_BYTES && conn->listener->local.family == PH_ADDRESS_IP;
         if (result < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
             conn->wants_output_event = false;
             return PH_IO_AGAIN;

@@ -98,7 +98,9 @@ struct ph_conn {
     _Atomic uint64_t deadline_ms; /* monotonic; 0: none */
     atomic_uchar close_request;   /* 0, PH_CLOSE_AT_REST, or 1 + enum ph_close_reason */
     atomic_bool has_tls;          /* for others than the owner, who looks at ssl */
-    uint8_t next_action;          /* enum ph_conn_next */
+    unsigned
+        tick_ms; /* here, so that the bits below, which are read as a word, share none with those above */
+    uint8_t next_action; /* enum ph_conn_next */
     uint8_t close_reason;
     bool is_drained : 1;         /* the socket gave less than it was asked for, and no event has come since */
     bool has_mark : 1;           /* in its input, at which a read stops short: the end, or urgent data */
@@ -109,8 +111,7 @@ struct ph_conn {
     bool is_read_blocked_on_output : 1;
     bool is_at_end : 1; /* the peer sends no more */
     bool expects_wakes : 1;
-    bool was_woken : 1; /* since it was taken over */
-    unsigned tick_ms;
+    bool was_woken : 1;          /* since it was taken over */
     uint32_t since_s;            /* monotonic */
     _Atomic uint64_t tick_at_ms; /* when to wake it, while it is idle; 0: never */
     struct ph_waker *waker;      /* NULL: nobody wakes it */
