@@ -98,8 +98,8 @@ struct ph_conn {
     _Atomic uint64_t deadline_ms; /* monotonic; 0: none */
     atomic_uchar close_request;   /* 0, PH_CLOSE_AT_REST, or 1 + enum ph_close_reason */
     atomic_bool has_tls;          /* for others than the owner, who looks at ssl */
-    unsigned
-        tick_ms; /* here, so that the bits below, which are read as a word, share none with those above */
+    /* Here, so that the bits below, which are read as a word, share none with the atomics above. */
+    unsigned tick_ms;
     uint8_t next_action; /* enum ph_conn_next */
     uint8_t close_reason;
     bool is_drained : 1;         /* the socket gave less than it was asked for, and no event has come since */
