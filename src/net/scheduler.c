@@ -8,7 +8,7 @@
  *   sentry    it naps, and looks whether something has waited too long; then it is awake. There is one at most
  *   spare     it sleeps until it is called
  *
- * Whenever something could wait unseen (nobody polls, or the queue is not empty) and another thread may be awake, there is a sentry: see cover().
+ * Nothing waits unseen: who polls is rung for the queue, and where nobody does and another thread may be awake there is a sentry (cover()).
  * While there is one, who finds nothing to do becomes a spare, unless he is the last. In quiet times there is none, and no timer: two threads poll.
  *
  * The kernel knows a pollable by its descriptor, not by its address: an event may be taken out while its connection ends. It is then
@@ -208,6 +208,7 @@ void ph_scheduler_give_back(struct ph_scheduler *s, struct ph_pollable *pollable
 void ph_scheduler_signal(struct ph_scheduler *s, struct ph_pollable *pollable, uint32_t event)
 {
     pthread_mutex_lock(&s->lock);
+    assert((pollable->events & event & PH_EVENT_RESUME) == 0); /* once a park */
     unlock_and_wake(s, note(s, pollable, event) ? ring(s) : (struct calls){0});
 }
 
