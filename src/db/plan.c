@@ -31,6 +31,7 @@ struct ph_plan_entry *ph_plan_add_values(struct ph_plan *plan, enum ph_plan_stag
     entry->stage = stage;
     entry->required = required;
     entry->param_count = param_count;
+    entry->behind_us = 0;
     for (unsigned i = 0; i < param_count; i++) {
         entry->params[i] = copy_value(plan->arena, &params[i]);
     }
@@ -50,6 +51,13 @@ void ph_plan_join(struct ph_plan *plan, struct ph_plan *more)
     plan->stages |= more->stages;
     plan->has_requirements = plan->has_requirements || more->has_requirements;
     ph_plan_init(more, more->arena);
+}
+
+void ph_plan_date_behind(struct ph_plan_entry *first, uint64_t written_us)
+{
+    for (struct ph_plan_entry *entry = first; entry != NULL; entry = entry->next) {
+        entry->behind_us = entry->behind_us > written_us ? entry->behind_us : written_us;
+    }
 }
 
 void ph_plan_expire(struct ph_plan *plan, uint64_t at_us)

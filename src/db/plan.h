@@ -46,6 +46,7 @@ struct ph_plan_entry {
     enum ph_plan_stage stage;
     int required; /* 0, or the class to fail with if the statement changes no row */
     unsigned param_count;
+    uint64_t behind_us; /* see ph_plan_date_behind */
     struct ph_value params[];
 };
 
@@ -69,6 +70,7 @@ struct ph_plan {
     unsigned stages; /* bit N: some entry is of stage N */
     bool has_requirements;
     uint64_t expires_us;   /* real time; 0: never. See ph_plan_expire */
+    uint64_t time_us;      /* of what it writes, where timestamps decide; 0: set when it is submitted */
     struct ph_error error; /* filled when the completion says so */
     /* The engine's, while submitted. */
     struct ph_plan *next;
@@ -99,6 +101,10 @@ void ph_plan_join(struct ph_plan *plan, struct ph_plan *more);
  * no statement of the plan any more: it fails with PH_EUNAVAILABLE, and what is behind the round at hand is not there.
  * For rows that a clock elsewhere counts as settled some time later (store/pop3_floor.h). */
 void ph_plan_expire(struct ph_plan *plan, uint64_t at_us);
+
+/* Where the higher timestamp wins: what the entries from FIRST on add or delete of a message wins over its row of WRITTEN_US, which may be
+ * of a clock that is ahead. */
+void ph_plan_date_behind(struct ph_plan_entry *first, uint64_t written_us);
 
 /* HOOK lives in the plan's arena, or longer than the plan. */
 void ph_plan_hook_add(struct ph_plan *plan, struct ph_plan_hook *hook);

@@ -334,11 +334,15 @@ static int compare_messages(const void *a, const void *b)
     const struct ph_allotment_row *left = *(const struct ph_allotment_row *const *)a;
     const struct ph_allotment_row *right = *(const struct ph_allotment_row *const *)b;
     int order = memcmp(left->message.message_id.b, right->message.message_id.b, PH_UUID_BYTES);
+    if (order == 0 && left->message.save_date_ms != right->message.save_date_ms) {
+        return left->message.save_date_ms > right->message.save_date_ms ? 1 : -1;
+    }
     return order != 0 ? order : left->message.uid > right->message.uid ? 1 : -1;
 }
 
 /* Two who put the same message there at the same instant make a row each. The last of them is kept, and has its own UID: who takes
- * the message elsewhere takes away the rows that he saw, and may not have seen that one (mailbox/copy.c). */
+ * the message elsewhere takes away the rows that he saw, and may not have seen that one (mailbox/copy.c). Last by the save date:
+ * a key may be random, or of a clock that is behind. */
 static int drop_doubles(struct building *building, struct ph_error *err)
 {
     struct ph_allot *allot = building->allot;
@@ -363,6 +367,8 @@ static int drop_doubles(struct building *building, struct ph_error *err)
             }
         }
     }
+    ph_plan_date_behind(plan.first,
+                        ph_real_us(allot->mailboxes->clock) + SETTLED_US); /* no key is used again */
     return plan.count == 0 ? PH_OK : ph_db_apply(allot->mailboxes->db, &plan, err);
 }
 

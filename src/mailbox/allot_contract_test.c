@@ -113,6 +113,33 @@ static void a_mark_that_was_not_known_is_not_passed_over(void **state)
     }
 }
 
+/* Who moves has made his row, and is about to take away the one that was there. */
+static void of_two_rows_that_of_a_mover_stays_though_his_clock_is_behind(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_db *db = f->mail.store.db;
+    const struct ph_uuid id = ph_test_nodes_deliver(f);
+    struct ph_test_node *mover = ph_test_node_start(f, -5000000);
+    struct ph_test_node *looker = ph_test_node_start(f, 0);
+    const struct ph_message_kept kept = {0};
+    struct ph_message_row row;
+    struct ph_numbers made;
+    struct ph_plan plan;
+    ph_plan_init(&plan, &f->mail.arena);
+    assert_int_equal(ph_store_imap_uid_get(db, &id, &f->inbox.id, &row, &f->err), PH_OK);
+    assert_int_equal(ph_append_copy(mover->mailboxes, &row, &row, &kept, &f->inbox.id, &made, &plan, &f->err),
+                     PH_OK);
+    assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
+    assert_true(made.uid < row.uid);
+
+    assert_int_equal(only_uid_on(f, looker), 1);
+    assert_int_equal(ph_store_imap_uid_get(db, &id, &f->inbox.id, &row, &f->err), PH_OK);
+    assert_int_equal(row.uid, made.uid);
+    assert_false(row.has_twin);
+    ph_test_node_stop(looker);
+    ph_test_node_stop(mover);
+}
+
 static uint64_t highest_modseq(struct ph_test_nodes *f)
 {
     struct ph_allotment *now = ph_arena_zalloc(&f->mail.arena, sizeof *now);
@@ -207,6 +234,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_mark_that_ends_during_the_reads_waits_for_the_next_batch),
         TEST(a_mark_that_was_not_known_is_not_passed_over),
+        TEST(of_two_rows_that_of_a_mover_stays_though_his_clock_is_behind),
         TEST(what_nobody_looked_at_for_a_month_is_told_anew),
         TEST(all_wait_a_while_when_two_mailboxes_in_a_row_get_no_numbers),
     };

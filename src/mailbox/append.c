@@ -162,8 +162,9 @@ static int add_allowed(struct ph_mailboxes *mailboxes, const struct ph_access *a
 }
 
 int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *source,
-                   const struct ph_message_kept *kept, const struct ph_uuid *mailbox,
-                   struct ph_numbers *out_numbers, struct ph_plan *plan, struct ph_error *err)
+                   const struct ph_message_row *replaced, const struct ph_message_kept *kept,
+                   const struct ph_uuid *mailbox, struct ph_numbers *out_numbers, struct ph_plan *plan,
+                   struct ph_error *err)
 {
     struct ph_message_row row = *source;
     struct ph_message_kept recent = *kept;
@@ -172,7 +173,14 @@ int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *
     row.save_date_ms = now_ms(mailboxes);
     row.kept = &recent;
     row.source = mailboxes->has_nodes && mailboxes->uids->has_imap_numbers ? source : NULL;
-    return add_metadata(mailboxes, &row, NULL, out_numbers, plan, err);
+    if (replaced != NULL && replaced->save_date_ms >= row.save_date_ms) {
+        row.save_date_ms = replaced->save_date_ms + 1;
+    }
+    struct ph_plan_entry **first = plan->last;
+    int result = add_metadata(mailboxes, &row, NULL, out_numbers, plan, err);
+    ph_plan_date_behind(*first, source->written_us);
+    ph_plan_date_behind(*first, replaced == NULL ? 0 : replaced->written_us);
+    return result;
 }
 
 /* A mailbox may be deleted or renamed before the plan comes to be done. Its message is not to lie where no name leads: a
@@ -256,6 +264,14 @@ struct expunging {
     struct ph_news_item *gone; /* as many as found */
 };
 
+/* A tombstone over all UIDs would also hide a row that is made a moment later by a slower clock, or in a datacenter that has not heard of
+ * it: and with a move that is the message's last one. */
+static bool goes_by_uid(const struct expunging *expunging, const struct ph_message_row *row)
+{
+    return expunging->is_exact ||
+           (row->written_us != 0 && !row->has_twin && !expunging->mailboxes->uids->has_imap_numbers);
+}
+
 static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
                        struct ph_error *err)
 {
@@ -267,17 +283,19 @@ static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *ro
         ph_expunge_stale(mailboxes, expunging->mailbox, id, plan);
         return PH_OK;
     }
+    struct ph_plan_entry **first = plan->last;
     struct ph_message_row gone = *row;
     gone.is_late = mailboxes->floors != NULL && (expunging->has_late || ph_pop3_is_late(row));
     ph_listeners_expunged(plan, &gone);
     if (row->has_uid) {
         ph_store_message_id_remove(plan, expunging->mailbox, row->uid, id);
     }
-    if (expunging->is_exact) {
+    if (goes_by_uid(expunging, row)) {
         ph_store_imap_uid_remove_one(plan, id, expunging->mailbox, row->uid);
     } else {
         ph_store_imap_uid_remove(plan, id, expunging->mailbox);
     }
+    ph_plan_date_behind(*first, row->written_us);
     if (!ph_db_traits(mailboxes->db)->is_local) {
         ph_store_message_remove_unreferenced(plan, id);
     }

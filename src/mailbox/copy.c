@@ -103,8 +103,20 @@ static void require(struct copying *c, const struct ph_message_state *there, str
  * saw, no others. Of two such rows that both go, each would have to be older than the other. */
 static bool makes_own_row(const struct copying *c, bool is_move)
 {
-    const struct ph_db_traits *traits = ph_db_traits(c->mailboxes->db);
-    return is_move && !traits->is_all_or_nothing && !traits->is_shared;
+    return is_move && !ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
+}
+
+static int add_copy(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
+{
+    const struct ph_message_state *source = &c->sources[at];
+    const struct ph_message_state *target = &c->targets[at];
+    /* One that is there keeps its flags. */
+    const struct ph_message_kept kept =
+        target->exists ? target->kept : ph_rights_kept(c->to_rights, &source->kept);
+    c->added.messages += target->exists ? 0 : 1;
+    c->added.octets += target->exists ? 0 : source->row.full_content_octets;
+    return ph_append_copy(c->mailboxes, &source->row, target->exists ? &target->row : NULL, &kept, &c->to->id,
+                          &c->numbers[at], plan, err);
 }
 
 static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
@@ -127,13 +139,7 @@ static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, str
                 require(c, source, plan);
             }
             if (result == PH_OK) {
-                /* One that is there keeps its flags. */
-                const struct ph_message_kept kept =
-                    c->targets[i].exists ? c->targets[i].kept : ph_rights_kept(c->to_rights, &source->kept);
-                result =
-                    ph_append_copy(c->mailboxes, &source->row, &kept, &c->to->id, &c->numbers[i], plan, err);
-                c->added.messages += c->targets[i].exists ? 0 : 1;
-                c->added.octets += c->targets[i].exists ? 0 : source->row.full_content_octets;
+                result = add_copy(c, i, plan, err);
             }
         } else {
             if (c->targets[i].row.has_uid) {
@@ -167,10 +173,13 @@ static int take_room(struct copying *c, bool is_move, struct ph_plan *plan, stru
                : ph_quota_take(c->mailboxes, c->to->user, &c->added, PH_QUOTA_KEEP, plan, err);
 }
 
+/* All plans of a move have one time: who moves the message back is behind its new row, and so behind the tombstone in its old maildrop. */
 static int apply_and_clear(struct copying *c, struct ph_plan *plan, struct ph_error *err)
 {
     int result = plan->count == 0 ? PH_OK : ph_db_apply(c->mailboxes->db, plan, err);
+    const uint64_t time_us = plan->time_us;
     ph_plan_init(plan, &c->arena);
+    plan->time_us = time_us;
     return result;
 }
 
@@ -204,8 +213,10 @@ static void replace_targets(struct copying *c, struct ph_plan *plan)
     for (size_t i = 0; i < c->count; i++) {
         const struct ph_message_row *row = &c->targets[i].row;
         if (c->targets[i].exists && c->sources[i].exists && c->numbers[i].uid != 0) {
+            struct ph_plan_entry **first = plan->last;
             ph_store_message_id_remove(plan, &c->to->id, row->uid, &row->message_id);
             ph_store_imap_uid_remove_one(plan, &row->message_id, &c->to->id, row->uid);
+            ph_plan_date_behind(*first, row->written_us);
             items[count++] = (struct ph_news_item){.id = row->message_id, .uid = row->uid};
         }
     }

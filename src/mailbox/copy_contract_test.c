@@ -523,7 +523,7 @@ static void a_late_flag_change_brings_nothing_back(void **state)
     struct ph_number_slots slots[2];
     const struct ph_flag_change change = {.set = PH_FLAG_SEEN};
     ph_plan_init(&plan, &f->mail.arena);
-    ph_store_message_state_set_flags(&plan, &seen, &change, seen.written_us + 1, slots);
+    ph_store_message_state_set_flags(&plan, &seen, &change, seen.row.written_us + 1, slots);
     *slots[0].modseq = ph_i64(99);
     *slots[1].modseq = ph_i64(99);
     int result = ph_db_apply(f->mail.store.db, &plan, &f->err);

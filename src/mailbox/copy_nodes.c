@@ -100,7 +100,7 @@ static int build_copy(struct transferring *t, struct adding *adding, size_t inde
     adding->indexes[adding->count++] = index;
     result =
         is_within ? PH_OK : ph_quota_take(mailboxes, transfer->to->user, &usage, PH_QUOTA_KEEP, plan, err);
-    return result == PH_OK ? ph_append_copy(mailboxes, &source->row, &kept, &transfer->to->id,
+    return result == PH_OK ? ph_append_copy(mailboxes, &source->row, NULL, &kept, &transfer->to->id,
                                             &transfer->numbers[index], plan, err)
                            : result;
 }

@@ -50,8 +50,8 @@ static bool find_change(struct flagging *f, const struct ph_message_state *seen,
 static uint64_t timestamp_for(const struct flagging *f, const struct ph_message_state *seen)
 {
     uint64_t now_us = ph_real_us(f->mailboxes->clock);
-    uint64_t next_us = seen->written_us + MARGIN_US;
-    return next_us < now_us ? next_us : now_us > seen->written_us ? now_us : seen->written_us + 1;
+    uint64_t next_us = seen->row.written_us + MARGIN_US;
+    return next_us < now_us ? next_us : now_us > seen->row.written_us ? now_us : seen->row.written_us + 1;
 }
 
 /* All that change in one plan have one MODSEQ. */

@@ -125,10 +125,11 @@ void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row 
                     struct ph_plan *plan);
 
 /* Adds to PLAN what makes the message of SOURCE, which is complete, appear in MAILBOX too, with KEPT. OUT_NUMBERS as in
- * struct ph_append. */
+ * struct ph_append. The new row is later than SOURCE and than REPLACED, a row that MAILBOX has of it (or NULL), whatever the clock says. */
 int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *source,
-                   const struct ph_message_kept *kept, const struct ph_uuid *mailbox,
-                   struct ph_numbers *out_numbers, struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
+                   const struct ph_message_row *replaced, const struct ph_message_kept *kept,
+                   const struct ph_uuid *mailbox, struct ph_numbers *out_numbers, struct ph_plan *plan,
+                   struct ph_error *err) PH_MUST_USE;
 
 /* What projections may still say of a message that has no row of imapUidTable in MAILBOX. */
 void ph_expunge_stale(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *id,

@@ -310,7 +310,7 @@ static enum need need_of(struct pass *pass, const struct ph_allotment_row *row,
     if (!is_old && !is_random(pass, truth->row.modseq)) {
         return NOTHING;
     }
-    bool is_early = truth->written_us + CLOCKS_US > ph_real_us(pass->rekey->clock);
+    bool is_early = truth->row.written_us + CLOCKS_US > ph_real_us(pass->rekey->clock);
     pass->is_early |= is_early;
     return is_early ? NOTHING : is_old ? A_KEY : A_MODSEQ;
 }

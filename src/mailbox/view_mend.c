@@ -30,7 +30,7 @@ static void mend_one(struct mending *mending, const struct ph_view_message *show
     struct ph_flag_change change;
     ph_flag_change_find(&mending->arena, PH_FLAGS_REPLACE, truth->kept.flags, truth->kept.keywords,
                         PH_RIGHTS_ALL, shown->flags, ph_view_keywords(mending->session, shown), &change);
-    ph_store_message_state_project(&mending->plan, truth, &change, truth->written_us + mending->later_us);
+    ph_store_message_state_project(&mending->plan, truth, &change, truth->row.written_us + mending->later_us);
 }
 
 /* Of SHOWN, COUNT messages. */

@@ -72,17 +72,21 @@ static int take(struct ph_rows *rows, const struct ph_uuid *message_id, const st
                 struct ph_message_row *out_row, struct ph_error *err)
 {
     int result = ph_rows_next(rows, err);
-    if (result == 1) {
-        int64_t uid;
-        *out_row = (struct ph_message_row){.message_id = *message_id, .mailbox_id = *mailbox_id};
-        if (ph_row_i64(rows, 0, &uid)) {
-            out_row->uid = (uint64_t)uid;
-            out_row->has_uid = true;
-        }
-        ph_message_row_fill(out_row, rows, 1);
-        out_row->has_save_date = ph_row_i64(rows, 6, &out_row->save_date_ms);
+    if (result != 1) {
+        return result;
     }
-    return result;
+    int64_t number;
+    *out_row = (struct ph_message_row){.message_id = *message_id, .mailbox_id = *mailbox_id};
+    out_row->has_uid = ph_row_i64(rows, 0, &number);
+    out_row->uid = out_row->has_uid ? (uint64_t)number : 0;
+    ph_message_row_fill(out_row, rows, 1);
+    out_row->has_save_date = ph_row_i64(rows, 6, &out_row->save_date_ms);
+    while (result == 1 && ph_row_i64(rows, 7, &number)) {
+        out_row->written_us = out_row->written_us > (uint64_t)number ? out_row->written_us : (uint64_t)number;
+        result = ph_rows_next(rows, err);
+        out_row->has_twin = out_row->has_twin || result == 1;
+    }
+    return result < 0 ? result : 1;
 }
 
 struct ph_db_read ph_store_imap_uid_read(const struct ph_uuid *message_id, const struct ph_uuid *mailbox_id,

@@ -31,6 +31,7 @@ struct ph_message_row {
     uint64_t modseq;
     int64_t internal_date_ms;
     int64_t save_date_ms;
+    uint64_t written_us; /* read: the timestamp of its making or its last change of flags; 0: not known */
     uint64_t body_start_octet;
     uint64_t full_content_octets;
     struct ph_blob_id header_content;
@@ -43,6 +44,7 @@ struct ph_message_row {
         *kept; /* only of a row to add: NULL is a delivery, recent and nothing else */
     const struct ph_message_row *source; /* only of a row to add: see ph_store_imap_uid_add */
     bool has_uid;
+    bool has_twin; /* read: the mailbox has the message under another UID too */
     bool has_internal_date;
     bool has_save_date; /* read; of a row to add save_date_ms always stands */
     bool is_late;       /* pop3late has it too: see store/pop3_floor.h */

@@ -54,7 +54,7 @@ static void take_row(const struct ph_rows *rows, struct ph_arena *arena, struct 
     state->has_modseq = ph_row_i64(rows, 7, &number);
     state->row.modseq = state->has_modseq ? (uint64_t)number : 0;
     take_flags(rows, arena, state);
-    state->written_us = ph_row_i64(rows, 15, &number) ? (uint64_t)number : 0;
+    state->row.written_us = ph_row_i64(rows, 15, &number) ? (uint64_t)number : 0;
     take_blob(rows, 16, arena, &state->row.envelope);
     take_blob(rows, 17, arena, &state->row.bodystructure);
     take_blob(rows, 18, arena, &state->row.preview);

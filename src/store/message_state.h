@@ -13,7 +13,6 @@ struct ph_message_state {
     struct ph_message_row row;
     bool has_modseq;
     struct ph_message_kept kept; /* flags and keywords, which are the arena's; no UIDL */
-    uint64_t written_us;         /* when flags were last written, by the store's clock; 0: not known */
 };
 
 /* When it came to its mailbox, as SEEN says. Only of a store that is local. */

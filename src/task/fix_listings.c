@@ -247,8 +247,9 @@ static int doubt_batch(struct look *look, const struct ph_message_state *truths,
 static uint64_t timestamp_for(const struct look *look, const struct ph_message_state *truth)
 {
     enum { STEP_US = 1000, STEP_BITS = 3 };
-    return look->round + 1 < ROUNDS_MAX ? truth->written_us + ((uint64_t)STEP_US << STEP_BITS * look->round)
-                                        : ph_real_us(look->fix->options->clock);
+    return look->round + 1 < ROUNDS_MAX
+               ? truth->row.written_us + ((uint64_t)STEP_US << STEP_BITS * look->round)
+               : ph_real_us(look->fix->options->clock);
 }
 
 static int mend_batch(struct look *look, const struct ph_message_state *truths, struct ph_error *err)

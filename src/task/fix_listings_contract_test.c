@@ -221,7 +221,7 @@ static void flags_are_those_that_the_message_has(void **state)
         .set = PH_FLAG_SEEN, .added_keywords = PH_BYTES("Work"), .keywords = PH_BYTES("Work")};
     for (unsigned is_late = 0; is_late < 2; is_late++) {
         /* As a change that was cut in two leaves it; and as nothing ought to. */
-        uint64_t written_us = is_late == 1 ? ph_real_us(&ph_clock_system) : message.written_us + 1;
+        uint64_t written_us = is_late == 1 ? ph_real_us(&ph_clock_system) : message.row.written_us + 1;
         struct ph_plan plan;
         ph_plan_init(&plan, &repair->mail.arena);
         ph_store_message_state_project(&plan, &message, &change, written_us);

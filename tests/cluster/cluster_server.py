@@ -2,8 +2,8 @@
 """A Posthouse node of a cluster: `posthouse serve` inside a datacenter, on its Cassandra nodes."""
 
 import pathlib
-import subprocess
 
+from support import preload
 from support.posthouse import Server
 
 SOURCES = pathlib.Path(__file__).resolve().parent
@@ -34,22 +34,17 @@ class ClusterServer(Server):
         return [{"protocol": protocol, "address": f"{self.host}:{port}", "tls": tls} for (protocol, tls), port in PORTS.items()]
 
     def restart_with(self, library, **environment):
-        """With a library of this directory preloaded, LIBRARY.c. Without one: as it was."""
-        self.prefix = self.place.command()
-        if library is not None:
-            made = self.directory / f"{library}.so"
-            subprocess.run(["gcc", "-O1", "-Wall", "-Werror", "-D_GNU_SOURCE", "-fPIC", "-shared", SOURCES / f"{library}.c", "-o", made,
-                            "-ldl"], check=True)  # fmt: skip
-            self.prefix = self.place.command("env", f"LD_PRELOAD={made}", *(f"{name}={value}" for name, value in environment.items()))
+        """With a library preloaded, by the path of its source from this directory. Without one: as it was."""
+        self.prefix = self.place.command(*(preload.prefix(SOURCES / library, self.directory, **environment) if library else []))
         self.restart()
 
     def restart_with_clock(self, offset_s):
         """The server's clock of the day is ahead by so much. Its monotonic clock is as it is."""
-        self.restart_with("clock_offset", CLOCK_OFFSET_SECONDS=offset_s)
+        self.restart_with(preload.CLOCK_OFFSET, CLOCK_OFFSET_SECONDS=offset_s)
 
     def restart_with_lost_replies(self, one_in):
         """Of Cassandra, while it serves; 0: all come again."""
-        self.restart_with("lost_replies" if one_in else None, LOST_REPLIES=one_in, LOST_REPLIES_FROM=self.mark_of_loss)
+        self.restart_with("lost_replies.c" if one_in else None, LOST_REPLIES=one_in, LOST_REPLIES_FROM=self.mark_of_loss)
 
     @property
     def mark_of_loss(self):

@@ -352,7 +352,7 @@ def test_who_asks_his_own_datacenter_alone_is_found_out(crowd, places, cluster):
     sides = places[0], places[-1]
     try:
         for place in sides:
-            place.restart_with("requests", REQUESTS_STAY_LOCAL=1)
+            place.restart_with("requests.c", REQUESTS_STAY_LOCAL=1)
         cluster.cut()
         for place in sides:
             token = crowd.deliver(place)
@@ -384,7 +384,7 @@ def dies_in(victim, client, command, statements):
 def test_a_node_is_killed_between_any_two_statements(crowd, places):
     """Of a look that gives a UID, of STORE, of EXPUNGE. The client, which has no answer, says the same to the neighbour."""
     victim, neighbour, far = places[0], places[1], places[-1]
-    victim.restart_with("requests", REQUESTS_LEFT=victim.directory / "requests-left")
+    victim.restart_with("requests.c", REQUESTS_LEFT=victim.directory / "requests-left")
     wanted = {}
 
     def say(place, command):

@@ -15,7 +15,8 @@ import dataclasses
 import os
 import pathlib
 import struct
-import subprocess
+
+from support import preload
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1] / "faults" / "disk.c"
 HEAD = struct.Struct("<IIQQI")
@@ -25,8 +26,7 @@ SECTOR = 512
 
 def build_library(directory):
     library = pathlib.Path(directory) / "disk.so"
-    subprocess.run(["gcc", "-O1", "-Wall", "-Werror", "-D_GNU_SOURCE", "-fPIC", "-shared", SOURCE, "-o", library, "-ldl"],
-                   check=True)
+    preload.build(SOURCE, library)
     return library
 
 

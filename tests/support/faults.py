@@ -7,9 +7,8 @@ import mmap
 import os
 import pathlib
 import struct
-import subprocess
 
-from support import posthouse
+from support import posthouse, preload
 
 SOURCE = pathlib.Path(__file__).resolve().parents[1] / "faults" / "faults.c"
 NOTHING, WRITE, READ_ONLY, SYNC, ACCEPT, MALLOC, READ = range(7)
@@ -26,8 +25,7 @@ class FaultyServer(posthouse.Server):
     def __init__(self, *args, **kwargs):
         super().__init__(*args, **kwargs)
         self.library = self.directory / "faults.so"
-        subprocess.run(["gcc", "-O1", "-Wall", "-Werror", "-D_GNU_SOURCE", "-fPIC", "-shared", SOURCE, "-o", self.library,
-                        "-ldl"], check=True)
+        preload.build(SOURCE, self.library)
         self.control_path = self.directory / "control"
         self.control_path.write_bytes(bytes(CONTROL.size))
         with open(self.control_path, "r+b") as file:

@@ -11,7 +11,7 @@
  *   ?1a        an address: the parameter, "@", and the next parameter
  *   ?2n        of a boolean: 1 if it is false, else 0
  *   ?2u        as it is; null leaves its column alone in an UPDATE too
- *   ?2d        of a message id: a timestamp in microseconds, that of now, but behind all that was written of the message
+ *   ?2d        of a message id: a timestamp in microseconds, that of now, but behind its delivery, and as ph_plan_date_behind says
  * ?0t is the time of the plan, the same for all of it; ?0e is an hour earlier, behind which is whatever else has a time of these
  * days, by whatever clock; and ?0 is a timestamp in microseconds that is the smaller the later it is: with it the first write wins.
  * In EACH_WRITE and EACH_LOOSE the parameters are the columns of a row of EACH_READ.

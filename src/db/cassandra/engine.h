@@ -105,11 +105,16 @@ void ph_cassandra_requests_init(struct ph_cassandra_requests *requests, unsigned
 void ph_cassandra_requests_drain(struct ph_cassandra_requests *requests);
 void ph_cassandra_requests_fini(struct ph_cassandra_requests *requests);
 
-/* Makes a request of PARAMS, which are borrowed until it is done, or with IS_COPIED not at all. PAGING is copied.
- * NOW_US: what its timestamps go by. */
+/* What the timestamps of a request go by. */
+struct ph_cassandra_time {
+    uint64_t now_us;
+    uint64_t behind_us; /* ph_plan_date_behind */
+};
+
+/* Makes a request of PARAMS, which are borrowed until it is done, or with IS_COPIED not at all. */
 int ph_cassandra_request_new(struct ph_cassandra *engine, const struct ph_cassandra_statement *statement,
                              const struct ph_value *params, unsigned param_count, bool is_copied,
-                             uint64_t now_us, struct ph_cassandra_request **out_request,
+                             struct ph_cassandra_time time, struct ph_cassandra_request **out_request,
                              struct ph_error *err) PH_MUST_USE;
 /* One that is not to be sent, and what was to go with it. */
 void ph_cassandra_request_drop(struct ph_cassandra_request *request);

@@ -101,7 +101,7 @@ static void look_and_remove(struct ph_cassandra *engine, struct attempt *attempt
     if (result == PH_OK) {
         result = ph_cassandra_request_new(
             engine, ph_cassandra_statement(&engine->prepared, PH_CQL_ID_CONTENT_HOLDER_GET),
-            plan->first->params, 1, true, 0, &request, &plan->error);
+            plan->first->params, 1, true, (struct ph_cassandra_time){0}, &request, &plan->error);
     }
     if (result != PH_OK) {
         done(plan, result, attempt);

@@ -54,33 +54,36 @@ static struct ph_bytes part_of_mapping(struct ph_bytes mapping, char form)
  * first minute after the id was made, by that clock. The later the later: what is added once more and deleted once more
  * stays in its order, and two minutes after the id it is the time itself. An id that is no time of these days says
  * nothing. */
-static uint64_t behind_us(const struct ph_value *value, uint64_t now_us)
+static uint64_t behind_us(const struct ph_value *value, struct ph_cassandra_time time)
 {
+    const uint64_t now_us = time.now_us;
     if (value->type != PH_VALUE_UUID) {
         return now_us;
     }
     uint64_t id_us = ph_uuid_unix_us(&value->uuid);
     bool is_young = now_us < id_us + 2 * ROWS_US && id_us < now_us + 2 * ROWS_US;
-    return is_young ? id_us / 2 + now_us / 2 + ROWS_US : now_us;
+    const uint64_t at_us = is_young ? id_us / 2 + now_us / 2 + ROWS_US : now_us;
+    return at_us > time.behind_us ? at_us : time.behind_us + 1;
 }
 
 static int derive(const struct ph_cql_param *param, const struct ph_value *params, unsigned param_count,
-                  struct ph_arena *arena, uint64_t now_us, struct ph_value *out, struct ph_error *err)
+                  struct ph_arena *arena, struct ph_cassandra_time time, struct ph_value *out,
+                  struct ph_error *err)
 {
     if (param->form == 'l' || param->form == 'f' || param->form == 'h') {
         *out = ph_null(); /* who reads knows which slice */
         return PH_OK;
     }
     if (param->form == 't') {
-        *out = ph_i64((int64_t)now_us);
+        *out = ph_i64((int64_t)time.now_us);
         return PH_OK;
     }
     if (param->form == 'e') {
-        *out = ph_i64((int64_t)(now_us - EARLIER_US));
+        *out = ph_i64((int64_t)(time.now_us - EARLIER_US));
         return PH_OK;
     }
     if (param->number == 0) {
-        *out = ph_i64(FALLING_FROM_US - (int64_t)now_us);
+        *out = ph_i64(FALLING_FROM_US - (int64_t)time.now_us);
         return PH_OK;
     }
     if (param->number + (param->form == 'a' ? 1U : 0U) > param_count) {
@@ -96,14 +99,15 @@ static int derive(const struct ph_cql_param *param, const struct ph_value *param
                                            (const char *)value->bytes.ptr, (int)value[1].bytes.len,
                                            (const char *)value[1].bytes.ptr));
         return PH_OK;
-    case 'd': *out = ph_i64((int64_t)behind_us(value, now_us)); return PH_OK;
+    case 'd': *out = ph_i64((int64_t)behind_us(value, time)); return PH_OK;
     case 'n': *out = ph_i64(value->type == PH_VALUE_NULL || value->i64 == 0 ? 1 : 0); return PH_OK;
     default: return PH_OK;
     }
 }
 
 static int fill_values(struct ph_cassandra_request *request, const struct ph_value *params,
-                       unsigned param_count, bool is_copied, uint64_t now_us, struct ph_error *err)
+                       unsigned param_count, bool is_copied, struct ph_cassandra_time time,
+                       struct ph_error *err)
 {
     const struct ph_cassandra_statement *statement = request->statement;
     request->value_count = statement->ready.param_count;
@@ -111,7 +115,7 @@ static int fill_values(struct ph_cassandra_request *request, const struct ph_val
         struct ph_value value;
         struct ph_cql_value *out = &request->values[i];
         int result =
-            derive(&statement->ready.params[i], params, param_count, &request->arena, now_us, &value, err);
+            derive(&statement->ready.params[i], params, param_count, &request->arena, time, &value, err);
         if (result == PH_OK) {
             result =
                 ph_cassandra_encode(&value, (enum ph_cql_type)statement->types[i], &request->arena, out, err);
@@ -131,14 +135,15 @@ static int fill_values(struct ph_cassandra_request *request, const struct ph_val
 
 int ph_cassandra_request_new(struct ph_cassandra *engine, const struct ph_cassandra_statement *statement,
                              const struct ph_value *params, unsigned param_count, bool is_copied,
-                             uint64_t now_us, struct ph_cassandra_request **out_request, struct ph_error *err)
+                             struct ph_cassandra_time time, struct ph_cassandra_request **out_request,
+                             struct ph_error *err)
 {
     struct ph_cassandra_request *request = ph_zalloc(sizeof *request);
     request->engine = engine;
     request->statement = statement;
     request->span = *ph_span_now();
     ph_arena_init(&request->arena, REQUEST_ARENA_BYTES);
-    int result = fill_values(request, params, param_count, is_copied, now_us, err);
+    int result = fill_values(request, params, param_count, is_copied, time, err);
     if (result != PH_OK) {
         ph_arena_fini(&request->arena);
         free(request);

@@ -153,7 +153,7 @@ static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_stateme
     }
     struct ph_cassandra_request *request;
     int result = ph_cassandra_request_new(rows->engine, statement, rows->params, rows->param_count, true,
-                                          ph_real_us(rows->engine->db.clock), &request, err);
+                                          (struct ph_cassandra_time){0}, &request, err);
     if (result != PH_OK) {
         return result;
     }

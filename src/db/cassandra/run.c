@@ -173,10 +173,10 @@ static bool is_loose(const struct ph_cassandra_job *job)
 static int make_plain_request(struct ph_cassandra_run *run, const struct ph_cassandra_job *job,
                               struct ph_cassandra_request **out_request, struct ph_error *err)
 {
+    const struct ph_cassandra_time time = {run->plan->time_us, job->entry->behind_us};
     if (job->each == NULL) {
         return ph_cassandra_request_new(run->engine, job->statement, job->entry->params,
-                                        job->entry->param_count, is_loose(job), run->begun_us, out_request,
-                                        err);
+                                        job->entry->param_count, is_loose(job), time, out_request, err);
     }
     struct ph_value columns[PH_CASSANDRA_COLUMNS_MAX];
     struct ph_arena arena;
@@ -186,9 +186,8 @@ static int make_plain_request(struct ph_cassandra_run *run, const struct ph_cass
             ph_cassandra_answer_cell(job->each_statement, job->each, job->each_row, i);
         columns[i] = ph_cassandra_cell_value(&cell, &arena);
     }
-    int result =
-        ph_cassandra_request_new(run->engine, job->statement, columns, job->each_statement->column_count,
-                                 true, run->begun_us, out_request, err);
+    int result = ph_cassandra_request_new(run->engine, job->statement, columns,
+                                          job->each_statement->column_count, true, time, out_request, err);
     ph_arena_fini(&arena);
     return result;
 }
@@ -415,7 +414,7 @@ void ph_cassandra_submit(struct ph_db *db, struct ph_plan *plan)
     run->engine = engine;
     run->plan = plan;
     run->puts_off = ph_cassandra_removals_are_put_off(engine, plan);
-    run->begun_us = ph_real_us(db->clock);
+    plan->time_us = plan->time_us != 0 ? plan->time_us : ph_real_us(db->clock);
     ph_arena_init(&run->arena, RUN_ARENA_BYTES);
     pthread_mutex_init(&run->lock, NULL);
     run->entries = ph_arena_alloc(&run->arena, plan->count * sizeof(struct ph_plan_entry *));

@@ -38,9 +38,9 @@ static int make_request(struct whole *whole, const struct ph_plan_entry *entry, 
     if (texts->count != 1) {
         return ph_fail(err, PH_EBUG, "%s: not one statement", ph_stmt_info(entry->stmt)->name);
     }
-    return ph_cassandra_request_new(whole->engine,
-                                    ph_cassandra_statement(prepared, (enum ph_cql_id)texts->ids[0]),
-                                    entry->params, entry->param_count, false, now_us, out_request, err);
+    return ph_cassandra_request_new(
+        whole->engine, ph_cassandra_statement(prepared, (enum ph_cql_id)texts->ids[0]), entry->params,
+        entry->param_count, false, (struct ph_cassandra_time){now_us, entry->behind_us}, out_request, err);
 }
 
 static int build(struct whole *whole, const struct ph_plan *plan, struct ph_error *err)
