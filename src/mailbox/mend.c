@@ -25,10 +25,10 @@ static void take_away(struct mending *mending, const struct ph_uuid *id, uint64_
     mending->gone[mending->gone_count++] = (struct ph_news_item){.id = *id, .uid = uid};
 }
 
-static int apply(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, struct mending *mending,
-                 struct ph_error *err)
+int ph_mend_unlist(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                   const struct ph_news_item *listed, size_t count, struct ph_error *err)
 {
-    if (mending->gone_count == 0) {
+    if (count == 0) {
         return PH_OK;
     }
     struct ph_arena arena;
@@ -36,13 +36,13 @@ static int apply(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, 
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const struct ph_value *modseq;
-    struct ph_news_item *gone = ph_arena_copy(&arena, mending->gone, mending->gone_count * sizeof *gone);
-    for (size_t i = 0; i < mending->gone_count; i++) {
+    struct ph_news_item *gone = ph_arena_copy(&arena, listed, count * sizeof *gone);
+    for (size_t i = 0; i < count; i++) {
         ph_store_message_id_remove(&plan, mailbox, gone[i].uid, &gone[i].id);
     }
-    int result = ph_expunge_log_add(mailboxes, mailbox, gone, mending->gone_count, true, &plan, &modseq, err);
+    int result = ph_expunge_log_add(mailboxes, mailbox, gone, count, true, &plan, &modseq, err);
     if (result == PH_OK) {
-        ph_news_expunged(mailboxes, &plan, mailbox, gone, mending->gone_count, modseq);
+        ph_news_expunged(mailboxes, &plan, mailbox, gone, count, modseq);
         result = ph_db_apply(mailboxes->db, &plan, err);
     }
     ph_arena_fini(&arena);
@@ -125,7 +125,7 @@ int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
         }
     }
     if (result == PH_OK) {
-        result = apply(mailboxes, mailbox, &mending, err);
+        result = ph_mend_unlist(mailboxes, mailbox, mending.gone, mending.gone_count, err);
     }
     free(mending.gone);
     free(mending.is_there);

@@ -12,6 +12,10 @@
 int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                    const struct ph_news_item *listed, size_t count, struct ph_error *err) PH_MUST_USE;
 
+/* The same of those that are known not to be there. */
+int ph_mend_unlist(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                   const struct ph_news_item *listed, size_t count, struct ph_error *err) PH_MUST_USE;
+
 /* For PLAN, which mends the rows of CHANGED: by a mark or a MODSEQ all nodes find that what they know of the mailbox is out of date. */
 int ph_mend_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                      const struct ph_news_item *changed, size_t count, struct ph_plan *plan,

@@ -78,23 +78,38 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     return result < 0 ? result : PH_OK;
 }
 
-int ph_store_message_state_get_exact(struct ph_db *db, const struct ph_uuid *mailbox_id,
-                                     const struct ph_uuid *ids, const uint64_t *uids, size_t count,
-                                     struct ph_arena *arena, struct ph_message_state *out_states,
-                                     struct ph_error *err)
+static int read_states(struct ph_db *db, enum ph_stmt stmt, struct reading reading, size_t count,
+                       struct ph_error *err)
 {
-    struct reading reading = {mailbox_id, ids, uids, arena, out_states};
     struct ph_value(*params)[2] = ph_alloc(count * sizeof *params);
     struct ph_db_read *reads = ph_alloc(count * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
-        params[i][0] = ph_uuid_value(&ids[i]);
-        params[i][1] = ph_uuid_value(mailbox_id);
-        reads[i] = (struct ph_db_read){PH_STMT_IMAP_UID_STATE_GET, 2, params[i]};
+        params[i][0] = ph_uuid_value(&reading.ids[i]);
+        params[i][1] = ph_uuid_value(reading.mailbox_id);
+        reads[i] = (struct ph_db_read){stmt, 2, params[i]};
     }
     int result = ph_db_query_each(db, reads, count, NULL, take, &reading, err);
     free(reads);
     free(params);
     return result;
+}
+
+int ph_store_message_state_get_exact(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                     const struct ph_uuid *ids, const uint64_t *uids, size_t count,
+                                     struct ph_arena *arena, struct ph_message_state *out_states,
+                                     struct ph_error *err)
+{
+    return read_states(db, PH_STMT_IMAP_UID_STATE_GET,
+                       (struct reading){mailbox_id, ids, uids, arena, out_states}, count, err);
+}
+
+int ph_store_message_state_get_sure(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                    const struct ph_uuid *ids, const uint64_t *uids, size_t count,
+                                    struct ph_arena *arena, struct ph_message_state *out_states,
+                                    struct ph_error *err)
+{
+    return read_states(db, PH_STMT_IMAP_UID_STATE_GET_SURE,
+                       (struct reading){mailbox_id, ids, uids, arena, out_states}, count, err);
 }
 
 int ph_store_message_state_get(struct ph_db *db, const struct ph_uuid *mailbox_id, const struct ph_uuid *ids,

@@ -29,6 +29,13 @@ int ph_store_message_state_get_exact(struct ph_db *db, const struct ph_uuid *mai
                                      struct ph_arena *arena, struct ph_message_state *out_states,
                                      struct ph_error *err) PH_MUST_USE;
 
+/* The same, of Cassandra, for who mends by it: as all datacenters together have them. UIDS may be NULL. PH_EUNAVAILABLE also where one
+ * does not answer. */
+int ph_store_message_state_get_sure(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                    const struct ph_uuid *ids, const uint64_t *uids, size_t count,
+                                    struct ph_arena *arena, struct ph_message_state *out_states,
+                                    struct ph_error *err) PH_MUST_USE;
+
 /* Every mailbox that has one of COUNT messages, whoever it belongs to, side by side: calls EACH with the index in IDS. Texts are
  * ARENA's. EACH's first result that is not PH_OK ends it and is returned. */
 int ph_store_message_state_everywhere(struct ph_db *db, const struct ph_uuid *ids, size_t count,

@@ -217,8 +217,8 @@ static int read_truths(struct look *look, struct ph_message_state *truths, struc
         ids[i] = look->batch[i].listed.message_id;
         uids[i] = look->batch[i].listed.uid;
     }
-    int result = ph_store_message_state_get_exact(look->fix->db, look->mailbox, ids, uids, look->count,
-                                                  &look->arena, truths, err);
+    int result = (look->doubts == NULL ? ph_store_message_state_get_exact : ph_store_message_state_get_sure)(
+        look->fix->db, look->mailbox, ids, uids, look->count, &look->arena, truths, err);
     for (size_t i = 0; i < look->count && result == PH_OK; i++) {
         truths[i].has_modseq = truths[i].has_modseq && !ph_db_traits(look->fix->db)->is_deferred;
     }
@@ -283,7 +283,7 @@ static int mend_batch(struct look *look, const struct ph_message_state *truths, 
     int result = ph_mend_announce(mailboxes, look->mailbox, changed, changed_count, &plan, err);
     result = result != PH_OK || plan.count == 0 ? result : ph_db_apply(look->fix->db, &plan, err);
     return result == PH_OK && stale_count > 0
-               ? ph_mend_listed(mailboxes, look->mailbox, stale, stale_count, err)
+               ? ph_mend_unlist(mailboxes, look->mailbox, stale, stale_count, err)
                : result;
 }
 
@@ -436,7 +436,7 @@ static int has_mailbox(struct fix *fix, const struct ph_uuid *id, struct ph_aren
     return result == PH_ENOTFOUND ? PH_OK : result == PH_OK ? PH_OK : ph_fail(err, result, "%s", absent.text);
 }
 
-/* As the truth has it. If it was deleted at that very moment it leaves the list again. */
+/* As the truth has it. */
 static int list_message(struct fix *fix, const struct ph_message_state *truth, struct ph_arena *arena,
                         struct ph_error *err)
 {
@@ -451,8 +451,7 @@ static int list_message(struct fix *fix, const struct ph_message_state *truth, s
     *slots.modseq = has_modseq ? ph_i64((int64_t)row.modseq) : ph_null();
     const struct ph_news_item item = {.id = row.message_id, .uid = row.uid};
     int result = ph_mend_announce(fix->options->mailboxes, &row.mailbox_id, &item, 1, &plan, err);
-    result = result == PH_OK ? ph_db_apply(fix->db, &plan, err) : result;
-    return result == PH_OK ? ph_mend_listed(fix->options->mailboxes, &row.mailbox_id, &item, 1, err) : result;
+    return result == PH_OK ? ph_db_apply(fix->db, &plan, err) : result;
 }
 
 static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error *err)
@@ -461,15 +460,15 @@ static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error 
     struct ph_message_state truth;
     bool is_of_mailbox = false;
     ph_arena_init(&arena, 4096);
-    int result = ph_store_message_state_get_exact(fix->db, &doubt->mailbox, &doubt->message, &doubt->uid, 1,
-                                                  &arena, &truth, err);
+    int result = ph_store_message_state_get_sure(fix->db, &doubt->mailbox, &doubt->message, &doubt->uid, 1,
+                                                 &arena, &truth, err);
     result = result == PH_OK ? has_mailbox(fix, &doubt->mailbox, &arena, &is_of_mailbox, err) : result;
     result = result == PH_OK ? look_for(fix, doubt, 1, err) : result;
     doubt->found = doubt->left;
     if (result == PH_OK && truth.exists && is_of_mailbox && doubt->found != PH_FIX_LISTINGS_NONE) {
         if (!fix->options->is_dry_run) {
             result = list_message(fix, &truth, &arena, err);
-            /* Its keywords were added to those that changes of flags had left there. */
+            /* Its keywords were added to those that changes of flags had left there; and it may have been deleted meanwhile. */
             result = result == PH_OK ? mend_listed(fix, doubt, 1, err) : result;
             doubt->found = PH_FIX_LISTINGS_MISSING;
         }

@@ -5,7 +5,7 @@
  * is not there, one that is there and not listed, or flags that are behind.
  *
  * All mailboxes' lists are read, then all messages, both from the last place that was settled when the task ran before. Traffic looks like
- * inconsistency, so what seems wrong is read again some time later, and only what is wrong then is reported and mended; and it is
+ * inconsistency, so what seems wrong is read again some time later, from every datacenter, and only what is wrong then is reported and mended; and it is
  * read once more before it is called repaired. Maildrops are task/fix_pop3.h's, names of mailboxes task/fix_mailboxes.h's.
  *
  * Threads: any; it may run on several nodes at once. Blocking: for as long as it takes.

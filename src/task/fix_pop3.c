@@ -81,12 +81,12 @@ static int look_at_floor(struct fix *fix, struct ph_fix_pop3_look *look, struct 
 static int settle_one(struct fix *fix, struct ph_fix_pop3_look *look, struct ph_error *err)
 {
     enum ph_fix_pop3_kind kind;
-    if (!ph_fix_pop3_judge(look, &kind)) {
-        return PH_OK;
+    int result = ph_fix_pop3_judge(look, &kind) ? ph_fix_pop3_make_sure(fix->options, look, err) : PH_OK;
+    if (result != PH_OK || !ph_fix_pop3_judge(look, &kind)) {
+        return result;
     }
     fix->counts->found++;
     struct ph_fix_pop3_finding finding = {.kind = kind, .mailbox = look->mailbox, .message = look->message};
-    int result = PH_OK;
     if (!fix->options->is_dry_run) {
         result = ph_fix_pop3_mend(fix->options, look, kind, &finding.is_fixed, err);
     }

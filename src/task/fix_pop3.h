@@ -6,7 +6,7 @@
  *
  * Two passes read everything: the maildrops, then the messages, both from the last place that was finished when the
  * task ran before. Traffic looks like inconsistency, so nothing is judged at first sight: what seems wrong is read
- * again, some time later, and only what is wrong then is reported and mended; and what was mended is read once more,
+ * again, some time later, from every datacenter, and only what is wrong then is reported and mended; and what was mended is read once more,
  * since the message may have been deleted at that very moment.
  *
  * Threads: any; the task may run on several nodes at once, which only costs reading. Blocking: for as long as it takes.

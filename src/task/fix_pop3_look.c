@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/imap_uid.h"
 #include "store/message.h"
+#include "store/message_state.h"
 #include "store/pop3_floor.h"
 #include "store/pop3_metadata.h"
 #include "task/fix_pop3-private.h"
@@ -17,6 +18,14 @@ struct looking {
     } reads[PH_FIX_POP3_BATCH * WANTS];
 };
 
+/* ROW: NULL where there is none. */
+static void note_truth(struct ph_fix_pop3_look *look, const struct ph_message_row *row)
+{
+    look->has_truth = row != NULL;
+    look->has_size = row != NULL && row->has_full_content_octets;
+    look->size = look->has_size ? row->full_content_octets : 0;
+}
+
 static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct looking *looking = ctx;
@@ -24,9 +33,7 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     if (looking->reads[index].want == PH_FIX_POP3_WANTS_TRUTH) {
         struct ph_message_row row;
         int result = ph_store_imap_uid_take(rows, &look->message, &look->mailbox, &row, err);
-        look->has_truth = result == 1;
-        look->has_size = result == 1 && row.has_full_content_octets;
-        look->size = look->has_size ? row.full_content_octets : 0;
+        note_truth(look, result == 1 ? &row : NULL);
         return result < 0 ? result : PH_OK;
     }
     bool wants_late = looking->reads[index].want == PH_FIX_POP3_WANTS_LATE;
@@ -65,6 +72,21 @@ int ph_fix_pop3_look_at(const struct ph_fix_pop3_options *options, struct ph_fix
     }
     return reads_count == 0 ? PH_OK
                             : ph_db_query_each(options->db, reads, reads_count, NULL, take, &looking, err);
+}
+
+int ph_fix_pop3_make_sure(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *look,
+                          struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_message_state truth;
+    ph_arena_init(&arena, 1024);
+    int result = ph_store_message_state_get_sure(options->db, &look->mailbox, &look->message, NULL, 1, &arena,
+                                                 &truth, err);
+    if (result == PH_OK) {
+        note_truth(look, truth.exists ? &truth.row : NULL);
+    }
+    ph_arena_fini(&arena);
+    return result;
 }
 
 bool ph_fix_pop3_judge(const struct ph_fix_pop3_look *look, enum ph_fix_pop3_kind *out_kind)
@@ -151,9 +173,8 @@ static int apply(const struct ph_fix_pop3_options *options, const struct ph_fix_
 static int look_once_more(const struct ph_fix_pop3_options *options, const struct ph_fix_pop3_look *look,
                           struct ph_error *err)
 {
-    struct ph_fix_pop3_look again = {
-        .mailbox = look->mailbox, .message = look->message, .wants = PH_FIX_POP3_WANTS_TRUTH};
-    int result = ph_fix_pop3_look_at(options, &again, 1, err);
+    struct ph_fix_pop3_look again = *look;
+    int result = ph_fix_pop3_make_sure(options, &again, err);
     return result == PH_OK && !again.has_truth ? apply(options, look, PH_FIX_POP3_STALE, err) : result;
 }
 
