@@ -67,6 +67,14 @@ void ph_store_imap_uid_remove(struct ph_plan *plan, const struct ph_uuid *messag
                 ph_uuid_value(mailbox_id));
 }
 
+void ph_store_imap_uid_remove_coming(struct ph_plan *plan, const struct ph_uuid *message_id,
+                                     const struct ph_uuid *mailbox_id)
+{
+    /* In this stage it still finds the maildrop's row. */
+    ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_IMAP_UID_DELETE_COMING, ph_uuid_value(message_id),
+                ph_uuid_value(mailbox_id));
+}
+
 /* The first of ROWS, if there is one. 1, 0 or an error, as ph_rows_next. */
 static int take(struct ph_rows *rows, const struct ph_uuid *message_id, const struct ph_uuid *mailbox_id,
                 struct ph_message_row *out_row, struct ph_error *err)

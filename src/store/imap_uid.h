@@ -43,6 +43,9 @@ void ph_store_kept_values(const struct ph_message_kept *kept, struct ph_value *o
 void ph_store_summary_values(const struct ph_message_row *row, struct ph_value *out_values);
 void ph_store_imap_uid_remove(struct ph_plan *plan, const struct ph_uuid *message_id,
                               const struct ph_uuid *mailbox_id);
+/* Of a message that the maildrop may list, and that has no row in this datacenter: one that is still on its way is dead when it comes. */
+void ph_store_imap_uid_remove_coming(struct ph_plan *plan, const struct ph_uuid *message_id,
+                                     const struct ph_uuid *mailbox_id);
 /* PH_ENOTFOUND. */
 int ph_store_imap_uid_get(struct ph_db *db, const struct ph_uuid *message_id,
                           const struct ph_uuid *mailbox_id, struct ph_message_row *out_row,

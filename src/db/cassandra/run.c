@@ -73,8 +73,8 @@ static void keep(struct ph_cassandra_run *run, const struct ph_cassandra_job *jo
                  struct ph_cql_result **answer)
 {
     struct ph_cassandra_seen *seen = ph_arena_alloc(&run->arena, sizeof *seen);
-    *seen = (struct ph_cassandra_seen){run->seen, job->entry_index, job->statement, *answer};
-    run->seen = seen;
+    *seen = (struct ph_cassandra_seen){run->seen[job->entry_index], job->statement, *answer};
+    run->seen[job->entry_index] = seen;
     *answer = NULL;
 }
 
@@ -318,8 +318,10 @@ static void finish(struct ph_cassandra_run *run)
     } else if (run->puts_off) {
         ph_cassandra_removals_add(engine->removals, plan);
     }
-    for (struct ph_cassandra_seen *seen = run->seen; seen != NULL; seen = seen->next) {
-        ph_cql_result_free(seen->answer);
+    for (unsigned i = 0; i < plan->count; i++) {
+        for (struct ph_cassandra_seen *seen = run->seen[i]; seen != NULL; seen = seen->next) {
+            ph_cql_result_free(seen->answer);
+        }
     }
     free(run->jobs);
     ph_arena_fini(&run->arena);
@@ -420,6 +422,7 @@ void ph_cassandra_submit(struct ph_db *db, struct ph_plan *plan)
     run->entries = ph_arena_alloc(&run->arena, plan->count * sizeof(struct ph_plan_entry *));
     run->is_left_out = ph_arena_zalloc(&run->arena, plan->count * sizeof *run->is_left_out);
     run->is_early = ph_arena_zalloc(&run->arena, plan->count * sizeof *run->is_early);
+    run->seen = ph_arena_zalloc(&run->arena, plan->count * sizeof(struct ph_cassandra_seen *));
     unsigned count = 0;
     for (struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
         run->entries[count++] = entry;

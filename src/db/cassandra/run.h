@@ -24,7 +24,6 @@ struct ph_cassandra_job {
 /* What a look found, for the writes of its stage. */
 struct ph_cassandra_seen {
     struct ph_cassandra_seen *next;
-    unsigned entry_index;
     const struct ph_cassandra_statement *statement;
     struct ph_cql_result *answer;
 };
@@ -37,7 +36,7 @@ struct ph_cassandra_run {
     bool *is_left_out; /* of each entry: what UNLESS found */
     bool *is_early;    /* of each entry: written with the content of the same key, a round before its stage */
     bool puts_off;     /* what asks every datacenter: removals.h */
-    struct ph_cassandra_seen *seen;
+    struct ph_cassandra_seen **seen; /* of each entry */
 
     /* Of whoever pumps. */
     unsigned step;

@@ -61,8 +61,8 @@ static struct ph_cassandra_job *add_job(struct ph_cassandra_run *run, unsigned e
 static void add_each(struct ph_cassandra_run *run, unsigned entry_index,
                      const struct ph_cassandra_statement *statement)
 {
-    for (const struct ph_cassandra_seen *seen = run->seen; seen != NULL; seen = seen->next) {
-        size_t rows = seen->entry_index == entry_index ? ph_cql_result_row_count(seen->answer) : 0;
+    for (const struct ph_cassandra_seen *seen = run->seen[entry_index]; seen != NULL; seen = seen->next) {
+        size_t rows = ph_cql_result_row_count(seen->answer);
         for (size_t row = 0; row < rows; row++) {
             struct ph_cassandra_job *job = add_job(run, entry_index, statement);
             job->each = seen->answer;

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A datacenter that has of a message only the rows of some tables, as behind a cut link until hints are delivered or Cassandra is
+repaired. What is done there must neither hide the message nor bring it back."""
+
+import contextlib
+import json
+import uuid
+
+import pytest
+from cassandra import ConsistencyLevel
+from cluster_server import ClusterServer
+from conftest import NODES, REQUEST_TIMEOUT_MS
+from scenario import DOMAIN
+
+from support.account import Account
+
+KEYSPACE = "late"
+LISTS = ("pop3metadata", "messageidtable")
+MAIL = b"Subject: tea\r\n\r\nAssam\r\n"
+
+
+@pytest.fixture(scope="module")
+def places(running_cluster):
+    made = [ClusterServer(running_cluster, name, 6, KEYSPACE, request_timeout_ms=REQUEST_TIMEOUT_MS) for name in ("dc1", "dc2")]
+    made[0].cli("schema", "create", "--replication", f"dc1={NODES},dc2={NODES}", timeout=600)
+    with made[0], made[1]:
+        made[0].domain_add(DOMAIN)
+        yield made
+
+
+@pytest.fixture
+def session(cluster):
+    """What it reads is on all replicas from then on."""
+    with cluster.session(level=ConsistencyLevel.ALL, timeout=120) as made:
+        yield made
+
+
+@pytest.fixture
+def accounts(places, session):
+    """One user with one message, in dc1 and in dc2."""
+    made = [Account(place, f"{name}@{DOMAIN}", "correct-horse") for name in [uuid.uuid4().hex] for place in places]
+    places[0].user_add(made[0].user, made[0].password)
+    made[0].deliver(MAIL)
+    spread(session, "domains", "user", "mailbox", "mailboxpathv3", "content", "imapuidtable", *LISTS)
+    return made
+
+
+def spread(session, *tables):
+    return [row for table in tables for row in session.execute(f"SELECT * FROM {KEYSPACE}.{table}")]
+
+
+@contextlib.contextmanager
+def only_lists_arrive(cluster, session):
+    session.execute(f"ALTER KEYSPACE {KEYSPACE} WITH replication = {{'class': 'NetworkTopologyStrategy', 'dc1': {NODES}}}")
+    try:
+        yield
+    finally:
+        cluster.replicate(session, KEYSPACE)
+    spread(session, *LISTS)
+
+
+def delete_all(account):
+    with account.pop3() as client:
+        ids = [uuid.UUID(line.split()[1].decode()) for line in client.uidl()[1]]
+        for number in range(len(ids)):
+            client.dele(number + 1)
+    return ids
+
+
+def repair(place, command):
+    return json.loads(place.cli("--json", command, "--rate", "0", "--wait", "1", "--anew", timeout=300).stdout)
+
+
+@pytest.mark.parametrize("command", ["fix-pop3-inconsistencies", "solve-message-inconsistencies"])
+def test_a_repair_neither_hides_what_is_coming_nor_lists_what_is_going(cluster, session, accounts, command):
+    here, there = accounts
+    with only_lists_arrive(cluster, session):
+        delete_all(here)
+        here.deliver(MAIL)
+    before = spread(session, *LISTS)
+    assert repair(there.server, command) == []
+    assert spread(session, *LISTS) == before
+    here.assert_holds(MAIL)
+
+
+def test_what_is_deleted_before_all_of_it_has_come_stays_deleted(cluster, session, accounts):
+    here, there = accounts
+    with only_lists_arrive(cluster, session):
+        here.deliver(MAIL)
+    _, late = delete_all(there)
+    assert late not in [row.messageid for row in spread(session, "imapuidtable", "pop3metadata")]
+    assert [one["kind"] for one in repair(here.server, "solve-message-inconsistencies")] == ["listing-stale"]
+    assert late not in [row.messageid for row in spread(session, *LISTS)]
