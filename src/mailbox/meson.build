@@ -29,6 +29,7 @@ sources = files(
   'listing.c',
   'login_reader.c',
   'mailbox.c',
+  'mailbox_delete.c',
   'maildrop.c',
   'manage.c',
   'maildrop_lock.c',

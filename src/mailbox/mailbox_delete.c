@@ -1,0 +1,370 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Deleting a mailbox with what is in it, and all of a user's.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/acl.h"
+#include "mailbox/devices.h"
+#include "mailbox/expunge_log.h"
+#include "mailbox/hidden.h"
+#include "mailbox/history.h"
+#include "mailbox/listener.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/name.h"
+#include "mailbox/news.h"
+#include "mailbox/quota.h"
+#include "mailbox/shares.h"
+#include "mailbox/uses.h"
+#include "mailbox/vault.h"
+#include "store/acl.h"
+#include "store/annotation.h"
+#include "store/mailbox_status.h"
+#include "store/message_id.h"
+#include "store/pop3_floor.h"
+#include "store/subscription.h"
+
+enum { REMOVE_TRIES_MAX = 16 };
+
+static int expunge_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                       const struct ph_uuid *ids, size_t count, bool has_late, struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 64U << 10);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    size_t found;
+    int result = ph_expunge(mailboxes, mailbox, ids, count, has_late, &plan, &found, err);
+    if (result == PH_OK) {
+        result = ph_db_apply(mailboxes->db, &plan, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* The first messages that some table knows of; a mailbox that came from elsewhere may be in one and not the other. */
+static int some_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, struct ph_uuid *out_ids,
+                    size_t *out_count, struct ph_pop3_floor *out_floor, struct ph_error *err)
+{
+    struct ph_pop3_entry *entries;
+    int result = ph_listing_read(mailboxes, mailbox, PH_EXPUNGE_CHUNK, NULL, &entries, out_count, NULL,
+                                 out_floor, err);
+    if (result == PH_OK && *out_count == 0) {
+        result = ph_store_message_id_first(mailboxes->db, mailbox, out_ids, PH_EXPUNGE_CHUNK, out_count, err);
+    } else if (result == PH_OK) {
+        for (size_t i = 0; i < *out_count; i++) {
+            out_ids[i] = entries[i].message_id;
+        }
+    }
+    free(entries);
+    return result;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(((const struct ph_uuid *)a)->b, ((const struct ph_uuid *)b)->b, PH_UUID_BYTES);
+}
+
+/* What is listed by UID, a page behind the other. Those of LISTED, which is in order, that are among them are marked in IS_GONE. */
+static int expunge_pages(struct ph_mailboxes *mailboxes, const struct ph_mailbox *kept,
+                         const struct ph_uuid *mailbox, bool has_late, const struct ph_uuid *listed,
+                         size_t count, bool *is_gone, struct ph_error *err)
+{
+    struct ph_message_page *page = ph_alloc(sizeof *page);
+    struct ph_uuid ids[PH_MESSAGE_PAGE_ROWS];
+    struct ph_uuid unlisted[PH_MESSAGE_PAGE_ROWS]; /* came since, and are not in the vault yet */
+    struct ph_arena arena;
+    uint64_t after = 0;
+    int result;
+    ph_arena_init(&arena, 16U << 10);
+    do {
+        size_t unlisted_count = 0;
+        ph_arena_reset(&arena);
+        result = ph_store_message_id_page(mailboxes->db, mailbox, after, &arena, page, err);
+        for (size_t i = 0; result == PH_OK && i < page->count; i++) {
+            ids[i] = page->list[i].message_id;
+            after = page->list[i].uid;
+            const struct ph_uuid *found = bsearch(&ids[i], listed, count, sizeof ids[i], compare_ids);
+            if (found != NULL) {
+                is_gone[found - listed] = true;
+            } else {
+                unlisted[unlisted_count++] = ids[i];
+            }
+        }
+        if (result == PH_OK && kept != NULL) {
+            result = ph_vault_keep(mailboxes, kept, unlisted, unlisted_count, err);
+        }
+        if (result == PH_OK && page->count > 0) {
+            result = expunge_ids(mailboxes, mailbox, ids, page->count, has_late, err);
+        }
+    } while (result == PH_OK && page->count > 0);
+    ph_arena_fini(&arena);
+    free(page);
+    return result;
+}
+
+/* Where a deletion leaves a tombstone: nothing is read from the start again, for Cassandra refuses a read that meets a hundred thousand. */
+static int empty_once(struct ph_mailboxes *mailboxes, const struct ph_mailbox *kept,
+                      const struct ph_uuid *mailbox, struct ph_error *err)
+{
+    struct ph_pop3_entry *entries;
+    size_t count;
+    struct ph_pop3_floor floor;
+    int result = ph_listing_read(mailboxes, mailbox, SIZE_MAX, NULL, &entries, &count, NULL, &floor, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_uuid *ids = ph_alloc((count + 1) * sizeof *ids);
+    bool *is_gone = ph_zalloc(count + 1);
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = entries[i].message_id;
+    }
+    free(entries);
+    qsort(ids, count, sizeof *ids, compare_ids);
+    result = kept == NULL ? PH_OK : ph_vault_keep(mailboxes, kept, ids, count, err);
+    if (result == PH_OK) {
+        result = expunge_pages(mailboxes, kept, mailbox, floor.has_late, ids, count, is_gone, err);
+    }
+    size_t left = 0; /* rows without a message, or one that has no UID */
+    for (size_t i = 0; i < count; i++) {
+        if (!is_gone[i]) {
+            ids[left++] = ids[i];
+        }
+    }
+    for (size_t at = 0; result == PH_OK && at < left; at += PH_EXPUNGE_CHUNK) {
+        size_t size = left - at < PH_EXPUNGE_CHUNK ? left - at : PH_EXPUNGE_CHUNK;
+        result = expunge_ids(mailboxes, mailbox, ids + at, size, floor.has_late, err);
+    }
+    free(is_gone);
+    free(ids);
+    return result;
+}
+
+/* In plans of bounded size. IS_KEPT: by the vault, where there is one. */
+static int empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, bool is_kept,
+                 struct ph_error *err)
+{
+    const struct ph_mailbox mailbox = {row->id, row->user, row->name, row->uid_validity};
+    if (mailboxes->has_nodes) {
+        return empty_once(mailboxes, is_kept ? &mailbox : NULL, &row->id, err);
+    }
+    struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
+    size_t count;
+    struct ph_pop3_floor floor;
+    int result;
+    while ((result = some_ids(mailboxes, &row->id, ids, &count, &floor, err)) == PH_OK && count > 0) {
+        result = is_kept ? ph_vault_keep(mailboxes, &mailbox, ids, count, err) : PH_OK;
+        if (result == PH_OK) {
+            result = expunge_ids(mailboxes, &row->id, ids, count, floor.has_late, err);
+        }
+        if (result != PH_OK) {
+            break;
+        }
+    }
+    free(ids);
+    return result;
+}
+
+/* PH_ECONFLICT: something came into it meanwhile. */
+static int remove_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                        struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    if (!mailboxes->has_nodes) {
+        ph_store_mailbox_require_empty(&plan, row);
+    }
+    ph_quota_free_up(mailboxes, row->user, &plan);
+    ph_listeners_mailbox_deleted(&plan, &row->id);
+    if (mailboxes->floors != NULL) {
+        ph_store_pop3_late_remove_mailbox(&plan, &row->id);
+    }
+    ph_store_message_id_remove_mailbox(&plan, &row->id);
+    ph_store_status_remove(&plan, &row->id);
+    ph_store_annotation_remove_all(&plan, &row->id);
+    ph_expunge_log_remove(mailboxes, &row->id, &plan);
+    ph_store_acl_remove_mailbox(&plan, &row->id);
+    ph_store_mailbox_remove(&plan, row);
+    mailboxes->uids->remove(mailboxes->uids, &plan, &row->id);
+    ph_news_deleted(mailboxes, &plan, &row->id);
+    ph_news_named(mailboxes, &plan, row->user, &(struct ph_feed_name){PH_FEED_DELETED, row->name, {0}});
+    ph_path_cache_drop(mailboxes->paths, row);
+    int result = ph_uses_forget_mailbox(mailboxes, row, &plan, err);
+    if (result == PH_OK) {
+        result = ph_db_apply(mailboxes->db, &plan, err);
+    }
+    ph_path_cache_drop(mailboxes->paths, row);
+    ph_shares_forget(mailboxes);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* Messages first, the name last, so that what was interrupted can be repeated. What comes in between was there before the
+ * mailbox went, and goes too. */
+static int empty_and_remove(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, bool is_kept,
+                            struct ph_error *err)
+{
+    int result = PH_OK;
+    for (unsigned tries = 0; tries < REMOVE_TRIES_MAX; tries++) {
+        result = empty(mailboxes, row, is_kept, err);
+        if (result == PH_OK) {
+            result = remove_empty(mailboxes, row, err);
+        }
+        if (result != PH_ECONFLICT) {
+            return result;
+        }
+        struct ph_mailbox_row now = {.user = row->user, .name = row->name};
+        result = ph_store_mailbox_get(mailboxes->db, &now, err);
+        if (result != PH_OK || !ph_uuid_eq(&now.id, &row->id)) {
+            return result == PH_ENOTFOUND ? PH_OK : result; /* somebody else was quicker */
+        }
+    }
+    return ph_fail(err, PH_EBUSY, "messages come in all the time");
+}
+
+/* The history names what was in the mailbox. */
+static int delete_told(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                       const struct ph_mailbox_row *row, bool is_kept, struct ph_error *err)
+{
+    struct ph_pop3_entry *entries = NULL;
+    size_t count = 0;
+    int result = PH_OK;
+    if (mailboxes->history != NULL && !ph_hidden_is(row->user)) {
+        result = ph_listing_read(mailboxes, &row->id, SIZE_MAX, NULL, &entries, &count, NULL, NULL, err);
+    }
+    if (result == PH_OK) {
+        result = empty_and_remove(mailboxes, row, is_kept, err);
+    }
+    for (size_t at = 0; result == PH_OK && at < count; at += PH_EXPUNGE_CHUNK) {
+        size_t left = count - at;
+        const struct ph_history_event deleted = {
+            .name = "deleted",
+            .user = row->user,
+            .mailbox = row->name,
+            .ids = {&entries[at].message_id, sizeof entries[0],
+                    left < PH_EXPUNGE_CHUNK ? left : PH_EXPUNGE_CHUNK},
+        };
+        ph_history_tell(mailboxes, access, &deleted, NULL);
+    }
+    free(entries);
+    return result;
+}
+
+static int delete_remembered(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                             const struct ph_mailbox_row *row, struct ph_error *err)
+{
+    return delete_told(mailboxes, access, row, true, err);
+}
+
+static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                        struct ph_bytes name,
+                        int (*delete)(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                                      const struct ph_mailbox_row *row, struct ph_error *err),
+                        struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_bytes canonical;
+    struct ph_mailbox_row row;
+    bool exists;
+    int result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
+    if (result == PH_OK) {
+        result = ph_rights_find_now(mailboxes, access, user, canonical, PH_RIGHT_DELETE_MAILBOX, &row,
+                                    &exists, err);
+    }
+    if (result == PH_OK && ph_mailbox_name_is_inbox(canonical)) {
+        result = ph_fail(err, PH_EDENIED, "INBOX cannot be deleted, only emptied");
+    }
+    if (result == PH_OK) {
+        result = delete (mailboxes, access, &row, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_mailbox_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                      struct ph_bytes name, struct ph_error *err)
+{
+    return delete_named(mailboxes, access, user, name, delete_remembered, err);
+}
+
+static int delete_if_empty(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                           const struct ph_mailbox_row *row, struct ph_error *err)
+{
+    struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
+    size_t count = 0;
+    struct ph_pop3_floor floor;
+    (void)access;
+    int result = some_ids(mailboxes, &row->id, ids, &count, &floor, err);
+    free(ids);
+    if (result == PH_OK && count == 0) {
+        result = remove_empty(mailboxes, row, err);
+    }
+    return result == PH_ECONFLICT || count > 0 ? ph_fail(err, PH_ECONFLICT, "messages are in it") : result;
+}
+
+int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
+{
+    return delete_named(mailboxes, access, user, name, delete_if_empty, err);
+}
+
+struct row_list {
+    struct ph_arena *arena;
+    struct ph_mailbox_row *rows;
+    size_t count;
+    size_t capacity;
+};
+
+static int collect(const struct ph_mailbox_row *row, void *ctx)
+{
+    struct row_list *list = ctx;
+    if (list->count == list->capacity) {
+        list->capacity = list->capacity == 0 ? 16 : list->capacity * 2;
+        list->rows = ph_realloc(list->rows, list->capacity * sizeof *list->rows);
+    }
+    list->rows[list->count] = *row;
+    list->rows[list->count].name = ph_arena_bytes(list->arena, row->name);
+    list->count++;
+    return 0;
+}
+
+int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                          struct ph_bytes user, struct ph_error *err)
+{
+    int result = ph_rights_check_owner(access, user, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct row_list list = {.arena = &arena};
+    result = ph_store_mailbox_list(mailboxes->db, user, collect, &list, err);
+    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+        list.rows[i].user = user;
+        result = delete_told(mailboxes, access, &list.rows[i], false, err);
+    }
+    if (result == PH_OK) {
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        ph_store_subscription_remove_user(&plan, user);
+        /* An INBOX has notes and an id also before it is made, and the next of his name would have both. */
+        struct ph_mailbox_row inbox;
+        ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &inbox);
+        ph_store_annotation_remove_all(&plan, &inbox.id);
+        ph_uses_forget_user(user, &plan);
+        ph_metadata_forget_user(user, &plan);
+        result = ph_vacation_forget_user(mailboxes, user, &plan, err);
+        result = result == PH_OK ? ph_devices_forget_user(mailboxes, user, &plan, err) : result;
+        result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    }
+    if (result == PH_OK) {
+        result = ph_acl_forget_user(mailboxes, user, err);
+    }
+    free(list.rows);
+    ph_arena_fini(&arena);
+    return result;
+}
