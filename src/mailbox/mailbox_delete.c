@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Deleting a mailbox with what is in it, and all of a user's.
+ *
+ * Every datacenter is asked first: what another has put into it would be left where no name leads, and the vault would not have it.
  */
 #include <stdlib.h>
 
@@ -20,6 +22,7 @@
 #include "mailbox/vault.h"
 #include "store/acl.h"
 #include "store/annotation.h"
+#include "store/catch_up.h"
 #include "store/mailbox_status.h"
 #include "store/message_id.h"
 #include "store/pop3_floor.h"
@@ -231,8 +234,8 @@ static int delete_told(struct ph_mailboxes *mailboxes, const struct ph_access *a
 {
     struct ph_pop3_entry *entries = NULL;
     size_t count = 0;
-    int result = PH_OK;
-    if (mailboxes->history != NULL && !ph_hidden_is(row->user)) {
+    int result = ph_store_catch_up_mailbox(mailboxes->db, &row->id, err);
+    if (result == PH_OK && mailboxes->history != NULL && !ph_hidden_is(row->user)) {
         result = ph_listing_read(mailboxes, &row->id, SIZE_MAX, NULL, &entries, &count, NULL, NULL, err);
     }
     if (result == PH_OK) {
@@ -271,6 +274,7 @@ static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *
     struct ph_mailbox_row row;
     bool exists;
     int result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
+    result = result == PH_OK ? ph_store_catch_up_names(mailboxes->db, user, err) : result;
     if (result == PH_OK) {
         result = ph_rights_find_now(mailboxes, access, user, canonical, PH_RIGHT_DELETE_MAILBOX, &row,
                                     &exists, err);
@@ -298,7 +302,8 @@ static int delete_if_empty(struct ph_mailboxes *mailboxes, const struct ph_acces
     size_t count = 0;
     struct ph_pop3_floor floor;
     (void)access;
-    int result = some_ids(mailboxes, &row->id, ids, &count, &floor, err);
+    int result = ph_store_catch_up_mailbox(mailboxes->db, &row->id, err);
+    result = result == PH_OK ? some_ids(mailboxes, &row->id, ids, &count, &floor, err) : result;
     free(ids);
     if (result == PH_OK && count == 0) {
         result = remove_empty(mailboxes, row, err);
@@ -336,6 +341,7 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
                           struct ph_bytes user, struct ph_error *err)
 {
     int result = ph_rights_check_owner(access, user, err);
+    result = result == PH_OK ? ph_store_catch_up_names(mailboxes->db, user, err) : result;
     if (result != PH_OK) {
         return result;
     }

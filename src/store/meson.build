@@ -5,6 +5,7 @@ sources = files(
   'allotment.c',
   'annotation.c',
   'acl.c',
+  'catch_up.c',
   'counter.c',
   'domain.c',
   'expunged.c',

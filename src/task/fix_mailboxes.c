@@ -5,6 +5,7 @@
 
 #include "base/arena.h"
 #include "base/mem.h"
+#include "store/catch_up.h"
 #include "store/message_id.h"
 #include "store/pop3_metadata.h"
 #include "task/long_walk.h"
@@ -214,11 +215,12 @@ static int mend(struct fix *fix, const struct ph_mailbox_row *row, enum ph_fix_m
 static int settle_one(struct fix *fix, const struct ph_mailbox_row *row, struct ph_error *err)
 {
     struct ph_arena arena;
-    enum ph_fix_mailboxes_kind kind;
-    enum ph_fix_mailboxes_kind first;
+    enum ph_fix_mailboxes_kind kind = PH_FIX_MAILBOXES_NONE;
     ph_arena_init(&arena, 0);
-    int result = judge(fix, row, &arena, &kind, err);
-    first = kind;
+    int result = ph_store_catch_up_mailbox(fix->options->db, &row->id, err);
+    result = result == PH_OK ? ph_store_catch_up_names(fix->options->db, row->user, err) : result;
+    result = result == PH_OK ? judge(fix, row, &arena, &kind, err) : result;
+    const enum ph_fix_mailboxes_kind first = kind;
     for (unsigned i = 0;
          result == PH_OK && kind != PH_FIX_MAILBOXES_NONE && !fix->options->is_dry_run && i < MENDS_MAX;
          i++) {

@@ -5,7 +5,7 @@
  * one without the other.
  *
  * All names are looked at, then all mailboxes. Traffic looks like inconsistency, so what seems wrong is read again some time
- * later, and only what is wrong then is reported and mended; and it is read and mended until nothing is wrong with it.
+ * later, from every datacenter, and only what is wrong then is reported and mended; and it is read and mended until nothing is wrong with it.
  * No mail is deleted: a mailbox that has some and no name gets its name back, or one like it where another has that by now.
  *
  * Threads: any; it may run on several nodes at once. Blocking: for as long as it takes.

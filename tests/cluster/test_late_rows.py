@@ -4,6 +4,7 @@ repaired. What is done there must neither hide the message nor bring it back."""
 
 import contextlib
 import json
+import os
 import uuid
 
 import pytest
@@ -50,13 +51,14 @@ def spread(session, *tables):
 
 
 @contextlib.contextmanager
-def only_lists_arrive(cluster, session):
+def only_arrive(cluster, session, *tables):
+    """Of what is done in dc1 meanwhile."""
     session.execute(f"ALTER KEYSPACE {KEYSPACE} WITH replication = {{'class': 'NetworkTopologyStrategy', 'dc1': {NODES}}}")
     try:
         yield
     finally:
         cluster.replicate(session, KEYSPACE)
-    spread(session, *LISTS)
+    spread(session, *tables)
 
 
 def delete_all(account):
@@ -68,13 +70,13 @@ def delete_all(account):
 
 
 def repair(place, command):
-    return json.loads(place.cli("--json", command, "--rate", "0", "--wait", "1", "--anew", timeout=300).stdout)
+    return json.loads(place.cli("--json", command, "--rate", "0", "--wait", "1", timeout=300).stdout)
 
 
 @pytest.mark.parametrize("command", ["fix-pop3-inconsistencies", "solve-message-inconsistencies"])
 def test_a_repair_neither_hides_what_is_coming_nor_lists_what_is_going(cluster, session, accounts, command):
     here, there = accounts
-    with only_lists_arrive(cluster, session):
+    with only_arrive(cluster, session, *LISTS):
         delete_all(here)
         here.deliver(MAIL)
     before = spread(session, *LISTS)
@@ -85,9 +87,36 @@ def test_a_repair_neither_hides_what_is_coming_nor_lists_what_is_going(cluster, 
 
 def test_what_is_deleted_before_all_of_it_has_come_stays_deleted(cluster, session, accounts):
     here, there = accounts
-    with only_lists_arrive(cluster, session):
+    with only_arrive(cluster, session, *LISTS):
         here.deliver(MAIL)
     _, late = delete_all(there)
     assert late not in [row.messageid for row in spread(session, "imapuidtable", "pop3metadata")]
     assert [one["kind"] for one in repair(here.server, "solve-message-inconsistencies")] == ["listing-stale"]
     assert late not in [row.messageid for row in spread(session, *LISTS)]
+
+
+def test_a_repair_does_not_make_a_mailbox_again_that_is_going(cluster, session, accounts):
+    here, there = accounts
+    here.server.cli("mailbox", "create", here.user, "Tea")
+    spread(session, "mailbox", "mailboxpathv3")
+    with only_arrive(cluster, session, "mailbox"):
+        here.server.cli("mailbox", "delete", here.user, "Tea")
+    assert repair(there.server, "solve-mailbox-inconsistencies") == []
+
+
+def test_a_user_goes_with_the_mail_that_another_datacenter_took(cluster, session, accounts):
+    here, there = accounts
+    with only_arrive(cluster, session):
+        here.deliver(MAIL)
+    with here.pop3() as client:
+        late = uuid.UUID(client.uidl(2).split()[2].decode())
+    there.server.user_remove(there.user)
+    assert late not in [row.messageid for row in spread(session, "imapuidtable", *LISTS)]
+
+
+def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, accounts):
+    here, _ = accounts
+    here.server.cli("mailbox", "create", here.user, "Tea")
+    cluster.cut()
+    assert here.server.cli("mailbox", "delete", here.user, "Tea", check=False).returncode == os.EX_TEMPFAIL
+    assert b"Tea" in here.server.cli("mailbox", "list", here.user).stdout

@@ -1,0 +1,81 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "store/catch_up.h"
+
+#include "store/message_state.h"
+
+enum { BATCH = 256 };
+
+struct catching {
+    struct ph_db *db;
+    const struct ph_uuid *mailbox;
+};
+
+static int pass_over(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    (void)index;
+    (void)ctx;
+    int result;
+    while ((result = ph_rows_next(rows, err)) == 1) {
+    }
+    return result;
+}
+
+static bool may_lag(struct ph_db *db)
+{
+    return !ph_db_traits(db)->is_local && !ph_db_traits(db)->has_conditions;
+}
+
+int ph_store_catch_up_names(struct ph_db *db, struct ph_bytes user, struct ph_error *err)
+{
+    const struct ph_value param = ph_text(user);
+    const struct ph_db_read read = {PH_STMT_MAILBOX_PATH_CATCH_UP, 1, &param};
+    return may_lag(db) ? ph_db_query_each(db, &read, 1, NULL, pass_over, NULL, err) : PH_OK;
+}
+
+static int fetch_if_missing(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                            struct ph_error *err)
+{
+    const struct catching *catching = ctx;
+    if (row != NULL) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_message_state state;
+    ph_arena_init(&arena, 1024);
+    int result =
+        ph_store_message_state_get_sure(catching->db, catching->mailbox, id, NULL, 1, &arena, &state, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    struct catching *catching = ctx;
+    int more = 1;
+    int result = PH_OK;
+    (void)index;
+    while (result == PH_OK && more == 1) {
+        struct ph_uuid ids[BATCH];
+        size_t count = 0;
+        while (count < BATCH && (more = ph_rows_next(rows, err)) == 1) {
+            count += ph_row_uuid(rows, 1, &ids[count]) ? 1 : 0;
+        }
+        result = more < 0 ? more
+                          : ph_store_imap_uid_get_each(catching->db, catching->mailbox, ids, count,
+                                                       fetch_if_missing, catching, err);
+    }
+    return result;
+}
+
+int ph_store_catch_up_mailbox(struct ph_db *db, const struct ph_uuid *id, struct ph_error *err)
+{
+    const struct ph_value param = ph_uuid_value(id);
+    const struct ph_db_read by_id = {PH_STMT_MAILBOX_CATCH_UP, 1, &param};
+    const struct ph_db_read list = {PH_STMT_MESSAGE_ID_CATCH_UP, 1, &param};
+    struct catching catching = {db, id};
+    if (!may_lag(db)) {
+        return PH_OK;
+    }
+    int result = ph_db_query_each(db, &by_id, 1, NULL, pass_over, NULL, err);
+    return result == PH_OK ? ph_db_query_each(db, &list, 1, NULL, take_listed, &catching, err) : result;
+}
