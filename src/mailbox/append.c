@@ -186,8 +186,8 @@ int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *
 /* A mailbox may be deleted or renamed before the plan comes to be done. Its message is not to lie where no name leads: a
  * mailbox that was deleted is there again, and one that was renamed has its new name alone.
  *
- * On Cassandra the name that was read is written again where it is missing. A RENAME at that moment leaves the mailbox with two
- * names, of which one can be deleted only together with the messages: see docs/consistency.md. */
+ * On Cassandra the name is written again, so it must have been read just now. A RENAME at that moment leaves the mailbox with two
+ * names: see docs/consistency.md. */
 void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                     struct ph_plan *plan)
 {
@@ -210,7 +210,7 @@ int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     struct ph_mailbox_row mailbox;
     bool exists;
     bool is_owner = ph_rights_are_owners(access, user);
-    result = ph_rights_find(mailboxes, access, user, canonical, PH_RIGHT_INSERT, &mailbox, &exists, err);
+    result = ph_rights_find_now(mailboxes, access, user, canonical, PH_RIGHT_INSERT, &mailbox, &exists, err);
     if (result == PH_ENOTFOUND && message->create_mailbox && is_owner) {
         ph_mailbox_row_new(mailboxes, user, canonical, &mailbox);
         result = ph_mailbox_choose_id(mailboxes, &mailbox, err);

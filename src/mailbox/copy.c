@@ -285,8 +285,8 @@ static int transfer(struct copying *c, bool is_move, struct ph_error *err)
     }
     if (is_atomic) {
         require_new(&plan);
-        keep_target(c, &plan);
     }
+    keep_target(c, &plan);
     if (result == PH_OK && !is_atomic) {
         result = apply_and_clear(c, &plan, err);
         if (result == PH_OK) {

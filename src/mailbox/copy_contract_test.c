@@ -13,6 +13,7 @@
 
 #include "mailbox/copy.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/manage.h"
 #include "mailbox/test_mail.h"
 #include "store/message_id.h"
 #include "store/message_state.h"
@@ -409,10 +410,6 @@ static void a_move_leaves_nothing_behind(void **state)
 static void a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing(void **state)
 {
     struct fixture *f = *state;
-    const struct ph_db_traits *traits = ph_db_traits(f->mail.store.db);
-    if (!traits->is_all_or_nothing && !traits->has_conditions) {
-        return;
-    }
     struct ph_uuid id = deliver(f);
     assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
                                        PH_BYTES("Work"), &f->err),
@@ -420,6 +417,20 @@ static void a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing(void *
     assert_int_equal(move(f, &id, 1), 1);
     ph_test_mail_open(&f->mail, ALICE, "Work", &f->work);
     assert_reads(f, "Work", &id);
+}
+
+static void the_old_name_of_a_mailbox_takes_no_mail_along(void **state)
+{
+    struct fixture *f = *state;
+    const struct ph_access *access = &ph_test_mail_administrator;
+    struct ph_uuid id = deliver(f);
+    assert_int_equal(ph_mailbox_rename(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"),
+                                       PH_BYTES("Tea"), &f->err),
+                     PH_OK);
+    assert_int_equal(move(f, &id, 1), 1);
+    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"), &f->err),
+                     ph_db_traits(f->mail.store.db)->is_local ? PH_ENOTFOUND : PH_OK);
+    assert_reads(f, "Tea", &id);
 }
 
 static void a_move_into_the_same_mailbox_moves_nothing(void **state)
@@ -611,6 +622,7 @@ int main(void)
         TEST(ids_that_are_not_there_are_passed_over),
         TEST(a_move_leaves_nothing_behind),
         TEST(a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing),
+        TEST(the_old_name_of_a_mailbox_takes_no_mail_along),
         TEST(a_move_into_the_same_mailbox_moves_nothing),
         TEST(a_maildrop_sees_what_is_moved_into_it),
         TEST(nobody_else_may_do_anything),

@@ -262,6 +262,50 @@ static int delete_remembered(struct ph_mailboxes *mailboxes, const struct ph_acc
     return delete_told(mailboxes, access, row, true, err);
 }
 
+struct row_list {
+    struct ph_arena *arena;
+    struct ph_mailbox_row *rows;
+    size_t count;
+    size_t capacity;
+};
+
+static int collect(const struct ph_mailbox_row *row, void *ctx)
+{
+    struct row_list *list = ctx;
+    if (list->count == list->capacity) {
+        list->capacity = list->capacity == 0 ? 16 : list->capacity * 2;
+        list->rows = ph_realloc(list->rows, list->capacity * sizeof *list->rows);
+    }
+    list->rows[list->count] = *row;
+    list->rows[list->count].name = ph_arena_bytes(list->arena, row->name);
+    list->count++;
+    return 0;
+}
+
+/* Who added a message as it was renamed has left it two names: then this one goes, and the mail stays with the other. 1 if so. */
+static int drop_second_name(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                            struct ph_arena *arena, struct ph_error *err)
+{
+    struct row_list list = {.arena = arena};
+    int result = ph_store_mailbox_list(mailboxes->db, row->user, collect, &list, err);
+    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+        if (ph_uuid_eq(&list.rows[i].id, &row->id) && !ph_bytes_eq(list.rows[i].name, row->name)) {
+            struct ph_plan plan;
+            ph_plan_init(&plan, arena);
+            ph_store_mailbox_set_by_id(&plan, &list.rows[i]);
+            ph_store_mailbox_remove_name(&plan, row);
+            ph_news_named(mailboxes, &plan, row->user,
+                          &(struct ph_feed_name){PH_FEED_DELETED, row->name, {0}});
+            result = ph_db_apply(mailboxes->db, &plan, err);
+            result = result == PH_OK ? 1 : result;
+            ph_path_cache_drop(mailboxes->paths, row);
+            ph_shares_forget(mailboxes);
+        }
+    }
+    free(list.rows);
+    return result;
+}
+
 static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                         struct ph_bytes name,
                         int (*delete)(struct ph_mailboxes *mailboxes, const struct ph_access *access,
@@ -282,11 +326,14 @@ static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *
     if (result == PH_OK && ph_mailbox_name_is_inbox(canonical)) {
         result = ph_fail(err, PH_EDENIED, "INBOX cannot be deleted, only emptied");
     }
+    if (result == PH_OK && mailboxes->has_nodes) {
+        result = drop_second_name(mailboxes, &row, &arena, err);
+    }
     if (result == PH_OK) {
         result = delete (mailboxes, access, &row, err);
     }
     ph_arena_fini(&arena);
-    return result;
+    return result < 0 ? result : PH_OK;
 }
 
 int ph_mailbox_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
@@ -315,26 +362,6 @@ int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_acce
                             struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
 {
     return delete_named(mailboxes, access, user, name, delete_if_empty, err);
-}
-
-struct row_list {
-    struct ph_arena *arena;
-    struct ph_mailbox_row *rows;
-    size_t count;
-    size_t capacity;
-};
-
-static int collect(const struct ph_mailbox_row *row, void *ctx)
-{
-    struct row_list *list = ctx;
-    if (list->count == list->capacity) {
-        list->capacity = list->capacity == 0 ? 16 : list->capacity * 2;
-        list->rows = ph_realloc(list->rows, list->capacity * sizeof *list->rows);
-    }
-    list->rows[list->count] = *row;
-    list->rows[list->count].name = ph_arena_bytes(list->arena, row->name);
-    list->count++;
-    return 0;
 }
 
 int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "auth/auth.h"
+#include "mailbox/manage.h"
 #include "mailbox/test_nodes.h"
 #include "store/imap_uid.h"
 #include "store/maildrop_node.h"
@@ -402,6 +403,27 @@ static void quit_takes_as_many_rounds_for_many_messages_as_for_one(void **state)
     assert_no_conditions(f);
 }
 
+static void a_message_goes_where_the_name_leads_now(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    const struct ph_access *access = &ph_test_mail_administrator;
+    const struct ph_bytes user = PH_BYTES(PH_TEST_NODES_USER);
+    struct ph_test_node *other = ph_test_node_start(f, 0);
+    struct ph_mailbox known;
+    struct ph_uuid id;
+    assert_int_equal(ph_mailbox_create(other->mailboxes, access, user, PH_BYTES("Sent"), &f->err), PH_OK);
+    ph_test_mail_open(&f->mail, PH_TEST_NODES_USER, "Sent", &known);
+    assert_int_equal(
+        ph_mailbox_rename(other->mailboxes, access, user, PH_BYTES("Sent"), PH_BYTES("Old"), &f->err), PH_OK);
+    assert_int_equal(ph_mailbox_create(other->mailboxes, access, user, PH_BYTES("Sent"), &f->err), PH_OK);
+    assert_int_equal(ph_test_mail_deliver(&f->mail, PH_TEST_NODES_USER, "Sent", PH_TEST_NODES_HEADER,
+                                          PH_TEST_NODES_BODY, &id),
+                     PH_OK);
+    assert_int_equal(ph_test_mail_list(&f->mail, PH_TEST_NODES_USER, "Sent", NULL, 0), 1);
+    assert_int_equal(ph_test_mail_list(&f->mail, PH_TEST_NODES_USER, "Old", NULL, 0), 0);
+    ph_test_node_stop(other);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
@@ -414,6 +436,7 @@ int main(void)
         TEST(a_lock_is_renewed_by_commands_after_a_while),
         TEST(login_to_stat_takes_three_rounds),
         TEST(quit_takes_as_many_rounds_for_many_messages_as_for_one),
+        TEST(a_message_goes_where_the_name_leads_now),
     };
     const struct CMUnitTest of_ours[] = {
         TEST(what_is_listed_while_it_is_written_is_waited_for),
