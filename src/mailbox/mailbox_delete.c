@@ -30,8 +30,10 @@
 
 enum { REMOVE_TRIES_MAX = 16 };
 
+/* PAGE, unless NULL, lists them: its rows go also where they have no message. */
 static int expunge_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                       const struct ph_uuid *ids, size_t count, bool has_late, struct ph_error *err)
+                       const struct ph_message_page *page, const struct ph_uuid *ids, size_t count,
+                       bool has_late, struct ph_error *err)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 64U << 10);
@@ -40,6 +42,13 @@ static int expunge_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
     size_t found;
     int result = ph_expunge(mailboxes, mailbox, ids, count, has_late, &plan, &found, err);
     if (result == PH_OK) {
+        result = ph_db_apply(mailboxes->db, &plan, err);
+    }
+    if (result == PH_OK && page != NULL && found < count) {
+        ph_plan_init(&plan, &arena);
+        for (size_t i = 0; i < count; i++) {
+            ph_store_message_id_remove(&plan, mailbox, page->list[i].uid, &ids[i]);
+        }
         result = ph_db_apply(mailboxes->db, &plan, err);
     }
     ph_arena_fini(&arena);
@@ -99,7 +108,7 @@ static int expunge_pages(struct ph_mailboxes *mailboxes, const struct ph_mailbox
             result = ph_vault_keep(mailboxes, kept, unlisted, unlisted_count, err);
         }
         if (result == PH_OK && page->count > 0) {
-            result = expunge_ids(mailboxes, mailbox, ids, page->count, has_late, err);
+            result = expunge_ids(mailboxes, mailbox, page, ids, page->count, has_late, err);
         }
     } while (result == PH_OK && page->count > 0);
     ph_arena_fini(&arena);
@@ -137,7 +146,7 @@ static int empty_once(struct ph_mailboxes *mailboxes, const struct ph_mailbox *k
     }
     for (size_t at = 0; result == PH_OK && at < left; at += PH_EXPUNGE_CHUNK) {
         size_t size = left - at < PH_EXPUNGE_CHUNK ? left - at : PH_EXPUNGE_CHUNK;
-        result = expunge_ids(mailboxes, mailbox, ids + at, size, floor.has_late, err);
+        result = expunge_ids(mailboxes, mailbox, NULL, ids + at, size, floor.has_late, err);
     }
     free(is_gone);
     free(ids);
@@ -159,7 +168,7 @@ static int empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *ro
     while ((result = some_ids(mailboxes, &row->id, ids, &count, &floor, err)) == PH_OK && count > 0) {
         result = is_kept ? ph_vault_keep(mailboxes, &mailbox, ids, count, err) : PH_OK;
         if (result == PH_OK) {
-            result = expunge_ids(mailboxes, &row->id, ids, count, floor.has_late, err);
+            result = expunge_ids(mailboxes, &row->id, NULL, ids, count, floor.has_late, err);
         }
         if (result != PH_OK) {
             break;

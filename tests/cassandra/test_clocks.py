@@ -83,3 +83,10 @@ def test_a_message_is_moved_to_where_it_was_just_deleted(message):
     message.delete_by_pop3("ahead")
     message.put("behind", "INBOX")
     assert message.places() == {"INBOX"}
+
+
+def test_a_mailbox_is_made_again_at_once(message):
+    assert message.call("ahead", "Mailbox/set", destroy=[message.mailboxes["Tea"]])["destroyed"]
+    message.call("behind", "Mailbox/set", create={"t": {"name": "Tea"}})
+    message.put("behind", "Tea")
+    assert message.call("behind", "Email/query", filter={"inMailbox": message.mailboxes["Tea"]})["ids"] == [message.id]

@@ -95,6 +95,22 @@ def test_a_select_goes_by_what_a_name_means_now(server):
         client.select(b"deleted")
 
 
+def test_changes_are_heard_of_in_a_mailbox_that_was_made_again(server):
+    account = new_account(server)
+    account.deliver(SMALL, SMALL)
+    with look(account) as client:
+        for command in (b"CREATE again", b"COPY 1 again", b"DELETE again", b"CREATE again", b"COPY 1:2 again"):
+            client.command(command)
+    settings = {key: server.config[key] for key in ("store", "cassandra")}
+    with Server(settings) as other, look(Account(other, account.user, account.password), b"again") as there:
+        with look(account, b"again") as client:
+            for command in (b"STORE 1 +FLAGS (\\Deleted)", b"STORE 2 +FLAGS (\\Seen)", b"EXPUNGE"):
+                client.command(command)
+        there.command(b"NOOP")
+        [left] = there.mailbox.messages
+        assert b"\\Seen" in left.flags
+
+
 def test_a_mailbox_that_nobody_looks_at_asks_for_no_consensus(server):
     account = new_account(server)
     costs = Costs(server)

@@ -122,7 +122,7 @@ static int read_param(const char *text, size_t *at, struct ph_cql_ready *ready, 
     char form = 0;
     if (isalpha((unsigned char)text[*at])) {
         form = text[(*at)++];
-        if (strchr(number == 0 ? "telh" : "pranudlfh", form) == NULL) {
+        if (strchr(number == 0 ? "teolh" : "pranudlfh", form) == NULL) {
             return ph_fail(err, PH_EBUG, "no form %c of a parameter: %s", form, text);
         }
     }

@@ -13,7 +13,7 @@
  *   ?2u        as it is; null leaves its column alone in an UPDATE too
  *   ?2d        of a message id: a timestamp in microseconds, that of now, but behind its delivery, and as ph_plan_date_behind says
  * ?0t is the time of the plan, the same for all of it; ?0e is an hour earlier, behind which is whatever else has a time of these
- * days, by whatever clock; and ?0 is a timestamp in microseconds that is the smaller the later it is: with it the first write wins.
+ * days, by whatever clock; ?0o is older than any ?0e of now; and ?0 is a timestamp in microseconds that is the smaller the later it is: with it the first write wins.
  * In EACH_WRITE and EACH_LOOSE the parameters are the columns of a row of EACH_READ.
  *
  * "key > ?2l AND key <= ?3h" in a read is a range that may be read in slices (db/cassandra/slices.h). ?0l and ?0h are the lowest and

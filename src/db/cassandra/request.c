@@ -78,8 +78,8 @@ static int derive(const struct ph_cql_param *param, const struct ph_value *param
         *out = ph_i64((int64_t)time.now_us);
         return PH_OK;
     }
-    if (param->form == 'e') {
-        *out = ph_i64((int64_t)(time.now_us - EARLIER_US));
+    if (param->form == 'e' || param->form == 'o') {
+        *out = ph_i64((int64_t)(time.now_us - EARLIER_US - (param->form == 'o' ? ROWS_US : 0)));
         return PH_OK;
     }
     if (param->number == 0) {
