@@ -103,7 +103,9 @@ int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *se
     int result = hash_prepared(accounts, prepared, &arena, &row, err);
     if (result == PH_OK) {
         ph_plan_init(&plan, &arena);
-        ph_store_user_renew(&plan, &row, seen->password, seen_us);
+        /* Another datacenter may have had a new password for hours. Two who renew at once differ, or their keys would mix. */
+        const uint64_t sure_us = seen->written_us + 1 + seen_us % 1000000;
+        ph_store_user_renew(&plan, &row, seen->password, sure_us < seen_us ? sure_us : seen_us);
         result = ph_db_apply(accounts->db, &plan, err);
     }
     ph_arena_fini(&arena);

@@ -31,6 +31,8 @@ int ph_store_user_take(struct ph_rows *rows, struct ph_bytes name, struct ph_are
                              out_row->scram_salt.len > 0 && out_row->scram_stored_key.len > 0 &&
                              out_row->scram_server_key.len > 0;
         out_row->scram_iterations = out_row->has_scram ? (uint32_t)iterations : 0;
+        int64_t written_us;
+        out_row->written_us = ph_row_i64(rows, 6, &written_us) ? (uint64_t)written_us : 0;
         result = PH_OK;
     } else if (result == 0) {
         result = ph_fail(err, PH_ENOTFOUND, "no user %.*s", (int)name.len, (const char *)name.ptr);

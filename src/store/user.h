@@ -20,6 +20,7 @@ struct ph_user_row {
     struct ph_bytes scram_stored_key;
     struct ph_bytes scram_server_key;
     bool has_scram;
+    uint64_t written_us; /* read: the timestamp of the password; 0: not known */
 };
 
 /* The row's views are the arena's. Columns that are NULL are empty. PH_ENOTFOUND. */

@@ -6,6 +6,7 @@ import json
 import poplib
 import smtplib
 import subprocess
+import time
 
 import pytest
 from one_node import DOMAIN
@@ -207,6 +208,16 @@ def test_a_user_of_james_logs_in_and_gets_a_better_hash(nodes, session):
         client.quit()
     row = session.execute(f"SELECT passwd, algorithm FROM {keyspace}.user WHERE name = %s", [f"james@{DOMAIN}"]).one()
     assert row.algorithm == "argon2id" and row.passwd.startswith("$argon2id$")
+
+
+def test_a_better_hash_does_not_undo_a_removal_that_had_not_arrived(nodes, session):
+    table, user, now = nodes[0].config["cassandra"]["keyspace"] + ".user", f"gone@{DOMAIN}", time.time_ns() // 1000
+    session.execute(f"INSERT INTO {table} (name, passwd, algorithm) VALUES (%s, %s, 'SHA-512/salted') USING TIMESTAMP {now - 10**8}",
+                    [user, james_hash(user, "secret")])  # fmt: skip
+    assert Account(nodes[0], user, "secret").count() == 0
+    assert session.execute(f"SELECT algorithm FROM {table} WHERE name = %s", [user]).one().algorithm == "argon2id"
+    session.execute(f"DELETE FROM {table} USING TIMESTAMP {now - 10**7} WHERE name = %s", [user])
+    assert session.execute(f"SELECT name FROM {table} WHERE name = %s", [user]).one() is None
 
 
 def test_in_a_shared_keyspace_hashes_stay_as_james_reads_them(make_keyspace, session):
