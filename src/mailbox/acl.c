@@ -168,7 +168,8 @@ static int set_once(const struct setting *setting, struct ph_error *err)
     if (result == PH_OK && !has_entry && rights != 0 && reading.count >= PH_ACL_ENTRIES_MAX) {
         result = ph_fail(err, PH_ELIMIT, "a mailbox can be shared by %d entries", PH_ACL_ENTRIES_MAX);
     }
-    if (result == PH_OK && (has_entry || rights != 0)) {
+    /* Also where there is nothing to take away: another datacenter may have given it. */
+    if (result == PH_OK && (has_entry || rights != 0 || setting->how != PH_ACL_ADD)) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
         if (rights == 0) {

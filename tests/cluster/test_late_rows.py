@@ -114,6 +114,14 @@ def test_a_user_goes_with_the_mail_that_another_datacenter_took(cluster, session
     assert late not in [row.messageid for row in spread(session, "imapuidtable", *LISTS)]
 
 
+def test_a_right_is_withdrawn_before_it_has_arrived(cluster, session, accounts):
+    here, there = accounts
+    with only_arrive(cluster, session):
+        here.server.cli("mailbox", "grant", here.user, "INBOX", "anyone", "lr")
+    there.server.cli("mailbox", "revoke", here.user, "INBOX", "anyone")
+    assert spread(session, "aclv2") == []
+
+
 def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, accounts):
     here, _ = accounts
     here.server.cli("mailbox", "create", here.user, "Tea")
