@@ -327,6 +327,11 @@ static int delete_named(struct ph_mailboxes *mailboxes, const struct ph_access *
     struct ph_mailbox_row row;
     bool exists;
     int result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
+    if (result == PH_OK && !ph_rights_are_owners(access, user)) {
+        /* A stranger sets no datacenter to work, and learns nothing by how long it takes. */
+        result = ph_rights_find_now(mailboxes, access, user, canonical, PH_RIGHT_DELETE_MAILBOX, &row,
+                                    &exists, err);
+    }
     result = result == PH_OK ? ph_store_catch_up_names(mailboxes->db, user, err) : result;
     if (result == PH_OK) {
         result = ph_rights_find_now(mailboxes, access, user, canonical, PH_RIGHT_DELETE_MAILBOX, &row,
