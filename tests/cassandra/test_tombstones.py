@@ -16,8 +16,8 @@ PASSWORD = "correct-horse-battery"
 MAIL = b"From: a@example.net\r\nSubject: one\r\n\r\nbody\r\n"
 MESSAGES = 10
 TABLES = ["content", "contentrefs", "imapuidtable", "messageidtable", "pop3metadata", "pop3floor", "pop3late", "mailboxpathv3", "mailbox", "user"]
-# Of ten messages that were deleted. The two ends of a range count as one each.
-OF_DELETION = {"imapuidtable": 2 * MESSAGES, "messageidtable": MESSAGES, "pop3metadata": MESSAGES}
+# Of ten messages that were deleted.
+OF_DELETION = {"imapuidtable": MESSAGES, "messageidtable": MESSAGES, "pop3metadata": MESSAGES}
 
 
 @pytest.fixture(scope="module")

@@ -126,5 +126,5 @@ def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, accounts):
     here, _ = accounts
     here.server.cli("mailbox", "create", here.user, "Tea")
     cluster.cut()
-    assert here.server.cli("mailbox", "delete", here.user, "Tea", check=False).returncode == os.EX_TEMPFAIL
+    assert here.server.cli("mailbox", "delete", here.user, "Tea", check=False).returncode == os.EX_UNAVAILABLE
     assert b"Tea" in here.server.cli("mailbox", "list", here.user).stdout
