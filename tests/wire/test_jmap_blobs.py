@@ -2,6 +2,7 @@
 """Blobs within a request (RFC 9404)."""
 
 import base64
+import contextlib
 import hashlib
 import http.client
 import os
@@ -145,7 +146,11 @@ def test_a_download_is_kept_nowhere_meanwhile(servers, jmap):
     process = servers("jmap").process.pid
 
     def nameless():
-        return [name for name in map(os.readlink, Path(f"/proc/{process}/fd").iterdir()) if "/#" in name]
+        names = []
+        for descriptor in Path(f"/proc/{process}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):  # closed since it was listed
+                names.append(os.readlink(descriptor))
+        return [name for name in names if "/#" in name]
 
     while nameless():  # the upload's own, for a moment
         time.sleep(0.05)
