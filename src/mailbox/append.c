@@ -198,6 +198,19 @@ void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row 
     }
 }
 
+int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
+                          struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_append_path(mailboxes, mailbox, &plan);
+    int result = ph_db_apply(mailboxes->db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
 int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                       struct ph_bytes name, const struct ph_append *message, struct ph_plan *plan,
                       struct ph_error *err)

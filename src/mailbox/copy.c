@@ -285,12 +285,15 @@ static int transfer(struct copying *c, bool is_move, struct ph_error *err)
     }
     if (is_atomic) {
         require_new(&plan);
+        keep_target(c, &plan);
     }
-    keep_target(c, &plan);
     if (result == PH_OK && !is_atomic) {
         result = apply_and_clear(c, &plan, err);
         if (result == PH_OK) {
             result = take_back_orphans(c, &plan, err);
+        }
+        if (result == PH_OK && c->done_count > 0) {
+            result = ph_transfer_keep_target(c->mailboxes, c->to, &c->arena, err);
         }
     }
     if (result == PH_OK && is_move && c->done_count > 0) {

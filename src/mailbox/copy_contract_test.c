@@ -407,13 +407,18 @@ static void a_move_leaves_nothing_behind(void **state)
     }
 }
 
+static int delete_work(struct fixture *f)
+{
+    struct ph_error err = {0};
+    return ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
+                             PH_BYTES("Work"), &err);
+}
+
 static void a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing(void **state)
 {
     struct fixture *f = *state;
     struct ph_uuid id = deliver(f);
-    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE),
-                                       PH_BYTES("Work"), &f->err),
-                     PH_OK);
+    assert_int_equal(delete_work(f), PH_OK);
     assert_int_equal(move(f, &id, 1), 1);
     ph_test_mail_open(&f->mail, ALICE, "Work", &f->work);
     assert_reads(f, "Work", &id);
@@ -428,8 +433,11 @@ static void the_old_name_of_a_mailbox_takes_no_mail_along(void **state)
                                        PH_BYTES("Tea"), &f->err),
                      PH_OK);
     assert_int_equal(move(f, &id, 1), 1);
-    assert_int_equal(ph_mailbox_delete(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"), &f->err),
-                     ph_db_traits(f->mail.store.db)->is_local ? PH_ENOTFOUND : PH_OK);
+    assert_int_equal(delete_work(f), PH_ENOTFOUND);
+    /* As an APPEND at the moment of the renaming does. */
+    const struct ph_mailbox_row old = {f->work.id, f->work.user, f->work.name, f->work.uid_validity};
+    assert_int_equal(ph_mailbox_name_again(f->mail.mailboxes, &old, &f->err), PH_OK);
+    assert_int_equal(delete_work(f), ph_db_traits(f->mail.store.db)->is_local ? PH_ENOTFOUND : PH_OK);
     assert_reads(f, "Tea", &id);
 }
 

@@ -336,19 +336,24 @@ static int remove_sources(struct transferring *t, struct ph_error *err)
 
 /* ---- All of it ---- */
 
-/* Whoever deletes the target at this moment would have the messages lie where no name leads. */
-static int keep_target(struct transferring *t, struct ph_error *err)
+int ph_transfer_keep_target(struct ph_mailboxes *mailboxes, const struct ph_mailbox *to,
+                            struct ph_arena *arena, struct ph_error *err)
 {
-    const struct ph_mailbox *to = t->transfer->to;
-    if (!t->has_added || ph_mailbox_name_is_inbox(to->name)) {
-        return PH_OK;
-    }
     const struct ph_mailbox_row row = {
         .id = to->id, .user = to->user, .name = to->name, .uid_validity = to->uid_validity};
-    struct ph_plan plan;
-    ph_plan_init(&plan, &t->arena);
-    ph_append_path(t->transfer->mailboxes, &row, &plan);
-    return ph_db_apply(t->transfer->mailboxes->db, &plan, err);
+    struct ph_mailbox_row now = row;
+    int result = ph_mailbox_name_is_inbox(to->name)
+                     ? PH_OK
+                     : ph_store_mailbox_get_by_id(mailboxes->db, arena, &now, err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    now = row;
+    result = ph_store_mailbox_get(mailboxes->db, &now, err);
+    if (result == PH_OK && !ph_uuid_eq(&now.id, &row.id)) {
+        return ph_fail(err, PH_EBUSY, "the mailbox is gone, and another has its name");
+    }
+    return result == PH_OK || result == PH_ENOTFOUND ? ph_mailbox_name_again(mailboxes, &row, err) : result;
 }
 
 static bool is_over(const struct transferring *t)
@@ -379,8 +384,8 @@ int ph_transfer_between_nodes(struct ph_transfer *transfer, struct ph_error *err
         if (result == PH_OK && t.has_added) {
             result = remove_doubles(&t, err);
         }
-        if (result == PH_OK) {
-            result = keep_target(&t, err);
+        if (result == PH_OK && t.has_added) {
+            result = ph_transfer_keep_target(transfer->mailboxes, transfer->to, &t.arena, err);
         }
         if (result == PH_OK && transfer->is_move) {
             result = remove_sources(&t, err);

@@ -31,6 +31,11 @@ int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_messa
                        const struct ph_message_state *targets, bool *out_has_revived,
                        struct ph_error *err) PH_MUST_USE;
 
+/* Behind the copies, before their sources go: TO is there again if it was deleted meanwhile; renamed, it stays so. Who deletes takes the
+ * name away and then looks for mail, so one of the two sees the other. PH_EBUSY: another mailbox has its name by now. */
+int ph_transfer_keep_target(struct ph_mailboxes *mailboxes, const struct ph_mailbox *to,
+                            struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
+
 /* PH_EBUSY: others move the same messages all the time. Blocking. */
 int ph_transfer_between_nodes(struct ph_transfer *transfer, struct ph_error *err) PH_MUST_USE;
 

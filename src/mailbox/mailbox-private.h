@@ -123,6 +123,9 @@ int ph_message_rows_open(struct ph_mailboxes *mailboxes, const struct ph_message
 /* Adds to PLAN that MAILBOX, into which it puts messages, has a name when they are there. */
 void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                     struct ph_plan *plan);
+/* The same by a plan of its own. Blocking. */
+int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
+                          struct ph_error *err) PH_MUST_USE;
 
 /* Adds to PLAN what makes the message of SOURCE, which is complete, appear in MAILBOX too, with KEPT. OUT_NUMBERS as in
  * struct ph_append. The new row is later than SOURCE and than REPLACED, a row that MAILBOX has of it (or NULL), whatever the clock says. */

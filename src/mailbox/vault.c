@@ -25,17 +25,7 @@ static int name_inbox(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
     struct ph_mailbox_row row;
     bool exists = false;
     int result = ph_mailbox_find(mailboxes, user, PH_BYTES("INBOX"), &row, &exists, err);
-    if (result != PH_OK || exists) {
-        return result;
-    }
-    struct ph_arena arena;
-    struct ph_plan plan;
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    ph_append_path(mailboxes, &row, &plan);
-    result = ph_db_apply(mailboxes->db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
+    return result != PH_OK || exists ? result : ph_mailbox_name_again(mailboxes, &row, err);
 }
 
 static int open_or_make(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,

@@ -63,6 +63,18 @@ int ph_store_mailbox_by_id_take(struct ph_rows *rows, struct ph_arena *arena, st
     return PH_OK;
 }
 
+int ph_store_mailbox_get_by_id(struct ph_db *db, struct ph_arena *arena, struct ph_mailbox_row *row,
+                               struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, PH_STMT_MAILBOX_GET, ph_uuid_value(&row->id));
+    if (result == PH_OK) {
+        result = ph_store_mailbox_by_id_take(rows, arena, row, err);
+        ph_rows_end(&rows);
+    }
+    return result;
+}
+
 int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_bytes user,
                                int (*each)(const struct ph_mailbox_row *row, void *ctx), void *ctx,
                                struct ph_error *err)

@@ -33,6 +33,8 @@ int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_bytes user,
                                struct ph_error *err) PH_MUST_USE;
 
 /* By the id that ROW has, also in two steps; the texts are ARENA's. PH_ENOTFOUND. */
+int ph_store_mailbox_get_by_id(struct ph_db *db, struct ph_arena *arena, struct ph_mailbox_row *row,
+                               struct ph_error *err) PH_MUST_USE;
 struct ph_db_read ph_store_mailbox_by_id_read(const struct ph_uuid *id, struct ph_value params[1]);
 int ph_store_mailbox_by_id_take(struct ph_rows *rows, struct ph_arena *arena, struct ph_mailbox_row *row,
                                 struct ph_error *err) PH_MUST_USE;

@@ -72,16 +72,8 @@ static int is_named(struct fix *fix, const struct ph_mailbox_row *row, bool *out
 static int read_by_id(struct fix *fix, const struct ph_uuid *id, struct ph_arena *arena,
                       struct ph_mailbox_row *out_row, struct ph_error *err)
 {
-    struct ph_value params[1];
-    struct ph_rows *rows;
-    struct ph_db_read read = ph_store_mailbox_by_id_read(id, params);
-    int result = ph_db_query_values(fix->options->db, read.stmt, read.params, read.param_count, &rows, err);
-    if (result == PH_OK) {
-        *out_row = (struct ph_mailbox_row){.id = *id};
-        result = ph_store_mailbox_by_id_take(rows, arena, out_row, err);
-        ph_rows_end(&rows);
-    }
-    return result;
+    *out_row = (struct ph_mailbox_row){.id = *id};
+    return ph_store_mailbox_get_by_id(fix->options->db, arena, out_row, err);
 }
 
 /* ROW is a name that leads to an id. */
