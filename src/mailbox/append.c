@@ -201,12 +201,20 @@ void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row 
 int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                           struct ph_error *err)
 {
+    struct ph_mailbox_row now = *mailbox;
+    int result = ph_store_mailbox_get(mailboxes->db, &now, err);
+    if (result == PH_OK && !ph_uuid_eq(&now.id, &mailbox->id)) {
+        return ph_fail(err, PH_EBUSY, "the mailbox is gone, and another has its name");
+    }
+    if (result != PH_OK && result != PH_ENOTFOUND) {
+        return result;
+    }
     struct ph_arena arena;
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_append_path(mailboxes, mailbox, &plan);
-    int result = ph_db_apply(mailboxes->db, &plan, err);
+    ph_append_path(mailboxes, &now, &plan);
+    result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
 }

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -424,6 +425,37 @@ static void a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing(void *
     assert_reads(f, "Work", &id);
 }
 
+static void *delete_work_beside(void *fixture)
+{
+    return delete_work(fixture) == PH_OK ? fixture : NULL;
+}
+
+static void mail_that_comes_during_a_deletion_has_a_name_or_goes(void **state)
+{
+    struct fixture *f = *state;
+    const struct ph_access *access = &ph_test_mail_administrator;
+    for (unsigned round = 0; round < 40; round++) {
+        struct ph_uuid id = deliver(f);
+        struct ph_mailbox named;
+        pthread_t deleter;
+        void *outcome;
+        int made = ph_mailbox_create(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"), &f->err);
+        assert_true(made == PH_OK || made == PH_ECONFLICT);
+        ph_test_mail_open(&f->mail, ALICE, "Work", &f->work);
+        assert_int_equal(pthread_create(&deleter, NULL, delete_work_beside, f), 0);
+        usleep(round * 150);
+        size_t moved = move(f, &id, 1);
+        pthread_join(deleter, &outcome);
+        assert_non_null(outcome);
+        assert_int_equal(moved, 1);
+        if (state_of(f, &f->work, &id).exists) {
+            assert_int_equal(ph_mailbox_open(f->mail.mailboxes, access, PH_BYTES(ALICE), PH_BYTES("Work"),
+                                             &f->mail.arena, &named, &f->err),
+                             PH_OK);
+        }
+    }
+}
+
 static void the_old_name_of_a_mailbox_takes_no_mail_along(void **state)
 {
     struct fixture *f = *state;
@@ -630,6 +662,7 @@ int main(void)
         TEST(ids_that_are_not_there_are_passed_over),
         TEST(a_move_leaves_nothing_behind),
         TEST(a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing),
+        TEST(mail_that_comes_during_a_deletion_has_a_name_or_goes),
         TEST(the_old_name_of_a_mailbox_takes_no_mail_along),
         TEST(a_move_into_the_same_mailbox_moves_nothing),
         TEST(a_maildrop_sees_what_is_moved_into_it),

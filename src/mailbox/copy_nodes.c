@@ -345,15 +345,7 @@ int ph_transfer_keep_target(struct ph_mailboxes *mailboxes, const struct ph_mail
     int result = ph_mailbox_name_is_inbox(to->name)
                      ? PH_OK
                      : ph_store_mailbox_get_by_id(mailboxes->db, arena, &now, err);
-    if (result != PH_ENOTFOUND) {
-        return result;
-    }
-    now = row;
-    result = ph_store_mailbox_get(mailboxes->db, &now, err);
-    if (result == PH_OK && !ph_uuid_eq(&now.id, &row.id)) {
-        return ph_fail(err, PH_EBUSY, "the mailbox is gone, and another has its name");
-    }
-    return result == PH_OK || result == PH_ENOTFOUND ? ph_mailbox_name_again(mailboxes, &row, err) : result;
+    return result == PH_ENOTFOUND ? ph_mailbox_name_again(mailboxes, &row, err) : result;
 }
 
 static bool is_over(const struct transferring *t)

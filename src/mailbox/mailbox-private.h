@@ -123,7 +123,7 @@ int ph_message_rows_open(struct ph_mailboxes *mailboxes, const struct ph_message
 /* Adds to PLAN that MAILBOX, into which it puts messages, has a name when they are there. */
 void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                     struct ph_plan *plan);
-/* The same by a plan of its own. Blocking. */
+/* The same by a plan of its own. PH_EBUSY: another mailbox has the name by now. Blocking. */
 int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                           struct ph_error *err) PH_MUST_USE;
 

@@ -30,7 +30,7 @@
 
 enum { REMOVE_TRIES_MAX = 16 };
 
-/* PAGE, unless NULL, lists them: its rows go also where they have no message. */
+/* PAGE, unless NULL, lists them: its rows go also where they have no message, or are the second of one. */
 static int expunge_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                        const struct ph_message_page *page, const struct ph_uuid *ids, size_t count,
                        bool has_late, struct ph_error *err)
@@ -44,10 +44,10 @@ static int expunge_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
     if (result == PH_OK) {
         result = ph_db_apply(mailboxes->db, &plan, err);
     }
-    if (result == PH_OK && page != NULL && found < count) {
+    if (result == PH_OK && page != NULL && found < page->count) {
         ph_plan_init(&plan, &arena);
-        for (size_t i = 0; i < count; i++) {
-            ph_store_message_id_remove(&plan, mailbox, page->list[i].uid, &ids[i]);
+        for (size_t i = 0; i < page->count; i++) {
+            ph_store_message_id_remove(&plan, mailbox, page->list[i].uid, &page->list[i].message_id);
         }
         result = ph_db_apply(mailboxes->db, &plan, err);
     }
@@ -91,24 +91,26 @@ static int expunge_pages(struct ph_mailboxes *mailboxes, const struct ph_mailbox
     int result;
     ph_arena_init(&arena, 16U << 10);
     do {
+        size_t id_count = 0;
         size_t unlisted_count = 0;
         ph_arena_reset(&arena);
         result = ph_store_message_id_page(mailboxes->db, mailbox, after, &arena, page, err);
         for (size_t i = 0; result == PH_OK && i < page->count; i++) {
-            ids[i] = page->list[i].message_id;
+            const struct ph_uuid *id = &page->list[i].message_id;
+            const struct ph_uuid *found = bsearch(id, listed, count, sizeof *id, compare_ids);
             after = page->list[i].uid;
-            const struct ph_uuid *found = bsearch(&ids[i], listed, count, sizeof ids[i], compare_ids);
-            if (found != NULL) {
+            if (found == NULL) {
+                ids[id_count++] = unlisted[unlisted_count++] = *id;
+            } else if (!is_gone[found - listed]) {
+                ids[id_count++] = *id;
                 is_gone[found - listed] = true;
-            } else {
-                unlisted[unlisted_count++] = ids[i];
             }
         }
         if (result == PH_OK && kept != NULL) {
             result = ph_vault_keep(mailboxes, kept, unlisted, unlisted_count, err);
         }
         if (result == PH_OK && page->count > 0) {
-            result = expunge_ids(mailboxes, mailbox, page, ids, page->count, has_late, err);
+            result = expunge_ids(mailboxes, mailbox, page, ids, id_count, has_late, err);
         }
     } while (result == PH_OK && page->count > 0);
     ph_arena_fini(&arena);
@@ -178,6 +180,36 @@ static int empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *ro
     return result;
 }
 
+static int refuse_message(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                          struct ph_error *err)
+{
+    (void)id;
+    (void)ctx;
+    return row == NULL ? PH_OK : ph_fail(err, PH_ECONFLICT, "a message has come into it");
+}
+
+/* For want of a transaction: the name has gone, in every datacenter by the first read here, and is given back to what came before that. Who
+ * comes later gives it back himself (ph_transfer_keep_target). */
+static int look_behind(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
+{
+    struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
+    struct ph_pop3_floor floor;
+    size_t count = 0;
+    int result = ph_store_catch_up_mailbox(mailboxes->db, &row->id, err);
+    if (result == PH_OK) {
+        result = some_ids(mailboxes, &row->id, ids, &count, &floor, err);
+    }
+    if (result == PH_OK && count > 0) {
+        result = ph_store_imap_uid_get_each(mailboxes->db, &row->id, ids, count, refuse_message, NULL, err);
+    }
+    free(ids);
+    if (result != PH_ECONFLICT) {
+        return result;
+    }
+    result = ph_mailbox_name_again(mailboxes, row, err);
+    return result == PH_OK ? PH_ECONFLICT : result;
+}
+
 /* PH_ECONFLICT: something came into it meanwhile. */
 static int remove_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                         struct ph_error *err)
@@ -211,7 +243,7 @@ static int remove_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
     ph_path_cache_drop(mailboxes->paths, row);
     ph_shares_forget(mailboxes);
     ph_arena_fini(&arena);
-    return result;
+    return result == PH_OK && mailboxes->has_nodes ? look_behind(mailboxes, row, err) : result;
 }
 
 /* Messages first, the name last, so that what was interrupted can be repeated. What comes in between was there before the
@@ -390,17 +422,22 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
     ph_arena_init(&arena, 0);
     struct row_list list = {.arena = &arena};
     result = ph_store_mailbox_list(mailboxes->db, user, collect, &list, err);
+    /* An INBOX has an id also without a name, and the next user of this name would have all that is under it. */
+    struct ph_mailbox_row inbox;
+    bool has_inbox = false;
+    ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &inbox);
     for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+        has_inbox = has_inbox || ph_uuid_eq(&list.rows[i].id, &inbox.id);
         list.rows[i].user = user;
         result = delete_told(mailboxes, access, &list.rows[i], false, err);
+    }
+    if (result == PH_OK && mailboxes->has_nodes && !has_inbox) {
+        result = delete_told(mailboxes, access, &inbox, false, err); /* a delivery does not write its name */
     }
     if (result == PH_OK) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
         ph_store_subscription_remove_user(&plan, user);
-        /* An INBOX has notes and an id also before it is made, and the next of his name would have both. */
-        struct ph_mailbox_row inbox;
-        ph_mailbox_row_new(mailboxes, user, PH_BYTES("INBOX"), &inbox);
         ph_store_annotation_remove_all(&plan, &inbox.id);
         ph_uses_forget_user(user, &plan);
         ph_metadata_forget_user(user, &plan);

@@ -424,6 +424,21 @@ static void a_message_goes_where_the_name_leads_now(void **state)
     ph_test_node_stop(other);
 }
 
+static void a_removed_user_leaves_no_mail_under_an_inbox_without_name(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    const struct ph_access *access = &ph_test_mail_administrator;
+    const struct ph_bytes user = PH_BYTES(PH_TEST_NODES_USER);
+    struct ph_test_node *other = ph_test_node_start(f, 0);
+    ph_test_nodes_deliver(f);
+    ph_test_nodes_deliver(f);
+    assert_int_equal(ph_mailbox_delete_all(other->mailboxes, access, user, &f->err), PH_OK);
+    ph_test_nodes_deliver(f); /* this node remembers the name */
+    assert_int_equal(ph_mailbox_delete_all(other->mailboxes, access, user, &f->err), PH_OK);
+    assert_int_equal(ph_test_nodes_count(f), 0);
+    ph_test_node_stop(other);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
@@ -437,6 +452,7 @@ int main(void)
         TEST(login_to_stat_takes_three_rounds),
         TEST(quit_takes_as_many_rounds_for_many_messages_as_for_one),
         TEST(a_message_goes_where_the_name_leads_now),
+        TEST(a_removed_user_leaves_no_mail_under_an_inbox_without_name),
     };
     const struct CMUnitTest of_ours[] = {
         TEST(what_is_listed_while_it_is_written_is_waited_for),
