@@ -302,7 +302,7 @@ static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *ro
     struct ph_mailboxes *mailboxes = expunging->mailboxes;
     if (row == NULL) {
         ph_expunge_stale(mailboxes, expunging->mailbox, id, plan);
-        if (!ph_db_traits(mailboxes->db)->is_local) {
+        if (!ph_db_traits(mailboxes->db)->is_local && !mailboxes->has_vault) {
             ph_store_imap_uid_remove_coming(plan, id, expunging->mailbox);
         }
         return PH_OK;

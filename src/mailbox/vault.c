@@ -11,6 +11,7 @@
 #include "mime/encoded_word.h"
 #include "mime/header.h"
 #include "mime/summary.h"
+#include "store/catch_up.h"
 #include "store/message_listing.h"
 #include "store/message_state.h"
 
@@ -138,11 +139,16 @@ int ph_vault_keep(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
     struct ph_arena arena;
     struct ph_mailbox vault;
     size_t kept;
+    bool may_ask = true;
     ph_arena_init(&arena, 0);
     int result = open_or_make(mailboxes, ph_hidden_user(from->user, PH_HIDDEN_VAULT, &arena), from->name,
                               &arena, &vault, err);
     for (size_t at = 0; result == PH_OK && at < count; at += PH_EXPUNGE_CHUNK) {
         size_t size = count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK;
+        /* What cannot be had now is not destroyed when it comes (expunge_one), and holds up no other deletion. */
+        struct ph_error ignored = {0};
+        may_ask = may_ask &&
+                  ph_store_catch_up_messages(mailboxes->db, &from->id, ids + at, size, &ignored) == PH_OK;
         result = renew(mailboxes, from, &vault, ids + at, size, err);
         if (result == PH_OK) {
             result = transfer(mailboxes, from, ids + at, size, &vault, false, &kept, err);

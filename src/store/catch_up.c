@@ -48,6 +48,14 @@ static int fetch_if_missing(const struct ph_uuid *id, const struct ph_message_ro
     return result;
 }
 
+int ph_store_catch_up_messages(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
+                               size_t count, struct ph_error *err)
+{
+    struct catching catching = {db, mailbox};
+    return may_lag(db) ? ph_store_imap_uid_get_each(db, mailbox, ids, count, fetch_if_missing, &catching, err)
+                       : PH_OK;
+}
+
 static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct catching *catching = ctx;
@@ -60,9 +68,8 @@ static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_
         while (count < BATCH && (more = ph_rows_next(rows, err)) == 1) {
             count += ph_row_uuid(rows, 1, &ids[count]) ? 1 : 0;
         }
-        result = more < 0 ? more
-                          : ph_store_imap_uid_get_each(catching->db, catching->mailbox, ids, count,
-                                                       fetch_if_missing, catching, err);
+        result =
+            more < 0 ? more : ph_store_catch_up_messages(catching->db, catching->mailbox, ids, count, err);
     }
     return result;
 }

@@ -95,6 +95,19 @@ def test_what_is_deleted_before_all_of_it_has_come_stays_deleted(cluster, sessio
     assert late not in [row.messageid for row in spread(session, *LISTS)]
 
 
+def test_the_vault_has_what_is_deleted_before_all_of_it_has_come(cluster, session, accounts):
+    here, _ = accounts
+    with only_arrive(cluster, session, *LISTS):
+        here.deliver(MAIL)
+    keeper = ClusterServer(cluster, "dc2", 5, KEYSPACE, request_timeout_ms=REQUEST_TIMEOUT_MS)
+    keeper.config["vault"] = {"days": 30}
+    keeper.write_config()
+    with keeper:
+        deleted = delete_all(Account(keeper, here.user, here.password))
+        kept = json.loads(keeper.cli("--json", "deleted", "list", here.user).stdout)
+    assert sorted(uuid.UUID(one["id"]) for one in kept) == sorted(deleted)
+
+
 def test_a_repair_does_not_make_a_mailbox_again_that_is_going(cluster, session, accounts):
     here, there = accounts
     here.server.cli("mailbox", "create", here.user, "Tea")
