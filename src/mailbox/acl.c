@@ -144,6 +144,7 @@ struct setting {
     struct ph_bytes identifier;
     enum ph_acl_how how;
     unsigned rights;
+    bool may_be_coming; /* what is withdrawn: another datacenter may have given it */
 };
 
 static int set_once(const struct setting *setting, struct ph_error *err)
@@ -168,8 +169,7 @@ static int set_once(const struct setting *setting, struct ph_error *err)
     if (result == PH_OK && !has_entry && rights != 0 && reading.count >= PH_ACL_ENTRIES_MAX) {
         result = ph_fail(err, PH_ELIMIT, "a mailbox can be shared by %d entries", PH_ACL_ENTRIES_MAX);
     }
-    /* Also where there is nothing to take away: another datacenter may have given it. */
-    if (result == PH_OK && (has_entry || rights != 0 || setting->how != PH_ACL_ADD)) {
+    if (result == PH_OK && (has_entry || rights != 0 || setting->may_be_coming)) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
         if (rights == 0) {
@@ -226,6 +226,12 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     if (result == PH_OK) {
         bool gives = how != PH_ACL_REMOVE && rights != 0;
         result = check_identifier(mailboxes, access, setting.identifier, user, gives, err);
+        if (result == PH_OK && !gives && how != PH_ACL_ADD && mailboxes->has_nodes) {
+            /* Only what could have been given: a withdrawal leaves tombstones, some of them where every user reads. */
+            struct ph_error refusal = {0};
+            int refused = check_identifier(mailboxes, access, setting.identifier, user, true, &refusal);
+            setting.may_be_coming = refused != PH_EINVALID && refused != PH_EDENIED;
+        }
     }
     if (result == PH_OK && ph_rights_are_owners(access, user)) {
         struct ph_mailbox made; /* an INBOX that is found as if it existed */

@@ -252,6 +252,17 @@ static void nothing_tells_of_a_mailbox_that_is_hidden(void **state)
     assert_int_equal(after.writes, before.writes);
 }
 
+static void nothing_is_written_to_withdraw_what_nobody_could_give(void **state)
+{
+    struct fixture *f = *state;
+    create(f, "Work");
+    struct ph_test_cost before = ph_test_cost(f->mail.store.db);
+    assert_int_equal(ph_acl_set(f->all, &f->alice, PH_BYTES(ALICE), PH_BYTES("Work"),
+                                PH_BYTES("nobody@example.org"), PH_ACL_REMOVE, PH_RIGHTS_ALL, &f->err),
+                     ph_db_traits(f->mail.store.db)->is_shared ? PH_EINVALID : PH_OK);
+    assert_int_equal(ph_test_cost(f->mail.store.db).writes, before.writes);
+}
+
 static void the_owner_has_all_rights_always(void **state)
 {
     struct fixture *f = *state;
@@ -610,6 +621,7 @@ int main(void)
         TEST(what_is_shared_is_found_and_nothing_else),
         TEST(what_somebody_shares_with_anyone_hides_nothing_else),
         TEST(nothing_tells_of_a_mailbox_that_is_hidden),
+        TEST(nothing_is_written_to_withdraw_what_nobody_could_give),
         TEST(the_owner_has_all_rights_always),
         TEST(identifiers_are_of_users),
         TEST(other_nodes_follow_in_time),
