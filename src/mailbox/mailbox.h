@@ -91,7 +91,8 @@ int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 /* PH_ECONFLICT where it exists, PH_EINVALID for a name that breaks the rules (empty, control characters, longer than 255 octets, not UTF-8, empty levels). */
 int ph_mailbox_create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                       struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
-/* With all messages in it. PH_ENOTFOUND. INBOX can only be emptied, not deleted: PH_EDENIED. */
+/* With all messages in it. PH_ENOTFOUND. INBOX can only be emptied, not deleted: PH_EDENIED. Of two names that a race has left a mailbox
+ * only this one goes, and no message. PH_EUNAVAILABLE also where one datacenter does not answer. */
 int ph_mailbox_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                       struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 /* The same of one without messages; PH_ECONFLICT where it has some. */
