@@ -225,8 +225,7 @@ def test_cassandra_cannot_be_reached(scenario, cluster, small_place, how):
             scenario.await_service(scenario.nodes_in(datacenter), back)
     for told, wanted in [(told, crowd.SMTP_LATER) for told in smtp] + [(told, crowd.POP3_LATER) for told in pop3]:
         assert wanted.match(told.answer), told
-        # A command may make two requests, one after the other; a busy machine needs some time too.
-        assert told.seconds < 3 * small_place.deadline_seconds, told
+        assert told.seconds < small_place.deadline_seconds + 1, told
     waited = [told for told in smtp + pop3 if told.seconds > small_place.deadline_seconds / 2]
     assert len(waited) < small_place.waiting_at_most + HASH_THREADS, f"{len(waited)} of {2 * CROWD} clients waited"
     assert most_threads < threads + small_place.waiting_at_most, f"{threads} threads became {most_threads}"

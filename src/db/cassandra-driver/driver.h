@@ -131,10 +131,11 @@ void ph_cql_execute(struct ph_cql_session *session, const struct ph_cql_statemen
                     const struct ph_cql_value *values, size_t value_count, const uint8_t *paging,
                     size_t paging_len, ph_cql_completion done, void *ctx);
 
-/* The same for who has more to send: it goes with the next request of anybody, or by ph_cql_flush, which he owes. */
+/* The same for who has more to send: it goes with the next request of anybody, or by ph_cql_flush, which he owes.
+ * TIMEOUT_MS: in place of the statement's, unless 0. */
 void ph_cql_queue(struct ph_cql_session *session, const struct ph_cql_statement *statement,
                   const struct ph_cql_value *values, size_t value_count, const uint8_t *paging,
-                  size_t paging_len, ph_cql_completion done, void *ctx);
+                  size_t paging_len, uint32_t timeout_ms, ph_cql_completion done, void *ctx);
 void ph_cql_flush(struct ph_cql_session *session);
 
 /* An unlogged batch, which is atomic where all of it is of one partition. VALUES holds those of all statements, one

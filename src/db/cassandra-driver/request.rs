@@ -229,9 +229,13 @@ fn start(session: &ph_cql_session, what: What, is_serial: bool, call: Call) {
     shared.queue.flush();
 }
 
-unsafe fn bind(statement: &ph_cql_statement, values: &[Value], paging: &[u8]) -> What {
+unsafe fn bind(statement: &ph_cql_statement, values: &[Value], paging: &[u8], timeout_ms: u32) -> What {
     let paging = if paging.is_empty() { PagingState::start() } else { PagingState::new_from_raw_bytes(paging) };
-    match statement.prepared.clone().bind(&Borrowed(values)) {
+    let mut prepared = statement.prepared.clone();
+    if timeout_ms != 0 {
+        prepared.set_request_timeout(Some(Duration::from_millis(timeout_ms.into())));
+    }
+    match prepared.bind(&Borrowed(values)) {
         Ok(bound) => What::One(bound, paging),
         Err(error) => What::Refused(error),
     }
@@ -250,7 +254,7 @@ pub unsafe extern "C" fn ph_cql_execute(
 ) {
     let _inside = Inside::enter();
     let statement = unsafe { &*statement };
-    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len)) };
+    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len), 0) };
     start(unsafe { &*session }, what, statement.is_serial, Call { done, ctx });
 }
 
@@ -262,12 +266,13 @@ pub unsafe extern "C" fn ph_cql_queue(
     value_count: usize,
     paging: *const u8,
     paging_len: usize,
+    timeout_ms: u32,
     done: Completion,
     ctx: *mut c_void,
 ) {
     let _inside = Inside::enter();
     let statement = unsafe { &*statement };
-    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len)) };
+    let what = unsafe { bind(statement, array(values, value_count), array(paging, paging_len), timeout_ms) };
     queue(unsafe { &*session }, what, statement.is_serial, Call { done, ctx });
 }
 

@@ -91,7 +91,7 @@ struct ph_cassandra_requests {
     pthread_cond_t is_idle;
     unsigned max;
     unsigned queue_max;
-    unsigned wait_ms;
+    unsigned timeout_ms;
     unsigned under_way;
     unsigned queued;
     struct ph_cassandra_request *first;
@@ -100,7 +100,7 @@ struct ph_cassandra_requests {
 };
 
 void ph_cassandra_requests_init(struct ph_cassandra_requests *requests, unsigned max, unsigned queue_max,
-                                unsigned wait_ms);
+                                unsigned timeout_ms);
 /* Waits until none is under way or queued. */
 void ph_cassandra_requests_drain(struct ph_cassandra_requests *requests);
 void ph_cassandra_requests_fini(struct ph_cassandra_requests *requests);

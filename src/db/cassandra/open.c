@@ -183,7 +183,7 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     engine->keyspace.name = ph_strdup(options->keyspace.name);
     unsigned max = options->requests_max != 0 ? options->requests_max : PH_CASSANDRA_REQUESTS_MAX;
     ph_cassandra_requests_init(&engine->requests, max, options->queue_max != 0 ? options->queue_max : max * 4,
-                               driver.request_timeout_ms / 2);
+                               driver.request_timeout_ms);
     ph_cassandra_disk_init(&engine->disk);
     pthread_mutex_init(&engine->lock, NULL);
     pthread_cond_init(&engine->is_idle, NULL);

@@ -3,8 +3,8 @@
  * One CQL statement on its way, and the door that lets a bounded number of them out.
  *
  * The driver answers every request within the request timeout, so places become free at least that often, and whoever
- * waits at the door is let out or sent home then. Trying again (another node, after a timeout or a lost connection) is
- * the driver's business, within the same timeout and only for what is idempotent.
+ * waits at the door is let out with what is left of his time, or sent home then. Trying again (another node, after a
+ * timeout or a lost connection) is the driver's business, within the same timeout and only for what is idempotent.
  */
 #include <stdlib.h>
 
@@ -17,9 +17,9 @@ static const uint64_t EARLIER_US = 3600ULL * 1000 * 1000;
 static const int64_t FALLING_FROM_US = 4102444800000000; /* the year 2100 */
 
 void ph_cassandra_requests_init(struct ph_cassandra_requests *requests, unsigned max, unsigned queue_max,
-                                unsigned wait_ms)
+                                unsigned timeout_ms)
 {
-    *requests = (struct ph_cassandra_requests){.max = max, .queue_max = queue_max, .wait_ms = wait_ms};
+    *requests = (struct ph_cassandra_requests){.max = max, .queue_max = queue_max, .timeout_ms = timeout_ms};
     pthread_mutex_init(&requests->lock, NULL);
     pthread_cond_init(&requests->is_idle, NULL);
     requests->last = &requests->first;
@@ -201,17 +201,26 @@ void ph_cassandra_request_execute_batch(const struct ph_cassandra_request *reque
     free(handles);
 }
 
-static void execute(struct ph_cassandra_request *request)
+/* LEFT_MS: of its time, where it has waited for a place; else 0. Then the caller's own answer keeps the session open for the flush. */
+static void execute(struct ph_cassandra_request *request, uint32_t left_ms)
 {
+    struct ph_cql_session *session = request->engine->session;
     request->was_sent = true;
     request->started_us = ph_mono_us(request->engine->db.clock);
     if (request->also != NULL) {
-        ph_cassandra_request_execute_batch(request, &request->statement->settings, on_answer, request);
-        return;
+        struct ph_cql_settings settings = request->statement->settings;
+        settings.timeout_ms = left_ms;
+        ph_cassandra_request_execute_batch(request, &settings, on_answer, request);
+    } else if (request->is_flushed_later || left_ms != 0) {
+        ph_cql_queue(session, request->statement->handle, request->values, request->value_count,
+                     request->paging.ptr, request->paging.len, left_ms, on_answer, request);
+        if (left_ms != 0) {
+            ph_cql_flush(session);
+        }
+    } else {
+        ph_cql_execute(session, request->statement->handle, request->values, request->value_count,
+                       request->paging.ptr, request->paging.len, on_answer, request);
     }
-    (request->is_flushed_later ? ph_cql_queue : ph_cql_execute)(
-        request->engine->session, request->statement->handle, request->values, request->value_count,
-        request->paging.ptr, request->paging.len, on_answer, request);
 }
 
 static void turn_away(struct ph_cassandra_request *request, int class)
@@ -226,7 +235,6 @@ static void turn_away(struct ph_cassandra_request *request, int class)
 static void let_out(struct ph_cassandra *engine)
 {
     struct ph_cassandra_requests *requests = &engine->requests;
-    uint64_t now_ms = ph_mono_ms(engine->db.clock);
     bool has_place = true;
     while (has_place) {
         pthread_mutex_lock(&requests->lock);
@@ -244,12 +252,13 @@ static void let_out(struct ph_cassandra *engine)
             requests->last = &requests->first;
         }
         requests->queued--;
-        has_place = now_ms - request->queued_ms > requests->wait_ms; /* it is not used */
+        const uint64_t waited_ms = ph_mono_ms(engine->db.clock) - request->queued_ms;
+        has_place = waited_ms > requests->timeout_ms / 2; /* it is not used */
         pthread_mutex_unlock(&requests->lock);
         if (has_place) {
             turn_away(request, PH_EUNAVAILABLE);
         } else {
-            execute(request);
+            execute(request, requests->timeout_ms - (uint32_t)waited_ms);
         }
     }
 }
@@ -301,7 +310,6 @@ void ph_cassandra_request_send(struct ph_cassandra_request *request)
         requests->under_way++;
     } else if (requests->queued < requests->queue_max || request->is_admitted) {
         when = LATER;
-        request->is_flushed_later = false;
         request->queued_ms = ph_mono_ms(request->engine->db.clock);
         requests->queued++;
         *requests->last = request;
@@ -311,7 +319,7 @@ void ph_cassandra_request_send(struct ph_cassandra_request *request)
     }
     pthread_mutex_unlock(&requests->lock);
     if (when == NOW) {
-        execute(request);
+        execute(request, 0);
     } else if (when == NEVER) {
         turn_away(request, PH_EUNAVAILABLE);
     }
