@@ -14,7 +14,7 @@ test: ## install what is missing, build, and run every test (ARGS=--thorough: cl
 	@tools/install-packages build cassandra test deb && exec tools/run-tests $(ARGS)
 
 test-cluster: ## the tests on two datacenters with three nodes of Apache Cassandra in each, and those that take minutes
-	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only cluster $(ARGS)
+	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only unit --only cluster $(ARGS)
 
 bench: ## measure a release build beside Dovecot and Cyrus (ARGS="--quick", "--without-peers", "--million")
 	@tools/install-packages build bench && exec tools/run-bench $(ARGS)

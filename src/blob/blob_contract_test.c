@@ -100,32 +100,8 @@ static int open_s3(struct fixture *f, struct ph_error *err)
     return ph_s3_store_open(&options, f->store.db, &f->blobs, err);
 }
 
-static int open_shared(struct ph_test_store *store, struct ph_error *err)
-{
-    char name[PH_TEST_KEYSPACE_NAME_MAX];
-    struct ph_cassandra_options options;
-    ph_test_keyspace_options(PH_CASSANDRA_LWT_FREE, true, name, &options);
-    options.log = &store->log;
-    return ph_cassandra_open(&options, &store->db, err);
-}
-
-static int clear_shared(struct ph_test_store *store, struct ph_error *err)
-{
-    (void)store;
-    char name[PH_TEST_KEYSPACE_NAME_MAX];
-    struct ph_cassandra_options options;
-    ph_test_keyspace_options(PH_CASSANDRA_LWT_FREE, true, name, &options);
-    return ph_test_keyspace_clear(&options, err);
-}
-
-#define OWN_ENGINE                                                           \
-    {                                                                        \
-        "cassandra", ph_test_keyspace_open_free, ph_test_keyspace_clear_free \
-    }
-#define SHARED_ENGINE                                     \
-    {                                                     \
-        "cassandra with James", open_shared, clear_shared \
-    }
+#define OWN_ENGINE PH_TEST_KEYSPACE_ENGINE("cassandra", PH_CASSANDRA_LWT_FREE, false)
+#define SHARED_ENGINE PH_TEST_KEYSPACE_ENGINE("cassandra with James", PH_CASSANDRA_LWT_FREE, true)
 #endif
 
 static const struct kind segments = {"segments", open_segments, ph_segment_store_close, false, false, {0}};

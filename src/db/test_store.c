@@ -30,10 +30,11 @@ static int open_sqlite(struct ph_test_store *store, struct ph_error *err)
 const struct ph_test_engine ph_test_engines[] = {
     {"sqlite", open_sqlite, NULL},
 #ifdef PH_WITH_CASSANDRA
-    {"cassandra", ph_test_keyspace_open_free, ph_test_keyspace_clear_free},
-    {"cassandra-lwt-james", ph_test_keyspace_open_james, ph_test_keyspace_clear_james},
-    {"cassandra-lwt", ph_test_keyspace_open_lwt, ph_test_keyspace_clear_lwt},
-    {"cassandra-deferred", ph_test_keyspace_open_deferred, ph_test_keyspace_clear_deferred},
+    PH_TEST_KEYSPACE_ENGINE("cassandra", PH_CASSANDRA_LWT_FREE, false),
+    PH_TEST_KEYSPACE_ENGINE("cassandra-lwt-james", PH_CASSANDRA_LWT, true),
+    PH_TEST_KEYSPACE_ENGINE("cassandra-lwt", PH_CASSANDRA_LWT, false),
+    PH_TEST_KEYSPACE_ENGINE("cassandra-deferred", PH_CASSANDRA_DEFERRED, false),
+    PH_TEST_KEYSPACE_ENGINE("cassandra-james", PH_CASSANDRA_LWT_FREE, true),
 #endif
 };
 unsigned ph_test_engine_count = 1;
@@ -41,11 +42,11 @@ unsigned ph_test_imap_engine_count = 1;
 
 static __attribute__((constructor)) void look_for_cassandra(void)
 {
-    if (getenv("POSTHOUSE_TEST_CASSANDRA") != NULL) {
-        ph_test_imap_engine_count = sizeof ph_test_engines / sizeof ph_test_engines[0];
-        bool wants_all = getenv("POSTHOUSE_TEST_ENGINES") != NULL;
-        ph_test_engine_count =
-            ph_test_imap_engine_count - (ph_test_imap_engine_count > 1 && !wants_all ? 2 : 0);
+    const unsigned all = sizeof ph_test_engines / sizeof ph_test_engines[0];
+    if (all > 1 && getenv("POSTHOUSE_TEST_CASSANDRA") != NULL) {
+        const bool wants_all = getenv("POSTHOUSE_TEST_LONG") != NULL;
+        ph_test_engine_count = wants_all ? all : 3;
+        ph_test_imap_engine_count = wants_all ? all : 5;
     }
 }
 

@@ -20,13 +20,16 @@ struct ph_test_engine {
     int (*open)(struct ph_test_store *store, struct ph_error *err);
     int (*clear)(struct ph_test_store *store,
                  struct ph_error *err); /* before it is opened first; NULL: nothing */
+    unsigned profile;                   /* of Cassandra: enum ph_cassandra_profile */
+    bool is_shared;
 };
 
 /* SQLite; and Cassandra where POSTHOUSE_TEST_CASSANDRA names a node, "127.0.0.1:9042" (its datacenter: dc1), in two
  * of its variants, which between them have most of what there is: see db/cassandra/test_keyspace.h. */
 extern const struct ph_test_engine ph_test_engines[];
 extern unsigned ph_test_engine_count;
-/* With two more, which POSTHOUSE_TEST_ENGINES=all in the environment gives to all suites: profiles lwt, not shared, and deferred, where IMAP has all it wants. For suites of what others do not have. */
+/* With two more, for suites of IMAP: profiles lwt, not shared, and deferred. With POSTHOUSE_TEST_LONG in the environment both counts are of
+ * all five variants. */
 extern unsigned ph_test_imap_engine_count;
 
 struct ph_test_store {

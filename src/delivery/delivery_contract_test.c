@@ -209,7 +209,7 @@ static void one_recipient_costs_four_inserts_and_no_read(void **state)
     if (ph_db_traits(f->mail.store.db)->is_local) {
         assert_int_equal(after.writes - before.writes, 5); /* and what is live in the segment */
         assert_int_equal(ph_test_count(f->mail.store.db, PH_STMT_BLOB_INSERT) - blobs, 1);
-    } else {
+    } else if (!ph_db_traits(f->mail.store.db)->is_shared) { /* that: tests/cassandra/test_budgets.py */
         /* The content, the truth, the listing, the maildrop: content first. */
         assert_int_equal(after.writes - before.writes, 4);
         assert_int_equal(ph_test_count(f->mail.store.db, PH_STMT_CONTENT_INSERT) - chunks, 1);
@@ -234,7 +234,8 @@ static void a_body_is_stored_once_for_all(void **state)
         return;
     }
     assert_int_equal(ph_test_count(f->mail.store.db, insert) - blobs, 4);
-    assert_int_equal(after.writes - before.writes, 1 + 3 * 4 + (is_local ? 1 : 0));
+    const unsigned numbers = is_local ? 1 : ph_db_traits(f->mail.store.db)->has_conditions ? 3 * 2 : 0;
+    assert_int_equal(after.writes - before.writes, 1 + 3 * 4 + numbers);
 }
 
 /* ---- Life ---- */

@@ -545,7 +545,9 @@ static bool assert_cost_elsewhere(struct ph_test_mail *mail, const struct ph_tes
         assert_true(cost->conditional > 0);
     } else {
         assert_int_equal(cost->reads, reads);
-        assert_int_equal(cost->writes, writes);
+        /* James wants six more; nobody waits for the last, his counter, which may fall to the delivery before or behind. */
+        assert_in_range(cost->writes, writes + (traits->is_shared ? 5 : 0),
+                        writes + (traits->is_shared ? 8 : 0));
         assert_int_equal(cost->conditional, 0);
     }
     return true;

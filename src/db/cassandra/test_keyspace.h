@@ -19,14 +19,12 @@ void ph_test_keyspace_options(enum ph_cassandra_profile profile, bool is_shared,
 /* Makes it, or what it lacks, and empties its tables. */
 int ph_test_keyspace_clear(const struct ph_cassandra_options *options, struct ph_error *err) PH_MUST_USE;
 
-/* Of a test store: profile lwt-free, not shared; profile lwt, shared with James; lwt, not shared; and deferred. */
-int ph_test_keyspace_open_free(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
-int ph_test_keyspace_clear_free(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
-int ph_test_keyspace_open_james(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
-int ph_test_keyspace_clear_james(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
-int ph_test_keyspace_open_lwt(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
-int ph_test_keyspace_clear_lwt(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
-int ph_test_keyspace_open_deferred(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
-int ph_test_keyspace_clear_deferred(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
+/* A struct ph_test_engine. */
+#define PH_TEST_KEYSPACE_ENGINE(name, profile, is_shared)                                         \
+    {                                                                                             \
+        (name), ph_test_keyspace_open_store, ph_test_keyspace_clear_store, (profile), (is_shared) \
+    }
+int ph_test_keyspace_open_store(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
+int ph_test_keyspace_clear_store(struct ph_test_store *store, struct ph_error *err) PH_MUST_USE;
 
 #endif
