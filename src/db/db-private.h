@@ -24,6 +24,11 @@ struct ph_db_engine {
     int (*query_each)(struct ph_db *db, const struct ph_db_read *reads, size_t count, struct ph_plan *beside,
                       int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                       void *ctx, struct ph_error *err);
+    /* As ph_db_ask, which sets `sent`, and ph_db_take, which clears it. NULL: nobody waits for this engine. */
+    void (*ask)(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx);
+    int (*take)(struct ph_db_asking *asking,
+                int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err), void *ctx,
+                struct ph_error *err);
     int (*next)(struct ph_rows *rows, struct ph_error *err);
     void (*end)(struct ph_rows *rows);
     bool (*cell_i64)(const struct ph_rows *rows, unsigned column, int64_t *out_value);

@@ -271,6 +271,25 @@ int ph_db_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t co
     return result != PH_OK ? result : written;
 }
 
+bool ph_db_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx)
+{
+    assert(asking->count <= PH_DB_ASKED_MAX && asking->sent == NULL);
+    if (done == NULL || db->engine->ask == NULL) {
+        return false;
+    }
+    db->engine->ask(db, asking, done, ctx);
+    return true;
+}
+
+int ph_db_take(struct ph_db *db, struct ph_db_asking *asking,
+               int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err), void *ctx,
+               struct ph_error *err)
+{
+    return asking->sent != NULL
+               ? db->engine->take(asking, each, ctx, err)
+               : ph_db_query_each(db, asking->reads, asking->count, asking->beside, each, ctx, err);
+}
+
 int ph_db_copy(struct ph_db *db, const char *path, uint64_t bytes_per_second, struct ph_error *err)
 {
     return db->engine->copy(db, path, bytes_per_second, err);

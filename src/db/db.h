@@ -73,6 +73,21 @@ int ph_db_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t co
                      int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                      void *ctx, struct ph_error *err) PH_MUST_USE;
 
+/* The same in two halves, for a session that would rather park than hold a thread while another machine answers. */
+enum { PH_DB_ASKED_MAX = 32 };
+struct ph_db_asking {
+    const struct ph_db_read *reads; /* they, and the plan, live until ph_db_take has returned */
+    size_t count;                   /* up to PH_DB_ASKED_MAX */
+    struct ph_plan *beside;
+    void *sent; /* the engine's; NULL at first */
+};
+/* True: DONE is called once, as a plan's completion is, when all is answered. False: nothing was sent, for the store is local or DONE
+ * is NULL. Either way ph_db_take is owed. It blocks for what has not come: further pages, or all. */
+bool ph_db_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx);
+int ph_db_take(struct ph_db *db, struct ph_db_asking *asking,
+               int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err), void *ctx,
+               struct ph_error *err) PH_MUST_USE;
+
 /* ---- Writing ---- */
 
 /* Hands PLAN to the writer. DONE is called once, on a thread of the engine or, where nothing could be sent, on this

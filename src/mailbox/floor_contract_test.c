@@ -145,9 +145,9 @@ static void assert_listed(struct rows *rows)
     struct ph_test_nodes *f = rows->f;
     struct ph_pop3_entry *listed;
     size_t count;
-    assert_int_equal(ph_listing_read(f->mail.mailboxes, &f->inbox.id, SIZE_MAX, NULL, &listed, &count, NULL,
-                                     NULL, &f->err),
-                     PH_OK);
+    assert_int_equal(
+        ph_listing_read(f->mail.mailboxes, &f->inbox.id, SIZE_MAX, &listed, &count, NULL, NULL, &f->err),
+        PH_OK);
     assert_int_equal(count, rows->count);
     for (size_t i = 0; i < count; i++) {
         assert_true(ph_uuid_eq(&listed[i].message_id, &rows->ids[i]));

@@ -3,17 +3,24 @@
 
 #include <stdlib.h>
 
+#include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "store/pop3_metadata.h"
 
-struct listing {
+struct ph_listing {
     struct ph_mailboxes *mailboxes;
     const struct ph_uuid *mailbox;
     struct ph_node_lock *lock;
+    enum { BEGUN, FLOOR_ASKED, LIST_ASKED } state;
     struct ph_arena arena;
     struct ph_pop3_floor floor;
     struct ph_pop3_listing rows;
     struct ph_pop3_listing late;
+    /* Of the round at hand. */
+    struct ph_db_asking asking;
+    struct ph_plan plan;
+    struct ph_db_read reads[PH_POP3_FLOOR_READS + 2];
+    struct ph_value params[3];
     size_t row_reads; /* the first ones; then that of pop3late, then that of the lock */
 };
 
@@ -21,34 +28,33 @@ struct listing {
 
 static int take_floor(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
-    struct listing *listing = ctx;
+    struct ph_listing *listing = ctx;
     (void)index;
     return ph_store_pop3_floor_take(rows, &listing->arena, &listing->floor, err);
 }
 
-static int prepare(struct listing *listing, struct ph_error *err)
+static bool has_first_round(const struct ph_listing *listing)
 {
-    struct ph_mailboxes *mailboxes = listing->mailboxes;
-    bool reads_floor = mailboxes->floors != NULL;
-    if (!reads_floor && listing->lock == NULL) {
-        return PH_OK;
-    }
-    struct ph_value params[1];
-    struct ph_db_read read = ph_store_pop3_floor_read(listing->mailbox, params);
-    struct ph_plan plan;
-    ph_plan_init(&plan, &listing->arena);
+    return listing->mailboxes->floors != NULL || listing->lock != NULL;
+}
+
+static void plan_first_round(struct ph_listing *listing)
+{
+    listing->reads[0] = ph_store_pop3_floor_read(listing->mailbox, listing->params);
+    listing->asking =
+        (struct ph_db_asking){.reads = listing->reads, .count = listing->mailboxes->floors != NULL ? 1 : 0};
     if (listing->lock != NULL) {
-        ph_node_lock_take(listing->lock, &mailboxes->node, listing->mailbox, &plan);
+        ph_plan_init(&listing->plan, &listing->arena);
+        ph_node_lock_take(listing->lock, &listing->mailboxes->node, listing->mailbox, &listing->plan);
+        listing->asking.beside = &listing->plan;
     }
-    return ph_db_query_each(mailboxes->db, &read, reads_floor ? 1 : 0, listing->lock != NULL ? &plan : NULL,
-                            take_floor, listing, err);
 }
 
 /* ---- Second round: the list; the others' rows of the lock ---- */
 
 static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
-    struct listing *listing = ctx;
+    struct ph_listing *listing = ctx;
     if (index < listing->row_reads) {
         int result = ph_pop3_listing_take(&listing->rows, rows, err);
         if (ph_rows_were_sliced(rows) && listing->mailboxes->floors != NULL) {
@@ -61,65 +67,106 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
                : ph_node_lock_look(listing->lock, rows, err);
 }
 
-static int read_all(struct listing *listing, struct ph_error *err)
+static void plan_second_round(struct ph_listing *listing)
 {
-    struct ph_db_read reads[PH_POP3_FLOOR_READS + 2];
-    struct ph_value late_params[1];
-    struct ph_value lock_params[1];
-    const struct ph_value whole_params[] = {ph_uuid_value(listing->mailbox)};
+    struct ph_db_read *reads = listing->reads;
     if (listing->mailboxes->floors != NULL) {
         listing->row_reads =
             ph_store_pop3_list_reads(listing->mailbox, &listing->floor, &listing->arena, reads);
     } else {
-        reads[listing->row_reads++] = (struct ph_db_read){PH_STMT_POP3_METADATA_LIST, 1, whole_params};
+        listing->params[0] = ph_uuid_value(listing->mailbox);
+        reads[listing->row_reads++] = (struct ph_db_read){PH_STMT_POP3_METADATA_LIST, 1, listing->params};
     }
     size_t count = listing->row_reads;
     if (listing->floor.has_late) {
-        reads[count++] = ph_store_pop3_late_read(listing->mailbox, late_params);
+        reads[count++] = ph_store_pop3_late_read(listing->mailbox, &listing->params[1]);
     }
     if (listing->lock != NULL) {
-        reads[count++] = ph_node_lock_read(listing->lock, lock_params);
+        reads[count++] = ph_node_lock_read(listing->lock, &listing->params[2]);
     }
-    int result = ph_db_query_each(listing->mailboxes->db, reads, count, NULL, take_one, listing, err);
+    listing->asking = (struct ph_db_asking){.reads = reads, .count = count};
+}
+
+static int take_list(struct ph_listing *listing, struct ph_error *err)
+{
+    int result = ph_db_take(listing->mailboxes->db, &listing->asking, take_one, listing, err);
     if (result == PH_EUNAVAILABLE && listing->mailboxes->floors != NULL) {
         ph_floors_ask(listing->mailboxes->floors, listing->mailbox);
     }
-    return result;
+    if (result == PH_OK && listing->lock != NULL) {
+        result = ph_node_lock_settle(listing->lock, err);
+    }
+    return result == PH_OK ? ph_pop3_listing_merge(&listing->rows, &listing->late, err) : result;
 }
 
-int ph_listing_read(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, size_t max,
-                    struct ph_node_lock *lock, struct ph_pop3_entry **out_entries, size_t *out_count,
-                    struct ph_pop3_uidls *out_uidls, struct ph_pop3_floor *out_floor, struct ph_error *err)
+/* ---- Both ---- */
+
+struct ph_listing *ph_listing_begin(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, size_t max,
+                                    struct ph_node_lock *lock, bool wants_uidls)
 {
-    struct listing listing = {.mailboxes = mailboxes, .mailbox = mailbox, .lock = lock};
+    struct ph_listing *listing = ph_zalloc(sizeof *listing);
+    listing->mailboxes = mailboxes;
+    listing->mailbox = mailbox;
+    listing->lock = lock;
+    ph_arena_init(&listing->arena, 0);
+    ph_pop3_listing_init(&listing->rows, max, wants_uidls);
+    ph_pop3_listing_init(&listing->late, max, wants_uidls);
+    return listing;
+}
+
+int ph_listing_next(struct ph_listing *listing, void (*done)(void *ctx), void *ctx, struct ph_error *err)
+{
+    struct ph_db *db = listing->mailboxes->db;
+    if (listing->state == BEGUN && has_first_round(listing)) {
+        listing->state = FLOOR_ASKED;
+        plan_first_round(listing);
+        if (ph_db_ask(db, &listing->asking, done, ctx)) {
+            return 1;
+        }
+    }
+    int result =
+        listing->state == FLOOR_ASKED ? ph_db_take(db, &listing->asking, take_floor, listing, err) : PH_OK;
+    if (result == PH_OK && listing->state != LIST_ASKED) {
+        listing->state = LIST_ASKED;
+        plan_second_round(listing);
+        if (ph_db_ask(db, &listing->asking, done, ctx)) {
+            return 1;
+        }
+    }
+    return result == PH_OK ? take_list(listing, err) : result;
+}
+
+void ph_listing_end(struct ph_listing **listing_ptr, int result, struct ph_pop3_entry **out_entries,
+                    size_t *out_count, struct ph_pop3_uidls *out_uidls, struct ph_pop3_floor *out_floor)
+{
+    struct ph_listing *listing = *listing_ptr;
+    *listing_ptr = NULL;
     *out_entries = NULL;
     *out_count = 0;
     if (out_uidls != NULL) {
         *out_uidls = (struct ph_pop3_uidls){0};
     }
-    ph_arena_init(&listing.arena, 0);
-    ph_pop3_listing_init(&listing.rows, max, out_uidls != NULL);
-    ph_pop3_listing_init(&listing.late, max, out_uidls != NULL);
-    int result = prepare(&listing, err);
-    if (result == PH_OK) {
-        result = read_all(&listing, err);
-    }
-    if (result == PH_OK && lock != NULL) {
-        result = ph_node_lock_settle(lock, err);
-    }
-    if (result == PH_OK) {
-        result = ph_pop3_listing_merge(&listing.rows, &listing.late, err);
-    }
-    ph_pop3_listing_fini(&listing.late);
-    ph_arena_fini(&listing.arena);
     if (out_floor != NULL) {
-        *out_floor = (struct ph_pop3_floor){.floor = listing.floor.floor, .has_late = listing.floor.has_late};
+        *out_floor =
+            (struct ph_pop3_floor){.floor = listing->floor.floor, .has_late = listing->floor.has_late};
     }
     if (result == PH_OK) {
-        ph_pop3_listing_give(&listing.rows, out_entries, out_count, out_uidls);
+        ph_pop3_listing_give(&listing->rows, out_entries, out_count, out_uidls);
     } else {
-        ph_pop3_listing_fini(&listing.rows);
+        ph_pop3_listing_fini(&listing->rows);
     }
+    ph_pop3_listing_fini(&listing->late);
+    ph_arena_fini(&listing->arena);
+    free(listing);
+}
+
+int ph_listing_read(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, size_t max,
+                    struct ph_pop3_entry **out_entries, size_t *out_count, struct ph_pop3_uidls *out_uidls,
+                    struct ph_pop3_floor *out_floor, struct ph_error *err)
+{
+    struct ph_listing *listing = ph_listing_begin(mailboxes, mailbox, max, NULL, out_uidls != NULL);
+    int result = ph_listing_next(listing, NULL, NULL, err);
+    ph_listing_end(&listing, result, out_entries, out_count, out_uidls, out_floor);
     return result;
 }
 

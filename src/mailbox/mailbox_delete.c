@@ -60,8 +60,8 @@ static int some_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbo
                     size_t *out_count, struct ph_pop3_floor *out_floor, struct ph_error *err)
 {
     struct ph_pop3_entry *entries;
-    int result = ph_listing_read(mailboxes, mailbox, PH_EXPUNGE_CHUNK, NULL, &entries, out_count, NULL,
-                                 out_floor, err);
+    int result =
+        ph_listing_read(mailboxes, mailbox, PH_EXPUNGE_CHUNK, &entries, out_count, NULL, out_floor, err);
     if (result == PH_OK && *out_count == 0) {
         result = ph_store_message_id_first(mailboxes->db, mailbox, out_ids, PH_EXPUNGE_CHUNK, out_count, err);
     } else if (result == PH_OK) {
@@ -125,7 +125,7 @@ static int empty_once(struct ph_mailboxes *mailboxes, const struct ph_mailbox *k
     struct ph_pop3_entry *entries;
     size_t count;
     struct ph_pop3_floor floor;
-    int result = ph_listing_read(mailboxes, mailbox, SIZE_MAX, NULL, &entries, &count, NULL, &floor, err);
+    int result = ph_listing_read(mailboxes, mailbox, SIZE_MAX, &entries, &count, NULL, &floor, err);
     if (result != PH_OK) {
         return result;
     }
@@ -277,7 +277,7 @@ static int delete_told(struct ph_mailboxes *mailboxes, const struct ph_access *a
     size_t count = 0;
     int result = ph_store_catch_up_mailbox(mailboxes->db, &row->id, err);
     if (result == PH_OK && mailboxes->history != NULL && !ph_hidden_is(row->user)) {
-        result = ph_listing_read(mailboxes, &row->id, SIZE_MAX, NULL, &entries, &count, NULL, NULL, err);
+        result = ph_listing_read(mailboxes, &row->id, SIZE_MAX, &entries, &count, NULL, NULL, err);
     }
     if (result == PH_OK) {
         result = empty_and_remove(mailboxes, row, is_kept, err);

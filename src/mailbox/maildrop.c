@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/maildrop.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -19,42 +20,34 @@ _Static_assert(sizeof(struct ph_maildrop_entry) == sizeof(struct ph_pop3_entry) 
                    offsetof(struct ph_maildrop_entry, size) == offsetof(struct ph_pop3_entry, size),
                "the store's listing is the maildrop's, as it is");
 
-static int read_list(struct ph_maildrop *drop, struct ph_error *err)
+/* From memory, if it is there. */
+static int begin_list(struct ph_maildrop *drop, struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = drop->mailboxes;
-    struct ph_list_cache *lists = mailboxes->lists;
-    const struct ph_uuid *id = &drop->mailbox.id;
-    uint64_t version = lists == NULL ? 0 : ph_db_list_version(mailboxes->db, id);
-    struct ph_pop3_entry *entries;
-    if (lists != NULL && ph_list_cache_find(lists, id, version, &entries, &drop->count)) {
-        drop->entries = (struct ph_maildrop_entry *)entries;
-        return PH_OK;
-    }
-    int result = ph_listing_read(mailboxes, id, SIZE_MAX, mailboxes->has_nodes ? &drop->lock : NULL, &entries,
-                                 &drop->count, &drop->uidls, &drop->floor, err);
-    if (result == PH_OK && lists != NULL && drop->uidls.count == 0) {
-        ph_list_cache_put(lists, id, version, entries, drop->count);
-    }
-    drop->entries = (struct ph_maildrop_entry *)entries;
-    return result;
-}
-
-static int list(struct ph_maildrop *drop, struct ph_error *err)
-{
     struct ph_mailbox_row row;
     bool exists;
     struct ph_bytes user = ph_bytes_str(drop->user);
-    int result = ph_mailbox_find(drop->mailboxes, user, PH_BYTES("INBOX"), &row, &exists, err);
+    int result = ph_mailbox_find(mailboxes, user, PH_BYTES("INBOX"), &row, &exists, err);
     if (result != PH_OK) {
         return result;
     }
     drop->mailbox = (struct ph_mailbox){row.id, user, row.name, row.uid_validity};
     ph_ahead_begin(drop);
-    return read_list(drop, err);
+    const struct ph_uuid *id = &drop->mailbox.id;
+    struct ph_pop3_entry *entries;
+    drop->list_version = mailboxes->lists == NULL ? 0 : ph_db_list_version(mailboxes->db, id);
+    if (mailboxes->lists != NULL &&
+        ph_list_cache_find(mailboxes->lists, id, drop->list_version, &entries, &drop->count)) {
+        drop->entries = (struct ph_maildrop_entry *)entries;
+    } else {
+        drop->listing =
+            ph_listing_begin(mailboxes, id, SIZE_MAX, mailboxes->has_nodes ? &drop->lock : NULL, true);
+    }
+    return PH_OK;
 }
 
-int ph_maildrop_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                     struct ph_maildrop **out_drop, struct ph_error *err)
+int ph_maildrop_begin(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                      struct ph_maildrop **out_drop, struct ph_error *err)
 {
     struct ph_bytes user = access->user;
     int result = ph_rights_check_owner(access, user, err);
@@ -69,7 +62,7 @@ int ph_maildrop_open(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     drop->mailboxes = mailboxes;
     drop->user = ph_bytes_dup(user);
     drop->by = access->by == NULL ? (struct ph_by){.protocol = "pop3"} : *access->by;
-    result = list(drop, err);
+    result = begin_list(drop, err);
     if (result != PH_OK) {
         ph_maildrop_close(&drop);
         return result;
@@ -78,9 +71,44 @@ int ph_maildrop_open(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     return PH_OK;
 }
 
+int ph_maildrop_list(struct ph_maildrop **drop_ptr, void (*done)(void *ctx), void *ctx, struct ph_error *err)
+{
+    struct ph_maildrop *drop = *drop_ptr;
+    if (drop->listing == NULL) {
+        return PH_OK;
+    }
+    int result = ph_listing_next(drop->listing, done, ctx, err);
+    if (result == 1) {
+        return result;
+    }
+    struct ph_list_cache *lists = drop->mailboxes->lists;
+    struct ph_pop3_entry *entries;
+    ph_listing_end(&drop->listing, result, &entries, &drop->count, &drop->uidls, &drop->floor);
+    drop->entries = (struct ph_maildrop_entry *)entries;
+    if (result != PH_OK) {
+        ph_maildrop_close(drop_ptr);
+    } else if (lists != NULL && drop->uidls.count == 0) {
+        ph_list_cache_put(lists, &drop->mailbox.id, drop->list_version, entries, drop->count);
+    }
+    return result;
+}
+
+int ph_maildrop_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                     struct ph_maildrop **out_drop, struct ph_error *err)
+{
+    struct ph_maildrop *drop = NULL;
+    int result = ph_maildrop_begin(mailboxes, access, &drop, err);
+    result = result == PH_OK ? ph_maildrop_list(&drop, NULL, NULL, err) : result;
+    if (result == PH_OK) {
+        *out_drop = drop;
+    }
+    return result;
+}
+
 void ph_maildrop_close(struct ph_maildrop **drop)
 {
     if (*drop != NULL) {
+        assert((*drop)->listing == NULL);
         ph_node_lock_release(&(*drop)->lock);
         ph_maildrop_unlock((*drop)->mailboxes->maildrop_locks, ph_bytes_str((*drop)->user));
         ph_ahead_forget(&(*drop)->ahead);

@@ -36,6 +36,8 @@ struct ph_maildrop {
     struct ph_maildrop_entry *entries;
     size_t count;
     struct ph_pop3_uidls uidls; /* of the few that do not show their id */
+    struct ph_listing *listing; /* while it is read */
+    uint64_t list_version;      /* before that */
     struct ph_pop3_floor floor;
     struct ph_node_lock lock;
     struct ph_ahead ahead;
@@ -46,6 +48,12 @@ struct ph_maildrop {
 /* PH_EBUSY: another session has it. PH_EDENIED, PH_EUNAVAILABLE. */
 int ph_maildrop_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                      struct ph_maildrop **out_drop, struct ph_error *err) PH_MUST_USE;
+/* The same in steps, so that a session holds no thread while another machine answers. ph_maildrop_list is owed until it returns something
+ * else than 1, which says: again once DONE was called, as a plan's completion is. With an error it has closed the maildrop. */
+int ph_maildrop_begin(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                      struct ph_maildrop **out_drop, struct ph_error *err) PH_MUST_USE;
+int ph_maildrop_list(struct ph_maildrop **drop, void (*done)(void *ctx), void *ctx,
+                     struct ph_error *err) PH_MUST_USE;
 /* Releases the lock. NULL inside is allowed. */
 void ph_maildrop_close(struct ph_maildrop **drop);
 

@@ -74,7 +74,7 @@ int ph_message_list(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     }
     struct ph_pop3_entry *entries;
     size_t count;
-    result = ph_listing_read(mailboxes, &mailbox->id, SIZE_MAX, NULL, &entries, &count, NULL, NULL, err);
+    result = ph_listing_read(mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, NULL, NULL, err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         struct ph_message_row row;
         result = ph_message_row_get(mailboxes, &mailbox->id, &entries[i].message_id, &row, err);
@@ -111,7 +111,7 @@ int ph_message_find_gap(struct ph_mailboxes *mailboxes, const struct ph_mailbox 
     size_t count;
     bool is_listed = false;
     *out_table = NULL;
-    int result = ph_listing_read(mailboxes, &mailbox->id, SIZE_MAX, NULL, &entries, &count, NULL, NULL, err);
+    int result = ph_listing_read(mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, NULL, NULL, err);
     for (size_t i = 0; result == PH_OK && i < count && !is_listed; i++) {
         is_listed = ph_uuid_eq(&entries[i].message_id, id);
     }

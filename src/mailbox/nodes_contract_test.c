@@ -439,6 +439,45 @@ static void a_removed_user_leaves_no_mail_under_an_inbox_without_name(void **sta
     ph_test_node_stop(other);
 }
 
+static void post(void *semaphore)
+{
+    sem_post(semaphore);
+}
+
+/* How often it parked, or an error. */
+static int open_in_steps(struct ph_mailboxes *mailboxes, struct ph_maildrop **out_drop, struct ph_error *err)
+{
+    const struct ph_access access = ph_test_mail_access(PH_TEST_NODES_USER);
+    sem_t is_answered;
+    int parks = 0;
+    int result;
+    sem_init(&is_answered, 0, 0);
+    assert_int_equal(ph_maildrop_begin(mailboxes, &access, out_drop, err), PH_OK);
+    while ((result = ph_maildrop_list(out_drop, post, &is_answered, err)) == 1) {
+        assert_int_equal(sem_wait(&is_answered), 0);
+        parks++;
+    }
+    assert_int_not_equal(sem_trywait(&is_answered), 0);
+    sem_destroy(&is_answered);
+    return result == PH_OK ? parks : result;
+}
+
+static void a_login_waits_for_both_rounds_without_a_thread(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_test_node *other = ph_test_node_start(f, 0);
+    struct ph_maildrop *drop;
+    struct ph_maildrop *second;
+    ph_test_nodes_deliver(f);
+    assert_int_equal(open_in_steps(f->mail.mailboxes, &drop, &f->err), 2);
+    assert_int_equal(drop->count, 1);
+    assert_int_equal(open_in_steps(other->mailboxes, &second, &f->err), PH_EBUSY);
+    assert_int_equal(f->err.code, PH_EBUSY);
+    assert_null(second);
+    ph_test_maildrop_quit(drop, NULL);
+    ph_test_node_stop(other);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
@@ -450,6 +489,7 @@ int main(void)
         TEST(a_node_that_died_gives_way),
         TEST(a_lock_is_renewed_by_commands_after_a_while),
         TEST(login_to_stat_takes_three_rounds),
+        TEST(a_login_waits_for_both_rounds_without_a_thread),
         TEST(quit_takes_as_many_rounds_for_many_messages_as_for_one),
         TEST(a_message_goes_where_the_name_leads_now),
         TEST(a_removed_user_leaves_no_mail_under_an_inbox_without_name),

@@ -56,8 +56,7 @@ static int add_listed(struct summing *summing, const struct ph_uuid *mailbox, st
 {
     struct ph_pop3_entry *entries;
     size_t count;
-    int result =
-        ph_listing_read(summing->mailboxes, mailbox, SIZE_MAX, NULL, &entries, &count, NULL, NULL, err);
+    int result = ph_listing_read(summing->mailboxes, mailbox, SIZE_MAX, &entries, &count, NULL, NULL, err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         summing->usage.octets += entries[i].size;
     }

@@ -69,23 +69,29 @@ static enum ph_step refuse_login(struct ph_conn *conn, struct ph_pop3_session *s
     return is_ours ? ph_pop3_reply(conn, text) : ph_pop3_refuse(conn, text);
 }
 
+static enum ph_step refuse_maildrop(struct ph_conn *conn, struct ph_pop3_session *session,
+                                    const struct ph_error *err)
+{
+    end_login(conn, session, err->code, NULL);
+    ph_pop3_forget_login(session);
+    return ph_pop3_fail(conn, PH_POP3_AT_MAILDROP, err);
+}
+
+static void resume(void *conn)
+{
+    ph_conn_resume(conn);
+}
+
+/* Again behind each round of the store. */
 static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_session *session)
 {
     const struct ph_pop3_context *context = ph_pop3_context_of(conn);
     struct ph_bytes user = ph_login_user(session->login);
-    if (context->login_delays != NULL && !ph_login_delays_may_login(context->login_delays, user)) {
-        end_login(conn, session, PH_ELIMIT, "login delay");
-        ph_pop3_forget_login(session);
-        return ph_pop3_refuse(conn, "-ERR [LOGIN-DELAY] Too soon after the last login");
-    }
     struct ph_error err = {0};
-    const struct ph_by by = {"pop3", ph_conn_id(conn), ph_conn_peer(conn)};
-    const struct ph_access access = {.user = user, .by = &by};
-    int failed = ph_maildrop_open(context->mailboxes, &access, &session->drop, &err);
-    if (failed) {
-        end_login(conn, session, failed, NULL);
-        ph_pop3_forget_login(session);
-        return ph_pop3_fail(conn, PH_POP3_AT_MAILDROP, &err);
+    session->resume = enter_transaction;
+    int result = ph_maildrop_list(&session->drop, resume, conn, &err);
+    if (result != PH_OK) {
+        return result == 1 ? PH_STEP_PARK : refuse_maildrop(conn, session, &err);
     }
     session->live_bytes = 0;
     for (size_t i = 0; i < session->drop->count; i++) {
@@ -104,6 +110,22 @@ static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_sessi
     return ph_pop3_reply(conn, "+OK Logged in, the maildrop is yours");
 }
 
+static enum ph_step open_maildrop(struct ph_conn *conn, struct ph_pop3_session *session)
+{
+    const struct ph_pop3_context *context = ph_pop3_context_of(conn);
+    struct ph_bytes user = ph_login_user(session->login);
+    if (context->login_delays != NULL && !ph_login_delays_may_login(context->login_delays, user)) {
+        end_login(conn, session, PH_ELIMIT, "login delay");
+        ph_pop3_forget_login(session);
+        return ph_pop3_refuse(conn, "-ERR [LOGIN-DELAY] Too soon after the last login");
+    }
+    struct ph_error err = {0};
+    const struct ph_by by = {"pop3", ph_conn_id(conn), ph_conn_peer(conn)};
+    const struct ph_access access = {.user = user, .by = &by};
+    int failed = ph_maildrop_begin(context->mailboxes, &access, &session->drop, &err);
+    return failed ? refuse_maildrop(conn, session, &err) : enter_transaction(conn, session);
+}
+
 static enum ph_step challenge(struct ph_conn *conn, struct ph_pop3_session *session)
 {
     ph_conn_login_challenge(conn, session->login, "+ ");
@@ -115,7 +137,7 @@ static enum ph_step login_resumed(struct ph_conn *conn, struct ph_pop3_session *
 {
     switch (ph_login_state(session->login)) {
     case PH_LOGIN_CONTINUE: return challenge(conn, session);
-    case PH_LOGIN_OK: return enter_transaction(conn, session);
+    case PH_LOGIN_OK: return open_maildrop(conn, session);
     case PH_LOGIN_FAILED: return refuse_login(conn, session);
     }
     return ph_pop3_fail(conn, PH_POP3_AT_LOGIN, &(struct ph_error){.code = PH_EBUG});

@@ -137,6 +137,11 @@ bool ph_cassandra_row_counts(const struct ph_cassandra_statement *statement,
 
 int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
                        unsigned param_count, struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
+void ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx),
+                            void *ctx);
+int ph_cassandra_reads_take(struct ph_db_asking *asking,
+                            int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
+                            void *ctx, struct ph_error *err);
 int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t count,
                             struct ph_plan *beside,
                             int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),

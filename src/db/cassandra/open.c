@@ -87,19 +87,19 @@ static void close_engine(struct ph_db *db)
 }
 
 /* Of profile lwt two who make the same name are told apart. */
-#define FUNCTIONS(is_lwt, is_james, is_later, is_old)                                                     \
-    {                                                                                                     \
-        .traits = {.name = "cassandra",                                                                   \
-                   .has_conditions = (is_lwt),                                                            \
-                   .is_shared = (is_james),                                                               \
-                   .is_deferred = (is_later),                                                             \
-                   .has_old_keys = (is_old)},                                                             \
-        .counts_itself = true, .query = ph_cassandra_query, .query_each = ph_cassandra_query_each,        \
-        .next = ph_cassandra_next, .end = ph_cassandra_end, .cell_i64 = ph_cassandra_row_i64,             \
-        .cell_bytes = ph_cassandra_row_bytes, .cell_uuid = ph_cassandra_row_uuid,                         \
-        .submit = ph_cassandra_submit, .make_ready = make_ready, .apply_whole = ph_cassandra_apply_whole, \
-        .set_companion = set_companion, .waiting = waiting, .remote_stats = remote_stats,                 \
-        .measure = ph_cassandra_measure, .copy = copy, .close = close_engine,                             \
+#define FUNCTIONS(is_lwt, is_james, is_later, is_old)                                                       \
+    {                                                                                                       \
+        .traits = {.name = "cassandra",                                                                     \
+                   .has_conditions = (is_lwt),                                                              \
+                   .is_shared = (is_james),                                                                 \
+                   .is_deferred = (is_later),                                                               \
+                   .has_old_keys = (is_old)},                                                               \
+        .counts_itself = true, .query = ph_cassandra_query, .query_each = ph_cassandra_query_each,          \
+        .ask = ph_cassandra_reads_ask, .take = ph_cassandra_reads_take, .next = ph_cassandra_next,          \
+        .end = ph_cassandra_end, .cell_i64 = ph_cassandra_row_i64, .cell_bytes = ph_cassandra_row_bytes,    \
+        .cell_uuid = ph_cassandra_row_uuid, .submit = ph_cassandra_submit, .make_ready = make_ready,        \
+        .apply_whole = ph_cassandra_apply_whole, .set_companion = set_companion, .waiting = waiting,        \
+        .remote_stats = remote_stats, .measure = ph_cassandra_measure, .copy = copy, .close = close_engine, \
     }
 
 /* By profile, then by whether it is shared; the last is a keyspace of profile lwt that was of another. */

@@ -13,13 +13,14 @@
 #include "db/cassandra/slices.h"
 #include "net/pool.h"
 
-enum { ROWS_ARENA_BYTES = 512, FLIGHT_READS = 32 };
+enum { ROWS_ARENA_BYTES = 512, FLIGHT_READS = PH_DB_ASKED_MAX };
 static const uint64_t SLICED_MAX_US = 120ULL * 1000 * 1000; /* mail programs have given up by then */
 
 /* What is sent at once wakes the driver's thread once, and its answers the reader's. */
 struct round {
-    atomic_uint left; /* answers, and the reader until he waits */
-    sem_t is_over;
+    atomic_uint left; /* answers, and the reader until all is sent */
+    void (*done)(void *ctx);
+    void *ctx;
     int written; /* the result of the plan beside the reads */
 };
 
@@ -121,7 +122,7 @@ static void pass_page(struct ph_cassandra_rows *rows)
 static void leave_round(struct round *round)
 {
     if (round != NULL && atomic_fetch_sub(&round->left, 1) == 1) {
-        sem_post(&round->is_over);
+        round->done(round->ctx);
     }
 }
 
@@ -366,6 +367,7 @@ int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
 /* Reads are sent in flights, of which two are under way: one is answered while the other is read. */
 struct flight {
     struct round round;
+    sem_t is_over; /* for who waits */
     struct ph_cassandra_rows *rows[FLIGHT_READS];
     size_t first; /* of all reads */
     size_t count;
@@ -389,10 +391,12 @@ static void on_written(struct ph_plan *plan, int result, void *ctx)
     leave_round(round);
 }
 
-static void send_flight(struct reading *reading, struct ph_plan *beside, struct flight *flight)
+static void send_flight(struct reading *reading, struct ph_plan *beside, struct flight *flight,
+                        void (*done)(void *ctx), void *ctx)
 {
-    *flight = (struct flight){.round.left = beside == NULL ? 1 : 2, .first = reading->sent};
-    sem_init(&flight->round.is_over, 0, 0);
+    flight->round = (struct round){.left = beside == NULL ? 1 : 2, .done = done, .ctx = ctx};
+    flight->first = reading->sent;
+    flight->count = 0;
     while (reading->result == PH_OK && reading->sent < reading->count && flight->count < FLIGHT_READS) {
         struct ph_cassandra_rows **rows = &flight->rows[flight->count];
         reading->result = start(reading->engine, &reading->reads[reading->sent], reading->sent > 0,
@@ -409,15 +413,13 @@ static void send_flight(struct reading *reading, struct ph_plan *beside, struct 
     if (flight->count > 0) {
         ph_cql_flush(reading->engine->session);
     }
+    leave_round(&flight->round);
 }
 
 static void take_flight(struct reading *reading, struct flight *flight,
                         int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                         void *ctx)
 {
-    leave_round(&flight->round);
-    ph_pool_wait(&flight->round.is_over);
-    sem_destroy(&flight->round.is_over);
     for (size_t i = 0; i < flight->count; i++) {
         struct ph_cassandra_rows *rows = flight->rows[i];
         if (reading->result == PH_OK && rows->has_coming) {
@@ -430,6 +432,29 @@ static void take_flight(struct reading *reading, struct flight *flight,
     }
 }
 
+/* WRITTEN: the result of BESIDE. */
+static int end_reading(const struct reading *reading, const struct ph_plan *beside, int written)
+{
+    if (reading->has_asked && beside == NULL) {
+        ph_db_count_round(&reading->engine->db);
+    }
+    if (reading->result == PH_OK && beside != NULL && written != PH_OK && reading->err != NULL) {
+        *reading->err = beside->error;
+    }
+    return reading->result != PH_OK ? reading->result : written;
+}
+
+static void post(void *semaphore)
+{
+    sem_post(semaphore);
+}
+
+static void send_awaited(struct reading *reading, struct ph_plan *beside, struct flight *flight)
+{
+    sem_init(&flight->is_over, 0, 0);
+    send_flight(reading, beside, flight, post, &flight->is_over);
+}
+
 int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t count,
                             struct ph_plan *beside,
                             int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
@@ -439,23 +464,52 @@ int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, si
         .engine = (struct ph_cassandra *)db, .reads = reads, .count = count, .err = err};
     struct flight flights[2];
     int written = PH_OK;
-    send_flight(&reading, beside, &flights[0]);
+    send_awaited(&reading, beside, &flights[0]);
     bool has_more = true;
     for (unsigned at = 0; has_more; at = 1 - at) {
         has_more = reading.result == PH_OK && reading.sent < count;
         if (has_more) {
-            send_flight(&reading, NULL, &flights[1 - at]);
+            send_awaited(&reading, NULL, &flights[1 - at]);
         }
+        ph_pool_wait(&flights[at].is_over);
+        sem_destroy(&flights[at].is_over);
         take_flight(&reading, &flights[at], each, ctx);
         written = written == PH_OK ? flights[at].round.written : written;
     }
-    if (reading.has_asked && beside == NULL) {
-        ph_db_count_round(db);
+    return end_reading(&reading, beside, written);
+}
+
+/* One flight that nobody waits for. */
+struct asked {
+    struct reading reading;
+    struct flight flight;
+    struct ph_error error;
+};
+
+void ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx)
+{
+    struct asked *asked = ph_zalloc(sizeof *asked);
+    asked->reading = (struct reading){.engine = (struct ph_cassandra *)db,
+                                      .reads = asking->reads,
+                                      .count = asking->count,
+                                      .err = &asked->error};
+    asking->sent = asked;
+    send_flight(&asked->reading, asking->beside, &asked->flight, done, ctx);
+}
+
+int ph_cassandra_reads_take(struct ph_db_asking *asking,
+                            int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
+                            void *ctx, struct ph_error *err)
+{
+    struct asked *asked = asking->sent;
+    asking->sent = NULL;
+    take_flight(&asked->reading, &asked->flight, each, ctx);
+    int result = end_reading(&asked->reading, asking->beside, asked->flight.round.written);
+    if (result != PH_OK && err != NULL) {
+        *err = asked->error;
     }
-    if (reading.result == PH_OK && beside != NULL && written != PH_OK && err != NULL) {
-        *err = beside->error;
-    }
-    return reading.result != PH_OK ? reading.result : written;
+    free(asked);
+    return result;
 }
 
 /* ---- Rows ---- */
