@@ -64,7 +64,9 @@ enum ph_io ph_io_handshake(struct ph_conn *conn)
     ERR_clear_error();
     int result = SSL_do_handshake(conn->ssl);
     enum ph_io io = result == 1 ? PH_IO_OK : of_ssl(conn, result);
-    if (io == PH_IO_END) {
+    if (io == PH_IO_OK) {
+        ph_tls_session_forget_exchange(conn->ssl);
+    } else if (io == PH_IO_END) {
         log_tls_failure(conn, "the peer hung up");
     }
     return io;

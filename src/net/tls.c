@@ -156,6 +156,24 @@ int64_t ph_tls_context_expires(const struct ph_tls_context *tls, char out_name[P
     return first;
 }
 
+/* OpenSSL has no call that takes a key from a session, but to give a key a type empties it. */
+static void empty_key(EVP_PKEY *key)
+{
+    (void)EVP_PKEY_set_type(key, EVP_PKEY_RSA);
+    EVP_PKEY_free(key);
+}
+
+void ph_tls_session_forget_exchange(SSL *ssl)
+{
+    EVP_PKEY *key = NULL;
+    if (SSL_get_tmp_key(ssl, &key) == 1) {
+        empty_key(key);
+    }
+    if (SSL_get_peer_tmp_key(ssl, &key) == 1) {
+        empty_key(key);
+    }
+}
+
 SSL *ph_tls_session_new(struct ph_tls_context *tls)
 {
     return SSL_new(tls->contexts[0]);

@@ -40,5 +40,8 @@ int64_t ph_tls_context_expires(const struct ph_tls_context *tls, char out_name[P
 
 /* A server-side SSL with nothing attached; NULL when out of memory. The caller frees it. */
 SSL *ph_tls_session_new(struct ph_tls_context *tls);
+/* Behind the handshake: frees the two ephemeral keys, which OpenSSL would keep as long as the session. They are of no more use, but to who
+ * can read memory, and take 4 KiB where they are of a NIST curve. */
+void ph_tls_session_forget_exchange(SSL *ssl);
 
 #endif

@@ -58,8 +58,8 @@ static SSL *new_client(const char *host, int version)
     return client;
 }
 
-/* True if client and server agree. */
-static bool shake_hands(struct ph_tls_context *tls, SSL *client)
+/* The server's end, whether they agree or not. */
+static SSL *meet(struct ph_tls_context *tls, SSL *client)
 {
     SSL *server = ph_tls_session_new(tls);
     BIO *client_end = NULL;
@@ -74,6 +74,13 @@ static bool shake_hands(struct ph_tls_context *tls, SSL *client)
         (void)SSL_do_handshake(server);
     }
     ERR_clear_error();
+    return server;
+}
+
+/* True if client and server agree. */
+static bool shake_hands(struct ph_tls_context *tls, SSL *client)
+{
+    SSL *server = meet(tls, client);
     bool is_done = SSL_is_init_finished(client) == 1 && SSL_is_init_finished(server) == 1;
     SSL_free(server);
     return is_done;
@@ -138,6 +145,49 @@ static void test_versions(void **state)
         }
         ph_tls_context_unref(&tls);
     }
+}
+
+static bool has_private_key(SSL *server)
+{
+    EVP_PKEY *key = NULL;
+    size_t len = 0;
+    BIGNUM *number = NULL;
+    bool has = SSL_get_tmp_key(server, &key) == 1 &&
+               (EVP_PKEY_get_bn_param(key, "priv", &number) == 1 ||
+                EVP_PKEY_get_octet_string_param(key, "priv", NULL, 0, &len) == 1);
+    BN_free(number);
+    EVP_PKEY_free(key);
+    ERR_clear_error();
+    return has;
+}
+
+static void assert_passes(SSL *from, SSL *to)
+{
+    char octet = 0;
+    assert_int_equal(SSL_write(from, "x", 1), 1);
+    for (int i = 0; i < 4 && SSL_read(to, &octet, 1) != 1; i++) { /* tickets and new keys come first */
+    }
+    assert_int_equal(octet, 'x');
+}
+
+static void test_a_session_goes_on_without_its_ephemeral_keys(void **state)
+{
+    struct fixture *f = *state;
+    struct ph_tls_context *tls = ph_test_tls_context(f->directory, (const char *const[]){"first", NULL});
+    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
+        SSL *client = new_client(NULL, version);
+        SSL *server = meet(tls, client);
+        assert_true(has_private_key(server) || version == TLS1_2_VERSION);
+        ph_tls_session_forget_exchange(server);
+        assert_int_equal(ERR_peek_error(), 0);
+        assert_false(has_private_key(server));
+        assert_true(version == TLS1_2_VERSION || SSL_key_update(client, SSL_KEY_UPDATE_REQUESTED) == 1);
+        assert_passes(client, server);
+        assert_passes(server, client);
+        SSL_free(server);
+        SSL_free(client);
+    }
+    ph_tls_context_unref(&tls);
 }
 
 /* ---- Files ---- */
@@ -232,6 +282,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_certificate_by_name, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_versions, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_session_goes_on_without_its_ephemeral_keys, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_files_that_cannot_be_used, set_up, tear_down),
         cmocka_unit_test(test_no_certificate),
         cmocka_unit_test_setup_teardown(test_references, set_up, tear_down),
