@@ -55,13 +55,15 @@ static void read_ahead(struct ph_maildrop *drop, size_t at, unsigned removals)
     size_t max = left < AHEAD_MAX ? left : AHEAD_MAX;
     size_t count = 0;
     ahead->list = ph_alloc(max * sizeof *ahead->list);
-    if (ph_store_message_ahead_get(drop->mailboxes->db, &drop->mailbox.id, &drop->entries[at].id, max,
-                                   ahead->list, &count, &ignored) != PH_OK) {
+    ahead->fetched = at + max;
+    ahead->removals = removals;
+    if (ph_store_message_ahead_get(drop->mailboxes->db, &drop->mailbox.id, &drop->entries[at].id,
+                                   &drop->entries[at + max - 1].id, max, ahead->list, &count,
+                                   &ignored) != PH_OK) {
         ph_ahead_forget(ahead);
         return;
     }
     ahead->count = (unsigned)count;
-    ahead->removals = removals;
 }
 
 /* NULL: it is not known. */
@@ -102,11 +104,14 @@ static bool open_local(struct ph_maildrop *drop, size_t at, bool is_whole,
         ph_blob_find_recent(drop->mailboxes->blobs, id, &recent.header, &recent.body)) {
         return open_noted(drop, &recent, is_whole, out_reader);
     }
-    if (ahead->list != NULL && ahead->removals != removals) {
+    if (ahead->removals != removals) {
         ph_ahead_forget(ahead);
     }
+    if (!is_next || ahead->removals != removals) {
+        ahead->fetched = 0;
+    }
     const struct ph_message_ahead *found = find(ahead, id);
-    if (found == NULL && is_next) {
+    if (found == NULL && is_next && at >= ahead->fetched) {
         ph_ahead_forget(ahead);
         read_ahead(drop, at, removals);
         found = find(ahead, id);

@@ -37,9 +37,9 @@ struct ph_ahead {
     unsigned removals; /* the count of the mailbox, before LIST was read */
     unsigned listed;   /* the same, before the maildrop was */
     size_t next;       /* the entry behind the one that was read last */
+    size_t fetched;    /* the entry behind those that were asked for */
 
     struct ph_content_ahead *content; /* NULL: none */
-    size_t fetched;                   /* the entry behind those that were asked for */
     bool was_whole;                   /* the one that was read last */
 };
 

@@ -24,14 +24,14 @@ static int take(const struct ph_rows *rows, struct ph_message_ahead *out_one, st
 }
 
 int ph_store_message_ahead_get(struct ph_db *db, const struct ph_uuid *mailbox_id,
-                               const struct ph_uuid *first, size_t max, struct ph_message_ahead *out_list,
-                               size_t *out_count, struct ph_error *err)
+                               const struct ph_uuid *first, const struct ph_uuid *last, size_t max,
+                               struct ph_message_ahead *out_list, size_t *out_count, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
     int next = 0;
     *out_count = 0;
     int result = ph_db_query(db, &rows, err, PH_STMT_MESSAGE_AHEAD, ph_uuid_value(mailbox_id),
-                             ph_uuid_value(first), ph_i64((int64_t)max));
+                             ph_uuid_value(first), ph_uuid_value(last));
     while (result == PH_OK && *out_count < max && (next = ph_rows_next(rows, err)) == 1) {
         result = take(rows, &out_list[*out_count], err);
         *out_count += result == PH_OK ? 1 : 0;

@@ -13,10 +13,11 @@ struct ph_message_ahead {
     struct ph_blob_note body;
 };
 
-/* Of the messages that pop3metadata has of MAILBOX_ID, from FIRST on and in its order, up to MAX. One of which some row is missing
+/* Of the messages that pop3metadata has of MAILBOX_ID, from FIRST to LAST and in its order, up to MAX. One of which some row is missing
  * or lacks a column is left out. */
 int ph_store_message_ahead_get(struct ph_db *db, const struct ph_uuid *mailbox_id,
-                               const struct ph_uuid *first, size_t max, struct ph_message_ahead *out_list,
-                               size_t *out_count, struct ph_error *err) PH_MUST_USE;
+                               const struct ph_uuid *first, const struct ph_uuid *last, size_t max,
+                               struct ph_message_ahead *out_list, size_t *out_count,
+                               struct ph_error *err) PH_MUST_USE;
 
 #endif
