@@ -203,11 +203,15 @@ static int look_behind(struct ph_mailboxes *mailboxes, const struct ph_mailbox_r
         result = ph_store_imap_uid_get_each(mailboxes->db, &row->id, ids, count, refuse_message, NULL, err);
     }
     free(ids);
-    if (result != PH_ECONFLICT) {
-        return result;
+    struct ph_mailbox_row now = *row;
+    struct ph_error ignored = {0};
+    if (result == PH_OK ||
+        (ph_store_mailbox_get(mailboxes->db, &now, &ignored) == PH_OK && ph_uuid_eq(&now.id, &row->id))) {
+        return PH_OK; /* the second: it was made again, and what is in it is new */
     }
-    result = ph_mailbox_name_again(mailboxes, row, err);
-    return result == PH_OK ? PH_ECONFLICT : result;
+    /* Also where a datacenter did not answer: it has not heard that the name went, and may go on putting mail there. */
+    int named = ph_mailbox_name_again(mailboxes, row, result == PH_ECONFLICT ? err : &ignored);
+    return named != PH_OK && result == PH_ECONFLICT ? named : result;
 }
 
 /* PH_ECONFLICT: something came into it meanwhile. */

@@ -3,6 +3,7 @@
 repaired. What is done there must neither hide the message nor bring it back."""
 
 import contextlib
+import itertools
 import json
 import os
 import uuid
@@ -133,6 +134,31 @@ def test_a_right_is_withdrawn_before_it_has_arrived(cluster, session, accounts):
         here.server.cli("mailbox", "grant", here.user, "INBOX", "anyone", "lr")
     there.server.cli("mailbox", "revoke", here.user, "INBOX", "anyone")
     assert spread(session, "aclv2") == []
+
+
+@pytest.mark.long
+def test_a_deletion_that_is_killed_is_repeated(cluster, session, accounts):
+    """Behind each of its statements in turn."""
+    here, _ = accounts
+    victim = ClusterServer(cluster, "dc1", 5, KEYSPACE, request_timeout_ms=REQUEST_TIMEOUT_MS)
+    left, mbox = victim.directory / "requests-left", here.server.directory / "mbox"
+    listed = spread(session, *LISTS)
+    with victim:
+        victim.restart_with("requests.c", REQUESTS_LEFT=left)
+        for statements in itertools.count():
+            mbox.write_bytes(b"From a@example.net Thu Jan  1 00:00:00 2026\nSubject: %d\n\nAssam\n" % statements)
+            here.server.cli("import", "--mailbox", "Tea", "--format", "mbox", here.user, mbox)
+            left.write_text(str(statements))
+            is_whole = victim.cli("mailbox", "delete", here.user, "Tea", check=False).returncode == os.EX_OK
+            victim.kill9()
+            left.unlink()
+            victim.start()
+            assert here.server.cli("mailbox", "delete", here.user, "Tea", check=False).returncode in (os.EX_OK, os.EX_NOUSER)
+            assert b"Tea" not in here.server.cli("mailbox", "list", here.user).stdout
+            assert spread(session, *LISTS) == listed
+            if is_whole:
+                break
+    assert statements > 10
 
 
 def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, accounts):
