@@ -32,28 +32,39 @@ int ph_store_catch_up_names(struct ph_db *db, struct ph_bytes user, struct ph_er
     return may_lag(db) ? ph_db_query_each(db, &read, 1, NULL, pass_over, NULL, err) : PH_OK;
 }
 
-static int fetch_if_missing(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
-                            struct ph_error *err)
+struct missing {
+    struct ph_uuid *ids;
+    size_t count;
+};
+
+static int note_missing(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                        struct ph_error *err)
 {
-    const struct catching *catching = ctx;
-    if (row != NULL) {
-        return PH_OK;
+    struct missing *missing = ctx;
+    (void)err;
+    if (row == NULL) {
+        missing->ids[missing->count++] = *id;
     }
-    struct ph_arena arena;
-    struct ph_message_state state;
-    ph_arena_init(&arena, 1024);
-    int result =
-        ph_store_message_state_get_sure(catching->db, catching->mailbox, id, NULL, 1, &arena, &state, err);
-    ph_arena_fini(&arena);
-    return result;
+    return PH_OK;
 }
 
 int ph_store_catch_up_messages(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
                                size_t count, struct ph_error *err)
 {
-    struct catching catching = {db, mailbox};
-    return may_lag(db) ? ph_store_imap_uid_get_each(db, mailbox, ids, count, fetch_if_missing, &catching, err)
-                       : PH_OK;
+    if (!may_lag(db) || count == 0) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct missing missing = {ph_arena_alloc(&arena, count * sizeof *ids), 0};
+    int result = ph_store_imap_uid_get_each(db, mailbox, ids, count, note_missing, &missing, err);
+    if (result == PH_OK && missing.count > 0) {
+        struct ph_message_state *states = ph_arena_alloc(&arena, missing.count * sizeof *states);
+        result = ph_store_message_state_get_sure(db, mailbox, missing.ids, NULL, missing.count, &arena,
+                                                 states, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
 }
 
 static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
