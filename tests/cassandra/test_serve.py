@@ -162,6 +162,17 @@ def test_a_command_works_beside_servers_without_asking_them(nodes, user):
     client.quit()
 
 
+def test_an_old_password_lasts_as_long_as_the_cache_of_another_node(nodes, user):
+    settings = {**SETTINGS, **{key: nodes[0].config[key] for key in ("store", "cassandra")}}
+    with Server({**settings, "auth": {**SETTINGS["auth"], "cache_seconds": 2}}) as other:
+        assert on(other, user).count() == 0
+        nodes[0].user_passwd(user, "another-password")
+        time.sleep(2.1)
+        with pytest.raises(poplib.error_proto, match="AUTH"):
+            on(other, user).count()
+        assert Account(other, user, "another-password").count() == 0
+
+
 def test_status_names_keyspace_profile_and_nodes(nodes):
     status = json.loads(nodes[0].cli("--json", "status").stdout)
     assert status["engine"] == "cassandra" and status["running"]
