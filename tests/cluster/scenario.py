@@ -104,7 +104,7 @@ class Scenario:
 
     def complete_lists(self, maildrops):
         """What broke off half way, and was never acknowledged, may lack its row in a list: an operator's command adds it."""
-        with self.cluster.session() as session:
+        with self.cluster.session(self.places[0].datacenter) as session:
             unlisted = tables.unlisted(tables.read_lists(session, self.keyspace), maildrops)
         if unlisted and all(tables.is_in_doubt(self.history.events, user, held) for user, held in unlisted):
             found = self.places[0].cli("--json", "solve-message-inconsistencies", "--rate", "0", "--anew", timeout=120).stdout

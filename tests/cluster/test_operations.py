@@ -91,6 +91,7 @@ def test_a_node_that_missed_much_is_repaired_and_a_backup_is_restored(tmp_path):
                 node.nodetool("repair", "--full", "-pr", KEYSPACE)
             scenario.judge(deliveries=20)
 
+            one.cli("fix-pop3-inconsistencies", timeout=300)  # lists again what a QUIT that broke off has left
             expected = maildrops(scenario, one)
             [node] = cluster.nodes_of("dc1")
             node.nodetool("snapshot", "-t", SNAPSHOT, KEYSPACE)
