@@ -18,6 +18,7 @@
 #include "mailbox/vault.h"
 #include "mailbox/views.h"
 #include "mime/preview.h"
+#include "store/catch_up.h"
 #include "store/message.h"
 #include "store/message_id.h"
 #include "store/message_state.h"
@@ -371,8 +372,10 @@ int ph_expunge(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, co
     } else if (mailboxes->rekey != NULL) {
         result =
             ph_store_old_keys_seize_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
-    } else {
+    } else if (mailboxes->has_vault) { /* which has asked the other datacenters */
         result = ph_store_imap_uid_get_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
+    } else {
+        result = ph_store_catch_up_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
     }
     if (out_found != NULL) {
         *out_found = expunging.found;

@@ -32,39 +32,56 @@ int ph_store_catch_up_names(struct ph_db *db, struct ph_bytes user, struct ph_er
     return may_lag(db) ? ph_db_query_each(db, &read, 1, NULL, pass_over, NULL, err) : PH_OK;
 }
 
-struct missing {
-    struct ph_uuid *ids;
-    size_t count;
+struct sorting {
+    ph_imap_uid_each *each; /* NULL: nobody wants the rows */
+    void *ctx;
+    struct ph_uuid *missing;
+    size_t missing_count;
 };
 
-static int note_missing(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
-                        struct ph_error *err)
+static int sort_row(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                    struct ph_error *err)
 {
-    struct missing *missing = ctx;
-    (void)err;
+    struct sorting *sorting = ctx;
     if (row == NULL) {
-        missing->ids[missing->count++] = *id;
+        sorting->missing[sorting->missing_count++] = *id;
     }
-    return PH_OK;
+    return row == NULL || sorting->each == NULL ? PH_OK : sorting->each(id, row, sorting->ctx, err);
+}
+
+static int read_rows(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids, size_t count,
+                     ph_imap_uid_each *each, void *ctx, struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct sorting sorting = {each, ctx, ph_arena_alloc(&arena, (count + 1) * sizeof *ids), 0};
+    int result = ph_store_imap_uid_get_each(db, mailbox, ids, count, sort_row, &sorting, err);
+    if (result == PH_OK && sorting.missing_count > 0) {
+        struct ph_error ignored = {0};
+        struct ph_message_state *states = ph_arena_alloc(&arena, sorting.missing_count * sizeof *states);
+        const int asked =
+            ph_store_message_state_get_sure(db, mailbox, sorting.missing, NULL, sorting.missing_count, &arena,
+                                            states, each == NULL ? err : &ignored);
+        result = each == NULL ? asked : PH_OK;
+        for (size_t i = 0; each != NULL && result == PH_OK && i < sorting.missing_count; i++) {
+            result = each(&sorting.missing[i], asked == PH_OK && states[i].exists ? &states[i].row : NULL,
+                          ctx, err);
+        }
+    }
+    ph_arena_fini(&arena);
+    return result;
 }
 
 int ph_store_catch_up_messages(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
                                size_t count, struct ph_error *err)
 {
-    if (!may_lag(db) || count == 0) {
-        return PH_OK;
-    }
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    struct missing missing = {ph_arena_alloc(&arena, count * sizeof *ids), 0};
-    int result = ph_store_imap_uid_get_each(db, mailbox, ids, count, note_missing, &missing, err);
-    if (result == PH_OK && missing.count > 0) {
-        struct ph_message_state *states = ph_arena_alloc(&arena, missing.count * sizeof *states);
-        result = ph_store_message_state_get_sure(db, mailbox, missing.ids, NULL, missing.count, &arena,
-                                                 states, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    return may_lag(db) && count > 0 ? read_rows(db, mailbox, ids, count, NULL, NULL, err) : PH_OK;
+}
+
+int ph_store_catch_up_each(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
+                           size_t count, ph_imap_uid_each *each, void *ctx, struct ph_error *err)
+{
+    return (may_lag(db) ? read_rows : ph_store_imap_uid_get_each)(db, mailbox, ids, count, each, ctx, err);
 }
 
 static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)

@@ -132,7 +132,7 @@ int ph_store_imap_uid_get(struct ph_db *db, const struct ph_uuid *message_id,
 struct several {
     const struct ph_uuid *mailbox_id;
     const struct ph_uuid *ids;
-    int (*each)(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx, struct ph_error *err);
+    ph_imap_uid_each *each;
     void *ctx;
 };
 
@@ -164,10 +164,7 @@ static int read_each(struct ph_db *db, const struct ph_uuid *mailbox_id, const s
 }
 
 int ph_store_imap_uid_get_each(struct ph_db *db, const struct ph_uuid *mailbox_id, const struct ph_uuid *ids,
-                               size_t count,
-                               int (*each)(const struct ph_uuid *id, const struct ph_message_row *row,
-                                           void *ctx, struct ph_error *err),
-                               void *ctx, struct ph_error *err)
+                               size_t count, ph_imap_uid_each *each, void *ctx, struct ph_error *err)
 {
     struct several several = {mailbox_id, ids, each, ctx};
     return read_each(db, mailbox_id, ids, count, take_each, &several, err);

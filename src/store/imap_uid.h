@@ -52,11 +52,11 @@ int ph_store_imap_uid_get(struct ph_db *db, const struct ph_uuid *message_id,
                           struct ph_error *err) PH_MUST_USE;
 /* The rows of COUNT messages, side by side: EACH is called for every id in turn, with NULL where there is no row; what
  * it returns that is not PH_OK ends it and is returned. */
+typedef int ph_imap_uid_each(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                             struct ph_error *err);
 int ph_store_imap_uid_get_each(struct ph_db *db, const struct ph_uuid *mailbox_id, const struct ph_uuid *ids,
-                               size_t count,
-                               int (*each)(const struct ph_uuid *id, const struct ph_message_row *row,
-                                           void *ctx, struct ph_error *err),
-                               void *ctx, struct ph_error *err) PH_MUST_USE;
+                               size_t count, ph_imap_uid_each *each, void *ctx,
+                               struct ph_error *err) PH_MUST_USE;
 
 /* Calls EACH for every UID that messages have in a mailbox, the lowest of a message first: more than one where two put it there at
  * the same instant and the store has no transactions. INDEX: of IDS. */

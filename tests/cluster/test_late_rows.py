@@ -86,13 +86,19 @@ def test_a_repair_neither_hides_what_is_coming_nor_lists_what_is_going(cluster, 
     here.assert_holds(MAIL)
 
 
-def test_what_is_deleted_before_all_of_it_has_come_stays_deleted(cluster, session, accounts):
+@pytest.mark.parametrize("link", ["whole", "cut"])
+def test_what_is_deleted_before_all_of_it_has_come_stays_deleted(cluster, session, accounts, link):
     here, there = accounts
     with only_arrive(cluster, session, *LISTS):
         here.deliver(MAIL)
+    if link == "cut":
+        cluster.cut()
     _, late = delete_all(there)
+    cluster.heal()
+    cluster.settle()
     assert late not in [row.messageid for row in spread(session, "imapuidtable", "pop3metadata")]
-    assert [one["kind"] for one in repair(here.server, "solve-message-inconsistencies")] == ["listing-stale"]
+    if link == "cut":
+        assert [one["kind"] for one in repair(here.server, "solve-message-inconsistencies")] == ["listing-stale"]
     assert late not in [row.messageid for row in spread(session, *LISTS)]
 
 
