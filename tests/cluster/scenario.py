@@ -103,12 +103,18 @@ class Scenario:
         self.assert_no_paxos()
 
     def complete_lists(self, maildrops):
-        """What broke off half way, and was never acknowledged, may lack its row in a list: an operator's command adds it."""
+        """What broke off half way, and was never acknowledged, may lack its row in a list; and after a fault a deletion that came before
+        the message's own row may have left one (docs/consistency.md). An operator's command mends both."""
         with self.cluster.session(self.places[0].datacenter) as session:
-            unlisted = tables.unlisted(tables.read_lists(session, self.keyspace), maildrops)
-        if unlisted and all(tables.is_in_doubt(self.history.events, user, held) for user, held in unlisted):
+            lists = tables.read_lists(session, self.keyspace)
+        unlisted = tables.unlisted(lists, maildrops)
+        outrun = tables.outrun(lists, maildrops, self.history.events) if self.has_had_faults() else set()
+        if (unlisted or outrun) and all(tables.is_in_doubt(self.history.events, user, held) for user, held in unlisted):
             found = self.places[0].cli("--json", "solve-message-inconsistencies", "--rate", "0", "--anew", timeout=120).stdout
             print("completed:", found.decode())
+
+    def has_had_faults(self):
+        return any(event["name"] not in ("none", "judgement") for event in self.history.of("fault"))
 
     def forget_dead_sessions(self):
         """The maildrops that were open on a node that died are free after two minutes; this is for who cannot wait."""

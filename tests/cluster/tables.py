@@ -114,6 +114,17 @@ def is_in_doubt(events, user, held):
     return not delivered or any(event["what"] == "quitting" and held.uidl in event["uidls"] for event in events)
 
 
+def outrun(tables, maildrops, events):
+    """Messages that messageIdTable still lists, whose deletion may have outrun their own row: it was in another datacenter than the delivery."""
+    shown = {held.uidl for messages in maildrops.values() for held in messages}
+    listed = {str(message) for rows in tables.projection.values() for message in rows} - shown
+    sessions = {event["session"]: event["datacenter"] for event in events if event["what"] == "session"}
+    taken = {event["token"]: event["datacenter"] for event in events if event["what"] == "attempt"}
+    origins = {event["uidl"]: taken.get(event["token"]) for event in events if event["what"] == "fetched"}
+    return {uidl for event in events if event["what"] == "quitting" for uidl in event["uidls"]
+            if uidl in listed and origins.get(uidl) != sessions[event["session"]]}
+
+
 def doubtful_of(events):
     """How many messages may have rows, or no longer have them, without anybody knowing."""
     answered = {(event["user"], event["token"]) for event in events

@@ -7,7 +7,7 @@ import uuid
 import pytest
 from history import ACKNOWLEDGED, UNKNOWN
 from history_checker import Held
-from tables import Tables, check_tables, is_in_doubt, unlisted
+from tables import Tables, check_tables, is_in_doubt, outrun, unlisted
 
 USER = "user@example.org"
 MAILBOX = uuid.uuid1()
@@ -111,3 +111,13 @@ def test_what_a_list_lacks_may_have_broken_off_unless_it_was_acknowledged(plante
     events = [{"what": "answer", "user": USER, "token": held.token, "outcome": outcome}]
     assert is_in_doubt(events, user, held) == is_doubtful
     assert is_in_doubt([*events, {"what": "quitting", "uidls": [held.uidl]}], user, held)
+
+
+@pytest.mark.parametrize("deleted_in, is_excused", [("dc1", False), ("dc2", True)])
+def test_a_deletion_outruns_a_row_only_in_another_datacenter(planted, deleted_in, is_excused):
+    uidl = str(planted.messages[0])
+    events = [{"what": "attempt", "token": "x", "datacenter": "dc1"}, {"what": "fetched", "token": "x", "uidl": uidl},
+              {"what": "session", "session": "s", "datacenter": deleted_in}, {"what": "quitting", "session": "s", "uidls": [uidl]}]
+    assert outrun(planted.tables, {USER: planted.shown}, events) == set()
+    planted.hide(uidl)
+    assert outrun(planted.tables, {USER: planted.shown}, events) == ({uidl} if is_excused else set())
