@@ -211,7 +211,8 @@ class Session:
 class Stress:
     def __init__(self, addresses, user, password, seed, sessions=5, boxes=(b"INBOX", b"one", b"two"), has_transactions=True):
         """ADDRESSES: of one server, or of several that have the same store; sessions are spread over them. Without
-        HAS_TRANSACTIONS two who copy a message to one mailbox at the same instant may both be told a UID, of which one stays."""
+        HAS_TRANSACTIONS two who copy a message to one mailbox at the same instant may both be told a UID, of which one stays;
+        and who moves it to where it is already gives it a new one."""
         self.has_transactions = has_transactions
         self.logins = [(address, user, password) for address in addresses]
         self.seed = seed
@@ -306,8 +307,10 @@ class Stress:
         for uid, token in subjects.items():
             assert uid in box.tokens, f"{name}: UID {uid} is there, and nobody put it"
             assert box.tokens[uid] == token, f"{name}: UID {uid} is {token}, was {box.tokens[uid]}"
+        last_uids = {token: uid for uid, token in sorted(box.tokens.items())}
         for uid in set(box.tokens) - set(there):
-            is_twice = not self.has_transactions and box.tokens[uid] in subjects.values()
+            token = box.tokens[uid]  # a later UID took its place, and may have gone since
+            is_twice = not self.has_transactions and (token in subjects.values() or last_uids[token] in box.may_go)
             assert uid in box.may_go or is_twice, f"{name}: UID {uid} is lost"
             del box.tokens[uid]
         for session in self.sessions:
