@@ -463,14 +463,16 @@ static const char *text_of(const struct ph_uuid *id)
 /* Rows 1 and 2 of a partition get more tombstones than Cassandra reads at once. */
 static void bury(const char *table, const char *where)
 {
-    enum { EACH = 50001, ROOM = 10 * EACH };
+    enum { PARTS = 10, EACH = 5001, ROOM = 10 * EACH }; /* all at once may time out on a busy machine */
     char *words = ph_arena_alloc(&arena, ROOM);
-    for (size_t i = 0, at = 0; i < EACH; i++) {
-        at += (size_t)snprintf(words + at, ROOM - at, ",'%zu'", i);
-    }
-    for (int uid = 1; uid <= 2; uid++) {
-        run(ph_arena_printf(&arena, "UPDATE %s.%s SET userFlags = userFlags - {%s} WHERE %s AND uid = %d",
-                            name, table, words + 1, where, uid));
+    for (size_t part = 0; part < PARTS; part++) {
+        for (size_t i = 0, at = 0; i < EACH; i++) {
+            at += (size_t)snprintf(words + at, ROOM - at, ",'%zu'", part * EACH + i);
+        }
+        for (int uid = 1; uid <= 2; uid++) {
+            run(ph_arena_printf(&arena, "UPDATE %s.%s SET userFlags = userFlags - {%s} WHERE %s AND uid = %d",
+                                name, table, words + 1, where, uid));
+        }
     }
 }
 
