@@ -268,13 +268,10 @@ static void deleted(struct ph_plan *plan, int result, void *ctx)
     finish(deletion, result);
 }
 
-/* Where no deletion gets a number nobody waits for a plan, and no row names all that it takes. But James's counters are updated for each
- * message, all at once, and more would not find room among the requests. */
+/* Where no deletion gets a number nobody waits for a plan, and no row names all that it takes: memory alone bounds it. */
 static size_t plan_max(const struct ph_mailboxes *mailboxes)
 {
-    const bool is_counted =
-        mailboxes->uids->has_imap_numbers || mailboxes->is_deferred || ph_db_traits(mailboxes->db)->is_shared;
-    return is_counted ? PH_EXPUNGE_CHUNK : UNNUMBERED_CHUNK;
+    return mailboxes->uids->has_imap_numbers || mailboxes->is_deferred ? PH_EXPUNGE_CHUNK : UNNUMBERED_CHUNK;
 }
 
 /* The next ids that are marked, from *AT on, up to a plan's worth. */

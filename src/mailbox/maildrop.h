@@ -72,7 +72,7 @@ void ph_maildrop_renew(struct ph_maildrop *drop);
 /* Whether an orderly end has something to write even if no message is marked: ph_maildrop_delete then, with NULL. */
 bool ph_maildrop_has_end(const struct ph_maildrop *drop);
 
-/* Deletes the messages whose bit is set in IS_DELETED (count bools; NULL: none), a thousand in a plan, 16,000 in profile lwt-free without James:
+/* Deletes the messages whose bit is set in IS_DELETED (count bools; NULL: none), a thousand in a plan, 16,000 in profile lwt-free:
  * those of all plans but the last are gone before this returns, the last when DONE is called, on a thread of the store, as ph_db_submit says, or before
  * this returns when there is nothing to do; the maildrop must stay open until then. RESULT is PH_OK only if every message
  * marked is gone (those that were gone before count as gone); else some may be. */

@@ -168,7 +168,7 @@ def test_retr_of_one_message_alone(variant, owner, costs):
 
 @pytest.mark.parametrize("is_many", [False, True])
 def test_rounds_of_quit_do_not_grow_with_what_was_deleted(variant, owner, costs, is_many):
-    count = 1 if not is_many else 1100 if variant.profile == "lwt-free" and not variant.is_shared else 40
+    count = 1 if not is_many else 1100 if variant.profile == "lwt-free" else 40
     deliver(owner, SMALL, count)
     client = log_in(owner)
     for number in range(1, count + 1):

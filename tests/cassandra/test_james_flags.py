@@ -5,6 +5,7 @@ lists of one flag each. What counts in the end is the truth, and everything else
 
 import random
 import threading
+import time
 import uuid
 
 import pytest
@@ -146,6 +147,26 @@ def test_james_lists_what_we_flag(owner, open_james):
     assert unseen(james) == 3
     [row] = james.run("SELECT userFlags FROM .applicableFlag WHERE mailboxId = %s", james.mailbox)
     assert set(row.userflags) == {"$Work", "$Home"}
+
+
+def test_counters_follow_many_messages_at_once(owner, open_james):
+    owner.deliver(*[MAIL] * 150)
+    james = open_james()
+
+    def counted(*wanted):
+        """Nobody waits for counters."""
+        deadline = time.monotonic() + 60
+        while (found := tuple(james.run("SELECT count, unseen FROM .mailboxCounters WHERE mailboxId = %s", james.mailbox)[0])) != wanted:
+            assert time.monotonic() < deadline, found
+            time.sleep(0.05)
+
+    counted(150, 150)
+    with log_in(owner) as client:
+        client.command(b"STORE 1:120 +FLAGS.SILENT (\\Seen)")
+        counted(150, 30)
+        client.command(b"STORE 11:140 +FLAGS.SILENT (\\Deleted)")
+        client.command(b"EXPUNGE")
+    counted(20, 10)
 
 
 def test_flags_that_both_change_at_once_all_stay(owner, open_james):

@@ -164,19 +164,14 @@ static void on_answer(struct ph_cassandra_request *request, int result, struct p
 
 /* ---- Sending ---- */
 
-static bool is_loose(const struct ph_cassandra_job *job)
-{
-    enum ph_cql_role role = job->statement->info->role;
-    return role == PH_CQL_ROLE_LOOSE || role == PH_CQL_ROLE_EACH_LOOSE;
-}
-
 static int make_plain_request(struct ph_cassandra_run *run, const struct ph_cassandra_job *job,
                               struct ph_cassandra_request **out_request, struct ph_error *err)
 {
     const struct ph_cassandra_time time = {run->plan->time_us, job->entry->behind_us};
     if (job->each == NULL) {
         return ph_cassandra_request_new(run->engine, job->statement, job->entry->params,
-                                        job->entry->param_count, is_loose(job), time, out_request, err);
+                                        job->entry->param_count, ph_cassandra_job_is_loose(job), time,
+                                        out_request, err);
     }
     struct ph_value columns[PH_CASSANDRA_COLUMNS_MAX];
     struct ph_arena arena;
@@ -259,9 +254,9 @@ static void ignore(struct ph_cassandra_request *request, int result, struct ph_c
 /* Nobody waits for it, and its failure fails nothing: it is counted with the statement. */
 static void send_loose(struct ph_cassandra_run *run, unsigned index)
 {
-    struct ph_cassandra_request *request;
+    struct ph_cassandra_request *request = NULL;
     struct ph_error err = {0};
-    if (make_request(run, &run->jobs[index], &request, &err) == PH_OK) {
+    if (make_requests(run, &run->jobs[index], &request, &err) == PH_OK) {
         request->done = ignore;
         ph_cassandra_request_send(request);
     }
@@ -366,7 +361,7 @@ static void pump(struct ph_cassandra_run *run)
         pthread_mutex_unlock(&run->lock);
         switch (what) {
         case SEND:
-            if (is_loose(&run->jobs[job])) {
+            if (ph_cassandra_job_is_loose(&run->jobs[job])) {
                 send_loose(run, job);
             } else {
                 send_page(run, job, NULL);

@@ -64,5 +64,7 @@ void ph_cassandra_jobs_gather(struct ph_cassandra_run *run);
 bool ph_cassandra_job_key(const struct ph_cassandra_job *job, struct ph_uuid *out_key);
 /* Whether it is of a stage that others can see, or conditional. */
 bool ph_cassandra_job_is_visible(const struct ph_cassandra_job *job);
+/* Whether nobody waits for it: a counter. */
+bool ph_cassandra_job_is_loose(const struct ph_cassandra_job *job);
 
 #endif

@@ -42,6 +42,12 @@ bool ph_cassandra_job_is_visible(const struct ph_cassandra_job *job)
     return role == ROLE(CONDITIONAL) || ((role & WRITES) != 0 && job->entry->stage != PH_STAGE_CONTENT);
 }
 
+bool ph_cassandra_job_is_loose(const struct ph_cassandra_job *job)
+{
+    const enum ph_cql_role role = job->statement->info->role;
+    return role == PH_CQL_ROLE_LOOSE || role == PH_CQL_ROLE_EACH_LOOSE;
+}
+
 static struct ph_cassandra_job *add_job(struct ph_cassandra_run *run, unsigned entry_index,
                                         const struct ph_cassandra_statement *statement)
 {

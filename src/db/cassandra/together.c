@@ -2,6 +2,7 @@
 /*
  * Writes of a step that are of one partition key go as one batch. Cassandra makes one mutation of it, also where they are of
  * several tables: it is written to the log once, sent to each replica once, and there as a whole or not at all.
+ * Counters are in batches of their own, and Cassandra adds those of one up before it reads and writes the row.
  */
 #include <stdlib.h>
 
@@ -14,30 +15,40 @@ enum { BATCH_MAX = 100, BATCH_BYTES_MAX = 128 * 1024 };
 /* Jobs of one key, linked in their order by `next`: an index, and 1 more. */
 struct group {
     struct ph_uuid key;
+    bool is_loose;
     unsigned first;
     unsigned last;
     unsigned count;
     size_t bytes;
 };
 
-bool ph_cassandra_job_key(const struct ph_cassandra_job *job, struct ph_uuid *out_key)
+static bool key_of(const struct ph_cassandra_job *job, struct ph_uuid *out_key)
 {
     const struct ph_cassandra_statement *statement = job->statement;
-    const struct ph_cql_info *info = statement->info;
-    bool is_plain = info->role == PH_CQL_ROLE_WRITE || info->role == PH_CQL_ROLE_WRITE_UNLESS;
-    if (!is_plain || info->level != PH_CQL_LEVEL_REGULAR || statement->key_param < 0) {
+    if (statement->info->level != PH_CQL_LEVEL_REGULAR || statement->key_param < 0) {
         return false;
     }
     const struct ph_cql_param *param = &statement->ready.params[statement->key_param];
-    if (param->form != 0 || param->number == 0 || param->number > job->entry->param_count) {
+    if (param->form != 0 || param->number == 0) {
         return false;
     }
-    const struct ph_value *value = &job->entry->params[param->number - 1];
-    if (value->type != PH_VALUE_UUID) {
+    if (job->each != NULL) {
+        const struct ph_cassandra_cell cell =
+            ph_cassandra_answer_cell(job->each_statement, job->each, job->each_row, param->number - 1U);
+        return ph_cassandra_cell_uuid(&cell, out_key);
+    }
+    if (param->number > job->entry->param_count ||
+        job->entry->params[param->number - 1].type != PH_VALUE_UUID) {
         return false;
     }
-    *out_key = value->uuid;
+    *out_key = job->entry->params[param->number - 1].uuid;
     return true;
+}
+
+bool ph_cassandra_job_key(const struct ph_cassandra_job *job, struct ph_uuid *out_key)
+{
+    const enum ph_cql_role role = job->statement->info->role;
+    return (role == PH_CQL_ROLE_WRITE || role == PH_CQL_ROLE_WRITE_UNLESS) && key_of(job, out_key);
 }
 
 static size_t bytes_of(const struct ph_plan_entry *entry)
@@ -51,14 +62,14 @@ static size_t bytes_of(const struct ph_plan_entry *entry)
 }
 
 /* The place of KEY's group, or a free one. */
-static struct group *find(struct group *groups, unsigned room, const struct ph_uuid *key)
+static struct group *find(struct group *groups, unsigned room, const struct ph_uuid *key, bool is_loose)
 {
     uint32_t hash = 2166136261U;
     for (unsigned i = 0; i < PH_UUID_BYTES; i++) {
         hash = (hash ^ key->b[i]) * 16777619U;
     }
     unsigned at = hash & (room - 1);
-    while (groups[at].count > 0 && !ph_uuid_eq(&groups[at].key, key)) {
+    while (groups[at].count > 0 && (groups[at].is_loose != is_loose || !ph_uuid_eq(&groups[at].key, key))) {
         at = (at + 1) & (room - 1);
     }
     return &groups[at];
@@ -79,13 +90,14 @@ void ph_cassandra_jobs_gather(struct ph_cassandra_run *run)
     bool *is_behind = ph_zalloc(count * sizeof *is_behind);
     for (unsigned i = 0; i < count; i++) {
         struct ph_uuid key;
-        if (!ph_cassandra_job_key(&run->jobs[i], &key)) {
+        const bool is_loose = ph_cassandra_job_is_loose(&run->jobs[i]);
+        if (!(is_loose ? key_of : ph_cassandra_job_key)(&run->jobs[i], &key)) {
             continue;
         }
         size_t bytes = bytes_of(run->jobs[i].entry);
-        struct group *group = find(groups, room, &key);
+        struct group *group = find(groups, room, &key, is_loose);
         if (group->count == 0 || group->count == BATCH_MAX || group->bytes + bytes > BATCH_BYTES_MAX) {
-            *group = (struct group){.key = key, .first = i};
+            *group = (struct group){.key = key, .is_loose = is_loose, .first = i};
         } else {
             next[group->last] = i + 1;
             is_behind[i] = true;

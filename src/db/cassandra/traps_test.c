@@ -269,6 +269,22 @@ static void writes_of_one_partition_are_one_request(void **state)
     assert_int_equal(count_rows(PH_STMT_POP3_METADATA_LIST, &of_mailbox, 1), MANY + 2);
 }
 
+static void counters_of_one_mailbox_are_one_request(void **state)
+{
+    (void)state;
+    enum { MANY = 40 };
+    begin(PH_CASSANDRA_LWT_FREE, true);
+    open_db();
+    const struct ph_uuid mailbox = ph_uuid_gen_next(&ids);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    for (unsigned i = 0; i < MANY; i++) {
+        struct ph_uuid id = ph_uuid_gen_next(&ids);
+        add_message(&plan, &mailbox, &id);
+    }
+    assert_int_equal(requests_of(&plan), MANY + 2); /* each truth; the lists; the counters */
+}
+
 static void content_with_the_name_of_its_message_stays_while_a_mailbox_has_it(void **state)
 {
     (void)state;
@@ -564,6 +580,7 @@ int main(void)
         cmocka_unit_test_teardown(a_counter_that_fails_fails_no_delivery, teardown),
         cmocka_unit_test_teardown(of_two_secrets_the_first_stays, teardown),
         cmocka_unit_test_teardown(writes_of_one_partition_are_one_request, teardown),
+        cmocka_unit_test_teardown(counters_of_one_mailbox_are_one_request, teardown),
         cmocka_unit_test_teardown(content_with_the_name_of_its_message_stays_while_a_mailbox_has_it,
                                   teardown),
         cmocka_unit_test_teardown(a_truth_without_a_place_is_taken_back_with_its_content, teardown),
