@@ -201,13 +201,23 @@ static int fetch_from(struct ph_maildrop *drop, size_t at, bool is_whole, struct
     return PH_OK;
 }
 
-/* Not for the first that is read: it may be the only one. */
+/* The first that is read may be the only one. */
+static bool is_next_far(const struct ph_ahead *ahead, size_t at, bool is_whole)
+{
+    return at > 0 && at == ahead->next && is_whole == ahead->was_whole;
+}
+
+bool ph_ahead_is_far_and_alone(const struct ph_maildrop *drop, size_t at, bool is_whole)
+{
+    return !ph_db_traits(drop->mailboxes->db)->is_local && !is_next_far(&drop->ahead, at, is_whole);
+}
+
 static int open_far(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader,
                     struct ph_error *err)
 {
     struct ph_ahead *ahead = &drop->ahead;
     const unsigned removals = removals_of(drop);
-    const bool is_next = at > 0 && at == ahead->next && is_whole == ahead->was_whole;
+    const bool is_next = is_next_far(ahead, at, is_whole);
     if (!is_next || removals != ahead->removals) {
         ph_ahead_forget(ahead);
     }

@@ -49,6 +49,8 @@ void ph_ahead_begin(struct ph_maildrop *drop);
  * on its own, and OUT_READER holds nothing. PH_EUNAVAILABLE. */
 int ph_ahead_open(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader,
                   struct ph_error *err);
+/* Whether that would return 0 at once, of a store that is far away. */
+bool ph_ahead_is_far_and_alone(const struct ph_maildrop *drop, size_t at, bool is_whole);
 void ph_ahead_forget(struct ph_ahead *ahead);
 
 #endif

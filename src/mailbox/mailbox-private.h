@@ -105,10 +105,20 @@ int ph_message_row_get(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
                        const struct ph_uuid *id, struct ph_message_row *out_row,
                        struct ph_error *err) PH_MUST_USE;
 
-/* Reads the row and opens the content, in one round where that can be. PH_ENOTFOUND. */
-int ph_message_open_by_id(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                          const struct ph_uuid *id, enum ph_message_part part,
-                          struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
+/* The round that reads the row of a message and, where that can be, its content. It stays where it is; the ids are borrowed. */
+struct ph_message_asking {
+    struct ph_db_asking round; /* may be given to ph_db_ask; ph_message_open_asked is owed then */
+    const struct ph_uuid *mailbox;
+    const struct ph_uuid *id;
+    struct ph_db_read reads[2];
+    struct ph_value params[2][2];
+};
+void ph_message_asking_init(struct ph_message_asking *asking, struct ph_mailboxes *mailboxes,
+                            const struct ph_uuid *mailbox, const struct ph_uuid *id);
+/* Takes that round, and opens the content. PH_ENOTFOUND. */
+int ph_message_open_asked(struct ph_mailboxes *mailboxes, struct ph_message_asking *asking,
+                          enum ph_message_part part, struct ph_message_reader *out_reader,
+                          struct ph_error *err) PH_MUST_USE;
 
 /* Opens the content of a message whose row was read. PH_ENOTFOUND: it was deleted since. */
 int ph_message_row_open(struct ph_mailboxes *mailboxes, struct ph_message_row *row, enum ph_message_part part,

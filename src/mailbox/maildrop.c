@@ -108,7 +108,7 @@ int ph_maildrop_open(struct ph_mailboxes *mailboxes, const struct ph_access *acc
 void ph_maildrop_close(struct ph_maildrop **drop)
 {
     if (*drop != NULL) {
-        assert((*drop)->listing == NULL);
+        assert((*drop)->listing == NULL && (*drop)->asked == NULL);
         ph_node_lock_release(&(*drop)->lock);
         ph_maildrop_unlock((*drop)->mailboxes->maildrop_locks, ph_bytes_str((*drop)->user));
         ph_ahead_forget(&(*drop)->ahead);
@@ -174,16 +174,35 @@ static void remove_stale(struct ph_maildrop *drop, const struct ph_uuid *id)
     ph_background_submit(repair, mailboxes->db);
 }
 
+bool ph_maildrop_ask(struct ph_maildrop *drop, size_t at, enum ph_message_part part, void (*done)(void *ctx),
+                     void *ctx)
+{
+    if (!ph_ahead_is_far_and_alone(drop, at, part == PH_MESSAGE_WHOLE)) {
+        return false;
+    }
+    drop->asked = ph_alloc(sizeof *drop->asked);
+    ph_message_asking_init(drop->asked, drop->mailboxes, &drop->mailbox.id, &drop->entries[at].id);
+    return ph_db_ask(drop->mailboxes->db, &drop->asked->round, done, ctx);
+}
+
 static int open_message(struct ph_maildrop *drop, size_t at, enum ph_message_part part,
                         struct ph_message_reader *out_reader, struct ph_error *err)
 {
     *out_reader = (struct ph_message_reader){.size = 0};
     int result = ph_ahead_open(drop, at, part == PH_MESSAGE_WHOLE, out_reader, err);
     if (result != 0) {
+        assert(drop->asked == NULL);
         return result < 0 ? result : PH_OK;
     }
-    return ph_message_open_by_id(drop->mailboxes, &drop->mailbox.id, &drop->entries[at].id, part, out_reader,
-                                 err);
+    struct ph_message_asking own;
+    if (drop->asked == NULL) {
+        ph_message_asking_init(&own, drop->mailboxes, &drop->mailbox.id, &drop->entries[at].id);
+    }
+    result = ph_message_open_asked(drop->mailboxes, drop->asked != NULL ? drop->asked : &own, part,
+                                   out_reader, err);
+    free(drop->asked);
+    drop->asked = NULL;
+    return result;
 }
 
 /* Where several nodes write, a session may list a message whose other rows are written at this very moment. */

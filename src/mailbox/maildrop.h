@@ -41,7 +41,8 @@ struct ph_maildrop {
     struct ph_pop3_floor floor;
     struct ph_node_lock lock;
     struct ph_ahead ahead;
-    struct ph_by by; /* whose session it is */
+    struct ph_message_asking *asked; /* between ph_maildrop_ask and ph_maildrop_read */
+    struct ph_by by;                 /* whose session it is */
     struct ph_history_same told;
 };
 
@@ -66,6 +67,10 @@ struct ph_bytes ph_maildrop_uidl(const struct ph_maildrop *drop, size_t at, char
  * all of it is here yet. */
 int ph_maildrop_read(struct ph_maildrop *drop, size_t at, enum ph_message_part part,
                      struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
+/* Before that, for who would rather park. True: DONE is called, as a plan's completion is, and the read of the same is owed then; it need not
+ * wait for a small message. False as ph_db_ask says, or where the message is read with those around it (mailbox/ahead.h); the read is owed too. */
+bool ph_maildrop_ask(struct ph_maildrop *drop, size_t at, enum ph_message_part part, void (*done)(void *ctx),
+                     void *ctx);
 
 /* To be called at the session's commands: the lock across nodes is kept by them. Never blocks. */
 void ph_maildrop_renew(struct ph_maildrop *drop);

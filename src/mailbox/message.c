@@ -217,15 +217,23 @@ static int take_found(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
     return PH_OK;
 }
 
-int ph_message_open_by_id(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                          const struct ph_uuid *id, enum ph_message_part part,
-                          struct ph_message_reader *out_reader, struct ph_error *err)
+void ph_message_asking_init(struct ph_message_asking *asking, struct ph_mailboxes *mailboxes,
+                            const struct ph_uuid *mailbox, const struct ph_uuid *id)
 {
-    struct finding finding = {.blobs = mailboxes->blobs, .mailbox = mailbox, .id = id, .reader = out_reader};
-    struct ph_value params[2][2];
-    struct ph_db_read reads[2] = {ph_store_imap_uid_read(id, mailbox, params[0])};
-    const size_t count = ph_blob_guess(mailboxes->blobs, id, params[1], &reads[1]) ? 2 : 1;
-    int result = ph_db_query_each(mailboxes->db, reads, count, NULL, take_found, &finding, err);
+    asking->mailbox = mailbox;
+    asking->id = id;
+    asking->reads[0] = ph_store_imap_uid_read(id, mailbox, asking->params[0]);
+    const size_t count = ph_blob_guess(mailboxes->blobs, id, asking->params[1], &asking->reads[1]) ? 2 : 1;
+    asking->round = (struct ph_db_asking){.reads = asking->reads, .count = count};
+}
+
+int ph_message_open_asked(struct ph_mailboxes *mailboxes, struct ph_message_asking *asking,
+                          enum ph_message_part part, struct ph_message_reader *out_reader,
+                          struct ph_error *err)
+{
+    struct finding finding = {
+        .blobs = mailboxes->blobs, .mailbox = asking->mailbox, .id = asking->id, .reader = out_reader};
+    int result = ph_db_take(mailboxes->db, &asking->round, take_found, &finding, err);
     if (finding.has_reader) {
         return open_reader(mailboxes, &finding.row, part, out_reader, err);
     }

@@ -478,6 +478,31 @@ static void a_login_waits_for_both_rounds_without_a_thread(void **state)
     ph_test_node_stop(other);
 }
 
+static void a_message_on_its_own_is_waited_for_without_a_thread(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_db *db = f->mail.store.db;
+    struct ph_maildrop *drop;
+    sem_t is_answered;
+    sem_init(&is_answered, 0, 0);
+    ph_test_nodes_deliver(f);
+    ph_test_nodes_deliver(f);
+    assert_int_equal(ph_test_maildrop_open(f->mail.mailboxes, &drop), PH_OK);
+    assert_int_equal(retrieve(f, drop, 1, PH_MESSAGE_WHOLE), PH_OK);
+
+    assert_true(ph_maildrop_ask(drop, 0, PH_MESSAGE_WHOLE, post, &is_answered));
+    assert_int_equal(sem_wait(&is_answered), 0);
+    const uint64_t reads = ph_test_cost(db).reads;
+    assert_int_equal(retrieve(f, drop, 0, PH_MESSAGE_WHOLE), PH_OK);
+    assert_int_equal(ph_test_cost(db).reads, reads);
+
+    assert_false(ph_maildrop_ask(drop, 1, PH_MESSAGE_WHOLE, post, &is_answered));
+    assert_int_equal(retrieve(f, drop, 1, PH_MESSAGE_WHOLE), PH_OK);
+    assert_int_not_equal(sem_trywait(&is_answered), 0);
+    sem_destroy(&is_answered);
+    ph_test_maildrop_quit(drop, NULL);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
@@ -497,6 +522,7 @@ int main(void)
     const struct CMUnitTest of_ours[] = {
         TEST(what_is_listed_while_it_is_written_is_waited_for),
         TEST(retr_takes_two_statements_in_one_round),
+        TEST(a_message_on_its_own_is_waited_for_without_a_thread),
         TEST(who_reads_one_after_the_next_has_eight_in_two_rounds),
     };
 #undef TEST

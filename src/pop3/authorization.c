@@ -77,11 +77,6 @@ static enum ph_step refuse_maildrop(struct ph_conn *conn, struct ph_pop3_session
     return ph_pop3_fail(conn, PH_POP3_AT_MAILDROP, err);
 }
 
-static void resume(void *conn)
-{
-    ph_conn_resume(conn);
-}
-
 /* Again behind each round of the store. */
 static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_session *session)
 {
@@ -89,7 +84,7 @@ static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_sessi
     struct ph_bytes user = ph_login_user(session->login);
     struct ph_error err = {0};
     session->resume = enter_transaction;
-    int result = ph_maildrop_list(&session->drop, resume, conn, &err);
+    int result = ph_maildrop_list(&session->drop, ph_pop3_resume, conn, &err);
     if (result != PH_OK) {
         return result == 1 ? PH_STEP_PARK : refuse_maildrop(conn, session, &err);
     }

@@ -26,6 +26,7 @@ enum { READ_BYTES = 32 * 1024 };
 struct ph_pop3_retrieval {
     struct ph_message_reader reader;
     struct ph_dots dots;
+    size_t at;           /* in the maildrop */
     uint64_t header_len; /* with the blank line */
     uint64_t read;       /* octets of the message so far */
     uint64_t lines_left; /* of the body */
@@ -118,18 +119,17 @@ static enum ph_step send_some(struct ph_conn *conn, struct ph_pop3_session *sess
     return PH_STEP_MORE;
 }
 
-/* HOW: is_top and lines_left. */
-static enum ph_step send_message(struct ph_conn *conn, struct ph_pop3_session *session, size_t at,
-                                 const struct ph_pop3_retrieval *how)
+static enum ph_message_part part_of(const struct ph_pop3_retrieval *retrieval)
+{
+    return retrieval->is_top && retrieval->lines_left == 0 ? PH_MESSAGE_HEADER : PH_MESSAGE_WHOLE;
+}
+
+static enum ph_step send_message(struct ph_conn *conn, struct ph_pop3_session *session)
 {
     struct ph_error err = {0};
-    struct ph_pop3_retrieval *retrieval = ph_alloc(sizeof *retrieval);
-    *retrieval = *how;
-    session->retrieval = retrieval;
-    bool is_preview = how->is_top && how->lines_left == 0;
-    int failed = ph_maildrop_read(session->drop, at, is_preview ? PH_MESSAGE_HEADER : PH_MESSAGE_WHOLE,
-                                  &retrieval->reader, &err);
-    if (!failed && !how->is_top) {
+    struct ph_pop3_retrieval *retrieval = session->retrieval;
+    int failed = ph_maildrop_read(session->drop, retrieval->at, part_of(retrieval), &retrieval->reader, &err);
+    if (!failed && !retrieval->is_top) {
         failed = ph_message_look(session->drop->mailboxes, &retrieval->reader, &err);
     }
     if (failed) {
@@ -142,7 +142,7 @@ static enum ph_step send_message(struct ph_conn *conn, struct ph_pop3_session *s
     struct ph_buf *out = ph_conn_out(conn);
     size_t start = out->len;
     ph_buf_str(out, "+OK ");
-    ph_buf_u64(out, session->drop->entries[at].size);
+    ph_buf_u64(out, session->drop->entries[retrieval->at].size);
     ph_buf_str(out, " octets\r\n");
     int more = 1;
     do {
@@ -157,6 +157,18 @@ static enum ph_step send_message(struct ph_conn *conn, struct ph_pop3_session *s
     return more == 0 ? end_message(conn, session) : PH_STEP_MORE;
 }
 
+/* HOW: at, is_top and lines_left. */
+static enum ph_step retrieve(struct ph_conn *conn, struct ph_pop3_session *session,
+                             const struct ph_pop3_retrieval *how)
+{
+    session->retrieval = ph_alloc(sizeof *session->retrieval);
+    *session->retrieval = *how;
+    session->resume = send_message;
+    return ph_maildrop_ask(session->drop, how->at, part_of(how), ph_pop3_resume, conn)
+               ? PH_STEP_PARK
+               : send_message(conn, session);
+}
+
 enum ph_step ph_pop3_retr(struct ph_conn *conn, struct ph_pop3_session *session,
                           const struct ph_pop3_command *command)
 {
@@ -165,7 +177,7 @@ enum ph_step ph_pop3_retr(struct ph_conn *conn, struct ph_pop3_session *session,
     if (complaint != NULL) {
         return ph_pop3_reply(conn, complaint);
     }
-    return send_message(conn, session, at, &(struct ph_pop3_retrieval){.is_top = false});
+    return retrieve(conn, session, &(struct ph_pop3_retrieval){.at = at});
 }
 
 enum ph_step ph_pop3_top(struct ph_conn *conn, struct ph_pop3_session *session,
@@ -180,5 +192,6 @@ enum ph_step ph_pop3_top(struct ph_conn *conn, struct ph_pop3_session *session,
     if (!ph_bytes_to_u64(command->words[1], &lines)) {
         return ph_pop3_reply(conn, "-ERR Not a number of lines");
     }
-    return send_message(conn, session, at, &(struct ph_pop3_retrieval){.is_top = true, .lines_left = lines});
+    return retrieve(conn, session,
+                    &(struct ph_pop3_retrieval){.at = at, .is_top = true, .lines_left = lines});
 }

@@ -133,6 +133,11 @@ static enum ph_step service_input(struct ph_conn *conn, struct ph_bytes input, s
     return after(conn, session, step);
 }
 
+void ph_pop3_resume(void *conn)
+{
+    ph_conn_resume(conn);
+}
+
 static enum ph_step service_resume(struct ph_conn *conn)
 {
     struct ph_pop3_session *session = ph_conn_session(conn);

@@ -61,6 +61,8 @@ struct ph_pop3_session {
     const char *end;          /* why it ended, where the net layer does not know better */
 };
 
+/* The completion of a round of the store that a session parked for. */
+void ph_pop3_resume(void *conn);
 /* Of a session with a maildrop. */
 unsigned ph_pop3_timeout_ms(const struct ph_pop3_context *context);
 
