@@ -25,7 +25,7 @@ struct ph_db_engine {
                       int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                       void *ctx, struct ph_error *err);
     /* As ph_db_ask, which sets `sent`, and ph_db_take, which clears it. NULL: nobody waits for this engine. */
-    void (*ask)(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx);
+    bool (*ask)(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx);
     int (*take)(struct ph_db_asking *asking,
                 int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err), void *ctx,
                 struct ph_error *err);

@@ -274,11 +274,7 @@ int ph_db_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t co
 bool ph_db_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx)
 {
     assert(asking->count <= PH_DB_ASKED_MAX && asking->sent == NULL);
-    if (done == NULL || db->engine->ask == NULL) {
-        return false;
-    }
-    db->engine->ask(db, asking, done, ctx);
-    return true;
+    return done != NULL && db->engine->ask != NULL && db->engine->ask(db, asking, done, ctx);
 }
 
 int ph_db_take(struct ph_db *db, struct ph_db_asking *asking,

@@ -81,8 +81,9 @@ struct ph_db_asking {
     struct ph_plan *beside;
     void *sent; /* the engine's; NULL at first */
 };
-/* True: DONE is called once, as a plan's completion is, when all is answered. False: nothing was sent, for the store is local or DONE
- * is NULL. Either way ph_db_take is owed. It blocks for what has not come: further pages, or all. */
+/* True: DONE is called once, as a plan's completion is, when all is answered. False: nothing was sent, for the store is local, DONE
+ * is NULL, or a read is not ready for its first use. Without a plan it never blocks, so a completion may call it.
+ * Either way ph_db_take is owed. It blocks for what has not come: further pages, or all. DONE itself may take reads of one row each. */
 bool ph_db_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx);
 int ph_db_take(struct ph_db *db, struct ph_db_asking *asking,
                int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err), void *ctx,

@@ -11,7 +11,13 @@ struct ph_listing {
     struct ph_mailboxes *mailboxes;
     const struct ph_uuid *mailbox;
     struct ph_node_lock *lock;
-    enum { BEGUN, FLOOR_ASKED, LIST_ASKED } state;
+    bool is_begun;
+    int result; /* of the first round */
+    struct ph_error error;
+    /* Of who is parked. */
+    void (*done)(void *ctx);
+    void *ctx;
+    struct ph_span span;
     struct ph_arena arena;
     struct ph_pop3_floor floor;
     struct ph_pop3_listing rows;
@@ -114,26 +120,50 @@ struct ph_listing *ph_listing_begin(struct ph_mailboxes *mailboxes, const struct
     return listing;
 }
 
+/* Whether the second round follows. */
+static bool take_first_round(struct ph_listing *listing)
+{
+    if (has_first_round(listing)) {
+        listing->result =
+            ph_db_take(listing->mailboxes->db, &listing->asking, take_floor, listing, &listing->error);
+    }
+    if (listing->result == PH_OK) {
+        plan_second_round(listing);
+    }
+    return listing->result == PH_OK;
+}
+
+/* The second is sent from here: to wake a worker for it would cost more than it does. */
+static void on_first_round(void *ctx)
+{
+    struct ph_listing *listing = ctx;
+    const struct ph_span *outer = ph_span_now();
+    const struct ph_span span = listing->span; /* once it is sent, the listing may be gone */
+    ph_span_set(&span);
+    const bool is_sent = take_first_round(listing) &&
+                         ph_db_ask(listing->mailboxes->db, &listing->asking, listing->done, listing->ctx);
+    ph_span_set(outer);
+    if (!is_sent) {
+        listing->done(listing->ctx);
+    }
+}
+
 int ph_listing_next(struct ph_listing *listing, void (*done)(void *ctx), void *ctx, struct ph_error *err)
 {
-    struct ph_db *db = listing->mailboxes->db;
-    if (listing->state == BEGUN && has_first_round(listing)) {
-        listing->state = FLOOR_ASKED;
+    if (!listing->is_begun) {
+        listing->is_begun = true;
+        listing->done = done;
+        listing->ctx = ctx;
+        listing->span = *ph_span_now();
         plan_first_round(listing);
-        if (ph_db_ask(db, &listing->asking, done, ctx)) {
+        if (done != NULL && has_first_round(listing) &&
+            ph_db_ask(listing->mailboxes->db, &listing->asking, on_first_round, listing)) {
             return 1;
         }
+        (void)take_first_round(listing);
     }
-    int result =
-        listing->state == FLOOR_ASKED ? ph_db_take(db, &listing->asking, take_floor, listing, err) : PH_OK;
-    if (result == PH_OK && listing->state != LIST_ASKED) {
-        listing->state = LIST_ASKED;
-        plan_second_round(listing);
-        if (ph_db_ask(db, &listing->asking, done, ctx)) {
-            return 1;
-        }
-    }
-    return result == PH_OK ? take_list(listing, err) : result;
+    return listing->result == PH_OK ? take_list(listing, err)
+                                    : ph_fail(err, listing->result, "%s", listing->error.text);
 }
 
 void ph_listing_end(struct ph_listing **listing_ptr, int result, struct ph_pop3_entry **out_entries,

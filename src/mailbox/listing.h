@@ -17,7 +17,7 @@ int ph_listing_read(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbo
                     struct ph_pop3_entry **out_entries, size_t *out_count, struct ph_pop3_uidls *out_uidls,
                     struct ph_pop3_floor *out_floor, struct ph_error *err) PH_MUST_USE;
 
-/* The same round by round; MAILBOX is borrowed. LOCK, which may be NULL, is taken beside, in the same two rounds, and settled:
+/* The same for who would rather park; MAILBOX is borrowed. LOCK, which may be NULL, is taken beside, in the same two rounds, and settled:
  * PH_EBUSY. Whatever the result, it is to be released. */
 struct ph_listing;
 struct ph_listing *ph_listing_begin(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, size_t max,

@@ -55,6 +55,8 @@ int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, struct ph_e
 /* Sees to it that all texts of STMT are prepared; blocks the first time. PH_EINVALID: it has none here. */
 int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt stmt,
                          struct ph_error *err) PH_MUST_USE;
+/* Whether that is done. */
+bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, enum ph_stmt stmt);
 /* Of a text that is prepared. */
 const struct ph_cassandra_statement *ph_cassandra_statement(const struct ph_cassandra_prepared *prepared,
                                                             enum ph_cql_id id);
@@ -137,7 +139,7 @@ bool ph_cassandra_row_counts(const struct ph_cassandra_statement *statement,
 
 int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
                        unsigned param_count, struct ph_rows **out_rows, struct ph_error *err) PH_MUST_USE;
-void ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx),
+bool ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx),
                             void *ctx);
 int ph_cassandra_reads_take(struct ph_db_asking *asking,
                             int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),

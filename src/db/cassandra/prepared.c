@@ -127,9 +127,20 @@ static int prepare_text(struct ph_cassandra_prepared *prepared, enum ph_cql_id i
 
 /* ---- All texts of a name ---- */
 
-static bool is_there(struct ph_cassandra_prepared *prepared, enum ph_cql_id id)
+static bool is_there(const struct ph_cassandra_prepared *prepared, enum ph_cql_id id)
 {
     return ph_cql_info(id)->role == PH_CQL_ROLE_NOTHING || ph_cassandra_statement(prepared, id) != NULL;
+}
+
+bool ph_cassandra_is_prepared(const struct ph_cassandra_prepared *prepared, enum ph_stmt stmt)
+{
+    const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
+    for (unsigned i = 0; i < texts->count; i++) {
+        if (!is_there(prepared, (enum ph_cql_id)texts->ids[i])) {
+            return false;
+        }
+    }
+    return true;
 }
 
 int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt stmt, struct ph_error *err)
@@ -139,11 +150,7 @@ int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt st
         return ph_fail(err, PH_EINVALID, "%s: not a statement of this kind of keyspace",
                        ph_stmt_info(stmt)->name);
     }
-    unsigned missing = 0;
-    for (unsigned i = 0; i < texts->count; i++) {
-        missing += is_there(prepared, (enum ph_cql_id)texts->ids[i]) ? 0 : 1;
-    }
-    if (missing == 0) {
+    if (ph_cassandra_is_prepared(prepared, stmt)) {
         return PH_OK;
     }
     int result = PH_OK;

@@ -486,8 +486,13 @@ struct asked {
     struct ph_error error;
 };
 
-void ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx)
+bool ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void (*done)(void *ctx), void *ctx)
 {
+    for (size_t i = 0; i < asking->count; i++) {
+        if (!ph_cassandra_is_prepared(&((struct ph_cassandra *)db)->prepared, asking->reads[i].stmt)) {
+            return false;
+        }
+    }
     struct asked *asked = ph_zalloc(sizeof *asked);
     asked->reading = (struct reading){.engine = (struct ph_cassandra *)db,
                                       .reads = asking->reads,
@@ -495,6 +500,7 @@ void ph_cassandra_reads_ask(struct ph_db *db, struct ph_db_asking *asking, void 
                                       .err = &asked->error};
     asking->sent = asked;
     send_flight(&asked->reading, asking->beside, &asked->flight, done, ctx);
+    return true;
 }
 
 int ph_cassandra_reads_take(struct ph_db_asking *asking,
