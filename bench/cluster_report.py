@@ -129,7 +129,7 @@ def deletions_table(results):
     one = results["alone"]["deletions"]
     head = ["one maildrop, one node", "login p50 / p99 ms", "STAT p50 / p99 ms"]
     titles = (("before", "before"), ("behind", f"right after {one['count']:,} deliveries and deletions"),
-              ("floor", "three minutes later, its floor raised"))  # fmt: skip
+              ("floor", "140 s later, its floor raised"))  # fmt: skip
     rows = [[title, *(f"{one[key][step]['p50_ms']:.1f} / {one[key][step]['p99_ms']:.1f}" for step in ("login", "stat"))]
             for key, title in titles]  # fmt: skip
     return markdown(head, rows)

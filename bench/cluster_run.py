@@ -22,7 +22,7 @@ SETUP_ATTEMPTS = 20
 QUIET_SECONDS, QUIET_CPU = 30, 0.5  # at most so long, until all nodes together take less of a processor
 STATS = 200  # sessions, to see how long STAT takes
 MAILDROP = 5000  # messages that one session deletes
-FLOOR_SECONDS, FLOOR_DELETIONS = 140, 1000
+FLOOR_SECONDS = 140
 
 
 class PosthouseNode(servers.Posthouse):
@@ -309,6 +309,4 @@ def deletions(trial, count):
         fill_and_empty(MAILDROP)
     behind = stat()
     time.sleep(FLOOR_SECONDS)
-    fill_and_empty(FLOOR_DELETIONS)
-    time.sleep(10)
     return {"count": count, "before": before, "behind": behind, "floor": stat()}

@@ -224,7 +224,11 @@ static void stop_by_signal(void *ctx, int number)
 
 static void tick(void *ctx)
 {
-    ph_server_follow_profile(ctx);
+    struct ph_server *server = ctx;
+    ph_server_follow_profile(server);
+    if (server->layers.mailboxes != NULL) {
+        ph_mailboxes_tick(server->layers.mailboxes);
+    }
 }
 
 static void reload_by_signal(void *ctx)

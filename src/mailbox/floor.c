@@ -20,6 +20,10 @@ enum {
 struct slot {
     struct ph_uuid mailbox;
     size_t deleted;
+    /* What was too young for the floor when it was deleted. */
+    uint64_t due_us; /* 0: nothing */
+    struct ph_uuid to;
+    uint64_t to_key;
 };
 
 struct ph_floors {
@@ -29,7 +33,8 @@ struct ph_floors {
     pthread_cond_t is_idle;
     unsigned under_way;
     bool is_stopping;
-    bool is_asked; /* one at a time: it may take long */
+    bool is_asked;   /* one at a time: it may take long */
+    uint64_t due_us; /* none of the slots' is earlier; 0: none has one */
     struct slot slots[SLOTS];
 };
 
@@ -41,6 +46,7 @@ struct raise {
     uint64_t to_key; /* of the list */
     bool is_asked;   /* for a listing that was slow: the two do not matter */
     bool is_for_age; /* not because of many deletions */
+    bool is_put_off; /* once: an id of the future is not waited for */
 };
 
 int ph_floors_new(const struct ph_floors_options *options, struct ph_floors **out_floors,
@@ -87,6 +93,21 @@ static struct slot *slot_of(struct ph_floors *floors, const struct ph_uuid *mail
         *slot = (struct slot){.mailbox = *mailbox};
     }
     return slot;
+}
+
+static void note_due(struct ph_floors *floors, uint64_t due_us)
+{
+    floors->due_us = floors->due_us == 0 || due_us < floors->due_us ? due_us : floors->due_us;
+}
+
+static void put_off(struct ph_floors *floors, const struct raise *raise)
+{
+    struct slot *slot = slot_of(floors, &raise->mailbox);
+    const bool is_first = slot->due_us == 0;
+    slot->to = is_first || ph_uuid_compare(&raise->to, &slot->to) > 0 ? raise->to : slot->to;
+    slot->to_key = is_first || raise->to_key > slot->to_key ? raise->to_key : slot->to_key;
+    slot->due_us = ph_real_us(floors->options.clock) + (uint64_t)floors->options.age_ms * 1000;
+    note_due(floors, slot->due_us);
 }
 
 /* ---- Raising, on the queue's thread ---- */
@@ -161,7 +182,10 @@ static void run(struct ph_job *job)
         ph_log_end(&line);
     }
     pthread_mutex_lock(&floors->lock);
-    if (!raise->is_for_age && (is_early || result != PH_OK)) {
+    if (!raise->is_for_age && !raise->is_put_off && is_early) {
+        put_off(floors, raise);
+    }
+    if (!raise->is_for_age && result != PH_OK) {
         /* The next deletion, of however little, tries again. */
         slot_of(floors, &raise->mailbox)->deleted = floors->options.deletions;
     }
@@ -238,6 +262,40 @@ void ph_floors_ask(struct ph_floors *floors, const struct ph_uuid *mailbox)
     if (is_first) {
         submit(floors, &(struct raise){.mailbox = *mailbox, .is_asked = true});
     }
+}
+
+/* The first slot from *AT on that is due. */
+static bool take_due(struct ph_floors *floors, uint64_t now_us, size_t *at, struct raise *out_raise)
+{
+    while (*at < SLOTS) {
+        struct slot *slot = &floors->slots[(*at)++];
+        if (slot->due_us >= now_us) {
+            note_due(floors, slot->due_us);
+        } else if (slot->due_us != 0) {
+            slot->due_us = 0;
+            *out_raise = (struct raise){
+                .mailbox = slot->mailbox, .to = slot->to, .to_key = slot->to_key, .is_put_off = true};
+            return true;
+        }
+    }
+    return false;
+}
+
+void ph_floors_tick(struct ph_floors *floors)
+{
+    const uint64_t now_us = ph_real_us(floors->options.clock);
+    struct raise raise;
+    pthread_mutex_lock(&floors->lock);
+    if (floors->due_us != 0 && floors->due_us < now_us) {
+        floors->due_us = 0;
+        for (size_t at = 0; take_due(floors, now_us, &at, &raise);) {
+            floors->under_way++;
+            pthread_mutex_unlock(&floors->lock);
+            submit(floors, &raise);
+            pthread_mutex_lock(&floors->lock);
+        }
+    }
+    pthread_mutex_unlock(&floors->lock);
 }
 
 void ph_floors_wait(struct ph_floors *floors)

@@ -4,7 +4,8 @@
  * thread of its own, so that nobody waits.
  *
  * A deletion counts; a maildrop of which this process has deleted enough is looked at. What is counted is a guess that
- * costs nothing: it is forgotten at a restart, and of maildrops that meet in a slot the last is counted.
+ * costs nothing: it is forgotten at a restart, and of maildrops that meet in a slot the last is counted. What was too young for a
+ * floor when it was deleted is looked at again when it is old enough.
  *
  * A floor that is a week behind what was deleted is raised too, however little that was: by it the repair knows mail that comes back from a
  * replica that missed its deletion (task/fix_pop3.h), and such mail comes after gc_grace_seconds, which are ten days.
@@ -43,6 +44,9 @@ void ph_floors_note_age(struct ph_floors *floors, const struct ph_uuid *mailbox,
 /* MAILBOX had to be listed in slices for its tombstones, or could not be listed, perhaps for them. Its floor is raised as far as may
  * be: perhaps no deletion comes to do it. One maildrop at a time; who is slow again asks again. Never blocks. */
 void ph_floors_ask(struct ph_floors *floors, const struct ph_uuid *mailbox);
+
+/* To be called every few seconds: raises what was put off, and is due. Never blocks. */
+void ph_floors_tick(struct ph_floors *floors);
 
 /* Waits until everything noted has been looked at: for tests. */
 void ph_floors_wait(struct ph_floors *floors);

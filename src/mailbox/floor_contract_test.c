@@ -76,6 +76,30 @@ static void the_floor_follows_deletions_and_passes_over_what_is_left(void **stat
     ph_test_node_stop(node);
 }
 
+static void what_was_too_young_is_passed_with_no_further_deletion(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_test_node *node = ph_test_node_start(f, 0);
+    struct ph_maildrop *drop;
+    ph_test_nodes_deliver(f);
+    const struct ph_uuid last = ph_test_nodes_deliver(f);
+    node->manual.real_us = ph_uuid_unix_us(&last) + 1;
+    assert_int_equal(ph_test_maildrop_open(node->mailboxes, &drop), PH_OK);
+    ph_test_maildrop_quit(drop, (const bool[]){true, true});
+    ph_mailboxes_settle(node->mailboxes);
+    /* Not before its time, then once. */
+    for (unsigned tick = 0; tick < 3; tick++) {
+        const uint64_t looks = ph_test_count(f->mail.store.db, PH_STMT_POP3_FLOOR_GET);
+        ph_mailboxes_tick(node->mailboxes);
+        ph_mailboxes_settle(node->mailboxes);
+        assert_int_equal(ph_test_count(f->mail.store.db, PH_STMT_POP3_FLOOR_GET) > looks, tick == 1);
+        const struct ph_uuid floor = floor_of(f).floor;
+        assert_int_equal(ph_uuid_compare(&floor, &last) >= 0, tick >= 1);
+        node->manual.real_us += 10000;
+    }
+    ph_test_node_stop(node);
+}
+
 static void apply(struct ph_test_nodes *f, struct ph_plan *plan)
 {
     assert_int_equal(ph_db_apply(f->mail.store.db, plan, &f->err), PH_OK);
@@ -338,6 +362,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
     const struct CMUnitTest tests[] = {
         TEST(the_floor_follows_deletions_and_passes_over_what_is_left),
+        TEST(what_was_too_young_is_passed_with_no_further_deletion),
         TEST(of_many_that_are_left_the_oldest_are_a_range),
         TEST(whatever_floors_overtake_each_other_the_list_is_true),
         TEST(a_floor_never_goes_down),

@@ -144,6 +144,13 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
     }
 }
 
+void ph_mailboxes_tick(struct ph_mailboxes *mailboxes)
+{
+    if (mailboxes->floors != NULL) {
+        ph_floors_tick(mailboxes->floors);
+    }
+}
+
 void ph_mailboxes_settle(struct ph_mailboxes *mailboxes)
 {
     if (mailboxes->floors != NULL) {

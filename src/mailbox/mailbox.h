@@ -213,6 +213,8 @@ int ph_message_expunge(struct ph_mailboxes *mailboxes, const struct ph_access *a
                        const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count,
                        struct ph_plan *plan, size_t *out_found, struct ph_error *err) PH_MUST_USE;
 
+/* To be called every few seconds: begins what was put off for its time (mailbox/floor.h). Never blocks. */
+void ph_mailboxes_tick(struct ph_mailboxes *mailboxes);
 /* Waits until every floor that deletions gave reason to raise has been looked at: for tests. */
 void ph_mailboxes_settle(struct ph_mailboxes *mailboxes);
 
