@@ -60,12 +60,26 @@ int ph_store_acl_mailboxes_take(struct ph_rows *rows, int (*each)(const struct p
     return result;
 }
 
+static struct ph_bytes all_but(struct ph_bytes rights, struct ph_arena *arena)
+{
+    static const char all[] = "lrswipkxtea"; /* RFC 4314 section 2.1 */
+    uint8_t *words = ph_arena_alloc(arena, 2 * sizeof all);
+    size_t len = 0;
+    for (const char *letter = all; *letter != '\0'; letter++) {
+        if (ph_bytes_find(rights, (uint8_t)*letter) == rights.len) {
+            words[len++] = (uint8_t)*letter;
+            words[len++] = ' ';
+        }
+    }
+    return ph_bytes_of(words, len);
+}
+
 void ph_store_acl_put(struct ph_plan *plan, const struct ph_uuid *mailbox, const struct ph_acl_row *row,
                       struct ph_bytes was)
 {
     ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_ACL_PUT, ph_uuid_value(mailbox),
                     ph_text(row->identifier), ph_text(row->rights),
-                    was.ptr == NULL ? ph_null() : ph_text(was));
+                    was.ptr == NULL ? ph_null() : ph_text(was), ph_text(all_but(row->rights, plan->arena)));
     ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_ACL_MAILBOX_PUT, ph_text(row->identifier),
                 ph_uuid_value(mailbox), ph_text(row->rights));
 }

@@ -19,10 +19,13 @@ def test_all_are_prepared_when_a_server_starts(variant, session):
     assert len(bare) >= len({re.sub(r"[?][0-9]+[a-z]?", "?", text) for text in wanted})
 
 
-def test_no_change_of_keywords_writes_all_of_them(variant, session):
-    """A set that is written as a whole leaves a tombstone in every row, and takes away what others have added meanwhile."""
-    changes = [text for text in prepared_of(session, variant.keyspace) if not text.startswith("SELECT") and "userFlags" in text]
-    for text in changes:
-        assert "INSERT" not in text
-        assert set(re.findall(r"userFlags = ([^,]+?)(?:,| WHERE)", text)) <= {"userFlags + ?", "userFlags - ?"}, text
-    assert changes
+def test_no_collection_is_written_as_a_whole(variant, session):
+    """That leaves a tombstone in every row, and takes away what others have added meanwhile."""
+    columns = session.execute("SELECT table_name, column_name, type FROM system_schema.columns WHERE keyspace_name = %s", [variant.keyspace])
+    collections = [(row.table_name, row.column_name) for row in columns if re.match(r"(set|list|map)<", row.type)]
+    writes = [text.lower() for text in prepared_of(session, variant.keyspace) if not text.startswith("SELECT")]
+    changes = [(column, text) for table, column in collections for text in writes if f".{table} " in text and re.search(rf"\b{column}\b", text)]
+    for column, text in changes:
+        assert "insert" not in text
+        assert set(re.findall(rf"{column} = ([^,]+?)(?:,| where)", text)) <= {f"{column} + ?", f"{column} - ?"}, text
+    assert {column for column, _ in changes} == {"userflags", "rights"}
