@@ -485,21 +485,34 @@ static void a_move_into_the_same_mailbox_moves_nothing(void **state)
     assert_reads(f, "INBOX", &id);
 }
 
-static void a_maildrop_sees_what_is_moved_into_it(void **state)
+static void assert_maildrop_has(struct fixture *f, size_t count)
 {
-    struct fixture *f = *state;
-    struct ph_uuid id = deliver(f);
-    size_t done;
-    assert_int_equal(move(f, &id, 1), 1);
-    assert_int_equal(ph_message_move(f->mail.mailboxes, &ph_test_mail_administrator, &f->work, &id, 1,
-                                     &f->inbox, &done, &f->err),
-                     PH_OK);
     struct ph_access alice = ph_test_mail_access(ALICE);
     struct ph_maildrop *drop;
     assert_int_equal(ph_maildrop_open(f->mail.mailboxes, &alice, &drop, &f->err), PH_OK);
-    assert_int_equal(drop->count, 1);
-    assert_int_equal(drop->entries[0].size, sizeof HEADER BODY - 1);
+    assert_int_equal(drop->count, count);
+    for (size_t i = 0; i < count; i++) {
+        assert_int_equal(drop->entries[i].size, sizeof HEADER BODY - 1);
+    }
     ph_maildrop_close(&drop);
+}
+
+static void a_maildrop_follows_moves_and_copies(void **state)
+{
+    struct fixture *f = *state;
+    const struct ph_access *access = &ph_test_mail_administrator;
+    struct ph_uuid id = deliver(f);
+    size_t done;
+    assert_int_equal(move(f, &id, 1), 1);
+    assert_maildrop_has(f, 0);
+    assert_int_equal(ph_message_move(f->mail.mailboxes, access, &f->work, &id, 1, &f->inbox, &done, &f->err),
+                     PH_OK);
+    assert_maildrop_has(f, 1);
+    assert_int_equal(move(f, &id, 1), 1);
+    assert_maildrop_has(f, 0);
+    assert_int_equal(ph_message_copy(f->mail.mailboxes, access, &f->work, &id, 1, &f->inbox, &done, &f->err),
+                     PH_OK);
+    assert_maildrop_has(f, 1);
 }
 
 /* ---- Flags ---- */
@@ -665,7 +678,7 @@ int main(void)
         TEST(mail_that_comes_during_a_deletion_has_a_name_or_goes),
         TEST(the_old_name_of_a_mailbox_takes_no_mail_along),
         TEST(a_move_into_the_same_mailbox_moves_nothing),
-        TEST(a_maildrop_sees_what_is_moved_into_it),
+        TEST(a_maildrop_follows_moves_and_copies),
         TEST(nobody_else_may_do_anything),
         TEST(flags_are_added_removed_and_replaced),
         TEST(a_change_has_a_modseq_of_its_own_and_no_change_has_none),
