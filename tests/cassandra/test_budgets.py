@@ -11,12 +11,16 @@ import types
 
 import pytest
 
+from support.account import Account
 from support.generator import Generator
+from support.posthouse import Server
 
 SMALL = b"From: a@example.org\r\nTo: b@example.org\r\nSubject: counted\r\n\r\n" + b"A line of the body.\r\n" * 90
 LARGE = SMALL + b"Another line of the body, a longer one.\r\n" * 8000  # above 300 KiB: several chunks
 # A delivery to one recipient, statements and rounds, by whether James shares the keyspace.
 DELIVERY = {False: (4, 2), True: (10, 3)}
+# Before those, where they are not remembered: who the recipient is, and where his INBOX.
+LOOK_UPS = {"DOMAIN_GET": 1, "MAPPING_GET": 1, "USER_CHECK": 1, "MAILBOX_PATH_GET": 1}
 # The same of profile lwt, and how many of the statements need consensus.
 DELIVERY_LWT = {False: (8, 7, 5), True: (14, 7, 5)}
 LOGIN_TO_STAT_ROUNDS = 3
@@ -105,6 +109,14 @@ def test_a_delivery_to_one_recipient(variant, owner, costs):
         assert cost.count <= statements, cost.names
         assert cost.rounds <= rounds, cost.names
         assert 1 <= cost.conditional <= conditional, "profile lwt shows nothing if it has no conditional statement"
+
+
+def test_a_recipient_that_the_server_does_not_remember_is_looked_up_once(variant, owner):
+    deliver(owner, SMALL, 1)
+    with Server({section: variant.server.config[section] for section in ("store", "cassandra")}) as other:
+        with Costs(other).of() as cost:
+            deliver(Account(other, owner.user, owner.password), SMALL, 3)
+    assert {name: cost.names.get(name) for name in LOOK_UPS} == LOOK_UPS, cost.names
 
 
 def test_a_delivery_writes_no_column_that_says_nothing(variant, owner, session):
