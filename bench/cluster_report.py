@@ -13,6 +13,7 @@ STEPS = (
 # What is wanted: throughput at saturation, times that of lwt; and the CPU of one node.
 TIMES = {"1": 6, "20": 10}
 TIMES_JAMES = 3
+TIMES_P50 = 10  # at the fixed rate
 DELIVERY_MS, SESSION_MS = (0.6, 2), (0.5, 3)
 
 
@@ -43,14 +44,17 @@ def p50(result):
 
 
 def mission_table(results):
-    head = ["link, profile", "mails/s accepted", "refused", "p50 ms", "p99 ms", "SERIAL timeouts", "lost", "doubled",
+    head = ["link, profile", "mails/s accepted", "refused", "p50 ms", "p99 ms", f"p50 of `lwt` / p50 ({TIMES_P50} wanted)",
+            "SERIAL timeouts", "lost", "doubled",
             "refused but there", "Cassandra CPU ms a mail", "Posthouse CPU ms a mail", "Paxos writes"]  # fmt: skip
     rows = []
     for delay, profile, one in profiles_of(results):
         mission, sent = one["mission"], one["mission"]["steps"]["deliver"]
         times = sent["steps"]["deliver"]
+        lwt = results["delays"][delay].get("lwt") if profile != "lwt" else None
+        sooner = times_as_much(p50, [lwt["mission"]["steps"]["deliver"]], [sent]) if lwt else "-"
         rows.append([f"{delay} ms, `{profile}`", number(rate(sent), 1), str(sent["refused"]), number(times["p50_ms"], 1),
-                     number(times["p99_ms"], 1), str(sent["serial_timeouts"]), str(mission["lost"]), str(mission["doubled"]),
+                     number(times["p99_ms"], 1), sooner, str(sent["serial_timeouts"]), str(mission["lost"]), str(mission["doubled"]),
                      str(mission["beyond"]), number(sent["cassandra_cpu_ms"], 1), number(sent["posthouse_cpu_ms"], 2),
                      str(one["paxos_writes"])])  # fmt: skip
     return markdown(head, rows)
