@@ -189,6 +189,7 @@ def circumstances(results):
                   f"{options['rate']} mails of 2 KB a second offered for {options['seconds']} s by "
                   f"{options['offering']} connections, then {options['rounds']} rounds of {options['saturation']} s as fast as "
                   f"they go by {options['connections']}.")  # fmt: skip
+        about += f" The link is {machine.get('link', 'a relay')}."
         if options["lwt_seconds"] != options["seconds"]:
             about += f" Profile `lwt` had the fixed rate for {options['lwt_seconds']} s."
     return about

@@ -6,7 +6,7 @@ Each datacenter is a network namespace, and so is the place from which the tests
     namespace of the test          10.77.D.254, a pair of devices into each datacenter, no delay
     datacenter D (dc1, dc2, ...)   10.77.D.1, .2 and on: nodes of Cassandra, CQL on port 9042
                                    10.77.D.100 and on: for Posthouse
-    between datacenters            tests/support/relay.c: every packet arrives `delay_ms` later, or none while it is cut
+    between datacenters            tests/support/link.py: every packet arrives `delay_ms` later, or none while it is cut
 
 `Cluster.start` moves the calling thread, and with it the threads and processes it starts later, into a namespace of its own.
 The namespaces have no names: they are gone, with their devices, when the last process in them is, and every process
@@ -18,7 +18,6 @@ import ctypes
 import os
 import pathlib
 import shutil
-import signal
 import subprocess
 import tempfile
 import time
@@ -30,9 +29,9 @@ from cassandra.policies import DCAwareRoundRobinPolicy, RetryPolicy, WhiteListRo
 from cassandra.query import SimpleStatement
 
 from support.cassandra import CQL_PORT, STORAGE_PORT, Node
+from support.link import MTU, Namespace, new_link
 from support.process import WITH_US
 
-RELAY_SOURCE = pathlib.Path(__file__).resolve().parent / "relay.c"
 NETWORK = "10.77"
 OBSERVER = 254  # last octet of the test's own address in each datacenter
 FIRST_GUEST, GUESTS = 100, 8
@@ -55,30 +54,17 @@ def enter_namespace():
         state["has_namespace"] = True
 
 
-class Datacenter:
-    """A namespace, held by a process that sleeps."""
-
+class Datacenter(Namespace):
     def __init__(self, number):
+        super().__init__()
         self.number = number
         self.name = f"dc{number}"
         self.network = f"{NETWORK}.{number}"
-        self.holder = subprocess.Popen([*WITH_US, "unshare", "--net", "sleep", "infinity"], stdin=subprocess.DEVNULL)
-        self.namespace = f"/proc/{self.holder.pid}/ns/net"
         self.device = f"dc{number}-{state['clusters']}"
         self.is_begun = False
 
-    def command(self, *words):
-        """That command inside the datacenter."""
-        return ["nsenter", f"--net={self.namespace}", *map(str, words)]
-
-    def ip(self, *words):
-        subprocess.run(self.command("ip", *words), check=True)
-
     def connect(self, node_count):
-        ours = os.stat("/proc/thread-self/ns/net").st_ino
-        while os.stat(self.namespace).st_ino == ours:  # the holder has not unshared yet
-            time.sleep(0.005)
-        outside = ["ip", "link", "add", self.device, "mtu", "60000", "type", "veth", "peer", "name", "lan", "mtu", "60000"]
+        outside = ["ip", "link", "add", self.device, "mtu", str(MTU), "type", "veth", "peer", "name", "lan", "mtu", str(MTU)]
         subprocess.run([*outside, "netns", str(self.holder.pid)], check=True)
         self.is_begun = True
         subprocess.run(["ip", "address", "add", f"{self.network}.{OBSERVER}/24", "dev", self.device], check=True)
@@ -89,7 +75,7 @@ class Datacenter:
         self.ip("link", "set", "lan", "up")
 
     def route(self, others):
-        self.ip("link", "set", "wan", "mtu", "60000", "txqueuelen", "10000", "up")
+        self.ip("link", "set", "wan", "mtu", MTU, "txqueuelen", "10000", "up")
         for other in others:
             self.ip("route", "add", f"{other.network}.0/24", "dev", "wan", "src", f"{self.network}.1")
 
@@ -100,8 +86,7 @@ class Datacenter:
     def close(self):
         if self.is_begun:
             subprocess.run(["ip", "link", "delete", self.device], check=False, stderr=subprocess.DEVNULL)
-        self.holder.kill()
-        self.holder.wait()
+        super().close()
 
 
 class Cluster:
@@ -118,7 +103,7 @@ class Cluster:
         self.of_node = {"heap_mib": 384, **of_node}
         self.datacenters = []
         self.nodes = []
-        self.relay = None
+        self.link = None
         self.directory = None
 
     # ---- Life ----
@@ -140,7 +125,7 @@ class Cluster:
             self.datacenters.append(Datacenter(number))
             self.datacenters[-1].connect(self.nodes_each)
         if self.datacenter_count > 1:
-            self.start_relay()
+            self.lay_link()
         # Tokens in equal steps, datacenters in turn. The first node is the seed; the others come when it is there.
         step = 2**64 // (self.datacenter_count * self.nodes_each)
         for index in range(self.nodes_each):
@@ -157,14 +142,9 @@ class Cluster:
                 node.begin()
         self.settle()
 
-    def start_relay(self):
-        binary = self.directory / "relay"
-        subprocess.run(["gcc", "-O2", "-D_GNU_SOURCE", RELAY_SOURCE, "-o", binary], check=True)
-        files = [datacenter.namespace for datacenter in self.datacenters]
-        self.relay = subprocess.Popen(
-            [*WITH_US, binary, str(int(self.delay_ms * 1000)), *files], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE)
-        if self.relay.stdout.readline() != b"ready\n":
-            raise RuntimeError(f"the relay between datacenters ended with {self.relay.wait()}")
+    def lay_link(self):
+        self.link = new_link()
+        self.link.lay(self.datacenters, self.delay_ms, self.directory)
         for datacenter in self.datacenters:
             datacenter.route([other for other in self.datacenters if other is not datacenter])
 
@@ -206,15 +186,13 @@ class Cluster:
         """At once: the data go with the directory."""
         for node in self.nodes:
             node.kill()
-        if self.relay is not None:
-            self.relay.kill()
-            self.relay.wait()
-            self.relay.stdout.close()
+        if self.link is not None:
+            self.link.close()
         for datacenter in self.datacenters:
             datacenter.close()
         if self.directory is not None and "POSTHOUSE_KEEP" not in os.environ:
             shutil.rmtree(self.directory, ignore_errors=True)
-        self.nodes, self.datacenters, self.relay, self.directory = [], [], None, None
+        self.nodes, self.datacenters, self.link, self.directory = [], [], None, None
 
     def __enter__(self):
         return self.start()
@@ -254,10 +232,10 @@ class Cluster:
 
     def cut(self):
         """No packet passes between datacenters any more."""
-        self.relay.send_signal(signal.SIGUSR1)
+        self.link.cut()
 
     def heal(self):
-        self.relay.send_signal(signal.SIGUSR2)
+        self.link.heal()
 
     def popen(self, datacenter, *words, **of_popen):
         """A process in that datacenter, for example a Posthouse; it ends with this thread."""

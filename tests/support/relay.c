@@ -7,7 +7,7 @@
  * In each namespace it makes a tun device `wan`; whoever sets the routes sends 10.77.D.0/24 there, and a packet that is
  * read from any of them is written, DELAY later, to the device of namespace D (the first is 1). SIGUSR1 cuts the link: what is
  * under way and what comes is dropped, as by a cable that is pulled. SIGUSR2 heals it. Writes "ready" when the devices are
- * there, and ends with whoever started it. (netem would do the same where the kernel has it.)
+ * there, and ends with whoever started it. For kernels without netem: link.py.
  */
 #include <arpa/inet.h>
 #include <errno.h>
