@@ -185,6 +185,26 @@ static void what_is_shared_is_found_and_nothing_else(void **state)
     expect_shared(f, &f->bob, "Private ");
 }
 
+static void a_change_leaves_no_right_that_was_there(void **state)
+{
+    struct fixture *f = *state;
+    struct ph_mailbox mailbox;
+    struct ph_plan plan;
+    unsigned rights;
+    create(f, "Work");
+    assert_int_equal(open_as(f, &f->alice, "Work", &mailbox), PH_OK);
+    const struct ph_acl_row rows[] = {{PH_BYTES(BOB), PH_BYTES("l r s w i p k x t e a c d")},
+                                      {PH_BYTES(BOB), PH_BYTES("l")}};
+    for (unsigned i = 0; i < 2; i++) {
+        ph_plan_init(&plan, &f->mail.arena);
+        ph_store_acl_put(&plan, &mailbox.id, &rows[i], i == 0 ? (struct ph_bytes){NULL, 0} : rows[0].rights);
+        assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &f->err), PH_OK);
+    }
+    ph_shares_forget(f->all);
+    assert_int_equal(ph_rights_of(f->all, &f->bob, &mailbox, &rights, &f->err), PH_OK);
+    assert_int_equal(rights, PH_RIGHT_LOOKUP);
+}
+
 static void what_somebody_shares_with_anyone_hides_nothing_else(void **state)
 {
     struct fixture *f = *state;
@@ -619,6 +639,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(what_is_shared_is_found_and_nothing_else),
+        TEST(a_change_leaves_no_right_that_was_there),
         TEST(what_somebody_shares_with_anyone_hides_nothing_else),
         TEST(nothing_tells_of_a_mailbox_that_is_hidden),
         TEST(nothing_is_written_to_withdraw_what_nobody_could_give),

@@ -60,13 +60,19 @@ int ph_store_acl_mailboxes_take(struct ph_rows *rows, int (*each)(const struct p
     return result;
 }
 
-static struct ph_bytes all_but(struct ph_bytes rights, struct ph_arena *arena)
+static bool has(struct ph_bytes rights, char letter)
 {
-    static const char all[] = "lrswipkxtea"; /* RFC 4314 section 2.1 */
+    return ph_bytes_find(rights, (uint8_t)letter) < rights.len;
+}
+
+/* Of RFC 4314 section 2.1. Each leaves a tombstone: so the two obsolete ones, which nobody writes, only where they were seen. */
+static struct ph_bytes all_but(struct ph_bytes rights, struct ph_bytes was, struct ph_arena *arena)
+{
+    static const char all[] = "lrswipkxteacd";
     uint8_t *words = ph_arena_alloc(arena, 2 * sizeof all);
     size_t len = 0;
     for (const char *letter = all; *letter != '\0'; letter++) {
-        if (ph_bytes_find(rights, (uint8_t)*letter) == rights.len) {
+        if (!has(rights, *letter) && (has(was, *letter) || !has(PH_BYTES("cd"), *letter))) {
             words[len++] = (uint8_t)*letter;
             words[len++] = ' ';
         }
@@ -79,7 +85,8 @@ void ph_store_acl_put(struct ph_plan *plan, const struct ph_uuid *mailbox, const
 {
     ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_ACL_PUT, ph_uuid_value(mailbox),
                     ph_text(row->identifier), ph_text(row->rights),
-                    was.ptr == NULL ? ph_null() : ph_text(was), ph_text(all_but(row->rights, plan->arena)));
+                    was.ptr == NULL ? ph_null() : ph_text(was),
+                    ph_text(all_but(row->rights, was, plan->arena)));
     ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_ACL_MAILBOX_PUT, ph_text(row->identifier),
                 ph_uuid_value(mailbox), ph_text(row->rights));
 }
