@@ -19,8 +19,9 @@ ACCESS_KEY, SECRET_KEY = "posthouse", "secret-of-tests"
 BUCKET = "mail"
 OWNER = "posthouse-owner"
 BUILD_SECONDS = 1500
-# Rather built soon than fast.
-QUICKLY = {"CARGO_PROFILE_RELEASE_OPT_LEVEL": "1", "CARGO_PROFILE_RELEASE_LTO": "off",
+# Rather built soon than fast, but for what every octet goes through.
+HASHES = [f"--config=profile.release.package.{name}.opt-level=2" for name in ("md-5", "sha2")]
+QUICKLY = {"CARGO_PROFILE_RELEASE_OPT_LEVEL": "0", "CARGO_PROFILE_RELEASE_LTO": "off",
            "CARGO_PROFILE_RELEASE_CODEGEN_UNITS": "16", "CARGO_PROFILE_RELEASE_DEBUG": "false"}  # fmt: skip
 START_SECONDS = 60
 
@@ -36,7 +37,7 @@ def program():
             # Debian's, before any other that a developer has: the crate wants a new compiler.
             env = {**os.environ, **QUICKLY, "PATH": "/usr/bin:/bin:" + os.environ["PATH"], "CARGO_TARGET_DIR": str(CACHE / "target")}
             command = ["cargo", "install", CRATE, "--version", f"={VERSION}", "--features", "binary", "--locked", "--quiet",
-                       "--root", directory]  # fmt: skip
+                       "--root", directory, *HASHES]  # fmt: skip
             result = subprocess.run(command, cwd=CACHE, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                                     timeout=BUILD_SECONDS)  # fmt: skip
             if result.returncode != 0:
