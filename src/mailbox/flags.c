@@ -9,7 +9,6 @@
  * open, a row with nothing but a flag, readers take no notice.
  */
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "mailbox/allot.h"
@@ -131,17 +130,6 @@ static int go_by_listed(struct flagging *f, struct ph_message_state *states, siz
 
 /* ---- A plan's worth ---- */
 
-/* Of random length, or who was second would be so again. */
-static void pause_a_moment(void)
-{
-    uint32_t random;
-    ph_rand_fill(&ph_rand_system, &random, sizeof random);
-    const struct timespec pause = {.tv_nsec = (long)(random % PAUSE_MAX_US) * 1000};
-    ph_pool_blocking_begin();
-    (void)nanosleep(&pause, NULL);
-    ph_pool_blocking_end();
-}
-
 static int change_some(struct flagging *f, const struct ph_uuid *ids, size_t count, struct ph_error *err)
 {
     struct ph_message_state *states = ph_alloc(count * sizeof *states);
@@ -149,7 +137,7 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, size_t cou
     for (unsigned attempt = 0; attempt < TRIES_MAX && result == PH_ECONFLICT; attempt++) {
         struct ph_plan plan;
         if (attempt > 0) {
-            pause_a_moment();
+            ph_pool_pause_below(&ph_rand_system, PAUSE_MAX_US);
         }
         ph_arena_reset(&f->arena);
         ph_plan_init(&plan, &f->arena);

@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "db/lists.h"
@@ -212,14 +211,6 @@ static bool may_be_coming(const struct ph_maildrop *drop, const struct ph_uuid *
            ph_real_us(drop->mailboxes->clock) < ph_uuid_unix_us(id) + (uint64_t)COMING_MS * 1000;
 }
 
-static void pause_for(unsigned ms)
-{
-    const struct timespec pause = {.tv_nsec = (long)ms * 1000000};
-    ph_pool_blocking_begin();
-    (void)nanosleep(&pause, NULL);
-    ph_pool_blocking_end();
-}
-
 int ph_maildrop_read(struct ph_maildrop *drop, size_t at, enum ph_message_part part,
                      struct ph_message_reader *out_reader, struct ph_error *err)
 {
@@ -230,7 +221,7 @@ int ph_maildrop_read(struct ph_maildrop *drop, size_t at, enum ph_message_part p
         if (result != PH_ENOTFOUND || !may_be_coming(drop, id)) {
             break;
         }
-        pause_for(pauses_ms[i]);
+        ph_pool_pause(pauses_ms[i] * 1000ULL);
         result = open_message(drop, at, part, out_reader, err);
     }
     if (result == PH_OK && part == PH_MESSAGE_WHOLE) {

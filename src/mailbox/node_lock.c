@@ -1,8 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/node_lock.h"
 
-#include <time.h>
-
 #include "net/pool.h"
 
 enum { RENEW_AFTER_US = 30 * 1000 * 1000, LOOKS = 3, LOOK_PAUSE_MS = 50 };
@@ -60,10 +58,7 @@ int ph_node_lock_look_alone(struct ph_node_lock *lock, struct ph_error *err)
 
 static int look_again(struct ph_node_lock *lock, struct ph_error *err)
 {
-    const struct timespec pause = {.tv_nsec = LOOK_PAUSE_MS * 1000000L};
-    ph_pool_blocking_begin();
-    (void)nanosleep(&pause, NULL);
-    ph_pool_blocking_end();
+    ph_pool_pause(LOOK_PAUSE_MS * 1000ULL);
     return ph_node_lock_look_alone(lock, err);
 }
 

@@ -6,8 +6,6 @@
  */
 #include "mailbox/quota.h"
 
-#include <time.h>
-
 #include "mailbox/hidden.h"
 #include "mailbox/quotas.h"
 #include "mailbox/rights.h"
@@ -127,11 +125,8 @@ static int refuse(const struct ph_quota_account *account, struct ph_error *err)
 
 static void pause_without_lock(struct ph_quotas *quotas, unsigned tries)
 {
-    const struct timespec pause = {0, (long)(PAUSE_US * 1000) << tries};
     pthread_mutex_unlock(&quotas->lock);
-    ph_pool_blocking_begin();
-    (void)nanosleep(&pause, NULL);
-    ph_pool_blocking_end();
+    ph_pool_pause((uint64_t)PAUSE_US << tries);
     pthread_mutex_lock(&quotas->lock);
 }
 

@@ -12,7 +12,6 @@
  * The counters of a deleted mailbox stay: its id is computed from its name, and whoever makes it again goes on counting.
  */
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "mailbox/uid_policy.h"
@@ -120,12 +119,7 @@ static int set_counters(struct lwt_uids *uids, const struct ph_uuid *mailbox, st
 static void pause_before(const struct lwt_uids *uids, unsigned attempt)
 {
     uint32_t bound_us = attempt > 7 ? PAUSE_MAX_US : (uint32_t)FIRST_PAUSE_US << attempt;
-    uint32_t random;
-    ph_rand_fill(uids->rand, &random, sizeof random);
-    const struct timespec pause = {.tv_nsec = (long)(random % bound_us) * 1000};
-    ph_pool_blocking_begin();
-    (void)nanosleep(&pause, NULL);
-    ph_pool_blocking_end();
+    ph_pool_pause_below(uids->rand, bound_us);
 }
 
 static int reach(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct aim *aims, unsigned count,

@@ -7,7 +7,6 @@
  * brings.
  */
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "mailbox/allot.h"
@@ -510,13 +509,7 @@ static enum outcome settle(struct looking *looking)
 
 static void pause_after(unsigned tries)
 {
-    uint32_t random;
-    ph_rand_fill(&ph_rand_system, &random, sizeof random);
-    uint32_t bound_us = 2000U << (tries < PAUSE_DOUBLINGS ? tries : PAUSE_DOUBLINGS);
-    const struct timespec pause = {.tv_nsec = (long)(random % bound_us) * 1000};
-    ph_pool_blocking_begin();
-    (void)nanosleep(&pause, NULL);
-    ph_pool_blocking_end();
+    ph_pool_pause_below(&ph_rand_system, 2000U << (tries < PAUSE_DOUBLINGS ? tries : PAUSE_DOUBLINGS));
 }
 
 /* A client that was shown such a MODSEQ would take no later one for news. */

@@ -7,7 +7,6 @@
  * read before a plan is built, all are waited for.
  */
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/mem.h"
 #include "mailbox/allot.h"
@@ -188,10 +187,7 @@ static int look_again(struct change *change, struct ph_error *err)
             ph_view_mend(session, change->uids + change->at, change->planned, change->tries - MEND_FROM, err);
     }
     unsigned doublings = change->tries < PAUSE_DOUBLINGS ? change->tries : PAUSE_DOUBLINGS;
-    const struct timespec pause = {.tv_nsec = 1000000L << doublings};
-    ph_pool_blocking_begin();
-    (void)nanosleep(&pause, NULL);
-    ph_pool_blocking_end();
+    ph_pool_pause(1000ULL << doublings);
     return result == PH_OK ? ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, err)
                            : result;
 }

@@ -10,6 +10,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -53,6 +54,21 @@ void ph_pool_wait(sem_t *semaphore)
         }
         ph_pool_blocking_end();
     }
+}
+
+void ph_pool_pause(uint64_t us)
+{
+    const struct timespec pause = {.tv_sec = (time_t)(us / 1000000), .tv_nsec = (long)(us % 1000000) * 1000};
+    ph_pool_blocking_begin();
+    (void)nanosleep(&pause, NULL);
+    ph_pool_blocking_end();
+}
+
+void ph_pool_pause_below(const struct ph_rand *rand, uint32_t bound_us)
+{
+    uint32_t random;
+    ph_rand_fill(rand, &random, sizeof random);
+    ph_pool_pause(random % bound_us);
 }
 
 /* ---- Workers ---- */

@@ -14,6 +14,7 @@
 
 #include <semaphore.h>
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "net/conn.h"
 
@@ -122,5 +123,9 @@ void ph_pool_blocking_begin(void);
 void ph_pool_blocking_end(void);
 /* sem_wait, between those two if it has to wait. Unlike with a condition, who is woken needs no lock that the waker still has. */
 void ph_pool_wait(sem_t *semaphore);
+/* A sleep between those two. */
+void ph_pool_pause(uint64_t us);
+/* Of random length below BOUND_US: those who compete for something would meet again after the same. */
+void ph_pool_pause_below(const struct ph_rand *rand, uint32_t bound_us);
 
 #endif
