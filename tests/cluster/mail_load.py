@@ -363,6 +363,17 @@ def trouble(history, nodes, since, until=float("inf")):
     return found
 
 
+def under_way(history, until):
+    """The sessions and deliveries that began before that time and have not ended."""
+    begun = set()
+    for event in history.events:
+        if event["what"] in ("session", "attempt") and event["at"] <= until:
+            begun.add(event.get("session") or (event["user"], event["token"]))
+        elif event["what"] in ("refused", "quit", "answer"):
+            begun.discard(event.get("session") or (event["user"], event["token"]))
+    return begun
+
+
 def worked(history, nodes, since, until=float("inf")):
     """(deliveries, sessions) of those nodes that went well in that time."""
     sessions = {event["session"] for event in history.of("session") if event["node"] in nodes}

@@ -70,6 +70,13 @@ class Scenario:
                   for event in ("trouble", "store-write-failed") for line in place.events(event)]
         return [f"{line['time']} {name}: {line['event']}: {line.get('reason')}" for name, line in logged][-SHOWN:]
 
+    def await_answers(self, until):
+        """Until all that was begun before that time has ended."""
+        deadline = time.monotonic() + mail_load.CLIENT_SECONDS
+        while left := mail_load.under_way(self.history, until):
+            assert time.monotonic() < deadline, f"no end of {left}"
+            self.steady(0.2)
+
     def await_service(self, nodes, since, deliveries=3, sessions=3):
         """Under load: until clients of those nodes are served again after a fault, without a restart."""
         deadline = time.monotonic() + SERVICE_SECONDS

@@ -155,6 +155,7 @@ def test_everything_is_restarted_one_after_the_other(scenario, cluster):
             cluster.restart(node)
             cluster.settle()
         until = scenario.fault("Cassandra was restarted")
+        scenario.await_answers(until)  # beside a node that has just come, with Java cold, a session may take a quarter of a minute
         for place in scenario.places:
             if place.datacenter == "dc1":
                 place.restart()
