@@ -19,6 +19,7 @@ sources = files(
   'utf8.c',
   'uuid.c',
   'wait.c',
+  'window.c',
 )
 needs = [threads, sodium]
 # The JSON of log lines is read back by a parser that is not ours.
@@ -40,4 +41,5 @@ unit_tests = files(
   'span_test.c',
   'utf8_test.c',
   'uuid_test.c',
+  'window_test.c',
 )

@@ -10,17 +10,27 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/window.h"
 #include "mailbox/allot.h"
+#include "net/pool.h"
 #include "store/counter.h"
 #include "store/import_state.h"
 #include "store/message_id.h"
 #include "store/old_keys.h"
 
-enum { CHUNK = 64, PASSES_MAX = 16, TRIES_MAX = 64, CHANGE_MAX = 32, UIDS_BYTES_MAX = 1 << 20 };
+enum {
+    CHUNK = 64,
+    CHUNK_MIN = 8,
+    PASSES_MAX = 16,
+    TRIES_MAX = 64,
+    CHANGE_MAX = 32,
+    UIDS_BYTES_MAX = 1 << 20
+};
+enum { FIRST_PAUSE_US = 4000, PAUSE_DOUBLINGS = 8 };
+static const struct ph_window FIRST_WINDOW = {.min = 8, .max = 128, .harmless_us = 250000, .size = 32};
 static const uint64_t CLOCKS_US = 1000 * 1000; /* as far as those of nodes may be apart */
 
 static const uint64_t MODSEQS_AHEAD = UINT64_C(1) << 32; /* that others may give meanwhile */
@@ -41,6 +51,9 @@ struct ph_rekey {
     struct known *known;     /* a hash table */
     size_t room;
     size_t count;
+    struct ph_window window;
+    atomic_uint passes; /* that share it */
+    uint64_t changed;
 };
 
 struct ph_rekey *ph_rekey_new(struct ph_db *db, const struct ph_clock *clock)
@@ -48,6 +61,7 @@ struct ph_rekey *ph_rekey_new(struct ph_db *db, const struct ph_clock *clock)
     struct ph_rekey *rekey = ph_zalloc(sizeof *rekey);
     rekey->db = db;
     rekey->clock = clock;
+    rekey->window = FIRST_WINDOW;
     pthread_mutex_init(&rekey->lock, NULL);
     return rekey;
 }
@@ -60,6 +74,14 @@ void ph_rekey_free(struct ph_rekey **rekey)
         free(*rekey);
         *rekey = NULL;
     }
+}
+
+uint64_t ph_rekey_changed(struct ph_rekey *rekey)
+{
+    pthread_mutex_lock(&rekey->lock);
+    uint64_t changed = rekey->changed;
+    pthread_mutex_unlock(&rekey->lock);
+    return changed;
 }
 
 /* ---- What this process knows ---- */
@@ -158,6 +180,8 @@ static int count_up(struct ph_rekey *rekey, enum ph_counter counter, const struc
         if (result != PH_ECONFLICT && result != PH_EUNKNOWN_OUTCOME) {
             return result;
         }
+        ph_pool_pause_below(&ph_rand_system,
+                            (uint32_t)FIRST_PAUSE_US << (tries < PAUSE_DOUBLINGS ? tries : PAUSE_DOUBLINGS));
     }
     return ph_fail(err, PH_EBUSY, "others are given numbers there all the time");
 }
@@ -204,7 +228,6 @@ struct pass {
     uint64_t last_modseq; /* far above it are none of IMAP's */
     uint64_t new_modseq;
     struct ph_buf uids; /* that nobody is to wait for */
-    uint64_t done;
     bool met_others;
     bool is_early; /* for some of them */
 };
@@ -363,6 +386,52 @@ static void plan_one(const struct pass *pass, const struct ph_allotment_row *row
     }
 }
 
+/* A pass's share of ALL, within bounds. */
+static size_t share_of(struct ph_rekey *rekey, size_t all, size_t least, size_t most)
+{
+    const size_t share = all / atomic_load(&rekey->passes);
+    return share < least ? least : share > most ? most : share;
+}
+
+/* Some of the plans from *AT on. */
+static int apply_share(struct pass *pass, struct chunk *chunk, size_t *at, struct ph_error *err)
+{
+    struct ph_rekey *rekey = pass->rekey;
+    pthread_mutex_lock(&rekey->lock);
+    const size_t share = share_of(rekey, rekey->window.size, 1, chunk->plan_count - *at);
+    pthread_mutex_unlock(&rekey->lock);
+    const size_t end = *at + share;
+    const uint64_t sent_us = ph_mono_us(rekey->clock);
+    ph_db_apply_each(rekey->db, chunk->plans + *at, share, chunk->results + *at);
+    uint64_t changed = 0;
+    int result = PH_OK;
+    for (; *at < end; (*at)++) {
+        const int outcome = chunk->results[*at];
+        if (outcome == PH_OK) {
+            changed++;
+        } else if (outcome == PH_ECONFLICT || outcome == PH_EUNKNOWN_OUTCOME) {
+            pass->met_others = true;
+        } else if (result == PH_OK) {
+            result = outcome;
+            *err = chunk->plans[*at].error;
+        }
+    }
+    pthread_mutex_lock(&rekey->lock);
+    rekey->changed += changed;
+    ph_window_answered(&rekey->window, sent_us, ph_mono_us(rekey->clock), result != PH_OK);
+    pthread_mutex_unlock(&rekey->lock);
+    return result;
+}
+
+static int apply_chunk(struct pass *pass, struct chunk *chunk, struct ph_error *err)
+{
+    int result = PH_OK;
+    for (size_t at = 0; at < chunk->plan_count && result == PH_OK;) {
+        result = apply_share(pass, chunk, &at, err);
+    }
+    return result;
+}
+
 static int run_chunk(struct pass *pass, struct chunk *chunk, struct ph_error *err)
 {
     struct ph_uuid ids[CHUNK];
@@ -397,18 +466,7 @@ static int run_chunk(struct pass *pass, struct chunk *chunk, struct ph_error *er
         plan_one(pass, chunk->rows[i], needs[i], &truths[i], &others[i], plan);
         chunk->plan_count += plan->count > 0 ? 1 : 0;
     }
-    if (result == PH_OK && chunk->plan_count > 0) {
-        ph_db_apply_each(db, chunk->plans, chunk->plan_count, chunk->results);
-    }
-    for (size_t i = 0; i < chunk->plan_count && result == PH_OK; i++) {
-        bool is_open = chunk->results[i] == PH_ECONFLICT || chunk->results[i] == PH_EUNKNOWN_OUTCOME;
-        pass->met_others |= is_open;
-        pass->done += chunk->results[i] == PH_OK ? 1 : 0;
-        if (chunk->results[i] != PH_OK && !is_open) {
-            result = chunk->results[i];
-            *err = chunk->plans[i].error;
-        }
-    }
+    result = result == PH_OK ? apply_chunk(pass, chunk, err) : result;
     ph_arena_fini(&arena);
     chunk->count = 0;
     return result;
@@ -419,6 +477,7 @@ static int run_rows(struct pass *pass, struct ph_error *err)
     struct chunk *chunk = ph_alloc(sizeof *chunk);
     int result = PH_OK;
     chunk->count = 0;
+    atomic_fetch_add(&pass->rekey->passes, 1);
     if (pass->rows.count > 1) {
         qsort(pass->rows.list, pass->rows.count, sizeof *pass->rows.list, compare_coming);
     }
@@ -427,7 +486,7 @@ static int run_rows(struct pass *pass, struct ph_error *err)
             continue;
         }
         chunk->rows[chunk->count++] = &pass->rows.list[i];
-        if (chunk->count == CHUNK) {
+        if (chunk->count >= share_of(pass->rekey, FIRST_WINDOW.max, CHUNK_MIN, CHUNK)) {
             result = run_chunk(pass, chunk, err);
             if (result == PH_OK && pass->due_ms != 0 && ph_mono_ms(pass->rekey->clock) >= pass->due_ms) {
                 result = ph_fail(err, PH_EUNAVAILABLE,
@@ -436,6 +495,7 @@ static int run_rows(struct pass *pass, struct ph_error *err)
         }
     }
     result = result == PH_OK && chunk->count > 0 ? run_chunk(pass, chunk, err) : result;
+    atomic_fetch_sub(&pass->rekey->passes, 1);
     free(chunk);
     return result;
 }
@@ -564,7 +624,7 @@ static int run_pass(struct pass *pass, struct ph_error *err)
 }
 
 int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsigned within_ms,
-                     uint64_t *out_count, struct ph_error *err)
+                     struct ph_error *err)
 {
     enum state state;
     int result = look_up(rekey, mailbox, &state, err);
@@ -580,10 +640,9 @@ int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsi
         result = run_pass(&pass, err);
         ph_buf_fini(&pass.uids);
         ph_arena_fini(&pass.arena);
-        *out_count += pass.done;
         bool waits = result == PH_EUNAVAILABLE && pass.is_early && within_ms == 0;
         if (waits) {
-            (void)nanosleep(&(const struct timespec){.tv_sec = 1}, NULL);
+            ph_pool_pause(1000000);
         }
         tries += waits ? 0 : 1;
         goes_on = waits || result == PH_ECONFLICT || result == PH_EUNKNOWN_OUTCOME;
@@ -596,7 +655,7 @@ int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsi
 }
 
 int ph_rekey_message(struct ph_rekey *rekey, const struct ph_uuid *mailbox, const struct ph_uuid *id,
-                     uint64_t key, uint64_t *out_count, struct ph_error *err)
+                     uint64_t key, struct ph_error *err)
 {
     struct ph_allotment_row row = {.message = {.message_id = *id, .uid = key}};
     struct pass pass = {.rekey = rekey, .mailbox = mailbox, .uids = PH_BUF(UIDS_BYTES_MAX)};
@@ -611,7 +670,6 @@ int ph_rekey_message(struct ph_rekey *rekey, const struct ph_uuid *mailbox, cons
     }
     ph_buf_fini(&pass.uids);
     ph_arena_fini(&pass.arena);
-    *out_count += pass.done;
     return result == PH_OK && (pass.met_others || pass.is_early)
                ? ph_fail(err, PH_EUNAVAILABLE, "a message that somebody else changes")
                : result;

@@ -19,6 +19,8 @@
  *      that lists that is written as if an hour ago.
  *   5. Doing it again changes nothing. That a mailbox is through stands in its own row.
  *
+ * Mail comes first: all threads share one congestion window (base/window.h) for their conditional statements.
+ *
  * Threads: any. Blocking.
  */
 #ifndef PH_MAILBOX_REKEY_H
@@ -34,14 +36,16 @@ void ph_rekey_free(struct ph_rekey **rekey);
 /* The counters of MAILBOX go on where its numbers ended. */
 int ph_rekey_numbers(struct ph_rekey *rekey, const struct ph_uuid *mailbox, struct ph_error *err) PH_MUST_USE;
 
-/* All rows of MAILBOX. *OUT_COUNT grows by the messages of which something was changed. PH_EUNAVAILABLE: it took longer than WITHIN_MS
- * (0: it may), and who comes again finds less to do. */
+/* All rows of MAILBOX. PH_EUNAVAILABLE: it took longer than WITHIN_MS (0: it may), and who comes again finds less to do. */
 int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsigned within_ms,
-                     uint64_t *out_count, struct ph_error *err) PH_MUST_USE;
+                     struct ph_error *err) PH_MUST_USE;
 
 /* A message whose row in the truth has KEY and that no list has, though its mailbox is through. */
 int ph_rekey_message(struct ph_rekey *rekey, const struct ph_uuid *mailbox, const struct ph_uuid *id,
-                     uint64_t key, uint64_t *out_count, struct ph_error *err) PH_MUST_USE;
+                     uint64_t key, struct ph_error *err) PH_MUST_USE;
+
+/* Of how many messages something was changed so far. */
+uint64_t ph_rekey_changed(struct ph_rekey *rekey);
 
 /* POLICY, which is its own then, behind ph_rekey_numbers. REKEY is borrowed. */
 struct ph_uid_policy *ph_uid_rekey_new(struct ph_uid_policy *policy, struct ph_rekey *rekey);

@@ -79,10 +79,8 @@ static void finish_loading(struct ph_view *view, bool has_news)
 /* Nothing of a mailbox is shown before its rows have UIDs for keys. */
 static int rekey(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, struct ph_error *err)
 {
-    uint64_t ignored = 0;
-    return mailboxes->rekey == NULL
-               ? PH_OK
-               : ph_rekey_mailbox(mailboxes->rekey, mailbox, REKEY_WITHIN_MS, &ignored, err);
+    return mailboxes->rekey == NULL ? PH_OK
+                                    : ph_rekey_mailbox(mailboxes->rekey, mailbox, REKEY_WITHIN_MS, err);
 }
 
 static int load_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,

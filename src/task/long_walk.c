@@ -139,12 +139,13 @@ static bool is_transient(int result)
     return result == PH_EUNAVAILABLE || result == PH_EBUSY || result == PH_EUNKNOWN_OUTCOME;
 }
 
-/* Trouble lasts as long as nothing more is settled. */
+/* Trouble lasts as long as nothing more is settled or done. */
 static int run_pass(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_error *err),
                     struct ph_error *err)
 {
     uint64_t trouble_ms = 0;
     int64_t from = walk->position;
+    uint64_t headway = walk->headway;
     for (;;) {
         ph_long_walk_begin(walk);
         int result = run(walk->ctx, err);
@@ -152,9 +153,10 @@ static int run_pass(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_e
         if (!is_transient(result)) {
             return result;
         }
-        if (trouble_ms == 0 || walk->position != from) {
+        if (trouble_ms == 0 || walk->position != from || walk->headway != headway) {
             trouble_ms = now_ms;
             from = walk->position;
+            headway = walk->headway;
         }
         if (now_ms - trouble_ms >= PATIENCE_MS) {
             return result;

@@ -17,7 +17,8 @@ struct ph_long_walk {
     unsigned rows_per_second; /* 0: as fast as it goes */
     uint64_t
         within_ms; /* it goes up to 20 times faster where it would take longer than that; 0: it takes as long as it takes */
-    double part; /* for that: how much of all is done, from 0 to 1, by who paces */
+    double part;      /* for that: how much of all is done, from 0 to 1, by who paces */
+    uint64_t headway; /* grows with what is done that no place tells of */
     /* Every second or so; what it returns that is not PH_OK ends the task. */
     int (*tell)(void *ctx, struct ph_error *err);
     void *ctx;
@@ -55,7 +56,7 @@ static inline bool ph_long_walk_wants_save(const struct ph_long_walk *walk)
 int ph_long_walk_save(struct ph_long_walk *walk, int64_t position, struct ph_error *err) PH_MUST_USE;
 
 /* All passes from the noted place on. RUN does the one that `pass` says from behind `position`; it is called again, from where it
- * was, after a failure of the store, unless that lasts for a minute. */
+ * was, after a failure of the store, unless that lasts for a minute without headway. */
 int ph_long_walk_run(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_error *err),
                      struct ph_error *err) PH_MUST_USE;
 

@@ -51,12 +51,49 @@ static void it_hurries_where_it_would_not_be_through(void **state)
     assert_true(walk_ms(HOUR_MS, 1e-9) < 700);
 }
 
+struct troubled {
+    struct ph_long_walk walk;
+    unsigned runs;
+    unsigned runs_with_headway;
+};
+
+/* Each look at it takes ten seconds. */
+static uint64_t racing_us(void *ctx)
+{
+    return *(uint64_t *)ctx += 10 * 1000 * 1000;
+}
+
+static int run_into_trouble(void *ctx, struct ph_error *err)
+{
+    struct troubled *troubled = ctx;
+    troubled->walk.headway += troubled->runs++ < troubled->runs_with_headway ? 1 : 0;
+    return ph_fail(err, PH_EUNAVAILABLE, "trouble");
+}
+
+static void it_gives_up_only_without_headway(void **state)
+{
+    (void)state;
+    static const char *const passes[] = {"one", NULL};
+    uint64_t now_us = 0;
+    const struct ph_clock clock = {racing_us, racing_us, &now_us};
+    struct troubled troubled = {.walk = {.clock = &clock,
+                                         .tell = say_nothing,
+                                         .ctx = &troubled,
+                                         .passes = passes,
+                                         .is_dry_run = true},
+                                .runs_with_headway = 50};
+    struct ph_error err = {0};
+    assert_int_equal(ph_long_walk_run(&troubled.walk, run_into_trouble, &err), PH_EUNAVAILABLE);
+    assert_in_range(troubled.runs, 51, 56);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_keeps_to_its_rate),
         cmocka_unit_test(it_is_slow_where_there_is_time),
         cmocka_unit_test(it_hurries_where_it_would_not_be_through),
+        cmocka_unit_test(it_gives_up_only_without_headway),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

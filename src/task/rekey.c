@@ -4,9 +4,11 @@
  */
 #include "task/rekey.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/mem.h"
 #include "mailbox/rekey.h"
@@ -32,6 +34,7 @@ struct running {
 static int tell(void *ctx, struct ph_error *err)
 {
     struct running *running = ctx;
+    running->counts->messages = running->walk.headway = ph_rekey_changed(running->rekey);
     running->counts->is_second = running->walk.pass != PASS_MAILBOXES;
     running->counts->part = ph_walk_part(running->token);
     return running->options->went_on == NULL
@@ -45,7 +48,6 @@ struct worker {
     pthread_t thread;
     struct running *running;
     atomic_size_t *next;
-    uint64_t messages;
     int result;
     struct ph_error error;
 };
@@ -56,10 +58,20 @@ static void *work(void *arg)
     const struct running *running = worker->running;
     size_t at;
     while (worker->result == PH_OK && (at = atomic_fetch_add(worker->next, 1)) < running->group_count) {
-        worker->result =
-            ph_rekey_mailbox(running->rekey, &running->group[at], 0, &worker->messages, &worker->error);
+        worker->result = ph_rekey_mailbox(running->rekey, &running->group[at], 0, &worker->error);
     }
     return NULL;
+}
+
+/* A large mailbox takes hours: meanwhile it is told how far it is. */
+static void join(struct running *running, const struct worker *worker, int *result, struct ph_error *err)
+{
+    struct timespec until;
+    do {
+        *result = *result == PH_OK ? ph_long_walk_wait(&running->walk, 0, err) : *result;
+        clock_gettime(CLOCK_REALTIME, &until);
+        until.tv_sec++;
+    } while (pthread_timedjoin_np(worker->thread, NULL, &until) == ETIMEDOUT);
 }
 
 static int run_group(struct running *running, struct ph_error *err)
@@ -77,8 +89,7 @@ static int run_group(struct running *running, struct ph_error *err)
         count++;
     }
     for (size_t i = 0; i < count; i++) {
-        pthread_join(workers[i].thread, NULL);
-        running->counts->messages += workers[i].messages;
+        join(running, &workers[i], &result, err);
         if (workers[i].result != PH_OK && result == PH_OK) {
             result = workers[i].result;
             *err = workers[i].error;
@@ -115,8 +126,8 @@ static int each_message(const struct ph_metadata_row *row, void *ctx, struct ph_
     }
     memcpy(&running->token, row->position, sizeof running->token);
     if (result == PH_OK && row->row.has_uid && row->row.uid >= PH_OLD_KEYS_FROM) {
-        result = ph_rekey_message(running->rekey, &row->row.mailbox_id, &row->row.message_id, row->row.uid,
-                                  &running->counts->messages, err);
+        result =
+            ph_rekey_message(running->rekey, &row->row.mailbox_id, &row->row.message_id, row->row.uid, err);
     }
     return result == PH_OK ? ph_long_walk_pace(&running->walk, 1, err) : result;
 }
@@ -170,6 +181,7 @@ int ph_rekey_run(const struct ph_rekey_options *options, struct ph_rekey_counts 
         .passes = pass_names,
     };
     int result = ph_long_walk_run(&running->walk, run_pass, err);
+    out_counts->messages = ph_rekey_changed(running->rekey);
     out_counts->was_resumed = running->walk.was_resumed;
     ph_rekey_free(&running->rekey);
     free(running);

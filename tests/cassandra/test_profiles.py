@@ -442,6 +442,19 @@ def test_who_was_called_away_in_vain_comes_back_or_stops(moving, session):
     assert sorted(seen(account).messages) == [1]
 
 
+def test_the_way_to_lwt_sends_no_more_than_may_wait(moving, session):
+    one = moving("deferred")
+    with ThreadPoolExecutor() as pool:
+        accounts = [new_account(one.server, f"many{number}") for number in range(8)]
+        list(pool.map(lambda account: account.deliver(*map(message, range(128))), accounts))
+    one.server.stop()
+    one.server.config["cassandra"].update(requests_max=32, requests_waiting_max=256)
+    one.configure("lwt")
+    ended = one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
+    assert b"too much waits" not in ended.stderr and b"1024 messages of 8 mailboxes" in ended.stdout
+    assert old_keys(session, one.keyspace) == (0, 0)
+
+
 def test_random_uids_become_real_ones(moving, session):
     one = moving("lwt-free")
     account = new_account(one.server, "free")
