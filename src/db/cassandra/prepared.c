@@ -60,11 +60,13 @@ static struct ph_cql_settings settings_of(const struct ph_cql_info *info, unsign
     bool is_lwt = (variant & (PH_CASSANDRA_LWT_OWN | PH_CASSANDRA_LWT_JAMES)) != 0;
     enum ph_cql_consistency regular = is_lwt ? PH_CQL_QUORUM : PH_CQL_LOCAL_QUORUM;
     bool is_counter = info->role == PH_CQL_ROLE_LOOSE || info->role == PH_CQL_ROLE_EACH_LOOSE;
+    /* Where replicas differ a page of a walk waits for one repair behind the other: thousands would never be through in time. */
+    bool is_walk = strstr(info->text, "WHERE token(") != NULL;
     struct ph_cql_settings settings = {
         .consistency = regular,
         .serial_consistency = PH_CQL_SERIAL,
         .is_idempotent = !is_counter && info->role != PH_CQL_ROLE_CONDITIONAL,
-        .page_rows = info->role == PH_CQL_ROLE_READ_PAGE ? READ_PAGE_ROWS : 0,
+        .page_rows = info->role == PH_CQL_ROLE_READ_PAGE || is_walk ? READ_PAGE_ROWS : 0,
     };
     switch (info->level) {
     case PH_CQL_LEVEL_ONE: settings.consistency = PH_CQL_LOCAL_ONE; break;
