@@ -30,8 +30,19 @@ static void it_is_halved_once_by_those_that_were_slow_together(void **state)
     ph_window_answered(&window, 210, 410, false);
     assert_int_equal(window.size, 9);
     ph_window_answered(&window, 400, 600, false);
-    ph_window_answered(&window, 600, 800, false);
+    ph_window_answered(&window, 600, 800, true);
     assert_int_equal(window.size, 4);
+}
+
+static void one_quick_answer_does_not_keep_it_small(void **state)
+{
+    (void)state;
+    struct ph_window window = BEGINNING;
+    ph_window_answered(&window, 0, 5, false);
+    for (uint64_t i = 1; i < 30; i++) {
+        ph_window_answered(&window, i * 1000, i * 1000 + 1000, false);
+    }
+    assert_int_equal(window.size, 20);
 }
 
 static void a_quick_failure_is_no_measure(void **state)
@@ -49,6 +60,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(it_grows_to_its_bound_where_the_service_is_far),
         cmocka_unit_test(it_is_halved_once_by_those_that_were_slow_together),
+        cmocka_unit_test(one_quick_answer_does_not_keep_it_small),
         cmocka_unit_test(a_quick_failure_is_no_measure),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

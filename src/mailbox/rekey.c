@@ -29,7 +29,7 @@ enum {
     CHANGE_MAX = 32,
     UIDS_BYTES_MAX = 1 << 20
 };
-enum { FIRST_PAUSE_US = 4000, PAUSE_DOUBLINGS = 8 };
+enum { FIRST_PAUSE_US = 4000, PAUSE_DOUBLINGS = 6 };
 static const struct ph_window FIRST_WINDOW = {.min = 8, .max = 128, .harmless_us = 250000, .size = 32};
 static const uint64_t CLOCKS_US = 1000 * 1000; /* as far as those of nodes may be apart */
 
@@ -40,6 +40,7 @@ enum state { UNKNOWN, HAS_NUMBERS, IS_THROUGH };
 struct known {
     struct ph_uuid mailbox;
     enum state state;
+    uint32_t checked_uid; /* rows with UIDs for keys need nothing, up to this one */
 };
 
 struct ph_rekey {
@@ -53,7 +54,7 @@ struct ph_rekey {
     size_t count;
     struct ph_window window;
     atomic_uint passes; /* that share it */
-    uint64_t changed;
+    struct ph_rekey_headway headway;
 };
 
 struct ph_rekey *ph_rekey_new(struct ph_db *db, const struct ph_clock *clock)
@@ -76,12 +77,12 @@ void ph_rekey_free(struct ph_rekey **rekey)
     }
 }
 
-uint64_t ph_rekey_changed(struct ph_rekey *rekey)
+struct ph_rekey_headway ph_rekey_headway(struct ph_rekey *rekey)
 {
     pthread_mutex_lock(&rekey->lock);
-    uint64_t changed = rekey->changed;
+    const struct ph_rekey_headway headway = rekey->headway;
     pthread_mutex_unlock(&rekey->lock);
-    return changed;
+    return headway;
 }
 
 /* ---- What this process knows ---- */
@@ -121,10 +122,23 @@ static void note(struct ph_rekey *rekey, const struct ph_uuid *mailbox, enum sta
     }
     struct known *known = find(rekey, mailbox);
     rekey->count += known->state == UNKNOWN ? 1 : 0;
-    if (known->state < state) {
-        *known = (struct known){*mailbox, state};
-    }
+    known->mailbox = *mailbox;
+    known->state = known->state < state ? state : known->state;
     pthread_mutex_unlock(&rekey->lock);
+}
+
+/* Raises it to UID, of a mailbox that was noted; returns what it is. */
+static uint32_t check_up_to(struct ph_rekey *rekey, const struct ph_uuid *mailbox, uint32_t uid)
+{
+    pthread_mutex_lock(&rekey->lock);
+    struct known *known = find(rekey, mailbox);
+    if (uid > known->checked_uid) {
+        rekey->headway.checked += uid - known->checked_uid;
+        known->checked_uid = uid;
+    }
+    uid = known->checked_uid;
+    pthread_mutex_unlock(&rekey->lock);
+    return uid;
 }
 
 /* Which change is under way is asked once. */
@@ -220,7 +234,10 @@ int ph_rekey_numbers(struct ph_rekey *rekey, const struct ph_uuid *mailbox, stru
 struct pass {
     struct ph_rekey *rekey;
     const struct ph_uuid *mailbox;
-    uint64_t due_ms; /* 0: it may take as long as it takes */
+    unsigned within_ms;   /* 0: it may take as long as it takes */
+    uint64_t due_ms;      /* counted from the first list, however long that took */
+    uint32_t checked_uid; /* as the process knew it before */
+    bool is_checking;     /* no row with a UID for its key has needed anything so far */
     struct ph_arena arena;
     struct ph_allot_rows rows;
     uint64_t *named; /* keys of messages that changed and had no MODSEQ for it yet, in order */
@@ -333,6 +350,7 @@ static enum need need_of(struct pass *pass, const struct ph_allotment_row *row,
     if (!is_old && !is_random(pass, truth->row.modseq)) {
         return NOTHING;
     }
+    pass->is_checking &= is_old;
     bool is_early = truth->row.written_us + CLOCKS_US > ph_real_us(pass->rekey->clock);
     pass->is_early |= is_early;
     return is_early ? NOTHING : is_old ? A_KEY : A_MODSEQ;
@@ -404,6 +422,7 @@ static int apply_share(struct pass *pass, struct chunk *chunk, size_t *at, struc
     const uint64_t sent_us = ph_mono_us(rekey->clock);
     ph_db_apply_each(rekey->db, chunk->plans + *at, share, chunk->results + *at);
     uint64_t changed = 0;
+    bool is_in_doubt = false;
     int result = PH_OK;
     for (; *at < end; (*at)++) {
         const int outcome = chunk->results[*at];
@@ -411,14 +430,15 @@ static int apply_share(struct pass *pass, struct chunk *chunk, size_t *at, struc
             changed++;
         } else if (outcome == PH_ECONFLICT || outcome == PH_EUNKNOWN_OUTCOME) {
             pass->met_others = true;
+            is_in_doubt |= outcome == PH_EUNKNOWN_OUTCOME;
         } else if (result == PH_OK) {
             result = outcome;
             *err = chunk->plans[*at].error;
         }
     }
     pthread_mutex_lock(&rekey->lock);
-    rekey->changed += changed;
-    ph_window_answered(&rekey->window, sent_us, ph_mono_us(rekey->clock), result != PH_OK);
+    rekey->headway.changed += changed;
+    ph_window_answered(&rekey->window, sent_us, ph_mono_us(rekey->clock), result != PH_OK || is_in_doubt);
     pthread_mutex_unlock(&rekey->lock);
     return result;
 }
@@ -458,6 +478,9 @@ static int run_chunk(struct pass *pass, struct chunk *chunk, struct ph_error *er
     for (size_t i = 0; i < chunk->count && result == PH_OK; i++) {
         needs[i] = need_of(pass, chunk->rows[i], &truths[i], &others[i]);
     }
+    if (result == PH_OK && pass->is_checking) {
+        (void)check_up_to(pass->rekey, pass->mailbox, chunk->rows[chunk->count - 1]->uid);
+    }
     result = result == PH_OK ? give_uids(pass, chunk, needs, err) : result;
     chunk->plan_count = 0;
     for (size_t i = 0; i < chunk->count && result == PH_OK; i++) {
@@ -482,7 +505,7 @@ static int run_rows(struct pass *pass, struct ph_error *err)
         qsort(pass->rows.list, pass->rows.count, sizeof *pass->rows.list, compare_coming);
     }
     for (size_t i = 0; i < pass->rows.count && result == PH_OK; i++) {
-        if (pass->rows.list[i].is_mark) {
+        if (pass->rows.list[i].is_mark || pass->rows.list[i].message.uid <= pass->checked_uid) {
             continue;
         }
         chunk->rows[chunk->count++] = &pass->rows.list[i];
@@ -593,10 +616,16 @@ static int run_pass(struct pass *pass, struct ph_error *err)
     if (result != PH_OK || own.is_over) {
         return result;
     }
-    const struct ph_db_read read = ph_store_allotment_list(pass->mailbox, 1, INT64_MAX, true, params);
+    struct ph_db_read read = ph_store_allotment_list(pass->mailbox, 1, INT64_MAX, true, params);
+    read.stmt = pass->within_ms == 0 ? PH_STMT_OLD_KEYS_LIST : read.stmt;
     pass->rows = (struct ph_allot_rows){.arena = &pass->arena};
     result = ph_db_query_each(pass->rekey->db, &read, 1, NULL, take_rows, pass, err);
     if (result == PH_OK) {
+        if (pass->within_ms != 0 && pass->due_ms == 0) {
+            pass->due_ms = ph_mono_ms(pass->rekey->clock) + pass->within_ms;
+        }
+        pass->checked_uid = check_up_to(pass->rekey, pass->mailbox, 0);
+        pass->is_checking = true;
         find_named(pass);
         result = drop_doubles(pass, err);
     }
@@ -631,13 +660,17 @@ int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsi
     if (result != PH_OK || state == IS_THROUGH) {
         return result;
     }
-    const uint64_t due_ms = within_ms == 0 ? 0 : ph_mono_ms(rekey->clock) + within_ms;
+    uint64_t due_ms = 0;
     bool goes_on = true;
     for (unsigned tries = 0; tries < PASSES_MAX && goes_on;) {
-        struct pass pass = {
-            .rekey = rekey, .mailbox = mailbox, .due_ms = due_ms, .uids = PH_BUF(UIDS_BYTES_MAX)};
+        struct pass pass = {.rekey = rekey,
+                            .mailbox = mailbox,
+                            .within_ms = within_ms,
+                            .due_ms = due_ms,
+                            .uids = PH_BUF(UIDS_BYTES_MAX)};
         ph_arena_init(&pass.arena, 16U << 10);
         result = run_pass(&pass, err);
+        due_ms = pass.due_ms;
         ph_buf_fini(&pass.uids);
         ph_arena_fini(&pass.arena);
         bool waits = result == PH_EUNAVAILABLE && pass.is_early && within_ms == 0;
@@ -650,8 +683,9 @@ int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsi
     if (result == PH_OK) {
         note(rekey, mailbox, IS_THROUGH);
     }
-    return result == PH_ECONFLICT ? ph_fail(err, PH_EBUSY, "messages that others change all the time")
-                                  : result;
+    return result == PH_ECONFLICT
+               ? ph_fail(err, PH_EBUSY, "messages that others change all the time, or writes that time out")
+               : result;
 }
 
 int ph_rekey_message(struct ph_rekey *rekey, const struct ph_uuid *mailbox, const struct ph_uuid *id,

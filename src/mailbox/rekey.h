@@ -6,7 +6,7 @@
  *
  *     who delivers, or   asks for the next number. Before the first one of a mailbox its counters go on above all that were given there.
  *     changes flags      That is one read, once in the life of a process
- *     who takes over     gives UIDs to the messages that have none, in the order of their coming; then each message's row in the truth becomes one
+ *     who takes over     gives UIDs to the messages that have none, in the order of their coming (several at once may mix up some dozens); then each message's row in the truth becomes one
  *                        with the UID for its key, on condition that nobody changed the message meanwhile; then the row that lists it
  *
  * Promised, whoever does what at once, and whatever fails between any two steps:
@@ -36,7 +36,7 @@ void ph_rekey_free(struct ph_rekey **rekey);
 /* The counters of MAILBOX go on where its numbers ended. */
 int ph_rekey_numbers(struct ph_rekey *rekey, const struct ph_uuid *mailbox, struct ph_error *err) PH_MUST_USE;
 
-/* All rows of MAILBOX. PH_EUNAVAILABLE: it took longer than WITHIN_MS (0: it may), and who comes again finds less to do. */
+/* All rows of MAILBOX. PH_EUNAVAILABLE: it took longer than WITHIN_MS behind reading the list (0: it may), and who comes again finds less to do. */
 int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsigned within_ms,
                      struct ph_error *err) PH_MUST_USE;
 
@@ -44,8 +44,12 @@ int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsi
 int ph_rekey_message(struct ph_rekey *rekey, const struct ph_uuid *mailbox, const struct ph_uuid *id,
                      uint64_t key, struct ph_error *err) PH_MUST_USE;
 
-/* Of how many messages something was changed so far. */
-uint64_t ph_rekey_changed(struct ph_rekey *rekey);
+/* Of all threads, so far. */
+struct ph_rekey_headway {
+    uint64_t changed; /* messages */
+    uint64_t checked; /* UIDs that need not be looked at again */
+};
+struct ph_rekey_headway ph_rekey_headway(struct ph_rekey *rekey);
 
 /* POLICY, which is its own then, behind ph_rekey_numbers. REKEY is borrowed. */
 struct ph_uid_policy *ph_uid_rekey_new(struct ph_uid_policy *policy, struct ph_rekey *rekey);

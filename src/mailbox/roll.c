@@ -142,7 +142,7 @@ static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
 static int read_rows(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
                      struct reading *readings, struct ph_error *err)
 {
-    struct ph_value(*params)[2] = ph_alloc((count + 1) * sizeof *params);
+    struct ph_value(*params)[3] = ph_alloc((count + 1) * sizeof *params);
     struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
     for (size_t i = 0; i < count; i++) {
         reads[i] = ph_store_message_view_read(&list[i].id, params[i]);

@@ -155,7 +155,9 @@ static int read_behind(struct reading *reading, uint64_t after, struct ph_error 
 {
     struct ph_db *db = reading->mailboxes->db;
     if (reading->mailboxes->has_nodes) {
-        return ph_store_message_view(db, &reading->view->mailbox, after, take_one, reading, err);
+        /* Above are the tombstones of all that came under another profile. */
+        return ph_store_message_view_up_to(db, &reading->view->mailbox, after, UINT32_MAX, take_one, reading,
+                                           err);
     }
     struct ph_index_walk walk = {.each = take_one, .ctx = reading, .after = after};
     int result = ph_store_index_walk(db, &reading->view->mailbox, &walk, err);

@@ -21,7 +21,7 @@ static int walk_rows(struct ph_db *db, const struct ph_uuid *mailbox_id, struct 
 {
     struct ph_rows *rows;
     int result = ph_db_query(db, &rows, err, PH_STMT_MESSAGE_ID_VIEW, ph_uuid_value(mailbox_id),
-                             ph_i64((int64_t)walk->after));
+                             ph_i64((int64_t)walk->after), ph_i64(INT64_MAX));
     while (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
         struct ph_message_viewed message;
         result = ph_store_message_view_row(rows, &message)

@@ -25,11 +25,12 @@ bool ph_store_message_view_row(const struct ph_rows *rows, struct ph_message_vie
     return true;
 }
 
-struct ph_db_read ph_store_message_view_read(const struct ph_uuid *mailbox_id, struct ph_value out_params[2])
+struct ph_db_read ph_store_message_view_read(const struct ph_uuid *mailbox_id, struct ph_value out_params[3])
 {
     out_params[0] = ph_uuid_value(mailbox_id);
     out_params[1] = ph_i64(0);
-    return (struct ph_db_read){PH_STMT_MESSAGE_ID_VIEW, 2, out_params};
+    out_params[2] = ph_i64(INT64_MAX);
+    return (struct ph_db_read){PH_STMT_MESSAGE_ID_VIEW, 3, out_params};
 }
 
 int ph_store_message_view_take(struct ph_rows *rows,
@@ -50,14 +51,15 @@ int ph_store_message_view_take(struct ph_rows *rows,
     return result;
 }
 
-int ph_store_message_view(struct ph_db *db, const struct ph_uuid *mailbox_id, uint64_t after,
-                          int (*each)(const struct ph_message_viewed *message, void *ctx,
-                                      struct ph_error *err),
-                          void *ctx, struct ph_error *err)
+int ph_store_message_view_up_to(struct ph_db *db, const struct ph_uuid *mailbox_id, uint64_t after,
+                                uint64_t last,
+                                int (*each)(const struct ph_message_viewed *message, void *ctx,
+                                            struct ph_error *err),
+                                void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows;
     int result = ph_db_query(db, &rows, err, PH_STMT_MESSAGE_ID_VIEW, ph_uuid_value(mailbox_id),
-                             ph_i64((int64_t)after));
+                             ph_i64((int64_t)after), ph_i64((int64_t)last));
     if (result != PH_OK) {
         return result;
     }

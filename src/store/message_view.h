@@ -21,15 +21,26 @@ struct ph_message_viewed {
 /* The row that stands. False: it is none of a message. */
 bool ph_store_message_view_row(const struct ph_rows *rows, struct ph_message_viewed *out_message);
 
-/* Every message of a mailbox behind UID AFTER, by UID, in one read. EACH's first result that is not PH_OK ends it and is
+/* Every message of a mailbox behind UID AFTER and up to LAST, by UID, in one read. EACH's first result that is not PH_OK ends it and is
  * returned. */
-int ph_store_message_view(struct ph_db *db, const struct ph_uuid *mailbox_id, uint64_t after,
-                          int (*each)(const struct ph_message_viewed *message, void *ctx,
-                                      struct ph_error *err),
-                          void *ctx, struct ph_error *err) PH_MUST_USE;
+int ph_store_message_view_up_to(struct ph_db *db, const struct ph_uuid *mailbox_id, uint64_t after,
+                                uint64_t last,
+                                int (*each)(const struct ph_message_viewed *message, void *ctx,
+                                            struct ph_error *err),
+                                void *ctx, struct ph_error *err) PH_MUST_USE;
+
+/* Up to the last, which may have a key that is no UID. */
+PH_MUST_USE static inline int ph_store_message_view(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                                    uint64_t after,
+                                                    int (*each)(const struct ph_message_viewed *message,
+                                                                void *ctx, struct ph_error *err),
+                                                    void *ctx, struct ph_error *err)
+{
+    return ph_store_message_view_up_to(db, mailbox_id, after, INT64_MAX, each, ctx, err);
+}
 
 /* The same, of all of a mailbox, for who reads several side by side (ph_db_query_each). */
-struct ph_db_read ph_store_message_view_read(const struct ph_uuid *mailbox_id, struct ph_value out_params[2]);
+struct ph_db_read ph_store_message_view_read(const struct ph_uuid *mailbox_id, struct ph_value out_params[3]);
 int ph_store_message_view_take(struct ph_rows *rows,
                                int (*each)(const struct ph_message_viewed *message, void *ctx,
                                            struct ph_error *err),

@@ -34,7 +34,9 @@ struct running {
 static int tell(void *ctx, struct ph_error *err)
 {
     struct running *running = ctx;
-    running->counts->messages = running->walk.headway = ph_rekey_changed(running->rekey);
+    const struct ph_rekey_headway headway = ph_rekey_headway(running->rekey);
+    running->walk.headway = headway.changed + headway.checked;
+    running->counts->messages = headway.changed;
     running->counts->is_second = running->walk.pass != PASS_MAILBOXES;
     running->counts->part = ph_walk_part(running->token);
     return running->options->went_on == NULL
@@ -181,7 +183,7 @@ int ph_rekey_run(const struct ph_rekey_options *options, struct ph_rekey_counts 
         .passes = pass_names,
     };
     int result = ph_long_walk_run(&running->walk, run_pass, err);
-    out_counts->messages = ph_rekey_changed(running->rekey);
+    out_counts->messages = ph_rekey_headway(running->rekey).changed;
     out_counts->was_resumed = running->walk.was_resumed;
     ph_rekey_free(&running->rekey);
     free(running);
