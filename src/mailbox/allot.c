@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/buf.h"
 #include "base/mem.h"
 #include "store/counter.h"
 #include "store/import_state.h"
@@ -11,7 +12,7 @@
 
 /* What came is given numbers a thousand at a time. A row may be made by a clock that is a day ahead of ours and is found all the
  * same. */
-enum { BATCH_MAX = 1000 };
+enum { BATCH_MAX = 1000, BATCHES_MAX = 50 /* of one reading of strays */ };
 static const uint64_t SETTLED_US = (uint64_t)PH_POP3_FLOOR_MS * 1000;
 static const uint64_t AHEAD_US = 86400ULL * 1000 * 1000;
 static const uint64_t MODSEQS_AHEAD = 1ULL << 32; /* no others come so far in a moment */
@@ -112,7 +113,8 @@ struct looking {
     uint64_t *keys; /* in order: those that were asked for, and are not among the others */
     size_t key_count;
     uint64_t from;     /* all rows from here, but for what the floor hides */
-    uint64_t behind;   /* to here were read */
+    uint64_t last;     /* to here were asked for, */
+    uint64_t behind;   /* and none behind this one was read */
     uint64_t begun_us; /* before the reads */
     bool is_cut;       /* there is more that came */
 };
@@ -136,10 +138,10 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     return result;
 }
 
-/* Whether it is read by name alone. */
+/* Whether it is read by name alone. A key of profile lwt-free may be above all times. */
 static bool is_apart(const struct looking *looking, uint64_t key)
 {
-    return key < looking->from || ph_list_floor_hides(&looking->allot->floor, key);
+    return key < looking->from || key > looking->last || ph_list_floor_hides(&looking->allot->floor, key);
 }
 
 /* In order, and each once: the keys that are asked for, and those of a last batch that may not be everywhere yet, as far as they are not
@@ -184,12 +186,12 @@ static int look(struct looking *looking, struct ph_error *err)
 {
     struct ph_allot *allot = looking->allot;
     const uint64_t known = allot->known->modseq;
-    const uint64_t last = known == 0 || allot->has_strays ? INT64_MAX : ph_allot_last_key(allot->mailboxes);
+    looking->last = known == 0 || allot->has_strays ? INT64_MAX : ph_allot_last_key(allot->mailboxes);
     struct ph_value own[2];
     struct ph_db_read reads[PH_LIST_FLOOR_READS + 2];
     choose_keys(looking);
     reads[0] = ph_store_allotment_read(allot->mailbox, known == 0 ? 0 : known - 1, true, own);
-    size_t count = 1 + ph_store_list_reads(allot->mailbox, &allot->floor, looking->from, last, true,
+    size_t count = 1 + ph_store_list_reads(allot->mailbox, &allot->floor, looking->from, looking->last, true,
                                            allot->arena, reads + 1);
     if (looking->key_count > 0) {
         reads[count++] =
@@ -252,7 +254,7 @@ static bool was_due(const struct looking *looking, const struct ph_allotment_row
     return ph_allot_is_due(&before, looking->begun_us);
 }
 
-static void count_mark(struct building *building, const struct ph_allotment_row *mark, uint64_t modseq)
+static void count_mark(struct building *building, struct ph_allotment_row *mark, uint64_t modseq)
 {
     struct ph_allot *allot = building->allot;
     struct ph_allotted *named;
@@ -274,6 +276,7 @@ static void count_mark(struct building *building, const struct ph_allotment_row 
         }
     }
     ph_store_allotment_count_mark(&building->plan, allot->mailbox, mark->message.uid, modseq);
+    mark->is_counted = true;
 }
 
 static int compare_allotted(const void *a, const void *b)
@@ -320,9 +323,9 @@ static int begin_numbers(struct ph_allot *allot, struct ph_error *err)
 }
 
 /* Up to when all that came has a number, once the batch is there. */
-static uint64_t settled_ms(const struct looking *looking, uint64_t now_us)
+static uint64_t settled_ms(const struct looking *looking)
 {
-    uint64_t until_us = now_us - SETTLED_US;
+    uint64_t until_us = looking->begun_us - SETTLED_US;
     uint64_t read_us = looking->is_cut ? ph_allotment_key_us(looking->behind) : UINT64_MAX;
     uint64_t known_ms = looking->allot->known->since_ms;
     uint64_t until_ms = (read_us < until_us ? read_us : until_us) / 1000;
@@ -342,18 +345,19 @@ static int compare_messages(const void *a, const void *b)
 
 /* Two who put the same message there at the same instant make a row each. The last of them is kept, and has its own UID: who takes
  * the message elsewhere takes away the rows that he saw, and may not have seen that one (mailbox/copy.c). Last by the save date:
- * a key may be random, or of a clock that is behind. */
+ * a key may be random, or of a clock that is behind. With a mark, for the batch may never be made. */
 static int drop_doubles(struct building *building, struct ph_error *err)
 {
     struct ph_allot *allot = building->allot;
     struct ph_allot_rows *rows = &allot->rows;
-    struct ph_allotment_row **list = ph_arena_alloc(allot->arena, (rows->count + 1) * sizeof *list);
+    struct ph_allotment_row **list = ph_alloc((rows->count + 1) * sizeof(void *));
+    struct ph_buf dropped = PH_BUF((rows->count + 1) * sizeof(struct ph_news_item));
     size_t count = 0;
     struct ph_plan plan;
     ph_plan_init(&plan, allot->arena);
     for (size_t i = 0; i < rows->count; i++) {
         list[count] = &rows->list[i];
-        count += rows->list[i].is_mark ? 0 : 1;
+        count += rows->list[i].is_mark || rows->list[i].is_dropped ? 0 : 1;
     }
     qsort(list, count, sizeof(void *), compare_messages);
     for (size_t i = 0; i + 1 < count; i++) {
@@ -362,13 +366,19 @@ static int drop_doubles(struct building *building, struct ph_error *err)
             ph_store_imap_uid_remove_one(&plan, &message->message_id, allot->mailbox, message->uid);
             ph_store_message_id_remove(&plan, allot->mailbox, message->uid, &message->message_id);
             list[i]->is_dropped = true;
+            const struct ph_news_item item = {.uid = message->uid, .imap_uid = list[i]->uid};
+            ph_buf_append(&dropped, &item, sizeof item);
             if (list[i]->uid != 0) {
                 add(building, &(struct ph_allotted){.key = message->uid, .uid = list[i]->uid});
             }
         }
     }
+    free(list);
     ph_plan_date_behind(plan.first,
                         ph_real_us(allot->mailboxes->clock) + SETTLED_US); /* no key is used again */
+    ph_allot_mark(allot->mailboxes, allot->mailbox, (const struct ph_news_item *)(const void *)dropped.ptr,
+                  dropped.len / sizeof(struct ph_news_item), true, &plan);
+    ph_buf_fini(&dropped);
     return plan.count == 0 ? PH_OK : ph_db_apply(allot->mailboxes->db, &plan, err);
 }
 
@@ -382,8 +392,7 @@ static int compare_coming(const void *a, const void *b)
 static void choose_new(struct building *building, struct ph_allotment *after)
 {
     struct ph_allot *allot = building->allot;
-    const struct ph_allotment_row **list =
-        ph_arena_alloc(allot->arena, (allot->rows.count + 1) * sizeof(void *));
+    const struct ph_allotment_row **list = ph_alloc((allot->rows.count + 1) * sizeof(void *));
     size_t count = 0;
     for (size_t i = 0; i < allot->rows.count; i++) {
         const struct ph_allotment_row *row = list[count] = &allot->rows.list[i];
@@ -402,6 +411,7 @@ static void choose_new(struct building *building, struct ph_allotment *after)
             allot->has_more = building->has_left_new = true;
         }
     }
+    free(list);
 }
 
 static void choose_changed(struct building *building, const struct ph_allotment *after, uint64_t now_us)
@@ -409,7 +419,7 @@ static void choose_changed(struct building *building, const struct ph_allotment 
     const struct ph_allot_rows *rows = &building->allot->rows;
     size_t strays = 0; /* as many as were imported, perhaps */
     for (size_t i = 0; i < rows->count; i++) {
-        const struct ph_allotment_row *row = &rows->list[i];
+        struct ph_allotment_row *row = &rows->list[i];
         if (row->is_mark && ph_allot_is_due(row, now_us)) {
             count_mark(building, row, after->modseq);
         } else if (!row->is_mark && row->uid != 0 && !row->is_dropped &&
@@ -430,7 +440,7 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, str
     uint64_t begun_ms = allot->mailboxes->deferred_since_ms;
     struct ph_allotment after = {.modseq = allot->now.modseq + (is_outdated ? 2 : 1),
                                  .uid_next = allot->now.uid_next,
-                                 .since_ms = settled_ms(looking, now_us),
+                                 .since_ms = settled_ms(looking),
                                  .made_ms = now_us / 1000 > begun_ms ? now_us / 1000 : begun_ms};
     struct ph_plan whole;
     ph_plan_init(&building.plan, allot->arena);
@@ -464,6 +474,40 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, str
     return result;
 }
 
+/* What the batch that was just made has written. Returns whether strays are left. */
+static bool take_batch(struct ph_allot *allot)
+{
+    const struct ph_allotment_batch *batch = &allot->now.batches[0];
+    bool has_left = false;
+    for (size_t i = 0; i < allot->rows.count; i++) {
+        struct ph_allotment_row *row = &allot->rows.list[i];
+        const struct ph_allotted *one = ph_allotted_find(batch->list, batch->count, row->message.uid);
+        if (row->is_mark || row->is_dropped) {
+            continue;
+        }
+        if (one != NULL) {
+            row->uid = one->uid;
+            row->message.modseq = batch->modseq;
+        }
+        has_left |= row->uid == 0 || row->message.modseq > batch->modseq + MODSEQS_AHEAD;
+    }
+    return has_left;
+}
+
+/* Strays are found by reading all of a mailbox: so that is not done for each batch. One that another makes in between ends it. */
+static int make_batches(struct ph_allot *allot, const struct looking *looking, struct ph_error *err)
+{
+    int result = make_batch(allot, looking, err);
+    for (unsigned made = 1; made < BATCHES_MAX && result == PH_OK && allot->has_strays &&
+                            allot->now.batch_count > 0 && take_batch(allot);
+         made++) {
+        allot->known = ph_arena_copy(allot->arena, &allot->now, sizeof allot->now);
+        allot->now.batch_count = 0;
+        result = make_batch(allot, looking, err);
+    }
+    return result;
+}
+
 int ph_allot(struct ph_allot *allot, struct ph_error *err)
 {
     const struct ph_allotment *known = allot->known;
@@ -486,7 +530,7 @@ int ph_allot(struct ph_allot *allot, struct ph_error *err)
     allot->now.batch_count = 0;
     allot->has_more = looking.is_cut;
     bool never_had_mail = known->modseq == 0 && allot->rows.count == 0 && allot->now.uid_next == 1;
-    return result == PH_OK && !never_had_mail ? make_batch(allot, &looking, err) : result;
+    return result == PH_OK && !never_had_mail ? make_batches(allot, &looking, err) : result;
 }
 
 /* ---- Marks ---- */

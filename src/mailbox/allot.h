@@ -91,7 +91,7 @@ struct ph_allot {
     bool has_more;             /* to be given numbers */
 };
 
-/* Makes one batch of what is there. PH_ECONFLICT: somebody else made one; look again. Others: nothing is known of it, or nobody
+/* Makes one batch of what is there; of strays several, and the caller reads the mailbox anew. PH_ECONFLICT: somebody else made one; look again. Others: nothing is known of it, or nobody
  * can do it now. Blocking. */
 int ph_allot(struct ph_allot *allot, struct ph_error *err) PH_MUST_USE;
 

@@ -113,6 +113,20 @@ static void a_mark_that_was_not_known_is_not_passed_over(void **state)
     }
 }
 
+/* A second row in the INBOX for the message that has ROW there; its key. */
+static uint64_t make_twin(struct ph_test_nodes *f, struct ph_test_node *mover,
+                          const struct ph_message_row *row)
+{
+    const struct ph_message_kept kept = {0};
+    struct ph_numbers made;
+    struct ph_plan plan;
+    ph_plan_init(&plan, &f->mail.arena);
+    assert_int_equal(ph_append_copy(mover->mailboxes, row, row, &kept, &f->inbox.id, &made, &plan, &f->err),
+                     PH_OK);
+    assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &f->err), PH_OK);
+    return made.uid;
+}
+
 /* Who moves has made his row, and is about to take away the one that was there. */
 static void of_two_rows_that_of_a_mover_stays_though_his_clock_is_behind(void **state)
 {
@@ -121,31 +135,86 @@ static void of_two_rows_that_of_a_mover_stays_though_his_clock_is_behind(void **
     const struct ph_uuid id = ph_test_nodes_deliver(f);
     struct ph_test_node *mover = ph_test_node_start(f, -5000000);
     struct ph_test_node *looker = ph_test_node_start(f, 0);
-    const struct ph_message_kept kept = {0};
     struct ph_message_row row;
-    struct ph_numbers made;
-    struct ph_plan plan;
-    ph_plan_init(&plan, &f->mail.arena);
     assert_int_equal(ph_store_imap_uid_get(db, &id, &f->inbox.id, &row, &f->err), PH_OK);
-    assert_int_equal(ph_append_copy(mover->mailboxes, &row, &row, &kept, &f->inbox.id, &made, &plan, &f->err),
-                     PH_OK);
-    assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
-    assert_true(made.uid < row.uid);
+    const uint64_t key = make_twin(f, mover, &row);
+    assert_true(key < row.uid);
 
     assert_int_equal(only_uid_on(f, looker), 1);
     assert_int_equal(ph_store_imap_uid_get(db, &id, &f->inbox.id, &row, &f->err), PH_OK);
-    assert_int_equal(row.uid, made.uid);
+    assert_int_equal(row.uid, key);
     assert_false(row.has_twin);
     ph_test_node_stop(looker);
     ph_test_node_stop(mover);
 }
 
-static uint64_t highest_modseq(struct ph_test_nodes *f)
+static struct ph_allotment *allotment_of(struct ph_test_nodes *f)
 {
     struct ph_allotment *now = ph_arena_zalloc(&f->mail.arena, sizeof *now);
     assert_int_equal(ph_store_allotment_get(f->mail.store.db, &f->inbox.id, &f->mail.arena, now, &f->err),
                      PH_OK);
-    return now->modseq;
+    return now;
+}
+
+static void set_uid_next(struct ph_test_nodes *f, uint64_t uid_next)
+{
+    const struct ph_allotment *before = allotment_of(f);
+    struct ph_allotment after = *before;
+    struct ph_plan plan;
+    after.uid_next = uid_next;
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_store_allotment_advance(&plan, &f->inbox.id, before, &after);
+    assert_int_equal(ph_db_apply_whole(f->mail.store.db, &plan, &f->err), PH_OK);
+}
+
+static void a_row_too_many_is_told_to_be_gone_though_its_batch_failed(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    const struct ph_uuid id = ph_test_nodes_deliver(f);
+    struct ph_test_node *nodes[] = {ph_test_node_start(f, 0), ph_test_node_start(f, 1000000)};
+    struct ph_message_row row;
+    struct ph_expunge_log log;
+    assert_int_equal(only_uid_on(f, nodes[0]), 1);
+    const uint64_t before = allotment_of(f)->modseq;
+    assert_int_equal(ph_store_imap_uid_get(f->mail.store.db, &id, &f->inbox.id, &row, &f->err), PH_OK);
+    (void)make_twin(f, nodes[1], &row);
+    set_uid_next(f, UINT32_MAX - 1);
+    struct ph_allot allot = {.mailboxes = nodes[0]->mailboxes,
+                             .mailbox = &f->inbox.id,
+                             .arena = &f->mail.arena,
+                             .known = allotment_of(f)};
+    assert_int_equal(ph_allot(&allot, &f->err), PH_ELIMIT);
+    set_uid_next(f, 2);
+
+    assert_int_equal(only_uid_on(f, nodes[1]), 2);
+    assert_int_equal(
+        ph_expunge_log_read(nodes[1]->mailboxes, &f->inbox.id, before, &f->mail.arena, &log, &f->err), PH_OK);
+    assert_int_equal(log.count, 1);
+    assert_int_equal(log.ranges[0].first, 1);
+    ph_test_node_stop(nodes[1]);
+    ph_test_node_stop(nodes[0]);
+}
+
+static uint64_t an_hour_later_us(void *manual)
+{
+    return atomic_fetch_add(&((struct ph_clock_manual *)manual)->real_us, HOUR_US);
+}
+
+/* What came meanwhile would never be looked for. */
+static void who_stood_still_says_nothing_of_the_time_behind_his_reads(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    ph_test_nodes_deliver(f);
+    struct ph_test_node *node = ph_test_node_start(f, 0);
+    const uint64_t begun_us = node->manual.real_us;
+    struct ph_mailboxes slow = {.db = f->mail.store.db,
+                                .clock =
+                                    &(struct ph_clock){.real_us = an_hour_later_us, .ctx = &node->manual}};
+    struct ph_allot allot = {
+        .mailboxes = &slow, .mailbox = &f->inbox.id, .arena = &f->mail.arena, .known = allotment_of(f)};
+    assert_int_equal(ph_allot(&allot, &f->err), PH_OK);
+    assert_true(allot.now.since_ms * 1000 < begun_us);
+    ph_test_node_stop(node);
 }
 
 static void what_nobody_looked_at_for_a_month_is_told_anew(void **state)
@@ -156,17 +225,33 @@ static void what_nobody_looked_at_for_a_month_is_told_anew(void **state)
     struct ph_expunge_log log;
     ph_test_nodes_deliver(f);
     assert_int_equal(only_uid_on(f, node), 1);
-    uint64_t before = highest_modseq(f);
+    uint64_t before = allotment_of(f)->modseq;
     assert_int_equal(
         ph_expunge_log_read(node->mailboxes, &f->inbox.id, before, &f->mail.arena, &log, &f->err), PH_OK);
     assert_true(log.is_whole);
     assert_int_equal(only_uid_on(f, much_later), 1);
     assert_int_equal(only_uid_on(f, much_later), 1);
-    assert_int_equal(highest_modseq(f), before + 2);
+    assert_int_equal(allotment_of(f)->modseq, before + 2);
     assert_int_equal(
         ph_expunge_log_read(node->mailboxes, &f->inbox.id, before, &f->mail.arena, &log, &f->err), PH_OK);
     assert_false(log.is_whole);
     assert_int_equal(only_uid_on(f, node), 1);
+    ph_test_node_stop(much_later);
+    ph_test_node_stop(node);
+}
+
+static void an_import_does_not_hide_that_nobody_looked_for_a_month(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_test_node *node = ph_test_node_start(f, 0);
+    struct ph_test_node *much_later = ph_test_node_start(f, (PH_ALLOTMENT_DAYS + 1) * 24 * (int64_t)HOUR_US);
+    struct ph_uid_policy *uids = much_later->mailboxes->uids;
+    struct ph_value limit;
+    ph_test_nodes_deliver(f);
+    assert_int_equal(only_uid_on(f, node), 1);
+    assert_int_equal(uids->reserve(uids, NULL, &f->inbox.id, 1, 100, &limit, &f->err), PH_OK);
+    assert_int_equal(allotment_of(f)->uid_next, 101);
+    assert_true(ph_allot_is_outdated(much_later->mailboxes, allotment_of(f)));
     ph_test_node_stop(much_later);
     ph_test_node_stop(node);
 }
@@ -235,6 +320,9 @@ int main(void)
         TEST(a_mark_that_ends_during_the_reads_waits_for_the_next_batch),
         TEST(a_mark_that_was_not_known_is_not_passed_over),
         TEST(of_two_rows_that_of_a_mover_stays_though_his_clock_is_behind),
+        TEST(a_row_too_many_is_told_to_be_gone_though_its_batch_failed),
+        TEST(who_stood_still_says_nothing_of_the_time_behind_his_reads),
+        TEST(an_import_does_not_hide_that_nobody_looked_for_a_month),
         TEST(what_nobody_looked_at_for_a_month_is_told_anew),
         TEST(all_wait_a_while_when_two_mailboxes_in_a_row_get_no_numbers),
     };

@@ -250,8 +250,9 @@ static int take_left(const struct ph_allotment_row *row, void *ctx, struct ph_er
     }
     size_t count = row->is_counted ? 0 : ph_allotted_decode(row->changes, &raising->arena, &named);
     for (size_t i = 0; i < count; i++) {
-        /* Keys that are no times are of profile lwt-free. */
-        if (named[i].key <= raising->known_last || named[i].key > raising->ahead) {
+        /* Keys of profile lwt-free may be any. */
+        if (named[i].key <= raising->known_last || named[i].key > raising->ahead ||
+            raising->mailboxes->deferred_since_ms != 0) {
             add_marked(raising, &named[i]);
         }
     }

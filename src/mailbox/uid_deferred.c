@@ -95,7 +95,8 @@ static int reserve(struct ph_uid_policy *policy, struct ph_plan *plan, const str
             struct ph_allotment after = *before;
             after.modseq = modseq == 0 ? 2 : modseq + 1;
             after.uid_next = limit + 1;
-            after.made_ms = ph_real_us(uids->clock) / 1000;
+            /* It counts no marks: one that was outdated stays so (ph_allot_is_outdated). */
+            after.made_ms = modseq == 0 ? ph_real_us(uids->clock) / 1000 : before->made_ms;
             struct ph_plan batch;
             ph_plan_init(&batch, &arena);
             ph_store_allotment_advance(&batch, mailbox, before, &after);

@@ -179,7 +179,7 @@ static int load_all(struct looking *looking, struct ph_error *err)
 {
     ph_view_list_unref(&looking->list);
     looking->list = ph_view_list_new();
-    ph_arena_reset(&looking->arena); /* strays have it read once for each batch */
+    ph_arena_reset(&looking->arena); /* strays have it read again */
     looking->has_last_everywhere = false;
     looking->has_strays = false;
     looking->random_count = 0;

@@ -249,7 +249,9 @@ def test_thousands_that_had_random_uids_get_others_in_the_order_of_their_coming(
     account.deliver(*[b"Subject: %d\r\n\r\nA line.\r\n" % uid for uid in range(6, 1306)])
     go_over()
     account.deliver(b"Subject: 1306\r\n\r\nA line.\r\n")
-    assert uids(account) == list(range(1, 1307))
+    with Costs(account.server).of() as cost:
+        assert uids(account) == list(range(1, 1307))
+    assert (cost.names["ALLOTMENT_ADVANCE"], cost.names["ALLOTMENT_GET_EVERYWHERE"]) == (2, 1), cost.names  # two batches of one reading
     with look(account) as client:
         client.command(b"FETCH 6:* (ENVELOPE)")
         assert [int(items[b"ENVELOPE"][1]) for _, items in client.fetched] == list(range(6, 1307))
@@ -300,6 +302,26 @@ def test_what_had_random_uids_gets_others(former):
     account.deliver(SMALL)
     assert uids(account) == [1, 2, 3, 4, 5, 6]
     assert account.uidl()[:5] == before
+
+
+@pytest.mark.parametrize("former", ["lwt-free"], indirect=True)
+def test_what_had_random_uids_is_flagged_and_deleted_as_any_other(former):
+    """Most of those keys are above all that a time makes."""
+    account, go_over = former
+    account.deliver(*[SMALL] * 15)
+    go_over()
+    with look(account) as client:
+        highest = client.mailbox.highest_modseq
+        client.command(b"STORE 1:* +FLAGS.SILENT (\\Seen)", may_expunge=False)
+        client.command(b"NOOP")
+        assert client.mailbox.uids() == list(range(1, 21))
+        client.command(b"STORE 11:* +FLAGS.SILENT (\\Deleted)", may_expunge=False)
+        client.command(b"EXPUNGE")
+        assert client.mailbox.uids() == list(range(1, 11))
+    account.server.restart()
+    with look(account) as client:
+        assert client.mailbox.uids() == list(range(1, 11))
+        assert all(b"\\Seen" in message.flags and message.modseq > highest for message in client.mailbox.messages)
 
 
 @pytest.mark.parametrize("first", ["lwt", "deferred"])
