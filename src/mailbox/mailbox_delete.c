@@ -188,9 +188,8 @@ static int refuse_message(const struct ph_uuid *id, const struct ph_message_row 
     return row == NULL ? PH_OK : ph_fail(err, PH_ECONFLICT, "a message has come into it");
 }
 
-/* For want of a transaction: the name has gone, in every datacenter by the first read here, and is given back to what came before that. Who
- * comes later gives it back himself (ph_transfer_keep_target). */
-static int look_behind(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
+/* From here on every datacenter lacks what this one lacks of the mailbox's row by its id. PH_ECONFLICT: one of them has mail in it. */
+static int find_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
 {
     struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
     struct ph_pop3_floor floor;
@@ -203,6 +202,37 @@ static int look_behind(struct ph_mailboxes *mailboxes, const struct ph_mailbox_r
         result = ph_store_imap_uid_get_each(mailboxes->db, &row->id, ids, count, refuse_message, NULL, err);
     }
     free(ids);
+    return result;
+}
+
+/* For want of a transaction, in two steps. First the row by its id goes: who puts mail there from then on misses it, and writes it and the name
+ * again (ph_transfer_keep_target). Should the name go all the same, and nobody live to give it back, the repair of mailboxes finds that row. */
+static int remove_by_id(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                        struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_mailbox_remove_by_id(&plan, &row->id);
+    int result = ph_db_apply(mailboxes->db, &plan, err);
+    result = result == PH_OK ? find_empty(mailboxes, row, err) : result;
+    struct ph_mailbox_row now = *row;
+    struct ph_error ignored = {0};
+    if (result != PH_OK && ph_store_mailbox_get(mailboxes->db, &now, &ignored) == PH_OK &&
+        ph_uuid_eq(&now.id, &row->id)) {
+        ph_plan_init(&plan, &arena);
+        ph_store_mailbox_set_by_id(&plan, &now);
+        (void)!ph_db_apply(mailboxes->db, &plan, &ignored); /* or the repair does */
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* Then the name has gone, and is given back to what came before that. */
+static int look_behind(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
+{
+    int result = find_empty(mailboxes, row, err);
     struct ph_mailbox_row now = *row;
     struct ph_error ignored = {0};
     if (result == PH_OK ||
@@ -218,6 +248,10 @@ static int look_behind(struct ph_mailboxes *mailboxes, const struct ph_mailbox_r
 static int remove_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                         struct ph_error *err)
 {
+    int result = mailboxes->has_nodes ? remove_by_id(mailboxes, row, err) : PH_OK;
+    if (result != PH_OK) {
+        return result;
+    }
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     struct ph_plan plan;
@@ -235,12 +269,12 @@ static int remove_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
     ph_store_annotation_remove_all(&plan, &row->id);
     ph_expunge_log_remove(mailboxes, &row->id, &plan);
     ph_store_acl_remove_mailbox(&plan, &row->id);
-    ph_store_mailbox_remove(&plan, row);
+    (mailboxes->has_nodes ? ph_store_mailbox_remove_name : ph_store_mailbox_remove)(&plan, row);
     mailboxes->uids->remove(mailboxes->uids, &plan, &row->id);
     ph_news_deleted(mailboxes, &plan, &row->id);
     ph_news_named(mailboxes, &plan, row->user, &(struct ph_feed_name){PH_FEED_DELETED, row->name, {0}});
     ph_path_cache_drop(mailboxes->paths, row);
-    int result = ph_uses_forget_mailbox(mailboxes, row, &plan, err);
+    result = ph_uses_forget_mailbox(mailboxes, row, &plan, err);
     if (result == PH_OK) {
         result = ph_db_apply(mailboxes->db, &plan, err);
     }

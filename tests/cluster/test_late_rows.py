@@ -144,11 +144,12 @@ def test_a_right_is_withdrawn_before_it_has_arrived(cluster, session, accounts):
 
 @pytest.mark.long
 def test_a_deletion_that_is_killed_is_repeated(cluster, session, accounts):
-    """Behind each of its statements in turn."""
+    """Behind each of its statements in turn. The row by its id goes well before the name: who brings mail in between writes it again."""
     here, _ = accounts
     victim = ClusterServer(cluster, "dc1", 5, KEYSPACE, request_timeout_ms=REQUEST_TIMEOUT_MS)
     left, mbox = victim.directory / "requests-left", here.server.directory / "mbox"
     listed = spread(session, *LISTS)
+    states = []
     with victim:
         victim.restart_with("requests.c", REQUESTS_LEFT=left)
         for statements in itertools.count():
@@ -159,12 +160,15 @@ def test_a_deletion_that_is_killed_is_repeated(cluster, session, accounts):
             victim.kill9()
             left.unlink()
             victim.start()
+            states.append(tuple(any("Tea" in row for row in spread(session, table)) for table in ("mailboxpathv3", "mailbox")))
             assert here.server.cli("mailbox", "delete", here.user, "Tea", check=False).returncode in (os.EX_OK, os.EX_NOUSER)
             assert b"Tea" not in here.server.cli("mailbox", "list", here.user).stdout
             assert spread(session, *LISTS) == listed
             if is_whole:
                 break
     assert statements > 10
+    assert [state for state, _ in itertools.groupby(states)] == [(True, True), (True, False), (False, False)]
+    assert states.count((True, False)) > 2
 
 
 def test_no_mailbox_is_deleted_while_the_link_is_down(cluster, accounts):
