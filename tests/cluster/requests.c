@@ -3,6 +3,7 @@
  * A preloaded library that meddles with what a process asks of Apache Cassandra (version 4 of the native protocol, not compressed).
  *
  *     REQUESTS_STAY_LOCAL   what is asked of every datacenter is asked of its own alone, and so is consensus
+ *     REQUESTS_SAY          "old|new", both of one length: statements are prepared with the second in place of the first
  *     REQUESTS_LEFT         names a file. From when that is there the process sends as many statements as it says, and is killed
  *                           in place of the next
  *
@@ -17,7 +18,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-enum { CQL_PORT = 9042, VERSION = 4, HEADER_BYTES = 9, EXECUTE = 0x0A, BATCH = 0x0D, HAS_SERIAL = 0x10 };
+enum { CQL_PORT = 9042, VERSION = 4, HEADER_BYTES = 9, PREPARE = 0x09, EXECUTE = 0x0A, BATCH = 0x0D, HAS_SERIAL = 0x10 };
 enum { LOCAL_QUORUM = 6, EACH_QUORUM = 7, SERIAL = 8, LOCAL_SERIAL = 9 };
 
 static bool is_of_cassandra(int fd)
@@ -70,6 +71,16 @@ static void keep_local(int opcode, uint8_t *at)
     }
 }
 
+static void say_otherwise(uint8_t *text, size_t len, const char *words)
+{
+    size_t size = strcspn(words, "|");
+    for (size_t at = 0; at + size <= len; at++) {
+        if (memcmp(text + at, words, size) == 0) {
+            memcpy(text + at, words + size + 1, size);
+        }
+    }
+}
+
 static bool is_one_too_many(void)
 {
     static atomic_int sent;
@@ -101,6 +112,9 @@ ssize_t send(int fd, const void *buf, size_t len, int flags)
         }
         if (is_statement && getenv("REQUESTS_STAY_LOCAL") != NULL) {
             keep_local(opcode, body);
+        }
+        if (end <= len && opcode == PREPARE && getenv("REQUESTS_SAY") != NULL) {
+            say_otherwise(body, end - at - HEADER_BYTES, getenv("REQUESTS_SAY"));
         }
         at = end;
     }

@@ -12,6 +12,7 @@ import itertools
 import json
 import os
 import random
+import re
 import signal
 import ssl
 import time
@@ -282,8 +283,8 @@ def test_what_wins_when_the_link_is_back(crowd, places, cluster):
     with crowd.connect(sides[0]) as client:
         client.command(b"CREATE one")
         client.command(b"CREATE other")
-        for token in CONFLICTS:
-            append(client, token)
+        for uid, token in enumerate(CONFLICTS, 1):
+            assert re.match(rb"\[APPENDUID \d+ %d\]" % uid, append(client, token))
     spread(cluster, "mailboxpathv3", "messageidtable", "imapuidtable")
     await_same(put_off, places, 0)
     content = content_of(cluster)
@@ -362,6 +363,57 @@ def test_who_asks_his_own_datacenter_alone_is_found_out(crowd, places, cluster):
         for place in sides:
             place.restart_with(None)
     assert f"UID 1 was token-1 and is token-2 at {sides[1].name}" in look_checker.check(crowd.looks, crowd.acknowledged, [], [])
+
+
+def test_who_leaves_no_mark_is_found_out(crowd, places):
+    """Here they live for a second: who had the mailbox open never hears of a deletion."""
+    here, neighbour = places[:2]
+    try:
+        here.restart_with("requests.c", REQUESTS_SAY="TTL 2592000 AND TIMESTAMP|TTL 0000001 AND TIMESTAMP")
+        for _ in range(6):
+            crowd.deliver(here)
+        assert len(persist(crowd.watch, neighbour).tokens) == 6
+        neighbour.process.send_signal(signal.SIGSTOP)
+        crowd.fetch(here)
+        time.sleep(2)
+    finally:
+        neighbour.process.send_signal(signal.SIGCONT)
+        here.restart_with(None)
+    last = [persist(crowd.watch, neighbour)]
+    assert f"token-1 was deleted, and {neighbour.name} shows it" in look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last)
+
+
+@pytest.mark.long
+def test_who_gives_numbers_behind_the_back_of_others_is_found_out(crowd, places):
+    """A batch applies though another came between."""
+    crowd.deliver(places[0])
+    await_all(crowd, places[0])
+    deadline = time.monotonic() + REST_SECONDS
+    found = []
+    try:
+        for place in places:
+            place.restart_with("requests.c", REQUESTS_SAY="AND uid = ? IF modSeq = ?|AND uid = ? IF modSeq >=?")
+        with contextlib.suppress(AssertionError), crowd:  # a session may see for itself that a rule is broken
+            while not found and time.monotonic() < deadline:
+                time.sleep(1)
+                found = look_checker.check(list(crowd.looks), set(), list(crowd.deeds), [])
+    finally:
+        for place in places:
+            place.restart_with(None)
+    assert found
+
+
+def test_who_idles_hears_of_the_other_datacenter(crowd, places):
+    with crowd.connect(places[0]) as client:
+        client.select(b"INBOX")
+        tag = client.send(b"IDLE")
+        assert client.read_response().octets.startswith(b"+")
+        crowd.deliver(places[-1])
+        while len(client.mailbox.messages) == 0:
+            client.take(client.read_response(), True)
+        client.socket.sendall(b"DONE\r\n")
+        client.finish(tag)
+        assert tokens_of(client) == {1: "token-1"}
 
 
 def dies_in(victim, client, command, statements):
