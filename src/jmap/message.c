@@ -144,7 +144,7 @@ int ph_jmap_message_fields(struct ph_jmap_message *message, struct ph_bytes name
 static int parse_tree(struct ph_jmap_message *message)
 {
     struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
-    int result = PH_OK;
+    int result = message->email == NULL ? PH_OK : open_content(message, false);
     ph_summary_init_large(&message->summary);
     message->has_summary = true;
     for (uint64_t offset = 0; result == PH_OK && offset < message->size;) {

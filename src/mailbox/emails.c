@@ -80,18 +80,15 @@ static int complete(struct ph_mailboxes *mailboxes, struct ph_email *email, stru
                     struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_error trouble = {0};
-    int result = ph_message_places_complete(mailboxes, &email->row, &trouble);
+    int result = ph_message_row_has_header(&email->row)
+                     ? PH_OK
+                     : ph_message_places_complete(mailboxes, &email->row, &trouble);
     if (result == PH_OK && email->row.envelope.ptr == NULL) {
-        struct ph_bytes envelope = {NULL, 0};
-        struct ph_bytes structure = {NULL, 0};
-        bool wants_structure = email->row.bodystructure.ptr == NULL;
-        result = ph_message_summary(mailboxes, &email->row, wants_structure, summary, &envelope, &structure,
-                                    &trouble);
+        struct ph_bytes envelope;
+        struct ph_bytes structure;
+        result = ph_message_summary(mailboxes, &email->row, false, summary, &envelope, &structure, &trouble);
         if (result == PH_OK) {
             email->row.envelope = ph_arena_bytes(arena, ph_summary_column(envelope));
-        }
-        if (result == PH_OK && wants_structure) {
-            email->row.bodystructure = ph_arena_bytes(arena, ph_summary_column(structure));
         }
     }
     if (result == PH_ENOTFOUND) {
@@ -106,7 +103,14 @@ static int complete_all(struct ph_mailboxes *mailboxes, struct ph_email *emails,
 {
     struct ph_summary summary;
     int result = PH_OK;
+    struct ph_message_row **rows = ph_arena_alloc(arena, (count + 1) * sizeof(void *));
+    size_t found = 0;
+    for (size_t i = 0; i < count; i++) {
+        rows[found] = &emails[i].row;
+        found += emails[i].mailbox_count > 0 ? 1 : 0;
+    }
     ph_summary_init(&summary);
+    ph_messages_complete(mailboxes, rows, found, &summary, arena);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (emails[i].mailbox_count > 0) {
             result = complete(mailboxes, &emails[i], &summary, arena, err);
@@ -337,7 +341,9 @@ int ph_emails_read_listed(struct ph_mailboxes *mailboxes, const struct ph_access
 int ph_email_open(struct ph_mailboxes *mailboxes, struct ph_email *email, enum ph_message_part part,
                   struct ph_message_reader *out_reader, struct ph_error *err)
 {
-    return ph_message_row_open(mailboxes, &email->row, part, out_reader, err);
+    *out_reader = (struct ph_message_reader){.size = 0};
+    int result = part == PH_MESSAGE_WHOLE ? ph_message_places_complete(mailboxes, &email->row, err) : PH_OK;
+    return result == PH_OK ? ph_message_row_open(mailboxes, &email->row, part, out_reader, err) : result;
 }
 
 void ph_email_tell_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,

@@ -19,7 +19,7 @@ struct ph_email {
     unsigned flags; /* of enum ph_flag: what it has in one of them, and \Seen where it is seen in all */
     struct ph_bytes keywords; /* likewise; separated by blanks */
     struct ph_message_row
-        row; /* of one of them: complete, with `envelope` and `bodystructure` where it has them */
+        row; /* of one of them, with what a header needs and `envelope`; an old one may lack the rest */
 };
 
 /* Those of COUNT messages that are in one of MAILBOXES, in the order of IDS, into OUT_EMAILS. PH_EDENIED, or

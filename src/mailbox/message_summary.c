@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/message_summary.h"
 
-enum { PIECE_BYTES = 65536 };
+#include "store/message.h"
+
+enum { PIECE_BYTES = 65536, ENVELOPES_AT_ONCE = 16 };
 
 /* Goes through what READER has opened; SUMMARY has it then. */
 static int read_into(struct ph_mailboxes *mailboxes, struct ph_message_reader *reader, bool wants_structure,
@@ -47,11 +49,12 @@ int ph_message_summary(struct ph_mailboxes *mailboxes, struct ph_message_row *ro
     return result;
 }
 
-void ph_message_envelopes(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, unsigned count,
-                          struct ph_summary *summary, struct ph_arena *arena)
+/* One whose header cannot be read leaves all behind it without. */
+static void read_envelopes(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, unsigned count,
+                           struct ph_summary *summary, struct ph_arena *arena)
 {
-    struct ph_message_reader readers[PH_ENVELOPES_AT_ONCE] = {0};
-    struct ph_blob_reader *headers[PH_ENVELOPES_AT_ONCE] = {NULL};
+    struct ph_message_reader readers[ENVELOPES_AT_ONCE] = {0};
+    struct ph_blob_reader *headers[ENVELOPES_AT_ONCE] = {NULL};
     struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
     struct ph_error ignored = {0};
     for (unsigned i = 0; i < count; i++) {
@@ -74,6 +77,35 @@ void ph_message_envelopes(struct ph_mailboxes *mailboxes, struct ph_message_row 
         ph_message_close(&readers[i]);
     }
     ph_buf_fini(&piece);
+}
+
+void ph_messages_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, size_t count,
+                          struct ph_summary *summary, struct ph_arena *arena)
+{
+    const struct ph_db_traits *traits = ph_db_traits(mailboxes->db);
+    struct ph_message_row **lacking = ph_arena_alloc(arena, (count + 1) * sizeof(void *));
+    unsigned found = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!ph_message_row_has_header(rows[i])) {
+            lacking[found++] = rows[i];
+        }
+    }
+    struct ph_error ignored = {0};
+    bool has_table = traits->is_local || traits->is_shared;
+    if (found > 0 &&
+        (!has_table || ph_store_message_complete_all(mailboxes->db, lacking, found, &ignored) != PH_OK)) {
+        return;
+    }
+    found = 0;
+    for (size_t i = 0; summary != NULL && i < count; i++) {
+        if (rows[i]->envelope.ptr == NULL && ph_message_row_has_header(rows[i])) {
+            lacking[found++] = rows[i];
+        }
+        if (found == ENVELOPES_AT_ONCE || (found > 0 && i + 1 == count)) {
+            read_envelopes(mailboxes, lacking, found, summary, arena);
+            found = 0;
+        }
+    }
 }
 
 static void fill(struct ph_message_row *row, const struct ph_message_row *from)

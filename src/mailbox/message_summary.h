@@ -14,16 +14,15 @@ static inline struct ph_bytes ph_summary_column(struct ph_bytes summary)
     return summary.ptr != NULL ? summary : PH_BYTES("");
 }
 
-/* Reads the header, and with WANTS_STRUCTURE the body too, of a message whose row is complete. The views are SUMMARY's, which
+/* Reads the header, and with WANTS_STRUCTURE the body too, of a message whose row says where that lies. The views are SUMMARY's, which
  * was made by ph_summary_init; ptr NULL where there is none. Blocking. PH_ENOTFOUND: the message was deleted. */
 int ph_message_summary(struct ph_mailboxes *mailboxes, struct ph_message_row *row, bool wants_structure,
                        struct ph_summary *summary, struct ph_bytes *out_envelope,
                        struct ph_bytes *out_structure, struct ph_error *err) PH_MUST_USE;
 
-/* The envelopes of several messages whose rows have what their headers need: read side by side, into the rows; ARENA's. One whose
- * header cannot be read leaves all behind it without; who asks for it alone hears why. Blocking. */
-enum { PH_ENVELOPES_AT_ONCE = 16 };
-void ph_message_envelopes(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, unsigned count,
+/* For rows of old versions, or of James, side by side: where their headers lie, from messageV3; and unless SUMMARY is NULL their envelopes, which are
+ * ARENA's. Some may be left without; who asks for such a one alone hears why. Blocking. */
+void ph_messages_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, size_t count,
                           struct ph_summary *summary, struct ph_arena *arena);
 
 /* Fills what ROW, of messageIdTable, lacks: from imapUidTable, then from messageV3. PH_ENOTFOUND: the message is gone. */

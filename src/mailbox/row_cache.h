@@ -35,6 +35,7 @@ struct ph_kept_row {
     unsigned field_count;
     struct ph_bytes structure;
     bool has_save_date;
+    bool has_body; /* body_blob is known */
 };
 
 struct ph_row_run {

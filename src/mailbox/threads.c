@@ -270,7 +270,10 @@ static void read_header(struct finding *finding, size_t at, struct ph_summary *s
     struct ph_bytes envelope = {NULL, 0};
     struct ph_bytes structure;
     struct ph_bytes fields = {NULL, 0};
-    int result = ph_message_row_get(finding->mailboxes, &finding->mailbox->id, id, &row, &ignored);
+    int result = ph_store_imap_uid_get(finding->mailboxes->db, id, &finding->mailbox->id, &row, &ignored);
+    if (result == PH_OK && !ph_message_row_has_header(&row)) {
+        result = ph_message_row_complete(finding->mailboxes, &row, &ignored);
+    }
     if (result == PH_OK) {
         result =
             ph_message_summary(finding->mailboxes, &row, false, summary, &envelope, &structure, &ignored);

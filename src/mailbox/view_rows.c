@@ -12,7 +12,6 @@
 #include "mailbox/message_summary.h"
 #include "mailbox/row_cache.h"
 #include "mailbox/view_session.h"
-#include "store/message.h"
 #include "store/message_listing.h"
 
 /* Where a page is a round trip it is larger, unless it has structures, which may be four times as long as envelopes. */
@@ -267,9 +266,11 @@ static bool keep_row(const struct ph_message_row *row, unsigned wants, struct ph
         .envelope = row->envelope,
         .structure = row->bodystructure,
         .has_save_date = row->has_save_date,
+        .has_body = row->has_body_content,
     };
-    return ph_message_row_is_complete(row) && is_plain(&row->header_content) &&
-           is_plain(&row->body_content) && ((wants & PH_VIEW_WANT_ENVELOPE) == 0 || row->envelope.len > 0) &&
+    return ph_message_row_has_header(row) && is_plain(&row->header_content) &&
+           (!row->has_body_content || is_plain(&row->body_content)) &&
+           ((wants & PH_VIEW_WANT_ENVELOPE) == 0 || row->envelope.len > 0) &&
            ((wants & PH_VIEW_WANT_STRUCTURE) == 0 || row->bodystructure.len > 0);
 }
 
@@ -306,7 +307,7 @@ static void fill_kept(const struct ph_kept_row *kept, unsigned wants, struct ph_
     message->header_blob = ph_blob_id_of(&kept->header_blob);
     message->body_blob = ph_blob_id_of(&kept->body_blob);
     message->header_bytes = kept->header_bytes;
-    row->has_body = true;
+    row->has_body = kept->has_body;
     row->save_date_ms = kept->save_date_ms;
     row->has_save_date = kept->has_save_date;
     row->envelope = kept->envelope;
@@ -328,38 +329,22 @@ static struct ph_summary *summary_of(struct ph_view_rows *rows)
     return &rows->summary;
 }
 
-/* Rows of old versions, or of James: what they lack of a listing is read for many at once, messageV3 first, then the headers.
- * What fails here is asked for again when its message's turn comes. */
+/* Who wants the structure reads all of a message, when its turn comes. */
 static void complete_page(struct ph_view_rows *rows)
 {
-    struct ph_mailboxes *mailboxes = rows->session->mailboxes;
-    const struct ph_db_traits *traits = ph_db_traits(mailboxes->db);
+    const bool wants_envelopes = rows->wants == PH_VIEW_WANT_ENVELOPE;
     struct ph_message_row *lacking[FAR_PAGE_ROWS];
     unsigned count = 0;
     for (unsigned i = 0; i < rows->page_count; i++) {
-        if (rows->page[i].is_there && !ph_message_row_has_header(&rows->page[i].row)) {
-            lacking[count++] = &rows->page[i].row;
-        }
-    }
-    struct ph_error ignored = {0};
-    bool has_table = traits->is_local || traits->is_shared;
-    if (count > 0 &&
-        (!has_table || ph_store_message_complete_all(mailboxes->db, lacking, count, &ignored) != PH_OK)) {
-        return;
-    }
-    if (rows->wants != PH_VIEW_WANT_ENVELOPE) {
-        return; /* who wants the structure reads all of the message */
-    }
-    count = 0;
-    for (unsigned i = 0; i < rows->page_count; i++) {
         struct ph_message_row *row = &rows->page[i].row;
-        if (rows->page[i].is_there && row->envelope.ptr == NULL && ph_message_row_has_header(row)) {
+        if (rows->page[i].is_there &&
+            (!ph_message_row_has_header(row) || (wants_envelopes && row->envelope.ptr == NULL))) {
             lacking[count++] = row;
         }
-        if (count == PH_ENVELOPES_AT_ONCE || (count > 0 && i + 1 == rows->page_count)) {
-            ph_message_envelopes(mailboxes, lacking, count, summary_of(rows), &rows->arena);
-            count = 0;
-        }
+    }
+    if (count > 0) {
+        ph_messages_complete(rows->session->mailboxes, lacking, count,
+                             wants_envelopes ? summary_of(rows) : NULL, &rows->arena);
     }
 }
 

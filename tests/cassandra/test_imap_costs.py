@@ -12,6 +12,7 @@ from test_budgets import Costs
 from support import old_rows
 from support.generator import Generator
 from support.imap import Client
+from support.jmap import Jmap
 from support.posthouse import Server
 
 MESSAGES = 300
@@ -21,7 +22,10 @@ USER = f"lister@{DOMAIN}"
 
 
 def start(settings):
-    server = Server(settings).start()
+    server = Server(settings)
+    server.config["listeners"].append({"protocol": "jmap", "address": "127.0.0.1:0", "tls": "none"})
+    server.write_config()
+    server.start()
     server.domain_add(DOMAIN)
     return server
 
@@ -67,6 +71,9 @@ def test_what_a_mailbox_costs(full):
             client.command(b"FETCH 1:* (BODYSTRUCTURE ENVELOPE)", may_expunge=False)
         assert names(cost) == {"MESSAGE_ID_ROWS_SUMMARY"}
         assert cost.count <= math.ceil(MESSAGES / PAGE), cost.names
+        with costs.of() as cost:
+            assert len(client.search(b'SEARCH SINCE 1-Jan-2000 LARGER 10 NOT FROM "nobody" NOT SUBJECT "nothing at all"')) == MESSAGES
+        assert names(cost) == {"MESSAGE_ID_ROWS_ENVELOPE"}
         with costs.of() as cost:
             client.command(b"STATUS INBOX (MESSAGES UNSEEN UIDNEXT HIGHESTMODSEQ SIZE)")
         assert cost.count <= 2, cost.names  # has it moved; and the list, where that is not known
@@ -114,3 +121,19 @@ def test_rows_of_any_age_list_the_same(mixed, kind):
     # The whole message needs the body, of which old rows do not say where it is.
     whole = b"(UID BODYSTRUCTURE BODY.PEEK[])"
     assert listing(f"{kind}@{DOMAIN}", whole)[0] == listing(USER, whole)[0]
+
+
+@pytest.mark.parametrize("kind", old_rows.KINDS)
+def test_rows_of_any_age_are_the_same_by_jmap(mixed, kind):
+    def listing(user, properties):
+        with Jmap(mixed.address("jmap", "none"), user, "secret") as jmap, Costs(mixed).of() as cost:
+            ids = jmap.call("Email/query", sort=[{"property": "receivedAt"}])["ids"]
+            found = jmap.call("Email/get", ids=ids, properties=properties)["list"]
+        return sorted(found, key=lambda email: email["id"]), cost
+
+    of_header = ["threadId", "keywords", "from", "to", "subject", "receivedAt", "size", "header:X-Mailer"]
+    answers, cost = listing(f"{kind}@{DOMAIN}", of_header)
+    assert len(answers) == 80 and answers == listing(USER, of_header)[0]
+    assert ("MESSAGE_GET" in cost.names) == (kind == "fallback"), cost.names
+    of_body = ["preview", "hasAttachment", "bodyStructure"]
+    assert listing(f"{kind}@{DOMAIN}", of_body)[0] == listing(USER, of_body)[0]
