@@ -145,8 +145,8 @@ static int fill(struct denormalizing *d, const struct ph_metadata_row *found, st
 {
     struct ph_message_row full;
     struct ph_error why = {0};
-    d->counts->incomplete++;
     if (d->options->is_dry_run) {
+        d->counts->incomplete++;
         return PH_OK;
     }
     int result = complete(d, found, &full, &why);
@@ -169,6 +169,8 @@ static int fill(struct denormalizing *d, const struct ph_metadata_row *found, st
     }
     if (result != PH_OK) {
         *err = why;
+    } else {
+        d->counts->incomplete++; /* not before: it is met again behind trouble */
     }
     return result;
 }

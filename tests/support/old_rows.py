@@ -7,6 +7,7 @@ have no traces of what they lack, as an UPDATE to null would leave.
     summary         with all that Posthouse writes
 """
 
+import collections
 import contextlib
 import sqlite3
 
@@ -18,7 +19,8 @@ TABLES = ("imapUidTable", "messageIdTable")
 
 
 def on_cassandra(session, keyspace, source, target, kind):
-    """SOURCE and TARGET are users; TARGET's INBOX is there, and empty. SESSION is the Python driver's."""
+    """SOURCE and TARGET are users; TARGET's INBOX is there, and empty. SESSION is the Python driver's. KIND may be a function that says the
+    columns of a table and a UID."""
     from cassandra.concurrent import execute_concurrent_with_args
 
     def inbox(user):
@@ -30,13 +32,16 @@ def on_cassandra(session, keyspace, source, target, kind):
         text = session.prepare(f"INSERT INTO {keyspace}.{table} ({', '.join(columns)}) VALUES ({marks})")
         execute_concurrent_with_args(session, text, rows, concurrency=32)
 
-    columns = ALWAYS + KINDS[kind]
     found = session.execute(f"SELECT * FROM {keyspace}.messageIdTable WHERE mailboxId = %s", (inbox(source),))
     rows = [row._asdict() for row in found]
     mailbox = inbox(target)
-    values = [[mailbox if name == "mailboxId" else row[name.lower()] for name in columns] for row in rows]
     for table in TABLES:
-        insert(table, columns, values)
+        alike = collections.defaultdict(list)
+        for row in rows:
+            columns = ALWAYS + (kind(table, row["uid"]) if callable(kind) else KINDS[kind])
+            alike[columns].append([mailbox if name == "mailboxId" else row[name.lower()] for name in columns])
+        for columns, values in alike.items():
+            insert(table, columns, values)
     insert("pop3metadata", ("mailboxId", "messageId", "size"), [(mailbox, row["messageid"], row["fullcontentoctets"]) for row in rows])
     for table, column in (("messageCounter", "nextUid"), ("modseq", "nextModseq")):
         highest = max(row["uid" if column == "nextUid" else "modseq"] for row in rows)
