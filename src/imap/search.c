@@ -319,6 +319,12 @@ static enum ph_step run(struct ph_conn *conn, struct ph_imap_session *session,
     if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_UIDONLY) && has_numbers(search->key)) {
         return ph_imap_bad(conn, session, PH_IMAP_UIDREQUIRED);
     }
+    /* RFC 6855 section 3. UTF-8 itself contradicts nothing, and mail programs do say it. */
+    if (ordering == PH_IMAP_ORDER_NONE && ph_imap_is_enabled(session, PH_IMAP_ENABLED_UTF8) &&
+        search->charset.len > 0 && !ph_bytes_ieq(search->charset, PH_BYTES("UTF-8")) &&
+        !ph_bytes_ieq(search->charset, PH_BYTES("US-ASCII"))) {
+        return ph_imap_bad(conn, session, "No other charset after ENABLE UTF8=ACCEPT");
+    }
     uint32_t count = ph_view_count(session->view);
     const struct ph_imap_search_mailbox mailbox = {
         .count = count,

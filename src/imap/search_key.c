@@ -20,9 +20,6 @@ enum {
 
 static const char *fold_text(struct ph_bytes *text, struct ph_bytes charset, struct ph_arena *arena)
 {
-    if (charset.len > 0 && !ph_charset_is_known(charset)) {
-        return "[BADCHARSET (US-ASCII UTF-8)] The charset is not known";
-    }
     struct ph_buf utf8 = PH_BUF(FIELD_MAX);
     struct ph_buf folded = PH_BUF(FIELD_MAX);
     struct ph_charset converter;
@@ -49,9 +46,9 @@ static void settle(struct ph_imap_search_key *key, const struct ph_imap_search_m
     ph_imap_set_settle(&key->set, key->kind == PH_IMAP_KEY_UID ? mailbox->largest_uid : mailbox->count);
 }
 
-const char *ph_imap_search_prepare(struct ph_imap_search_key *key, struct ph_bytes charset,
-                                   const struct ph_imap_search_mailbox *mailbox, struct ph_arena *arena,
-                                   struct ph_imap_search_needs *needs)
+static const char *prepare(struct ph_imap_search_key *key, struct ph_bytes charset,
+                           const struct ph_imap_search_mailbox *mailbox, struct ph_arena *arena,
+                           struct ph_imap_search_needs *needs)
 {
     const char *complaint = NULL;
     switch (key->kind) {
@@ -87,9 +84,19 @@ const char *ph_imap_search_prepare(struct ph_imap_search_key *key, struct ph_byt
     }
     for (struct ph_imap_search_key *child = key->children; complaint == NULL && child != NULL;
          child = child->next) {
-        complaint = ph_imap_search_prepare(child, charset, mailbox, arena, needs);
+        complaint = prepare(child, charset, mailbox, arena, needs);
     }
     return complaint;
+}
+
+const char *ph_imap_search_prepare(struct ph_imap_search_key *key, struct ph_bytes charset,
+                                   const struct ph_imap_search_mailbox *mailbox, struct ph_arena *arena,
+                                   struct ph_imap_search_needs *needs)
+{
+    if (charset.len > 0 && !ph_charset_is_known(charset)) {
+        return "[BADCHARSET (US-ASCII UTF-8)] The charset is not known";
+    }
+    return prepare(key, charset, mailbox, arena, needs);
 }
 
 /* ---- Fields ---- */
@@ -299,7 +306,7 @@ static bool is_email_id(const struct ph_imap_search_key *key, const struct ph_vi
 {
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&message->id, text);
-    return ph_bytes_ieq(key->text, ph_bytes_str(text));
+    return ph_bytes_eq(key->text, ph_bytes_str(text));
 }
 
 enum ph_imap_truth ph_imap_search_judge(const struct ph_imap_search_key *key,

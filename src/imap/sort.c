@@ -44,6 +44,12 @@ static struct ph_bytes keep_folded(struct ph_imap_order *order, struct ph_bytes 
 {
     struct ph_buf folded = PH_BUF(TEXT_MAX);
     ph_fold(text, &folded);
+    /* i;unicode-casemap (RFC 5051) compares capitals: "[" and "_" come behind the letters. */
+    for (size_t i = 0; i < folded.len; i++) {
+        if (folded.ptr[i] >= 'a' && folded.ptr[i] <= 'z') {
+            folded.ptr[i] -= 'a' - 'A';
+        }
+    }
     struct ph_bytes kept = ph_arena_bytes(&order->arena, ph_buf_view(&folded));
     ph_buf_fini(&folded);
     return kept;

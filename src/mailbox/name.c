@@ -7,7 +7,9 @@ static bool has_control(struct ph_bytes name)
 {
     for (size_t i = 0; i < name.len; i++) {
         bool is_c1 = name.ptr[i] == 0xC2 && i + 1 < name.len && name.ptr[i + 1] < 0xA0; /* U+0080 to U+009F */
-        if (name.ptr[i] < 0x20 || name.ptr[i] == 0x7F || is_c1) {
+        bool is_separator = name.ptr[i] == 0xE2 && i + 2 < name.len && name.ptr[i + 1] == 0x80 &&
+                            (name.ptr[i + 2] & 0xFE) == 0xA8; /* U+2028, U+2029: RFC 6855 section 3 */
+        if (name.ptr[i] < 0x20 || name.ptr[i] == 0x7F || is_c1 || is_separator) {
             return true;
         }
     }

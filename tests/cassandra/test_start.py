@@ -20,9 +20,9 @@ from support.posthouse import Server
 MESSAGE = b"Subject: over TLS\r\n\r\nA body.\r\n"
 
 
-def refusal(settings):
+def refusal(settings, listeners=None):
     """What a server says that does not start."""
-    server = Server(settings)
+    server = Server(settings, listeners)
     try:
         result = subprocess.run([server.binary, "--config", server.config_path, "serve"], stdin=subprocess.DEVNULL,
                                 capture_output=True, text=True, timeout=60)  # fmt: skip
@@ -42,6 +42,11 @@ def test_another_profile_than_the_keyspace_remembers(make_keyspace):
     settings["cassandra"]["profile"] = "lwt-free"
     text = refusal(settings)
     assert "lwt-free" in text and re.search(r"\blwt\b(?!-)", text)
+
+
+def test_imap_is_refused_where_uids_are_random(make_keyspace):
+    text = refusal(make_keyspace(profile="lwt-free"), [{"protocol": "imap", "address": "127.0.0.1:0", "tls": "none"}])
+    assert "IMAP needs UIDs that ascend" in text and "lwt-free" in text
 
 
 def test_a_column_that_is_missing_is_named_with_the_statement_that_adds_it(make_keyspace, session):

@@ -39,10 +39,12 @@ class Box:
 
 
 class Session:
-    def __init__(self, stress, number):
+    def __init__(self, stress, number, guest=None):
         self.stress = stress
         self.number = number
-        self.client = Client(*stress.logins[number % len(stress.logins)])
+        address, owner, password = stress.logins[number % len(stress.logins)]
+        self.client = Client(address, *(guest or (owner, password)))
+        self.prefix = b"Other Users.%s." % owner.replace(".", "_").encode() if guest else b""
         self.box = None  # its name
         self.is_qresync = number % 3 == 2
         if self.is_qresync:
@@ -58,8 +60,12 @@ class Session:
     def model(self):
         return self.stress.boxes[self.box]
 
+    def path(self, name):
+        """What this session calls the owner's mailbox NAME."""
+        return b'"%s%s"' % (self.prefix, name) if self.prefix else name
+
     def select(self, name):
-        self.client.select(name)
+        self.client.select(self.path(name))
         self.box = name
         self.fetch_all()
 
@@ -154,7 +160,7 @@ class Session:
             uid = int(re.match(rb"\[APPENDUID \d+ (\d+)\]", text).group(1))
             self.stress.is_new(name, uid)
             self.stress.boxes[name].add(uid, token)
-        return b"APPEND %s {%d+}\r\n%s" % (name, len(message), message), learn, True
+        return b"APPEND %s {%d+}\r\n%s" % (self.path(name), len(message), message), learn, True
 
     def learn_pairs(self, source, target, code):
         match = re.search(rb"\[COPYUID \d+ (\S+) (\S+)\]", code)
@@ -175,7 +181,7 @@ class Session:
         if not uids:
             return self.noop()
         source, target = self.box, self.stress.random.choice([name for name in self.stress.boxes if name != self.box])
-        return b"UID COPY %s %s" % (words, target), lambda text: self.learn_pairs(source, target, text), True
+        return b"UID COPY %s %s" % (words, self.path(target)), lambda text: self.learn_pairs(source, target, text), True
 
     def move(self):
         words, uids = self.some()
@@ -188,7 +194,7 @@ class Session:
         def learn(_):
             for line in self.client.lines:
                 self.learn_pairs(source, target, line.octets)
-        return b"UID MOVE %s %s" % (words, target), learn, True
+        return b"UID MOVE %s %s" % (words, self.path(target)), learn, True
 
     def expunge(self):
         return b"EXPUNGE", None, True
@@ -209,10 +215,12 @@ class Session:
 
 
 class Stress:
-    def __init__(self, addresses, user, password, seed, sessions=5, boxes=(b"INBOX", b"one", b"two"), has_transactions=True):
+    def __init__(self, addresses, user, password, seed, sessions=5, boxes=(b"INBOX", b"one", b"two"), has_transactions=True,
+                 guest=None):
         """ADDRESSES: of one server, or of several that have the same store; sessions are spread over them. Without
         HAS_TRANSACTIONS two who copy a message to one mailbox at the same instant may both be told a UID, of which one stays;
-        and who moves it to where it is already gives it a new one."""
+        and who moves it to where it is already gives it a new one. GUEST: (user, password) of somebody with whom the mailboxes
+        are shared; the later half of the sessions are his. Flags are the same for both, \\Seen too, so one model judges all."""
         self.has_transactions = has_transactions
         self.logins = [(address, user, password) for address in addresses]
         self.seed = seed
@@ -225,7 +233,9 @@ class Stress:
             for name in boxes:
                 if name != b"INBOX":
                     client.command(b"CREATE " + name)
-        self.sessions = [Session(self, number) for number in range(sessions)]
+                if guest:
+                    client.command(b"SETACL %s %s lrswite" % (name, guest[0].encode()))
+        self.sessions = [Session(self, number, guest if number >= sessions // 2 else None) for number in range(sessions)]
         for session in self.sessions:
             session.select(self.random.choice(list(self.boxes)))
 

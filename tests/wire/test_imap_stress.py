@@ -22,3 +22,13 @@ def test_sessions_agree_with_a_model(servers, number):
     server.user_add(user, "secret")
     stress = Stress([server.listener_address("imap-plain")], user, "secret", SEED)
     stress.run(SECONDS, ROUNDS)
+
+
+def test_sessions_of_an_owner_and_a_guest_agree_with_a_model(servers, number):
+    server = servers("standard")
+    owner, guest = f"stress{number}@example.org", f"guest{number}@example.org"
+    server.user_add(owner, "secret")
+    server.user_add(guest, "other")
+    # Six: each of the two has a plain session, one with CONDSTORE and one with QRESYNC.
+    stress = Stress([server.listener_address("imap-plain")], owner, "secret", SEED, sessions=6, guest=(guest, "other"))
+    stress.run(SECONDS, ROUNDS)
