@@ -11,6 +11,7 @@ struct export
     struct ph_exporter *exporter;
     json_t *mailboxes; /* those to export, as the store names them */
     bool is_in_message;
+    bool has_uids;     /* else its messages are counted from 1 */
     uint64_t messages; /* of the mailbox */
     uint64_t octets;
 };
@@ -79,7 +80,10 @@ static int take_message(void *ctx, json_t *item, struct ph_error *err)
 {
     struct export *export = ctx;
     const char *error = json_string_value(json_object_get(item, "error"));
-    int result = end_message(export, error == NULL, err);
+    if (json_is_true(json_object_get(item, "is_taken_back"))) {
+        return end_message(export, false, err);
+    }
+    int result = end_message(export, true, err);
     if (result != PH_OK) {
         return result;
     }
@@ -94,6 +98,7 @@ static int take_message(void *ctx, json_t *item, struct ph_error *err)
     if (result != PH_OK) {
         return result;
     }
+    message.uid = export->has_uids ? message.uid : export->messages + 1;
     result = ph_export_message(export->exporter, &message, err);
     export->is_in_message = result == PH_OK;
     return result;
@@ -160,8 +165,13 @@ static int export_mailbox(struct export *export, const json_t *mailbox, struct p
     struct ph_error trouble = {0};
     export->messages = 0;
     export->octets = 0;
-    int result = ph_export_mailbox(export->exporter, name, (uint32_t)number_of(mailbox, "uid_validity"),
-                                   (uint64_t)number_of(mailbox, "uid_next"), &trouble);
+    export->has_uids = json_is_true(json_object_get(mailbox, "has_uids"));
+    /* Clients may know the mailbox from under another profile: other UIDs want another UIDVALIDITY. */
+    const uint32_t known = (uint32_t)number_of(mailbox, "uid_validity");
+    const uint32_t uid_validity = export->has_uids ? known : known % UINT32_MAX + 1;
+    const int64_t uid_next =
+        export->has_uids ? number_of(mailbox, "uid_next") : number_of(mailbox, "messages") + 1;
+    int result = ph_export_mailbox(export->exporter, name, uid_validity, (uint64_t)uid_next, &trouble);
     if (result == PH_EINVALID) {
         say_problem(export, text, trouble.text);
         return PH_OK;

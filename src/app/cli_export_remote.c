@@ -137,7 +137,10 @@ static int take_message(void *ctx, json_t *item, struct ph_error *err)
 {
     struct export *export = ctx;
     const char *error = json_string_value(json_object_get(item, "error"));
-    int result = end_message(export, error == NULL, err);
+    if (json_is_true(json_object_get(item, "is_taken_back"))) {
+        return end_message(export, false, err);
+    }
+    int result = end_message(export, true, err);
     struct ph_export_message message;
     if (result != PH_OK || error != NULL) {
         if (error != NULL) {

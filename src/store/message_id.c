@@ -143,8 +143,8 @@ static int take_uidl(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
     return result < 0 ? result : PH_OK;
 }
 
-static int read_uidls(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_arena *arena,
-                      struct ph_message_page *page, struct ph_error *err)
+int ph_store_message_id_uidls(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_arena *arena,
+                              struct ph_message_page *page, struct ph_error *err)
 {
     struct ph_value params[PH_MESSAGE_PAGE_ROWS][2];
     struct ph_db_read reads[PH_MESSAGE_PAGE_ROWS];
@@ -177,5 +177,6 @@ int ph_store_message_id_page(struct ph_db *db, const struct ph_uuid *mailbox_id,
     }
     ph_rows_end(&rows);
     bool has_uidls = ph_db_traits(db)->is_local;
-    return result != PH_OK || has_uidls ? result : read_uidls(db, mailbox_id, arena, out_page, err);
+    return result != PH_OK || has_uidls ? result
+                                        : ph_store_message_id_uidls(db, mailbox_id, arena, out_page, err);
 }

@@ -47,6 +47,10 @@ struct ph_message_page {
     size_t count;                                        /* fewer than PH_MESSAGE_PAGE_ROWS: the last page */
 };
 
+/* For a page that was not read so: the UIDLs that its messages have of their own. Of Cassandra. */
+int ph_store_message_id_uidls(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_arena *arena,
+                              struct ph_message_page *page, struct ph_error *err) PH_MUST_USE;
+
 /* The page behind UID AFTER, by UID. */
 int ph_store_message_id_page(struct ph_db *db, const struct ph_uuid *mailbox_id, uint64_t after,
                              struct ph_arena *arena, struct ph_message_page *out_page,
