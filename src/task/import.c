@@ -41,6 +41,7 @@ struct import {
     uint64_t keys_before; /* the folder that stands */
     struct sweep *sweeps;
     size_t sweep_count;
+    bool has_left_out;
     struct ph_arena names;
 };
 
@@ -241,8 +242,8 @@ static void note_sweep(struct import *import, const struct ph_source_folder *fol
     if (seen != folder->messages) {
         char where[512];
         snprintf(where, sizeof where, "folder %.*s", (int)folder->name.len, (const char *)folder->name.ptr);
-        import->listener->problem(import->listener->ctx, where,
-                                  "not all of it could be read, so nothing is deleted here");
+        import->listener->problem(import->listener->ctx, where, "not all of it could be read");
+        import->has_left_out = true;
         return;
     }
     if ((import->sweep_count & (import->sweep_count - 1)) == 0) {
@@ -384,6 +385,13 @@ int ph_import_run(struct ph_source *source, const struct ph_import_options *opti
     int result = PH_OK;
     while (result == PH_OK && (more = ph_source_next_folder(source, &folder, err)) == 1) {
         result = run_folder(&import, &folder, err);
+    }
+    if (options->takes_deletions &&
+        (import.has_left_out || out_counts->failed > 0 || ph_source_has_left_out(source))) {
+        listener->problem(
+            listener->ctx, "--delete",
+            "nothing is deleted here: what is missing may have been moved there from another folder");
+        import.sweep_count = 0;
     }
     for (size_t i = 0; result == PH_OK && more == 0 && i < import.sweep_count; i++) {
         result = run_sweep(&import, &import.sweeps[i], err);

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/maildir_scan.h"
 
+#include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/mem.h"
@@ -256,13 +259,31 @@ static bool is_at_rest(int directory)
     return ph_files_at_rest(directory, "new") && ph_files_at_rest(directory, "cur");
 }
 
-/* A file that was moved from new to cur while we read is in both lists, and one listed again in each listing. */
-static void drop_twins(struct ph_maildir_scan *scan)
+/* -1: it is not there any more. */
+static int64_t size_of(int directory, const struct ph_maildir_file *file)
+{
+    char path[NAME_MAX + 8];
+    struct stat info;
+    snprintf(path, sizeof path, "%s/%s", file->is_new ? "new" : "cur", file->name);
+    return fstatat(directory, path, &info, AT_SYMLINK_NOFOLLOW) == 0 ? info.st_size : -1;
+}
+
+/* A file that was moved from new to cur while we read is in both lists, and one listed again in each listing; a copy of a Maildir may have both. */
+static void drop_twins(struct ph_maildir_scan *scan, int directory)
 {
     size_t kept = 0;
+    size_t told = 0; /* of the last that was kept, when this is `kept` */
     for (size_t i = 0; i < scan->count; i++) {
-        if (kept == 0 || compare_base(scan->files[kept - 1].parts.base, scan->files[i].parts.base) != 0) {
-            scan->files[kept++] = scan->files[i];
+        const struct ph_maildir_file *file = &scan->files[i];
+        const struct ph_maildir_file *last = &scan->files[kept == 0 ? 0 : kept - 1];
+        if (kept == 0 || compare_base(last->parts.base, file->parts.base) != 0) {
+            scan->files[kept++] = *file;
+        } else if (told != kept && (last->is_new != file->is_new || strcmp(last->name, file->name) != 0)) {
+            const int64_t sizes[] = {size_of(directory, last), size_of(directory, file)};
+            if (sizes[0] >= 0 && sizes[1] >= 0 && sizes[0] != sizes[1]) {
+                complain(scan, file->name, "left out: another message has its name. Give it one of its own");
+                told = kept;
+            }
         }
     }
     scan->count = kept;
@@ -286,7 +307,7 @@ int ph_maildir_scan(struct ph_maildir_scan *scan, int directory, struct ph_error
     }
     if (scan->count > 0) {
         qsort(scan->files, scan->count, sizeof *scan->files, by_base);
-        drop_twins(scan);
+        drop_twins(scan, directory);
     }
     if (result == PH_OK) {
         scan->is_dovecot = join_uidlist(scan, directory, "dovecot-uidlist");

@@ -27,6 +27,7 @@ static void begin_message(struct ph_mbox *mbox, int64_t date_ms)
     *message =
         (struct ph_mbox_message){.date_ms = date_ms, .keywords = message->keywords, .uidl = message->uidl};
     mbox->state = PH_MBOX_IN_HEADER;
+    mbox->begun++;
 }
 
 /* ---- Lines ---- */
@@ -104,7 +105,7 @@ static void take_base(struct ph_mbox_message *message, struct ph_bytes value)
 }
 
 /* True: the field is the file's. */
-static bool take_field(struct ph_mbox_message *message, struct ph_bytes line)
+static bool take_field(struct ph_mbox_message *message, bool is_first, struct ph_bytes line)
 {
     line = ph_bytes_first(line, PH_MBOX_LOOK_BYTES);
     size_t colon = ph_bytes_find(line, ':');
@@ -124,7 +125,7 @@ static bool take_field(struct ph_mbox_message *message, struct ph_bytes line)
         take_base(message, value);
     } else if (ph_bytes_ieq(name, PH_BYTES("X-IMAP"))) {
         take_base(message, value);
-        message->is_internal = true;
+        message->is_internal = is_first && message->uid_next != 0; /* any sender can write that name */
     } else if (ph_bytes_ieq(name, PH_BYTES("X-UIDL"))) {
         if (ph_uidl_is_valid(value)) {
             ph_buf_clear(&message->uidl);
@@ -179,7 +180,8 @@ static enum ph_mbox_event take_line(struct ph_mbox *mbox, struct ph_bytes line, 
     bool is_header = mbox->state == PH_MBOX_IN_HEADER || mbox->state == PH_MBOX_IN_FIELD;
     if (is_header) {
         bool is_continued = line.ptr[0] == ' ' || line.ptr[0] == '\t';
-        if (is_continued ? mbox->state == PH_MBOX_IN_FIELD : take_field(&mbox->message, line)) {
+        if (is_continued ? mbox->state == PH_MBOX_IN_FIELD
+                         : take_field(&mbox->message, mbox->begun == 1, line)) {
             mbox->state = PH_MBOX_IN_FIELD;
             return PH_MBOX_MORE;
         }
@@ -288,7 +290,7 @@ static void put_octet(struct ph_mbox_quote *quote, uint8_t c, struct ph_buf *out
     quote->is_in_line = c != '\n';
 }
 
-void ph_mbox_quote(struct ph_mbox_quote *quote, struct ph_bytes text, struct ph_buf *out)
+static void put_quoted(struct ph_mbox_quote *quote, struct ph_bytes text, struct ph_buf *out)
 {
     for (size_t i = 0; i < text.len; i++) {
         uint8_t c = text.ptr[i];
@@ -309,8 +311,52 @@ void ph_mbox_quote(struct ph_mbox_quote *quote, struct ph_bytes text, struct ph_
     }
 }
 
+static bool is_of_file(struct ph_bytes name)
+{
+    static const char *const names[] = {"Status",     "X-Status", "X-Keywords", "X-UID",
+                                        "X-IMAPbase", "X-IMAP",   "X-UIDL"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (ph_bytes_ieq(name, ph_bytes_str(names[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void put_of_header(struct ph_mbox_quote *quote, uint8_t c, struct ph_buf *out)
+{
+    if (quote->at == PH_MBOX_AT_NAME) {
+        const struct ph_bytes name = ph_bytes_of(quote->name, quote->name_len);
+        const bool is_behind_cr = ph_bytes_eq(name, PH_BYTES("\r"));
+        const bool may_be_blank = name.len == 0 && c == '\r';
+        if (may_be_blank || (c > ' ' && c != ':' && name.len < sizeof quote->name)) {
+            quote->name[quote->name_len++] = c;
+            return;
+        }
+        const bool is_continued = name.len == 0 && (c == ' ' || c == '\t');
+        quote->is_left_out = is_continued ? quote->is_left_out : is_of_file(ph_bytes_trim(name));
+        quote->at = c == '\n' && (name.len == 0 || is_behind_cr) ? PH_MBOX_AT_BODY : PH_MBOX_AT_VALUE;
+        put_quoted(quote, ph_bytes_first(name, quote->is_left_out ? 0 : name.len), out);
+        quote->name_len = 0;
+    }
+    put_quoted(quote, ph_bytes_of(&c, quote->is_left_out ? 0 : 1), out);
+    if (c == '\n' && quote->at == PH_MBOX_AT_VALUE) {
+        quote->at = PH_MBOX_AT_NAME;
+    }
+}
+
+void ph_mbox_quote(struct ph_mbox_quote *quote, struct ph_bytes text, struct ph_buf *out)
+{
+    size_t at = 0;
+    while (at < text.len && quote->at != PH_MBOX_AT_BODY) {
+        put_of_header(quote, text.ptr[at++], out);
+    }
+    put_quoted(quote, ph_bytes_from(text, at), out);
+}
+
 void ph_mbox_quote_end(struct ph_mbox_quote *quote, struct ph_buf *out)
 {
+    put_quoted(quote, ph_bytes_of(quote->name, quote->name_len), out);
     if (quote->matched > 0) {
         put_held(quote, out);
     }

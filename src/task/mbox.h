@@ -8,7 +8,7 @@
  *
  * Some programs keep what they know of a message in its header: Status, X-Status, X-Keywords, X-UID, X-IMAPbase, X-IMAP,
  * X-UIDL. These fields belong to the file and not to the message: they are read into struct ph_mbox_message and left out.
- * A message with X-IMAP is none; it holds the program's own data.
+ * The first message of a file is none if it has X-IMAP with its numbers; it holds the program's own data.
  *
  * A pure parser over whatever comes: it holds one line at most, of LOOK_BYTES; longer lines pass through.
  */
@@ -45,6 +45,7 @@ struct ph_mbox {
     struct ph_bytes blank;          /* an empty line that may be the end of the message */
     bool is_in_line;                /* the last piece had no line end */
     bool is_behind_blank;
+    uint64_t begun; /* messages */
 };
 
 enum { PH_MBOX_LOOK_BYTES = 2048 };
@@ -75,8 +76,13 @@ struct ph_mbox_head {
 void ph_mbox_put_from(struct ph_buf *out, int64_t date_ms);
 void ph_mbox_put_fields(struct ph_buf *out, const struct ph_mbox_head *head);
 
-/* Makes lines of a message lines of an mbox: CRLF becomes LF, "From ", ">From " get one ">" in front. Zeroed is ready. */
+/* Makes lines of a message lines of an mbox: CRLF becomes LF, "From ", ">From " get one ">" in front, and fields of its header that a reader would take for
+ * the file's are left out. Zeroed is ready. */
 struct ph_mbox_quote {
+    enum { PH_MBOX_AT_NAME, PH_MBOX_AT_VALUE, PH_MBOX_AT_BODY } at;
+    uint8_t name[16]; /* held back, until it is known whose the field is */
+    unsigned name_len;
+    bool is_left_out; /* the field */
     unsigned matched; /* octets of the line that may still become a From line */
     bool is_in_line;
     bool is_behind_cr;

@@ -23,6 +23,11 @@ void ph_source_problem(const struct ph_source *source, const char *where, const 
     source->options.problem(source->options.ctx, where, err->text);
 }
 
+bool ph_source_has_left_out(const struct ph_source *source)
+{
+    return source->has_left_out;
+}
+
 static bool has_directory(int fd, const char *name)
 {
     struct stat info;

@@ -137,7 +137,7 @@ static void count_files(int directory, uint64_t *count)
     }
 }
 
-/* What has no cur is no folder, but whatever else lies there. PH_ENOTFOUND then. */
+/* What has neither cur nor new is no folder, but whatever else lies there. PH_ENOTFOUND then. */
 static int open_folder(struct maildir *maildir, const char *name, int *out_fd, struct ph_error *err)
 {
     int result = PH_OK;
@@ -147,7 +147,8 @@ static int open_folder(struct maildir *maildir, const char *name, int *out_fd, s
     } else {
         struct stat info;
         result = open_path(maildir->fd, name, out_fd, err);
-        if (result == PH_OK && fstatat(*out_fd, "cur", &info, AT_SYMLINK_NOFOLLOW) != 0) {
+        if (result == PH_OK && fstatat(*out_fd, "cur", &info, AT_SYMLINK_NOFOLLOW) != 0 &&
+            fstatat(*out_fd, "new", &info, AT_SYMLINK_NOFOLLOW) != 0) {
             close(*out_fd);
             result = ph_fail(err, PH_ENOTFOUND, "no folder");
         }

@@ -60,6 +60,7 @@ struct account {
 
 static void say(struct account *account, const char *where, const char *text)
 {
+    account->source.has_left_out = true;
     account->source.options.problem(account->source.options.ctx, where, text);
 }
 

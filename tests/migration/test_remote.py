@@ -141,6 +141,19 @@ def test_what_was_moved_or_deleted_there_meanwhile(far, store):
     assert run_import(store, far, "--delete")["total"]["removed"] == 0, "an empty mailbox there is rather a lost one"
 
 
+def test_what_was_moved_to_where_it_cannot_be_had_is_not_deleted(far, store):
+    store.add()
+    far.dovecot.deliver(USER, *Generator(25).messages(3))
+    run_import(store, far)
+    with far.dovecot.imap(USER) as client:
+        assert client.create("a&ICg-b")[0] == "OK"  # U+2028 is in no name here
+        client.select("INBOX")
+        client.copy("2", "a&ICg-b")
+        client.store("2", "+FLAGS", "(\\Deleted)")
+        client.expunge()
+    assert run_import(store, far, "--delete", code=65)["total"]["removed"] == 0
+
+
 @pytest.mark.parametrize("scheme", ["imap", "imaps"])
 def test_certificates_are_checked(far, store, tmp_path, scheme):
     far.dovecot.deliver(USER, *Generator(24).messages(2))
