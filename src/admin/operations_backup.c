@@ -57,5 +57,11 @@ int ph_op_backup(struct ph_operation *op)
                                      "files", (json_int_t)counts.files, "octets", (json_int_t)counts.octets,
                                      "new_files", (json_int_t)counts.new_files, "new_octets",
                                      (json_int_t)counts.new_octets, "missing", (json_int_t)counts.missing));
+    if (result == PH_OK && counts.missing > 0) {
+        return ph_fail(
+            op->err, PH_ECORRUPT,
+            "%s was made without %llu segments that the store has lost: keep the backups before it",
+            counts.generation, (unsigned long long)counts.missing);
+    }
     return result;
 }

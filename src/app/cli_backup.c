@@ -63,7 +63,7 @@ static int verify(const struct ph_cli_call *call)
         code = ph_cli_report(call, &err);
     } else {
         print_counts(call, &counts, report.wrong);
-        code = json_array_size(report.wrong) > 0 ? EX_DATAERR : EX_OK;
+        code = json_array_size(report.wrong) > 0 || counts.missing > 0 ? EX_DATAERR : EX_OK;
     }
     json_decref(report.wrong);
     return code;

@@ -158,7 +158,13 @@ static int prepare(struct restoration *r)
         return result;
     }
     if (access(mark.text, F_OK) == 0) {
-        result = ph_backup_remove_tree(segments.text, r->err);
+        struct ph_backup_path
+            database; /* who was killed in the last moment has put it there; no server opens it beside the mark */
+        result = ph_backup_join(&database, r->err, r->target, DATABASE);
+        if (result == PH_OK && unlink(database.text) != 0 && errno != ENOENT) {
+            result = fail_path(r, database.text);
+        }
+        result = result == PH_OK ? ph_backup_remove_tree(segments.text, r->err) : result;
         if (result == PH_OK) {
             result = ph_backup_remove_tree(mark.text, r->err);
         }

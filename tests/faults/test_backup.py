@@ -211,6 +211,8 @@ def test_a_restoration_that_was_interrupted_is_no_store_and_can_be_repeated(fill
     assert result.returncode == 69 and b"not restored to its end" in result.stderr
     path.write_bytes(right)
     assert other.cli("restore", directory).returncode == 0
+    (other.data_dir / "restoring").mkdir()  # as in its very last moment
+    assert other.cli("restore", directory).returncode == 0
     holds(other, account)
 
 
@@ -231,7 +233,8 @@ def test_a_backup_that_was_interrupted_leaves_nothing_in_the_way(filled):
 def test_a_segment_that_the_store_has_lost_is_named(filled):
     server, account, directory = filled
     (server.data_dir / "segments" / "00000001.seg").rename(server.directory / "away")
-    assert backup(server, directory)["missing"] == 1
+    assert backup(server, directory, code=74) == "corrupt"
+    assert server.cli("backup", "--verify", directory, check=False).returncode == 65
     manifest = json.loads(next(directory.rglob("manifest.json")).read_text())
     assert manifest["missing"] == ["segments/00000001.seg"]
     shutil.move(server.directory / "away", server.data_dir / "segments" / "00000001.seg")
