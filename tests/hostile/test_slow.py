@@ -205,7 +205,7 @@ def test_ten_thousand_silent_connections(server, number):
     silent = []
     try:
         for at in range(SILENT):
-            listener = ("pop3", "smtp", "lmtp", "pop3s")[at % 4]
+            listener = ("pop3", "smtp", "lmtp", "pop3s", "imap", "smtp", "imap", "imaps")[at % 8]
             one = socket.socket()
             silent.append(one)
             one.settimeout(60)
