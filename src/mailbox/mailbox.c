@@ -257,6 +257,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
     struct ph_uuid parent;
     bool has_parent = false;
     int result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
+    result = result == PH_OK ? ph_mailbox_name_check_new(canonical, err) : result;
     if (result == PH_OK) {
         result = ph_mailbox_check_parent(mailboxes, access, user, canonical, &parent, &has_parent, err);
     }

@@ -197,6 +197,7 @@ int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     if (result == PH_OK) {
         result = ph_mailbox_name_canonical(to, &renaming.arena, &renaming.to, err);
     }
+    result = result == PH_OK ? ph_mailbox_name_check_new(renaming.to, err) : result;
     if (result == PH_OK) {
         result = check_rename(&renaming, access, err);
     }

@@ -7,9 +7,7 @@ static bool has_control(struct ph_bytes name)
 {
     for (size_t i = 0; i < name.len; i++) {
         bool is_c1 = name.ptr[i] == 0xC2 && i + 1 < name.len && name.ptr[i + 1] < 0xA0; /* U+0080 to U+009F */
-        bool is_separator = name.ptr[i] == 0xE2 && i + 2 < name.len && name.ptr[i + 1] == 0x80 &&
-                            (name.ptr[i + 2] & 0xFE) == 0xA8; /* U+2028, U+2029: RFC 6855 section 3 */
-        if (name.ptr[i] < 0x20 || name.ptr[i] == 0x7F || is_c1 || is_separator) {
+        if (name.ptr[i] < 0x20 || name.ptr[i] == 0x7F || is_c1) {
             return true;
         }
     }
@@ -59,5 +57,16 @@ int ph_mailbox_name_canonical(struct ph_bytes name, struct ph_arena *arena, stru
         memcpy(copy, inbox.ptr, inbox.len);
     }
     *out_name = ph_bytes_of(copy, name.len);
+    return PH_OK;
+}
+
+int ph_mailbox_name_check_new(struct ph_bytes canonical, struct ph_error *err)
+{
+    for (size_t i = 0; i + 2 < canonical.len; i++) {
+        if (canonical.ptr[i] == 0xE2 && canonical.ptr[i + 1] == 0x80 &&
+            (canonical.ptr[i + 2] & 0xFE) == 0xA8) {
+            return ph_fail(err, PH_EINVALID, "a mailbox name may not have a line or paragraph separator");
+        }
+    }
     return PH_OK;
 }

@@ -14,6 +14,8 @@ enum { PH_MAILBOX_NAME_MAX = 255, PH_MAILBOX_DELIMITER = '.' };
  * control characters or with an empty level. */
 int ph_mailbox_name_canonical(struct ph_bytes name, struct ph_arena *arena, struct ph_bytes *out_name,
                               struct ph_error *err) PH_MUST_USE;
+/* PH_EINVALID: it has U+2028 or U+2029 (RFC 6855 section 3). A mailbox that came from elsewhere may, and is served. */
+int ph_mailbox_name_check_new(struct ph_bytes canonical, struct ph_error *err) PH_MUST_USE;
 bool ph_mailbox_name_is_inbox(struct ph_bytes canonical);
 
 #endif

@@ -146,9 +146,9 @@ def test_what_was_moved_to_where_it_cannot_be_had_is_not_deleted(far, store):
     far.dovecot.deliver(USER, *Generator(25).messages(3))
     run_import(store, far)
     with far.dovecot.imap(USER) as client:
-        assert client.create("a&ICg-b")[0] == "OK"  # U+2028 is in no name here
+        assert client.create("a&AIA-b")[0] == "OK"  # U+0080 is in no name here
         client.select("INBOX")
-        client.copy("2", "a&ICg-b")
+        client.copy("2", "a&AIA-b")
         client.store("2", "+FLAGS", "(\\Deleted)")
         client.expunge()
     assert run_import(store, far, "--delete", code=65)["total"]["removed"] == 0
