@@ -236,7 +236,7 @@ static int take_listed(struct import *import, struct ph_error *err)
 static void note_sweep(struct import *import, const struct ph_source_folder *folder)
 {
     uint64_t seen = (import->keys.size - import->keys_before) / PH_IMPORT_KEY_BYTES;
-    if (!import->options->takes_deletions || folder->origin == 0 || seen == 0) {
+    if (!import->options->takes_deletions || folder->origin == 0 || folder->messages == 0) {
         return;
     }
     if (seen != folder->messages) {

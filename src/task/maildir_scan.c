@@ -283,6 +283,7 @@ static void drop_twins(struct ph_maildir_scan *scan, int directory)
             if (sizes[0] >= 0 && sizes[1] >= 0 && sizes[0] != sizes[1]) {
                 complain(scan, file->name, "left out: another message has its name. Give it one of its own");
                 told = kept;
+                scan->has_left_out = true;
             }
         }
     }

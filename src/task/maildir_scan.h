@@ -32,6 +32,7 @@ struct ph_maildir_scan {
     uint32_t uid_validity;
     uint64_t uid_next;
     bool is_dovecot;
+    bool has_left_out; /* a message; it was said */
     struct ph_dovecot_keywords keywords;
     void (*problem)(void *ctx, const char *where, const char *text);
     void *ctx;

@@ -329,12 +329,13 @@ static void put_of_header(struct ph_mbox_quote *quote, uint8_t c, struct ph_buf 
         const struct ph_bytes name = ph_bytes_of(quote->name, quote->name_len);
         const bool is_behind_cr = ph_bytes_eq(name, PH_BYTES("\r"));
         const bool may_be_blank = name.len == 0 && c == '\r';
-        if (may_be_blank || (c > ' ' && c != ':' && name.len < sizeof quote->name)) {
+        const bool is_continued = name.len == 0 && (c == ' ' || c == '\t');
+        if (may_be_blank || (!is_continued && c != '\n' && c != ':' && name.len < sizeof quote->name)) {
             quote->name[quote->name_len++] = c;
             return;
         }
-        const bool is_continued = name.len == 0 && (c == ' ' || c == '\t');
-        quote->is_left_out = is_continued ? quote->is_left_out : is_of_file(ph_bytes_trim(name));
+        /* Behind blanks without end a colon may still come. */
+        quote->is_left_out = is_continued ? quote->is_left_out : c != '\n' && is_of_file(ph_bytes_trim(name));
         quote->at = c == '\n' && (name.len == 0 || is_behind_cr) ? PH_MBOX_AT_BODY : PH_MBOX_AT_VALUE;
         put_quoted(quote, ph_bytes_first(name, quote->is_left_out ? 0 : name.len), out);
         quote->name_len = 0;

@@ -24,7 +24,7 @@ struct ph_source {
     struct ph_source_options options;
     struct ph_message_sink sink;
     uint64_t count;
-    bool has_left_out; /* of one that is listed: something was a problem */
+    bool has_left_out; /* a folder or a message, and said so */
 };
 
 /* FD is open on PATH. */

@@ -79,7 +79,7 @@ int ph_source_next_message(struct ph_source *source, struct ph_source_message *o
 /* A source that is far away says first what there is, and then gives what is wanted of it, and nothing else:
  * ph_source_next_listed some times, ph_source_want for some of these, ph_source_next_message until 0, and again. */
 bool ph_source_is_listed(const struct ph_source *source);
-/* Of such a one: whether a folder or a message could not be read. */
+/* Whether something could not be read that no folder has counted. */
 bool ph_source_has_left_out(const struct ph_source *source);
 int ph_source_next_listed(struct ph_source *source, struct ph_source_message *out_message,
                           struct ph_error *err) PH_MUST_USE;

@@ -56,7 +56,8 @@ static int add_folder(struct maildir *maildir, const char *name)
 static bool is_maildir(int directory)
 {
     struct stat info;
-    return fstatat(directory, "cur", &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode);
+    return (fstatat(directory, "cur", &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode)) ||
+           (fstatat(directory, "new", &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode));
 }
 
 /* A directory whose entries are looked through. */
@@ -228,10 +229,12 @@ static int enter_folder(struct maildir *maildir, const char *name)
         result = ph_maildir_scan(&maildir->scan, maildir->folder_fd, &err);
     }
     if (result == PH_OK) {
+        maildir->source.has_left_out |= maildir->scan.has_left_out;
         return 1;
     }
     close_folder(maildir);
     if (result != PH_ENOTFOUND) {
+        maildir->source.has_left_out = true;
         ph_source_problem(&maildir->source, name, &err);
     }
     return 0;

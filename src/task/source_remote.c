@@ -135,7 +135,8 @@ static char *name_of(struct account *account)
     if (ph_remote_name_from(&names, answer->name, &name, &has_dot, &trouble) == PH_OK) {
         text = ph_bytes_dup(ph_buf_view(&name));
         if (has_dot && answer->kind == PH_REMOTE_LIST) {
-            say(account, wire, "its name has a dot, which is between names here; it becomes _");
+            account->source.options.problem(account->source.options.ctx, wire,
+                                            "its name has a dot, which is between names here; it becomes _");
         }
     } else {
         say(account, wire, trouble.text);

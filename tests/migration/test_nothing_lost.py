@@ -39,7 +39,7 @@ def test_no_sender_makes_his_message_the_data_of_an_mbox(store, tmp_path):
 def test_no_sender_sets_flags_or_uids_by_way_of_an_mbox(store, tmp_path):
     store.add()
     store.add(BOB)
-    fields = b"X-IMAP: 1 2\r\nx-status : D\r\nX-UID:\r\n 77\r\nX-UID-Of-Mine: stays\r\nX-Keywords: spam\r\n"
+    fields = b"X-IMAP: 1 2\r\nx-status : D\r\nX-UID:\r\n 77\r\nX-UID-Of-Mine: stays\r\nStatus of it: too\r\nX-Keywords: spam\r\n"
     store.imports(USER, make_maildir(tmp_path / "in", [message(1, fields) + b"Status: in the body\r\n"]))
     store.exports("--format", "mbox", USER, tmp_path / "out")
     store.imports(BOB, tmp_path / "out" / "INBOX")
@@ -48,15 +48,25 @@ def test_no_sender_sets_flags_or_uids_by_way_of_an_mbox(store, tmp_path):
         client.select("INBOX")
         (head, octets), _ = client.fetch("1", "(UID FLAGS BODY.PEEK[])")[1]
     assert b"UID 1 " in head and b"Deleted" not in head and b"spam" not in head
-    assert octets.startswith(b"Subject: 1\r\nX-UID-Of-Mine: stays\r\n\r\n") and octets.endswith(b"Status: in the body\r\n")
+    assert octets.startswith(b"Subject: 1\r\nX-UID-Of-Mine: stays\r\nStatus of it: too\r\n\r\n") and octets.endswith(b"Status: in the body\r\n")
 
 
-def test_a_folder_needs_no_cur(store, tmp_path):
+@pytest.mark.parametrize("folder", [".Lists", "Lists"])
+def test_a_folder_needs_no_cur(store, tmp_path, folder):
     store.add()
     maildir = make_maildir(tmp_path / "in")
-    (maildir / ".Lists" / "new").mkdir(parents=True)
-    add_file(maildir / ".Lists" / "new" / "1.host", message(1))
+    (maildir / folder / "new").mkdir(parents=True)
+    add_file(maildir / folder / "new" / "1.host", message(1))
     assert store.imports(USER, maildir)["total"]["imported"] == 1
+
+
+def test_what_was_moved_to_a_folder_that_is_left_out_is_not_deleted(store, tmp_path):
+    store.add()
+    maildir = make_maildir(tmp_path / "in", [message(1), message(2)])
+    store.imports(USER, maildir)
+    moved = next((maildir / "cur").iterdir())
+    moved.rename(make_maildir(maildir / ".no&utf7") / "cur" / moved.name)
+    assert store.imports("--delete", USER, maildir, code=65)["total"]["removed"] == 0
 
 
 def test_two_files_of_one_name_are_one_message_or_a_problem(store, tmp_path):
