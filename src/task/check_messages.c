@@ -140,6 +140,9 @@ static void repair_truth(struct ph_plan *plan, const struct ph_check_row *row, u
     if ((wrong & (WRONG(MAILDROP_MISSING) | WRONG(MAILDROP_SIZE) | WRONG(LENGTH))) != 0) {
         ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_CHECK_POP3_SET, message, mailbox);
     }
+    if ((wrong & WRONG(CONTENT_GONE)) != 0) {
+        wrong &= ~WRONG(LISTING_DIFFERS); /* the list may be the last to know where the content is */
+    }
     if ((wrong & (WRONG(LISTING_MISSING) | WRONG(LISTING_DIFFERS) | WRONG(LENGTH))) != 0) {
         ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_CHECK_MESSAGE_ID_SET, message, mailbox);
     }

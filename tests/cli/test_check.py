@@ -68,6 +68,7 @@ REPAIRABLE = {
               + ["UPDATE pop3metadata SET size = size + 5 WHERE messageId = (SELECT min(messageId) FROM imapUidTable)"],
     "mailbox-row": ["DELETE FROM mailbox"],
     "mailbox-name": ["DELETE FROM mailboxPathV3"],
+    "mailbox-name ": ["DELETE FROM mailboxPathV3", "DELETE FROM pop3metadata"],
     "uid-counter": ["UPDATE messageCounter SET nextUid = 1"],
     "content-count": ["UPDATE blobs SET refs = refs + 1 WHERE id = (SELECT min(id) FROM blobs)"],
     # Of one message, of all: the records in the segments say what the rows said.
@@ -86,6 +87,22 @@ def test_what_can_be_repaired_is(filled, kind):
     assert (kind, "repaired") in kinds(findings)
     assert check(filled, "--full", code=0) == []
     assert_all_there(filled)
+
+
+def test_a_repair_gives_no_mailbox_a_second_name(filled):
+    """Who deleted the one would empty the other."""
+    change(filled, "UPDATE mailbox SET name = 'Old'")
+    filled.cli("check", "--repair", check=False)
+    assert rows(filled, "SELECT mailboxName FROM mailboxPathV3") == [("INBOX",)]
+    assert check(filled, code=0) == []
+
+
+def test_a_repair_leaves_the_last_row_that_knows_where_a_body_is(filled):
+    bodies = "SELECT bodyContent FROM messageIdTable ORDER BY uid"
+    before = rows(filled, bodies)
+    change(filled, f"UPDATE imapUidTable SET bodyContent = x'11000000000000000000000000000001' WHERE messageId = {FIRST}")
+    assert ("content-gone", "repaired") not in kinds(check(filled, "--repair", code=65))
+    assert rows(filled, bodies) == before
 
 
 SUMMARY = "SELECT messageId, mailboxId, envelope, bodystructure FROM messageIdTable ORDER BY messageId"
