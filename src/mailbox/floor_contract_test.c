@@ -348,6 +348,16 @@ static void a_floor_is_raised_once_a_week_however_little_is_deleted(void **state
     ph_test_node_stop(node);
 }
 
+/* As a copy into the vault: with a moment left for its plan, QUIT would fail. */
+static void what_is_almost_a_minute_old_has_time(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    int result;
+    deliver_old(f, (PH_POP3_LATE_MS - 5) * 1000ULL, false, &result);
+    assert_int_equal(result, PH_OK);
+    assert_true(floor_of(f).has_late);
+}
+
 static void a_plan_that_is_too_late_leaves_nothing_to_be_seen(void **state)
 {
     struct ph_test_nodes *f = *state;
@@ -367,6 +377,7 @@ int main(void)
         TEST(whatever_floors_overtake_each_other_the_list_is_true),
         TEST(a_floor_never_goes_down),
         TEST(what_comes_with_an_old_id_is_listed_below_the_floor),
+        TEST(what_is_almost_a_minute_old_has_time),
         TEST(only_what_is_in_pop3late_is_deleted_there),
         TEST(a_floor_is_raised_once_a_week_however_little_is_deleted),
         TEST(a_plan_that_is_too_late_leaves_nothing_to_be_seen),

@@ -6,7 +6,7 @@ enum { BOUNDS = 2 };
 
 bool ph_pop3_is_late(const struct ph_message_row *row)
 {
-    return row->save_date_ms - (int64_t)(ph_uuid_unix_us(&row->message_id) / 1000) > PH_POP3_LATE_MS;
+    return row->save_date_ms - (int64_t)(ph_uuid_unix_us(&row->message_id) / 1000) > PH_POP3_LATE_MS / 2;
 }
 
 struct ph_pop3_floor ph_pop3_floor_at(const struct ph_uuid *floor)

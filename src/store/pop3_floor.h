@@ -50,7 +50,7 @@ enum {
     PH_POP3_FLOOR_READS = 3,
 };
 
-/* Whether a row (of imapUidTable, with save_date and message id) is one of pop3late. */
+/* Whether a row (of imapUidTable, with save_date and message id) is one of pop3late: from half that age on, so that the plan of one that is not has time. */
 bool ph_pop3_is_late(const struct ph_message_row *row);
 
 /* Where there is no floor all ids are the lowest there can be. */

@@ -229,7 +229,8 @@ static int add(struct putting *p, struct item *item, struct ph_plan *plan, struc
 {
     struct ph_append_origin origin = {
         .kept = item->record.kept,
-        .save_date_ms = item->record.save_date_ms,
+        /* One that was begun has an old id, which its row has to tell (store/pop3_floor.h). */
+        .save_date_ms = item->is_begun ? 0 : item->record.save_date_ms,
         .uid_limit = p->uid_limit,
     };
     struct ph_append message = {

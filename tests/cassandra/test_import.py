@@ -2,8 +2,10 @@
 """An import into Cassandra that broke off in the midst of a plan, and is run again: nothing is missing, nothing is there twice."""
 
 import json
+import time
 import uuid
 
+from cassandra.util import uuid_from_time
 from one_node import DOMAIN
 
 from support.account import Account
@@ -14,8 +16,9 @@ MESSAGES = [b"From: b@example.net\r\nSubject: %d\r\n\r\nbody %d\r\n" % (n, n) fo
 def test_what_was_begun_is_imported_again(variant, session, tmp_path):
     user = f"mover@{DOMAIN}"
     variant.server.user_add(user, "secret")
+    (tmp_path / "cur").mkdir()
     for number, message in enumerate(MESSAGES):
-        (tmp_path / f"{number}.eml").write_bytes(message)
+        (tmp_path / "cur" / f"{1600000000 + number}.host:2,").write_bytes(message)
 
     def run(code=0):
         result = variant.server.cli("--json", "import", user, str(tmp_path), check=False, timeout=120)
@@ -31,7 +34,7 @@ def test_what_was_begun_is_imported_again(variant, session, tmp_path):
     rows = cql("SELECT source, messageId, sourceFlags FROM .imported WHERE mailboxId = %s", path.mailboxid)
     assert len(rows) == 4 and all(row.sourceflags >= 0 for row in rows)
     # As a process leaves them that ends between its writes: of two the message is not there, of one it is.
-    for row, message in zip(rows[:3], [uuid.uuid1(), uuid.uuid1(), rows[2].messageid]):
+    for row, message in zip(rows[:3], [uuid.uuid1(), uuid_from_time(time.time() - 3600), rows[2].messageid]):
         cql("INSERT INTO .imported (mailboxId, source, messageId, sourceFlags) VALUES (%s, %s, %s, -1)",
             path.mailboxid, row.source, message)  # fmt: skip
     assert run() == (2, 2)
