@@ -25,9 +25,9 @@ void ph_store_pop3_metadata_add_uidl(struct ph_plan *plan, const struct ph_uuid 
                 is_id ? ph_uuid_value(&id) : ph_null());
 }
 
-int ph_store_pop3_metadata_has_uidl(struct ph_db *db, const struct ph_uuid *mailbox_id,
-                                    const struct ph_uuid *message_id, bool *out_has_uidl,
-                                    struct ph_error *err)
+int ph_store_pop3_metadata_uidl(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                const struct ph_uuid *message_id, struct ph_arena *arena,
+                                struct ph_bytes *out_uidl, struct ph_error *err)
 {
     struct ph_rows *rows;
     int result = ph_db_query(db, &rows, err, PH_STMT_POP3_METADATA_UIDL_GET, ph_uuid_value(mailbox_id),
@@ -38,7 +38,7 @@ int ph_store_pop3_metadata_has_uidl(struct ph_db *db, const struct ph_uuid *mail
     result = ph_rows_next(rows, err);
     if (result == 1) {
         struct ph_bytes uidl;
-        *out_has_uidl = ph_row_bytes(rows, 0, &uidl);
+        *out_uidl = ph_row_bytes(rows, 0, &uidl) ? ph_arena_bytes(arena, uidl) : (struct ph_bytes){NULL, 0};
         result = PH_OK;
     } else if (result == 0) {
         result = ph_fail(err, PH_ENOTFOUND, "pop3metadata: no such message in this mailbox");

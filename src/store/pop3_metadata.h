@@ -26,10 +26,10 @@ struct ph_db_read ph_store_pop3_size_read(bool is_late, const struct ph_uuid *ma
                                           const struct ph_uuid *message_id, struct ph_value params[2]);
 int ph_store_pop3_size_take(struct ph_rows *rows, uint64_t *out_size, struct ph_error *err) PH_MUST_USE;
 
-/* Whether the message shows a UIDL of its own. PH_ENOTFOUND: no such row. */
-int ph_store_pop3_metadata_has_uidl(struct ph_db *db, const struct ph_uuid *mailbox_id,
-                                    const struct ph_uuid *message_id, bool *out_has_uidl,
-                                    struct ph_error *err) PH_MUST_USE;
+/* The UIDL that the message shows of its own, in ARENA; empty: none. PH_ENOTFOUND: no such row. */
+int ph_store_pop3_metadata_uidl(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                const struct ph_uuid *message_id, struct ph_arena *arena,
+                                struct ph_bytes *out_uidl, struct ph_error *err) PH_MUST_USE;
 void ph_store_pop3_metadata_remove(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                    const struct ph_uuid *message_id);
 void ph_store_pop3_metadata_remove_mailbox(struct ph_plan *plan, const struct ph_uuid *mailbox_id);

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "mailbox/listing.h"
 #include "mailbox/test_mail.h"
 #include "store/pop3_floor.h"
 #include "store/pop3_metadata.h"
@@ -242,6 +243,7 @@ static void a_message_below_the_floor_is_listed_and_can_be_deleted(void **state)
     begin(repair, &plan);
     const struct ph_pop3_floor floor = ph_pop3_floor_at(&above);
     ph_store_pop3_floor_raise(&plan, &mailbox, &floor);
+    ph_store_pop3_metadata_add_uidl(&plan, &mailbox, &id, strlen(HEADER) + strlen(BODY), PH_BYTES("of-old"));
     apply(repair, &plan);
     assert_int_equal(ph_test_mail_list(&repair->mail, ALICE, "INBOX", NULL, 0), 0);
 
@@ -255,6 +257,14 @@ static void a_message_below_the_floor_is_listed_and_can_be_deleted(void **state)
     struct ph_mailbox open;
     size_t found;
     struct ph_error err = {0};
+    struct ph_pop3_entry *entries;
+    struct ph_pop3_uidls uidls = {0};
+    assert_int_equal(
+        ph_listing_read(repair->mail.mailboxes, &mailbox, SIZE_MAX, &entries, &found, &uidls, NULL, &err),
+        PH_OK);
+    assert_string_equal(ph_pop3_uidls_find(&uidls, 0), "of-old");
+    ph_pop3_uidls_free(&uidls);
+    free(entries);
     ph_test_mail_open(&repair->mail, ALICE, "INBOX", &open);
     begin(repair, &plan);
     assert_int_equal(ph_message_expunge(repair->mail.mailboxes, &ph_test_mail_administrator, &open, &id, 1,

@@ -130,11 +130,10 @@ static int complete_size(const struct ph_fix_pop3_options *options, struct ph_fi
 }
 
 static void plan_fix(const struct ph_fix_pop3_options *options, const struct ph_fix_pop3_look *look,
-                     enum ph_fix_pop3_kind kind, struct ph_plan *plan)
+                     enum ph_fix_pop3_kind kind, struct ph_bytes uidl, struct ph_plan *plan)
 {
     const struct ph_uuid *mailbox = &look->mailbox;
     const struct ph_uuid *message = &look->message;
-    const struct ph_bytes no_uidl = {NULL, 0};
     if (kind == PH_FIX_POP3_STALE) {
         ph_store_pop3_metadata_remove(plan, mailbox, message);
         if (options->keeps_floors) {
@@ -151,8 +150,7 @@ static void plan_fix(const struct ph_fix_pop3_options *options, const struct ph_
     bool is_below = kind == PH_FIX_POP3_HIDDEN || kind == PH_FIX_POP3_RETURNED;
     bool is_for_late = is_below || (kind == PH_FIX_POP3_MISSING && is_old) || look->is_late;
     if (options->keeps_floors && is_for_late) {
-        ph_store_pop3_late_add(plan, mailbox, message, look->has_size ? look->size : look->listed_size,
-                               no_uidl);
+        ph_store_pop3_late_add(plan, mailbox, message, look->has_size ? look->size : look->listed_size, uidl);
     }
 }
 
@@ -163,8 +161,18 @@ static int apply(const struct ph_fix_pop3_options *options, const struct ph_fix_
     struct ph_plan plan;
     ph_arena_init(&arena, 1024);
     ph_plan_init(&plan, &arena);
-    plan_fix(options, look, kind, &plan);
-    int result = ph_db_apply(options->db, &plan, err);
+    struct ph_bytes uidl = {NULL, 0};
+    struct ph_error trouble = {0};
+    int result = kind == PH_FIX_POP3_STALE
+                     ? PH_OK
+                     : ph_store_pop3_metadata_uidl(options->db, &look->mailbox, &look->message, &arena, &uidl,
+                                                   &trouble);
+    if (result == PH_OK || result == PH_ENOTFOUND) {
+        plan_fix(options, look, kind, uidl, &plan);
+        result = ph_db_apply(options->db, &plan, err);
+    } else {
+        *err = trouble;
+    }
     ph_arena_fini(&arena);
     return result;
 }

@@ -434,11 +434,14 @@ static int finish(struct putting *p, struct item *item, struct ph_error *err)
 {
     int result = PH_OK;
     if (item->outcome.fate == PH_IMPORT_NEW && item->record.kept.uidl.len > 0) {
-        bool has_uidl = false;
+        struct ph_bytes uidl = {NULL, 0};
         struct ph_error trouble = {0};
+        struct ph_arena arena;
+        ph_arena_init(&arena, 128);
         result =
-            ph_store_pop3_metadata_has_uidl(p->db, &p->mailbox.id, &item->message_id, &has_uidl, &trouble);
-        item->outcome.has_lost_uidl = result == PH_OK && !has_uidl;
+            ph_store_pop3_metadata_uidl(p->db, &p->mailbox.id, &item->message_id, &arena, &uidl, &trouble);
+        item->outcome.has_lost_uidl = result == PH_OK && uidl.len == 0;
+        ph_arena_fini(&arena);
         if (result == PH_ENOTFOUND) {
             result = PH_OK; /* deleted at once */
         } else if (result != PH_OK) {
