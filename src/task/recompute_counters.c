@@ -9,7 +9,7 @@
 #include "store/message_view.h"
 #include "task/long_walk.h"
 
-enum { DOUBTS_MAX = 256, SECOND_LOOK_MS = 5 * 1000 };
+enum { LOOKS_MAX = 4, DOUBTS_MAX = 256, SECOND_LOOK_MS = 5 * 1000 };
 
 struct recomputing {
     const struct ph_recompute_counters_options *options;
@@ -69,8 +69,8 @@ static int compare_list(struct recomputing *r, const struct ph_uuid *mailbox, en
 }
 
 /* MENDS: the lists. What is written has the time of the first look, so that whatever was on its way then, or came since, stays. */
-static int look_at(struct recomputing *r, struct ph_recompute_counters_finding *mailbox, bool mends,
-                   struct ph_error *err)
+static int look_once(struct recomputing *r, struct ph_recompute_counters_finding *mailbox, bool mends,
+                     struct ph_error *err)
 {
     struct ph_db *db = r->options->db;
     struct counting counting = {0};
@@ -96,6 +96,23 @@ static int look_at(struct recomputing *r, struct ph_recompute_counters_finding *
     ph_arena_fini(&arena);
     return result == PH_OK ? ph_store_james_counters_get(db, &mailbox->mailbox, &mailbox->counted, err)
                            : result;
+}
+
+/* What came or went between the list and the counters would look like their fault. A mailbox that never rests is not judged. */
+static int look_at(struct recomputing *r, struct ph_recompute_counters_finding *mailbox, bool mends,
+                   struct ph_error *err)
+{
+    int result = ph_store_james_counters_get(r->options->db, &mailbox->mailbox, &mailbox->counted, err);
+    for (unsigned looks = 0; result == PH_OK && looks < LOOKS_MAX; looks++) {
+        const struct ph_james_counters before = mailbox->counted;
+        result = look_once(r, mailbox, mends, err);
+        if (before.messages == mailbox->counted.messages && before.unseen == mailbox->counted.unseen) {
+            return result;
+        }
+    }
+    mailbox->true_ones = mailbox->counted;
+    mailbox->misplaced = 0;
+    return result;
 }
 
 static struct ph_james_counters difference_of(const struct ph_recompute_counters_finding *mailbox)
