@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "base/mem.h"
+#include "http/field.h"
 #include "net/pool.h"
 
 enum { STRETCH_BYTES = 64 * 1024 }; /* of what a client sends */
@@ -57,23 +58,12 @@ static enum MHD_Result take_last_forwarded(void *ctx, enum MHD_ValueKind kind, c
     return MHD_YES;
 }
 
-/* What comes before its end anybody may have written. */
 static void read_forwarded_peer(struct MHD_Connection *connection, struct ph_address *peer)
 {
     const char *last = NULL;
-    struct ph_network network;
-    struct ph_error ignored;
     (void)MHD_get_connection_values(connection, MHD_HEADER_KIND, take_last_forwarded, &last);
-    if (last == NULL) {
-        return;
-    }
-    const char *comma = strrchr(last, ',');
-    last = comma == NULL ? last : comma + 1;
-    last += strspn(last, " \t");
-    if (strchr(last, '/') == NULL && ph_network_parse(last, &network, &ignored) == PH_OK) {
-        memcpy(peer->ip, network.ip, sizeof peer->ip);
-        peer->family = PH_ADDRESS_IP;
-        peer->port = 0;
+    if (last != NULL) {
+        (void)ph_http_forwarded_for(last, peer);
     }
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "http/field.h"
 
 enum {
     SHA1_BYTES = 20,
@@ -270,19 +271,6 @@ static void end(void *ctx)
 
 /* ---- The handshake (section 4.2) ---- */
 
-static bool has_word(const char *list, const char *word)
-{
-    struct ph_bytes rest = ph_bytes_str(list);
-    while (rest.len > 0) {
-        struct ph_bytes one = ph_bytes_first(rest, ph_bytes_find(rest, ','));
-        if (ph_bytes_ieq(ph_bytes_trim(one), ph_bytes_str(word))) {
-            return true;
-        }
-        rest = ph_bytes_from(rest, one.len + 1);
-    }
-    return false;
-}
-
 static bool answer_key(const char *key, char out_answer[KEY_MAX])
 {
     static const char GUID[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
@@ -321,12 +309,12 @@ void ph_websocket_accept(const struct ph_http_request *request, const struct ph_
 {
     char answer[KEY_MAX];
     const char *version = ph_http_header(request, "Sec-WebSocket-Version");
-    bool is_asked = has_word(ph_http_header(request, "Upgrade"), "websocket") &&
-                    has_word(ph_http_header(request, "Connection"), "upgrade");
+    bool is_asked = ph_http_has_word(ph_http_header(request, "Upgrade"), "websocket") &&
+                    ph_http_has_word(ph_http_header(request, "Connection"), "upgrade");
     bool is_known = version != NULL && strcmp(version, "13") == 0;
     *out_socket = NULL;
     if (!is_asked || !is_known ||
-        !has_word(ph_http_header(request, "Sec-WebSocket-Protocol"), handler->protocol) ||
+        !ph_http_has_word(ph_http_header(request, "Sec-WebSocket-Protocol"), handler->protocol) ||
         !answer_key(ph_http_header(request, "Sec-WebSocket-Key"), answer)) {
         response->status = is_known || !is_asked ? 400 : 426;
         ph_http_response_add(response, "Sec-WebSocket-Version", "13");

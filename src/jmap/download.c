@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "http/field.h"
 #include "http/uri.h"
 #include "jmap/blobs.h"
 #include "jmap/folders.h"
@@ -35,31 +36,6 @@ static bool take_accept(void *ctx, const char *name, const char *value)
         accepting->type = (const char *)decoded.ptr;
     }
     return true;
-}
-
-/* "bytes=A-B", "bytes=A-" or "bytes=-N" (RFC 9110 section 14.1.2): one range that there is. */
-static bool take_range(const char *field, uint64_t size, uint64_t *out_first, uint64_t *out_last)
-{
-    struct ph_bytes text = ph_bytes_str(field);
-    if (!ph_bytes_istarts(text, PH_BYTES("bytes=")) || size == 0) {
-        return false;
-    }
-    text = ph_bytes_from(text, 6);
-    size_t dash = ph_bytes_find(text, '-');
-    struct ph_bytes from = ph_bytes_first(text, dash);
-    struct ph_bytes to = ph_bytes_from(text, dash + 1);
-    uint64_t first = 0;
-    uint64_t last = size - 1;
-    bool is_range = dash < text.len && (from.len > 0 || to.len > 0) &&
-                    (from.len == 0 || ph_bytes_to_u64(from, &first)) &&
-                    (to.len == 0 || ph_bytes_to_u64(to, &last));
-    if (from.len == 0) { /* the last so many */
-        first = last < size ? size - last : 0;
-        last = size - 1;
-    }
-    *out_first = first;
-    *out_last = last < size ? last : size - 1;
-    return is_range && first <= *out_last;
 }
 
 /* ---- While it is sent ---- */
@@ -113,7 +89,7 @@ static int find_extent(struct download *download, const char *range, struct ph_h
     }
     int result = ph_jmap_blob_reader_measure(&download->reader, &size, err);
     response->source.size = size;
-    if (result != PH_OK || range == NULL || !take_range(range, size, &first, &last)) {
+    if (result != PH_OK || range == NULL || !ph_http_range(range, size, &first, &last)) {
         return result; /* all of it, as for who knows no ranges */
     }
     snprintf(said, sizeof said, "bytes %llu-%llu/%llu", (unsigned long long)first, (unsigned long long)last,
