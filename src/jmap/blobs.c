@@ -8,7 +8,6 @@
 
 enum {
     PIECE_BYTES = 64 * 1024,
-    WAY_MAX = 100,
     HOPS_MAX = 16,
     UPLOADS_FACTOR = 4,
     UPLOAD_LEAST = 64 * 1024 /* as much each counts */
@@ -34,36 +33,45 @@ void ph_jmap_spool_init_message(const struct ph_jmap *jmap, struct ph_spool *spo
 
 /* ---- From an id to octets ---- */
 
-/* "1-2" */
-static bool take_way(struct ph_bytes text, uint32_t numbers[WAY_MAX], unsigned *out_count)
+bool ph_jmap_blob_id_parse(const char *id, struct ph_jmap_blob_id *out_id)
 {
-    *out_count = 0;
-    while (text.len > 0 && *out_count < WAY_MAX) {
+    struct ph_bytes text = ph_bytes_str(id);
+    out_id->is_upload = text.len > 0 && text.ptr[0] == 'u';
+    out_id->ways = ph_bytes_from(text, PH_UUID_TEXT_LEN + 1);
+    return text.len > PH_UUID_TEXT_LEN && (text.ptr[0] == 'm' || out_id->is_upload) &&
+           ph_uuid_parse(ph_bytes_of(text.ptr + 1, PH_UUID_TEXT_LEN), &out_id->message) == PH_OK;
+}
+
+bool ph_jmap_way_next(struct ph_bytes *ways, struct ph_jmap_way *out_way)
+{
+    if (!ph_bytes_starts(*ways, PH_BYTES("_"))) {
+        return false;
+    }
+    struct ph_bytes text = ph_bytes_from(*ways, 1);
+    text = ph_bytes_first(text, ph_bytes_find(text, '_'));
+    *ways = ph_bytes_from(*ways, text.len + 1);
+    out_way->count = 0;
+    while (text.len > 0 && out_way->count < PH_JMAP_WAY_MAX) {
         struct ph_bytes digits = ph_bytes_first(text, ph_bytes_find(text, '-'));
         uint64_t number;
         if (!ph_bytes_to_u64(digits, &number) || number == 0 || number > UINT32_MAX) {
             return false;
         }
-        numbers[(*out_count)++] = (uint32_t)number;
+        out_way->numbers[out_way->count++] = (uint32_t)number;
         text = ph_bytes_from(text, digits.len + 1);
     }
-    return *out_count > 0 && text.len == 0;
+    return out_way->count > 0 && text.len == 0;
 }
 
 /* Of what READER reads only the part that WAY leads to. EMAIL is that message, or NULL where there is no row that says where its parts are. */
-static int choose_part(struct ph_jmap_call *call, struct ph_email *email, struct ph_bytes way,
+static int choose_part(struct ph_jmap_call *call, struct ph_email *email, const struct ph_jmap_way *way,
                        struct ph_jmap_blob_reader *reader)
 {
     struct ph_jmap_message message;
-    uint32_t numbers[WAY_MAX];
-    unsigned count;
     const struct ph_part *root = NULL;
-    if (!take_way(way, numbers, &count)) {
-        return ph_fail(call->err, PH_ENOTFOUND, "no blob has such an id");
-    }
     ph_jmap_message_init(&message, call, email, &reader->content);
     int result = ph_jmap_message_tree(&message, &root);
-    const struct ph_part *part = result == PH_OK ? ph_part_find(root, numbers, count) : NULL;
+    const struct ph_part *part = result == PH_OK ? ph_part_find(root, way->numbers, way->count) : NULL;
     if (result == PH_OK && (part == NULL || part->kind == PH_PART_MULTIPART)) {
         result = ph_fail(call->err, PH_ENOTFOUND, "the message has no such part");
     }
@@ -115,20 +123,17 @@ static int find_upload(struct ph_jmap_call *call, const struct ph_uuid *id, stru
 int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id, struct ph_jmap_blob_reader *reader)
 {
     const struct ph_jmap *jmap = call->request->jmap;
-    struct ph_bytes rest = ph_bytes_str(id);
-    bool is_upload = rest.len > 0 && rest.ptr[0] == 'u';
-    struct ph_uuid message;
+    struct ph_jmap_blob_id blob;
     struct ph_email email = {0};
     const struct ph_jmap_folders *folders;
-    if (rest.len <= PH_UUID_TEXT_LEN || (rest.ptr[0] != 'm' && !is_upload) ||
-        ph_uuid_parse(ph_bytes_of(rest.ptr + 1, PH_UUID_TEXT_LEN), &message) != PH_OK) {
+    if (!ph_jmap_blob_id_parse(id, &blob)) {
         return ph_fail(call->err, PH_ENOTFOUND, "no blob has such an id");
     }
-    rest = ph_bytes_from(rest, PH_UUID_TEXT_LEN + 1);
-    int result = is_upload ? find_upload(call, &message, &email) : ph_jmap_read_folders(call, &folders);
+    const bool is_upload = blob.is_upload;
+    int result = is_upload ? find_upload(call, &blob.message, &email) : ph_jmap_read_folders(call, &folders);
     if (result == PH_OK && !is_upload) {
         result = ph_emails_read(jmap->mailboxes, &call->request->access, folders->mailboxes, folders->count,
-                                &message, 1, &call->arena, &email, call->err);
+                                &blob.message, 1, &call->arena, &email, call->err);
     }
     if (result == PH_OK && email.mailbox_count == 0) {
         result = ph_fail(call->err, PH_ENOTFOUND, "there is no such message any more");
@@ -142,16 +147,14 @@ int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id, struct ph_jmap_
         result = ph_jmap_blob_reader_choose(reader, header, email.row.full_content_octets - header,
                                             PH_BYTES(""), call->err);
     }
-    for (unsigned hops = 0; result == PH_OK && rest.len > 0; hops++) {
-        struct ph_bytes way = ph_bytes_from(rest, 1);
-        way = ph_bytes_first(way, ph_bytes_find(way, '_'));
-        if (rest.ptr[0] != '_' || hops == HOPS_MAX) {
+    for (unsigned hops = 0; result == PH_OK && blob.ways.len > 0; hops++) {
+        struct ph_jmap_way way;
+        if (hops == HOPS_MAX || !ph_jmap_way_next(&blob.ways, &way)) {
             return ph_fail(call->err, PH_ENOTFOUND, "no blob has such an id");
         }
-        rest = ph_bytes_from(rest, way.len + 1);
         bool is_row = hops == 0 && !is_upload;
         result = is_row ? PH_OK : gather(call, reader);
-        result = result == PH_OK ? choose_part(call, is_row ? &email : NULL, way, reader) : result;
+        result = result == PH_OK ? choose_part(call, is_row ? &email : NULL, &way, reader) : result;
     }
     return result;
 }

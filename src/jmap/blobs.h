@@ -14,9 +14,23 @@
 #include "jmap/blob_reader.h"
 #include "jmap/jmap-private.h"
 
-enum { PH_JMAP_BLOB_ID_BYTES = PH_UUID_TEXT_LEN + 2 };
+enum { PH_JMAP_BLOB_ID_BYTES = PH_UUID_TEXT_LEN + 2, PH_JMAP_WAY_MAX = 100 };
 
 void ph_jmap_message_blob_id(const struct ph_uuid *message, char out_id[PH_JMAP_BLOB_ID_BYTES]);
+
+struct ph_jmap_blob_id {
+    bool is_upload;
+    struct ph_uuid message;
+    struct ph_bytes ways; /* a view of what follows, not looked at yet */
+};
+struct ph_jmap_way {
+    uint32_t numbers[PH_JMAP_WAY_MAX];
+    unsigned count;
+};
+/* Pure, as the next. False: no blob has such an id. */
+bool ph_jmap_blob_id_parse(const char *id, struct ph_jmap_blob_id *out_id);
+/* Takes "_1-2" off the front of *WAYS. False: there is none. */
+bool ph_jmap_way_next(struct ph_bytes *ways, struct ph_jmap_way *out_way);
 
 /* READER, which is new, reads the octets of ID from now on, when the call is over too. PH_ENOTFOUND: there is no such blob, or what it was in is
  * gone. */

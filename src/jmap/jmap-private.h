@@ -94,6 +94,16 @@ const struct ph_jmap_method_info *ph_jmap_find_method(const char *name);
 
 /* ---- http.c, user.c, session.c, request.c ---- */
 
+/* What the field Authorization says. Views of the field, or of DECODED. */
+struct ph_jmap_authorization {
+    bool is_token;
+    struct ph_bytes user;   /* empty with a token */
+    struct ph_bytes secret; /* the token, or the password */
+    struct ph_buf decoded;  /* with a password: the caller's to wipe */
+};
+/* Pure. PH_EDENIED: FIELD is NULL, or of another scheme; PH_EINVALID. */
+int ph_jmap_authorization_parse(const char *field, struct ph_jmap_authorization *out,
+                                struct ph_error *err) PH_MUST_USE;
 struct ph_jmap_credentials ph_jmap_credentials_of(const struct ph_http_request *request);
 /* Who asks. PH_EDENIED: nobody known; PH_ELIMIT, PH_EBUSY, PH_EUNAVAILABLE. */
 int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials,

@@ -149,13 +149,15 @@ static void end_stream(void *ctx)
     free(push);
 }
 
-static void take_types(struct push *push, struct ph_bytes list)
+unsigned ph_jmap_push_types(struct ph_bytes list)
 {
+    unsigned types = 0;
     while (list.len > 0) {
         struct ph_bytes name = ph_bytes_first(list, ph_bytes_find(list, ','));
         list = ph_bytes_from(list, name.len + 1);
-        push->types |= ph_jmap_find_watched(name);
+        types |= ph_jmap_find_watched(name);
     }
+    return types;
 }
 
 static bool take_parameter(void *ctx, const char *name, const char *value)
@@ -168,7 +170,7 @@ static bool take_parameter(void *ctx, const char *name, const char *value)
         return false;
     }
     if (strcmp(name, "types") == 0) {
-        take_types(push, decoded);
+        push->types |= ph_jmap_push_types(decoded);
     } else if (strcmp(name, "closeafter") == 0) {
         push->ends_after_state = ph_bytes_eq(decoded, PH_BYTES("state"));
     } else if (strcmp(name, "ping") == 0 && ph_bytes_to_u64(decoded, &seconds) && seconds > 0) {

@@ -11,6 +11,9 @@
 
 enum { PH_JMAP_STREAMS_MAX = 8 /* of one user */ };
 
+/* Those of "Email,Mailbox" that are watched, by | (jmap/watch.h). Pure. */
+unsigned ph_jmap_push_types(struct ph_bytes list);
+
 /* Makes RESPONSE such a stream. LEAVE is called once it has ended; not where this fails. */
 int ph_jmap_push(struct ph_jmap_request *request, const struct ph_http_request *http,
                  void (*leave)(const struct ph_jmap *jmap, struct ph_bytes user),

@@ -12,6 +12,31 @@
 
 enum { CREDENTIALS_MAX = 4096 };
 
+int ph_jmap_authorization_parse(const char *field, struct ph_jmap_authorization *out, struct ph_error *err)
+{
+    struct ph_bytes text = ph_bytes_str(field);
+    *out = (struct ph_jmap_authorization){.decoded = PH_BUF(CREDENTIALS_MAX)};
+    if (ph_bytes_istarts(text, PH_BYTES("bearer "))) {
+        out->is_token = true;
+        out->secret = ph_bytes_trim(ph_bytes_from(text, 7));
+        return PH_OK;
+    }
+    if (!ph_bytes_istarts(text, PH_BYTES("basic "))) {
+        return ph_fail(err, PH_EDENIED, "no credentials");
+    }
+    (void)ph_buf_reserve(&out->decoded, CREDENTIALS_MAX); /* growing would leave copies of the password */
+    int result = ph_base64_decode(ph_bytes_trim(ph_bytes_from(text, 6)), &out->decoded);
+    struct ph_bytes all = ph_buf_view(&out->decoded);
+    size_t colon = ph_bytes_find(all, ':');
+    if (result != PH_OK || colon == all.len) {
+        ph_buf_wipe(&out->decoded);
+        return ph_fail(err, PH_EINVALID, "credentials that are none");
+    }
+    out->user = ph_bytes_first(all, colon);
+    out->secret = ph_bytes_from(all, colon + 1);
+    return PH_OK;
+}
+
 static void wake(void *ctx)
 {
     ph_wait_done(ctx, PH_OK);
@@ -133,30 +158,20 @@ struct ph_jmap_credentials ph_jmap_credentials_of(const struct ph_http_request *
 int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
                       struct ph_arena *arena, struct ph_bytes *out_user, struct ph_error *err)
 {
-    struct ph_bytes text = ph_bytes_str(given->authorization);
+    struct ph_jmap_authorization said;
     *out_user = PH_BYTES("");
-    if (ph_bytes_istarts(text, PH_BYTES("bearer "))) {
-        return find_owner(jmap, given, ph_bytes_trim(ph_bytes_from(text, 7)), arena, out_user, err);
+    int result = ph_jmap_authorization_parse(given->authorization, &said, err);
+    if (result != PH_OK) {
+        return result;
     }
-    if (!ph_bytes_istarts(text, PH_BYTES("basic "))) {
-        return ph_fail(err, PH_EDENIED, "no credentials");
+    if (said.is_token) {
+        return find_owner(jmap, given, said.secret, arena, out_user, err);
     }
-    struct ph_buf credentials = PH_BUF(CREDENTIALS_MAX);
-    (void)ph_buf_reserve(&credentials, CREDENTIALS_MAX); /* growing would leave copies of the password */
-    text = ph_bytes_trim(ph_bytes_from(text, 6));
-    if (ph_base64_decode(text, &credentials) != PH_OK ||
-        ph_bytes_find(ph_buf_view(&credentials), ':') == credentials.len) {
-        ph_buf_wipe(&credentials);
-        return ph_fail(err, PH_EINVALID, "credentials that are none");
-    }
-    struct ph_bytes all = ph_buf_view(&credentials);
-    size_t colon = ph_bytes_find(all, ':');
     /* The web server in front that does not say who asks: his failures must not be everybody's. */
     const struct ph_address nobody = {.family = PH_ADDRESS_UNIX};
     bool is_hidden = !given->has_tls && ph_address_is_here(&given->peer);
     struct ph_login *login = ph_login_new(jmap->auth, is_hidden ? &nobody : &given->peer, "jmap");
-    check(login, ph_bytes_first(all, colon), ph_bytes_from(all, colon + 1));
-    int result = PH_OK;
+    check(login, said.user, said.secret);
     if (ph_login_state(login) == PH_LOGIN_OK) {
         *out_user = ph_arena_bytes(arena, ph_login_user(login));
     } else {
@@ -164,7 +179,7 @@ int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentia
         tell_failure(jmap, given, ph_login_user(login), result);
     }
     ph_login_free(&login);
-    ph_buf_wipe(&credentials);
+    ph_buf_wipe(&said.decoded);
     return result;
 }
 
