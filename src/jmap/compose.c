@@ -13,6 +13,7 @@ enum { HEADER_MAX = 1024 * 1024, LINE_MAX = 76, LINE_BYTES = 57, DEPTH_MAX = 20,
 
 struct composing {
     struct ph_jmap_call *call;
+    const struct ph_jmap_supply *supply;
     const json_t *record;
     struct ph_spool *out;
     struct ph_jmap_refusal *refusal;
@@ -135,7 +136,7 @@ static int put_blob(struct composing *composing, const char *id, bool is_message
     struct ph_jmap_call *call = composing->call;
     struct ph_spool content;
     ph_jmap_spool_init(call->request->jmap, &content);
-    int result = ph_jmap_read_blob(call, id, &content);
+    int result = composing->supply->read_blob(call, id, &content);
     if (result == PH_ENOTFOUND) {
         *composing->refusal =
             (struct ph_jmap_refusal){"blobNotFound", NULL, "there is no such blob", json_pack("[s]", id)};
@@ -243,7 +244,7 @@ static int put_multipart(struct composing *composing, const json_t *part, const 
 {
     char boundary[64];
     struct ph_buf line = PH_BUF(256);
-    struct ph_uuid id = ph_uuid_gen_next(ph_mailboxes_ids(composing->call->request->jmap->mailboxes));
+    struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
     boundary[0] = '=';
     boundary[1] = '_';
     ph_jmap_uuid(&id, boundary + 2);
@@ -418,7 +419,7 @@ static int put_header(struct composing *composing)
         ph_buf_str(&out, "\r\n");
     }
     if (json_object_get(seen, "message-id") == NULL) {
-        struct ph_uuid id = ph_uuid_gen_next(ph_mailboxes_ids(jmap->mailboxes));
+        struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
         struct ph_bytes user = composing->call->request->access.user;
         char text[PH_UUID_TEXT_LEN + 1];
         ph_jmap_uuid(&id, text);
@@ -432,10 +433,11 @@ static int put_header(struct composing *composing)
     return result;
 }
 
-int ph_jmap_compose(struct ph_jmap_call *call, const json_t *record, struct ph_spool *out,
-                    struct ph_jmap_refusal *out_refusal)
+int ph_jmap_compose(struct ph_jmap_call *call, const struct ph_jmap_supply *supply, const json_t *record,
+                    struct ph_spool *out, struct ph_jmap_refusal *out_refusal)
 {
-    struct composing composing = {.call = call, .record = record, .out = out, .refusal = out_refusal};
+    struct composing composing = {
+        .call = call, .supply = supply, .record = record, .out = out, .refusal = out_refusal};
     int result = put_header(&composing);
     return result == PH_OK ? put_body(&composing) : result;
 }

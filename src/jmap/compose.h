@@ -19,9 +19,16 @@ struct ph_jmap_refusal {
 /* The time of the request is over: PH_EINVALID. */
 int ph_jmap_refuse_late(struct ph_jmap_refusal *refusal);
 
+/* All that composing needs of the store. */
+struct ph_jmap_supply {
+    struct ph_uuid_gen *ids; /* for boundaries and the Message-ID */
+    int (*read_blob)(struct ph_jmap_call *call, const char *id,
+                     struct ph_spool *content); /* as ph_jmap_read_blob */
+};
+
 /* Writes the message for RECORD to OUT. PH_ELIMIT: it does not fit. PH_EINVALID with *OUT_REFUSAL. mailboxIds, keywords and receivedAt are passed over. */
-int ph_jmap_compose(struct ph_jmap_call *call, const json_t *record, struct ph_spool *out,
-                    struct ph_jmap_refusal *out_refusal) PH_MUST_USE;
+int ph_jmap_compose(struct ph_jmap_call *call, const struct ph_jmap_supply *supply, const json_t *record,
+                    struct ph_spool *out, struct ph_jmap_refusal *out_refusal) PH_MUST_USE;
 
 /* ---- compose_header.c ---- */
 

@@ -38,7 +38,9 @@ static void create(struct ph_jmap_call *call, const char *id, const json_t *reco
     int result = ph_jmap_is_late(call->request) ? ph_jmap_refuse_late(&refusal)
                                                 : ph_jmap_take_placing(call, record, &placing, &refusal);
     if (result == PH_OK) {
-        result = ph_jmap_compose(call, record, &content, &refusal);
+        const struct ph_jmap_supply supply = {ph_mailboxes_ids(call->request->jmap->mailboxes),
+                                              ph_jmap_read_blob};
+        result = ph_jmap_compose(call, &supply, record, &content, &refusal);
     }
     if (result == PH_OK) {
         result = ph_jmap_place(call, &placing, &content, &made);

@@ -63,4 +63,4 @@ sources = files(
 )
 needs = [curl, jansson, openssl, sodium, unistring]
 unit_tests = files('sketch_test.c')
-fuzzers = files('fuzz_jmap_email.c', 'fuzz_jmap_request.c', 'fuzz_jmap_state.c', 'fuzz_jmap_text.c')
+fuzzers = files('fuzz_jmap_compose.c', 'fuzz_jmap_email.c', 'fuzz_jmap_request.c', 'fuzz_jmap_state.c', 'fuzz_jmap_text.c')
