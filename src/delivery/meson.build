@@ -5,6 +5,7 @@ sources = files(
   'header_text.c',
   'letter.c',
   'newline.c',
+  'original.c',
   'quota_warning.c',
   'recipient.c',
   'room.c',
@@ -23,4 +24,4 @@ unit_tests = files(
 )
 contract_tests = files('delivery_contract_test.c', 'refusal_contract_test.c')
 test_support = files('test_delivery.c')
-fuzzers = files('fuzz_header_text.c')
+fuzzers = files('fuzz_header_text.c', 'fuzz_original.c')

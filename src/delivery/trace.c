@@ -18,6 +18,17 @@ void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes user)
     ph_buf_str(out, "\r\n");
 }
 
+struct ph_bytes ph_trace_read_delivered_to(struct ph_bytes value)
+{
+    struct ph_bytes before;
+    do {
+        before = value;
+        value = ph_bytes_trim(value);
+        value = ph_bytes_starts(value, PH_BYTES("\r\n")) ? ph_bytes_from(value, 2) : value;
+    } while (value.len != before.len);
+    return ph_bytes_first(value, ph_bytes_find_crlf(value));
+}
+
 static void put_from(struct ph_buf *out, const struct ph_trace *trace)
 {
     ph_buf_str(out, "from ");

@@ -14,6 +14,8 @@ enum { PH_TRACE_BYTES_MAX = 4096 }; /* of all of them together */
 void ph_trace_put_return_path(struct ph_buf *out, struct ph_bytes sender);
 /* Delivered-To: by it a message that comes back is known (see delivery.h). */
 void ph_trace_put_delivered_to(struct ph_buf *out, struct ph_bytes user);
+/* The user in its VALUE, of any octets, without the blanks and line ends around him: relays fold fields anew. */
+struct ph_bytes ph_trace_read_delivered_to(struct ph_bytes value);
 /* ONLY_RECIPIENT: what the client named, if it named but one; empty otherwise, so that none learns of others. */
 void ph_trace_put_received(struct ph_buf *out, const struct ph_trace *trace, const char *hostname,
                            const char *id, struct ph_bytes only_recipient, uint64_t unix_us);

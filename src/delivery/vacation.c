@@ -8,20 +8,12 @@
 #include "base/mem.h"
 #include "delivery/header_text.h"
 #include "delivery/letter.h"
+#include "delivery/original.h"
 #include "delivery/sender.h"
 #include "mailbox/vacation.h"
-#include "mime/address.h"
-#include "mime/encoded_word.h"
-#include "mime/message_ids.h"
 
 enum {
-    ANSWERS_MAX = 25,             /* for one message */
-    LISTED_BYTES_MAX = 64 * 1024, /* of To and Cc: whoever stands behind them is one of very many */
-    LISTED_MAX = 1000,
-    SUBJECT_MAX = 998,           /* of the message that is answered */
-    REFERENCES_BYTES_MAX = 4096, /* the end of them */
-    REFERENCES_MAX = 20,
-    ID_MAX = 250,
+    ANSWERS_MAX = 25, /* for one message */
     LINE_OCTETS = 57, /* 76 as base64 */
     LETTER_MAX = 1024 * 1024,
 };
@@ -34,134 +26,10 @@ struct ph_vacation_answer {
     struct ph_bytes user;
     struct ph_bytes address; /* of his, as the sender wrote it */
     struct ph_bytes sender;
-    struct ph_bytes subject; /* decoded */
-    struct ph_bytes message_id;
-    struct ph_bytes references; /* with blanks between */
+    struct ph_original original;
 };
-
-/* ---- Who is a person ---- */
-
-static bool has_word(struct ph_bytes value, const char *const *words)
-{
-    for (; *words != NULL; words++) {
-        if (ph_bytes_ieq(ph_bytes_trim(value), ph_bytes_str(*words))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Lists and programs: RFC 3834 section 2, RFC 5230 section 4.6. */
-static bool is_automatic(struct ph_bytes header)
-{
-    static const char *const no[] = {"no", NULL};
-    static const char *const many[] = {"bulk", "list", "junk", NULL};
-    struct ph_header_field field;
-    while (ph_header_next(&header, &field)) {
-        bool is_of_program = ph_header_is(&field, PH_BYTES("Auto-Submitted")) && !has_word(field.value, no);
-        bool is_of_many = ph_header_is(&field, PH_BYTES("Precedence")) && has_word(field.value, many);
-        bool is_of_list = ph_bytes_ieq(ph_bytes_first(field.name, 5), PH_BYTES("List-"));
-        if (is_of_program || is_of_many || is_of_list ||
-            ph_header_is(&field, PH_BYTES("X-Auto-Response-Suppress"))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool ends_with(struct ph_bytes text, struct ph_bytes end)
-{
-    return text.len >= end.len && ph_bytes_ieq(ph_bytes_from(text, text.len - end.len), end);
-}
-
-static bool is_role(struct ph_bytes sender)
-{
-    static const char *const roles[] = {"mailer-daemon", "postmaster", "listserv", "majordomo",
-                                        "noreply",       "no-reply",   NULL};
-    struct ph_bytes local = ph_bytes_first(sender, ph_bytes_find(sender, '@'));
-    return has_word(local, roles) || ends_with(local, PH_BYTES("-request")) ||
-           ph_bytes_ieq(ph_bytes_first(local, 6), PH_BYTES("owner-"));
-}
-
-/* ---- Whom he wrote to ---- */
-
-/* The addresses in To and Cc. */
-struct listed {
-    struct ph_mime_address list[LISTED_MAX];
-    size_t count;
-};
-
-static struct listed *read_listed(struct ph_bytes header, struct ph_arena *arena)
-{
-    struct listed *listed = ph_arena_alloc(arena, sizeof *listed);
-    struct ph_header_field field;
-    size_t left = LISTED_BYTES_MAX;
-    listed->count = 0;
-    while (left > 0 && ph_header_next(&header, &field)) {
-        if (ph_header_is(&field, PH_BYTES("To")) || ph_header_is(&field, PH_BYTES("Cc"))) {
-            struct ph_bytes some = ph_bytes_first(field.value, left);
-            struct ph_mime_address_reader reader = ph_mime_addresses(some);
-            while (listed->count < LISTED_MAX &&
-                   ph_mime_address_next(&reader, arena, &listed->list[listed->count])) {
-                listed->count += listed->list[listed->count].kind == PH_MIME_ADDRESS_MAILBOX ? 1 : 0;
-            }
-            left -= some.len;
-        }
-    }
-    return listed;
-}
-
-static bool is_listed(const struct listed *listed, struct ph_bytes address)
-{
-    struct ph_bytes local = ph_bytes_first(address, ph_bytes_find(address, '@'));
-    struct ph_bytes domain = ph_bytes_from(address, local.len + 1);
-    for (size_t i = 0; i < listed->count; i++) {
-        if (ph_bytes_ieq(listed->list[i].mailbox, local) && ph_bytes_ieq(listed->list[i].host, domain)) {
-            return true;
-        }
-    }
-    return false;
-}
 
 /* ---- Before the message is stored ---- */
-
-/* Those with a usual length, of the last ones; with the one that is answered. */
-static void take_ids(struct ph_vacation_answer *answer, struct ph_bytes header)
-{
-    struct ph_bytes value;
-    struct ph_bytes ids[REFERENCES_BYTES_MAX / 4];
-    size_t count = 0;
-    if (ph_header_find(header, PH_BYTES("References"), &value)) {
-        value = ph_bytes_from(value, value.len > REFERENCES_BYTES_MAX ? value.len - REFERENCES_BYTES_MAX : 0);
-        count = ph_message_ids(value, &answer->arena, ids, sizeof ids / sizeof ids[0] - 1);
-    }
-    if (ph_header_find(header, PH_BYTES("Message-ID"), &value) &&
-        ph_message_ids(ph_bytes_first(value, REFERENCES_BYTES_MAX), &answer->arena, &ids[count], 1) == 1 &&
-        ids[count].len <= ID_MAX) {
-        answer->message_id = ids[count++];
-    }
-    struct ph_buf joined = PH_BUF((size_t)REFERENCES_MAX * (ID_MAX + 3));
-    for (size_t i = count > REFERENCES_MAX ? count - REFERENCES_MAX : 0; i < count; i++) {
-        if (ids[i].len <= ID_MAX) {
-            ph_buf_str(&joined, joined.len == 0 ? "" : "\r\n ");
-            ph_buf_bytes(&joined, ids[i]);
-        }
-    }
-    answer->references = ph_arena_bytes(&answer->arena, ph_buf_view(&joined));
-    ph_buf_fini(&joined);
-}
-
-static void take_header(struct ph_vacation_answer *answer, struct ph_bytes header)
-{
-    struct ph_bytes value;
-    if (ph_header_find(header, PH_BYTES("Subject"), &value)) {
-        struct ph_buf text = PH_BUF((size_t)4 * SUBJECT_MAX);
-        ph_encoded_words_decode(ph_bytes_first(value, SUBJECT_MAX), &text);
-        answer->subject = ph_arena_bytes(&answer->arena, ph_bytes_trim(ph_buf_view(&text)));
-        ph_buf_fini(&text);
-    }
-    take_ids(answer, header);
-}
 
 static void write_answer(struct ph_job *job);
 
@@ -175,7 +43,7 @@ static void note(struct ph_delivery *delivery, struct ph_bytes user, struct ph_b
     answer->user = ph_arena_bytes(&answer->arena, user);
     answer->address = ph_arena_bytes(&answer->arena, address);
     answer->sender = ph_arena_bytes(&answer->arena, delivery->sender);
-    take_header(answer, header);
+    ph_original_read(header, &answer->arena, &answer->original);
     answer->next = delivery->answers;
     delivery->answers = answer;
 }
@@ -192,10 +60,10 @@ static const struct ph_delivery_target *only_target(const struct ph_delivery *de
 void ph_vacations_prepare(struct ph_delivery *delivery, struct ph_bytes header)
 {
     struct ph_mailboxes *mailboxes = delivery->shared->options.mailboxes;
-    const struct listed *listed = NULL;
+    const struct ph_listed *listed = NULL;
     struct ph_arena arena;
     unsigned count = 0;
-    if (delivery->sender.len == 0 || is_role(delivery->sender)) {
+    if (delivery->sender.len == 0 || ph_original_is_role(delivery->sender)) {
         return;
     }
     ph_arena_init(&arena, 0);
@@ -205,11 +73,11 @@ void ph_vacations_prepare(struct ph_delivery *delivery, struct ph_bytes header)
         if (target == NULL || !ph_vacation_is_on(mailboxes, target->target.user)) {
             continue;
         }
-        if (listed == NULL && is_automatic(header)) {
+        if (listed == NULL && ph_original_is_automatic(header)) {
             break;
         }
-        listed = listed == NULL ? read_listed(header, &arena) : listed;
-        if (is_listed(listed, recipient->address)) {
+        listed = listed == NULL ? ph_original_listed(header, &arena) : listed;
+        if (ph_original_is_listed(listed, recipient->address)) {
             note(delivery, target->target.user, recipient->address, header);
             count++;
         }
@@ -252,10 +120,10 @@ static void put_letter(struct ph_buf *out, const struct ph_vacation_answer *answ
 {
     struct ph_bytes subject = vacation->subject;
     struct ph_bytes text = vacation->text;
-    struct ph_buf automatic = PH_BUF((size_t)8 * SUBJECT_MAX);
+    struct ph_buf automatic = PH_BUF((size_t)8 * PH_ORIGINAL_SUBJECT_MAX);
     if (subject.len == 0) {
         ph_buf_str(&automatic, "Auto: ");
-        ph_buf_bytes(&automatic, answer->subject);
+        ph_buf_bytes(&automatic, answer->original.subject);
         subject = ph_buf_view(&automatic);
     }
     if (text.len == 0 && vacation->html.len == 0) {
@@ -268,11 +136,11 @@ static void put_letter(struct ph_buf *out, const struct ph_vacation_answer *answ
     ph_buf_str(out, ">\r\nSubject: ");
     ph_header_put_text(out, subject, sizeof "Subject: " - 1);
     ph_buf_str(out, "\r\nAuto-Submitted: auto-replied (vacation)\r\nMIME-Version: 1.0\r\n");
-    if (answer->message_id.len > 0) {
+    if (answer->original.message_id.len > 0) {
         ph_buf_str(out, "In-Reply-To: ");
-        ph_buf_bytes(out, answer->message_id);
+        ph_buf_bytes(out, answer->original.message_id);
         ph_buf_str(out, "\r\nReferences: ");
-        ph_buf_bytes(out, answer->references);
+        ph_buf_bytes(out, answer->original.references);
         ph_buf_str(out, "\r\n");
     }
     if (text.len > 0 && vacation->html.len > 0) {
