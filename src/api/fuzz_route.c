@@ -1,5 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whatever the path is: a route is found with a value for each of its names, or there is a reason. */
+/*
+ * Whatever the path is: a route is found with a value for each of its names, or there is a reason. The same text as a duration is none, or one whose
+ * milliseconds can be counted.
+ */
 #include <stdlib.h>
 
 #include "api/routes.h"
@@ -35,6 +38,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
     } else {
         check(err.code == result && err.text[0] != '\0');
+    }
+    uint64_t seconds;
+    if (ph_api_duration_parse(text, "d", &seconds)) {
+        check(seconds > 0 && seconds % strtoull(text, NULL, 10) == 0 && seconds <= INT64_MAX / 1000);
     }
     ph_arena_fini(&arena);
     return 0;

@@ -101,4 +101,7 @@ int ph_api_find_route(const char *method, const char *path, struct ph_arena *are
                       const struct ph_api_route **out_route, struct ph_api_path *out_path,
                       const char **out_allowed, struct ph_error *err) PH_MUST_USE;
 
+/* A parameter's "30s", "5m", "2h", "7d", "15days", or a number of DEFAULT_UNIT. Pure. */
+bool ph_api_duration_parse(const char *text, const char *default_unit, uint64_t *out_seconds);
+
 #endif

@@ -97,38 +97,14 @@ int ph_api_task_cancel(struct ph_api_call *call)
     return result == PH_OK ? ph_api_no_content(call) : result;
 }
 
-struct unit {
-    const char *letter;
-    const char *word;
-    uint64_t seconds;
-};
-
-static bool is_unit(const char *text, const struct unit *unit)
-{
-    size_t len = strlen(unit->word);
-    return strcmp(text, unit->letter) == 0 ||
-           (strncmp(text, unit->word, len) == 0 && (text[len] == '\0' || strcmp(text + len, "s") == 0));
-}
-
-/* "30s", "5m", "2h", "7d", "15days", or a number of DEFAULT_UNIT. */
 static int parse_duration(struct ph_api_call *call, enum ph_api_parameter parameter, const char *default_unit,
                           uint64_t *out_seconds)
 {
-    static const struct unit units[] = {{"s", "second", 1},  {"m", "minute", 60},   {"h", "hour", 3600},
-                                        {"d", "day", 86400}, {"w", "week", 604800}, {"y", "year", 31536000}};
     const char *text = call->parameters[parameter];
-    size_t digits = strspn(text, "0123456789");
-    const char *unit = text[digits] == '\0' ? default_unit : text + digits + strspn(text + digits, " ");
-    uint64_t number = 0;
-    for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
-        if (is_unit(unit, &units[i]) && ph_bytes_to_u64(ph_bytes_of(text, digits), &number) && number > 0 &&
-            number <= UINT32_MAX) {
-            *out_seconds = number * units[i].seconds;
-            return PH_OK;
-        }
-    }
-    return ph_fail(call->err, PH_EINVALID, "%s: expected a time as 30s, 5m, 2h or 7d, found \"%.60s\"",
-                   ph_api_parameters[parameter].name, text);
+    return ph_api_duration_parse(text, default_unit, out_seconds)
+               ? PH_OK
+               : ph_fail(call->err, PH_EINVALID, "%s: expected a time as 30s, 5m, 2h or 7d, found \"%.60s\"",
+                         ph_api_parameters[parameter].name, text);
 }
 
 int ph_api_task_await(struct ph_api_call *call)
