@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The mbox parser on any octets, in pieces of any size: whatever the pieces, it sees the same messages; and what it took
- * apart, written and taken apart again, is the same.
+ * The mbox parser on any octets, in pieces of any size: whatever the pieces, it sees the same messages. The writer on the same
+ * octets: whatever the pieces, it writes the same, in the room that it asks for, and no line that would begin a message.
  */
 #include <stdlib.h>
 
@@ -9,6 +9,13 @@
 
 /* The first octet sizes the pieces. */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void check(bool holds)
+{
+    if (!holds) {
+        abort();
+    }
+}
 
 static void take_apart(struct ph_bytes text, size_t piece, struct ph_buf *out)
 {
@@ -37,6 +44,22 @@ static void take_apart(struct ph_bytes text, size_t piece, struct ph_buf *out)
     ph_mbox_fini(&mbox);
 }
 
+static void quote(struct ph_bytes text, size_t piece, struct ph_buf *out)
+{
+    struct ph_mbox_quote state = {0};
+    ph_buf_clear(out);
+    ph_buf_byte(out, '\n');
+    for (; text.len > 0; text = ph_bytes_from(text, piece)) {
+        struct ph_bytes some = ph_bytes_first(text, piece);
+        size_t before = out->len;
+        ph_mbox_quote(&state, some, out);
+        check(out->len - before <= 2 * some.len + PH_MBOX_LOOK_BYTES);
+    }
+    ph_mbox_quote_end(&state, out);
+    check(memmem(out->ptr, out->len, "\nFrom ", 6) == NULL);
+    check(memcmp(out->ptr + out->len - 2, "\n\n", 2) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0) {
@@ -47,9 +70,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct ph_buf pieces = PH_BUF(SIZE_MAX);
     take_apart(text, text.len + 1, &whole);
     take_apart(text, (size_t)data[0] + 1, &pieces);
-    if (!ph_bytes_eq(ph_buf_view(&whole), ph_buf_view(&pieces))) {
-        abort();
-    }
+    check(ph_bytes_eq(ph_buf_view(&whole), ph_buf_view(&pieces)));
+    quote(text, text.len + 1, &whole);
+    quote(text, (size_t)data[0] + 1, &pieces);
+    check(ph_bytes_eq(ph_buf_view(&whole), ph_buf_view(&pieces)));
     ph_buf_fini(&whole);
     ph_buf_fini(&pieces);
     return 0;
