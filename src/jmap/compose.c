@@ -228,7 +228,9 @@ static int put_part_header(struct composing *composing, const json_t *part, cons
         if (strncmp(property, "header:", 7) == 0 &&
             (!may_have(part, property, disposition != NULL || name != NULL) ||
              !ph_jmap_put_field(&out, property, value))) {
-            result = refuse(composing, property, "a header field that cannot be so");
+            /* PART may be a copy, which is gone before the refusal is told. */
+            const char *kept = ph_arena_strdup(&composing->call->arena, ph_bytes_str(property));
+            result = refuse(composing, kept, "a header field that cannot be so");
         }
     }
     result = result == PH_OK ? put(composing, &out) : result;
