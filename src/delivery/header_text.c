@@ -15,7 +15,7 @@ bool ph_header_text_is_plain(struct ph_bytes text)
         return false;
     }
     for (size_t i = 0; i < text.len; i++) {
-        run = text.ptr[i] == ' ' ? 0 : run + 1;
+        run = i > 0 && (text.ptr[i] == ' ') == (text.ptr[i - 1] == ' ') ? run + 1 : 1;
         if (run > PH_HEADER_PLAIN_MAX) {
             return false;
         }

@@ -5,7 +5,7 @@
 
 #include "base/buf.h"
 
-enum { PH_HEADER_PLAIN_MAX = 200 }; /* octets without a blank */
+enum { PH_HEADER_PLAIN_MAX = 200 }; /* octets without a blank, or blanks in a row */
 
 /* What can stand in a field as it is: nothing that ends a line, or that would be a line of blanks alone, or one without an end. */
 bool ph_header_text_is_plain(struct ph_bytes text);
