@@ -218,6 +218,27 @@ static bool put_value(struct ph_buf *out, const struct ph_jmap_header_property *
     return false;
 }
 
+static bool has_long_line(struct ph_bytes text)
+{
+    while (text.len > LINE_BYTES_MAX) {
+        size_t len = ph_bytes_find_crlf(text);
+        if (len > LINE_BYTES_MAX) {
+            return true;
+        }
+        text = ph_bytes_from(text, len + 2);
+    }
+    return false;
+}
+
+/* What is not cut may fit a line, and not behind its name. */
+static bool put_whole(struct ph_buf *out, const struct ph_jmap_header_property *property, const json_t *value)
+{
+    size_t before = out->len;
+    bool is_good = put_value(out, property, value);
+    ph_buf_str(out, "\r\n");
+    return is_good && (out->has_overflowed || !has_long_line(ph_bytes_from(ph_buf_view(out), before)));
+}
+
 bool ph_jmap_put_field(struct ph_buf *out, const char *property, const json_t *value)
 {
     struct ph_jmap_header_property header;
@@ -230,16 +251,13 @@ bool ph_jmap_put_field(struct ph_buf *out, const char *property, const json_t *v
     size_t index;
     json_t *one;
     if (!header.is_all) {
-        bool is_good = put_value(out, &header, value);
-        ph_buf_str(out, "\r\n");
-        return is_good;
+        return put_whole(out, &header, value);
     }
     json_array_foreach(value, index, one)
     {
-        if (!put_value(out, &header, one)) {
+        if (!put_whole(out, &header, one)) {
             return false;
         }
-        ph_buf_str(out, "\r\n");
     }
     return json_is_array(value);
 }

@@ -70,8 +70,7 @@ static void put(const char *property, const json_t *value)
     struct ph_jmap_header_property header;
     struct ph_header_field field;
     struct ph_buf out = PH_BUF(CONTENT_MAX * 4);
-    if (ph_jmap_put_field(&out, property, value) && ph_jmap_header_parse(property, &header) == PH_OK &&
-        header.name.len < 100) {
+    if (ph_jmap_put_field(&out, property, value) && ph_jmap_header_parse(property, &header) == PH_OK) {
         struct ph_bytes fields = ph_buf_view(&out);
         struct ph_bytes lines = fields;
         while (lines.len > 0) {
