@@ -26,7 +26,7 @@ struct ph_bytes ph_trace_read_delivered_to(struct ph_bytes value)
         value = ph_bytes_trim(value);
         value = ph_bytes_starts(value, PH_BYTES("\r\n")) ? ph_bytes_from(value, 2) : value;
     } while (value.len != before.len);
-    return ph_bytes_first(value, ph_bytes_find_crlf(value));
+    return ph_bytes_trim(ph_bytes_first(value, ph_bytes_find_crlf(value)));
 }
 
 static void put_from(struct ph_buf *out, const struct ph_trace *trace)
