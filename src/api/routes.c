@@ -120,7 +120,7 @@ bool ph_api_duration_parse(const char *text, const char *default_unit, uint64_t 
     uint64_t number = 0;
     for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
         if (is_unit(unit, &units[i]) && ph_bytes_to_u64(ph_bytes_of(text, digits), &number) && number > 0 &&
-            number <= UINT32_MAX) {
+            number <= UINT32_MAX && number * units[i].seconds <= INT64_MAX / 1000) {
             *out_seconds = number * units[i].seconds;
             return true;
         }
