@@ -275,6 +275,7 @@ static void put_held(struct ph_mbox_quote *quote, struct ph_buf *out)
     ph_buf_append(out, FROM, quote->matched);
     quote->matched = 0;
     quote->is_in_line = true;
+    quote->is_line_open = true;
 }
 
 static void put_octet(struct ph_mbox_quote *quote, uint8_t c, struct ph_buf *out)
@@ -288,6 +289,7 @@ static void put_octet(struct ph_mbox_quote *quote, uint8_t c, struct ph_buf *out
     }
     ph_buf_byte(out, c);
     quote->is_in_line = c != '\n';
+    quote->is_line_open = c != '\n';
 }
 
 static void put_quoted(struct ph_mbox_quote *quote, struct ph_bytes text, struct ph_buf *out)
@@ -363,8 +365,8 @@ void ph_mbox_quote_end(struct ph_mbox_quote *quote, struct ph_buf *out)
     }
     if (quote->is_behind_cr) {
         ph_buf_byte(out, '\r');
-        quote->is_in_line = true;
+        quote->is_line_open = true;
     }
-    ph_buf_str(out, quote->is_in_line ? "\n\n" : "\n");
+    ph_buf_str(out, quote->is_line_open ? "\n\n" : "\n");
     *quote = (struct ph_mbox_quote){0};
 }

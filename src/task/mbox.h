@@ -82,9 +82,10 @@ struct ph_mbox_quote {
     enum { PH_MBOX_AT_NAME, PH_MBOX_AT_VALUE, PH_MBOX_AT_BODY } at;
     uint8_t name[16]; /* held back, until it is known whose the field is */
     unsigned name_len;
-    bool is_left_out; /* the field */
-    unsigned matched; /* octets of the line that may still become a From line */
-    bool is_in_line;
+    bool is_left_out;  /* the field */
+    unsigned matched;  /* octets of the line that may still become a From line */
+    bool is_in_line;   /* behind more than its marks */
+    bool is_line_open; /* behind anything of it */
     bool is_behind_cr;
 };
 
