@@ -132,13 +132,25 @@ static void end_sessions(struct ph_operation *op, struct ph_bytes user)
     }
 }
 
+static int delete_mail(struct ph_operation *op, struct ph_bytes user)
+{
+    static const char *const hidden[] = {PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
+    const struct ph_access access = {.is_administrator = true, .by = op->request->by};
+    int result = ph_mailbox_delete_all(op->admin->mailboxes, &access, user, op->err);
+    for (size_t i = 0; result == PH_OK && i < sizeof hidden / sizeof hidden[0]; i++) {
+        result = ph_mailbox_delete_all(op->admin->mailboxes, &access,
+                                       ph_hidden_user(user, hidden[i], &op->arena), op->err);
+    }
+    return result;
+}
+
+/* All mail goes while he is there: what is interrupted can be repeated, and leaves nothing to the next of his name. */
 int ph_op_user_remove(struct ph_operation *op)
 {
-    struct ph_access access = {.is_administrator = true, .by = op->request->by};
     struct ph_bytes user;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_mailbox_delete_all(op->admin->mailboxes, &access, user, op->err);
+        result = delete_mail(op, user);
     }
     if (result == PH_OK) {
         result = ph_user_remove(op->admin->accounts, user, op->err);
@@ -148,17 +160,7 @@ int ph_op_user_remove(struct ph_operation *op)
     if (result == PH_OK) {
         result = ph_op_quota_remove(op, PH_QUOTA_USER, user);
     }
-    if (result != PH_OK) {
-        return result;
-    }
-    /* What was delivered between the two. */
-    result = ph_mailbox_delete_all(op->admin->mailboxes, &access, user, op->err);
-    static const char *const hidden[] = {PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
-    for (size_t i = 0; result == PH_OK && i < sizeof hidden / sizeof hidden[0]; i++) {
-        result = ph_mailbox_delete_all(op->admin->mailboxes, &access,
-                                       ph_hidden_user(user, hidden[i], &op->arena), op->err);
-    }
-    return result;
+    return result == PH_OK ? delete_mail(op, user) : result; /* what was delivered between the two */
 }
 
 static int each_user(struct ph_bytes user, void *ctx)

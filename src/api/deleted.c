@@ -32,6 +32,7 @@ struct picking {
     json_t *mailboxes; /* names by id: James's criteria and answers have ids */
     json_t *items;
     size_t limit;
+    bool has_more;
 };
 
 static const struct {
@@ -115,6 +116,8 @@ static int pick(struct ph_api_call *call, const json_t *item, void *ctx)
     }
     if (json_array_size(picking->items) < picking->limit) {
         json_array_append_new(picking->items, json_deep_copy(item));
+    } else {
+        picking->has_more = true;
     }
     return PH_OK;
 }
@@ -249,6 +252,12 @@ int ph_api_deleted_restore(struct ph_api_call *call)
     int result = find(call, &picking);
     for (size_t i = 0; i < json_array_size(picking.items); i++) {
         json_array_append(ids, json_object_get(json_array_get(picking.items, i), "id"));
+    }
+    if (result == PH_OK && picking.has_more &&
+        json_integer_value(json_object_get(call->content, "limit")) != (json_int_t)picking.limit) {
+        result = ph_fail(call->err, PH_EINVALID,
+                         "more than %zu messages match: say that as \"limit\", and repeat it until none does",
+                         picking.limit);
     }
     end(&picking);
     if (result == PH_OK && json_array_size(ids) == 0) {

@@ -136,6 +136,9 @@ void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row 
 /* The same by a plan of its own. PH_EBUSY: another mailbox has the name by now. Blocking. */
 int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                           struct ph_error *err) PH_MUST_USE;
+/* ph_mailbox_create for mail that had a mailbox of that name: the name may be any, and nobody gets rights by the parent's list, who may have had none. */
+int ph_mailbox_create_again(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 
 /* Adds to PLAN what makes the message of SOURCE, which is complete, appear in MAILBOX too, with KEPT. OUT_NUMBERS as in
  * struct ph_append. The new row is later than SOURCE and than REPLACED, a row that MAILBOX has of it (or NULL), whatever the clock says. */

@@ -249,7 +249,7 @@ int ph_mailbox_open(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 
 /* USES NULL: nothing is said of what it is for. */
 static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
-                  struct ph_bytes name, const unsigned *uses, struct ph_error *err)
+                  struct ph_bytes name, const unsigned *uses, bool is_new, struct ph_error *err)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
@@ -257,7 +257,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
     struct ph_uuid parent;
     bool has_parent = false;
     int result = ph_mailbox_name_canonical(name, &arena, &canonical, err);
-    result = result == PH_OK ? ph_mailbox_name_check_new(canonical, err) : result;
+    result = result == PH_OK && is_new ? ph_mailbox_name_check_new(canonical, err) : result;
     if (result == PH_OK) {
         result = ph_mailbox_check_parent(mailboxes, access, user, canonical, &parent, &has_parent, err);
     }
@@ -283,7 +283,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
         if (result == PH_OK) {
             result = ph_db_apply(mailboxes->db, &plan, err);
         }
-        if (result == PH_OK && has_parent) {
+        if (result == PH_OK && has_parent && is_new) {
             result = ph_acl_inherit(mailboxes, &parent, &row.id, err);
         }
     }
@@ -298,13 +298,19 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
 int ph_mailbox_create(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                       struct ph_bytes name, struct ph_error *err)
 {
-    return create(mailboxes, access, user, name, NULL, err);
+    return create(mailboxes, access, user, name, NULL, true, err);
+}
+
+int ph_mailbox_create_again(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            struct ph_bytes user, struct ph_bytes name, struct ph_error *err)
+{
+    return create(mailboxes, access, user, name, NULL, false, err);
 }
 
 int ph_mailbox_create_for(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           struct ph_bytes user, struct ph_bytes name, unsigned uses, struct ph_error *err)
 {
-    return create(mailboxes, access, user, name, &uses, err);
+    return create(mailboxes, access, user, name, &uses, true, err);
 }
 
 /* ---- Listing ---- */

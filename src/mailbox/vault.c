@@ -39,7 +39,7 @@ static int open_or_make(struct ph_mailboxes *mailboxes, struct ph_bytes user, st
     if (result != PH_ENOTFOUND) {
         return result;
     }
-    result = ph_mailbox_create(mailboxes, &administrator, user, name, err);
+    result = ph_mailbox_create_again(mailboxes, &administrator, user, name, err);
     return result == PH_OK || result == PH_ECONFLICT /* somebody else was quicker */
                ? ph_mailbox_open(mailboxes, &administrator, user, name, arena, out_mailbox, err)
                : result;

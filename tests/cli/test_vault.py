@@ -80,6 +80,26 @@ def test_a_mailbox_and_its_messages(server):
     assert deleted(server) == []
 
 
+def test_a_mailbox_that_comes_back_is_shared_with_nobody(server):
+    server.cli("quota", "set", USER, "--messages", "none")
+    with login(server) as client:
+        client.create("Team")
+        client.create("Team.Private")
+        server.cli("mailbox", "grant", USER, "Team", "anyone", "lr")
+        client.select("INBOX")
+        client.copy("1", "Team.Private")
+        client.delete("Team.Private")
+    server.cli("deleted", "restore", USER, server.json("deleted", "list", USER)[0]["id"])
+    assert b"anyone" not in server.cli("mailbox", "rights", USER, "Team.Private").stdout
+
+
+def test_mail_goes_from_a_mailbox_whose_name_nobody_could_give_now(server, tmp_path):
+    (tmp_path / "one.eml").write_bytes(b"Subject: odd\r\n\r\n")
+    server.cli("import", "--mailbox", "a\u2028b", USER, tmp_path)
+    server.cli("mailbox", "delete", USER, "a\u2028b")
+    assert deleted(server) == [("a\u2028b", "odd")]
+
+
 def test_what_is_deleted_again_is_kept_from_then_on(server):
     [message, *_] = server.json("message", "list", USER)
     dates = []
@@ -188,6 +208,18 @@ def test_by_http():
         assert [item["subject"] for item in api.ask("GET", f"{path}?text=MIL")[1]] == ["milk"]
         assert Api(store, token(store, "looks", "read")).status("GET", path) == 403
         assert api.status("DELETE", "/deletedMessages?scope=expired") == 201
+
+
+def test_no_restore_is_of_some_in_silence(tmp_path):
+    listeners = [{"protocol": "admin", "address": "127.0.0.1:0", "tls": "none"}]
+    (tmp_path / "mbox").write_bytes(b"".join(b"From a@example.net Thu Jan  1 00:00:00 2026\nSubject: %d\n\n.\n\n" % i for i in range(4097)))
+    with Store(settings={**SETTINGS, "vault": {"days": 30}}, listeners=listeners) as store:
+        store.add_alice()
+        store.cli("import", "--mailbox", "Many", USER, tmp_path / "mbox", timeout=300)
+        store.cli("mailbox", "delete", USER, "Many", timeout=300)
+        api, path = Api(store, token(store)), f"/deletedMessages/users/{quote(USER)}?action=restore"
+        assert api.status("POST", path, {"criteria": []}) == 400
+        assert api.status("POST", path, {"criteria": [], "limit": 1}) == 201
 
 
 def test_jmap():
