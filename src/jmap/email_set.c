@@ -94,7 +94,15 @@ static int find_all(struct ph_jmap_call *call, const json_t *given, const char *
     json_array_foreach(given, index, id)
     {
         const char *real = ph_jmap_real_id(call, json_string_value(id));
-        if (real != NULL && ph_jmap_uuid_parse(real, &ids[count])) {
+        bool is_id = real != NULL && ph_jmap_uuid_parse(real, &ids[count]);
+        size_t same = 0;
+        while (is_id && same < count && !ph_uuid_eq(&ids[same], &ids[count])) {
+            same++;
+        }
+        if (is_id && same < count && json_equal(json_array_get(known, same), id)) {
+            continue;
+        }
+        if (is_id && same == count) { /* one message is not planned twice, however it is spelled */
             json_array_append(known, id);
             count++;
         } else {

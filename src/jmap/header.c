@@ -12,6 +12,9 @@
 #include "mime/message_ids.h"
 #include "task/mail_date.h"
 
+enum {
+    ITEMS_MAX = 20000
+}; /* fields, addresses and the like in one value: each is hundreds of octets before it is weighed */
 enum { TEXT_MAX = 4 * 1024 * 1024, IDS_MAX = 1000, ALL = PH_JMAP_URLS * 2 - 1 };
 
 /* Fields of RFC 5322 and RFC 2369 have these forms and the raw one; all others have any. */
@@ -194,7 +197,7 @@ static json_t *address_of(const struct ph_mime_address *address)
     return object;
 }
 
-static json_t *addresses(struct ph_bytes value, bool is_grouped)
+static json_t *addresses(struct ph_bytes value, bool is_grouped, size_t *items)
 {
     struct ph_arena arena;
     json_t *list = json_array();
@@ -203,7 +206,8 @@ static json_t *addresses(struct ph_bytes value, bool is_grouped)
     struct ph_mime_address address;
     members = is_grouped ? NULL : list;
     ph_arena_init(&arena, 0);
-    while (ph_mime_address_next(&reader, &arena, &address)) {
+    while (*items < ITEMS_MAX && ph_mime_address_next(&reader, &arena, &address)) {
+        *items += address.kind == PH_MIME_ADDRESS_MAILBOX || is_grouped ? 1 : 0;
         if (address.kind == PH_MIME_ADDRESS_MAILBOX) {
             if (members == NULL) {
                 members = json_array();
@@ -224,12 +228,13 @@ static json_t *addresses(struct ph_bytes value, bool is_grouped)
 }
 
 /* What stands between < and >. */
-static json_t *message_ids(struct ph_bytes value)
+static json_t *message_ids(struct ph_bytes value, size_t *items)
 {
     struct ph_arena arena;
     struct ph_bytes ids[IDS_MAX];
     ph_arena_init(&arena, 0);
     size_t count = ph_message_ids(value, &arena, ids, IDS_MAX);
+    *items += count;
     json_t *list = count == 0 ? json_null() : json_array();
     for (size_t i = 0; i < count; i++) {
         json_array_append_new(list, ph_jmap_text(ph_bytes_of(ids[i].ptr + 1, ids[i].len - 2)));
@@ -238,10 +243,10 @@ static json_t *message_ids(struct ph_bytes value)
     return list;
 }
 
-static json_t *urls(struct ph_bytes value)
+static json_t *urls(struct ph_bytes value, size_t *items)
 {
     json_t *list = json_array();
-    for (;;) {
+    for (; *items < ITEMS_MAX; (*items)++) {
         value = ph_bytes_from(value, ph_bytes_find(value, '<'));
         size_t end = ph_bytes_find(value, '>');
         if (end >= value.len) {
@@ -257,19 +262,19 @@ static json_t *urls(struct ph_bytes value)
     return list;
 }
 
-static json_t *value_of(struct ph_bytes value, enum ph_jmap_form form)
+static json_t *value_of(struct ph_bytes value, enum ph_jmap_form form, size_t *items)
 {
     int64_t unix_ms;
     int zone;
     switch (form) {
     case PH_JMAP_TEXT: return decoded(ph_bytes_trim(value));
-    case PH_JMAP_ADDRESSES: return addresses(value, false);
-    case PH_JMAP_GROUPED_ADDRESSES: return addresses(value, true);
-    case PH_JMAP_MESSAGE_IDS: return message_ids(value);
+    case PH_JMAP_ADDRESSES: return addresses(value, false, items);
+    case PH_JMAP_GROUPED_ADDRESSES: return addresses(value, true, items);
+    case PH_JMAP_MESSAGE_IDS: return message_ids(value, items);
     case PH_JMAP_DATE:
         return ph_mail_date_parse_zone(value, &unix_ms, &zone) ? ph_jmap_date_there(unix_ms, zone)
                                                                : json_null();
-    case PH_JMAP_URLS: return urls(value);
+    case PH_JMAP_URLS: return urls(value, items);
     case PH_JMAP_RAW: break;
     }
     return raw(value);
@@ -281,24 +286,26 @@ json_t *ph_jmap_header_value(struct ph_bytes fields, const struct ph_jmap_header
     struct ph_header_field field;
     struct ph_bytes last = {NULL, 0};
     bool has_one = false;
-    while (ph_header_next(&fields, &field)) {
+    size_t items = 0;
+    while (items < ITEMS_MAX && ph_header_next(&fields, &field)) {
         if (!ph_header_is(&field, property->name)) {
             continue;
         }
         if (all != NULL) {
-            json_array_append_new(all, value_of(field.value, property->form));
+            json_array_append_new(all, value_of(field.value, property->form, &items));
+            items++;
         }
         last = field.value;
         has_one = true;
     }
-    return all != NULL ? all : has_one ? value_of(last, property->form) : json_null();
+    return all != NULL ? all : has_one ? value_of(last, property->form, &items) : json_null();
 }
 
 json_t *ph_jmap_headers(struct ph_bytes fields)
 {
     json_t *list = json_array();
     struct ph_header_field field;
-    while (ph_header_next(&fields, &field)) {
+    while (json_array_size(list) < ITEMS_MAX && ph_header_next(&fields, &field)) {
         if (field.name.len > 0) {
             json_array_append_new(
                 list, json_pack("{s:o, s:o}", "name", raw(field.name), "value", raw(field.value)));

@@ -28,7 +28,7 @@ struct ph_jmap_header_property {
  * cannot have. Views are PROPERTY's. */
 int ph_jmap_header_parse(const char *property, struct ph_jmap_header_property *out_property) PH_MUST_USE;
 
-/* The value among FIELDS, a new reference: null where there is none. */
+/* The value among FIELDS, a new reference: null where there is none. Lists end behind 20,000 items in all. */
 json_t *ph_jmap_header_value(struct ph_bytes fields, const struct ph_jmap_header_property *property);
 /* [{name, value}], raw. */
 json_t *ph_jmap_headers(struct ph_bytes fields);

@@ -93,7 +93,7 @@ static int find_anchor(struct ph_jmap_call *call, const char *anchor, const stru
     bool is_id = real != NULL && ph_jmap_uuid_parse(real, &id);
     for (size_t i = 0; is_id && i < count; i++) {
         if (ph_uuid_eq(&ids[i], &id)) {
-            *out_position += (json_int_t)i;
+            *out_position = (*out_position < INT32_MAX ? *out_position : INT32_MAX) + (json_int_t)i;
             *out_position = *out_position < 0 ? 0 : *out_position;
             return PH_OK;
         }

@@ -128,6 +128,10 @@ static int write_message(struct ph_jmap_message *message, struct ph_delivery *de
     struct ph_header_field field;
     struct ph_buf piece = PH_BUF(256 * 1024);
     int result = ph_jmap_message_fields(message, PH_BYTES(""), &fields);
+    if (result == PH_OK && fields.len < message->header_bytes) {
+        return refuse(refusal, "invalidEmail", NULL,
+                      "its header is too long"); /* its body would go on with it, unchecked */
+    }
     while (result == PH_OK && ph_header_next(&fields, &field)) {
         if (!ph_header_is(&field, PH_BYTES("Bcc"))) {
             result = write_some(&outgoing, field.whole, err);
@@ -221,7 +225,8 @@ static int check_from(struct ph_jmap_call *call, const json_t *fields, bool may_
     size_t index;
     json_t *addresses;
     json_t *address;
-    int result = PH_OK;
+    int result =
+        json_array_size(fields) > FROM_MAX ? PH_EDENIED : PH_OK; /* there may be more than are told */
     json_array_foreach(fields, field, addresses)
     {
         json_array_foreach(addresses, index, address)

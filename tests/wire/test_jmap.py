@@ -326,6 +326,7 @@ def test_queries(jmap, deliver):
     assert query(sort=by_subject, position=-2) == [1, 0]
     fifth = jmap.call("Email/query", filter={"subject": "5"})["ids"][0]
     assert query(sort=by_subject, anchor=fifth, anchorOffset=-1, limit=2) == [6, 5]
+    assert query(sort=by_subject, anchor=fifth, anchorOffset=2**63 - 1) == []
     assert query(sort=[{"property": "size", "isAscending": False}], limit=2) == [9, 8]
     assert query(filter={"subject": "NUMBER 3"}) == [3]
     assert query(filter={"from": "sender4"}) == [4] and query(filter={"body": "word5"}) == [5]
@@ -786,6 +787,24 @@ def test_one_header_under_many_names(jmap, deliver):
         jmap.call("Email/get", ids=[email], properties=["preview"] * 100000)
 
 
+@pytest.mark.parametrize("header, name", [(b"To: " + b"a," * 100000 + b"\r\n", "header:To:asAddresses"), (b"a:\r\n" * 100000, "headers"),
+                                          (b"a:\r\n" * 100000, "header:a:all"), (b"a:" + b"<u>" * 100000 + b"\r\n", "header:a:asURLs")],
+                         ids=["addresses", "headers", "all", "urls"])  # fmt: skip
+def test_lists_without_end_in_the_header_of_a_part(jmap, header, name):
+    blob = jmap.upload(b"Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n" + header + b"\r\nText.\r\n--b--\r\n")
+    parsed = jmap.call("Email/parse", blobIds=[blob], properties=["textBody"], bodyProperties=[name])["parsed"][blob]
+    assert len(parsed["textBody"][0][name]) == 20000
+
+
+def test_one_message_under_two_spellings(jmap, deliver):
+    deliver(PLAIN)
+    (email,) = jmap.call("Email/query")["ids"]
+    other = jmap.call("Mailbox/set", create={"m": {"name": "Other"}})["created"]["m"]["id"]
+    answer = jmap.call("Email/set", update={one: {f"mailboxIds/{other}": True} for one in (email, email.upper())})
+    assert list(answer["updated"]) == [email] and answer["notUpdated"][email.upper()]["type"] == "notFound"
+    assert jmap.call("Email/set", destroy=[email, email])["destroyed"] == [email]
+
+
 def test_texts_without_end(jmap):
     blob = jmap.upload(b"Subject: a\r\n\r\n" + b"0123456789abcde\n" * 65536)
     parsed = jmap.call("Email/parse", blobIds=[blob], fetchAllBodyValues=True)["parsed"][blob]
@@ -835,7 +854,7 @@ def test_senders_that_are_others(jmap, user):
     """Programs differ in which address they show; none may be another's."""
     inbox = mailboxes(jmap)["INBOX"]["id"]
     headers = [f"From: boss@example.org\r\nFrom: {user}", f"From: {user}, boss@example.org", f"From: {user}\r\nSender: boss@example.org",
-               "Subject: nobody"]
+               "Subject: nobody", f"From: {user}\r\n" + "From:\r\n" * 20000 + "From: boss@example.org"]
     emails = {str(i): {"blobId": jmap.upload(f"{header}\r\nTo: {user}\r\n\r\nPay!\r\n".encode()), "mailboxIds": {inbox: True}}
               for i, header in enumerate(headers)}
     ids = {name: one["id"] for name, one in jmap.call("Email/import", emails=emails)["created"].items()}
