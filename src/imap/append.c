@@ -62,6 +62,7 @@ struct ph_imap_append {
     struct appended *first;
     struct appended **last; /* where the next one goes */
     size_t count;
+    size_t begun; /* with those that were dropped */
     int result;
 };
 
@@ -592,6 +593,9 @@ static enum ph_step take_line(struct ph_conn *conn, struct ph_imap_session *sess
     bool is_good = !append->is_wrapped || ph_imap_take(&reader, ')');
     if (is_good && literal == NULL && ph_imap_at_end(&reader)) {
         return store(conn, session);
+    }
+    if (is_good && literal != NULL && ++append->begun > 2 * MESSAGES_MAX) {
+        return ph_imap_hang_up(conn, "[LIMIT] Too many messages in one APPEND", "messages without end");
     }
     if (is_good && literal != NULL && append->replaced_uid == 0 && take_head(&reader, &head)) {
         return begin_message(conn, session, &head, literal);

@@ -8,7 +8,7 @@
 #include "mime/address.h"
 #include "mime/header.h"
 
-enum { VALUE_MAX = 1024 * 1024 };
+enum { VALUE_MAX = 1024 * 1024, ADDRESSES_MAX = 10000 /* of one name; each may be told three times */ };
 
 void ph_imap_unfold(struct ph_bytes value, struct ph_buf *out)
 {
@@ -73,7 +73,7 @@ static void put_address(struct ph_buf *out, const struct ph_mime_address *addres
 static bool put_addresses(struct ph_buf *out, struct ph_bytes fields, const char *name,
                           struct ph_arena *arena)
 {
-    bool has_any = false;
+    size_t count = 0;
     struct ph_header_field field;
     while (ph_header_next(&fields, &field)) {
         if (!ph_header_is(&field, ph_bytes_str(name))) {
@@ -81,18 +81,17 @@ static bool put_addresses(struct ph_buf *out, struct ph_bytes fields, const char
         }
         struct ph_mime_address_reader reader = ph_mime_addresses(field.value);
         struct ph_mime_address address;
-        while (ph_mime_address_next(&reader, arena, &address)) {
-            if (!has_any) {
+        while (count < ADDRESSES_MAX && ph_mime_address_next(&reader, arena, &address)) {
+            if (count++ == 0) {
                 ph_buf_byte(out, '(');
             }
-            has_any = true;
             put_address(out, &address);
         }
     }
-    if (has_any) {
+    if (count > 0) {
         ph_buf_byte(out, ')');
     }
-    return has_any;
+    return count > 0;
 }
 
 static void put_addresses_or(struct ph_buf *out, struct ph_bytes fields, const char *name,

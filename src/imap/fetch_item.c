@@ -102,6 +102,20 @@ static unsigned flags_set(const struct ph_imap_fetching *fetching)
     return has_set ? PH_FLAG_SEEN : 0;
 }
 
+/* Of what is rendered: an address of two octets becomes fifty. More goes out by way of MEMORY, a piece at a time. */
+enum { AT_ONCE_BYTES = 16 * 1024 };
+
+static int send_memory(struct ph_imap_fetching *fetching, struct ph_error *err)
+{
+    if (fetching->memory.has_overflowed) {
+        ph_buf_clear(&fetching->memory);
+        return ph_fail(err, PH_ELIMIT, "the envelope or structure of a message is too large");
+    }
+    fetching->source = (struct ph_imap_source){
+        .kind = PH_IMAP_SOURCE_MEMORY, .left = fetching->memory.len, .promised = fetching->memory.len};
+    return PH_OK;
+}
+
 static int put_envelope(struct ph_conn *conn, struct ph_imap_session *session,
                         struct ph_imap_fetching *fetching, struct ph_error *err)
 {
@@ -115,8 +129,14 @@ static int put_envelope(struct ph_conn *conn, struct ph_imap_session *session,
     }
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_str(out, "ENVELOPE ");
-    ph_imap_put_envelope(out, fields, &fetching->arena);
-    return PH_OK;
+    if (fields.len <= AT_ONCE_BYTES) {
+        ph_imap_put_envelope(out, fields, &fetching->arena);
+        return PH_OK;
+    }
+    fields = ph_arena_bytes(&fetching->arena, fields);
+    ph_buf_clear(&fetching->memory);
+    ph_imap_put_envelope(&fetching->memory, fields, &fetching->arena);
+    return send_memory(fetching, err);
 }
 
 static int put_structure(struct ph_conn *conn, struct ph_imap_session *session,
@@ -132,20 +152,13 @@ static int put_structure(struct ph_conn *conn, struct ph_imap_session *session,
         (is_extended ? PH_IMAP_STRUCTURE_EXTENDED : 0U) | (is_global ? PH_IMAP_STRUCTURE_GLOBAL : 0U);
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_str(out, is_extended ? "BODYSTRUCTURE " : "BODY ");
-    if (fetching->row.has_structure) {
+    if (fetching->row.has_structure && fetching->row.structure.len <= AT_ONCE_BYTES) {
         ph_imap_put_structure(out, fetching->tree, how, &fetching->arena);
         return PH_OK;
     }
-    /* It may be larger than the output may become at once. */
     ph_buf_clear(&fetching->memory);
     ph_imap_put_structure(&fetching->memory, fetching->tree, how, &fetching->arena);
-    if (fetching->memory.has_overflowed) {
-        ph_buf_clear(&fetching->memory);
-        return ph_fail(err, PH_ELIMIT, "the structure of a message is too large");
-    }
-    fetching->source = (struct ph_imap_source){
-        .kind = PH_IMAP_SOURCE_MEMORY, .left = fetching->memory.len, .promised = fetching->memory.len};
-    return PH_OK;
+    return send_memory(fetching, err);
 }
 
 /* RFC 8970: one that is not kept is made, unless the client would rather wait for it (LAZY). */

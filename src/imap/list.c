@@ -17,7 +17,7 @@
 #include "mailbox/subscriptions.h"
 #include "mailbox/uses.h"
 
-enum { NAMES_MAX = 100000 };
+enum { NAMES_MAX = 100000, COMPARISONS_A_STEP = 1 << 22 };
 
 struct entry {
     struct ph_bytes name;
@@ -37,6 +37,7 @@ struct listing {
     struct ph_uses uses;
     struct entry *entries;
     size_t count;
+    size_t shared_count; /* of them; others are not to use up what one's own may take */
     size_t capacity;
     size_t next;
     bool has_failed; /* a STATUS did */
@@ -68,7 +69,7 @@ static void add_levels(struct listing *listing, struct ph_bytes name)
 static int add_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct listing *listing = ctx;
-    if (listing->count >= NAMES_MAX) {
+    if (listing->count - listing->shared_count >= NAMES_MAX) {
         return PH_ELIMIT;
     }
     add_levels(listing, mailbox->name);
@@ -83,6 +84,10 @@ static int add_mailbox(const struct ph_mailbox *mailbox, void *ctx)
 static int add_shared(const struct ph_mailbox *mailbox, void *ctx)
 {
     struct listing *listing = ctx;
+    const size_t before = listing->count;
+    if (listing->shared_count >= NAMES_MAX) {
+        return 0;
+    }
     struct ph_mailbox named = *mailbox;
     named.name = ph_imap_name_of(listing->session, mailbox);
     int result = add_mailbox(&named, listing);
@@ -91,13 +96,14 @@ static int add_shared(const struct ph_mailbox *mailbox, void *ctx)
         entry->mailbox.user = ph_arena_bytes(listing->arena, mailbox->user);
         entry->mailbox.name = ph_arena_bytes(listing->arena, mailbox->name);
     }
+    listing->shared_count += listing->count - before;
     return result;
 }
 
 static int add_subscription(struct ph_bytes name, void *ctx)
 {
     struct listing *listing = ctx;
-    if (listing->count >= NAMES_MAX) {
+    if (listing->count - listing->shared_count >= NAMES_MAX) {
         return PH_ELIMIT;
     }
     add_levels(listing, name);
@@ -270,10 +276,16 @@ static enum ph_step put_some(struct ph_conn *conn, struct ph_imap_session *sessi
     bool wants_status = (listing->args->options & PH_IMAP_LIST_RETURN_STATUS) != 0;
     bool wants_rights = (listing->args->options & PH_IMAP_LIST_RETURN_MYRIGHTS) != 0;
     unsigned statuses = 0;
+    size_t pattern_bytes = 0;
+    size_t comparisons = 0;
+    for (size_t i = 0; i < listing->args->pattern_count; i++) {
+        pattern_bytes += listing->patterns[i].len;
+    }
     while (listing->next < listing->count && statuses < PH_IMAP_STATUSES_A_STEP &&
-           !ph_conn_out_is_full(conn)) {
+           comparisons < COMPARISONS_A_STEP && !ph_conn_out_is_full(conn)) {
         const struct entry *entry = &listing->entries[listing->next++];
         bool has_childinfo;
+        comparisons += entry->name.len * pattern_bytes;
         if (!is_wanted(listing, entry, &has_childinfo)) {
             continue;
         }

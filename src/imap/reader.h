@@ -16,7 +16,8 @@ enum {
     PH_IMAP_ITEMS_MAX = 8192,        /* of all lists and sets of a command together */
     PH_IMAP_DEPTH_MAX = 64,          /* parentheses, NOT and OR of SEARCH */
     PH_IMAP_TAG_MAX = 128,
-    PH_IMAP_KEYWORDS_MAX = 64, /* in one flag list */
+    PH_IMAP_KEYWORD_BYTES_MAX = 255, /* a mailbox tells all of its keywords in one line */
+    PH_IMAP_KEYWORDS_MAX = 64,       /* in one flag list */
 };
 
 struct ph_imap_reader {

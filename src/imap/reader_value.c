@@ -103,7 +103,7 @@ static bool take_flag(struct ph_imap_reader *reader, struct ph_imap_flags *flags
     if (is_system) {
         return add_system_flag(flags, name);
     }
-    if (flags->keyword_count == PH_IMAP_KEYWORDS_MAX) {
+    if (flags->keyword_count == PH_IMAP_KEYWORDS_MAX || name.len > PH_IMAP_KEYWORD_BYTES_MAX) {
         return false;
     }
     add_keyword(flags, name);

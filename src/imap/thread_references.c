@@ -8,8 +8,10 @@
  * Step 3, the pruning, from above: a message hangs below its nearest ancestor that is a message; where there is none, below
  * the outermost dummy, if that has several, else it is a thread of its own. That is what pruning level by level comes to.
  */
+#include <sodium.h>
 #include <stdlib.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "imap/order.h"
 
@@ -38,19 +40,19 @@ struct forest {
     uint32_t room;
     uint32_t *buckets;
     uint32_t bucket_mask;
+    uint8_t key[crypto_shorthash_KEYBYTES];
     struct link *links;
     uint32_t link_count;
 };
 
 /* ---- Nodes by id ---- */
 
-static uint32_t hash(struct ph_bytes text)
+/* With a key: senders choose the ids. */
+static uint32_t hash(const struct forest *forest, struct ph_bytes text)
 {
-    uint32_t value = 2166136261U;
-    for (size_t i = 0; i < text.len; i++) {
-        value = (value ^ text.ptr[i]) * 16777619U;
-    }
-    return value;
+    uint32_t value[crypto_shorthash_BYTES / sizeof(uint32_t)];
+    crypto_shorthash((uint8_t *)value, text.ptr, text.len, forest->key);
+    return value[0];
 }
 
 static uint32_t add_node(struct forest *forest, const struct ph_imap_order_entry *entry, struct ph_bytes id)
@@ -65,7 +67,7 @@ static uint32_t add_node(struct forest *forest, const struct ph_imap_order_entry
 
 static uint32_t find_or_add(struct forest *forest, struct ph_bytes id)
 {
-    uint32_t *bucket = &forest->buckets[hash(id) & forest->bucket_mask];
+    uint32_t *bucket = &forest->buckets[hash(forest, id) & forest->bucket_mask];
     for (uint32_t at = *bucket; at != NONE; at = forest->nodes[at].next_same) {
         if (ph_bytes_eq(forest->nodes[at].id, id)) {
             return at;
@@ -242,7 +244,7 @@ static bool is_dummy(const struct forest *forest, uint32_t root)
 static uint32_t *subject_slot(const struct forest *forest, uint32_t *table, uint32_t mask,
                               struct ph_bytes subject)
 {
-    uint32_t at = hash(subject) & mask;
+    uint32_t at = hash(forest, subject) & mask;
     while (table[at] != NONE && !ph_bytes_eq(subject_entry(forest, table[at])->subject, subject)) {
         at = (at + 1) & mask;
     }
@@ -366,7 +368,12 @@ void ph_imap_thread_references(const struct ph_imap_order *order, struct ph_buf 
                                const struct ph_view_session *view, bool is_uid)
 {
     struct forest forest = {.nodes = NULL, .bucket_mask = 255};
-    while (forest.bucket_mask < order->count * 4 && forest.bucket_mask < (1U << 22)) {
+    size_t ids = order->count;
+    for (size_t i = 0; i < order->count; i++) {
+        ids += order->entries[i].parent_count;
+    }
+    ph_rand_fill(&ph_rand_system, forest.key, sizeof forest.key);
+    while (forest.bucket_mask < ids && forest.bucket_mask < (1U << 22)) {
         forest.bucket_mask = forest.bucket_mask * 2 + 1;
     }
     forest.buckets = ph_alloc((forest.bucket_mask + (size_t)1) * sizeof *forest.buckets);

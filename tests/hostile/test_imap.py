@@ -11,6 +11,8 @@ from hostile import bounded, pour, rest_of
 from maildrops import database, make_user
 from transcript import Connection
 
+from support.imap import Client
+
 ENDLESS = 32 * 1024 * 1024
 PIECE = b"x" * 65536
 
@@ -42,6 +44,7 @@ class Imap:
 def logged_in(server, name):
     user = make_user(server, name)
     client = Imap(server)
+    client.user = user
     assert client.command(f"LOGIN {user} secret".encode()).startswith(b"t OK")
     return client
 
@@ -247,4 +250,55 @@ def test_names_without_end_are_listed_once_each(server, number):
     assert client.wire.read_line() == b'* LSUB (\\Noselect) "." a'
     assert client.tagged().startswith(b"t OK")
     assert time.monotonic() - begun < 5
+    client.close()
+
+
+def test_refused_messages_without_end(server, number):
+    client = logged_in(server, f"refused-{number}")
+    with bounded(server, 16):
+        client.send(b"t APPEND INBOX {0+}\r\n")
+        pour(client, b" () {0+}\r\n" * 6000, ENDLESS // 8)
+        assert rest_of(client) in (b"* BYE [LIMIT] Too many messages in one APPEND\r\n", b"")
+    client.close()
+
+
+def test_no_message_and_no_keyword_ends_the_sessions_that_list_it(server, number):
+    def crowd(count):
+        return b"From: " + b"\r\n ".join([b"a," * 250] * (count // 250)) + b"\r\n"
+
+    attached = b"--b\r\nContent-Type: message/rfc822\r\n\r\n" + crowd(7000) + b"\r\nText.\r\n"
+    client = logged_in(server, f"crowded-{number}")
+    for message in (crowd(25000) + b"\r\n", b"Content-Type: multipart/mixed; boundary=b\r\n\r\n" + attached * 4 + b"--b--\r\n"):
+        assert client.command(b"APPEND INBOX {%d+}\r\n%s" % (len(message), message)).startswith(b"t OK")
+    assert client.command(b"SELECT INBOX").startswith(b"t OK")
+    with Client(server.listener_address("imap-plain"), client.user, "secret") as other:
+        other.select(b"INBOX")
+        other.command(b"FETCH 1:2 (ENVELOPE BODYSTRUCTURE UID)")
+        assert [items[b"UID"] for _, items in other.fetched] == [b"1", b"2"]
+        assert len(other.fetched[0][1][b"ENVELOPE"][2]) == 10000
+    assert client.command(b"STORE 1 +FLAGS (%s)" % (b"k" * 255)).startswith(b"t OK")
+    assert client.command(b"STORE 1 +FLAGS (%s)" % (b"k" * 256)).startswith(b"t BAD")
+    client.close()
+
+
+def test_what_others_share_does_not_use_up_a_list(server, number):
+    victim = logged_in(server, f"victim-{number}")
+    name = victim.user.encode()
+    client = logged_in(server, f"sharer-{number}")
+    for mailbox in (b"%d" % i + b".a" * 124 for i in range(820)):
+        assert client.command(b"CREATE " + mailbox).startswith(b"t OK")
+        assert client.command(b"SETACL %s %s l" % (mailbox, name)).startswith(b"t OK")
+    assert victim.command(b'LIST "" %').startswith(b"t OK")
+    client.close()
+    victim.close()
+
+
+def test_empty_references_take_no_room(server, number):
+    client = logged_in(server, f"threaded-{number}")
+    message = b"References:" + b"\r\n ".join([b"<>" * 400] * 600) + b"\r\n\r\n"
+    for _ in range(16):
+        assert client.command(b"APPEND INBOX {%d+}\r\n%s" % (len(message), message)).startswith(b"t OK")
+    assert client.command(b"SELECT INBOX").startswith(b"t OK")
+    with bounded(server, 16):
+        assert client.command(b"THREAD REFERENCES UTF-8 ALL").startswith(b"t OK")
     client.close()
