@@ -332,6 +332,7 @@ int ph_segment_store_list(struct ph_blob_store *base, struct ph_segment_entry **
                     .number = list.rows[i].number,
                     .is_final =
                         list.rows[i].state > PH_SEGMENT_OUTPUT && list.rows[i].state != PH_SEGMENT_AWAY,
+                    .is_away = list.rows[i].state == PH_SEGMENT_AWAY,
                 };
             }
         }

@@ -72,6 +72,7 @@ void ph_segment_store_unhold(struct ph_blob_store *store);
 struct ph_segment_entry {
     uint32_t number;
     bool is_final; /* nothing is appended to it any more */
+    bool is_away;  /* its file is missing, or shorter than it was */
 };
 /* The segments that there are, by number. *OUT_ENTRIES is the caller's to free. */
 int ph_segment_store_list(struct ph_blob_store *store, struct ph_segment_entry **out_entries,

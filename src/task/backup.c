@@ -270,9 +270,12 @@ static int add_segment(struct backup *b, const struct ph_segment_entry *entry)
     if (result != PH_OK) {
         return result;
     }
-    if (access(source.text, F_OK) != 0 && errno == ENOENT) {
+    bool is_gone = access(source.text, F_OK) != 0 && errno == ENOENT;
+    if (is_gone || entry->is_away) {
         b->counts->missing++;
         json_array_append_new(json_object_get(b->manifest, "missing"), json_string(as));
+    }
+    if (is_gone) {
         return PH_OK;
     }
     return entry->is_final ? add_full_segment(b, source.text, entry->number, as)

@@ -4,6 +4,7 @@
  */
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "blob/record.h"
 #include "db/sqlite/sqlite.h"
 #include "task/backup-private.h"
 
@@ -188,6 +190,23 @@ static int prepare(struct restoration *r)
     return result == PH_OK ? give_away(r, segments.text) : result;
 }
 
+/* A segment that was still written to goes another way here than it did there. Full, it is known to backups by its number and the time in its header:
+ * with the old time they would take it for the other, and keep or replace that. */
+static int make_other(struct restoration *r, const char *path, const char *as)
+{
+    uint8_t header[PH_SEGMENT_HEADER_BYTES];
+    ph_segment_header_encode((uint32_t)strtoul(as + strlen("segments/"), NULL, 10),
+                             ph_real_us(&ph_clock_system), header);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool is_done =
+        fd >= 0 && pwrite(fd, header, sizeof header, 0) == (ssize_t)sizeof header && fdatasync(fd) == 0;
+    int result = is_done ? PH_OK : fail_path(r, path);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return result;
+}
+
 static int restore_file(struct restoration *r, const json_t *file, const char *as)
 {
     struct ph_backup_path source;
@@ -202,6 +221,11 @@ static int restore_file(struct restoration *r, const json_t *file, const char *a
     }
     if (result == PH_OK && !is_same(file, &found)) {
         result = ph_fail(r->err, PH_ECORRUPT, "%.180s is not what its manifest says", source.text);
+    }
+    bool was_open = ph_bytes_starts(ph_bytes_str(as), PH_BYTES("segments/")) &&
+                    ph_bytes_starts(ph_bytes_str(text_of(file, "path")), PH_BYTES("generations/"));
+    if (result == PH_OK && was_open && found.octets >= PH_SEGMENT_HEADER_BYTES) {
+        result = make_other(r, target.text, as);
     }
     if (result == PH_OK) {
         r->counts->files++;

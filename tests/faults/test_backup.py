@@ -239,3 +239,32 @@ def test_a_segment_that_the_store_has_lost_is_named(filled):
     assert manifest["missing"] == ["segments/00000001.seg"]
     shutil.move(server.directory / "away", server.data_dir / "segments" / "00000001.seg")
     account.assert_holds(*MESSAGES)
+
+
+def test_a_segment_that_has_lost_its_end_is_named(filled):
+    server, _, directory = filled
+    server.stop()
+    os.truncate(server.data_dir / "segments" / "00000001.seg", 100)
+    server.start()
+    assert backup(server, directory, code=74) == "corrupt"
+
+
+def test_a_store_that_was_restored_goes_on_with_its_backups(make_server, make_account, tmp_path):
+    """A segment that was open in the first generation is full in the second, and becomes full once more, of other mail."""
+    def filling(seed):
+        return [b"Subject: filling\r\n\r\n" + base64.encodebytes(random.Random(f"{seed} {number}").randbytes(300000)).replace(b"\n", b"\r\n")
+                for number in range(8)]  # fmt: skip
+
+    settings, directory = {**STORE, **may_write(tmp_path)}, tmp_path / "backups"
+    server = make_server(settings=settings)
+    account = make_account(on=server)
+    account.deliver(*MESSAGES)
+    first = backup(server, directory)["generation"]
+    account.deliver(*filling("before"))
+    second = backup(server, directory, "--incremental")["generation"]
+    with restored(directory, "--generation", first, settings=settings) as other:
+        Account(other, account.user, account.password).deliver(*filling("after"))
+        third = backup(other, directory, "--incremental")["generation"]
+    for generation, seed in ((second, "before"), (third, "after")):
+        with restored(directory, "--generation", generation, settings=STORE) as other:
+            Account(other, account.user, account.password).assert_holds(*MESSAGES, *filling(seed))
