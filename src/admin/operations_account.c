@@ -75,6 +75,14 @@ int ph_op_user_add(struct ph_operation *op)
     return with_password(op, add_user);
 }
 
+/* Or they went on with a password that is none any more, or in what the next of this name has. */
+static void end_sessions(struct ph_operation *op, struct ph_bytes user)
+{
+    if (op->admin->pool != NULL) {
+        (void)ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
+    }
+}
+
 static int set_password(struct ph_operation *op, struct ph_bytes password)
 {
     struct ph_bytes user;
@@ -83,6 +91,9 @@ static int set_password(struct ph_operation *op, struct ph_bytes password)
         result = ph_user_set_password(op->admin->accounts, user, password, op->err);
         /* Whatever the result says: of an unknown outcome the old password is the one to forget. */
         ph_auth_forget(op->admin->auth, user);
+    }
+    if (result == PH_OK) {
+        end_sessions(op, user);
     }
     return result;
 }
@@ -122,14 +133,6 @@ static int verify(struct ph_operation *op, struct ph_bytes password)
 int ph_op_user_verify(struct ph_operation *op)
 {
     return with_password(op, verify);
-}
-
-/* Or they went on in what the next of this name has. */
-static void end_sessions(struct ph_operation *op, struct ph_bytes user)
-{
-    if (op->admin->pool != NULL) {
-        (void)ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
-    }
 }
 
 static int delete_mail(struct ph_operation *op, struct ph_bytes user)

@@ -95,7 +95,8 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(PASSWORD_STDIN),
         .content = PH_CLI_CONTENT_NEW_PASSWORD,
         .summary = "Set a user's password.",
-        .text = "The old one is refused from then on, also where a server remembers it.",
+        .text =
+            "The old one is refused from then on, also where a server remembers it. The user's sessions at the server of this machine are ended.",
     },
     {
         .name = "user verify",

@@ -50,6 +50,7 @@ struct ph_login {
     struct ph_attempt attempt;
     struct ph_credential credential;
     unsigned delay_ms;
+    unsigned generation; /* of the user, before his keys were read */
     struct ph_sasl sasl; /* without mechanism: none */
     ph_login_done *done;
     void *done_ctx;
@@ -287,6 +288,7 @@ static void give_keys(struct ph_login *login)
     uint8_t random[PH_SCRAM_NONCE_BYTES];
     struct ph_buf nonce = PH_BUF(64);
     take_name(login, login->sasl.user);
+    login->generation = ph_auth_generation(login->auth, login->user);
     if (ask_throttle(login) != PH_OK ||
         ph_auth_scram_keys(login->auth, login->protocol, login->is_name ? login->user : (struct ph_bytes){0},
                            &keys, &is_known, &login->error) != PH_OK) {
@@ -314,7 +316,13 @@ static void proceed(struct ph_login *login, int result)
         ph_throttle_succeeded(login->auth->throttle, &login->attempt);
         finish(login, PH_LOGIN_CONTINUE);
         return;
-    case PH_SASL_DONE: finish(login, PH_LOGIN_OK); return;
+    case PH_SASL_DONE:
+        if (login->generation != ph_auth_generation(login->auth, login->user)) {
+            fail(login, PH_EBUSY, "the user may have changed during the exchange");
+        } else {
+            finish(login, PH_LOGIN_OK);
+        }
+        return;
     default: finish(login, PH_LOGIN_FAILED); return;
     }
 }

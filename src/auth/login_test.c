@@ -281,6 +281,11 @@ static void scram_needs_no_hash_thread(void **state)
     assert_int_equal(ph_test_login_scram(&t, &session, 1, "alice@example.org", "secret"), 1);
     assert_int_equal(ph_test_login_step(&session, PH_BYTES("x")), PH_EINVALID);
     ph_test_login_close(&session);
+    /* Who rests in the exchange while he is removed does not come in. */
+    assert_int_equal(ph_test_login_scram(&t, &session, 1, "alice@example.org", "secret"), 1);
+    ph_auth_forget(t.auth, PH_BYTES("alice@example.org"));
+    assert_int_equal(ph_test_login_step(&session, PH_BYTES("")), PH_EBUSY);
+    ph_test_login_close(&session);
 }
 
 static void scram_with_a_wrong_password(void **state)

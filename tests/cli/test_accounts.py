@@ -118,6 +118,15 @@ def test_a_long_list_comes_whole(online, count):
     assert sorted(line.split("\t")[0] for line in online.lines("alias", "list")) == wanted
 
 
+def test_a_new_password_logs_out(online):
+    online.add_alice()
+    client = imaplib.IMAP4(*online.address("imap"))
+    client.login(USER, PASSWORD)
+    online.user_passwd(USER, "another one")
+    assert client.readline().startswith(b"* BYE")
+    client.shutdown()
+
+
 def test_whoever_is_removed_is_logged_out(online):
     """Or he would go on in the mail of the next who gets his name."""
     online.add_alice()
