@@ -43,7 +43,7 @@ static struct ph_uid_policy *new_uids(const struct ph_mailboxes_options *options
     case PH_UIDS_RANDOM:
         return ph_db_traits(options->db)->is_deferred ? ph_uid_deferred_new(options->db, options->clock, rand)
                                                       : ph_uid_random_new(rand);
-    case PH_UIDS_LWT: return ph_uid_lwt_new(options->db, rand);
+    case PH_UIDS_LWT: return ph_uid_lwt_new(options->db, options->clock, rand);
     }
     return ph_uid_owner_new(options->db);
 }

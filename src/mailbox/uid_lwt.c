@@ -9,6 +9,9 @@
  * pause of random length up to a bound that doubles, or those who compete would meet again. An attempt of which it
  * is not known whether it succeeded counts as lost: a gap is allowed (RFC 9051 section 2.3.1.1).
  *
+ * Readers wait at a gap until the message behind it was saved 30 seconds ago (mailbox/views_read.c), and that date is taken before its numbers are. So a UID that
+ * took a third of that is left unused: its message might show up below those that clients were told of, where they never look again.
+ *
  * The counters of a deleted mailbox stay: its id is computed from its name, and whoever makes it again goes on counting.
  */
 #include <stdlib.h>
@@ -18,11 +21,18 @@
 #include "net/pool.h"
 #include "store/counter.h"
 
-enum { COUNTERS = 2, TRIES_MAX = 64, FIRST_PAUSE_US = 1000, PAUSE_MAX_US = 128000 };
+enum {
+    COUNTERS = 2,
+    TRIES_MAX = 64,
+    FIRST_PAUSE_US = 1000,
+    PAUSE_MAX_US = 128000,
+    UID_WITHIN_MS = 10 * 1000
+};
 
 struct lwt_uids {
     struct ph_uid_policy policy;
     struct ph_db *db;
+    const struct ph_clock *clock;
     const struct ph_rand *rand;
 };
 
@@ -125,6 +135,7 @@ static void pause_before(const struct lwt_uids *uids, unsigned attempt)
 static int reach(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct aim *aims, unsigned count,
                  struct ph_error *err)
 {
+    const uint64_t due_ms = count == COUNTERS ? ph_mono_ms(uids->clock) + UID_WITHIN_MS : UINT64_MAX;
     for (unsigned attempt = 0; attempt < TRIES_MAX; attempt++) {
         if (attempt > 0) {
             pause_before(uids, attempt - 1);
@@ -132,6 +143,9 @@ static int reach(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct ai
         int result = read_counters(uids, mailbox, aims, count, err);
         if (result == PH_OK) {
             result = set_counters(uids, mailbox, aims, count, err);
+        }
+        if (result == PH_OK && ph_mono_ms(uids->clock) > due_ms) {
+            return ph_fail(err, PH_EBUSY, "no UID to be had for a message in time");
         }
         bool is_reached = true;
         for (unsigned i = 0; i < count; i++) {
@@ -220,7 +234,8 @@ static void free_lwt(struct ph_uid_policy *policy)
     free(policy);
 }
 
-struct ph_uid_policy *ph_uid_lwt_new(struct ph_db *db, const struct ph_rand *rand)
+struct ph_uid_policy *ph_uid_lwt_new(struct ph_db *db, const struct ph_clock *clock,
+                                     const struct ph_rand *rand)
 {
     struct lwt_uids *uids = ph_zalloc(sizeof *uids);
     uids->policy = (struct ph_uid_policy){.name = "lwt",
@@ -232,6 +247,7 @@ struct ph_uid_policy *ph_uid_lwt_new(struct ph_db *db, const struct ph_rand *ran
                                           .remove = remove_nothing,
                                           .free = free_lwt};
     uids->db = db;
+    uids->clock = clock;
     uids->rand = rand;
     return &uids->policy;
 }

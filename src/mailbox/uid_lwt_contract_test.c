@@ -42,7 +42,7 @@ static int setup(void **state)
 {
     struct fixture *f = calloc(1, sizeof *f);
     ph_test_store_init(&f->store, engine);
-    f->uids = ph_uid_lwt_new(f->store.db, &ph_rand_system);
+    f->uids = ph_uid_lwt_new(f->store.db, &ph_clock_system, &ph_rand_system);
     f->mailbox = ph_uuid_gen_next(&f->store.ids);
     *state = f;
     return 0;
@@ -92,7 +92,7 @@ static void numbers_ascend_by_one_also_after_a_restart(void **state)
 
     f->uids->free(f->uids);
     ph_test_store_reopen(&f->store);
-    f->uids = ph_uid_lwt_new(f->store.db, &ph_rand_system);
+    f->uids = ph_uid_lwt_new(f->store.db, &ph_clock_system, &ph_rand_system);
     assert_int_equal(take(f, f->uids, NULL, &modseq), 6);
 }
 
@@ -106,7 +106,7 @@ struct server {
 static void *serve(void *ctx)
 {
     struct server *server = ctx;
-    struct ph_uid_policy *uids = ph_uid_lwt_new(server->f->store.db, &ph_rand_system);
+    struct ph_uid_policy *uids = ph_uid_lwt_new(server->f->store.db, &ph_clock_system, &ph_rand_system);
     for (unsigned i = 0; i < EACH; i++) {
         server->uids[i] = take(server->f, uids, NULL, &server->modseqs[i]);
     }
@@ -164,10 +164,34 @@ static void a_uid_from_another_server_is_given_where_it_is_free(void **state)
     assert_int_equal(take(f, f->uids, NULL, &modseq), 202);
 }
 
+static uint64_t much_later_us(void *now_us)
+{
+    return *(uint64_t *)now_us += 11 * 1000 * 1000;
+}
+
+static void a_uid_that_took_long_is_left_unused(void **state)
+{
+    struct fixture *f = *state;
+    if (!has_conditions(f)) {
+        return;
+    }
+    uint64_t now_us = 0;
+    uint64_t modseq;
+    const struct ph_clock slow = {.mono_us = much_later_us, .ctx = &now_us};
+    struct ph_uid_policy *uids = ph_uid_lwt_new(f->store.db, &slow, &ph_rand_system);
+    struct ph_error err = {0};
+    struct ph_value values[2] = {ph_null(), ph_null()};
+    const struct ph_number_slots slots[1] = {{&values[0], &values[1]}};
+    assert_int_equal(uids->number(uids, NULL, &f->mailbox, NULL, slots, 1, &err), PH_EBUSY);
+    assert_int_equal(take(f, f->uids, NULL, &modseq), 2);
+    uids->free(uids);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(numbers_ascend_by_one_also_after_a_restart, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_uid_that_took_long_is_left_unused, setup, teardown),
         cmocka_unit_test_setup_teardown(servers_that_compete_get_each_number_once, setup, teardown),
         cmocka_unit_test_setup_teardown(a_uid_from_another_server_is_given_where_it_is_free, setup, teardown),
     };

@@ -53,7 +53,8 @@ struct ph_uid_policy *ph_uid_deferred_new(struct ph_db *db, const struct ph_cloc
 /* Of that policy: the next key. */
 uint64_t ph_uid_deferred_key(struct ph_uid_policy *policy);
 /* As Apache James counts, by compare and set: see uid_lwt.c. */
-struct ph_uid_policy *ph_uid_lwt_new(struct ph_db *db, const struct ph_rand *rand);
+struct ph_uid_policy *ph_uid_lwt_new(struct ph_db *db, const struct ph_clock *clock,
+                                     const struct ph_rand *rand);
 
 /* `look` and `remove` of policies that count nothing. */
 int ph_uid_look_at_nothing(struct ph_uid_policy *policy, const struct ph_uuid *mailbox, uint64_t *out_uid,
