@@ -425,6 +425,23 @@ static void a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing(void *
     assert_reads(f, "Work", &id);
 }
 
+/* As a deletion leaves it that another move has met half way. */
+static void a_row_by_id_is_no_name(void **state)
+{
+    struct fixture *f = *state;
+    struct ph_uuid id = deliver(f);
+    const struct ph_mailbox_row row = {f->work.id, f->work.user, f->work.name, f->work.uid_validity};
+    struct ph_plan plan;
+    assert_int_equal(delete_work(f), PH_OK);
+    if (!ph_db_traits(f->mail.store.db)->is_local) {
+        ph_plan_init(&plan, &f->mail.arena);
+        ph_store_mailbox_set_by_id(&plan, &row);
+        assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &f->err), PH_OK);
+    }
+    assert_int_equal(move(f, &id, 1), 1);
+    assert_reads(f, "Work", &id);
+}
+
 static void *delete_work_beside(void *fixture)
 {
     return delete_work(fixture) == PH_OK ? fixture : NULL;
@@ -675,6 +692,7 @@ int main(void)
         TEST(ids_that_are_not_there_are_passed_over),
         TEST(a_move_leaves_nothing_behind),
         TEST(a_move_into_a_mailbox_that_is_deleted_meanwhile_loses_nothing),
+        TEST(a_row_by_id_is_no_name),
         TEST(mail_that_comes_during_a_deletion_has_a_name_or_goes),
         TEST(the_old_name_of_a_mailbox_takes_no_mail_along),
         TEST(a_move_into_the_same_mailbox_moves_nothing),
