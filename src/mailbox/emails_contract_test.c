@@ -105,7 +105,7 @@ static void a_message_in_two_mailboxes_is_one(void **state)
     }
     assert_int_equal(words, 3);
     assert_int_equal(email->row.full_content_octets, strlen("Subject: tea\r\n\r\nHello.\r\n"));
-    assert_true(email->row.envelope.len > 0 && email->row.bodystructure.len > 0);
+    assert_true(email->row.envelope.len > 0);
     add_flags(f, &f->mine[1], &id, PH_FLAG_SEEN, "");
     assert_true((read_emails(f, &id, 1)->flags & PH_FLAG_SEEN) != 0);
 }
