@@ -74,6 +74,7 @@ static bool put_addresses(struct ph_buf *out, struct ph_bytes fields, const char
                           struct ph_arena *arena)
 {
     size_t count = 0;
+    bool is_in_group = false;
     struct ph_header_field field;
     while (ph_header_next(&fields, &field)) {
         if (!ph_header_is(&field, ph_bytes_str(name))) {
@@ -86,7 +87,12 @@ static bool put_addresses(struct ph_buf *out, struct ph_bytes fields, const char
                 ph_buf_byte(out, '(');
             }
             put_address(out, &address);
+            is_in_group =
+                address.kind == PH_MIME_ADDRESS_MAILBOX ? is_in_group : address.kind == PH_MIME_ADDRESS_GROUP;
         }
+    }
+    if (is_in_group && count == ADDRESSES_MAX) {
+        put_address(out, &(struct ph_mime_address){.kind = PH_MIME_ADDRESS_GROUP_END});
     }
     if (count > 0) {
         ph_buf_byte(out, ')');

@@ -133,9 +133,12 @@ static int put_envelope(struct ph_conn *conn, struct ph_imap_session *session,
         ph_imap_put_envelope(out, fields, &fetching->arena);
         return PH_OK;
     }
-    fields = ph_arena_bytes(&fetching->arena, fields);
+    struct ph_arena arena; /* not the message's: one may ask hundreds of times */
+    ph_arena_init(&arena, 0);
+    fields = ph_arena_bytes(&arena, fields);
     ph_buf_clear(&fetching->memory);
-    ph_imap_put_envelope(&fetching->memory, fields, &fetching->arena);
+    ph_imap_put_envelope(&fetching->memory, fields, &arena);
+    ph_arena_fini(&arena);
     return send_memory(fetching, err);
 }
 

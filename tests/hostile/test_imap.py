@@ -264,7 +264,7 @@ def test_refused_messages_without_end(server, number):
 
 def test_no_message_and_no_keyword_ends_the_sessions_that_list_it(server, number):
     def crowd(count):
-        return b"From: " + b"\r\n ".join([b"a," * 250] * (count // 250)) + b"\r\n"
+        return b"From: all: " + b"\r\n ".join([b"a," * 250] * (count // 250)) + b"\r\n"
 
     attached = b"--b\r\nContent-Type: message/rfc822\r\n\r\n" + crowd(7000) + b"\r\nText.\r\n"
     client = logged_in(server, f"crowded-{number}")
@@ -275,7 +275,7 @@ def test_no_message_and_no_keyword_ends_the_sessions_that_list_it(server, number
         other.select(b"INBOX")
         other.command(b"FETCH 1:2 (ENVELOPE BODYSTRUCTURE UID)")
         assert [items[b"UID"] for _, items in other.fetched] == [b"1", b"2"]
-        assert len(other.fetched[0][1][b"ENVELOPE"][2]) == 10000
+        assert len(other.fetched[0][1][b"ENVELOPE"][2]) == 10001  # with the end of the group
     assert client.command(b"STORE 1 +FLAGS (%s)" % (b"k" * 255)).startswith(b"t OK")
     assert client.command(b"STORE 1 +FLAGS (%s)" % (b"k" * 256)).startswith(b"t BAD")
     client.close()
