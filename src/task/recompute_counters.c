@@ -167,7 +167,7 @@ static int report(struct recomputing *r, struct ph_recompute_counters_finding *f
 {
     struct ph_recompute_counters_finding now = *finding;
     int result = look_at(r, &now, false, err);
-    finding->is_fixed = is_right(&now);
+    finding->is_fixed = !r->options->is_dry_run && is_right(&now);
     r->counts->found++;
     r->counts->fixed += finding->is_fixed ? 1 : 0;
     return result != PH_OK || r->options->found == NULL ? result
