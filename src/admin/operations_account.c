@@ -75,14 +75,6 @@ int ph_op_user_add(struct ph_operation *op)
     return with_password(op, add_user);
 }
 
-/* Or they went on with a password that is none any more, or in what the next of this name has. */
-static void end_sessions(struct ph_operation *op, struct ph_bytes user)
-{
-    if (op->admin->pool != NULL) {
-        (void)ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
-    }
-}
-
 static int set_password(struct ph_operation *op, struct ph_bytes password)
 {
     struct ph_bytes user;
@@ -92,8 +84,9 @@ static int set_password(struct ph_operation *op, struct ph_bytes password)
         /* Whatever the result says: of an unknown outcome the old password is the one to forget. */
         ph_auth_forget(op->admin->auth, user);
     }
-    if (result == PH_OK) {
-        end_sessions(op, user);
+    if (result == PH_OK && op->admin->pool != NULL) {
+        /* HTTP looks at each request by itself. */
+        (void)ph_pool_close_sessions(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
     }
     return result;
 }
@@ -133,6 +126,14 @@ static int verify(struct ph_operation *op, struct ph_bytes password)
 int ph_op_user_verify(struct ph_operation *op)
 {
     return with_password(op, verify);
+}
+
+/* Or they went on in what the next of this name has. */
+static void end_sessions(struct ph_operation *op, struct ph_bytes user)
+{
+    if (op->admin->pool != NULL) {
+        (void)ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
+    }
 }
 
 static int delete_mail(struct ph_operation *op, struct ph_bytes user)

@@ -84,7 +84,7 @@ unsigned ph_pool_connections(struct ph_pool *pool, uint64_t before, struct ph_co
     return count;
 }
 
-unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char *user)
+unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *user)
 {
     unsigned count = 0;
     pthread_mutex_lock(&pool->list_lock);
@@ -95,6 +95,14 @@ unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char
             count++;
         }
     }
+    pthread_mutex_unlock(&pool->list_lock);
+    return count;
+}
+
+unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char *user)
+{
+    unsigned count = ph_pool_close_sessions(pool, id, user);
+    pthread_mutex_lock(&pool->list_lock);
     for (struct ph_guest *guest = pool->guests; guest != NULL; guest = guest->next) {
         bool is_it = id != 0 ? guest->id == id : guest->user[0] != '\0' && strcmp(guest->user, user) == 0;
         if (is_it && !guest->is_for_operators) {
