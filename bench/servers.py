@@ -287,14 +287,3 @@ service anvil {{
 
     def add_users(self, prefix, count):
         """Every name is a user."""
-
-
-class IndexedDovecot(Dovecot):
-    """For searches alone. Squat is that index of Dovecot's which finds any part of a word, as IMAP asks and as ours does."""
-
-    name = "indexed"
-
-    def __init__(self, directory):
-        super().__init__(directory)
-        with open(self.config, "a", encoding="utf-8") as config:
-            config.write("mail_plugins = fts fts_squat\nplugin {\n  fts = squat\n}\n")
