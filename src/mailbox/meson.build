@@ -49,6 +49,7 @@ sources = files(
   'quota_account.c',
   'quota_usage.c',
   'rekey.c',
+  'rekey_numbers.c',
   'rights.c',
   'roll.c',
   'row_cache.c',

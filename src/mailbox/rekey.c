@@ -13,221 +13,17 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "base/window.h"
 #include "mailbox/allot.h"
+#include "mailbox/rekey-private.h"
 #include "net/pool.h"
 #include "store/counter.h"
-#include "store/import_state.h"
 #include "store/message_id.h"
 #include "store/old_keys.h"
 
-enum {
-    CHUNK = 64,
-    CHUNK_MIN = 8,
-    PASSES_MAX = 16,
-    TRIES_MAX = 64,
-    CHANGE_MAX = 32,
-    UIDS_BYTES_MAX = 1 << 20
-};
-enum { FIRST_PAUSE_US = 4000, PAUSE_DOUBLINGS = 6 };
-static const struct ph_window FIRST_WINDOW = {.min = 8, .max = 128, .harmless_us = 250000, .size = 32};
+enum { CHUNK = 64, CHUNK_MIN = 8, PASSES_MAX = 16, UIDS_BYTES_MAX = 1 << 20 };
 static const uint64_t CLOCKS_US = 1000 * 1000; /* as far as those of nodes may be apart */
 
 static const uint64_t MODSEQS_AHEAD = UINT64_C(1) << 32; /* that others may give meanwhile */
-
-enum state { UNKNOWN, HAS_NUMBERS, IS_THROUGH };
-
-struct known {
-    struct ph_uuid mailbox;
-    enum state state;
-    uint32_t checked_uid; /* rows with UIDs for keys need nothing, up to this one */
-};
-
-struct ph_rekey {
-    struct ph_db *db;
-    const struct ph_clock *clock;
-    pthread_mutex_t lock;
-    char change[CHANGE_MAX]; /* which it is */
-    bool is_over;            /* there is none any more */
-    struct known *known;     /* a hash table */
-    size_t room;
-    size_t count;
-    struct ph_window window;
-    atomic_uint passes; /* that share it */
-    struct ph_rekey_headway headway;
-};
-
-struct ph_rekey *ph_rekey_new(struct ph_db *db, const struct ph_clock *clock)
-{
-    struct ph_rekey *rekey = ph_zalloc(sizeof *rekey);
-    rekey->db = db;
-    rekey->clock = clock;
-    rekey->window = FIRST_WINDOW;
-    pthread_mutex_init(&rekey->lock, NULL);
-    return rekey;
-}
-
-void ph_rekey_free(struct ph_rekey **rekey)
-{
-    if (*rekey != NULL) {
-        pthread_mutex_destroy(&(*rekey)->lock);
-        free((*rekey)->known);
-        free(*rekey);
-        *rekey = NULL;
-    }
-}
-
-struct ph_rekey_headway ph_rekey_headway(struct ph_rekey *rekey)
-{
-    pthread_mutex_lock(&rekey->lock);
-    const struct ph_rekey_headway headway = rekey->headway;
-    pthread_mutex_unlock(&rekey->lock);
-    return headway;
-}
-
-/* ---- What this process knows ---- */
-
-/* With the lock. The place of MAILBOX, or a free one. */
-static struct known *find(const struct ph_rekey *rekey, const struct ph_uuid *mailbox)
-{
-    uint64_t hash;
-    memcpy(&hash, mailbox->b, sizeof hash);
-    hash *= 0x9E3779B97F4A7C15U;
-    size_t at = (size_t)(hash >> 32) & (rekey->room - 1);
-    while (rekey->known[at].state != UNKNOWN && !ph_uuid_eq(&rekey->known[at].mailbox, mailbox)) {
-        at = (at + 1) & (rekey->room - 1);
-    }
-    return &rekey->known[at];
-}
-
-static void grow(struct ph_rekey *rekey)
-{
-    struct known *before = rekey->known;
-    size_t room = rekey->room;
-    rekey->room = room == 0 ? 256 : room * 2;
-    rekey->known = ph_zalloc(rekey->room * sizeof *rekey->known);
-    for (size_t i = 0; i < room; i++) {
-        if (before[i].state != UNKNOWN) {
-            *find(rekey, &before[i].mailbox) = before[i];
-        }
-    }
-    free(before);
-}
-
-static void note(struct ph_rekey *rekey, const struct ph_uuid *mailbox, enum state state)
-{
-    pthread_mutex_lock(&rekey->lock);
-    if (2 * rekey->count >= rekey->room) {
-        grow(rekey);
-    }
-    struct known *known = find(rekey, mailbox);
-    rekey->count += known->state == UNKNOWN ? 1 : 0;
-    known->mailbox = *mailbox;
-    known->state = known->state < state ? state : known->state;
-    pthread_mutex_unlock(&rekey->lock);
-}
-
-/* Raises it to UID, of a mailbox that was noted; returns what it is. */
-static uint32_t check_up_to(struct ph_rekey *rekey, const struct ph_uuid *mailbox, uint32_t uid)
-{
-    pthread_mutex_lock(&rekey->lock);
-    struct known *known = find(rekey, mailbox);
-    if (uid > known->checked_uid) {
-        rekey->headway.checked += uid - known->checked_uid;
-        known->checked_uid = uid;
-    }
-    uid = known->checked_uid;
-    pthread_mutex_unlock(&rekey->lock);
-    return uid;
-}
-
-/* Which change is under way is asked once. */
-static int look_up(struct ph_rekey *rekey, const struct ph_uuid *mailbox, enum state *out_state,
-                   struct ph_error *err)
-{
-    pthread_mutex_lock(&rekey->lock);
-    bool has_change = rekey->is_over || rekey->change[0] != '\0';
-    *out_state = rekey->is_over ? IS_THROUGH : rekey->room == 0 ? UNKNOWN : find(rekey, mailbox)->state;
-    pthread_mutex_unlock(&rekey->lock);
-    if (has_change) {
-        return PH_OK;
-    }
-    struct ph_arena arena;
-    struct ph_bytes change;
-    ph_arena_init(&arena, 512);
-    int result = ph_store_old_keys_change(rekey->db, &arena, &change, err);
-    if (result == PH_OK) {
-        pthread_mutex_lock(&rekey->lock);
-        rekey->is_over = change.len == 0;
-        *out_state = rekey->is_over ? IS_THROUGH : *out_state;
-        if (rekey->change[0] == '\0') {
-            snprintf(rekey->change, sizeof rekey->change, "%.*s", (int)change.len, (const char *)change.ptr);
-        }
-        pthread_mutex_unlock(&rekey->lock);
-    }
-    ph_arena_fini(&arena);
-    return result;
-}
-
-/* ---- Counters ---- */
-
-/* To LEAST at least, and BY further. *OUT_FROM: the numbers behind it are the caller's. An attempt of which it is not known whether it
- * succeeded leaves a gap. */
-static int count_up(struct ph_rekey *rekey, enum ph_counter counter, const struct ph_uuid *mailbox,
-                    uint64_t least, uint64_t by, uint64_t *out_from, struct ph_error *err)
-{
-    for (unsigned tries = 0; tries < TRIES_MAX; tries++) {
-        uint64_t now;
-        bool exists;
-        int result = ph_store_counter_get(rekey->db, counter, mailbox, &now, &exists, err);
-        *out_from = now > least ? now : least;
-        if (result != PH_OK || *out_from + by == now) {
-            return result;
-        }
-        struct ph_arena arena;
-        struct ph_plan plan;
-        ph_arena_init(&arena, 512);
-        ph_plan_init(&plan, &arena);
-        ph_store_counter_advance(&plan, counter, mailbox, now, *out_from + by);
-        result = ph_db_apply(rekey->db, &plan, err);
-        ph_arena_fini(&arena);
-        if (result != PH_ECONFLICT && result != PH_EUNKNOWN_OUTCOME) {
-            return result;
-        }
-        ph_pool_pause_below(&ph_rand_system,
-                            (uint32_t)FIRST_PAUSE_US << (tries < PAUSE_DOUBLINGS ? tries : PAUSE_DOUBLINGS));
-    }
-    return ph_fail(err, PH_EBUSY, "others are given numbers there all the time");
-}
-
-static int take_numbers(struct ph_rekey *rekey, const struct ph_uuid *mailbox, struct ph_old_numbers *out_own,
-                        struct ph_error *err)
-{
-    uint64_t from;
-    int result = ph_store_old_keys_own(rekey->db, mailbox, ph_bytes_str(rekey->change), out_own, err);
-    uint64_t uid = result == PH_OK && out_own->uid_next > 0 ? out_own->uid_next - 1 : 0;
-    if (result == PH_OK && !out_own->is_over) {
-        result = ph_store_import_pass_limit(rekey->db, mailbox, &uid, err);
-    }
-    if (result == PH_OK && uid > 0) {
-        result = count_up(rekey, PH_COUNTER_UID, mailbox, uid, 0, &from, err);
-    }
-    if (result == PH_OK && out_own->modseq > 0) {
-        result = count_up(rekey, PH_COUNTER_MODSEQ, mailbox, out_own->modseq, 0, &from, err);
-    }
-    if (result == PH_OK) {
-        note(rekey, mailbox, out_own->is_over ? IS_THROUGH : HAS_NUMBERS);
-    }
-    return result;
-}
-
-int ph_rekey_numbers(struct ph_rekey *rekey, const struct ph_uuid *mailbox, struct ph_error *err)
-{
-    enum state state;
-    struct ph_old_numbers own;
-    int result = look_up(rekey, mailbox, &state, err);
-    return result == PH_OK && state == UNKNOWN ? take_numbers(rekey, mailbox, &own, err) : result;
-}
 
 /* ---- Rows ---- */
 
@@ -364,8 +160,9 @@ static int give_uids(struct pass *pass, struct chunk *chunk, const enum need *ne
     for (size_t i = 0; i < chunk->count; i++) {
         count += needs[i] == A_KEY && chunk->rows[i]->uid == 0 ? 1 : 0;
     }
-    int result =
-        count == 0 ? PH_OK : count_up(pass->rekey, PH_COUNTER_UID, pass->mailbox, 0, count, &from, err);
+    int result = count == 0
+                     ? PH_OK
+                     : ph_rekey_count_up(pass->rekey, PH_COUNTER_UID, pass->mailbox, 0, count, &from, err);
     if (result != PH_OK || count == 0) {
         return result;
     }
@@ -479,7 +276,7 @@ static int run_chunk(struct pass *pass, struct chunk *chunk, struct ph_error *er
         needs[i] = need_of(pass, chunk->rows[i], &truths[i], &others[i]);
     }
     if (result == PH_OK && pass->is_checking) {
-        (void)check_up_to(pass->rekey, pass->mailbox, chunk->rows[chunk->count - 1]->uid);
+        (void)ph_rekey_check_up_to(pass->rekey, pass->mailbox, chunk->rows[chunk->count - 1]->uid);
     }
     result = result == PH_OK ? give_uids(pass, chunk, needs, err) : result;
     chunk->plan_count = 0;
@@ -509,7 +306,7 @@ static int run_rows(struct pass *pass, struct ph_error *err)
             continue;
         }
         chunk->rows[chunk->count++] = &pass->rows.list[i];
-        if (chunk->count >= share_of(pass->rekey, FIRST_WINDOW.max, CHUNK_MIN, CHUNK)) {
+        if (chunk->count >= share_of(pass->rekey, PH_REKEY_WINDOW_MAX, CHUNK_MIN, CHUNK)) {
             result = run_chunk(pass, chunk, err);
             if (result == PH_OK && pass->due_ms != 0 && ph_mono_ms(pass->rekey->clock) >= pass->due_ms) {
                 result = ph_fail(err, PH_EUNAVAILABLE,
@@ -571,7 +368,7 @@ static int begin_numbers(struct pass *pass, struct ph_error *err)
                                       &exists, err);
     if (result == PH_OK) {
         /* 1 is what an empty mailbox says that it has. */
-        result = count_up(pass->rekey, PH_COUNTER_MODSEQ, pass->mailbox, 1, 1, &from, err);
+        result = ph_rekey_count_up(pass->rekey, PH_COUNTER_MODSEQ, pass->mailbox, 1, 1, &from, err);
     }
     pass->new_modseq = from + 1;
     return result;
@@ -612,7 +409,7 @@ static int run_pass(struct pass *pass, struct ph_error *err)
 {
     struct ph_old_numbers own;
     struct ph_value params[3];
-    int result = take_numbers(pass->rekey, pass->mailbox, &own, err);
+    int result = ph_rekey_take_numbers(pass->rekey, pass->mailbox, &own, err);
     if (result != PH_OK || own.is_over) {
         return result;
     }
@@ -624,7 +421,7 @@ static int run_pass(struct pass *pass, struct ph_error *err)
         if (pass->within_ms != 0 && pass->due_ms == 0) {
             pass->due_ms = ph_mono_ms(pass->rekey->clock) + pass->within_ms;
         }
-        pass->checked_uid = check_up_to(pass->rekey, pass->mailbox, 0);
+        pass->checked_uid = ph_rekey_check_up_to(pass->rekey, pass->mailbox, 0);
         pass->is_checking = true;
         find_named(pass);
         result = drop_doubles(pass, err);
@@ -655,9 +452,9 @@ static int run_pass(struct pass *pass, struct ph_error *err)
 int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsigned within_ms,
                      struct ph_error *err)
 {
-    enum state state;
-    int result = look_up(rekey, mailbox, &state, err);
-    if (result != PH_OK || state == IS_THROUGH) {
+    enum ph_rekey_state state;
+    int result = ph_rekey_look_up(rekey, mailbox, &state, err);
+    if (result != PH_OK || state == PH_REKEY_IS_THROUGH) {
         return result;
     }
     uint64_t due_ms = 0;
@@ -681,7 +478,7 @@ int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsi
         goes_on = waits || result == PH_ECONFLICT || result == PH_EUNKNOWN_OUTCOME;
     }
     if (result == PH_OK) {
-        note(rekey, mailbox, IS_THROUGH);
+        ph_rekey_note(rekey, mailbox, PH_REKEY_IS_THROUGH);
     }
     return result == PH_ECONFLICT
                ? ph_fail(err, PH_EBUSY, "messages that others change all the time, or writes that time out")
