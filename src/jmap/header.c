@@ -12,9 +12,8 @@
 #include "mime/message_ids.h"
 #include "task/mail_date.h"
 
-enum {
-    ITEMS_MAX = 20000
-}; /* fields, addresses and the like in one value: each is hundreds of octets before it is weighed */
+/* Fields, addresses and the like in one value: each is hundreds of octets before it is weighed. */
+enum { ITEMS_MAX = 20000 };
 enum { TEXT_MAX = 4 * 1024 * 1024, IDS_MAX = 1000, ALL = PH_JMAP_URLS * 2 - 1 };
 
 /* Fields of RFC 5322 and RFC 2369 have these forms and the raw one; all others have any. */

@@ -160,8 +160,8 @@ static int prepare(struct restoration *r)
         return result;
     }
     if (access(mark.text, F_OK) == 0) {
-        struct ph_backup_path
-            database; /* who was killed in the last moment has put it there; no server opens it beside the mark */
+        /* Who was killed in the last moment has put it there; no server opens it beside the mark. */
+        struct ph_backup_path database;
         result = ph_backup_join(&database, r->err, r->target, DATABASE);
         if (result == PH_OK && unlink(database.text) != 0 && errno != ENOENT) {
             result = fail_path(r, database.text);
