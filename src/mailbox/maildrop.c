@@ -10,6 +10,7 @@
 #include "mailbox/list_cache.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/quota.h"
+#include "mailbox/stale_row.h"
 #include "mailbox/vault.h"
 #include "net/pool.h"
 
@@ -141,37 +142,7 @@ static void tell(struct ph_maildrop *drop, const char *event, struct ph_history_
     ph_history_tell(drop->mailboxes, &access, &told, plan);
 }
 
-/* ---- Reading, and rows that list what is gone ---- */
-
-/* Rows of a message arrive in any order, and from another datacenter whenever its link lets them through. That it is
- * gone is known only of one so old that nobody adds rows to it any more, and of which no datacenter has any. */
-static bool is_surely_gone(struct ph_maildrop *drop, const struct ph_uuid *id)
-{
-    struct ph_mailboxes *mailboxes = drop->mailboxes;
-    if (!mailboxes->has_nodes) {
-        return true;
-    }
-    if (ph_real_us(mailboxes->clock) < ph_uuid_unix_us(id) + PH_POP3_FLOOR_MS * 1000ULL) {
-        return false;
-    }
-    struct ph_rows *rows;
-    int result = ph_db_query(mailboxes->db, &rows, NULL, PH_STMT_IMAP_UID_GET_ANYWHERE, ph_uuid_value(id),
-                             ph_uuid_value(&drop->mailbox.id));
-    if (result == PH_OK) {
-        result = ph_rows_next(rows, NULL);
-        ph_rows_end(&rows);
-        return result == 0;
-    }
-    return false;
-}
-
-static void remove_stale(struct ph_maildrop *drop, const struct ph_uuid *id)
-{
-    struct ph_mailboxes *mailboxes = drop->mailboxes;
-    struct ph_background *repair = ph_background_new(mailboxes->log, PH_LOG_WARNING, "stale-maildrop-row");
-    ph_expunge_stale(mailboxes, &drop->mailbox.id, id, &repair->plan);
-    ph_background_submit(repair, mailboxes->db);
-}
+/* ---- Reading ---- */
 
 bool ph_maildrop_ask(struct ph_maildrop *drop, size_t at, enum ph_message_part part, void (*done)(void *ctx),
                      void *ctx)
@@ -204,7 +175,7 @@ static int open_message(struct ph_maildrop *drop, size_t at, enum ph_message_par
     return result;
 }
 
-/* Where several nodes write, a session may list a message whose other rows are written at this very moment. */
+/* From another datacenter the rows of a message come in any order. */
 static bool may_be_coming(const struct ph_maildrop *drop, const struct ph_uuid *id)
 {
     return drop->mailboxes->has_nodes &&
@@ -224,17 +195,11 @@ int ph_maildrop_read(struct ph_maildrop *drop, size_t at, enum ph_message_part p
         ph_pool_pause(pauses_ms[i] * 1000ULL);
         result = open_message(drop, at, part, out_reader, err);
     }
-    if (result == PH_OK && part == PH_MESSAGE_WHOLE) {
+    if (result == PH_ENOTFOUND) {
+        result = ph_stale_row_settle(drop->mailboxes, &drop->mailbox.id, id, drop->floor.has_late, err);
+    } else if (result == PH_OK && part == PH_MESSAGE_WHOLE) {
         tell(drop, "read", (struct ph_history_ids){id, 0, 1}, NULL);
     }
-    if (result != PH_ENOTFOUND) {
-        return result;
-    }
-    if (!is_surely_gone(drop, id)) {
-        return ph_fail(err, PH_EUNAVAILABLE,
-                       "the message has not arrived here as a whole, or is just deleted");
-    }
-    remove_stale(drop, id);
     return result;
 }
 

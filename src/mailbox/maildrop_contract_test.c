@@ -404,10 +404,9 @@ static void check_what_went_meanwhile(struct ph_test_mail *mail, bool came_latel
     expunge_one(mail, &drop->mailbox, &ids[1]);
     expunge_one(mail, &drop->mailbox, &ids[3]);
     mail->store.log.level = PH_LOG_ERROR + 1;
-    int expected = ph_db_traits(mail->store.db)->is_local ? PH_ENOTFOUND : PH_EUNAVAILABLE;
-    assert_int_equal(ph_maildrop_read(drop, 1, PH_MESSAGE_WHOLE, &reader, &err), expected);
+    assert_int_equal(ph_maildrop_read(drop, 1, PH_MESSAGE_WHOLE, &reader, &err), PH_ENOTFOUND);
     assert_reads(drop, 2);
-    assert_int_equal(ph_maildrop_read(drop, 3, PH_MESSAGE_HEADER, &reader, &err), expected);
+    assert_int_equal(ph_maildrop_read(drop, 3, PH_MESSAGE_HEADER, &reader, &err), PH_ENOTFOUND);
     assert_reads(drop, 4);
     assert_reads(drop, 5);
     ph_maildrop_close(&drop);
@@ -445,42 +444,23 @@ static void a_row_of_a_message_that_is_gone_is_cleaned_when_it_is_read(void **st
     struct ph_test_mail *mail = *state;
     struct ph_error err = {0};
     struct ph_message_reader reader;
+    struct ph_uuid young;
     assert_int_equal(ph_test_mail_deliver(mail, ALICE, "INBOX", HEADER, "1", NULL), PH_OK);
-    /* So old that nothing of it is on its way. */
-    const struct ph_uuid stale =
+    const struct ph_uuid old =
         ph_uuid_first_of_us(ph_real_us(&ph_clock_system) - 2 * PH_POP3_FLOOR_MS * 1000ULL);
-    add_row(mail, &stale);
+    add_row(mail, &old);
+    add_stale_row(mail, &young);
     struct ph_maildrop *drop = open_drop(mail, ALICE);
-    assert_int_equal(drop->count, 2);
+    assert_int_equal(drop->count, 3);
     mail->store.log.level = PH_LOG_ERROR + 1;
     assert_int_equal(ph_maildrop_read(drop, 0, PH_MESSAGE_WHOLE, &reader, &err), PH_ENOTFOUND);
     assert_int_equal(ph_maildrop_read(drop, 1, PH_MESSAGE_WHOLE, &reader, &err), PH_OK);
     ph_message_close(&reader);
+    assert_int_equal(ph_maildrop_read(drop, 2, PH_MESSAGE_WHOLE, &reader, &err), PH_ENOTFOUND);
+    assert_int_equal(ph_maildrop_read(drop, 2, PH_MESSAGE_WHOLE, &reader, &err), PH_ENOTFOUND);
     ph_maildrop_close(&drop);
-    /* Plans are applied in order: behind this one the repair is done. */
-    assert_int_equal(ph_test_mail_deliver(mail, BOB, "INBOX", HEADER, "1", NULL), PH_OK);
     drop = open_drop(mail, ALICE);
     assert_int_equal(drop->count, 1);
-    ph_maildrop_close(&drop);
-}
-
-static void a_row_whose_message_may_yet_come_stays(void **state)
-{
-    struct ph_test_mail *mail = *state;
-    struct ph_error err = {0};
-    struct ph_uuid young;
-    struct ph_message_reader reader;
-    assert_int_equal(ph_test_mail_deliver(mail, ALICE, "INBOX", HEADER, "1", NULL), PH_OK);
-    add_stale_row(mail, &young);
-    struct ph_maildrop *drop = open_drop(mail, ALICE);
-    mail->store.log.level = PH_LOG_ERROR + 1;
-    bool has_nodes = !ph_db_traits(mail->store.db)->is_local;
-    assert_int_equal(ph_maildrop_read(drop, 1, PH_MESSAGE_WHOLE, &reader, &err),
-                     has_nodes ? PH_EUNAVAILABLE : PH_ENOTFOUND);
-    ph_maildrop_close(&drop);
-    assert_int_equal(ph_test_mail_deliver(mail, BOB, "INBOX", HEADER, "1", NULL), PH_OK);
-    drop = open_drop(mail, ALICE);
-    assert_int_equal(drop->count, has_nodes ? 2 : 1);
     ph_maildrop_close(&drop);
 }
 
@@ -623,7 +603,6 @@ int main(void)
         TEST(what_went_meanwhile_is_not_read_though_its_neighbours_are),
         TEST(nor_is_it_where_the_store_remembers_its_place),
         TEST(a_row_of_a_message_that_is_gone_is_cleaned_when_it_is_read),
-        TEST(a_row_whose_message_may_yet_come_stays),
         TEST(what_is_marked_goes_and_nothing_else),
         TEST(nothing_marked_is_done_at_once),
         TEST(what_is_gone_already_counts_as_gone),

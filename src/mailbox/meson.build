@@ -54,6 +54,7 @@ sources = files(
   'roll.c',
   'row_cache.c',
   'shares.c',
+  'stale_row.c',
   'subscriptions.c',
   'text_entry.c',
   'text_index.c',

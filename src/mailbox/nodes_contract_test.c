@@ -227,6 +227,29 @@ static void what_is_listed_while_it_is_written_is_waited_for(void **state)
     ph_arena_fini(&arena);
 }
 
+static void a_row_that_is_written_anew_does_not_go_with_the_stale_one(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_db *db = f->mail.store.db;
+    const struct ph_uuid id = ph_uuid_gen_next(&f->mail.store.ids);
+    struct ph_plan plan;
+    struct ph_plan removal;
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_store_pop3_metadata_add(&plan, &f->inbox.id, &id, 99);
+    assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
+    ph_plan_init(&removal, &f->mail.arena);
+    assert_int_equal(ph_store_pop3_remove_as_seen(db, false, &f->inbox.id, &id, &removal, &f->err), PH_OK);
+    assert_int_equal(removal.count, 1);
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_store_pop3_metadata_add_again(&plan, &f->inbox.id, &id, 99);
+    assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
+    assert_int_equal(ph_db_apply(db, &removal, &f->err), PH_OK);
+    struct ph_maildrop *drop;
+    assert_int_equal(ph_test_maildrop_open(f->mail.mailboxes, &drop), PH_OK);
+    assert_int_equal(drop->count, 1);
+    ph_maildrop_close(&drop);
+}
+
 /* ---- What a session costs, where no consensus is asked for ---- */
 
 static void assert_no_conditions(struct ph_test_nodes *f)
@@ -358,7 +381,7 @@ static void who_reads_one_after_the_next_has_eight_in_two_rounds(void **state)
     ph_store_imap_uid_remove(&plan, &drop->entries[3].id, &f->inbox.id);
     assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
     for (size_t at = 0; at < 6; at++) {
-        assert_int_equal(retrieve(f, drop, at, PH_MESSAGE_WHOLE), at == 3 ? PH_EUNAVAILABLE : PH_OK);
+        assert_int_equal(retrieve(f, drop, at, PH_MESSAGE_WHOLE), at == 3 ? PH_ENOTFOUND : PH_OK);
     }
     ph_test_maildrop_quit(drop, NULL);
 }
@@ -522,6 +545,7 @@ int main(void)
         TEST(login_to_stat_takes_three_rounds),
         TEST(a_login_waits_for_both_rounds_without_a_thread),
         TEST(quit_takes_as_many_rounds_for_many_messages_as_for_one),
+        TEST(a_row_that_is_written_anew_does_not_go_with_the_stale_one),
         TEST(a_message_goes_where_the_name_leads_now),
         TEST(a_removed_user_leaves_no_mail_under_an_inbox_without_name),
     };

@@ -79,6 +79,31 @@ int ph_store_pop3_size_take(struct ph_rows *rows, uint64_t *out_size, struct ph_
     return result;
 }
 
+int ph_store_pop3_remove_as_seen(struct ph_db *db, bool is_late, const struct ph_uuid *mailbox_id,
+                                 const struct ph_uuid *message_id, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, is_late ? PH_STMT_POP3_LATE_GET : PH_STMT_POP3_METADATA_GET,
+                             ph_uuid_value(mailbox_id), ph_uuid_value(message_id));
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_rows_next(rows, err);
+    if (result == 1) {
+        int64_t written_us;
+        if (ph_row_i64(rows, 1, &written_us)) {
+            ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION,
+                        is_late ? PH_STMT_POP3_LATE_DELETE_SEEN : PH_STMT_POP3_METADATA_DELETE_SEEN,
+                        ph_uuid_value(mailbox_id), ph_uuid_value(message_id), ph_i64(written_us));
+        } else if (!is_late) {
+            ph_store_pop3_metadata_remove(plan, mailbox_id,
+                                          message_id); /* a row without a size has no time */
+        }
+    }
+    ph_rows_end(&rows);
+    return result < 0 ? result : PH_OK;
+}
+
 /* ---- Lists ---- */
 
 static int list(struct ph_db *db, const struct ph_uuid *mailbox_id, size_t max,

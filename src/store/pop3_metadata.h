@@ -32,6 +32,11 @@ int ph_store_pop3_metadata_uidl(struct ph_db *db, const struct ph_uuid *mailbox_
                                 struct ph_bytes *out_uidl, struct ph_error *err) PH_MUST_USE;
 void ph_store_pop3_metadata_remove(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                    const struct ph_uuid *message_id);
+/* Of Cassandra: adds to PLAN what removes the row of pop3metadata, or of pop3late, as it is now, and not one that is written later.
+ * Nothing where there is none. */
+int ph_store_pop3_remove_as_seen(struct ph_db *db, bool is_late, const struct ph_uuid *mailbox_id,
+                                 const struct ph_uuid *message_id, struct ph_plan *plan,
+                                 struct ph_error *err) PH_MUST_USE;
 void ph_store_pop3_metadata_remove_mailbox(struct ph_plan *plan, const struct ph_uuid *mailbox_id);
 
 /* Message ids and sizes in message id order, up to MAX; one statement. *OUT_ENTRIES is the caller's to free (NULL

@@ -111,6 +111,18 @@ def test_a_delivery_to_one_recipient(variant, owner, costs):
         assert 1 <= cost.conditional <= conditional, "profile lwt shows nothing if it has no conditional statement"
 
 
+def test_no_maildrop_lists_a_message_before_its_own_row_is_acknowledged(variant, owner, costs):
+    """Where that row cannot go with the content, as with two recipients, it has a round of its own."""
+    other = "second." + owner.user
+    variant.server.user_add(other, owner.password)
+    with smtplib.SMTP(*variant.server.address("smtp"), local_hostname="client.example.org", timeout=60) as smtp:
+        for times in (2, 5):  # the first make the maildrops
+            with costs.of(times=times) as cost:
+                for _ in range(times):
+                    assert smtp.sendmail("sender@example.net", [other, owner.user], SMALL) == {}
+    assert int(cost.rounds) == 3 or (variant.profile == "lwt" and cost.rounds > 3), cost.names
+
+
 def test_a_recipient_that_the_server_does_not_remember_is_looked_up_once(variant, owner):
     deliver(owner, SMALL, 1)
     with Server({section: variant.server.config[section] for section in ("store", "cassandra")}) as other:

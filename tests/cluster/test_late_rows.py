@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import json
 import os
+import poplib
 import uuid
 
 import pytest
@@ -100,6 +101,21 @@ def test_what_is_deleted_before_all_of_it_has_come_stays_deleted(cluster, sessio
     if link == "cut":
         assert [one["kind"] for one in repair(here.server, "solve-message-inconsistencies")] == ["listing-stale"]
     assert late not in [row.messageid for row in spread(session, *LISTS)]
+
+
+@pytest.mark.parametrize("link", ["whole", "cut"])
+def test_what_is_asked_for_before_all_of_it_has_come_stays_listed(cluster, session, accounts, link):
+    here, there = accounts
+    with only_arrive(cluster, session, *LISTS):
+        here.deliver(MAIL)
+    if link == "cut":
+        cluster.cut()
+    with there.pop3() as client, pytest.raises(poplib.error_proto, match=r"\[SYS/TEMP\]"):
+        client.retr(2)
+    cluster.heal()
+    cluster.settle()
+    spread(session, "content", "imapuidtable", *LISTS)
+    there.assert_holds(MAIL, MAIL)
 
 
 def test_the_vault_has_what_is_deleted_before_all_of_it_has_come(cluster, session, accounts):

@@ -21,12 +21,12 @@ enum {
 #define STAGE(name) (1U << PH_STAGE_##name)
 
 /* The stages that are written together. */
-static const unsigned groups_free[GROUPS_MAX] = {
+static const unsigned groups_together[GROUPS_MAX] = {
     STAGE(CONTENT),           STAGE(TRUTH) | STAGE(PROJECTION),
     STAGE(REMOVE_PROJECTION), STAGE(REMOVE_TRUTH),
     STAGE(REMOVE_CONTENT),    STAGE(END),
 };
-static const unsigned groups_lwt[GROUPS_MAX] = {
+static const unsigned groups_apart[GROUPS_MAX] = {
     STAGE(CONTENT),      STAGE(TRUTH),          STAGE(PROJECTION), STAGE(REMOVE_PROJECTION),
     STAGE(REMOVE_TRUTH), STAGE(REMOVE_CONTENT), STAGE(END),
 };
@@ -154,7 +154,7 @@ static void add_truth_of_content(struct ph_cassandra_run *run)
 
 void ph_cassandra_step_fill(struct ph_cassandra_run *run)
 {
-    bool is_lwt = run->engine->keyspace.profile == PH_CASSANDRA_LWT;
+    bool is_apart = run->engine->keyspace.profile == PH_CASSANDRA_LWT || run->plan->is_truth_first;
     unsigned stages = ~0U;
     unsigned roles;
     bool only_required = false;
@@ -166,7 +166,7 @@ void ph_cassandra_step_fill(struct ph_cassandra_run *run)
         only_required = true;
     } else {
         unsigned at = run->step - PH_CASSANDRA_STEP_STAGES;
-        stages = (is_lwt ? groups_lwt : groups_free)[at / 2];
+        stages = (is_apart ? groups_apart : groups_together)[at / 2];
         roles = at % 2 == 0 ? LOOKS : WRITES;
     }
     run->job_count = 0;
