@@ -3,6 +3,7 @@
  * Why the verified mark holds: a sync covers what was written before it began. When it begins, the mark of each
  * segment is set to be where the first reservation stands that is not written yet; those are kept in a list in the
  * order of reserving, which is the order of places over all segments. A segment behind that place keeps its mark.
+ * No mark passes the last place that was written: behind it the file may end, and would be taken for one that was cut off.
  * Only when the sync has succeeded do the marks count, and the next transaction that syncs records them.
  *
  * A commit may fail behind a good sync; the marks are true all the same, and are absolute numbers that the next
@@ -20,10 +21,11 @@
 struct ph_open_segment {
     struct ph_segment_file *file;
     uint64_t end;
-    uint64_t synced; /* the verified mark */
-    uint64_t marked; /* what its row says of that, at least */
-    uint64_t target; /* what synced becomes if the sync that runs succeeds */
-    bool is_dirty;   /* written to since the last sync began */
+    uint64_t written; /* the end of the last place that was written */
+    uint64_t synced;  /* the verified mark */
+    uint64_t marked;  /* what its row says of that, at least */
+    uint64_t target;  /* what synced becomes if the sync that runs succeeds */
+    bool is_dirty;    /* written to since the last sync began */
     bool is_syncing;
     struct ph_open_segment *next;
 };
@@ -60,6 +62,7 @@ static void append_segment(struct ph_appender *a, struct ph_segment_file *file, 
     struct ph_open_segment *segment = ph_zalloc(sizeof *segment);
     segment->file = file;
     segment->end = end;
+    segment->written = end;
     segment->synced = end;
     segment->marked = end;
     segment->target = end;
@@ -187,16 +190,31 @@ int ph_appender_reserve(struct ph_appender *a, uint64_t length, struct ph_uuid *
     return result;
 }
 
+/* With the lock: gives back the places at the end of SEGMENT whose writes failed, in whichever order they did. */
+static void give_back(struct ph_appender *a, struct ph_open_segment *segment)
+{
+    const struct ph_reservation *last = a->last;
+    while (last != NULL && last->segment != segment) {
+        last = last->previous;
+    }
+    uint64_t reserved = last == NULL ? 0 : last->offset + last->length;
+    segment->end = reserved > segment->written ? reserved : segment->written;
+}
+
 void ph_appender_complete(struct ph_appender *a, struct ph_reservation *r, bool is_written)
 {
     pthread_mutex_lock(&a->lock);
     *(r->previous == NULL ? &a->first : &r->previous->next) = r->next;
     *(r->next == NULL ? &a->last : &r->next->previous) = r->previous;
-    if (!is_written && r->segment->end == r->offset + r->length) {
-        /* Nothing to sync: on a disk that takes no writes that would fail too, and end all writing for good. */
-        r->segment->end = r->offset;
+    struct ph_open_segment *segment = r->segment;
+    if (is_written && r->offset + r->length > segment->written) {
+        segment->written = r->offset + r->length;
+    }
+    if (r->offset < segment->written) {
+        segment->is_dirty = true;
     } else {
-        r->segment->is_dirty = true;
+        /* Nothing to sync: on a disk that takes no writes that would fail too, and end all writing for good. */
+        give_back(a, segment);
     }
     pthread_mutex_unlock(&a->lock);
 }
@@ -210,7 +228,9 @@ static bool set_targets(struct ph_appender *a)
     bool is_behind_hole = false;
     for (struct ph_open_segment *segment = a->segments; segment != NULL; segment = segment->next) {
         bool has_hole = !is_behind_hole && a->first != NULL && a->first->segment == segment;
-        segment->target = is_behind_hole ? segment->synced : has_hole ? a->first->offset : segment->end;
+        uint64_t whole =
+            has_hole && a->first->offset < segment->written ? a->first->offset : segment->written;
+        segment->target = is_behind_hole ? segment->synced : whole;
         is_behind_hole = is_behind_hole || has_hole;
         segment->is_syncing = segment->is_dirty;
         is_any_dirty = is_any_dirty || segment->is_dirty;

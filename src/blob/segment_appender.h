@@ -8,7 +8,8 @@
  *
  * Order: ids made here ascend with the places that they are made for, by segment number, then offset.
  * The verified mark: segments.verified of a row says that all octets before it were on disk when it was written
- * there. It never passes a place that is reserved and not written, in this segment or one before.
+ * there. It never passes a place that is reserved and not written, in this segment or one before, nor the end
+ * of what was written.
  *
  * After a sync failed nobody knows what is on disk, so nothing more is accepted, and no transaction commits, until
  * the store is opened again.

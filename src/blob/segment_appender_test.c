@@ -172,6 +172,30 @@ static void a_write_that_failed_leaves_no_hole_at_the_end(void **state)
     ph_appender_complete(f->appender, &one, true);
 }
 
+/* A full disk refuses several at once. A mark behind the end of the file would have the segment taken for cut off. */
+static void the_mark_stays_before_writes_that_failed_together(void **state)
+{
+    struct fixture *f = *state;
+    struct ph_reservation r[3];
+    struct ph_error err = {0};
+    struct ph_segment_row row;
+    for (size_t i = 0; i < 3; i++) {
+        reserve(f, &r[i]);
+    }
+    ph_appender_complete(f->appender, &r[0], true);
+    ph_appender_complete(f->appender, &r[1], false);
+    commit(f, 1);
+    ph_appender_complete(f->appender, &r[2], false);
+    commit(f, 1);
+    assert_int_equal(ph_appender_mark(f->appender, &err), PH_OK);
+    assert_int_equal(ph_segment_get(f->store.db, 1, &row, &err), PH_OK);
+    assert_int_equal(row.verified, PH_SEGMENT_HEADER_BYTES + LENGTH);
+    assert_int_equal(row.size, row.verified);
+    reserve(f, &r[0]);
+    assert_int_equal(r[0].offset, row.size);
+    ph_appender_complete(f->appender, &r[0], true);
+}
+
 static void care_seals_what_is_full_and_makes_what_comes_next(void **state)
 {
     struct fixture *f = *state;
@@ -209,6 +233,7 @@ int main(void)
         TEST(the_mark_is_what_the_last_sync_covered),
         TEST(it_never_passes_a_write_that_is_under_way),
         TEST(a_write_that_failed_leaves_no_hole_at_the_end),
+        TEST(the_mark_stays_before_writes_that_failed_together),
         TEST(care_seals_what_is_full_and_makes_what_comes_next),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

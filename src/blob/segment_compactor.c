@@ -90,6 +90,26 @@ static int take_over(struct drain *d, struct ph_error *err)
     return result;
 }
 
+/* With the size that it has on disk. Behind a run that failed that is not where the next record would go: the last may
+ * be torn, and what was copied and not taken over was never synced. */
+static int seal_output(struct ph_segment_store *store, struct ph_error *err)
+{
+    struct ph_compact_output *output = &store->output;
+    uint64_t size = 0;
+    int result = ph_segment_sync(store->files, output->file, err);
+    if (result == PH_OK) {
+        result = ph_segment_size(output->file, &size, err);
+    }
+    if (result == PH_OK) {
+        result = ph_segment_apply_one(store->db, err, PH_STMT_SEGMENT_SEAL, ph_i64(output->file->number),
+                                      ph_i64((int64_t)(size < output->end ? size : output->end)));
+    }
+    if (result == PH_OK) {
+        ph_segment_release(store->files, &output->file);
+    }
+    return result;
+}
+
 static int make_room(struct drain *d, uint64_t length, struct ph_error *err)
 {
     struct ph_segment_store *store = d->store;
@@ -99,11 +119,7 @@ static int make_room(struct drain *d, uint64_t length, struct ph_error *err)
         output->end + length > store->options.segment_bytes) {
         result = take_over(d, err);
         if (result == PH_OK) {
-            result = ph_segment_apply_one(store->db, err, PH_STMT_SEGMENT_SEAL, ph_i64(output->file->number),
-                                          ph_i64((int64_t)output->end));
-        }
-        if (result == PH_OK) {
-            ph_segment_release(store->files, &output->file);
+            result = seal_output(store, err);
         }
     }
     if (result == PH_OK && output->file == NULL) {

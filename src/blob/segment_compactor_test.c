@@ -228,6 +228,56 @@ static void a_full_disk_stops_compaction_and_no_more(void **state)
     ph_test_check_all(s);
 }
 
+/* A message that the compactor will move: its segment is full, and has garbage. Which message it is. */
+static size_t deliver_to_be_moved(struct ph_test_segments *s, size_t len)
+{
+    struct ph_error err = {0};
+    size_t first = s->message_count;
+    const size_t lens[] = {len, 100, SEGMENT_BYTES, 100};
+    for (size_t i = 0; i < 4; i++) {
+        assert_int_equal(ph_test_deliver(s, 2 * (first + i) + 1, 100, lens[i], &err), PH_OK);
+    }
+    for (size_t i = 1; i < 4; i++) {
+        assert_int_equal(ph_test_delete(s, &s->messages[first + i], &err), PH_OK);
+    }
+    return first;
+}
+
+/* The compactor writes 100 octets of the next record, and no more. */
+static void tear_the_output(struct ph_test_segments *s)
+{
+    struct ph_error err = {0};
+    atomic_store(&s->faults.write_most, 100);
+    atomic_store(&s->faults.writes_left, 1);
+    assert_int_equal(ph_segment_store_compact_now(s->blobs, 100, &err), PH_EFULL);
+    atomic_store(&s->faults.write_most, 0);
+    atomic_store(&s->faults.writes_left, -1);
+}
+
+/* The output's number. It is nearly full of one message, and has the beginning of one that is deleted since. */
+static uint32_t make_torn_output(struct ph_test_segments *s)
+{
+    struct ph_error err = {0};
+    size_t kept = deliver_to_be_moved(s, SEGMENT_BYTES - 5000);
+    compact(s, 100);
+    size_t torn = deliver_to_be_moved(s, 3000);
+    tear_the_output(s);
+    assert_int_equal(ph_test_delete(s, &s->messages[torn], &err), PH_OK);
+    ph_test_segments_reopen(s);
+    return place_of(s, &s->messages[kept].body_blob.uuid).segment;
+}
+
+static void an_output_that_a_full_disk_tore_is_not_away(void **state)
+{
+    struct ph_test_segments *s = *state;
+    uint32_t output = make_torn_output(s);
+    deliver_to_be_moved(s, 8000); /* which has no room there */
+    compact(s, 100);
+    assert_int_equal(ph_test_stats(s).away_segments, 0);
+    assert_false(has_file(s, output));
+    ph_test_check_all(s);
+}
+
 /* ---- All at once ---- */
 
 enum { CROWD_MESSAGES = 120, READERS = 2 };
@@ -340,6 +390,7 @@ int main(void)
         TEST(a_plan_for_a_segment_that_was_emptied_fails),
         TEST(damaged_content_is_kept_for_who_can_read_it),
         TEST(a_full_disk_stops_compaction_and_no_more),
+        TEST(an_output_that_a_full_disk_tore_is_not_away),
         TEST(compaction_disturbs_nobody),
         TEST(the_thread_does_it_by_itself),
     };
