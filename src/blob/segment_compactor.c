@@ -13,6 +13,10 @@
  * After a crash in 2 or 3 the segment is DRAINING and is begun again; what was copied and not taken over is garbage
  * of the output. In 4 opening removes the file.
  *
+ * Step 2 leaps over dead records by the length in their headers. One that a crash or a full disk tore claims more than
+ * it has, and hides what was written behind it. So where something lives that was not met, step 2 is done once more,
+ * and looks into every dead record.
+ *
  * A segment that is missing or cut off is put away instead (segment_away.c). A record that is damaged, or a row whose record is not found, keeps live above 0: the segment is then KEPT, for
  * whoever can still read something from it.
  *
@@ -43,6 +47,8 @@ struct drain {
     struct move *moves;    /* to the output, not taken over yet */
     unsigned move_count;
     uint64_t moved_bytes;
+    uint64_t damaged_bytes; /* of records that live and stay */
+    bool is_thorough;       /* only a row says how long a record is */
 };
 
 static bool is_stopping(const struct drain *d)
@@ -160,8 +166,10 @@ static void log_damaged(struct drain *d, const struct ph_error *reason)
 }
 
 /* The record at FROM, if a row points to it. One that is damaged stays where it is. */
-static int move_record(struct drain *d, const struct ph_record *record, uint64_t from, struct ph_error *err)
+static int move_record(struct drain *d, const struct ph_record *record, uint64_t from, bool *out_is_live,
+                       struct ph_error *err)
 {
+    *out_is_live = false;
     struct ph_blob_place place;
     int result = ph_blob_place_get(d->store->db, &record->id, &place, err);
     if (result == PH_ENOTFOUND || (result == PH_OK && (place.segment != d->number || place.offset != from))) {
@@ -170,10 +178,12 @@ static int move_record(struct drain *d, const struct ph_record *record, uint64_t
     if (result != PH_OK) {
         return result;
     }
+    *out_is_live = true;
     struct ph_error reason = {0};
     result = ph_segment_verify(d->store, d->file, &record->id, &place, &reason);
     if (result == PH_ECORRUPT) {
         log_damaged(d, &reason);
+        d->damaged_bytes += place.length;
         return PH_OK;
     }
     if (result != PH_OK) {
@@ -239,10 +249,22 @@ static int move_records(struct drain *d, struct ph_error *err)
             at += PH_RECORD_ALIGN;
             continue;
         }
-        result = move_record(d, &record, at, err);
-        at += span;
+        bool is_live = false;
+        result = move_record(d, &record, at, &is_live, err);
+        at += is_live || !d->is_thorough ? span : PH_RECORD_ALIGN;
     }
     return result == PH_OK ? take_over(d, err) : result;
+}
+
+static int move_hidden_records(struct drain *d, struct ph_error *err)
+{
+    struct ph_segment_row row;
+    int result = ph_segment_get(d->store->db, d->number, &row, err);
+    if (result != PH_OK || row.live <= d->damaged_bytes) {
+        return result;
+    }
+    d->is_thorough = true;
+    return move_records(d, err);
 }
 
 /* ---- Segments ---- */
@@ -282,6 +304,9 @@ static int empty(struct drain *d, const struct ph_segment_row *row, struct ph_er
         d->copy = ph_alloc(WINDOW_BYTES);
         d->moves = ph_alloc(MOVES_MAX * sizeof *d->moves);
         result = move_records(d, err);
+        if (result == PH_OK) {
+            result = move_hidden_records(d, err);
+        }
         free(d->window);
         free(d->copy);
         free(d->moves);

@@ -278,6 +278,22 @@ static void an_output_that_a_full_disk_tore_is_not_away(void **state)
     ph_test_check_all(s);
 }
 
+/* The torn record's header is sound, and claims the octets of those that came behind it. */
+static void a_torn_record_hides_none_from_the_compactor(void **state)
+{
+    struct ph_test_segments *s = *state;
+    uint32_t output = make_torn_output(s);
+    size_t hidden = deliver_to_be_moved(s, 3500);
+    compact(s, 100);
+    assert_int_equal(place_of(s, &s->messages[hidden].body_blob.uuid).segment, output);
+    deliver_to_be_moved(s, 8000);
+    compact(s, 100);
+    assert_int_equal(ph_test_stats(s).kept_segments, 0);
+    assert_false(has_file(s, output));
+    ph_test_check_all(s);
+    ph_test_check_live(s);
+}
+
 /* ---- All at once ---- */
 
 enum { CROWD_MESSAGES = 120, READERS = 2 };
@@ -391,6 +407,7 @@ int main(void)
         TEST(damaged_content_is_kept_for_who_can_read_it),
         TEST(a_full_disk_stops_compaction_and_no_more),
         TEST(an_output_that_a_full_disk_tore_is_not_away),
+        TEST(a_torn_record_hides_none_from_the_compactor),
         TEST(compaction_disturbs_nobody),
         TEST(the_thread_does_it_by_itself),
     };

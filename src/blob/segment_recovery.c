@@ -319,8 +319,8 @@ static int make_appender(struct recovery *r, struct ph_error *err)
     return ph_appender_new(&options, &store->appender, err);
 }
 
-/* The compactor's output goes on at its end: what a crash tore there is garbage like any other, since rows only
- * point to what was synced. */
+/* The compactor's output goes on at its end: what a crash tore there is garbage, since rows only point to what was
+ * synced. Its header may claim the records behind it, which the compactor allows for. */
 static int adopt_output(struct recovery *r, struct ph_error *err)
 {
     struct ph_compact_output *output = &r->store->output;
