@@ -30,8 +30,9 @@ static int start(struct ph_auth *auth, struct ph_error *err)
     auth->nobody_alg = ph_bytes_str(is_shared ? ph_james_password_algorithm : ph_password_alg);
     int result = is_shared ? ph_james_password_hash((struct ph_bytes){0}, nobody, auth->nobody_hash, err)
                            : ph_password_hash(nobody, &options->accounts->cost, auth->nobody_hash, err);
+    _Static_assert(sizeof auth->nobody_secret == PH_STORE_FIRST_SECRET_BYTES, "backups read it too");
     if (result == PH_OK) {
-        result = ph_store_secret_get(options->db, options->rand, "scram-nobody", auth->nobody_secret,
+        result = ph_store_secret_get(options->db, options->rand, PH_STORE_FIRST_SECRET, auth->nobody_secret,
                                      sizeof auth->nobody_secret, err);
     }
     if (result == PH_OK) {

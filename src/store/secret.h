@@ -7,6 +7,11 @@
 
 #include "db/db.h"
 
+/* The one that every store has from its first opening on. Salts for users who are not there are made of it, and the name by which
+ * backups know the store. */
+#define PH_STORE_FIRST_SECRET "scram-nobody"
+enum { PH_STORE_FIRST_SECRET_BYTES = 32 };
+
 /* Fills OUT_VALUE with the secret called NAME, made of RAND the first time; two that make it at once get the
  * same. PH_ECORRUPT: it has another length. */
 int ph_store_secret_get(struct ph_db *db, const struct ph_rand *rand, const char *name, uint8_t *out_value,

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <openssl/evp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
@@ -16,7 +17,10 @@
 
 #include "base/mem.h"
 #include "blob/record.h"
+#include "store/secret.h"
 #include "task/backup-private.h"
+
+enum { STORE_NAME_OCTETS = 16 };
 
 struct backup {
     const struct ph_backup_options *options;
@@ -27,6 +31,7 @@ struct backup {
     struct ph_backup_path unfinished;  /* DIRECTORY/generations/new */
     json_t *before;                    /* the manifest of the newest generation, or NULL */
     json_t *manifest;
+    char store[2 * STORE_NAME_OCTETS + 1]; /* its name */
     int lock_fd;
 };
 
@@ -75,6 +80,36 @@ static int make_directories(struct backup *b)
     return result;
 }
 
+/* A digest of what the database has had from the beginning: so a store that is restored has the name of the one that was
+ * copied, however old the backup is, and nothing has to be written for it. */
+static int name_store(struct backup *b)
+{
+    uint8_t secret[PH_STORE_FIRST_SECRET_BYTES];
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    int result = ph_store_secret_get(b->options->db, &ph_rand_system, PH_STORE_FIRST_SECRET, secret,
+                                     sizeof secret, b->err);
+    if (result == PH_OK && EVP_Digest(secret, sizeof secret, digest, NULL, EVP_sha256(), NULL) != 1) {
+        result = ph_fail(b->err, PH_EUNAVAILABLE, "SHA-256 for the name of the store");
+    }
+    for (size_t i = 0; i < STORE_NAME_OCTETS && result == PH_OK; i++) {
+        snprintf(b->store + 2 * i, 3, "%02x", digest[i]);
+    }
+    explicit_bzero(secret, sizeof secret);
+    return result;
+}
+
+/* Older versions wrote no name. */
+static int check_store(struct backup *b, const char *newest)
+{
+    const char *store = json_string_value(json_object_get(b->before, "store"));
+    if (store == NULL || strcmp(store, b->store) == 0) {
+        return PH_OK;
+    }
+    return ph_fail(b->err, PH_ECONFLICT,
+                   "backup %s in %.120s is of another store: this one wants a directory of its own", newest,
+                   b->options->directory);
+}
+
 /* Whether there are generations, as the options say, and what the newest has. */
 static int read_before(struct backup *b)
 {
@@ -91,7 +126,8 @@ static int read_before(struct backup *b)
         return ph_fail(b->err, PH_ECONFLICT, "%.160s has backups: --incremental adds one to them",
                        b->options->directory);
     }
-    return ph_backup_read_manifest(b->options->directory, newest, &b->before, b->err);
+    result = ph_backup_read_manifest(b->options->directory, newest, &b->before, b->err);
+    return result == PH_OK ? check_store(b, newest) : result;
 }
 
 static int begin(struct backup *b)
@@ -99,6 +135,9 @@ static int begin(struct backup *b)
     int result = make_directories(b);
     if (result == PH_OK) {
         result = take_lock(b);
+    }
+    if (result == PH_OK) {
+        result = name_store(b);
     }
     if (result == PH_OK) {
         result = read_before(b);
@@ -110,8 +149,8 @@ static int begin(struct backup *b)
         result = ph_backup_make_directory(b->unfinished.text, b->err);
     }
     make_name(b->options->clock, b->counts->generation);
-    b->manifest = json_pack("{s:i, s:s, s:s, s:[], s:[]}", "format", 1, "generation", b->counts->generation,
-                            "version", b->options->version, "files", "missing");
+    b->manifest = json_pack("{s:i, s:s, s:s, s:s, s:[], s:[]}", "format", 1, "store", b->store, "generation",
+                            b->counts->generation, "version", b->options->version, "files", "missing");
     return result;
 }
 

@@ -5,7 +5,7 @@
  * A directory holds any number of generations:
  *
  *     generations/20260101T030000.123456Z/   one backup: its name is when it began, in UTC
- *         manifest.json                      what belongs to it, with octets and SHA-256 of each file
+ *         manifest.json                      its store; what belongs to it, with octets and SHA-256 of each file
  *         posthouse.db                       the database, of one moment
  *         00000042.seg                       segments that were still appended to
  *     segments/00000007-0005f3a1b2c3d4e5.seg full segments, which never change: all generations share them
@@ -48,8 +48,8 @@ struct ph_backup_counts {
     uint64_t missing;    /* segments that the store itself has lost: named in the manifest */
 };
 
-/* PH_ECONFLICT: DIRECTORY has generations, and is_incremental was not asked for. PH_ENOTFOUND: it has none, and it was.
- * PH_EBUSY: another backup into it runs. PH_ELIMIT: its disk is full. */
+/* PH_ECONFLICT: DIRECTORY has generations, and is_incremental was not asked for, or they are of another store.
+ * PH_ENOTFOUND: it has none, and it was. PH_EBUSY: another backup into it runs. PH_ELIMIT: its disk is full. */
 int ph_backup_make(const struct ph_backup_options *options, struct ph_backup_counts *out_counts,
                    struct ph_error *err) PH_MUST_USE;
 

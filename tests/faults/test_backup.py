@@ -150,6 +150,27 @@ def test_a_directory_with_backups_is_not_begun_anew(filled):
     assert files(directory) == before
 
 
+def test_a_directory_is_of_one_store(filled, make_server, tmp_path):
+    server, account, directory = filled
+    backup(server, directory)
+    before = files(directory)
+    result = make_server(settings=may_write(tmp_path)).cli("backup", directory, "--incremental", check=False)
+    assert result.returncode == 73 and b"another store" in result.stderr
+    assert files(directory) == before
+    holds(restored(directory), account)
+
+
+def test_backups_that_do_not_name_their_store_go_on(filled):
+    """As older versions made them. What is restored from one is the same store as that of the later ones."""
+    server, _, directory = filled
+    first = backup(server, directory)["generation"]
+    path = next(directory.rglob("manifest.json"))
+    path.write_text(json.dumps({key: value for key, value in json.loads(path.read_text()).items() if key != "store"}))
+    backup(server, directory, "--incremental")
+    with restored(directory, "--generation", first, settings=may_write(directory)) as other:
+        backup(other, directory, "--incremental")
+
+
 def test_a_relative_directory_is_that_of_who_asks(filled, monkeypatch):
     server, account, directory = filled
     monkeypatch.chdir(directory.parent)
