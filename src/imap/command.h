@@ -144,6 +144,7 @@ struct ph_imap_search_key {
     enum ph_imap_search_kind kind;
     unsigned flag; /* of enum ph_flag */
     int32_t day;   /* days since 1970-01-01 */
+    unsigned look; /* of those that look through a header: which of them it is (search.h) */
     uint64_t number;
     struct ph_bytes name;
     struct ph_bytes text; /* octets in the search's charset */

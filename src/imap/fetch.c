@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * FETCH and UID FETCH (RFC 9051 section 6.4.5): goes through the messages, writes one answer after the other until the
- * output is full, and goes on when it has drained.
+ * output is full, and goes on when it has drained. Some items read much and say little (BINARY.SIZE), so a step also ends when it has read
+ * STEP_READ_BYTES.
  *
  * What the view knows costs no statement. Else the rows of all messages are read page by page, and content only for
  * what no row has. A FETCH that sets \Seen goes in chunks: the flags of a chunk are stored in one plan, then its
@@ -19,12 +20,17 @@
 #include "imap/format.h"
 #include "mailbox/rights.h"
 
-enum { SEEN_CHUNK = 64 };
+enum { SEEN_CHUNK = 64, STEP_READ_BYTES = 1024 * 1024 };
 
 static void fetching_free(void *work)
 {
     ph_imap_fetching_fini(work);
     free(work);
+}
+
+static bool is_step_over(struct ph_conn *conn, const struct ph_imap_fetching *fetching, uint64_t read_before)
+{
+    return ph_conn_out_is_full(conn) || fetching->read_bytes - read_before >= STEP_READ_BYTES;
 }
 
 /* ---- One message ---- */
@@ -67,12 +73,14 @@ static void put_added(struct ph_conn *conn, struct ph_imap_session *session,
     fetching->has_item = blank[0] != '\0';
 }
 
-/* 1: the message is written; 0: the output is full; negative: failed. */
+/* 1: the message is written; 0: the step is over; negative: failed. */
 static int write_message(struct ph_conn *conn, struct ph_imap_session *session,
                          struct ph_imap_fetching *fetching, struct ph_error *err)
 {
     const struct ph_imap_fetch *fetch = fetching->fetch;
     struct ph_buf *out = ph_conn_out(conn);
+    /* Counted from here: a small message is not left in the middle, where it could not be passed over any more. */
+    uint64_t read_before = fetching->read_bytes;
     for (;;) {
         int result = PH_OK;
         if (fetching->source.kind != PH_IMAP_SOURCE_NONE) {
@@ -93,7 +101,7 @@ static int write_message(struct ph_conn *conn, struct ph_imap_session *session,
         if (result != PH_OK) {
             return result;
         }
-        if (ph_conn_out_is_full(conn)) {
+        if (is_step_over(conn, fetching, read_before)) {
             fetching->is_flushed = true;
             return 0;
         }
@@ -276,7 +284,8 @@ static int next_message(struct ph_imap_session *session, struct ph_imap_fetching
 static enum ph_step produce(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct ph_imap_fetching *fetching = session->work;
-    while (!ph_conn_out_is_full(conn)) {
+    uint64_t read_before = fetching->read_bytes;
+    while (!is_step_over(conn, fetching, read_before)) {
         struct ph_error err = {0};
         if (!fetching->has_message) {
             int more = next_message(session, fetching, &err);

@@ -37,6 +37,7 @@ static int read_at(struct ph_conn *conn, struct ph_imap_fetching *fetching, uint
     want = want < READ_BYTES ? want : READ_BYTES;
     size_t before = out->len;
     int result = ph_message_read(ph_imap_context_of(conn)->mailboxes, reader, (size_t)want, out, err);
+    fetching->read_bytes += out->len - before;
     if (result == PH_OK && out->len == before) {
         return ph_fail(err, PH_ECORRUPT, "message with UID %llu: its content ends early",
                        (unsigned long long)fetching->row.message.uid);

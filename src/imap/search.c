@@ -30,6 +30,7 @@ static void searching_free(void *work)
     ph_buf_fini(&searching->header);
     ph_buf_fini(&searching->answer);
     free(searching->asking);
+    free(searching->looks.truths);
     free(searching->truths);
     free(searching);
 }
@@ -107,11 +108,18 @@ static enum ph_step answer(struct ph_conn *conn, struct ph_imap_session *session
 
 /* ---- The second round ---- */
 
+static void forget_looks(struct ph_imap_searching *searching)
+{
+    memset(searching->looks.truths, PH_IMAP_UNKNOWN, searching->needs.look_count);
+}
+
 static void decide(struct ph_imap_searching *searching, uint32_t number, enum ph_imap_truth truth)
 {
     searching->truths[number - 1] = truth == PH_IMAP_YES ? PH_IMAP_YES : PH_IMAP_NO;
     searching->is_scanning = false;
+    searching->is_scanned = false;
     searching->has_header = false;
+    forget_looks(searching);
     ph_imap_fetch_forget_message(&searching->fetching);
 }
 
@@ -130,6 +138,7 @@ static int read_header(struct ph_conn *conn, struct ph_imap_session *session,
         searching->header = fetching->memory;
         fetching->memory = header;
         searching->has_header = true;
+        forget_looks(searching);
     }
     return result;
 }
@@ -141,6 +150,7 @@ static int judge_row(struct ph_conn *conn, struct ph_imap_session *session,
     const struct ph_view_row *row = &searching->fetching.row;
     struct ph_imap_facts facts = ph_imap_facts_of(session, searching, row->number);
     facts.row = row;
+    facts.looks = &searching->looks;
     facts.has_fields = row_fields(row, &facts.fields);
     bool orders = searching->ordering != PH_IMAP_ORDER_NONE;
     enum ph_imap_truth truth =
@@ -148,8 +158,12 @@ static int judge_row(struct ph_conn *conn, struct ph_imap_session *session,
     for (;;) {
         facts.has_header = searching->has_header;
         facts.header = ph_buf_view(&searching->header);
+        facts.found = searching->is_scanned ? searching->scan.found : NULL;
         if (truth == PH_IMAP_UNKNOWN) {
             truth = ph_imap_search_judge(searching->search->key, &facts);
+        }
+        if (truth == PH_IMAP_UNKNOWN && searching->looks.is_put_off) {
+            return 0;
         }
         bool wants_header = truth == PH_IMAP_UNKNOWN && (searching->needs.header || !facts.has_fields);
         wants_header |= truth == PH_IMAP_YES && orders && !facts.has_fields;
@@ -172,8 +186,8 @@ static int judge_row(struct ph_conn *conn, struct ph_imap_session *session,
         if (done <= 0) {
             return done;
         }
+        searching->is_scanned = true;
         *reads += STEP_READS / 4;
-        facts.found = searching->scan.found;
     }
     if (truth == PH_IMAP_YES && orders) {
         ph_imap_order_add(searching->order, row->number, row, facts.has_fields ? facts.fields : facts.header,
@@ -206,7 +220,10 @@ static enum ph_step read_rows(struct ph_conn *conn, struct ph_imap_session *sess
     struct ph_imap_searching *searching = session->work;
     unsigned reads = 0;
     tell_progress(conn, session, searching);
-    for (unsigned i = 0; i < STEP_ROWS && reads < STEP_READS; i++) {
+    searching->looks.octets = 0;
+    searching->looks.is_put_off = false;
+    unsigned stride = ph_imap_search_stride(&searching->needs, STEP_ROWS);
+    for (unsigned i = 0; i < stride && reads < STEP_READS; i++) {
         struct ph_error err = {0};
         struct ph_view_row *row = &searching->fetching.row;
         if (!searching->fetching.has_message) {
@@ -268,6 +285,8 @@ static enum ph_step begin_rows(struct ph_conn *conn, struct ph_imap_session *ses
                            &searching->rows, &err) != PH_OK) {
         return ph_imap_fail(conn, session, &err);
     }
+    searching->looks.truths = ph_alloc(searching->needs.look_count + (size_t)1);
+    forget_looks(searching);
     session->produce = read_rows;
     return PH_STEP_MORE;
 }
@@ -284,7 +303,8 @@ static enum ph_step judge_index(struct ph_conn *conn, struct ph_imap_session *se
 static enum ph_step judge_view(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct ph_imap_searching *searching = session->work;
-    for (unsigned i = 0; i < STEP_MESSAGES && searching->next <= searching->count; i++) {
+    unsigned stride = ph_imap_search_stride(&searching->needs, STEP_MESSAGES);
+    for (unsigned i = 0; i < stride && searching->next <= searching->count; i++) {
         struct ph_imap_facts facts = ph_imap_facts_of(session, searching, searching->next);
         enum ph_imap_truth truth = ph_imap_search_judge(searching->search->key, &facts);
         searching->truths[searching->next - 1] = (uint8_t)truth;

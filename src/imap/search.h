@@ -6,6 +6,9 @@
  * A message is judged with as little as will do: what the view knows, then its row, then its header, then its text. Each key answers
  * yes, no or unknown; what is unknown is asked again with more. So a SEARCH of flags and dates costs no statement, and one
  * that names a sender reads no message.
+ *
+ * A command may have thousands of keys, and a header megabytes. So a step judges the fewer messages the more keys there are, and may end
+ * between two keys of one message.
  */
 #ifndef PH_IMAP_SEARCH_H
 #define PH_IMAP_SEARCH_H
@@ -26,6 +29,14 @@ struct ph_imap_absent {
     bool body[PH_IMAP_TEXT_KEYS_MAX];
 };
 
+/* What the keys that look through a header have seen of the message at hand, so that none looks twice. When a step has looked through
+ * enough, the others are unknown for now. */
+struct ph_imap_looks {
+    uint8_t *truths; /* of enum ph_imap_truth, by key->look; unknown: it has not looked */
+    uint64_t octets; /* looked through in this step */
+    bool is_put_off; /* a key was, in this step */
+};
+
 /* What is known of one message. */
 struct ph_imap_facts {
     uint32_t number;
@@ -40,12 +51,15 @@ struct ph_imap_facts {
     struct ph_bytes header;
     const struct ph_imap_absent *absent; /* NULL: the index was not asked, or does not know */
     const bool *found;                   /* of each text key, in the message's text; NULL: not read yet */
+    struct ph_imap_looks *looks;         /* NULL: every key looks, whatever that takes */
 };
 
 struct ph_imap_search_needs {
     bool fields; /* the column of covered fields */
     bool header;
     bool row;
+    unsigned weight;     /* of all keys, for one message; most have 1 */
+    unsigned look_count; /* keys that look through a header */
     unsigned text_count; /* BODY and TEXT */
     struct ph_bytes texts[PH_IMAP_TEXT_KEYS_MAX];
 };
@@ -63,6 +77,9 @@ const char *ph_imap_search_prepare(struct ph_imap_search_key *key, struct ph_byt
 
 enum ph_imap_truth ph_imap_search_judge(const struct ph_imap_search_key *key,
                                         const struct ph_imap_facts *facts);
+
+/* How many messages one step may judge: MOST, or fewer where the keys are many; at least one. */
+unsigned ph_imap_search_stride(const struct ph_imap_search_needs *needs, unsigned most);
 
 /* The day that a Date field names, as it stands there. False where it names none. */
 bool ph_imap_sent_day(struct ph_bytes fields, int32_t *out_day);
@@ -110,8 +127,10 @@ struct ph_imap_searching {
     struct ph_imap_scan scan;
     struct ph_imap_asking *asking; /* NULL: no text is looked for */
     bool is_scanning;
+    bool is_scanned;
     bool has_header;
     struct ph_buf header;
+    struct ph_imap_looks looks;
     struct ph_buf answer;
     size_t answered;  /* octets of it that are written */
     uint64_t told_us; /* when the client last heard of it */

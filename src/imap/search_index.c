@@ -78,11 +78,12 @@ bool ph_imap_asking_step(struct ph_conn *conn, struct ph_imap_session *session,
     const struct ph_uuid *mailbox = &ph_view_mailbox(session->view)->id;
     if (asking->next <= searching->count) {
         uint32_t left = searching->count - asking->next;
+        unsigned stride = ph_imap_search_stride(&searching->needs, STEP_MESSAGES);
         struct answering answering = {
             .session = session,
             .searching = searching,
             .number = asking->next,
-            .last = asking->next + (left < STEP_MESSAGES ? left : STEP_MESSAGES - 1),
+            .last = asking->next + (left < stride ? left : stride - 1),
         };
         ph_text_index_ask(mailboxes, mailbox, ph_view_at(session->view, answering.number)->uid,
                           ph_view_at(session->view, answering.last)->uid, take, &answering);

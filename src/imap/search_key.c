@@ -14,6 +14,9 @@
 enum {
     DAY_MS = 24 * 3600 * 1000,
     FIELD_MAX = 1024 * 1024,
+    STEP_WEIGHT = 160000,
+    KEYWORD_WEIGHT = 64, /* it goes through all that a message has */
+    STEP_LOOK_BYTES = 256 * 1024,
 };
 
 /* ---- Making ready ---- */
@@ -51,12 +54,14 @@ static const char *prepare(struct ph_imap_search_key *key, struct ph_bytes chars
                            struct ph_imap_search_needs *needs)
 {
     const char *complaint = NULL;
+    needs->weight += key->kind == PH_IMAP_KEY_KEYWORD ? KEYWORD_WEIGHT : 1;
     switch (key->kind) {
     case PH_IMAP_KEY_SET:
     case PH_IMAP_KEY_UID: settle(key, mailbox); break;
     case PH_IMAP_KEY_HEADER:
         complaint = fold_text(&key->text, charset, arena);
         needs->row = true;
+        key->look = needs->look_count++;
         if (ph_summary_covers(key->name)) {
             needs->fields = true;
         } else {
@@ -71,12 +76,14 @@ static const char *prepare(struct ph_imap_search_key *key, struct ph_bytes chars
         if (needs->text_count == PH_IMAP_TEXT_KEYS_MAX) {
             return "[LIMIT] Too many texts to look for";
         }
+        key->look = needs->look_count++;
         key->number = needs->text_count;
         needs->texts[needs->text_count++] = key->text;
         break;
     case PH_IMAP_KEY_SENTBEFORE:
     case PH_IMAP_KEY_SENTON:
     case PH_IMAP_KEY_SENTSINCE:
+        key->look = needs->look_count++;
         needs->row = true;
         needs->fields = true;
         break;
@@ -97,6 +104,12 @@ const char *ph_imap_search_prepare(struct ph_imap_search_key *key, struct ph_byt
         return "[BADCHARSET (US-ASCII UTF-8)] The charset is not known";
     }
     return prepare(key, charset, mailbox, arena, needs);
+}
+
+unsigned ph_imap_search_stride(const struct ph_imap_search_needs *needs, unsigned most)
+{
+    unsigned stride = needs->weight == 0 ? most : STEP_WEIGHT / needs->weight;
+    return stride == 0 ? 1 : stride < most ? stride : most;
 }
 
 /* ---- Fields ---- */
@@ -155,15 +168,15 @@ static bool field_has(struct ph_bytes fields, const struct ph_imap_search_key *k
     return false;
 }
 
-static bool header_has(struct ph_bytes header, struct ph_bytes folded_needle)
+static bool header_has(struct ph_bytes header, const struct ph_imap_search_key *key)
 {
     struct ph_header_field field;
     while (ph_header_next(&header, &field)) {
-        if (has_text(field.whole, folded_needle)) {
+        if (has_text(field.whole, key->text)) {
             return true;
         }
     }
-    return folded_needle.len == 0;
+    return key->text.len == 0;
 }
 
 /* ---- Judging ---- */
@@ -241,26 +254,48 @@ static enum ph_imap_truth judge_size(const struct ph_imap_search_key *key, const
     return truth(key->kind == PH_IMAP_KEY_LARGER ? size > key->number : size < key->number);
 }
 
+/* What IS_SO says of FIELDS, unless that is known, or the step has looked through enough. */
+static enum ph_imap_truth look(const struct ph_imap_search_key *key, const struct ph_imap_facts *facts,
+                               struct ph_bytes fields,
+                               bool (*is_so)(struct ph_bytes, const struct ph_imap_search_key *))
+{
+    struct ph_imap_looks *looks = facts->looks;
+    if (looks == NULL) {
+        return truth(is_so(fields, key));
+    }
+    uint8_t *seen = &looks->truths[key->look];
+    if (*seen == PH_IMAP_UNKNOWN && looks->octets >= STEP_LOOK_BYTES) {
+        looks->is_put_off = true;
+    } else if (*seen == PH_IMAP_UNKNOWN) {
+        looks->octets += fields.len;
+        *seen = (uint8_t)truth(is_so(fields, key));
+    }
+    return (enum ph_imap_truth) * seen;
+}
+
+static bool was_sent(struct ph_bytes fields, const struct ph_imap_search_key *key)
+{
+    int32_t day;
+    return ph_imap_sent_day(fields, &day) &&
+           judge_day(PH_IMAP_KEY_SENTBEFORE, PH_IMAP_KEY_SENTON, key, day) == PH_IMAP_YES;
+}
+
 static enum ph_imap_truth judge_sent(const struct ph_imap_search_key *key, const struct ph_imap_facts *facts)
 {
     if (!facts->has_fields && !facts->has_header) {
         return PH_IMAP_UNKNOWN;
     }
-    int32_t day;
-    if (!ph_imap_sent_day(facts->has_fields ? facts->fields : facts->header, &day)) {
-        return PH_IMAP_NO;
-    }
-    return judge_day(PH_IMAP_KEY_SENTBEFORE, PH_IMAP_KEY_SENTON, key, day);
+    return look(key, facts, facts->has_fields ? facts->fields : facts->header, was_sent);
 }
 
 static enum ph_imap_truth judge_header(const struct ph_imap_search_key *key,
                                        const struct ph_imap_facts *facts)
 {
     if (facts->has_header) {
-        return truth(field_has(facts->header, key));
+        return look(key, facts, facts->header, field_has);
     }
     if (facts->has_fields && ph_summary_covers(key->name)) {
-        return truth(field_has(facts->fields, key));
+        return look(key, facts, facts->fields, field_has);
     }
     return PH_IMAP_UNKNOWN;
 }
@@ -272,8 +307,10 @@ static enum ph_imap_truth judge_text(const struct ph_imap_search_key *key, const
     if (absent != NULL && absent->body[key->number] && (!is_in_header || absent->header[key->number])) {
         return PH_IMAP_NO;
     }
-    if (is_in_header && facts->has_header && header_has(facts->header, key->text)) {
-        return PH_IMAP_YES;
+    enum ph_imap_truth in_header =
+        is_in_header && facts->has_header ? look(key, facts, facts->header, header_has) : PH_IMAP_NO;
+    if (in_header != PH_IMAP_NO) {
+        return in_header;
     }
     if (facts->found != NULL && facts->found[key->number]) {
         return PH_IMAP_YES;

@@ -25,6 +25,7 @@ HOSTILE_SERVERS = {
         {"jmap": {"protocol": "jmap", "address": "127.0.0.1:0", "tls": "none"},
          "jmaps": {"protocol": "jmap", "address": "127.0.0.1:0", "tls": "implicit"}},
     ),
+    "one-worker": ({"workers": {"threads": 1, "threads_max": 1}}, {}),
     # As an operator has it: real hashes, late answers.
     "guarded": (
         {
