@@ -93,7 +93,7 @@ static const struct task {
     {"check", "full repair scrub dry-run"},
     {"expire", "name mailbox age rate dry-run"},
     {"deleted purge", "user id days dry-run"},
-    {"deleted restore", "user id mailbox"},
+    {"deleted restore", "user id origins mailbox"},
     {"mailbox clear", "user name rate dry-run"},
     {"task forget", "seconds"},
     {"fix-pop3-inconsistencies", "rate scrub wait anew dry-run"},

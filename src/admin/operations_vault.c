@@ -90,12 +90,31 @@ int ph_op_deleted_list(struct ph_operation *op)
     return result == PH_OK ? ph_vault_list(op->admin->mailboxes, user, each_item, &search, op->err) : result;
 }
 
+/* One message may have been deleted from several mailboxes: "origins" names one for each id. *OUT_NAMES stays where it is not given. */
+static int take_origins(struct ph_operation *op, size_t count, struct ph_bytes **out_names)
+{
+    const json_t *list = json_object_get(op->request->arguments, "origins");
+    if (list == NULL) {
+        return PH_OK;
+    }
+    *out_names = ph_arena_alloc(&op->arena, count * sizeof **out_names);
+    for (size_t i = 0; i < count; i++) {
+        const char *name = json_string_value(json_array_get(list, i));
+        if (name == NULL || json_array_size(list) != count) {
+            return ph_fail(op->err, PH_EINVALID, "expected as \"origins\" the name of a mailbox for each id");
+        }
+        (*out_names)[i] = ph_bytes_str(name);
+    }
+    return PH_OK;
+}
+
 int ph_op_deleted_restore(struct ph_operation *op)
 {
     struct ph_bytes user;
     struct ph_bytes to = {0};
     struct ph_uuid *ids = NULL;
     size_t count = 0;
+    struct ph_bytes *origins = NULL;
     size_t restored = 0;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
@@ -104,11 +123,14 @@ int ph_op_deleted_restore(struct ph_operation *op)
     if (result == PH_OK) {
         result = ph_op_ids(op, "id", IDS_MAX, &ids, &count);
     }
+    if (result == PH_OK) {
+        result = take_origins(op, count, &origins);
+    }
     if (result != PH_OK || op->is_rehearsal) {
         return result;
     }
-    result =
-        ph_vault_restore(op->admin->mailboxes, op->request->by, user, ids, count, to, &restored, op->err);
+    result = ph_vault_restore(op->admin->mailboxes, op->request->by, user, ids, origins, count, to, &restored,
+                              op->err);
     if (result == PH_OK) {
         const struct ph_op_progress progress = {
             .done = restored, .of = count, .figures = json_pack("{s:I}", "restored", (json_int_t)restored)};

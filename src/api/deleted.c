@@ -249,9 +249,11 @@ int ph_api_deleted_restore(struct ph_api_call *call)
         return ph_fail(call->err, PH_EINVALID, "expected ?action=restore");
     }
     json_t *ids = json_array();
+    json_t *origins = json_array();
     int result = find(call, &picking);
     for (size_t i = 0; i < json_array_size(picking.items); i++) {
         json_array_append(ids, json_object_get(json_array_get(picking.items, i), "id"));
+        json_array_append(origins, json_object_get(json_array_get(picking.items, i), "mailbox"));
     }
     if (result == PH_OK && picking.has_more &&
         json_integer_value(json_object_get(call->content, "limit")) != (json_int_t)picking.limit) {
@@ -265,9 +267,11 @@ int ph_api_deleted_restore(struct ph_api_call *call)
     }
     if (result != PH_OK) {
         json_decref(ids);
+        json_decref(origins);
         return result;
     }
     json_object_set_new(call->arguments, "id", ids);
+    json_object_set_new(call->arguments, "origins", origins);
     return ph_api_submit(call, "deleted restore");
 }
 

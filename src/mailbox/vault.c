@@ -239,7 +239,8 @@ struct picked {
     struct ph_vault_item *list;
     size_t count;
     /* Which: */
-    const struct ph_uuid *ids; /* NULL: by the time */
+    const struct ph_uuid *ids;   /* NULL: by the time */
+    const struct ph_bytes *from; /* the mailbox of each; NULL: any */
     size_t id_count;
     int64_t before_ms;
 };
@@ -250,7 +251,8 @@ static bool is_wanted(const struct picked *picked, const struct ph_vault_item *i
         return item->deleted_ms < picked->before_ms;
     }
     for (size_t i = 0; i < picked->id_count; i++) {
-        if (ph_uuid_eq(&picked->ids[i], &item->id)) {
+        if (ph_uuid_eq(&picked->ids[i], &item->id) &&
+            (picked->from == NULL || ph_bytes_eq(picked->from[i], item->mailbox))) {
             return true;
         }
     }
@@ -333,10 +335,10 @@ static int restore_some(const struct ph_mailbox *vault, const struct ph_uuid *id
 }
 
 int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
-                     const struct ph_uuid *ids, size_t count, struct ph_bytes to, size_t *out_count,
-                     struct ph_error *err)
+                     const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
+                     size_t *out_count, struct ph_error *err)
 {
-    struct picked picked = {.ids = ids, .id_count = count};
+    struct picked picked = {.ids = ids, .from = from, .id_count = count};
     struct restoring restoring = {mailboxes, {.is_administrator = true, .by = by}, user, to, 0};
     ph_arena_init(&picked.arena, 0);
     int result = ph_vault_list(mailboxes, user, pick, &picked, err);

@@ -36,10 +36,10 @@ int ph_vault_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                   struct ph_error *err) PH_MUST_USE;
 
 /* Puts messages back: into mailbox TO, or with an empty TO each into the one that it was deleted from; both are made where they are
- * missing. They leave the vault. *OUT_COUNT: those that are back. */
+ * missing. FROM: for each of IDS the mailbox whose deletion of it is meant; NULL: all. They leave the vault. *OUT_COUNT: those that are back. */
 int ph_vault_restore(struct ph_mailboxes *mailboxes, const struct ph_by *by, struct ph_bytes user,
-                     const struct ph_uuid *ids, size_t count, struct ph_bytes to, size_t *out_count,
-                     struct ph_error *err) PH_MUST_USE;
+                     const struct ph_uuid *ids, const struct ph_bytes *from, size_t count, struct ph_bytes to,
+                     size_t *out_count, struct ph_error *err) PH_MUST_USE;
 
 /* Deletes messages of the vault for good. *OUT_COUNT: those that were there. */
 int ph_vault_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *ids,

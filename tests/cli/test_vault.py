@@ -210,6 +210,29 @@ def test_by_http():
         assert api.status("DELETE", "/deletedMessages?scope=expired") == 201
 
 
+def test_only_what_matches_comes_back_of_a_message_that_was_in_several_mailboxes():
+    listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls} for protocol, tls in (("admin", "none"), ("imap", "starttls"))]
+    with Store(settings={**SETTINGS, "vault": {"days": 30}}, listeners=listeners) as store:
+        store.add_alice()
+        store.deliver(b"Subject: tea\r\n\r\n", USER)
+        with login(store) as client:
+            client.select("INBOX")
+            for name in ("Home", "Play", "Work"):
+                client.create(name)
+                client.copy("1", name)
+                client.delete(name)
+        api = Api(store, token(store))
+
+        def restore(query):
+            _, task = api.ask("POST", f"/deletedMessages/users/{quote(USER)}?action=restore", query)
+            return api.ask("GET", f"/tasks/{task['taskId']}/await")[1]["additionalInformation"]["result"]
+
+        assert restore({"fieldName": "originMailboxes", "operator": "equals", "value": "Work"}) == {"restored": 1}
+        assert deleted(store) == [("Home", "tea"), ("Play", "tea")]
+        assert restore({"criteria": [], "limit": 1}) == {"restored": 1}
+        assert len(deleted(store)) == 1
+
+
 def test_no_restore_is_of_some_in_silence(tmp_path):
     listeners = [{"protocol": "admin", "address": "127.0.0.1:0", "tls": "none"}]
     (tmp_path / "mbox").write_bytes(b"".join(b"From a@example.net Thu Jan  1 00:00:00 2026\nSubject: %d\n\n.\n\n" % i for i in range(4097)))

@@ -131,8 +131,9 @@ export async function history({ again, name }) {
     ask("GET", `${path("users", name, "history")}?newest&limit=500`),
     ask("GET", path("deletedMessages", "users", name)).catch(() => [])]); // a token that only reads
   deleted.sort((one, other) => other.deletionDate.localeCompare(one.deletionDate));
-  const restore = ({ messageId }) => ask("POST", `${path("deletedMessages", "users", name)}?action=restore`, {
-    combinator: "and", criteria: [{ fieldName: "messageId", operator: "equals", value: messageId }],
+  const restore = ({ messageId, originMailbox }) => ask("POST", `${path("deletedMessages", "users", name)}?action=restore`, {
+    combinator: "and", criteria: [{ fieldName: "messageId", operator: "equals", value: messageId },
+      { fieldName: "originMailboxes", operator: "equals", value: originMailbox }],
   });
   return [
     element("h1", {}, "Mail of ", link(`#/users/${encodeURIComponent(name)}`, name)),
