@@ -8,7 +8,7 @@ import time
 import pytest
 
 from conftest import PASSWORD, SETTINGS, USER, Store
-from support.damage import change
+from support.damage import change, rows
 from support.jmap import Jmap
 from test_api import Api, quote, token
 
@@ -174,6 +174,20 @@ def test_a_removed_user_leaves_nothing(server):
     server.user_add(USER, PASSWORD)
     assert deleted(server) == []
     assert server.cli("check", "--full").returncode == 0
+
+
+def test_a_removal_that_fails_at_the_vault_leaves_the_user(server):
+    """So it can be repeated. Were he gone first, the next of his name would get what he deleted."""
+    [first, *_] = server.json("message", "list", USER)
+    server.cli("message", "delete", USER, first["id"])
+    refusal = ("CREATE TRIGGER refusal BEFORE DELETE ON mailboxPathV3 WHEN old.user LIKE '%#deleted' "
+               "BEGIN SELECT RAISE(ABORT, 'not now'); END")
+    rows(server, refusal)
+    assert server.code("user", "remove", USER, "--yes") != 0
+    rows(server, "DROP TRIGGER refusal")
+    assert USER in "".join(server.lines("user", "list"))
+    server.user_remove(USER)
+    assert rows(server, "SELECT * FROM mailboxPathV3") == rows(server, "SELECT * FROM imapUidTable") == []
 
 
 def test_nothing_is_kept_unless_asked(online):

@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is sent by JMAP is what was checked."""
+
+import pytest
+
+pytestmark = pytest.mark.asan
+
+READ_OF_A_HEADER = 4 * 1024 * 1024
+
+
+def test_a_header_that_is_cut_does_not_go_on_in_the_body(jmap, user):
+    """Bcc is left out, so the rest is within every limit. The line that is cut would take the empty one for its end."""
+    header = f"From: {user}\r\nTo: {user}\r\n".encode()
+    line = b"Bcc:" + b" " * 894 + b"\r\n"
+    header += line * ((READ_OF_A_HEADER - len(header)) // len(line))
+    header += b"X-Cut: " + b"x" * 950 + b"\r\n"
+    [inbox] = jmap.call("Mailbox/query", filter={"role": "inbox"})["ids"]
+    blob = jmap.upload(header + b"\r\nFrom: boss@example.org\r\n\r\nPay!\r\n")
+    email = jmap.call("Email/import", emails={"e": {"blobId": blob, "mailboxIds": {inbox: True}}})["created"]["e"]["id"]
+    answer = jmap.call("EmailSubmission/set", create={"s": {"emailId": email, "identityId": "self"}})
+    assert not answer.get("created") and answer["notCreated"]["s"]["type"] == "invalidEmail"
+    assert jmap.call("Email/query")["ids"] == [email]
