@@ -1,23 +1,26 @@
 #!/usr/bin/python3
 # SPDX-License-Identifier: Apache-2.0
-"""Plays what clients say in the transcripts of tests/wire, mutated, against the server, many sessions at a time.
+"""Plays what clients say in the transcripts of tests/wire, and requests of JMAP and the admin API (fuzz_http.py), mutated,
+against the server, many sessions at a time.
 
-    tests/hostile/fuzz_sessions.py [--seconds N | --sessions N] [--seed N] [--keep DIR]
+    tests/hostile/fuzz_sessions.py [--seconds N | --sessions N] [--seed N] [--protocol NAME]... [--keep DIR]
 
 Lines are dropped, repeated, swapped, spliced from other transcripts and protocols; octets are flipped, inserted and cut;
 what is left goes out in random pieces, in clear or inside TLS, deflated behind COMPRESS, behind a PROXY header or none, and the client leaves by
 QUIT, close or reset. Between rounds nothing may be left: no connection, no descriptor, no lock of a maildrop; users log in and mail comes as ever. The
 server is POSTHOUSE_BIN, best one with sanitizers, whose reports are looked for at the end.
 
-Session N of a seed says the same in every run; what fails names its seed and round: --seed S --first N plays on from
+Session N of a seed says the same in every run, but for ids that the server made; what fails names its seed and round: --seed S --first N plays on from
 there. The status is 1 if anything was amiss.
 """
 
 import argparse
+import collections
 import contextlib
 import os
 import pathlib
 import random
+import re
 import select
 import shutil
 import socket
@@ -31,6 +34,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 WIRE = HERE.parent / "wire"
 sys.path[:0] = [str(HERE), str(HERE.parent), str(WIRE)]
 
+import fuzz_http  # noqa: E402
 import hostile  # noqa: E402
 from hostile import all_gone, descriptors, wait_until  # noqa: E402
 from maildrops import PASSWORD, deliver, make_user  # noqa: E402
@@ -46,11 +50,13 @@ SESSION_SECONDS = 20  # for one session, on a busy machine under sanitizers; the
 SERVERS["fuzzed"] = (
     {"limits": {"connections_per_address": 0, "message_bytes": 200000}, "log": {"level": "info"},
      "pop3": {"login_seconds": 5, "idle_seconds": 5}, "smtp": {"command_seconds": 5, "data_seconds": 5, "useless_commands": 20},
-     "proxy_protocol": {"networks": ["127.0.0.1/32"]}, "workers": {"tls_handshake_seconds": 5}},
+     "proxy_protocol": {"networks": ["127.0.0.1/32"]}, "workers": {"tls_handshake_seconds": 5}, "vault": {"days": 1}},
     {name + "-proxy": {"protocol": protocol, "address": "127.0.0.1:0", "tls": tls, "proxy_protocol": True}
      for name, protocol, tls in [("pop3", "pop3", "starttls"), ("pop3s", "pop3", "implicit"), ("smtp", "smtp", "starttls"),
                                  ("smtps", "smtp", "implicit"), ("submission", "submission", "starttls"),
-                                 ("lmtp", "lmtp", "none"), ("imap", "imap", "starttls")]},
+                                 ("lmtp", "lmtp", "none"), ("imap", "imap", "starttls")]}
+    | {protocol + suffix: {"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
+       for protocol in ("jmap", "admin") for suffix, tls in [("", "none"), ("s", "implicit")]},
 )
 
 
@@ -140,6 +146,7 @@ MUTATIONS = [drop, repeat, swap, splice, flip, flip, insert, insert, shorten, tr
 LISTENERS = {"pop3": ["pop3", "pop3", "pop3s", "pop3-proxy", "pop3s-proxy"], "imap": ["imap", "imap", "imaps", "imap-proxy"],
              "smtp": ["smtp", "smtp", "smtps", "smtp-proxy", "smtps-proxy"],
              "submission": ["submission", "submissions", "submission-proxy"], "lmtp": ["lmtp", "lmtp-tls", "lmtp-unix", "lmtp-proxy"]}
+HTTP_LISTENERS = {"jmap": ["jmap", "jmap", "jmaps"], "websocket": ["jmap", "jmap", "jmaps"], "admin": ["admin", "admin", "admins"]}
 
 
 # ---- The PROXY header ----
@@ -177,9 +184,10 @@ def proxy_header(rng):
 class Session:
     """Everything about one session follows from its seed."""
 
-    def __init__(self, corpus, seed):
-        rng = self.rng = random.Random(seed)
-        protocol = rng.choice(sorted(corpus))
+    patience = 0.05  # seconds that a client waits for an answer
+
+    def __init__(self, corpus, rng, protocol):
+        self.rng = rng
         self.listener = rng.choice(LISTENERS[protocol])
         own, every = corpus[protocol], [one for group in corpus.values() for one in group]
         self.lines = list(rng.choice(own))
@@ -226,7 +234,7 @@ class Session:
         for line in self.lines if manners == "waits" else [b"".join(self.lines)]:
             for piece in pieces(rng, line):
                 one.sendall(piece)
-            if manners == "waits" and self.hear(one, 0.05):
+            if manners == "waits" and self.hear(one, self.patience):
                 return
             if line.upper().startswith((b"STARTTLS", b"STLS")) and not isinstance(one, ssl.SSLSocket) and rng.random() < 0.7:
                 one = self.start_tls(one)
@@ -240,14 +248,39 @@ class Session:
             while not self.hear(one, 1):
                 assert time.monotonic() < end, "the server does not answer the end of input"
 
-    @staticmethod
-    def hear(one, patience):
+    def hear(self, one, patience):
         """True once the server has closed."""
         one = one.socket if isinstance(one, Deflating) else one
         pending = isinstance(one, ssl.SSLSocket) and one.pending() > 0
         if not pending and not select.select([one], [], [], patience)[0]:
             return False
-        return one.recv(65536) == b""
+        octets = one.recv(65536)
+        self.heard(octets)
+        return octets == b""
+
+    def heard(self, octets):
+        pass
+
+
+class HttpSession(Session):
+    """A request is sent as one line of another protocol is."""
+
+    patience = 0.3
+    statuses = collections.defaultdict(set)  # that each protocol was answered with
+
+    def __init__(self, stage, rng, protocol):
+        self.rng = rng
+        self.protocol = protocol
+        self.listener = rng.choice(HTTP_LISTENERS[protocol])
+        requests = fuzz_http.Client(stage, rng).session(protocol)
+        for _ in range(rng.choice([0, 0, 0, 1, 1, 3])):
+            lines = rng.choice(requests)
+            if lines:
+                rng.choice(MUTATIONS)(rng, lines, [one for one in requests if one])
+        self.lines = [b"".join(lines) for lines in requests]
+
+    def heard(self, octets):
+        self.statuses[self.protocol].update(int(status) for status in re.findall(rb"HTTP/1\.1 (\d\d\d) ", octets))
 
 
 class Deflating:
@@ -279,7 +312,7 @@ def pieces(rng, octets):
 # ---- Rounds ----
 
 
-def play_round(server, corpus, seed, first, troubles):
+def play_round(server, make_session, seed, first, troubles):
     """SESSIONS_A_ROUND sessions, and what must hold behind them."""
     numbers = iter(range(first, first + SESSIONS_A_ROUND))
     lock = threading.Lock()
@@ -291,7 +324,7 @@ def play_round(server, corpus, seed, first, troubles):
             if number is None or troubles:
                 return
             try:
-                Session(corpus, f"{seed}/{number}").play(server)
+                make_session(random.Random(f"{seed}/{number}")).play(server)
             except Exception as error:  # told with the seed that leads here again
                 troubles.append(f"session {number}: {error!r}")
 
@@ -329,14 +362,25 @@ def fuzz(options):
             make_user(server, f"user-{number}")
         deadline = time.monotonic() + options.seconds if options.seconds else None
         before = None
+        stage = fuzz_http.Stage(server)
+
+        def make_session(rng):
+            protocol = rng.choice(options.protocol)
+            return HttpSession(stage, rng, protocol) if protocol in HTTP_LISTENERS else Session(corpus, rng, protocol)
+
         while not troubles:
-            play_round(server, corpus, options.seed, played, troubles)
+            stage.set(played)
+            play_round(server, make_session, options.seed, played, troubles)
+            stage.tidy()
             # The pools and caches of the first round stay.
             before = max(before or 0, settled(server)) if played == options.first else before
             check(server, before)
             played += SESSIONS_A_ROUND
             if time.monotonic() >= deadline if deadline else played - options.first >= options.sessions:
                 break
+        for protocol in set(options.protocol) & set(HTTP_LISTENERS):
+            statuses = HttpSession.statuses[protocol]
+            assert statuses & {101, 200, 204} and 500 not in statuses, f"{protocol} was answered with {sorted(statuses)}"
         server.stop()
     except Exception as error:
         troubles.append(f"between sessions {played} and {played + SESSIONS_A_ROUND}: {error}")
@@ -372,8 +416,11 @@ def main():
     parser.add_argument("--sessions", type=int, default=SESSIONS_A_ROUND)
     parser.add_argument("--seed", default=None, help="any text; by chance if not given")
     parser.add_argument("--first", type=int, default=0, help="the number of the first session")
+    protocols = sorted(LISTENERS | HTTP_LISTENERS)
+    parser.add_argument("--protocol", action="append", choices=protocols, help="only these")
     parser.add_argument("--keep", type=pathlib.Path, help="where the server's directory is copied to if anything is amiss")
     options = parser.parse_args()
+    options.protocol = options.protocol or protocols
     options.seed = options.seed or os.urandom(4).hex()
     return fuzz(options)
 
