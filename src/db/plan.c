@@ -31,6 +31,7 @@ struct ph_plan_entry *ph_plan_add_values(struct ph_plan *plan, enum ph_plan_stag
     entry->stage = stage;
     entry->required = required;
     entry->param_count = param_count;
+    entry->goes_first = false;
     entry->behind_us = 0;
     for (unsigned i = 0; i < param_count; i++) {
         entry->params[i] = copy_value(plan->arena, &params[i]);
@@ -50,13 +51,7 @@ void ph_plan_join(struct ph_plan *plan, struct ph_plan *more)
     plan->count += more->count;
     plan->stages |= more->stages;
     plan->has_requirements = plan->has_requirements || more->has_requirements;
-    plan->is_truth_first = plan->is_truth_first || more->is_truth_first;
     ph_plan_init(more, more->arena);
-}
-
-void ph_plan_put_truth_first(struct ph_plan *plan)
-{
-    plan->is_truth_first = true;
 }
 
 void ph_plan_date_behind(struct ph_plan_entry *first, uint64_t written_us)

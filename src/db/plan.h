@@ -11,7 +11,7 @@
  * answered. First the requirements: reads that look whether they are met (profile lwt-free, where two who make the same
  * name at once may both be told that they did; what they write is the same or the later one's), or conditional
  * statements (profile lwt). Then CONTENT; then TRUTH and PROJECTION together, for both are written or the plan is repeated
- * (one behind the other in lwt, and by ph_plan_put_truth_first); then REMOVE_PROJECTION; REMOVE_TRUTH; REMOVE_CONTENT; END. A stage whose statements have
+ * (one behind the other in lwt, and behind an entry that goes_first); then REMOVE_PROJECTION; REMOVE_TRUTH; REMOVE_CONTENT; END. A stage whose statements have
  * to look first (remove where unreferenced) takes a round for that. Writes of a round that have one key go as one batch, which is there
  * as a whole or not at all (cassandra/together.c); and a TRUTH that has the key of some CONTENT goes with that, a round early. What was
  * written before a failure stays: content that nothing refers to, or a truth without its projection, which the repair tasks find.
@@ -46,6 +46,7 @@ struct ph_plan_entry {
     enum ph_plan_stage stage;
     int required; /* 0, or the class to fail with if the statement changes no row */
     unsigned param_count;
+    bool goes_first;    /* of TRUTH: no PROJECTION is sent before it is acknowledged */
     uint64_t behind_us; /* see ph_plan_date_behind */
     struct ph_value params[];
 };
@@ -69,7 +70,6 @@ struct ph_plan {
     unsigned count;
     unsigned stages; /* bit N: some entry is of stage N */
     bool has_requirements;
-    bool is_truth_first;
     uint64_t expires_us;   /* real time; 0: never. See ph_plan_expire */
     uint64_t time_us;      /* of what it writes, where timestamps decide; 0: set when it is submitted */
     struct ph_error error; /* filled when the completion says so */
@@ -102,9 +102,6 @@ void ph_plan_join(struct ph_plan *plan, struct ph_plan *more);
  * no statement of the plan any more: it fails with PH_EUNAVAILABLE, and what is behind the round at hand is not there.
  * For rows that a clock elsewhere counts as settled some time later (store/pop3_floor.h). */
 void ph_plan_expire(struct ph_plan *plan, uint64_t at_us);
-
-/* Nothing of PROJECTION is sent before all of TRUTH is acknowledged: for rows whose reader concludes from a missing truth that it was deleted. */
-void ph_plan_put_truth_first(struct ph_plan *plan);
 
 /* Where the higher timestamp wins: what the entries from FIRST on add or delete of a message wins over its row of WRITTEN_US, which may be
  * of a clock that is ahead. */

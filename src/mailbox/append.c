@@ -74,7 +74,9 @@ static int add_metadata(struct ph_mailboxes *mailboxes, struct ph_message_row *r
     struct ph_number_slots slots[2];
     int result = PH_OK;
     mind_floor(mailboxes, row, plan);
+    struct ph_plan_entry **truth = plan->last;
     ph_store_imap_uid_add(plan, row, &slots[0]);
+    (*truth)->goes_first = true; /* mailbox/stale_row.h counts on it */
     if (mailboxes->uids->numbers_on_append) {
         ph_store_message_id_add(plan, row, &slots[1]);
         result = mailboxes->uids->number(mailboxes->uids, plan, &row->mailbox_id, wish, slots, 2, err);

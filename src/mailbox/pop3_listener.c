@@ -6,7 +6,6 @@
 
 static void added(struct ph_plan *plan, const struct ph_message_row *row)
 {
-    ph_plan_put_truth_first(plan); /* mailbox/stale_row.h counts on it */
     if (row->kept != NULL && row->kept->uidl.len > 0) {
         ph_store_pop3_metadata_add_uidl(plan, &row->mailbox_id, &row->message_id, row->full_content_octets,
                                         row->kept->uidl);

@@ -2,9 +2,9 @@
 /*
  * A maildrop lists a message that cannot be opened: is it gone, or not here yet?
  *
- * A row of the list is sent only when the message's row of imapUidTable is on a quorum of some datacenter (pop3_listener.c; Apache James
+ * A row of the list is sent only when the message's row of imapUidTable is on a quorum of some datacenter (append.c; Apache James
  * keeps the same order). So who has seen the one, and then finds the other on a quorum of no datacenter, knows that it was deleted, however
- * young it is. He removes the row that he saw, by its timestamp: where the message is put back meanwhile, its new row stays.
+ * young it is. He removes the row that he saw, by its timestamp: where the message is put back meanwhile, its new row stays, as it would behind a deletion.
  */
 #ifndef PH_MAILBOX_STALE_ROW_H
 #define PH_MAILBOX_STALE_ROW_H

@@ -152,9 +152,18 @@ static void add_truth_of_content(struct ph_cassandra_run *run)
     }
 }
 
+/* It stays the same from the end of the content's round on, with which both orders begin. */
+static bool is_truth_apart(const struct ph_cassandra_run *run)
+{
+    bool is_apart = run->engine->keyspace.profile == PH_CASSANDRA_LWT;
+    for (unsigned i = 0; !is_apart && i < run->plan->count; i++) {
+        is_apart = run->entries[i]->goes_first && !run->is_early[i];
+    }
+    return is_apart;
+}
+
 void ph_cassandra_step_fill(struct ph_cassandra_run *run)
 {
-    bool is_apart = run->engine->keyspace.profile == PH_CASSANDRA_LWT || run->plan->is_truth_first;
     unsigned stages = ~0U;
     unsigned roles;
     bool only_required = false;
@@ -166,7 +175,7 @@ void ph_cassandra_step_fill(struct ph_cassandra_run *run)
         only_required = true;
     } else {
         unsigned at = run->step - PH_CASSANDRA_STEP_STAGES;
-        stages = (is_apart ? groups_apart : groups_together)[at / 2];
+        stages = (is_truth_apart(run) ? groups_apart : groups_together)[at / 2];
         roles = at % 2 == 0 ? LOOKS : WRITES;
     }
     run->job_count = 0;
