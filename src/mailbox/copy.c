@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "mailbox/copy_nodes.h"
 #include "mailbox/history.h"
+#include "mailbox/mend.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/quota.h"
@@ -24,6 +25,7 @@ struct copying {
     struct ph_arena arena;
     struct ph_message_state *sources;
     struct ph_message_state *targets;
+    bool *makes_row;      /* of each of ids: also where the target has one, which it replaces */
     struct ph_uuid *done; /* those that are in the target, in the order of ids */
     size_t done_count;
     struct ph_numbers *numbers; /* what each of ids has in the target */
@@ -100,10 +102,19 @@ static void require(struct copying *c, const struct ph_message_state *there, str
 
 /* Two who move a message to and fro at the same instant, on a store without transactions: each finds it in both mailboxes, and takes it
  * out of one. So who moves makes a row of his own in the target, also where there is one, and takes away the rows that he
- * saw, no others. Of two such rows that both go, each would have to be older than the other. */
-static bool makes_own_row(const struct copying *c, bool is_move)
+ * saw, no others. Of two such rows that both go, each would have to be older than the other.
+ *
+ * Who copies does so where nothing lists the row that is there: a copy that broke off has left it. */
+static int choose_own_rows(struct copying *c, bool is_move, struct ph_error *err)
 {
-    return is_move && !ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
+    const bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
+    c->makes_row = ph_arena_alloc(&c->arena, (c->count + 1) * sizeof *c->makes_row);
+    for (size_t i = 0; i < c->count; i++) {
+        c->makes_row[i] = is_move && !is_atomic;
+    }
+    return is_atomic || is_move || ph_uuid_eq(&c->from->id, &c->to->id)
+               ? PH_OK
+               : ph_mend_find_unlisted(c->mailboxes, c->targets, c->count, c->makes_row, err);
 }
 
 static int add_copy(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
@@ -122,14 +133,13 @@ static int add_copy(struct copying *c, size_t at, struct ph_plan *plan, struct p
 static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
     bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
-    bool is_own = makes_own_row(c, is_move);
-    int result = PH_OK;
+    int result = choose_own_rows(c, is_move, err);
     for (size_t i = 0; result == PH_OK && i < c->count; i++) {
         struct ph_message_state *source = &c->sources[i];
         if (!source->exists) {
             continue;
         }
-        if (!c->targets[i].exists || is_own) {
+        if (!c->targets[i].exists || c->makes_row[i]) {
             result = ph_message_row_complete(c->mailboxes, &source->row, err);
             if (result == PH_ENOTFOUND) {
                 result = PH_OK;
@@ -212,7 +222,7 @@ static void replace_targets(struct copying *c, struct ph_plan *plan)
     size_t count = 0;
     for (size_t i = 0; i < c->count; i++) {
         const struct ph_message_row *row = &c->targets[i].row;
-        if (c->targets[i].exists && c->sources[i].exists && c->numbers[i].uid != 0) {
+        if (c->makes_row[i] && c->targets[i].exists && c->sources[i].exists && c->numbers[i].uid != 0) {
             struct ph_plan_entry **first = plan->last;
             ph_store_message_id_remove(plan, &c->to->id, row->uid, &row->message_id);
             ph_store_imap_uid_remove_one(plan, &row->message_id, &c->to->id, row->uid);
@@ -294,13 +304,13 @@ static int transfer(struct copying *c, bool is_move, struct ph_error *err)
         }
         if (result == PH_OK && c->done_count > 0) {
             result = ph_transfer_keep_target(c->mailboxes, c->to, &c->arena, err);
+            replace_targets(c, &plan);
         }
     }
     if (result == PH_OK && is_move && c->done_count > 0) {
         size_t found;
         ph_quota_free_up(c->mailboxes, c->from->user, &plan);
-        if (makes_own_row(c, is_move)) {
-            replace_targets(c, &plan);
+        if (!is_atomic) {
             result = expunge_seen(c, c->from, c->sources, &plan, err);
         } else {
             result = ph_expunge(c->mailboxes, &c->from->id, c->done, c->done_count, true, &plan, &found, err);

@@ -7,6 +7,7 @@
 #include "mailbox/allot.h"
 #include "mailbox/expunge_log.h"
 #include "store/message_id.h"
+#include "store/pop3_metadata.h"
 
 struct mending {
     const struct ph_news_item *listed;
@@ -129,6 +130,58 @@ int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
     }
     free(mending.gone);
     free(mending.is_there);
+    return result;
+}
+
+struct list_read {
+    struct ph_value params[2];
+    bool *out_is_unlisted;
+};
+
+static int note_unlisted(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    const struct list_read *looks = ctx;
+    int result = ph_rows_next(rows, err);
+    *looks[index].out_is_unlisted |= result == 0;
+    return result < 0 ? result : PH_OK;
+}
+
+int ph_mend_find_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_state *states, size_t count,
+                          bool *out_is_unlisted, struct ph_error *err)
+{
+    struct list_read *looks = ph_alloc((2 * count + 1) * sizeof *looks);
+    struct ph_db_read *reads = ph_alloc((2 * count + 1) * sizeof *reads);
+    size_t at = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_message_row *row = &states[i].row;
+        out_is_unlisted[i] = false;
+        if (states[i].exists) {
+            looks[at].out_is_unlisted = looks[at + 1].out_is_unlisted = &out_is_unlisted[i];
+            reads[at] = ph_store_message_id_read(&row->mailbox_id, row->uid, looks[at].params);
+            reads[at + 1] =
+                ph_store_pop3_size_read(false, &row->mailbox_id, &row->message_id, looks[at + 1].params);
+            at += 2;
+        }
+    }
+    int result =
+        at == 0 ? PH_OK : ph_db_query_each(mailboxes->db, reads, at, NULL, note_unlisted, looks, err);
+    free(reads);
+    free(looks);
+    return result;
+}
+
+int ph_mend_withdraw(struct ph_mailboxes *mailboxes, const struct ph_message_row *row, struct ph_error *err)
+{
+    const struct ph_news_item item = {.id = row->message_id, .uid = row->uid};
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_imap_uid_remove_one(&plan, &row->message_id, &row->mailbox_id, row->uid);
+    ph_plan_date_behind(plan.first, row->written_us);
+    int result = ph_mend_unlist(mailboxes, &row->mailbox_id, &item, 1, err);
+    result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    ph_arena_fini(&arena);
     return result;
 }
 

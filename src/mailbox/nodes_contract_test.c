@@ -13,10 +13,13 @@
 #include <cmocka.h>
 
 #include "auth/auth.h"
+#include "mailbox/copy.h"
 #include "mailbox/manage.h"
+#include "mailbox/mend.h"
 #include "mailbox/test_nodes.h"
 #include "store/imap_uid.h"
 #include "store/maildrop_node.h"
+#include "store/message_id.h"
 #include "store/pop3_metadata.h"
 
 enum { NODES = 4 };
@@ -426,6 +429,47 @@ static void quit_takes_as_many_rounds_for_many_messages_as_for_one(void **state)
     assert_no_conditions(f);
 }
 
+static void a_copy_that_broke_off_before_the_lists_is_made_by_the_next(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    const struct ph_access *access = &ph_test_mail_administrator;
+    struct ph_db *db = f->mail.store.db;
+    struct ph_mailbox work;
+    struct ph_uuid id;
+    struct ph_message_state first;
+    struct ph_message_state second;
+    struct ph_plan plan;
+    size_t done;
+    assert_int_equal(
+        ph_mailbox_create(f->mail.mailboxes, access, PH_BYTES(PH_TEST_NODES_USER), PH_BYTES("Work"), &f->err),
+        PH_OK);
+    ph_test_mail_open(&f->mail, PH_TEST_NODES_USER, "Work", &work);
+    assert_int_equal(ph_test_mail_deliver(&f->mail, PH_TEST_NODES_USER, "INBOX", PH_TEST_NODES_HEADER,
+                                          PH_TEST_NODES_BODY, &id),
+                     PH_OK);
+    assert_int_equal(ph_message_copy(f->mail.mailboxes, access, &f->inbox, &id, 1, &work, &done, &f->err),
+                     PH_OK);
+    assert_int_equal(ph_store_message_state_get(db, &work.id, &id, 1, &f->mail.arena, &first, &f->err),
+                     PH_OK);
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_store_message_id_remove(&plan, &work.id, first.row.uid, &id);
+    ph_store_pop3_metadata_remove(&plan, &work.id, &id);
+    assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
+
+    assert_int_equal(ph_message_copy(f->mail.mailboxes, access, &f->inbox, &id, 1, &work, &done, &f->err),
+                     PH_OK);
+    bool is_unlisted;
+    assert_int_equal(ph_store_message_state_get(db, &work.id, &id, 1, &f->mail.arena, &second, &f->err),
+                     PH_OK);
+    assert_int_equal(ph_mend_find_unlisted(f->mail.mailboxes, &second, 1, &is_unlisted, &f->err), PH_OK);
+    assert_true(second.exists && !is_unlisted);
+    assert_int_equal(ph_store_message_state_get_exact(db, &work.id, &id, &first.row.uid, 1, &f->mail.arena,
+                                                      &second, &f->err),
+                     PH_OK);
+    assert_false(second.exists);
+    assert_int_equal(ph_test_mail_list(&f->mail, PH_TEST_NODES_USER, "Work", NULL, 0), 1);
+}
+
 static void a_message_goes_where_the_name_leads_now(void **state)
 {
     struct ph_test_nodes *f = *state;
@@ -555,6 +599,8 @@ int main(void)
         TEST(a_message_on_its_own_is_waited_for_without_a_thread),
         TEST(who_reads_one_after_the_next_has_eight_in_two_rounds),
     };
+    const struct CMUnitTest of_uncounted[] = {
+        TEST(a_copy_that_broke_off_before_the_lists_is_made_by_the_next)};
 #undef TEST
     int failed = 0;
     for (unsigned i = 0; i < ph_test_engine_count; i++) {
@@ -564,6 +610,9 @@ int main(void)
             failed += cmocka_run_group_tests_name(engine->name, of_one, NULL, NULL);
         } else {
             failed += cmocka_run_group_tests_name(engine->name, of_several, NULL, NULL);
+        }
+        if (!traits.is_local && (!traits.has_conditions || traits.is_deferred)) {
+            failed += cmocka_run_group_tests_name(engine->name, of_uncounted, NULL, NULL);
         }
         if (!traits.is_local && !traits.is_shared) {
             failed += cmocka_run_group_tests_name(engine->name, of_ours, NULL, NULL);

@@ -5,6 +5,7 @@ import json
 import time
 import uuid
 
+import pytest
 from cassandra.util import uuid_from_time
 from one_node import DOMAIN
 
@@ -45,3 +46,45 @@ def test_what_was_begun_is_imported_again(variant, session, tmp_path):
     with Account(variant.server, user, "secret").pop3() as client:
         client.dele(1)
     assert run() == (0, 4)
+
+
+@pytest.mark.parametrize("lists", [("pop3metadata",), ("pop3metadata", "messageIdTable")], ids=["maildrop", "both"])
+@pytest.mark.parametrize("has_uids", [False, True])
+def test_what_nothing_lists_yet_is_imported_again(variant, session, tmp_path, lists, has_uids):
+    account = Account(variant.server, f"{uuid.uuid4().hex[:8]}@{DOMAIN}", "secret")
+    variant.server.user_add(account.user, account.password)
+    (tmp_path / "cur").mkdir()
+    for number, message in enumerate(MESSAGES):
+        (tmp_path / "cur" / f"{1600000000 + number}.host:2,").write_bytes(message)
+    if has_uids:
+        lines = [f"{10 + number} Pown{number} :{1600000000 + number}.host\n" for number in range(len(MESSAGES))]
+        (tmp_path / "dovecot-uidlist").write_text("3 V1600000000 N20\n" + "".join(lines), encoding="ascii")
+
+    def cql(text, *values):
+        return list(session.execute(text.replace(" .", f" {variant.keyspace}."), values))
+
+    def uidls():
+        with account.pop3() as client:
+            return sorted(line.split()[1] for line in client.uidl()[1])
+
+    variant.server.cli("import", account.user, str(tmp_path), timeout=120)
+    before = uidls()
+    [(inbox,)] = cql("SELECT mailboxId FROM .mailboxPathV3 WHERE namespace = '#private' AND user = %s AND mailboxName = 'INBOX'", account.user)
+    # As a process leaves them that ends behind the messages' own rows.
+    for table in lists:
+        key, column = ("messageId", "size") if table == "pop3metadata" else ("uid", "messageId")
+        for value, written in cql(f"SELECT {key}, writetime({column}) FROM .{table} WHERE mailboxId = %s", inbox):
+            if written is not None:  # else a mark
+                cql(f"DELETE FROM .{table} USING TIMESTAMP {written} WHERE mailboxId = %s AND {key} = %s", inbox, value)
+    for (source,) in cql("SELECT source FROM .imported WHERE mailboxId = %s", inbox):
+        cql("UPDATE .imported SET sourceFlags = -1 WHERE mailboxId = %s AND source = %s", inbox, source)
+    assert account.count() == 0
+    variant.server.cli("import", account.user, str(tmp_path), timeout=120)
+    assert uidls() == before and sorted(account.fetch()) == sorted(MESSAGES)
+    listed = cql("SELECT uid, messageId FROM .messageIdTable WHERE mailboxId = %s", inbox)
+    listed = [row for row in listed if row.messageid is not None]
+    assert len(listed) == len(MESSAGES)
+    for uid, message in listed:
+        assert cql("SELECT uid FROM .imapUidTable WHERE messageId = %s", message) == [(uid,)]
+    if has_uids:
+        assert [row.uid for row in listed] == [10, 11, 12, 13] and before == [b"own%d" % n for n in range(4)]
