@@ -363,8 +363,10 @@ static int start(struct ph_text_index *index, const char *path, struct ph_error 
         return result;
     }
     if (was_damaged) {
-        ph_log_event(index->mailboxes->log, PH_LOG_WARNING, "text-index-anew",
-                     "%s was damaged, and is begun anew: searches read the messages meanwhile", path);
+        ph_log_event(
+            index->mailboxes->log, PH_LOG_WARNING, "text-index-anew",
+            "%s was damaged or of another version, and is begun anew: searches read the messages meanwhile",
+            path);
     }
     pthread_mutex_lock(&index->lock);
     result = ph_text_entries_mailboxes(index->entries, add_at_start, index, err);

@@ -30,7 +30,16 @@ static void put_ascii(struct ph_bytes text, struct ph_buf *out)
     if (to == NULL) {
         return;
     }
-    for (size_t i = 0; i < text.len; i++) {
+    size_t i = 0;
+    /* Eight at a time: no octet is above 0x7F, so no sum carries into the next. */
+    for (const uint64_t each = UINT64_MAX / 0xFF; i + 8 <= text.len; i += 8) {
+        uint64_t word;
+        memcpy(&word, text.ptr + i, 8);
+        const uint64_t is_upper = (word + each * (0x80 - 'A')) & ~(word + each * (0x7F - 'Z')) & each * 0x80;
+        word |= is_upper >> 2;
+        memcpy(to + i, &word, 8);
+    }
+    for (; i < text.len; i++) {
         uint8_t c = text.ptr[i];
         to[i] = c >= 'A' && c <= 'Z' ? (uint8_t)(c | 0x20) : c;
     }

@@ -66,6 +66,25 @@ static bool finds(const char *needle, const char *text, size_t piece_bytes)
     return is_found;
 }
 
+static void test_ascii_is_folded_at_every_place(void **state)
+{
+    (void)state;
+    uint8_t text[128 + 8];
+    for (unsigned i = 0; i < sizeof text; i++) {
+        text[i] = (uint8_t)(i % 128);
+    }
+    for (unsigned from = 0; from < 8; from++) {
+        struct ph_buf folded = PH_BUF(sizeof text);
+        ph_fold(ph_bytes_of(text + from, 128), &folded);
+        assert_int_equal(folded.len, 128);
+        for (unsigned i = 0; i < 128; i++) {
+            const uint8_t c = text[from + i];
+            assert_int_equal(folded.ptr[i], c >= 'A' && c <= 'Z' ? c + 32 : c);
+        }
+        ph_buf_fini(&folded);
+    }
+}
+
 static void test_search(void **state)
 {
     (void)state;
@@ -141,6 +160,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_texts_that_are_the_same),
         cmocka_unit_test(test_every_character),
+        cmocka_unit_test(test_ascii_is_folded_at_every_place),
         cmocka_unit_test(test_search),
         cmocka_unit_test(test_search_over_long_text),
         cmocka_unit_test(test_nothing_is_found_across_a_break),

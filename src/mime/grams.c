@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * One bit a gram, not several as Bloom filters have: a word has several grams, each of which must be there, and letters of one
- * text follow each other in few of all possible ways, so that more bits a gram would say little more.
+ * A Bloom filter with three bits for each gram. In the same room one bit would let 15 of 100 grams pass that are not there, three
+ * let 6: which counts for short words, whose grams are few.
  *
  * Bits are collected in a table of fixed size, which says how many there are, and are then moved together to one of the size that
  * so many want. Its length stands in front, in units of 64 bits.
@@ -11,7 +11,8 @@
 enum {
     UNIT_BITS = 64,
     PLACE_BITS = 17, /* of PH_GRAMS_BITS_MAX */
-    BITS_A_GRAM = 6,
+    BITS_A_GRAM = 6, /* of room */
+    PROBES = 3,
     FULL_WEIGHT = 6, /* of the characters of a gram, see weigh() */
 };
 
@@ -126,9 +127,10 @@ void ph_grams_add(struct ph_grams *grams, struct ph_bytes folded)
     grams->tail_len = rest.len;
 }
 
-static uint32_t moved(uint32_t place, uint32_t bit_count)
+static uint32_t bit_of(uint32_t place, unsigned probe, uint32_t bit_count)
 {
-    return (uint32_t)((uint64_t)place * bit_count >> PLACE_BITS);
+    static const uint32_t factors[PROBES] = {1U << (32 - PLACE_BITS), 0x85EBCA6BU, 0xC2B2AE35U};
+    return (uint32_t)((uint64_t)(place * factors[probe]) * bit_count >> 32);
 }
 
 void ph_grams_put(const struct ph_grams *grams, struct ph_buf *out)
@@ -149,8 +151,10 @@ void ph_grams_put(const struct ph_grams *grams, struct ph_buf *out)
     memset(to + 2, 0, (size_t)units * UNIT_BITS / 8);
     for (uint32_t i = 0; i < WORDS; i++) {
         for (uint64_t word = grams->bits[i]; word != 0; word &= word - 1) {
-            uint32_t place = moved(i * 64 + (uint32_t)__builtin_ctzll(word), units * UNIT_BITS);
-            to[2 + place / 8] |= (uint8_t)(1U << place % 8);
+            for (unsigned probe = 0; probe < PROBES; probe++) {
+                uint32_t bit = bit_of(i * 64 + (uint32_t)__builtin_ctzll(word), probe, units * UNIT_BITS);
+                to[2 + bit / 8] |= (uint8_t)(1U << bit % 8);
+            }
         }
     }
     out->len += 2 + (size_t)units * UNIT_BITS / 8;
@@ -191,8 +195,12 @@ bool ph_grams_next(struct ph_bytes *rest, struct ph_grams_signature *out_signatu
 bool ph_grams_may_have(const struct ph_grams_signature *signature, const struct ph_grams_asked *asked)
 {
     for (unsigned i = 0; i < asked->count && signature->bit_count > 0; i++) {
-        uint32_t place = moved(asked->places[i], signature->bit_count);
-        if ((signature->bits[place / 8] & 1U << place % 8) == 0) {
+        unsigned has_all = 1; /* without a branch for each, which nobody could predict */
+        for (unsigned probe = 0; probe < PROBES; probe++) {
+            uint32_t bit = bit_of(asked->places[i], probe, signature->bit_count);
+            has_all &= (unsigned)signature->bits[bit / 8] >> bit % 8;
+        }
+        if (has_all == 0) {
             return false;
         }
     }

@@ -3,7 +3,7 @@
  * Which short runs of characters a text has, in some bits a run: by them a text is known not to have a word, without the text.
  *
  * A gram is three characters that follow each other, or two where they are of scripts that say much by one (three octets
- * in UTF-8). A text's signature has one bit for each gram, chosen by a hash, and so may say that a word is there where it is not;
+ * in UTF-8). A text's signature has some bits for each gram, chosen by a hash, and so may say that a word is there where it is not;
  * never the other way round. It is an eighth to a third of a usual text, and PH_GRAMS_OCTETS_MAX at most, whatever comes.
  *
  * All text here is folded (mime/fold.h).

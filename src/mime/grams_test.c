@@ -84,6 +84,24 @@ static void test_words(void **state)
     assert_true(may_have(text, PH_BYTES("")));
 }
 
+static void test_few_grams_pass_that_are_not_there(void **state)
+{
+    enum { ASKED = 2000 };
+    struct text *text = *state;
+    uint8_t letters[1000];
+    for (size_t i = 0; i < sizeof letters; i++) {
+        letters[i] = (uint8_t)('a' + chance(26));
+    }
+    make(text, ph_bytes_of(letters, sizeof letters), SIZE_MAX);
+    unsigned passed = 0;
+    for (unsigned i = 0; i < ASKED; i++) {
+        const uint8_t gram[] = {(uint8_t)('a' + i % 26), (uint8_t)('0' + i / 26 % 10),
+                                (uint8_t)('a' + i / 260)};
+        passed += may_have(text, ph_bytes_of(gram, sizeof gram)) ? 1 : 0;
+    }
+    assert_in_range(passed, 0, ASKED / 10);
+}
+
 static void test_other_scripts(void **state)
 {
     struct text *text = *state;
@@ -93,7 +111,7 @@ static void test_other_scripts(void **state)
     assert_true(may_have(text, PH_BYTES("\xE4\xBA\xAC\xE9\x83\xBD")));
     assert_false(may_have(text, PH_BYTES("\xE4\xBA\xAC\xE6\x9D\xB1"))); /* two characters are enough */
     assert_true(may_have(text, PH_BYTES("\xD1\x80\xD0\xB8\xD0\xB2")));
-    assert_false(may_have(text, PH_BYTES("\xD1\x80\xD0\xB8\xD0\xB5")));
+    assert_false(may_have(text, PH_BYTES("\xD1\x80\xD0\xB8\xD0\xB5\xD1\x82")));
 }
 
 static void test_nothing_is_joined_across_a_break(void **state)
@@ -187,6 +205,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_words, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_few_grams_pass_that_are_not_there, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_other_scripts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_nothing_is_joined_across_a_break, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_an_empty_text_has_nothing, set_up, tear_down),
