@@ -323,9 +323,20 @@ static bool is_sent_away(struct ph_conn *conn)
     return is_over;
 }
 
+/* Its grace is over. An answer that takes long and writes nothing meanwhile would not notice. */
+static bool is_cut_off(struct ph_conn *conn, uint32_t events)
+{
+    return (events & BROKEN) != 0 && conn->next_action == PH_NEXT_PRODUCE &&
+           atomic_load(&conn->close_request) != 0;
+}
+
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events)
 {
     take_over(conn, worker, events);
+    if (is_cut_off(conn, events)) {
+        finish(conn);
+        return;
+    }
     uint64_t bytes_before = conn->bytes_in + conn->bytes_out;
     uint64_t began_ms = ph_mono_ms(&ph_clock_system);
     for (unsigned turns = 0;; turns++) {

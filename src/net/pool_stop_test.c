@@ -190,6 +190,22 @@ static void test_grace_ends_for_peers_that_do_not_read(void **state)
     assert_int_equal(ph_test_echo_closed(&f->echo), 1);
 }
 
+static void test_grace_ends_for_an_answer_that_says_nothing_for_long(void **state)
+{
+    struct fixture *f = *state;
+    ph_test_pool_start(&f->pool);
+    greet(&f->client, f->bound);
+    ph_test_send(&f->client, "slow 4000\r\n");
+    PH_TEST_WAIT_UNTIL(atomic_load(&f->echo.slow) == 1);
+    ph_pool_stop(f->pool.pool);
+    while (ph_test_echo_closed(&f->echo) == 0) {
+        ph_test_pool_advance(&f->pool, GRACE_MS);
+        ph_test_pause();
+    }
+    ph_test_pool_join(&f->pool);
+    assert_int_equal(atomic_load(&f->echo.slow), 1); /* it has not come to its end */
+}
+
 static void test_command_in_the_store_is_finished(void **state)
 {
     struct fixture *f = *state;
@@ -363,6 +379,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_long_answer_is_finished, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_rest_of_an_answer_is_finished, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_parked_session_is_waited_for, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_grace_ends_for_an_answer_that_says_nothing_for_long, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_parked_session_past_the_grace, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_grace_ends_for_peers_that_do_not_read, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_command_in_the_store_is_finished, set_up, tear_down),
