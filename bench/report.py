@@ -109,6 +109,15 @@ def index_line(results):
             f"{index['octets'] / index['messages']:,.0f} octets on disk a message of 2 KB.")  # fmt: skip
 
 
+def indexed_line(results):
+    if "indexed" not in results:
+        return ""
+    cpu, p50 = (f"{number(median(results, 'indexed', works.SEARCH, key))} ms" for key in ("cpu_ms", "p50_ms"))
+    parts = [spread(ratios(results, works.SEARCH, key, "indexed"), 2) for key in ("cpu_ms", "p50_ms")]
+    return (f"With an index of its own (Xapian) Dovecot takes {cpu} of CPU for the search of four letters, and {p50} at the median. "
+            f"Ours are {parts[0]} and {parts[1]} of that; 1 at most is wanted.")  # fmt: skip
+
+
 def million_table(results):
     one = results["million"]
     head = ["deliveries of 2 KB, 32 connections", "a second: median (min to max)", "CPU ms"]
@@ -129,7 +138,7 @@ def as_text(results):
 
 
 def tables_behind(results):
-    tables = (rates_table, times_table, index_line, traces_table, held_table)
+    tables = (rates_table, times_table, index_line, indexed_line, traces_table, held_table)
     return [text for text in (table(results) for table in tables) if text]
 
 

@@ -287,3 +287,22 @@ service anvil {{
 
     def add_users(self, prefix, count):
         """Every name is a user."""
+
+
+class IndexedDovecot(Dovecot):
+    """For searches alone. Xapian finds any part of a word from three letters on, as ours does; Squat would too, but Debian 12's Dovecot dies of it."""
+
+    name = "indexed"
+
+    def __init__(self, directory):
+        super().__init__(directory)
+        with open(self.config, "a", encoding="utf-8") as config:
+            config.write(
+                "mail_plugins = fts fts_xapian\n"
+                "plugin {\n  fts = xapian\n  fts_xapian = partial=3 full=20\n  fts_enforced = yes\n}\n"
+                "service indexer-worker {\n  vsz_limit = 0\n}\n"
+            )
+
+    def make_index(self, user):
+        """A search would, but that takes longer than the load waits for an answer."""
+        subprocess.run(["doveadm", "-c", self.config, "index", "-u", f"{user}@{DOMAIN}", "INBOX"], check=True)

@@ -15,6 +15,7 @@ DELETE_MESSAGES = 50
 LARGE = 10000
 HUGE = 100000
 USERS = {"user": 32, "read": READ_USERS, "delete": 160, "append": 8, "idle": 1, "large": 1, "huge": 1}
+SEARCH = "imap-search-10k"
 HELD = {"posthouse": 10000, "dovecot": 500, "cyrus": 200}
 
 
@@ -72,7 +73,7 @@ WORKS = [
          traced=80),
     Work("imap-list-10k", "IMAP FETCH of a mail program's list, 10,000 messages", "imap-list", "imap", 1, counts(10, 4),
          user="large", target=1 / 10),
-    Work("imap-search-10k", "IMAP SEARCH TEXT of 10,000, four letters that few have", "imap-search", "imap", 1, counts(100, 4),
+    Work(SEARCH, "IMAP SEARCH TEXT of 10,000, four letters that few have", "imap-search", "imap", 1, counts(100, 4),
          user="large", target=1 / 10),
     Work("imap-scan-10k", "IMAP SEARCH TEXT of 10,000, two letters: all are read", "imap-scan", "imap", 1, counts(8, 4),
          user="large", target=1),
@@ -113,8 +114,10 @@ class Load:
 
 
 class Bench:
-    def __init__(self, made, nothing, release, is_quick, directory):
+    def __init__(self, made, nothing, indexed, release, is_quick, directory):
+        """INDEXED: a peer that searches by an index; None: none."""
         self.servers = made
+        self.indexed = [indexed] if indexed else []
         self.nothing = nothing
         self.load = Load(release)
         self.is_quick = is_quick
@@ -240,21 +243,25 @@ class Bench:
             for server in self.servers:
                 server.start()
                 self.fill(server)
+            for server in self.indexed:
+                self.load.run(server.start(), "deliver", "lmtp", connections=8, count=self.large, users=1, user="large", size=2048)
+                self.say(f"{server.name}: making its index")
+                server.make_index("large0")
             self.nothing.start()
             return self.run_started(rounds)
         finally:
-            for server in [*self.servers, self.nothing]:
+            for server in [*self.servers, *self.indexed, self.nothing]:
                 server.stop()
 
     def measure_all(self, works, number, results):
         for work in works:
-            floor = [self.nothing] if work.has_floor else []
-            for server in [*(self.servers if number % 2 == 0 else reversed(self.servers)), *floor]:
+            more = [self.nothing] if work.has_floor else self.indexed if work.name == SEARCH else []
+            for server in [*(self.servers if number % 2 == 0 else reversed(self.servers)), *more]:
                 if work.only in ("", server.name):
                     results[server.name]["works"].setdefault(work.name, []).append(self.measure(work, server))
 
     def run_started(self, rounds):
-        results = {server.name: {"works": {}, "traces": {}} for server in [*self.servers, self.nothing]}
+        results = {server.name: {"works": {}, "traces": {}} for server in [*self.servers, *self.indexed, self.nothing]}
         warm, cold = ([work for work in WORKS if work.is_cold == is_cold] for is_cold in (False, True))
         for number in range(rounds):
             self.say(f"round {number + 1} of {rounds}")
