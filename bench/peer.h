@@ -11,7 +11,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { PEER_INPUT_BYTES = 16 * 1024 };
+enum { PEER_INPUT_BYTES = 64 * 1024 }; /* a line: a SEARCH may find all of 10,000 */
 
 struct peer_target {
     struct addrinfo *server;
