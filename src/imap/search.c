@@ -18,7 +18,6 @@ enum {
     STEP_ROWS = 256,
     STEP_READS = 16, /* headers */
     PUMP_BYTES = 32 * 1024,
-    SMALL_BYTES = 16 * 1024,
 };
 
 static void searching_free(void *work)
@@ -133,12 +132,7 @@ static int read_header(struct ph_conn *conn, struct ph_imap_session *session,
                        struct ph_imap_searching *searching, struct ph_error *err)
 {
     struct ph_imap_fetching *fetching = &searching->fetching;
-    /* Else a small one, which is one blob, would be looked up once more for its text. */
-    const bool opens_all = searching->needs.text_count > 0 && fetching->row.message.size <= SMALL_BYTES;
-    int result = opens_all ? ph_imap_fetch_open(session, fetching, err) : PH_OK;
-    if (result == PH_OK) {
-        result = ph_imap_fetch_read(conn, session, fetching, 0, fetching->row.message.header_bytes, err);
-    }
+    int result = ph_imap_fetch_read(conn, session, fetching, 0, fetching->row.message.header_bytes, err);
     if (result == PH_OK) {
         struct ph_buf header = searching->header;
         searching->header = fetching->memory;
