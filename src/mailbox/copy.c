@@ -237,7 +237,7 @@ static void replace_targets(struct copying *c, struct ph_plan *plan)
 
 /* Whoever expunged the source meanwhile may have seen no copy, and have taken the content with it; whoever has not yet
  * removed the source's row will see the copy. */
-static int take_back_orphans(struct copying *c, struct ph_plan *plan, struct ph_error *err)
+static int take_back_orphans(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
     /* What was seen before stays what a move takes away. */
     struct ph_message_state *now = ph_arena_alloc(&c->arena, (c->count + 1) * sizeof *now);
@@ -250,7 +250,8 @@ static int take_back_orphans(struct copying *c, struct ph_plan *plan, struct ph_
             continue;
         }
         next++;
-        if (now[i].exists || c->targets[i].exists) {
+        /* A row that nothing listed may have been on its way out, and holds no content. */
+        if (now[i].exists || (c->targets[i].exists && (is_move || !c->makes_row[i]))) {
             c->done[kept++] = c->ids[i];
         } else {
             struct ph_news_item *item = ph_arena_zalloc(&c->arena, sizeof *item);
@@ -300,7 +301,7 @@ static int transfer(struct copying *c, bool is_move, struct ph_error *err)
     if (result == PH_OK && !is_atomic) {
         result = apply_and_clear(c, &plan, err);
         if (result == PH_OK) {
-            result = take_back_orphans(c, &plan, err);
+            result = take_back_orphans(c, is_move, &plan, err);
         }
         if (result == PH_OK && c->done_count > 0) {
             result = ph_transfer_keep_target(c->mailboxes, c->to, &c->arena, err);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "mailbox/allot.h"
 #include "mailbox/expunge_log.h"
+#include "mailbox/listener.h"
 #include "store/message_id.h"
 #include "store/pop3_metadata.h"
 
@@ -142,25 +143,23 @@ static int note_unlisted(struct ph_rows *rows, size_t index, void *ctx, struct p
 {
     const struct list_read *looks = ctx;
     int result = ph_rows_next(rows, err);
-    *looks[index].out_is_unlisted |= result == 0;
+    *looks[index].out_is_unlisted = result == 0;
     return result < 0 ? result : PH_OK;
 }
 
 int ph_mend_find_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_state *states, size_t count,
                           bool *out_is_unlisted, struct ph_error *err)
 {
-    struct list_read *looks = ph_alloc((2 * count + 1) * sizeof *looks);
-    struct ph_db_read *reads = ph_alloc((2 * count + 1) * sizeof *reads);
+    struct list_read *looks = ph_alloc((count + 1) * sizeof *looks);
+    struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
     size_t at = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct ph_message_row *row = &states[i].row;
         out_is_unlisted[i] = false;
         if (states[i].exists) {
-            looks[at].out_is_unlisted = looks[at + 1].out_is_unlisted = &out_is_unlisted[i];
-            reads[at] = ph_store_message_id_read(&row->mailbox_id, row->uid, looks[at].params);
-            reads[at + 1] =
-                ph_store_pop3_size_read(false, &row->mailbox_id, &row->message_id, looks[at + 1].params);
-            at += 2;
+            looks[at].out_is_unlisted = &out_is_unlisted[i];
+            reads[at] =
+                ph_store_message_id_read(&states[i].row.mailbox_id, states[i].row.uid, looks[at].params);
+            at++;
         }
     }
     int result =
@@ -170,17 +169,54 @@ int ph_mend_find_unlisted(struct ph_mailboxes *mailboxes, const struct ph_messag
     return result;
 }
 
-int ph_mend_withdraw(struct ph_mailboxes *mailboxes, const struct ph_message_row *row, struct ph_error *err)
+int ph_mend_list(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_plan *plan,
+                 struct ph_error *err)
 {
-    const struct ph_news_item item = {.id = row->message_id, .uid = row->uid};
+    struct ph_number_slots slots;
+    struct ph_message_row row = truth->row;
+    row.kept = &truth->kept;
+    ph_store_message_id_add(plan, &row, &slots);
+    *slots.uid = ph_i64((int64_t)row.uid);
+    *slots.modseq = truth->has_modseq && !mailboxes->is_deferred ? ph_i64((int64_t)row.modseq) : ph_null();
+    const struct ph_news_item item = {.id = row.message_id, .uid = row.uid};
+    return ph_mend_announce(mailboxes, &row.mailbox_id, &item, 1, plan, err);
+}
+
+static int add_to_maildrop(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth,
+                           struct ph_bytes uidl, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_message_row row = truth->row;
+    struct ph_bytes shown = {NULL, 0};
+    int result = ph_store_pop3_metadata_uidl(mailboxes->db, &row.mailbox_id, &row.message_id, plan->arena,
+                                             &shown, err);
+    if (result == PH_ENOTFOUND || (result == PH_OK && uidl.len > 0 && shown.len == 0)) {
+        const struct ph_message_kept kept = {.uidl = uidl};
+        row.kept = &kept;
+        row.is_late = mailboxes->floors != NULL; /* one may have passed it meanwhile */
+        ph_listeners_added(plan, &row);
+        result = PH_OK;
+    }
+    return result;
+}
+
+int ph_mend_finish(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_bytes uidl,
+                   struct ph_error *err)
+{
     struct ph_arena arena;
     struct ph_plan plan;
+    bool is_unlisted;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_store_imap_uid_remove_one(&plan, &row->message_id, &row->mailbox_id, row->uid);
-    ph_plan_date_behind(plan.first, row->written_us);
-    int result = ph_mend_unlist(mailboxes, &row->mailbox_id, &item, 1, err);
-    result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    int result = ph_mend_find_unlisted(mailboxes, truth, 1, &is_unlisted, err);
+    if (result == PH_OK && is_unlisted) {
+        result = ph_mend_list(mailboxes, truth, &plan, err);
+    }
+    if (result == PH_OK) {
+        result = add_to_maildrop(mailboxes, truth, uidl, &plan, err);
+    }
+    if (result == PH_OK && plan.count > 0) {
+        result = ph_db_apply(mailboxes->db, &plan, err);
+    }
     ph_arena_fini(&arena);
     return result;
 }

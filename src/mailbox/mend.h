@@ -17,13 +17,17 @@ int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
 int ph_mend_unlist(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                    const struct ph_news_item *listed, size_t count, struct ph_error *err) PH_MUST_USE;
 
-/* Which of STATES are there and are missing in the list of their mailbox or in its maildrop, as a plan leaves them that broke off. Of Cassandra. */
+/* Which of STATES are there and are missing in the list of their mailbox, as a plan leaves them that broke off. Of Cassandra. */
 int ph_mend_find_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_state *states, size_t count,
                           bool *out_is_unlisted, struct ph_error *err) PH_MUST_USE;
 
-/* Takes such a ROW away and leaves its content, for who is about to add the message again under another UID. */
-int ph_mend_withdraw(struct ph_mailboxes *mailboxes, const struct ph_message_row *row,
-                     struct ph_error *err) PH_MUST_USE;
+/* Adds to PLAN the row of that list, as TRUTH has it. */
+int ph_mend_list(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_plan *plan,
+                 struct ph_error *err) PH_MUST_USE;
+
+/* Writes what the list and the maildrop lack of TRUTH; also its UIDL (empty: none), of which a repair knows nothing. */
+int ph_mend_finish(struct ph_mailboxes *mailboxes, const struct ph_message_state *truth, struct ph_bytes uidl,
+                   struct ph_error *err) PH_MUST_USE;
 
 /* For PLAN, which mends the rows of CHANGED: by a mark or a MODSEQ all nodes find that what they know of the mailbox is out of date. */
 int ph_mend_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,

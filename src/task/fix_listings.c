@@ -436,21 +436,12 @@ static int has_mailbox(struct fix *fix, const struct ph_uuid *id, struct ph_aren
     return result == PH_ENOTFOUND ? PH_OK : result == PH_OK ? PH_OK : ph_fail(err, result, "%s", absent.text);
 }
 
-/* As the truth has it. */
 static int list_message(struct fix *fix, const struct ph_message_state *truth, struct ph_arena *arena,
                         struct ph_error *err)
 {
     struct ph_plan plan;
-    struct ph_number_slots slots;
-    struct ph_message_row row = truth->row;
-    row.kept = &truth->kept;
     ph_plan_init(&plan, arena);
-    ph_store_message_id_add(&plan, &row, &slots);
-    *slots.uid = ph_i64((int64_t)row.uid);
-    bool has_modseq = truth->has_modseq && !ph_db_traits(fix->db)->is_deferred;
-    *slots.modseq = has_modseq ? ph_i64((int64_t)row.modseq) : ph_null();
-    const struct ph_news_item item = {.id = row.message_id, .uid = row.uid};
-    int result = ph_mend_announce(fix->options->mailboxes, &row.mailbox_id, &item, 1, &plan, err);
+    int result = ph_mend_list(fix->options->mailboxes, truth, &plan, err);
     return result == PH_OK ? ph_db_apply(fix->db, &plan, err) : result;
 }
 

@@ -26,7 +26,6 @@ struct item {
     struct ph_uuid message_id;
     struct ph_imported before; /* of one that is present, or was begun */
     bool is_begun;
-    const struct ph_message_row *half; /* of one that was begun: its own row; NULL: there is none */
     struct ph_import_outcome outcome;
 };
 
@@ -114,35 +113,19 @@ static int open_mailbox(struct putting *p, struct ph_error *err)
     return PH_OK;
 }
 
-/* A repair that has listed it meanwhile knew nothing of its UIDL. */
-static int find_half_done(struct putting *p, const struct item *item, const struct ph_message_state *state,
-                          bool *out_is_half, struct ph_error *err)
-{
-    int result = ph_mend_find_unlisted(p->store->mailboxes, state, 1, out_is_half, err);
-    if (result == PH_OK && !*out_is_half && item->record.kept.uidl.len > 0) {
-        struct ph_bytes uidl = {NULL, 0};
-        result =
-            ph_store_pop3_metadata_uidl(p->db, &p->mailbox.id, &state->row.message_id, p->arena, &uidl, err);
-        *out_is_half = uidl.len == 0;
-    }
-    return result;
-}
-
 /* Where a plan is not all or nothing, one that broke off may have left the word that a message was imported, and no message, or one that
- * nothing lists. PH_ENOTFOUND: it is to be added again. */
+ * nothing lists. */
 static int look_for_begun(struct putting *p, struct item *item, struct ph_error *err)
 {
-    struct ph_message_state *state = ph_arena_zalloc(p->arena, sizeof *state);
-    bool is_half = false;
+    struct ph_message_state state = {0};
     int result =
-        ph_store_message_state_get(p->db, &p->mailbox.id, &item->before.message_id, 1, p->arena, state, err);
-    if (result == PH_OK && state->exists) {
-        result = find_half_done(p, item, state, &is_half, err);
-    }
-    item->is_begun = !state->exists || is_half;
-    item->half = is_half ? &state->row : NULL;
+        ph_store_message_state_get(p->db, &p->mailbox.id, &item->before.message_id, 1, p->arena, &state, err);
+    item->is_begun = result == PH_OK && !state.exists;
     item->before.has_flags = false;
-    return result == PH_OK && item->is_begun ? PH_ENOTFOUND : result;
+    if (result == PH_OK && state.exists && !p->into->is_dry) {
+        result = ph_mend_finish(p->store->mailboxes, &state, item->record.kept.uidl, err);
+    }
+    return item->is_begun ? PH_ENOTFOUND : result;
 }
 
 /* Sorts out what was imported before. */
@@ -236,8 +219,7 @@ static int choose_uid(struct putting *p, struct item *item, uint64_t *out_uid, s
         return PH_OK;
     }
     struct ph_error trouble = {0};
-    const bool is_own = item->half != NULL && item->half->uid == uid;
-    int result = is_own ? PH_ENOTFOUND : ph_store_message_id_check(p->db, &p->mailbox.id, uid, &trouble);
+    int result = ph_store_message_id_check(p->db, &p->mailbox.id, uid, &trouble);
     if (result == PH_ENOTFOUND) {
         item->outcome.has_lost_uid = false;
         *out_uid = uid;
@@ -264,9 +246,6 @@ static int add(struct putting *p, struct item *item, struct ph_plan *plan, struc
         .origin = &origin,
     };
     int result = choose_uid(p, item, &origin.uid, err);
-    if (result == PH_OK && item->half != NULL && item->half->uid != origin.uid) {
-        result = ph_mend_withdraw(p->store->mailboxes, item->half, err);
-    }
     if (result == PH_OK) {
         result = find_header_end(p, item, &message.header_bytes, err);
     }

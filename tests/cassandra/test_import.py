@@ -50,7 +50,7 @@ def test_what_was_begun_is_imported_again(variant, session, tmp_path):
 
 @pytest.mark.parametrize("lists", [("pop3metadata",), ("pop3metadata", "messageIdTable")], ids=["maildrop", "both"])
 @pytest.mark.parametrize("has_uids", [False, True])
-def test_what_nothing_lists_yet_is_imported_again(variant, session, tmp_path, lists, has_uids):
+def test_what_nothing_lists_yet_is_listed_by_the_next_run(variant, session, tmp_path, lists, has_uids):
     account = Account(variant.server, f"{uuid.uuid4().hex[:8]}@{DOMAIN}", "secret")
     variant.server.user_add(account.user, account.password)
     (tmp_path / "cur").mkdir()
@@ -81,10 +81,10 @@ def test_what_nothing_lists_yet_is_imported_again(variant, session, tmp_path, li
     assert account.count() == 0
     variant.server.cli("import", account.user, str(tmp_path), timeout=120)
     assert uidls() == before and sorted(account.fetch()) == sorted(MESSAGES)
-    listed = cql("SELECT uid, messageId FROM .messageIdTable WHERE mailboxId = %s", inbox)
+    listed = cql("SELECT uid, messageId, headerContent FROM .messageIdTable WHERE mailboxId = %s", inbox)
     listed = [row for row in listed if row.messageid is not None]
     assert len(listed) == len(MESSAGES)
-    for uid, message in listed:
-        assert cql("SELECT uid FROM .imapUidTable WHERE messageId = %s", message) == [(uid,)]
+    for uid, message, content in listed:
+        assert cql("SELECT uid, headerContent FROM .imapUidTable WHERE messageId = %s", message) == [(uid, content)]
     if has_uids:
         assert [row.uid for row in listed] == [10, 11, 12, 13] and before == [b"own%d" % n for n in range(4)]
