@@ -323,11 +323,12 @@ static bool is_sent_away(struct ph_conn *conn)
     return is_over;
 }
 
-/* Its grace is over. An answer that takes long and writes nothing meanwhile would not notice. */
+/* Its grace is over. An answer that takes long and writes nothing meanwhile would not notice. (A timeout has no grace.) */
 static bool is_cut_off(struct ph_conn *conn, uint32_t events)
 {
-    return (events & BROKEN) != 0 && conn->next_action == PH_NEXT_PRODUCE &&
-           atomic_load(&conn->close_request) != 0;
+    const unsigned request = atomic_load(&conn->close_request);
+    return (events & BROKEN) != 0 && conn->next_action == PH_NEXT_PRODUCE && request != 0 &&
+           request != 1 + PH_CLOSE_TIMEOUT;
 }
 
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events)
