@@ -2,20 +2,17 @@
 #include "mailbox/stale_row.h"
 
 #include "mailbox/mailbox-private.h"
+#include "store/message_state.h"
 #include "store/pop3_metadata.h"
 
 static int check_gone_everywhere(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *id,
-                                 struct ph_error *err)
+                                 struct ph_arena *arena, struct ph_error *err)
 {
-    struct ph_rows *rows;
-    int result =
-        ph_db_query(db, &rows, err, PH_STMT_IMAP_UID_GET_ANYWHERE, ph_uuid_value(id), ph_uuid_value(mailbox));
-    if (result == PH_OK) {
-        result = ph_rows_next(rows, err);
-        ph_rows_end(&rows);
-    }
-    return result == 1 ? ph_fail(err, PH_EUNAVAILABLE, "the message has not arrived here as a whole")
-                       : result;
+    struct ph_message_state truth;
+    int result = ph_store_message_state_get_sure(db, mailbox, id, NULL, 1, arena, &truth, err);
+    return result == PH_OK && truth.exists
+               ? ph_fail(err, PH_EUNAVAILABLE, "the message has not arrived here as a whole")
+               : result;
 }
 
 /* The plan stays empty where whoever deleted the message has taken its row along. */
@@ -26,7 +23,8 @@ static int plan_removal(struct ph_db *db, const struct ph_uuid *mailbox, const s
     if (result == PH_OK && has_late) {
         result = ph_store_pop3_remove_as_seen(db, true, mailbox, id, plan, err);
     }
-    return result == PH_OK && plan->count > 0 ? check_gone_everywhere(db, mailbox, id, err) : result;
+    return result == PH_OK && plan->count > 0 ? check_gone_everywhere(db, mailbox, id, plan->arena, err)
+                                              : result;
 }
 
 static void remove_row(struct ph_mailboxes *mailboxes, struct ph_plan *plan)

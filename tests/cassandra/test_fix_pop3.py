@@ -3,6 +3,7 @@
 runs; the command finds what is wrong, mends it, and leaves alone what is on its way."""
 
 import json
+import poplib
 import threading
 import uuid
 
@@ -102,3 +103,15 @@ def test_the_embedded_store_says_that_it_does_not_need_it():
         result = server.cli("fix-pop3-inconsistencies", check=False)
     assert result.returncode == 65
     assert b"posthouse check --repair" in result.stderr
+
+
+def test_retr_needs_no_repair_though_a_late_change_of_flags_has_left_something(variant, owner, session):
+    owner.deliver(MAIL)
+    mailbox, [message] = rows_of(session, variant.keyspace, owner.user)
+    table, where = f"{variant.keyspace}.imapUidTable", f"WHERE messageId = {message} AND mailboxId = {mailbox}"
+    uid = session.execute(f"SELECT uid FROM {table} {where}").one().uid
+    session.execute(f"DELETE FROM {table} {where}")
+    session.execute(f"UPDATE {table} SET flagSeen = true {where} AND uid = {uid}")
+    with owner.pop3() as client, pytest.raises(poplib.error_proto, match="no longer there"):
+        client.retr(1)
+    assert owner.count() == 0
