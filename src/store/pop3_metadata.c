@@ -96,8 +96,8 @@ int ph_store_pop3_remove_as_seen(struct ph_db *db, bool is_late, const struct ph
                         is_late ? PH_STMT_POP3_LATE_DELETE_SEEN : PH_STMT_POP3_METADATA_DELETE_SEEN,
                         ph_uuid_value(mailbox_id), ph_uuid_value(message_id), ph_i64(written_us));
         } else if (!is_late) {
-            ph_store_pop3_metadata_remove(plan, mailbox_id,
-                                          message_id); /* a row without a size has no time */
+            /* A row without a size has no time. */
+            ph_store_pop3_metadata_remove(plan, mailbox_id, message_id);
         }
     }
     ph_rows_end(&rows);
