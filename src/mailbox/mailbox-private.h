@@ -22,7 +22,7 @@
 struct ph_indexer;
 struct ph_list_cache;
 struct ph_rekey;
-struct ph_row_cache;
+struct ph_run_cache;
 struct ph_text_index;
 
 struct ph_mailboxes {
@@ -38,7 +38,7 @@ struct ph_mailboxes {
     struct ph_maildrop_locks *maildrop_locks;
     struct ph_views *views;
     struct ph_crew *readers;     /* who help to read a large mailbox */
-    struct ph_row_cache *rows;   /* NULL: others have the store too */
+    struct ph_run_cache *rows;   /* NULL: others have the store too */
     struct ph_list_cache *lists; /* the same */
     struct ph_indexer *indexer;  /* the same */
     struct ph_feeds *feeds;

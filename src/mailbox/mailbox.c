@@ -17,7 +17,7 @@
 #include "mailbox/news.h"
 #include "mailbox/quotas.h"
 #include "mailbox/rekey.h"
-#include "mailbox/row_cache.h"
+#include "mailbox/run_cache.h"
 #include "mailbox/shares.h"
 #include "mailbox/text_index.h"
 #include "mailbox/uid_validity.h"
@@ -101,7 +101,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->maildrop_locks = ph_maildrop_locks_new();
     mailboxes->views = ph_views_new(mailboxes->is_deferred);
     mailboxes->readers = ph_crew_new(READERS, "ph-readers");
-    mailboxes->rows = mailboxes->has_nodes ? NULL : ph_row_cache_new(ROW_CACHE_BYTES);
+    mailboxes->rows = mailboxes->has_nodes ? NULL : ph_run_cache_new(ROW_CACHE_BYTES);
     mailboxes->lists = mailboxes->has_nodes ? NULL : ph_list_cache_new(LIST_CACHE_BYTES);
     mailboxes->feeds = ph_feeds_new();
     mailboxes->threads = ph_threads_new();
@@ -130,7 +130,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
         ph_known_floors_free(&(*mailboxes)->known_floors);
         ph_vacations_free(&(*mailboxes)->vacations);
         ph_quotas_free(&(*mailboxes)->quotas);
-        ph_row_cache_free(&(*mailboxes)->rows);
+        ph_run_cache_free(&(*mailboxes)->rows);
         ph_list_cache_free(&(*mailboxes)->lists);
         ph_views_free(&(*mailboxes)->views);
         ph_crew_free(&(*mailboxes)->readers);

@@ -13,6 +13,8 @@ sources = files(
   'expunge_log.c',
   'flags.c',
   'flag_words.c',
+  'kept_rows.c',
+  'kept_texts.c',
   'keywords.c',
   'known_floors.c',
   'devices.c',
@@ -52,7 +54,7 @@ sources = files(
   'rekey_numbers.c',
   'rights.c',
   'roll.c',
-  'row_cache.c',
+  'run_cache.c',
   'shares.c',
   'stale_row.c',
   'subscriptions.c',
@@ -84,6 +86,6 @@ sources = files(
   'views_read.c',
 )
 needs = []
-unit_tests = files('indexer_test.c', 'list_cache_test.c', 'other_users_test.c', 'rights_test.c', 'row_cache_test.c', 'text_index_test.c', 'uid_owner_test.c', 'uid_random_test.c', 'view_list_test.c', 'views_read_test.c')
+unit_tests = files('indexer_test.c', 'list_cache_test.c', 'other_users_test.c', 'rights_test.c', 'run_cache_test.c', 'text_index_test.c', 'uid_owner_test.c', 'uid_random_test.c', 'view_list_test.c', 'views_read_test.c')
 contract_tests = files('acl_contract_test.c', 'adopt_contract_test.c', 'allot_contract_test.c', 'copy_contract_test.c', 'emails_contract_test.c', 'expunge_log_contract_test.c', 'feed_contract_test.c', 'floor_contract_test.c', 'list_floor_contract_test.c', 'mailbox_contract_test.c', 'mailbox_property_contract_test.c', 'maildrop_contract_test.c', 'manage_contract_test.c', 'metadata_contract_test.c', 'nodes_contract_test.c', 'quota_contract_test.c', 'uid_lwt_contract_test.c', 'view_contract_test.c', 'view_rows_contract_test.c', 'view_status_contract_test.c')
 test_support = files('test_mail.c', 'test_nodes.c', 'test_view.c')

@@ -14,6 +14,7 @@
 #include <time.h>
 
 #include "base/mem.h"
+#include "mailbox/kept_texts.h"
 #include "mailbox/text_index-private.h"
 
 enum {
@@ -23,6 +24,7 @@ enum {
     RETRY_MS = 60 * 1000,
     SETTLE_MS = 100, /* between tries, while somebody reads */
     RESTS = 50,
+    KEPT_BYTES = 32 << 20,
     SLICE_US = 5000, /* of CPU, before a pause */
 };
 
@@ -40,6 +42,7 @@ struct indexed {
 struct ph_text_index {
     struct ph_mailboxes *mailboxes;
     struct ph_text_entries *entries;
+    struct ph_run_cache *kept;
     unsigned percent;
     const struct ph_clock *clock;
     pthread_t thread;
@@ -280,6 +283,9 @@ static void look_at(struct ph_text_index *index, struct ph_text_walk *walk, stru
     if (result != PH_OK && result != PH_EBUSY && result != PH_ECORRUPT) {
         complain(index, &err);
     }
+    if (is_whole) {
+        ph_run_cache_forget(index->kept, &mailbox); /* entries went, or came between others */
+    }
     bool is_unsettled = is_whole && !ph_text_entries_settle(index->entries);
     uint64_t now_us = ph_text_cpu_us();
     atomic_store(&index->cpu_us, now_us);
@@ -388,6 +394,7 @@ struct ph_text_index *ph_text_index_new(struct ph_mailboxes *mailboxes, const ch
     struct ph_text_index *index = ph_zalloc(sizeof *index);
     struct ph_error err = {0};
     index->mailboxes = mailboxes;
+    index->kept = ph_run_cache_new(KEPT_BYTES);
     index->clock = &ph_clock_system;
     index->percent = percent == 0 || percent > 100 ? 100 : percent;
     pthread_mutex_init(&index->lock, NULL);
@@ -424,6 +431,7 @@ void ph_text_index_free(struct ph_text_index **index)
         }
     }
     ph_text_entries_close(&(*index)->entries);
+    ph_run_cache_free(&(*index)->kept);
     pthread_cond_destroy(&(*index)->is_idle);
     pthread_cond_destroy(&(*index)->changed);
     pthread_mutex_destroy(&(*index)->lock);
@@ -433,31 +441,15 @@ void ph_text_index_free(struct ph_text_index **index)
 
 /* ---- For SEARCH ---- */
 
-struct asking {
-    void (*each)(const struct ph_text_known *known, void *ctx);
-    void *ctx;
-};
-
-static int answer(const struct ph_text_entry *entry, void *ctx)
-{
-    const struct asking *asking = ctx;
-    struct ph_text_known known;
-    if (ph_text_entry_read(entry->uid, entry->octets, &known)) {
-        asking->each(&known, asking->ctx);
-    }
-    return PH_OK;
-}
-
 void ph_text_index_ask(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint32_t first,
                        uint32_t last, void (*each)(const struct ph_text_known *known, void *ctx), void *ctx)
 {
     struct ph_text_index *index = mailboxes->texts;
-    struct asking asking = {each, ctx};
     struct ph_error err = {0};
     if (index == NULL) {
         return;
     }
-    int result = ph_text_entries_each(index->entries, mailbox, first, last, answer, &asking, &err);
+    int result = ph_kept_texts_each(index->kept, index->entries, mailbox, first, last, each, ctx, &err);
     if (result == PH_ECORRUPT) {
         pthread_mutex_lock(&index->lock);
         pthread_cond_signal(&index->changed); /* the thread sees to it */

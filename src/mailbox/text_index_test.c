@@ -344,6 +344,60 @@ static void test_rebuild(void **state)
     assert_int_equal(ask(one, "alice@example.org", "elephant").may_have, 1);
 }
 
+struct counting {
+    uint32_t next; /* the UID that is expected */
+    uint32_t gone;
+};
+
+static void count_up(const struct ph_text_known *known, void *ctx)
+{
+    struct counting *counting = ctx;
+    counting->next += counting->next == counting->gone ? 1 : 0;
+    assert_int_equal(known->uid, counting->next++);
+}
+
+/* Each UID from FIRST to LAST once and in order, but GONE: from the file, while that is kept, and from memory. */
+static void assert_knows(struct indexed_mail *one, uint32_t first, uint32_t last, uint32_t gone)
+{
+    struct ph_uuid inbox = inbox_of(one, "alice@example.org");
+    for (unsigned i = 0; i < 3; i++) {
+        struct counting counting = {first, gone};
+        ph_text_index_ask(one->mail.mailboxes, &inbox, first, last, count_up, &counting);
+        assert_int_equal(counting.next, last + 1);
+    }
+}
+
+static void test_who_searches_again_is_answered_from_memory(void **state)
+{
+    enum { MESSAGES = 60, BODY_BYTES = 16 * 1024 };
+    struct indexed_mail *one = *state;
+    struct ph_uuid ids[MESSAGES];
+    char body[BODY_BYTES + 1] = {0};
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        for (size_t at = 0; at < BODY_BYTES; at++) {
+            body[at] = (char)(at % 64 == 63 ? '\n' : 'a' + (int)chance(26));
+        }
+        memcpy(body, i == 1 ? "rhinoceros 4711" : "", i == 1 ? 15 : 0);
+        deliver(one, "alice@example.org", body, &ids[i]);
+    }
+    want(one, "alice@example.org");
+    assert_knows(one, 20, 45, 0);
+    assert_knows(one, 1, MESSAGES, 0);
+    assert_knows(one, 7, 33, 0);
+    deliver(one, "alice@example.org", "giraffe\r\n", NULL);
+    ph_text_index_settle(one->mail.mailboxes);
+    assert_knows(one, 1, MESSAGES + 1, 0);
+    expunge(one, "alice@example.org", &ids[4]);
+    ph_text_index_settle(one->mail.mailboxes);
+    assert_knows(one, 1, MESSAGES + 1, 5);
+
+    damage(one, 0, 1 << 20);
+    struct asking asking = ask(one, "alice@example.org", "rhinoceros 4711");
+    assert_true(asking.known > MESSAGES / 2);
+    assert_int_equal(asking.may_have, 1);
+    assert_int_equal(asking.uids[0], 2);
+}
+
 /* ---- Random mail, random words ---- */
 
 static const char *const words[] = {
@@ -554,6 +608,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_left_overs, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_damaged_file_is_made_anew, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_rebuild, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_who_searches_again_is_answered_from_memory, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_random_mail, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

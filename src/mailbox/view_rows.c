@@ -2,15 +2,15 @@
 /*
  * Rows of messages that a client asks for, a page at a time: what lies together is read by one statement, gaps and all,
  * as long as a gap is shorter than what another statement would cost. Where the store is deferred they are read by name. Where this process
- * has the store to itself, pages that are asked for again and again come from memory (row_cache.h).
+ * has the store to itself, pages that are asked for again and again come from memory (kept_rows.h).
  */
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "mailbox/content_ahead.h"
 #include "mailbox/history.h"
+#include "mailbox/kept_rows.h"
 #include "mailbox/message_summary.h"
-#include "mailbox/row_cache.h"
 #include "mailbox/view_session.h"
 #include "store/message_listing.h"
 
@@ -39,8 +39,8 @@ struct ph_view_rows {
     unsigned page_max;
     unsigned page_count;
     unsigned page_at;
-    unsigned filled;        /* while a page is read: those before it had their row */
-    struct ph_row_run *run; /* of a page from memory */
+    unsigned filled;    /* while a page is read: those before it had their row */
+    struct ph_run *run; /* of a page from memory */
     struct ph_summary summary;
     bool has_summary;
     struct ph_content_ahead ahead;
@@ -80,7 +80,7 @@ void ph_view_rows_end(struct ph_view_rows **rows)
         ph_summary_fini(&one->summary);
     }
     ph_content_ahead_fini(&one->ahead);
-    ph_row_run_release(&one->run);
+    ph_run_release(&one->run);
     ph_arena_fini(&one->arena);
     ph_view_list_unref(&one->list);
     free(one->page);
@@ -190,8 +190,9 @@ static int take_row(const struct ph_message_row *row, void *ctx, struct ph_error
 /* ---- Pages from memory ---- */
 
 /* Those of the next messages that RUN has. What was expunged meanwhile has its row there all the same. */
-static void take_run(struct ph_view_rows *rows, struct ph_row_run *run)
+static void take_run(struct ph_view_rows *rows)
 {
+    const struct ph_kept_rows *run = (const struct ph_kept_rows *)rows->run;
     struct ph_view *view = rows->session->view;
     pthread_mutex_lock(&view->lock);
     struct ph_view_list *now = ph_view_list_ref(view->list);
@@ -221,14 +222,14 @@ static void take_run(struct ph_view_rows *rows, struct ph_row_run *run)
     }
     ph_view_list_unref(&now);
     if (!is_true) {
-        ph_row_cache_drop(rows->session->mailboxes->rows, &view->mailbox, run);
+        ph_run_cache_drop(rows->session->mailboxes->rows, &view->mailbox, rows->run);
     }
 }
 
 /* A page from memory, if the next message has one; else *OUT_END is the key at which one begins. */
 static void read_kept(struct ph_view_rows *rows, uint64_t *out_end)
 {
-    struct ph_row_cache *cache = rows->session->mailboxes->rows;
+    struct ph_run_cache *cache = rows->session->mailboxes->rows;
     uint32_t number = 0;
     *out_end = UINT64_MAX;
     if (cache == NULL || rows->wants == 0 || (rows->wants & PH_VIEW_WANT_PREVIEW) != 0) {
@@ -238,10 +239,10 @@ static void read_kept(struct ph_view_rows *rows, uint64_t *out_end)
     if (message != NULL) {
         put_back(rows, number);
         rows->run =
-            ph_row_cache_find(cache, &rows->session->view->mailbox, message->key, rows->wants, out_end);
+            ph_run_cache_find(cache, &rows->session->view->mailbox, message->key, rows->wants, out_end);
     }
     if (rows->run != NULL) {
-        take_run(rows, rows->run);
+        take_run(rows);
         *out_end = UINT64_MAX;
     }
 }
@@ -277,14 +278,14 @@ static bool keep_row(const struct ph_message_row *row, unsigned wants, struct ph
 /* Keeps the page that was read, if all of it was asked for before and is whole. */
 static void keep_page(struct ph_view_rows *rows)
 {
-    struct ph_row_cache *cache = rows->session->mailboxes->rows;
+    struct ph_run_cache *cache = rows->session->mailboxes->rows;
     const struct ph_uuid *mailbox = &rows->session->view->mailbox;
     const struct wanted *first = &rows->page[0];
     struct ph_kept_row kept[PAGE_ROWS]; /* a store with longer pages has no cache */
     bool is_dense = rows->page_count >= KEPT_MIN &&
                     rows->page[rows->page_count - 1].number - first->number == rows->page_count - 1;
     if (cache == NULL || rows->wants == 0 || (rows->wants & PH_VIEW_WANT_PREVIEW) != 0 || !is_dense ||
-        !ph_row_cache_is_due(cache, mailbox, first->message->key, rows->wants)) {
+        !ph_run_cache_is_due(cache, mailbox, first->message->key, rows->wants)) {
         return;
     }
     for (unsigned i = 0; i < rows->page_count; i++) {
@@ -295,7 +296,7 @@ static void keep_page(struct ph_view_rows *rows)
         kept[i].field_count = ph_summary_index(kept[i].envelope, fields, FIELDS_MAX);
         kept[i].index = ph_arena_copy(&rows->arena, fields, kept[i].field_count * sizeof fields[0]);
     }
-    ph_row_cache_put(cache, mailbox, rows->wants, kept, rows->page_count);
+    ph_run_cache_put(cache, mailbox, ph_kept_rows_new(rows->wants, kept, rows->page_count));
 }
 
 /* It may have more than this listing asked for. */
@@ -353,7 +354,7 @@ static int read_page(struct ph_view_rows *rows, struct ph_error *err)
     struct ph_listing_run runs[FAR_PAGE_ROWS];
     uint64_t end;
     begin_page(rows);
-    ph_row_run_release(&rows->run);
+    ph_run_release(&rows->run);
     read_kept(rows, &end);
     size_t count = rows->page_count > 0 ? 0 : choose_page(rows, end, runs);
     if (count == 0) {

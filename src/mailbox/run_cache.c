@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mailbox/row_cache.h"
+#include "mailbox/run_cache.h"
 
 #include <pthread.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/mem.h"
 
@@ -14,12 +15,12 @@ struct shelf {
     struct shelf *older;
     struct shelf *newer;
     struct ph_uuid mailbox;
-    struct ph_row_run **runs; /* by key; they do not overlap */
+    struct ph_run **runs; /* by key; they do not overlap */
     size_t count;
     size_t capacity;
 };
 
-struct ph_row_cache {
+struct ph_run_cache {
     size_t bytes_max;
     pthread_mutex_t lock; /* for all below; held for moments */
     size_t bytes;
@@ -31,17 +32,7 @@ struct ph_row_cache {
 
 /* ---- Runs ---- */
 
-static uint64_t first_key(const struct ph_row_run *run)
-{
-    return run->rows[0].key;
-}
-
-static uint64_t last_key(const struct ph_row_run *run)
-{
-    return run->rows[run->count - 1].key;
-}
-
-void ph_row_run_release(struct ph_row_run **run)
+void ph_run_release(struct ph_run **run)
 {
     if (*run != NULL && atomic_fetch_sub_explicit(&(*run)->refs, 1, memory_order_acq_rel) == 1) {
         free(*run);
@@ -49,42 +40,10 @@ void ph_row_run_release(struct ph_row_run **run)
     *run = NULL;
 }
 
-static struct ph_bytes keep(uint8_t **at, struct ph_bytes octets)
+void *ph_run_new(size_t bytes, unsigned has, uint64_t first, uint64_t last)
 {
-    if (octets.ptr == NULL) {
-        return octets;
-    }
-    uint8_t *start = *at;
-    memcpy(start, octets.ptr, octets.len);
-    *at += octets.len;
-    return ph_bytes_of(start, octets.len);
-}
-
-static struct ph_row_run *run_new(unsigned wants, const struct ph_kept_row *rows, unsigned count)
-{
-    size_t bytes = sizeof(struct ph_row_run) + count * sizeof rows[0];
-    for (unsigned i = 0; i < count; i++) {
-        bytes += rows[i].envelope.len + rows[i].structure.len + rows[i].field_count * sizeof rows[i].index[0];
-    }
-    struct ph_row_run *run = ph_alloc(bytes);
-    atomic_init(&run->refs, 1);
-    run->wants = wants;
-    run->count = count;
-    run->bytes = bytes;
-    memcpy(run->rows, rows, count * sizeof rows[0]);
-    struct ph_listed_field *field = (struct ph_listed_field *)(run->rows + count);
-    for (unsigned i = 0; i < count; i++) {
-        if (rows[i].field_count > 0) {
-            memcpy(field, rows[i].index, rows[i].field_count * sizeof field[0]);
-        }
-        run->rows[i].index = field;
-        field += rows[i].field_count;
-    }
-    uint8_t *at = (uint8_t *)field;
-    for (unsigned i = 0; i < count; i++) {
-        run->rows[i].envelope = keep(&at, rows[i].envelope);
-        run->rows[i].structure = keep(&at, rows[i].structure);
-    }
+    struct ph_run *run = ph_alloc(bytes);
+    *run = (struct ph_run){.refs = 1, .has = has, .first = first, .last = last, .bytes = bytes};
     return run;
 }
 
@@ -99,7 +58,7 @@ static uint64_t hash_of(const struct ph_uuid *mailbox)
     return (a ^ (b * 0x9E3779B97F4A7C15U)) * 0xD6E8FEB86659FD93U;
 }
 
-static struct shelf **place_of(struct ph_row_cache *cache, const struct ph_uuid *mailbox)
+static struct shelf **place_of(struct ph_run_cache *cache, const struct ph_uuid *mailbox)
 {
     struct shelf **place = &cache->buckets[(hash_of(mailbox) >> 32) % BUCKETS];
     while (*place != NULL && !ph_uuid_eq(&(*place)->mailbox, mailbox)) {
@@ -108,13 +67,13 @@ static struct shelf **place_of(struct ph_row_cache *cache, const struct ph_uuid 
     return place;
 }
 
-static void unlink_shelf(struct ph_row_cache *cache, struct shelf *shelf)
+static void unlink_shelf(struct ph_run_cache *cache, struct shelf *shelf)
 {
     *(shelf->older != NULL ? &shelf->older->newer : &cache->oldest) = shelf->newer;
     *(shelf->newer != NULL ? &shelf->newer->older : &cache->newest) = shelf->older;
 }
 
-static void link_newest(struct ph_row_cache *cache, struct shelf *shelf)
+static void link_newest(struct ph_run_cache *cache, struct shelf *shelf)
 {
     shelf->older = cache->newest;
     shelf->newer = NULL;
@@ -122,7 +81,7 @@ static void link_newest(struct ph_row_cache *cache, struct shelf *shelf)
     cache->newest = shelf;
 }
 
-static struct shelf *use(struct ph_row_cache *cache, struct shelf *shelf)
+static struct shelf *use(struct ph_run_cache *cache, struct shelf *shelf)
 {
     if (shelf != NULL && cache->newest != shelf) {
         unlink_shelf(cache, shelf);
@@ -138,7 +97,7 @@ static size_t search(const struct shelf *shelf, uint64_t key)
     size_t high = shelf->count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (last_key(shelf->runs[middle]) < key) {
+        if (shelf->runs[middle]->last < key) {
             low = middle + 1;
         } else {
             high = middle;
@@ -147,22 +106,21 @@ static size_t search(const struct shelf *shelf, uint64_t key)
     return low;
 }
 
-static void remove_runs(struct ph_row_cache *cache, struct shelf *shelf, size_t from, size_t to)
+static void remove_runs(struct ph_run_cache *cache, struct shelf *shelf, size_t from, size_t to)
 {
     if (from == to) {
         return; /* of a new shelf, which has no array yet */
     }
     for (size_t i = from; i < to; i++) {
         cache->bytes -= shelf->runs[i]->bytes;
-        ph_row_run_release(&shelf->runs[i]);
+        ph_run_release(&shelf->runs[i]);
     }
     memmove(shelf->runs + from, shelf->runs + to, (shelf->count - to) * sizeof shelf->runs[0]);
     shelf->count -= to - from;
 }
 
-static void remove_oldest(struct ph_row_cache *cache)
+static void remove_shelf(struct ph_run_cache *cache, struct shelf *shelf)
 {
-    struct shelf *shelf = cache->oldest;
     remove_runs(cache, shelf, 0, shelf->count);
     unlink_shelf(cache, shelf);
     *place_of(cache, &shelf->mailbox) = shelf->next;
@@ -170,7 +128,7 @@ static void remove_oldest(struct ph_row_cache *cache)
     free(shelf);
 }
 
-static struct shelf *shelf_for(struct ph_row_cache *cache, const struct ph_uuid *mailbox)
+static struct shelf *shelf_for(struct ph_run_cache *cache, const struct ph_uuid *mailbox)
 {
     struct shelf **place = place_of(cache, mailbox);
     if (*place == NULL) {
@@ -183,40 +141,40 @@ static struct shelf *shelf_for(struct ph_row_cache *cache, const struct ph_uuid 
 
 /* ---- The cache ---- */
 
-struct ph_row_cache *ph_row_cache_new(size_t bytes_max)
+struct ph_run_cache *ph_run_cache_new(size_t bytes_max)
 {
-    struct ph_row_cache *cache = ph_zalloc(sizeof *cache);
+    struct ph_run_cache *cache = ph_zalloc(sizeof *cache);
     cache->bytes_max = bytes_max;
     pthread_mutex_init(&cache->lock, NULL);
     return cache;
 }
 
-void ph_row_cache_free(struct ph_row_cache **cache)
+void ph_run_cache_free(struct ph_run_cache **cache)
 {
     if (*cache == NULL) {
         return;
     }
     while ((*cache)->oldest != NULL) {
-        remove_oldest(*cache);
+        remove_shelf(*cache, (*cache)->oldest);
     }
     pthread_mutex_destroy(&(*cache)->lock);
     free(*cache);
     *cache = NULL;
 }
 
-struct ph_row_run *ph_row_cache_find(struct ph_row_cache *cache, const struct ph_uuid *mailbox, uint64_t key,
-                                     unsigned wants, uint64_t *out_next)
+struct ph_run *ph_run_cache_find(struct ph_run_cache *cache, const struct ph_uuid *mailbox, uint64_t key,
+                                 unsigned wants, uint64_t *out_next)
 {
-    struct ph_row_run *found = NULL;
+    struct ph_run *found = NULL;
     *out_next = UINT64_MAX;
     pthread_mutex_lock(&cache->lock);
     const struct shelf *shelf = use(cache, *place_of(cache, mailbox));
     size_t at = shelf == NULL ? 0 : search(shelf, key);
-    while (shelf != NULL && at < shelf->count && (shelf->runs[at]->wants & wants) != wants) {
+    while (shelf != NULL && at < shelf->count && (shelf->runs[at]->has & wants) != wants) {
         at++;
     }
     if (shelf != NULL && at < shelf->count) {
-        *out_next = first_key(shelf->runs[at]);
+        *out_next = shelf->runs[at]->first;
         found = *out_next <= key ? shelf->runs[at] : NULL;
     }
     if (found != NULL) {
@@ -226,7 +184,7 @@ struct ph_row_run *ph_row_cache_find(struct ph_row_cache *cache, const struct ph
     return found;
 }
 
-bool ph_row_cache_is_due(struct ph_row_cache *cache, const struct ph_uuid *mailbox, uint64_t key,
+bool ph_run_cache_is_due(struct ph_run_cache *cache, const struct ph_uuid *mailbox, uint64_t key,
                          unsigned wants)
 {
     uint64_t hash = (hash_of(mailbox) ^ (key * 8 + wants)) * 0x9E3779B97F4A7C15U;
@@ -239,25 +197,23 @@ bool ph_row_cache_is_due(struct ph_row_cache *cache, const struct ph_uuid *mailb
     return is_due;
 }
 
-void ph_row_cache_put(struct ph_row_cache *cache, const struct ph_uuid *mailbox, unsigned wants,
-                      const struct ph_kept_row *rows, unsigned count)
+void ph_run_cache_put(struct ph_run_cache *cache, const struct ph_uuid *mailbox, struct ph_run *run)
 {
-    struct ph_row_run *run = run_new(wants, rows, count);
     pthread_mutex_lock(&cache->lock);
     struct shelf *shelf = shelf_for(cache, mailbox);
-    size_t from = search(shelf, first_key(run));
+    size_t from = search(shelf, run->first);
     size_t to = from;
-    while (to < shelf->count && first_key(shelf->runs[to]) <= last_key(run)) {
+    while (to < shelf->count && shelf->runs[to]->first <= run->last) {
         to++;
     }
     remove_runs(cache, shelf, from, to);
     while (cache->bytes + run->bytes > cache->bytes_max && cache->oldest != shelf) {
-        remove_oldest(cache);
+        remove_shelf(cache, cache->oldest);
     }
     if (cache->bytes + run->bytes <= cache->bytes_max) {
         if (shelf->count == shelf->capacity) {
             shelf->capacity = shelf->capacity == 0 ? 4 : shelf->capacity * 2;
-            shelf->runs = ph_realloc(shelf->runs, shelf->capacity * sizeof(struct ph_row_run *));
+            shelf->runs = ph_realloc(shelf->runs, shelf->capacity * sizeof(struct ph_run *));
         }
         memmove(shelf->runs + from + 1, shelf->runs + from, (shelf->count - from) * sizeof shelf->runs[0]);
         shelf->runs[from] = run;
@@ -266,17 +222,26 @@ void ph_row_cache_put(struct ph_row_cache *cache, const struct ph_uuid *mailbox,
         run = NULL;
     }
     pthread_mutex_unlock(&cache->lock);
-    ph_row_run_release(&run); /* a mailbox that is larger than all of this keeps what it has */
+    ph_run_release(&run); /* a mailbox that is larger than all of this keeps what it has */
 }
 
-void ph_row_cache_drop(struct ph_row_cache *cache, const struct ph_uuid *mailbox,
-                       const struct ph_row_run *run)
+void ph_run_cache_drop(struct ph_run_cache *cache, const struct ph_uuid *mailbox, const struct ph_run *run)
 {
     pthread_mutex_lock(&cache->lock);
     struct shelf *shelf = *place_of(cache, mailbox);
-    size_t at = shelf == NULL ? 0 : search(shelf, first_key(run));
+    size_t at = shelf == NULL ? 0 : search(shelf, run->first);
     if (shelf != NULL && at < shelf->count && shelf->runs[at] == run) {
         remove_runs(cache, shelf, at, at + 1);
+    }
+    pthread_mutex_unlock(&cache->lock);
+}
+
+void ph_run_cache_forget(struct ph_run_cache *cache, const struct ph_uuid *mailbox)
+{
+    pthread_mutex_lock(&cache->lock);
+    struct shelf *shelf = *place_of(cache, mailbox);
+    if (shelf != NULL) {
+        remove_shelf(cache, shelf);
     }
     pthread_mutex_unlock(&cache->lock);
 }
