@@ -112,6 +112,12 @@ int ph_record_decode(struct ph_bytes bytes, struct ph_record *out_record)
     return PH_OK;
 }
 
+bool ph_record_is_unwritten(struct ph_bytes octets)
+{
+    static const uint8_t zeros[PH_RECORD_ALIGN];
+    return octets.len >= sizeof zeros && memcmp(octets.ptr, zeros, sizeof zeros) == 0;
+}
+
 bool ph_record_find(struct ph_bytes window, size_t *out_at, struct ph_record *out_record)
 {
     size_t at = 0;

@@ -108,6 +108,9 @@ int ph_frame_find(const struct ph_record *record, struct ph_bytes table, uint32_
 /* STORED are the frame's octets. */
 int ph_frame_check(const struct ph_frame *frame, struct ph_bytes stored) PH_MUST_USE;
 
+/* Whether OCTETS begin with PH_RECORD_ALIGN zeros, as no record does. */
+bool ph_record_is_unwritten(struct ph_bytes octets);
+
 /* The first record's header in WINDOW, which begins at a multiple of PH_RECORD_ALIGN. False: none; *OUT_AT is then
  * where a search with more octets behind these goes on. */
 bool ph_record_find(struct ph_bytes window, size_t *out_at, struct ph_record *out_record);

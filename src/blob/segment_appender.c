@@ -8,6 +8,10 @@
  *
  * A commit may fail behind a good sync; the marks are true all the same, and are absolute numbers that the next
  * transaction writes again.
+ *
+ * A sync of octets that make a file longer has to write its length and its new blocks too, which takes as long again. So where syncs
+ * are frequent the active segment has zeros ahead of its end, which deliveries overwrite. They are a hole like any other; what is
+ * left of them in a full segment stays, for no file may become shorter under a backup.
  */
 #include "blob/segment_appender.h"
 
@@ -17,6 +21,9 @@
 #include "base/mem.h"
 #include "blob/record.h"
 
+/* So a sync brings 64 KiB of zeros to disk at most, on average. */
+enum { ZEROS_BYTES = 1 << 20, ZEROS_SYNCS = 16 };
+
 /* Segments, oldest first: full ones that are not sealed, the active one, and perhaps the next. */
 struct ph_open_segment {
     struct ph_segment_file *file;
@@ -25,6 +32,7 @@ struct ph_open_segment {
     uint64_t synced;  /* the verified mark */
     uint64_t marked;  /* what its row says of that, at least */
     uint64_t target;  /* what synced becomes if the sync that runs succeeds */
+    uint64_t zeroed;  /* where the zeros end, if that is behind end */
     bool is_dirty;    /* written to since the last sync began */
     bool is_syncing;
     struct ph_open_segment *next;
@@ -37,7 +45,8 @@ struct ph_appender {
     struct ph_open_segment *segments;
     struct ph_open_segment *active;
     uint32_t next_number;
-    bool is_making; /* somebody makes a segment */
+    bool is_making;  /* somebody makes a segment */
+    bool is_zeroing; /* the thread that syncs writes to the active one, behind its end and its zeros */
     pthread_cond_t made;
     struct ph_reservation *first; /* not written yet, in the order of places */
     struct ph_reservation *last;
@@ -49,6 +58,7 @@ struct ph_appender {
     bool is_stopping;
     bool is_sync_wanted;
     bool is_sync_done;
+    unsigned syncs; /* since zeros were written */
     int sync_result;
     struct ph_error sync_error;
     pthread_cond_t sync_wanted;
@@ -139,11 +149,18 @@ static bool fits(const struct ph_appender *a, const struct ph_open_segment *segm
     return segment->end == PH_SEGMENT_HEADER_BYTES || segment->end + length <= a->options.segment_bytes;
 }
 
+static bool meets_zeroing(const struct ph_appender *a, uint64_t length)
+{
+    return a->is_zeroing && a->active->end + length > a->active->zeroed;
+}
+
 /* With the lock: makes active a segment that has room. */
 static int find_room(struct ph_appender *a, uint64_t length, struct ph_error *err)
 {
-    while (!a->is_broken && (a->active == NULL || !fits(a, a->active, length))) {
-        if (a->active != NULL && a->active->next != NULL) {
+    while (!a->is_broken && (a->active == NULL || meets_zeroing(a, length) || !fits(a, a->active, length))) {
+        if (a->is_zeroing) {
+            pthread_cond_wait(&a->made, &a->lock);
+        } else if (a->active != NULL && a->active->next != NULL) {
             a->active = a->active->next;
             a->options.wants_care(a->options.ctx);
         } else if (a->is_making) {
@@ -321,6 +338,27 @@ static int sync_all(struct ph_appender *a, struct ph_open_segment *segments, str
     return result;
 }
 
+/* With the lock, which is released meanwhile. Where it fails the next delivery does, and says so. */
+static void write_zeros(struct ph_appender *a)
+{
+    struct ph_open_segment *segment = a->active;
+    const uint64_t from = segment->zeroed > segment->end ? segment->zeroed : segment->end;
+    const uint64_t to =
+        from + ZEROS_BYTES < a->options.segment_bytes ? from + ZEROS_BYTES : a->options.segment_bytes;
+    if (from >= to || from - segment->end >= ZEROS_BYTES / 4) {
+        return;
+    }
+    a->syncs = 0;
+    a->is_zeroing = true;
+    pthread_mutex_unlock(&a->lock);
+    struct ph_error ignored = {0};
+    int result = ph_segment_write_zeros(a->options.files, segment->file, from, (size_t)(to - from), &ignored);
+    pthread_mutex_lock(&a->lock);
+    segment->zeroed = result == PH_OK ? to : segment->zeroed;
+    a->is_zeroing = false;
+    pthread_cond_broadcast(&a->made);
+}
+
 static void *thread_main(void *arg)
 {
     struct ph_appender *a = arg;
@@ -340,6 +378,10 @@ static void *thread_main(void *arg)
         a->sync_error = err;
         a->is_sync_done = true;
         pthread_cond_broadcast(&a->sync_done);
+        a->syncs += a->syncs < ZEROS_SYNCS ? 1 : 0;
+        if (result == PH_OK && a->options.writes_zeros && a->syncs == ZEROS_SYNCS) {
+            write_zeros(a);
+        }
     }
     pthread_mutex_unlock(&a->lock);
     return NULL;

@@ -13,7 +13,7 @@
 #include "blob/record.h"
 #include "db/test_store.h"
 
-enum { SEGMENT_BYTES = 4096, LENGTH = 1008 };
+enum { SEGMENT_BYTES = 4096, LARGE_SEGMENT_BYTES = 5 << 20, LENGTH = 1008 };
 
 struct fixture {
     struct ph_test_store store;
@@ -29,7 +29,7 @@ static void wants_care(void *ctx)
     ((struct fixture *)ctx)->care++;
 }
 
-static int setup(void **state)
+static int setup_with(void **state, uint64_t segment_bytes, bool writes_zeros)
 {
     struct fixture *f = ph_zalloc(sizeof *f);
     struct ph_error err = {0};
@@ -42,8 +42,9 @@ static int setup(void **state)
         .ids = &f->store.ids,
         .clock = &ph_clock_system,
         .log = &f->store.log,
-        .segment_bytes = SEGMENT_BYTES,
+        .segment_bytes = segment_bytes,
         .next_number = 1,
+        .writes_zeros = writes_zeros,
         .wants_care = wants_care,
         .ctx = f,
     };
@@ -51,6 +52,16 @@ static int setup(void **state)
     f->companion = ph_appender_companion(f->appender);
     *state = f;
     return 0;
+}
+
+static int setup(void **state)
+{
+    return setup_with(state, SEGMENT_BYTES, false);
+}
+
+static int setup_zeros(void **state)
+{
+    return setup_with(state, LARGE_SEGMENT_BYTES, true);
 }
 
 static int teardown(void **state)
@@ -225,6 +236,46 @@ static void care_seals_what_is_full_and_makes_what_comes_next(void **state)
     assert_int_equal(row.verified, row.size);
 }
 
+struct place {
+    struct ph_segment_file *file;
+    uint64_t offset;
+    size_t length;
+};
+
+/* Right behind a commit, which is when zeros are written; some are longer than all zeros that there are. */
+static void zeros_overwrite_nothing_and_stay_within_the_segment(void **state)
+{
+    enum { PLACES = 400, LONG_BYTES = 400 * 1024 };
+    struct fixture *f = *state;
+    struct ph_error err = {0};
+    struct place places[PLACES];
+    uint8_t *octets = ph_alloc(LONG_BYTES);
+    unsigned overwriting = 0;
+    memset(octets, 'x', LONG_BYTES);
+    for (unsigned i = 0; i < PLACES; i++) {
+        struct ph_reservation r;
+        struct ph_uuid id;
+        uint64_t size;
+        struct iovec part = {octets, i % 16 < 2 ? LONG_BYTES : LENGTH};
+        assert_int_equal(ph_appender_reserve(f->appender, part.iov_len, &id, 1, &r, &err), PH_OK);
+        places[i] = (struct place){r.file, r.offset, part.iov_len};
+        assert_int_equal(ph_segment_size(r.file, &size, &err), PH_OK);
+        assert_true(size <= LARGE_SEGMENT_BYTES);
+        assert_true(i >= 8 || size == r.offset); /* where little happens there are none */
+        overwriting += size >= r.offset + r.length ? 1 : 0;
+        assert_int_equal(ph_segment_write(f->files, r.file, &part, 1, r.offset, &err), PH_OK);
+        ph_appender_complete(f->appender, &r, true);
+        assert_true(commit(f, r.file->number) <= (int64_t)r.offset);
+    }
+    assert_true(overwriting > PLACES / 2);
+    for (unsigned i = 0; i < PLACES; i++) {
+        assert_int_equal(ph_segment_read(places[i].file, places[i].offset, octets, places[i].length, &err),
+                         PH_OK);
+        assert_null(memchr(octets, 0, places[i].length));
+    }
+    free(octets);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -235,6 +286,8 @@ int main(void)
         TEST(a_write_that_failed_leaves_no_hole_at_the_end),
         TEST(the_mark_stays_before_writes_that_failed_together),
         TEST(care_seals_what_is_full_and_makes_what_comes_next),
+        cmocka_unit_test_setup_teardown(zeros_overwrite_nothing_and_stay_within_the_segment, setup_zeros,
+                                        teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -47,6 +47,39 @@ static uint64_t least_size(const struct ph_segment_row *row)
     return row->verified > by_rows ? row->verified : by_rows;
 }
 
+static int look_for_zeros(struct ph_segment_file *file, uint64_t offset, bool *out_are_zeros,
+                          struct ph_error *err)
+{
+    uint8_t octets[PH_RECORD_ALIGN];
+    int result = ph_segment_read(file, offset, octets, sizeof octets, err);
+    *out_are_zeros = result == PH_OK && ph_record_is_unwritten(ph_bytes_of(octets, sizeof octets));
+    return result;
+}
+
+/* A copy from before may be long enough by the zeros that were ahead of its end (segment_appender.c). Mail may end in zeros too, so a row
+ * decides. */
+static int check_end(struct ph_segment_store *store, const struct ph_segment_row *row,
+                     struct ph_segment_file *file, bool *out_is_missing, struct ph_error *err)
+{
+    struct ph_rows *rows = NULL;
+    int64_t last = 0;
+    bool are_zeros = false;
+    int result = row->verified > PH_SEGMENT_HEADER_BYTES
+                     ? look_for_zeros(file, row->verified - PH_RECORD_ALIGN, &are_zeros, err)
+                     : PH_OK;
+    if (are_zeros) {
+        result = ph_db_query(store->db, &rows, err, PH_STMT_BLOB_LAST_BEFORE, ph_i64(row->number),
+                             ph_i64((int64_t)row->verified));
+        result = result == PH_OK ? ph_rows_next(rows, err) : result;
+    }
+    if (result == 1) {
+        result =
+            ph_row_i64(rows, 0, &last) ? look_for_zeros(file, (uint64_t)last, out_is_missing, err) : PH_OK;
+    }
+    ph_rows_end(&rows);
+    return result;
+}
+
 int ph_segment_look(struct ph_segment_store *store, const struct ph_segment_row *row,
                     struct ph_segment_file **out_file, uint64_t *out_size, const char **out_lack,
                     struct ph_error *err)
@@ -64,7 +97,11 @@ int ph_segment_look(struct ph_segment_store *store, const struct ph_segment_row 
     if (result == PH_OK) {
         result = check_header(store, *out_file, out_lack, err);
     }
-    if (result == PH_OK && *out_lack == NULL && *out_size < least_size(row)) {
+    bool is_short = *out_size < least_size(row);
+    if (result == PH_OK && *out_lack == NULL && !is_short) {
+        result = check_end(store, row, *out_file, &is_short, err);
+    }
+    if (result == PH_OK && *out_lack == NULL && is_short) {
         *out_lack = "its end is missing";
     }
     return result;

@@ -183,6 +183,39 @@ static void of_a_segment_that_is_cut_off_nothing_is_removed(void **state)
     assert_int_equal(ph_test_stats(s).away_segments, 0);
 }
 
+/* It is as long as the segment, by the zeros that a busy server writes ahead. */
+static void a_copy_from_before_that_ends_in_zeros_is_away(void **state)
+{
+    struct ph_test_segments *s = *state;
+    char path[128];
+    ph_test_deliver_some(s, 3, 3000);
+    const off_t end_before = (off_t)row_of(s, 1).size;
+    ph_test_deliver_some(s, 3, 3000);
+    const size_t last = s->message_count - 1;
+    ph_test_segments_close(s);
+    ph_test_segment_path(s, 1, path);
+    take_away(s, 1);
+    put_copy_without_end(path);
+    assert_int_equal(truncate(path, end_before), 0);
+    assert_int_equal(truncate(path, SEGMENT_BYTES), 0);
+    ph_test_segments_open(s);
+    look(s);
+    assert_int_equal(ph_test_stats(s).away_segments, 1);
+    assert_int_equal(check(s, 0), PH_OK);
+    assert_int_equal(check(s, last), PH_EUNAVAILABLE);
+    assert_look_says_away(s, last, true);
+    ph_test_deliver_some(s, 3, 3000);
+    assert_true(segment_of(s, last + 1) > 1);
+    assert_int_equal(unlink(path), 0);
+    bring_back(s, 1);
+    assert_int_equal(truncate(path, SEGMENT_BYTES), 0); /* behind all that it has they say nothing */
+    for (unsigned i = 0; i < 2; i++) {
+        ph_test_segments_reopen(s);
+        assert_int_equal(ph_test_stats(s).away_segments, 0);
+    }
+    ph_test_check_all(s);
+}
+
 static void one_that_does_not_begin_as_a_segment_is_away(void **state)
 {
     struct ph_test_segments *s = *state;
@@ -264,6 +297,7 @@ int main(void)
         TEST(without_the_newest_segment_all_else_goes_on),
         TEST(opening_takes_back_too),
         TEST(of_a_segment_that_is_cut_off_nothing_is_removed),
+        TEST(a_copy_from_before_that_ends_in_zeros_is_away),
         TEST(one_that_does_not_begin_as_a_segment_is_away),
         TEST(what_is_deleted_need_not_come_back),
         TEST(compaction_leaves_what_is_missing),

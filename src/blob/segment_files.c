@@ -4,14 +4,16 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <pthread.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include "base/buf.h"
 #include "base/mem.h"
 #include "blob/record.h"
 
-enum { BUCKETS = 64, NAME_MAX_BYTES = 24 };
+enum { BUCKETS = 64, NAME_MAX_BYTES = 24, ZEROS_AT_ONCE = 64 * 1024 };
 
 struct ph_segment_files {
     char *directory;
@@ -99,6 +101,13 @@ void ph_segment_files_close(struct ph_segment_files **files)
 }
 
 /* ---- The directory ---- */
+
+bool ph_segment_files_overwrite_in_place(const struct ph_segment_files *files)
+{
+    struct statfs system;
+    return fstatfs(files->directory_fd, &system) == 0 &&
+           (system.f_type == EXT4_SUPER_MAGIC || system.f_type == XFS_SUPER_MAGIC);
+}
 
 /* The number in a name of ours; 0 for other names. */
 static uint32_t number_of_name(const char *name)
@@ -391,6 +400,19 @@ int ph_segment_write(struct ph_segment_files *files, struct ph_segment_file *fil
         }
     }
     return PH_OK;
+}
+
+int ph_segment_write_zeros(struct ph_segment_files *files, struct ph_segment_file *file, uint64_t offset,
+                           size_t len, struct ph_error *err)
+{
+    void *zeros = ph_zalloc(ZEROS_AT_ONCE);
+    int result = PH_OK;
+    for (size_t at = 0; result == PH_OK && at < len; at += ZEROS_AT_ONCE) {
+        struct iovec part = {zeros, len - at < ZEROS_AT_ONCE ? len - at : ZEROS_AT_ONCE};
+        result = ph_segment_write(files, file, &part, 1, offset + at, err);
+    }
+    free(zeros);
+    return result;
 }
 
 int ph_segment_sync(struct ph_segment_files *files, struct ph_segment_file *file, struct ph_error *err)

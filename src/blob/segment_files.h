@@ -44,6 +44,9 @@ int ph_segment_files_open(const char *directory, const struct ph_file_ops *ops, 
 /* Every file was released. */
 void ph_segment_files_close(struct ph_segment_files **files);
 
+/* Whether their file system is known to write a block where it was before. One that copies on write does not. */
+bool ph_segment_files_overwrite_in_place(const struct ph_segment_files *files);
+
 /* The numbers of the files that stand in the directory, ascending. *OUT_NUMBERS is the caller's to free. */
 int ph_segment_files_list(struct ph_segment_files *files, uint32_t **out_numbers, size_t *out_count,
                           struct ph_error *err) PH_MUST_USE;
@@ -72,6 +75,8 @@ int ph_segment_read_some(struct ph_segment_file *file, uint64_t offset, void *ou
 /* PARTS are used up. PH_EFULL: disk full; some of it may be written. */
 int ph_segment_write(struct ph_segment_files *files, struct ph_segment_file *file, struct iovec *parts,
                      int count, uint64_t offset, struct ph_error *err) PH_MUST_USE;
+int ph_segment_write_zeros(struct ph_segment_files *files, struct ph_segment_file *file, uint64_t offset,
+                           size_t len, struct ph_error *err) PH_MUST_USE;
 int ph_segment_sync(struct ph_segment_files *files, struct ph_segment_file *file,
                     struct ph_error *err) PH_MUST_USE;
 int ph_segment_size(struct ph_segment_file *file, uint64_t *out_size, struct ph_error *err) PH_MUST_USE;

@@ -38,7 +38,7 @@ struct source {
     const uint8_t *held; /* or NULL: the record as it stands in the file, which is then not needed */
     const struct ph_uuid *id;
     const struct ph_blob_place *place;
-    bool is_cut_off; /* the segment ends before it */
+    bool is_cut_off; /* the segment, or what was written to it, ends before it */
     struct ph_record record;
     struct ph_buf table; /* empty where there is none */
     bool is_preloaded;   /* what is stored came with the header, into a workspace */
@@ -49,6 +49,7 @@ static int check_header(struct source *source, struct ph_bytes octets, struct ph
 {
     const struct ph_blob_place *place = source->place;
     if (ph_record_decode(octets, &source->record) != PH_OK) {
+        source->is_cut_off = ph_record_is_unwritten(octets);
         return fail_corrupt(err, source->id, place, "no record stands there");
     }
     const struct ph_record *record = &source->record;

@@ -313,6 +313,7 @@ static int make_appender(struct recovery *r, struct ph_error *err)
         .log = store->options.log,
         .segment_bytes = store->options.segment_bytes,
         .next_number = r->number_max + 1,
+        .writes_zeros = ph_segment_files_overwrite_in_place(store->files),
         .wants_care = ph_segment_wants_care,
         .ctx = store,
     };
