@@ -10,12 +10,14 @@
 #include "base/mem.h"
 #include "mailbox/expunge_log.h"
 #include "mailbox/listener.h"
+#include "mailbox/mend.h"
 #include "mailbox/name.h"
 #include "mailbox/quota.h"
+#include "net/pool.h"
 #include "store/message_id.h"
 #include "store/message_state.h"
 
-enum { PASSES_MAX = 16, SIDE_BY_SIDE = 32 };
+enum { PASSES_MAX = 16, SIDE_BY_SIDE = 32, SECOND_LOOK_US = 500 * 1000 };
 
 /* One of the ids. */
 struct crossing {
@@ -47,6 +49,9 @@ static int read_states(struct transferring *t, const struct ph_mailbox *mailbox,
                                       &t->arena, states, err);
 }
 
+static int remove_unlisted(struct transferring *t, const struct ph_message_state *sources,
+                           struct ph_message_state *targets, struct ph_error *err);
+
 static int read_all(struct transferring *t, struct ph_error *err)
 {
     size_t count = t->transfer->count;
@@ -56,6 +61,9 @@ static int read_all(struct transferring *t, struct ph_error *err)
     int result = read_states(t, t->transfer->from, states, err);
     if (result == PH_OK) {
         result = read_states(t, t->transfer->to, states + count, err);
+    }
+    if (result == PH_OK && !ph_uuid_eq(&t->transfer->from->id, &t->transfer->to->id)) {
+        result = remove_unlisted(t, states, states + count, err);
     }
     if (result == PH_OK) {
         result = ph_transfer_revive(t->transfer, states, states + count, &has_revived, err);
@@ -252,6 +260,38 @@ static int remove_listings(struct ph_mailboxes *mailboxes, const struct ph_mailb
     }
     ph_arena_fini(&arena);
     return result;
+}
+
+/* A copy or an expunge that broke off has left TARGETS that no list has, under UIDs that clients are past: the copy is made anew. Who is
+ * still at work leaves them so for a moment, hence a second look. */
+static int remove_unlisted(struct transferring *t, const struct ph_message_state *sources,
+                           struct ph_message_state *targets, struct ph_error *err)
+{
+    const struct ph_transfer *transfer = t->transfer;
+    bool *is_unlisted = ph_arena_alloc(&t->arena, transfer->count * sizeof *is_unlisted);
+    int result = ph_mend_find_unlisted(transfer->mailboxes, targets, transfer->count, is_unlisted, err);
+    if (result != PH_OK || memchr(is_unlisted, true, transfer->count) == NULL) {
+        return result;
+    }
+    ph_pool_pause(SECOND_LOOK_US);
+    result = ph_mend_find_unlisted(transfer->mailboxes, targets, transfer->count, is_unlisted, err);
+    struct spare *spares = ph_arena_alloc(&t->arena, transfer->count * sizeof *spares);
+    size_t count = 0;
+    for (size_t i = 0; result == PH_OK && i < transfer->count; i++) {
+        if (is_unlisted[i] && sources[i].exists) {
+            spares[count++] = (struct spare){.index = i,
+                                             .item = {.id = transfer->ids[i], .uid = targets[i].row.uid},
+                                             .other = &transfer->from->id,
+                                             .other_uid = sources[i].row.uid};
+        }
+    }
+    if (result == PH_OK) {
+        result = remove_rows(transfer->mailboxes, &transfer->to->id, spares, &count, err);
+    }
+    if (result == PH_OK) {
+        result = remove_listings(transfer->mailboxes, transfer->to, spares, count, false, err);
+    }
+    return result == PH_OK ? read_states(t, transfer->to, targets, err) : result;
 }
 
 /* ---- Two who put the same message there at once ---- */

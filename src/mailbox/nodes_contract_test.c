@@ -14,6 +14,7 @@
 
 #include "auth/auth.h"
 #include "mailbox/copy.h"
+#include "mailbox/mailbox-private.h"
 #include "mailbox/manage.h"
 #include "mailbox/mend.h"
 #include "mailbox/test_nodes.h"
@@ -429,6 +430,26 @@ static void quit_takes_as_many_rounds_for_many_messages_as_for_one(void **state)
     assert_no_conditions(f);
 }
 
+/* Several in one second: then the UIDVALIDITY is ahead of the clock, and is written down before it is used. */
+static void a_delivery_that_makes_the_inbox_takes_no_more_rounds(void **state)
+{
+    struct ph_test_nodes *f = *state;
+    struct ph_db *db = f->mail.store.db;
+    static const char *const users[] = {"bob@example.org", "carol@example.org", "dave@example.org"};
+    for (size_t i = 0; i < sizeof users / sizeof users[0]; i++) {
+        struct ph_append message = {0};
+        struct ph_plan plan;
+        ph_plan_init(&plan, &f->mail.arena);
+        assert_int_equal(ph_test_mail_append(&f->mail, users[i], "INBOX", PH_TEST_NODES_HEADER,
+                                             PH_TEST_NODES_BODY, &message, &plan, &f->err),
+                         PH_OK);
+        const uint64_t before = ph_db_rounds(db);
+        assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
+        assert_true(f->mail.mailboxes->uids->has_imap_numbers || ph_db_rounds(db) - before == 2);
+    }
+    assert_true(ph_test_count(db, PH_STMT_UID_VALIDITY_RAISE) > 0);
+}
+
 static void a_copy_that_broke_off_before_the_lists_is_made_by_the_next(void **state)
 {
     struct ph_test_nodes *f = *state;
@@ -581,6 +602,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, ph_test_nodes_teardown)
     const struct CMUnitTest of_one[] = {TEST(one_process_writes_no_lock)};
     const struct CMUnitTest of_several[] = {
+        TEST(a_copy_that_broke_off_before_the_lists_is_made_by_the_next),
         TEST(of_two_nodes_one_has_the_maildrop),
         TEST(a_slow_clock_takes_no_maildrop_away),
         TEST(of_nodes_that_open_at_once_never_two_have_it),
@@ -594,13 +616,12 @@ int main(void)
         TEST(a_removed_user_leaves_no_mail_under_an_inbox_without_name),
     };
     const struct CMUnitTest of_ours[] = {
+        TEST(a_delivery_that_makes_the_inbox_takes_no_more_rounds),
         TEST(what_is_listed_while_it_is_written_is_waited_for),
         TEST(retr_takes_two_statements_in_one_round),
         TEST(a_message_on_its_own_is_waited_for_without_a_thread),
         TEST(who_reads_one_after_the_next_has_eight_in_two_rounds),
     };
-    const struct CMUnitTest of_uncounted[] = {
-        TEST(a_copy_that_broke_off_before_the_lists_is_made_by_the_next)};
 #undef TEST
     int failed = 0;
     for (unsigned i = 0; i < ph_test_engine_count; i++) {
@@ -610,9 +631,6 @@ int main(void)
             failed += cmocka_run_group_tests_name(engine->name, of_one, NULL, NULL);
         } else {
             failed += cmocka_run_group_tests_name(engine->name, of_several, NULL, NULL);
-        }
-        if (!traits.is_local && (!traits.has_conditions || traits.is_deferred)) {
-            failed += cmocka_run_group_tests_name(engine->name, of_uncounted, NULL, NULL);
         }
         if (!traits.is_local && !traits.is_shared) {
             failed += cmocka_run_group_tests_name(engine->name, of_ours, NULL, NULL);

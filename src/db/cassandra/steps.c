@@ -131,7 +131,15 @@ static void add_entry(struct ph_cassandra_run *run, unsigned entry_index, unsign
 static void add_truth_of_content(struct ph_cassandra_run *run)
 {
     struct ph_uuid content;
-    if (run->job_count != 1 || !ph_cassandra_job_key(&run->jobs[0], &content)) {
+    unsigned contents = 0;
+    bool has_key = false;
+    for (unsigned i = 0; i < run->job_count; i++) {
+        if (run->jobs[i].entry->stmt != PH_STMT_UID_VALIDITY_RAISE) { /* of a mailbox that this plan makes */
+            contents++;
+            has_key = ph_cassandra_job_key(&run->jobs[i], &content);
+        }
+    }
+    if (contents != 1 || !has_key) {
         return;
     }
     for (unsigned i = 0; i < run->plan->count; i++) {
