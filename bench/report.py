@@ -118,6 +118,14 @@ def indexed_line(results):
             f"Ours are {parts[0]} and {parts[1]} of that; 1 at most is wanted.")  # fmt: skip
 
 
+def syncing_line(results):
+    if "syncing" not in results:
+        return ""
+    cpu, rate = (spread(ratios(results, works.STORE, key, "syncing"), digits) for key, digits in (("cpu_ms", 3), ("rate", 1)))
+    return (f"Where Dovecot syncs a STORE too (`mail_fsync = always`) it takes {number(median(results, 'syncing', works.STORE, 'cpu_ms'))} ms "
+            f"of CPU for the 40. Ours is {cpu} of that, at {rate} times its rate; 0.2 at most is wanted.")  # fmt: skip
+
+
 def million_table(results):
     one = results["million"]
     head = ["deliveries of 2 KB, 32 connections", "a second: median (min to max)", "CPU ms"]
@@ -138,7 +146,7 @@ def as_text(results):
 
 
 def tables_behind(results):
-    tables = (rates_table, times_table, index_line, indexed_line, traces_table, held_table)
+    tables = (rates_table, times_table, index_line, indexed_line, syncing_line, traces_table, held_table)
     return [text for text in (table(results) for table in tables) if text]
 
 

@@ -289,6 +289,17 @@ service anvil {{
         """Every name is a user."""
 
 
+class SyncingDovecot(Dovecot):
+    """For STORE alone, which it then has on disk before it answers, as ours does."""
+
+    name = "syncing"
+
+    def __init__(self, directory):
+        super().__init__(directory)
+        with open(self.config, "a", encoding="utf-8") as config:
+            config.write("mail_fsync = always\n")
+
+
 class IndexedDovecot(Dovecot):
     """For searches alone. Xapian finds any part of a word from three letters on, as ours does; Squat would too, but Debian 12's Dovecot dies of it."""
 

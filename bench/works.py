@@ -15,7 +15,7 @@ DELETE_MESSAGES = 50
 LARGE = 10000
 HUGE = 100000
 USERS = {"user": 32, "read": READ_USERS, "delete": 160, "append": 8, "idle": 1, "large": 1, "huge": 1}
-SEARCH = "imap-search-10k"
+SEARCH, STORE = "imap-search-10k", "imap-store"
 HELD = {"posthouse": 10000, "dovecot": 500, "cyrus": 200}
 
 
@@ -79,7 +79,7 @@ WORKS = [
          user="large", target=1),
     Work("imap-read", "IMAP LOGIN, SELECT, 20 FETCH BODY[]", "imap-read", "imap", 8, counts(800, 160),
          {"messages": READ_MESSAGES}, user="read", target=1 / 4, traced=40),
-    Work("imap-store", "IMAP LOGIN, SELECT, 40 STORE", "imap-store", "imap", 8, counts(160, 32), {"messages": 20, "users": 32},
+    Work(STORE, "IMAP LOGIN, SELECT, 40 STORE", "imap-store", "imap", 8, counts(160, 32), {"messages": 20, "users": 32},
          user="read", target=1 / 5, traced=16),
     Work("imap-append", "IMAP LOGIN, SELECT, 20 APPEND of 2 KB", "imap-append", "imap", 8, counts(160, 32),
          {"messages": 20, "size": 2048}, user="append", target=1 / 8, traced=16),
@@ -114,10 +114,10 @@ class Load:
 
 
 class Bench:
-    def __init__(self, made, nothing, indexed, release, is_quick, directory):
-        """INDEXED: a peer that searches by an index; None: none."""
+    def __init__(self, made, nothing, variants, release, is_quick, directory):
+        """VARIANTS: peers that are set otherwise, each for one work alone; by the name of that."""
         self.servers = made
-        self.indexed = [indexed] if indexed else []
+        self.variants = variants
         self.nothing = nothing
         self.load = Load(release)
         self.is_quick = is_quick
@@ -144,8 +144,7 @@ class Bench:
             if prefix != "delete":
                 self.make_mailboxes(server, prefix, users)
         deliver = {"size": 2048}
-        self.load.run(server, "deliver", "lmtp", connections=16, count=READ_USERS * READ_MESSAGES, users=READ_USERS,
-                      user="read", **deliver)  # fmt: skip
+        self.fill_readers(server)
         self.load.run(server, "deliver", "lmtp", connections=8, count=self.large, users=1, user="large", **deliver)
         if server.name == "posthouse":
             self.load.run(server, "deliver", "lmtp", connections=32, count=self.huge, users=1, user="huge", **deliver)
@@ -155,6 +154,19 @@ class Bench:
         # Who searches once has an index from then on, where there are any.
         self.load.run(server, "imap-search", "imap", connections=1, count=1, user="large")
         server.settle()
+
+    def fill_readers(self, server):
+        self.load.run(server, "deliver", "lmtp", connections=16, count=READ_USERS * READ_MESSAGES, users=READ_USERS,
+                      user="read", size=2048)  # fmt: skip
+
+    def fill_variant(self, name, server):
+        self.say(f"{server.name}: filling")
+        if name == SEARCH:
+            self.load.run(server, "deliver", "lmtp", connections=8, count=self.large, users=1, user="large", size=2048)
+            server.make_index("large0")
+        else:
+            self.fill_readers(server)
+            self.load.run(server, "imap-login", "imap", connections=8, count=64, users=READ_USERS, user="read")
 
     def make_mailboxes(self, server, prefix, users):
         """By a login of each. Cyrus refuses a delivery if another makes the mailbox at that moment."""
@@ -243,25 +255,23 @@ class Bench:
             for server in self.servers:
                 server.start()
                 self.fill(server)
-            for server in self.indexed:
-                self.load.run(server.start(), "deliver", "lmtp", connections=8, count=self.large, users=1, user="large", size=2048)
-                self.say(f"{server.name}: making its index")
-                server.make_index("large0")
+            for name, server in self.variants.items():
+                self.fill_variant(name, server.start())
             self.nothing.start()
             return self.run_started(rounds)
         finally:
-            for server in [*self.servers, *self.indexed, self.nothing]:
+            for server in [*self.servers, *self.variants.values(), self.nothing]:
                 server.stop()
 
     def measure_all(self, works, number, results):
         for work in works:
-            more = [self.nothing] if work.has_floor else self.indexed if work.name == SEARCH else []
+            more = [self.nothing] if work.has_floor else [self.variants[work.name]] if work.name in self.variants else []
             for server in [*(self.servers if number % 2 == 0 else reversed(self.servers)), *more]:
                 if work.only in ("", server.name):
                     results[server.name]["works"].setdefault(work.name, []).append(self.measure(work, server))
 
     def run_started(self, rounds):
-        results = {server.name: {"works": {}, "traces": {}} for server in [*self.servers, *self.indexed, self.nothing]}
+        results = {server.name: {"works": {}, "traces": {}} for server in [*self.servers, *self.variants.values(), self.nothing]}
         warm, cold = ([work for work in WORKS if work.is_cold == is_cold] for is_cold in (False, True))
         for number in range(rounds):
             self.say(f"round {number + 1} of {rounds}")
