@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One node of Apache Cassandra: that of the test run (POSTHOUSE_TEST_CASSANDRA=ADDRESS:PORT), or one of our own; and
+"""One node of Apache Cassandra: one that runs (POSTHOUSE_TEST_CASSANDRA=ADDRESS:PORT), or one of our own; and
 Posthouse on it, in keyspaces that are emptied between tests."""
 
 import contextlib
@@ -31,7 +31,7 @@ def node(tmp_path_factory):
         address, port = place.rsplit(":", 1)
         yield types.SimpleNamespace(address=address, port=int(port))
         return
-    own = Node(tmp_path_factory.mktemp("cassandra"))
+    own = Node(tmp_path_factory.mktemp("cassandra"), heap_mib=2048)
     try:
         yield own.start()
     finally:
@@ -59,13 +59,16 @@ class Keyspaces:
         self.session = session
         self.slot = slot
         self.free = {}  # (profile, shared with James) -> names
+        self.writes = {}  # (keyspace, table) -> that it had had when it was emptied
         self.numbers = itertools.count(1)
 
     def take(self, profile, is_shared):
         free = self.free.setdefault((profile, is_shared), [])
         name = free.pop() if free else f"test_{self.slot}_{next(self.numbers)}_{profile}_{is_shared}".replace("-", "_").lower()
-        for row in self.session.execute("SELECT table_name FROM system_schema.tables WHERE keyspace_name = %s", [name]):
-            self.session.execute(f"TRUNCATE {name}.{row.table_name}", timeout=60)
+        for row in list(self.session.execute("SELECT table_name, count FROM system_views.local_write_latency WHERE keyspace_name = %s", [name])):
+            if row.count != self.writes.get((name, row.table_name), 0):
+                self.session.execute(f"TRUNCATE {name}.{row.table_name}", timeout=60)
+                self.writes[name, row.table_name] = row.count
         return name
 
     @contextlib.contextmanager

@@ -17,6 +17,8 @@ from support.posthouse import BINARY, Server
 from support.s3 import BUCKET, OWNER, Service
 from support.tls_front import TlsFront
 
+pytestmark = pytest.mark.thorough
+
 PASSWORD = "correct-horse-battery"
 HEADER = b"From: a@example.net\r\nSubject: one\r\n\r\n"
 SMALL = HEADER + b".a dot, and \xc3\xa4\r\n"

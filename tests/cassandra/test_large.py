@@ -30,7 +30,7 @@ def make_message(size, seed):
     return HEADER + body[:size - len(HEADER) - 2].replace(b"\r", b"x").replace(b"x\n", b"\r\n") + b"\r\n"
 
 
-@pytest.fixture(scope="module", params=["database", "s3"])
+@pytest.fixture(scope="module", params=["database", pytest.param("s3", marks=pytest.mark.thorough)])
 def server(request, make_keyspace, tmp_path_factory):
     made = make_keyspace()
     settings = {**made, "store": {**made["store"], "content": request.param}}

@@ -11,6 +11,8 @@ from support.account import Account
 from support.posthouse import Server
 from support.s3 import BUCKET, OWNER, Service
 
+pytestmark = pytest.mark.thorough
+
 PASSWORD = "correct-horse-battery"
 MAIL = b"From: a@example.net\r\nSubject: one\r\n\r\nbody\r\n"
 

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A certificate authority for one test run, made by openssl: clients verify the server as they would in life."""
 
+import copy
+import functools
 import pathlib
+import tempfile
 
 from support.process import run
 
@@ -33,3 +36,25 @@ class Authority:
         run("openssl", "x509", "-req", "-in", request, "-CA", self.certificate, "-CAkey", self.key,
             "-CAcreateserial", "-days", str(days), "-extfile", extensions, "-out", certificate)
         return certificate, key
+
+
+@functools.cache
+def made_once(name):
+    with tempfile.TemporaryDirectory() as directory:
+        authority = Authority(directory)
+        issued = authority.issue(name)
+        return authority, issued, {path.name: path.read_bytes() for path in authority.directory.iterdir()}
+
+
+def usual(directory, name):
+    """(authority, certificate, key) in that directory: the same for all servers of a process, which are hundreds."""
+    authority, issued, files = made_once(name)
+    authority = copy.copy(authority)
+    authority.directory = pathlib.Path(directory)
+    authority.directory.mkdir(parents=True, exist_ok=True)
+    for file, octets in files.items():
+        (authority.directory / file).touch(0o600 if file.endswith(".key") else 0o644)
+        (authority.directory / file).write_bytes(octets)
+    authority.certificate, authority.key, certificate, key = (
+        authority.directory / path.name for path in (authority.certificate, authority.key, *issued))
+    return authority, certificate, key

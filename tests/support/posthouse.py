@@ -18,7 +18,7 @@ import time
 
 import yaml
 
-from support.certificates import Authority
+from support import certificates
 from support.process import WITH_US, end
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -53,10 +53,9 @@ class Server:
         self.config_path = self.directory / "posthouse.yaml"
         self.log_path = self.directory / "posthouse.log"
         self.lmtp_path = self.directory / "lmtp.sock"
-        self.authority = Authority(self.directory / "tls")
         self.process = None
         self._start_offset = 0
-        certificate, key = self.authority.issue(HOSTNAME)
+        self.authority, certificate, key = certificates.usual(self.directory / "tls", HOSTNAME)
         self.config = {
             "hostname": HOSTNAME,
             "data_dir": str(self.data_dir),
