@@ -138,8 +138,8 @@ static const struct {
     {"ADMIN_TOKEN_", "the admin API: logins, administration"},
     {"SETTING_", "start"},
     {"MAILBOX_", "mailboxes: login, delivery, administration"},
-    {"MESSAGE_COUNTER_", "numbers of messages: delivery"},
-    {"MODSEQ_", "numbers of messages: delivery"},
+    {"MESSAGE_COUNTER_", "UIDs: delivery, copies, IMAP, deletion of a mailbox"},
+    {"MODSEQ_", "MODSEQs: delivery, copies, flags, IMAP, deletion"},
     {"MESSAGE_ID_", "messages by mailbox: delivery, IMAP, deletion, export"},
     {"MESSAGE_", "messages by id: delivery, reading, deletion"},
     {"IMAP_UID_", "messages by id: delivery, reading, flags, deletion"},
@@ -147,7 +147,7 @@ static const struct {
     {"LIST_FLOOR_", "from where on a mailbox is listed: IMAP, JMAP, deletion"},
     {"OLD_KEYS_", "messages by mailbox: on the way from another profile to lwt"},
     {"POP3_", "maildrops: delivery, login, deletion, repair"},
-    {"MAILDROP_", "maildrops: login"},
+    {"MAILDROP_", "the lock of a maildrop: POP3"},
     {"IMPORT", "import"},
     {"CONTENT_", "content: delivery, reading, deletion"},
     {"BLOB", "content: delivery, reading, deletion"},
@@ -165,6 +165,9 @@ static const struct {
 
 static const char *use_of(const char *name)
 {
+    if (strstr(name, "_WALK") != NULL) {
+        return "all of a table: long administrative work";
+    }
     for (size_t i = 0; i < sizeof uses / sizeof uses[0]; i++) {
         if (ph_bytes_starts(ph_bytes_str(name), ph_bytes_str(uses[i].prefix))) {
             return uses[i].use;

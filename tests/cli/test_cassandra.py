@@ -94,6 +94,7 @@ def test_statements_are_told_without_a_node(away):
     assert {"name", "statement", "kind", "role", "conditional", "consistency", "used", "text"} == set(told[0])
     assert [one["name"] for one in told if one["conditional"]] == ["ALLOTMENT_ADVANCE"]
     assert [one["name"] for one in told if not one["used"]] == []
+    assert ["delivery" in one["used"] for one in told if one["name"] in ("CONTENT_INSERT", "CONTENT_WALK")] == [True, False]
     free = away.json("schema", "statements", "--profile", "lwt-free")
     assert not [one for one in free if one["conditional"]]
     lines = away.lines("schema", "statements")
