@@ -65,13 +65,12 @@ void ph_buf_append_growing(struct ph_buf *buf, const void *ptr, size_t len)
 
 void ph_buf_u64(struct ph_buf *buf, uint64_t value)
 {
-    char digits[PH_DIGITS_MAX];
-    unsigned at = PH_DIGITS_MAX;
-    do {
-        digits[--at] = (char)('0' + value % 10);
-        value /= 10;
-    } while (value > 0);
-    ph_buf_append(buf, digits + at, PH_DIGITS_MAX - at);
+    const unsigned count = ph_digits_count(value);
+    uint8_t *at = ph_buf_reserve(buf, count);
+    if (at != NULL) {
+        ph_digits_put((char *)at, count, value);
+        buf->len += count;
+    }
 }
 
 void ph_buf_printf(struct ph_buf *buf, const char *fmt, ...)

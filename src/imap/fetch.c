@@ -285,8 +285,8 @@ static enum ph_step produce(struct ph_conn *conn, struct ph_imap_session *sessio
 {
     struct ph_imap_fetching *fetching = session->work;
     uint64_t read_before = fetching->read_bytes;
+    struct ph_error err = {0};
     while (!is_step_over(conn, fetching, read_before)) {
-        struct ph_error err = {0};
         if (!fetching->has_message) {
             int more = next_message(session, fetching, &err);
             if (more == 0) {

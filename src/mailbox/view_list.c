@@ -187,6 +187,10 @@ const struct ph_view_message *ph_view_list_at(const struct ph_view_list *list, u
     /* Chunks are of much the same size: it is the one that this says, or the next to it. */
     uint32_t guess = (uint32_t)((uint64_t)index * list->per_message >> 32);
     guess = guess < list->chunk_count ? guess : list->chunk_count - 1;
+    const uint32_t end = guess + 1 < list->chunk_count ? list->places[guess + 1].before : list->count;
+    if (index >= list->places[guess].before && index < end) {
+        return &list->places[guess].chunk->list[index - list->places[guess].before];
+    }
     uint32_t low = guess == 0 ? 0 : guess - 1;
     uint32_t high = guess + 2 < list->chunk_count ? guess + 2 : list->chunk_count;
     if (list->places[low].before > index ||

@@ -299,14 +299,15 @@ static void keep_page(struct ph_view_rows *rows)
     ph_run_cache_put(cache, mailbox, ph_kept_rows_new(rows->wants, kept, rows->page_count));
 }
 
-/* It may have more than this listing asked for. */
+/* It may have more than this listing asked for. ROW is zeroed but for its number and id. */
 static void fill_kept(const struct ph_kept_row *kept, unsigned wants, struct ph_view_row *row)
 {
     struct ph_message *message = &row->message;
     message->size = kept->size;
     message->internal_date_ms = kept->internal_date_ms;
-    message->header_blob = ph_blob_id_of(&kept->header_blob);
-    message->body_blob = ph_blob_id_of(&kept->body_blob);
+    message->header_blob.uuid = kept->header_blob;
+    message->body_blob.uuid = kept->body_blob;
+    message->header_blob.has_uuid = message->body_blob.has_uuid = true;
     message->header_bytes = kept->header_bytes;
     row->has_body = kept->has_body;
     row->save_date_ms = kept->save_date_ms;
