@@ -430,12 +430,13 @@ static void quit_takes_as_many_rounds_for_many_messages_as_for_one(void **state)
     assert_no_conditions(f);
 }
 
-/* Several in one second: then the UIDVALIDITY is ahead of the clock, and is written down before it is used. */
+/* As where many were made lately: the UIDVALIDITY is ahead of the clock, and is written down before it is used. */
 static void a_delivery_that_makes_the_inbox_takes_no_more_rounds(void **state)
 {
     struct ph_test_nodes *f = *state;
     struct ph_db *db = f->mail.store.db;
     static const char *const users[] = {"bob@example.org", "carol@example.org", "dave@example.org"};
+    atomic_fetch_add(&f->mail.mailboxes->last_uid_validity, 3600);
     for (size_t i = 0; i < sizeof users / sizeof users[0]; i++) {
         struct ph_append message = {0};
         struct ph_plan plan;
@@ -447,7 +448,7 @@ static void a_delivery_that_makes_the_inbox_takes_no_more_rounds(void **state)
         assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
         assert_true(f->mail.mailboxes->uids->has_imap_numbers || ph_db_rounds(db) - before == 2);
     }
-    assert_true(ph_test_count(db, PH_STMT_UID_VALIDITY_RAISE) > 0);
+    assert_true(ph_test_count(db, PH_STMT_UID_VALIDITY_RAISE) >= sizeof users / sizeof users[0]);
 }
 
 static void a_copy_that_broke_off_before_the_lists_is_made_by_the_next(void **state)
