@@ -10,7 +10,7 @@ help: ## this list
 run: ## install what is missing, build, and start a server with a demo user and a message
 	@tools/install-packages build && exec tools/run-demo
 
-test: ## install what is missing, build, and run every test (ARGS=--thorough: cli and wire as a whole under each sanitizer)
+test: ## install what is missing, build, and run the tests (ARGS=--thorough: with S3 too, and more under each sanitizer)
 	@tools/install-packages build cassandra test deb && exec tools/run-tests $(ARGS)
 
 test-cluster: ## the tests on two datacenters with three nodes of Apache Cassandra in each, and those that take minutes

@@ -32,8 +32,7 @@ struct ph_appender_options {
     const struct ph_log *log;
     uint64_t segment_bytes;
     uint32_t next_number; /* of segments; no file and no row has it or a higher one */
-    bool
-        writes_zeros; /* ahead of the end, which makes syncs cheaper: see ph_segment_files_overwrite_in_place */
+    bool writes_zeros;    /* ahead of the end: where ph_segment_files_overwrite_in_place */
     /* Called when ph_appender_care has something to do; short, on any thread. */
     void (*wants_care)(void *ctx);
     void *ctx;

@@ -242,7 +242,7 @@ struct place {
     size_t length;
 };
 
-/* Right behind a commit, which is when zeros are written; some are longer than all zeros that there are. */
+/* Right behind a commit, which is when zeros are written; the long ones reach beyond the zeros that there are. */
 static void zeros_overwrite_nothing_and_stay_within_the_segment(void **state)
 {
     enum { PLACES = 400, LONG_BYTES = 400 * 1024 };
