@@ -12,21 +12,10 @@ bool ph_conn_may_plaintext(struct ph_conn *conn, const struct ph_network *networ
     return ph_conn_is_tls(conn) || peer->family == PH_ADDRESS_UNIX || ph_networks_have(networks, count, peer);
 }
 
-static bool has_word(const char *words, struct ph_bytes word)
-{
-    struct ph_bytes rest = ph_bytes_str(words);
-    for (;;) {
-        struct ph_bytes next = ph_bytes_next_word(&rest);
-        if (next.len == 0 || ph_bytes_ieq(next, word)) {
-            return next.len > 0;
-        }
-    }
-}
-
 bool ph_auth_needs_tls(const struct ph_auth *auth, bool may_plaintext, struct ph_bytes mechanism)
 {
-    return !may_plaintext && has_word(ph_auth_mechanisms(auth, true), mechanism) &&
-           !has_word(ph_auth_mechanisms(auth, false), mechanism);
+    return !may_plaintext && ph_bytes_has_word(ph_bytes_str(ph_auth_mechanisms(auth, true)), mechanism) &&
+           !ph_bytes_has_word(ph_bytes_str(ph_auth_mechanisms(auth, false)), mechanism);
 }
 
 void ph_conn_login_done(void *conn)

@@ -65,6 +65,17 @@ struct ph_bytes ph_bytes_next_word(struct ph_bytes *rest)
     return word;
 }
 
+bool ph_bytes_has_word(struct ph_bytes words, struct ph_bytes word)
+{
+    struct ph_bytes next;
+    while ((next = ph_bytes_next_word(&words)).len > 0) {
+        if (ph_bytes_ieq(next, word)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool ph_bytes_to_u64(struct ph_bytes b, uint64_t *out_value)
 {
     uint64_t value = 0;

@@ -72,6 +72,8 @@ struct ph_bytes ph_bytes_trim(struct ph_bytes b);
 
 /* Takes the next word, up to a blank, off *REST; blanks before and behind it are passed over. Empty at the end. */
 struct ph_bytes ph_bytes_next_word(struct ph_bytes *rest);
+/* Whether WORDS, separated by blanks, have WORD, in any case. Never an empty one. */
+bool ph_bytes_has_word(struct ph_bytes words, struct ph_bytes word);
 
 /* Decimal digits only, the whole view, at least one and no overflow; else false and *OUT_VALUE is untouched. */
 bool ph_bytes_to_u64(struct ph_bytes b, uint64_t *out_value);

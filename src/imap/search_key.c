@@ -186,17 +186,6 @@ static enum ph_imap_truth truth(bool is_so)
     return is_so ? PH_IMAP_YES : PH_IMAP_NO;
 }
 
-static bool has_keyword(struct ph_bytes keywords, struct ph_bytes wanted)
-{
-    struct ph_bytes word;
-    while ((word = ph_bytes_next_word(&keywords)).len > 0) {
-        if (ph_bytes_ieq(word, wanted)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static enum ph_imap_truth judge_day(enum ph_imap_search_kind before, enum ph_imap_search_kind on,
                                     const struct ph_imap_search_key *key, int32_t day)
 {
@@ -358,7 +347,7 @@ enum ph_imap_truth ph_imap_search_judge(const struct ph_imap_search_key *key,
     case PH_IMAP_KEY_NOT: return judge_not(key, facts);
     case PH_IMAP_KEY_FLAG: return truth((facts->flags & key->flag) != 0);
     case PH_IMAP_KEY_NEW: return truth((facts->flags & fresh) == PH_FLAG_RECENT);
-    case PH_IMAP_KEY_KEYWORD: return truth(has_keyword(facts->keywords, key->text));
+    case PH_IMAP_KEY_KEYWORD: return truth(ph_bytes_has_word(facts->keywords, key->text));
     case PH_IMAP_KEY_BEFORE:
     case PH_IMAP_KEY_ON:
     case PH_IMAP_KEY_SINCE:

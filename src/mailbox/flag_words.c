@@ -3,19 +3,6 @@
 
 #include "mailbox/rights.h"
 
-static bool has_word(struct ph_bytes words, struct ph_bytes word)
-{
-    for (;;) {
-        struct ph_bytes next = ph_bytes_next_word(&words);
-        if (next.len == 0) {
-            return false;
-        }
-        if (ph_bytes_ieq(next, word)) {
-            return true;
-        }
-    }
-}
-
 /* Those of WORDS that are in OTHERS, or are not; each once. */
 static struct ph_bytes pick_words(struct ph_arena *arena, struct ph_bytes words, struct ph_bytes others,
                                   bool are_in)
@@ -27,7 +14,7 @@ static struct ph_bytes pick_words(struct ph_arena *arena, struct ph_bytes words,
         if (word.len == 0) {
             return ph_bytes_of(text, len);
         }
-        if (has_word(others, word) == are_in && !has_word(ph_bytes_of(text, len), word)) {
+        if (ph_bytes_has_word(others, word) == are_in && !ph_bytes_has_word(ph_bytes_of(text, len), word)) {
             if (len > 0) {
                 text[len++] = ' ';
             }
