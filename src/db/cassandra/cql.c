@@ -142,6 +142,45 @@ static size_t read_when(const char *text, struct ph_cql_param *out_when)
     return (size_t)(end + 2 - text);
 }
 
+/* The length of a column in a list: to the comma that is in no parentheses. */
+static size_t column_length(struct ph_bytes list)
+{
+    size_t len = 0;
+    for (int depth = 0; len < list.len && (depth > 0 || list.ptr[len] != ','); len++) {
+        depth += (list.ptr[len] == '(') - (list.ptr[len] == ')');
+    }
+    return len;
+}
+
+/* Writes "SELECT a, b" for a TEXT that begins with "SELECT a, NULL, b, a FROM", and returns how much of it that was. */
+static size_t read_columns(const char *text, struct ph_cql_ready *ready, struct ph_buf *out)
+{
+    static const char select[] = "SELECT ";
+    const char *from = strstr(text, " FROM ");
+    if (strncmp(text, select, strlen(select)) != 0 || from == NULL) {
+        return 0;
+    }
+    struct ph_bytes asked[PH_CQL_COLUMNS_MAX];
+    uint8_t asked_count = 0;
+    const char *at = text + strlen(select);
+    while (at < from && ready->column_count < PH_CQL_COLUMNS_MAX) {
+        const struct ph_bytes name = ph_bytes_of(at, column_length(ph_bytes_of(at, (size_t)(from - at))));
+        uint8_t place = ph_bytes_eq(name, PH_BYTES("NULL")) ? PH_CQL_NO_COLUMN : 0;
+        while (place < asked_count && !ph_bytes_eq(asked[place], name)) {
+            place++;
+        }
+        if (place == asked_count) {
+            ph_buf_str(out, asked_count == 0 ? select : ", ");
+            ph_buf_bytes(out, name);
+            asked[asked_count++] = name;
+        }
+        ready->columns[ready->column_count++] = place;
+        at += name.len + strlen(", ");
+    }
+    out->has_overflowed = out->has_overflowed || at < from;
+    return (size_t)(from - text);
+}
+
 int ph_cql_make_ready(const char *text, const char *keyspace, struct ph_cql_ready *out_ready,
                       struct ph_error *err)
 {
@@ -149,6 +188,7 @@ int ph_cql_make_ready(const char *text, const char *keyspace, struct ph_cql_read
     int result = PH_OK;
     *out_ready = (struct ph_cql_ready){0};
     size_t at = read_when(text, &out_ready->when);
+    at += read_columns(text + at, out_ready, &out);
     while (text[at] != '\0' && result == PH_OK) {
         size_t word = table_follows(text, at);
         if (word > 0) {

@@ -20,6 +20,9 @@
  * the highest there is; ?2f, of a number, is one less, so that the range begins with it. Rows ascend by the key, and it is among
  * their columns, unless all there is is one row. A sum then has a row for each slice, and a LIMIT is that of each.
  *
+ * A SELECT may name a column twice, and NULL for one that its reader does not want. Cassandra is asked for each once: it has a slower way
+ * with every row of a selection that repeats itself.
+ *
  * A write that begins with "?3+ " is left out where parameter 3 is null or false, one that begins with "?3- " where it is not false.
  *
  * A null parameter leaves its column alone in an INSERT (no tombstone) and empties it in an UPDATE.
@@ -93,7 +96,7 @@ const char *ph_cql_level_name(enum ph_cql_level level, unsigned variant);
 
 /* ---- A text made ready for the driver ---- */
 
-enum { PH_CQL_PARAMS_MAX = 32, PH_CQL_RANGES_MAX = 2 };
+enum { PH_CQL_PARAMS_MAX = 32, PH_CQL_RANGES_MAX = 2, PH_CQL_COLUMNS_MAX = 32, PH_CQL_NO_COLUMN = UINT8_MAX };
 
 struct ph_cql_param {
     uint8_t number; /* from 1; 0: the falling timestamp */
@@ -112,6 +115,8 @@ struct ph_cql_ready {
     struct ph_cql_param when; /* form '+' or '-'; 0: it is never left out */
     unsigned range_count;
     struct ph_cql_range ranges[PH_CQL_RANGES_MAX];
+    unsigned column_count;               /* that a SELECT names; 0: it is none */
+    uint8_t columns[PH_CQL_COLUMNS_MAX]; /* where each is in the answer, or PH_CQL_NO_COLUMN */
 };
 
 /* PH_EBUG for a text that is not as above. */

@@ -78,6 +78,21 @@ static void ranges_know_their_bounds_and_their_columns(void **state)
     free(ready.text);
 }
 
+static void no_column_is_asked_for_twice(void **state)
+{
+    (void)state;
+    struct ph_cql_ready ready;
+    struct ph_error err = {0};
+    assert_int_equal(ph_cql_make_ready("SELECT token(a, b), a, NULL, ab, token(a, b), a FROM t WHERE a = ?1",
+                                       "ks", &ready, &err),
+                     PH_OK);
+    assert_string_equal(ready.text, "SELECT token(a, b), a, ab FROM ks.t WHERE a = ?");
+    const uint8_t wanted[] = {0, 1, PH_CQL_NO_COLUMN, 2, 0, 1};
+    assert_int_equal(ready.column_count, sizeof wanted);
+    assert_memory_equal(ready.columns, wanted, sizeof wanted);
+    free(ready.text);
+}
+
 static void a_text_that_is_wrong_is_our_bug(void **state)
 {
     (void)state;
@@ -139,6 +154,7 @@ int main(void)
         cmocka_unit_test(tables_get_their_keyspace_and_nothing_else_does),
         cmocka_unit_test(a_text_says_when_it_is_left_out),
         cmocka_unit_test(ranges_know_their_bounds_and_their_columns),
+        cmocka_unit_test(no_column_is_asked_for_twice),
         cmocka_unit_test(a_text_that_is_wrong_is_our_bug),
         cmocka_unit_test(what_the_list_promises_of_profiles),
         cmocka_unit_test(levels_have_names),

@@ -15,8 +15,6 @@
 
 /* ---- prepared.c: the statements of the keyspace's variant ---- */
 
-enum { PH_CASSANDRA_COLUMNS_MAX = 32 };
-
 struct ph_cassandra_statement {
     const struct ph_cql_info *info;
     struct ph_cql_statement *handle;
@@ -26,8 +24,7 @@ struct ph_cassandra_statement {
     bool is_conditional;    /* needs consensus */
     int key_param;          /* of `ready`: the whole key of its partition; -1: no single one is */
     uint8_t types[PH_CQL_PARAMS_MAX];
-    unsigned column_count;
-    uint8_t column_types[PH_CASSANDRA_COLUMNS_MAX];
+    uint8_t column_types[PH_CQL_COLUMNS_MAX]; /* of the answer */
 };
 
 /* The texts of one name, in the order of the list. */
@@ -127,7 +124,7 @@ void ph_cassandra_request_execute_batch(const struct ph_cassandra_request *reque
                                         const struct ph_cql_settings *settings, ph_cql_completion done,
                                         void *ctx);
 
-/* A cell of an answer to STATEMENT. */
+/* A cell of an answer to STATEMENT, a SELECT. COLUMN: as its text names them. */
 struct ph_cassandra_cell ph_cassandra_answer_cell(const struct ph_cassandra_statement *statement,
                                                   const struct ph_cql_result *answer, size_t row,
                                                   unsigned column);

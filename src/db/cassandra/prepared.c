@@ -83,14 +83,13 @@ static int read_types(struct ph_cassandra_statement *statement, struct ph_error 
     size_t params = ph_cql_param_count(statement->handle);
     size_t columns = ph_cql_column_count(statement->handle);
     statement->key_param = ph_cql_key_param(statement->handle);
-    if (params != statement->ready.param_count || columns > PH_CASSANDRA_COLUMNS_MAX) {
+    if (params != statement->ready.param_count || columns > PH_CQL_COLUMNS_MAX) {
         return ph_fail(err, PH_EBUG, "%s: %zu parameters, %zu columns", statement->info->name, params,
                        columns);
     }
     for (size_t i = 0; i < params; i++) {
         statement->types[i] = (uint8_t)ph_cql_param_type(statement->handle, i);
     }
-    statement->column_count = (unsigned)columns;
     for (size_t i = 0; i < columns; i++) {
         statement->column_types[i] = (uint8_t)ph_cql_column_type(statement->handle, i);
     }

@@ -332,8 +332,10 @@ struct ph_cassandra_cell ph_cassandra_answer_cell(const struct ph_cassandra_stat
                                                   unsigned column)
 {
     struct ph_cassandra_cell cell = {0};
-    if (column < statement->column_count && ph_cql_result_cell(answer, row, column, &cell.ptr, &cell.len)) {
-        cell.type = (enum ph_cql_type)statement->column_types[column];
+    const unsigned place =
+        column < statement->ready.column_count ? statement->ready.columns[column] : PH_CQL_NO_COLUMN;
+    if (place != PH_CQL_NO_COLUMN && ph_cql_result_cell(answer, row, place, &cell.ptr, &cell.len)) {
+        cell.type = (enum ph_cql_type)statement->column_types[place];
         cell.ptr = cell.ptr == NULL ? (const uint8_t *)"" : cell.ptr; /* empty, not null */
     } else {
         cell.ptr = NULL;
@@ -358,7 +360,7 @@ bool ph_cassandra_row_counts(const struct ph_cassandra_statement *statement,
     switch (statement->info->role) {
     case PH_CQL_ROLE_READ_WHOLE:
     case PH_CQL_ROLE_READ_PAGE:
-        cell = ph_cassandra_answer_cell(statement, answer, row, statement->column_count - 1);
+        cell = ph_cassandra_answer_cell(statement, answer, row, statement->ready.column_count - 1);
         return cell.ptr != NULL;
     case PH_CQL_ROLE_READ_DOMAIN:
     case PH_CQL_ROLE_ABSENT_DOMAIN:

@@ -173,16 +173,17 @@ static int make_plain_request(struct ph_cassandra_run *run, const struct ph_cass
                                         job->entry->param_count, ph_cassandra_job_is_loose(job), time,
                                         out_request, err);
     }
-    struct ph_value columns[PH_CASSANDRA_COLUMNS_MAX];
+    struct ph_value columns[PH_CQL_COLUMNS_MAX];
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    for (unsigned i = 0; i < job->each_statement->column_count; i++) {
+    for (unsigned i = 0; i < job->each_statement->ready.column_count; i++) {
         struct ph_cassandra_cell cell =
             ph_cassandra_answer_cell(job->each_statement, job->each, job->each_row, i);
         columns[i] = ph_cassandra_cell_value(&cell, &arena);
     }
-    int result = ph_cassandra_request_new(run->engine, job->statement, columns,
-                                          job->each_statement->column_count, true, time, out_request, err);
+    int result =
+        ph_cassandra_request_new(run->engine, job->statement, columns,
+                                 job->each_statement->ready.column_count, true, time, out_request, err);
     ph_arena_fini(&arena);
     return result;
 }
