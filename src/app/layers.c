@@ -240,6 +240,7 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
         .uids = uids(layers),
         .keeps_floors = is_cassandra(layers) && !layers->config->root->cassandra.shared_with_james,
         .quota = quota(layers),
+        .row_cache_bytes = layers->config->root->imap.row_cache_bytes,
         .text_index_path = layers->config->root->store.text_index ? text_index : NULL,
         .text_index_percent = layers->config->root->store.text_index_percent,
         .news_interval_ms = layers->config->root->imap.news_seconds * 1000U,

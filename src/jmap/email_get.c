@@ -20,7 +20,7 @@ struct getting {
     json_t *missing;
 };
 
-static int add(struct getting *getting, struct ph_email *email)
+static int add(struct getting *getting, struct ph_email *email, struct ph_emails_ahead *ahead)
 {
     struct ph_jmap_message message;
     char blob[PH_JMAP_BLOB_ID_BYTES];
@@ -30,6 +30,7 @@ static int add(struct getting *getting, struct ph_email *email)
     ph_jmap_uuid(&email->id, id);
     ph_jmap_message_blob_id(&email->id, blob);
     ph_jmap_message_init(&message, getting->call, email, NULL);
+    message.ahead = ahead;
     int result = email->mailbox_count == 0
                      ? PH_ENOTFOUND
                      : ph_jmap_email_object(&message, blob, getting->names, &getting->request, &object);
@@ -66,9 +67,14 @@ static int add_all(struct getting *getting, const json_t *ids)
         }
     }
     int result = ph_jmap_read_emails(call, wanted, count, &emails);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = ph_jmap_is_late(call->request) ? refuse_late(call) : add(getting, &emails[i]);
+    if (result != PH_OK || count == 0) {
+        return result;
     }
+    struct ph_emails_ahead *ahead = ph_emails_ahead_new(call->request->jmap->mailboxes, emails, count);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        result = ph_jmap_is_late(call->request) ? refuse_late(call) : add(getting, &emails[i], ahead);
+    }
+    ph_emails_ahead_free(&ahead);
     return result;
 }
 

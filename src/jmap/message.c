@@ -61,9 +61,11 @@ static int open_content(struct ph_jmap_message *message, bool is_header)
         ph_message_close(&message->reader);
         message->state = PH_JMAP_CLOSED;
     }
-    int result =
-        ph_email_open(request->jmap->mailboxes, message->email,
-                      is_header ? PH_MESSAGE_HEADER : PH_MESSAGE_WHOLE, &message->reader, message->call->err);
+    struct ph_error *err = message->call->err;
+    int result = !is_header && message->ahead != NULL
+                     ? ph_emails_ahead_open(message->ahead, message->email, &message->reader, err)
+                     : ph_email_open(request->jmap->mailboxes, message->email,
+                                     is_header ? PH_MESSAGE_HEADER : PH_MESSAGE_WHOLE, &message->reader, err);
     if (result == PH_OK) {
         message->state = is_header ? PH_JMAP_HEADER_OPEN : PH_JMAP_OPEN;
     }

@@ -12,8 +12,9 @@
 
 struct ph_jmap_message {
     struct ph_jmap_call *call;
-    struct ph_email *email;   /* NULL: of a blob */
-    struct ph_spool *content; /* of a blob */
+    struct ph_email *email;        /* NULL: of a blob */
+    struct ph_spool *content;      /* of a blob */
+    struct ph_emails_ahead *ahead; /* that EMAIL is one of, if whoever made this says so */
     uint64_t size;
     uint64_t header_bytes;
     struct ph_bytes listed; /* ph_summary_fields; ptr NULL: there are none */

@@ -1,10 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/content_ahead.h"
 
-bool ph_content_ahead_fits(const struct ph_message_row *row, uint64_t *total)
+bool ph_content_ahead_fits(const struct ph_message_row *row, enum ph_message_part part, uint64_t *total)
 {
-    *total += row->full_content_octets;
-    return ph_message_row_is_complete(row) && *total <= PH_CONTENT_AHEAD_OCTETS;
+    const bool is_whole = part == PH_MESSAGE_WHOLE;
+    const bool is_one_blob = row->has_body_content && ph_blob_id_eq(&row->header_content, &row->body_content);
+    *total += is_whole || is_one_blob ? row->full_content_octets : row->body_start_octet;
+    return (is_whole ? ph_message_row_is_complete(row) : ph_message_row_has_header(row)) &&
+           *total <= PH_CONTENT_AHEAD_OCTETS;
 }
 
 int ph_content_ahead_fetch(struct ph_content_ahead *ahead, struct ph_mailboxes *mailboxes,

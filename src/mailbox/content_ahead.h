@@ -20,8 +20,8 @@ struct ph_content_ahead {
     unsigned alone; /* so many are read one by one: of them some could not be */
 };
 
-/* Whether ROW, which would make TOTAL octets, may be fetched with others. */
-bool ph_content_ahead_fits(const struct ph_message_row *row, uint64_t *total);
+/* Whether PART of ROW, which would make TOTAL octets, may be fetched with others. */
+bool ph_content_ahead_fits(const struct ph_message_row *row, enum ph_message_part part, uint64_t *total);
 /* Opens PART of ROWS, COUNT up to PH_MESSAGES_AT_ONCE, in place of what was not taken. Where that fails there is none: who opens
  * each by itself finds which one it was, and nothing more is fetched until he has come past them. */
 int ph_content_ahead_fetch(struct ph_content_ahead *ahead, struct ph_mailboxes *mailboxes,

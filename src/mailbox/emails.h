@@ -40,6 +40,17 @@ int ph_emails_read_listed(struct ph_mailboxes *mailboxes, const struct ph_access
 /* Opens its content, as ph_message_open does. */
 int ph_email_open(struct ph_mailboxes *mailboxes, struct ph_email *email, enum ph_message_part part,
                   struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
+
+/* For who goes through COUNT EMAILS, which are borrowed. Once he has opened two whole, one behind the other, the next ones are fetched
+ * with the one that he wants, where the store is far away and they are small (mailbox/content_ahead.h). */
+struct ph_emails_ahead;
+struct ph_emails_ahead *ph_emails_ahead_new(struct ph_mailboxes *mailboxes, struct ph_email *emails,
+                                            size_t count);
+void ph_emails_ahead_free(struct ph_emails_ahead **ahead);
+/* As ph_email_open, of all of EMAIL, which is one of them. */
+int ph_emails_ahead_open(struct ph_emails_ahead *ahead, struct ph_email *email,
+                         struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
+
 /* For the history: somebody was given its text. */
 void ph_email_tell_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                         const struct ph_email *email);

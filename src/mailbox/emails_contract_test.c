@@ -154,22 +154,69 @@ static void nobody_reads_the_mail_of_others(void **state)
     assert_int_equal(email.mailbox_count, 0);
 }
 
+/* Closes it. */
+static void assert_reads(struct fixture *f, struct ph_message_reader *reader, const char *wanted)
+{
+    struct ph_buf text = PH_BUF(1024);
+    size_t before;
+    do {
+        before = text.len;
+        assert_int_equal(ph_message_read(f->mail.mailboxes, reader, 5, &text, &f->err), PH_OK);
+    } while (text.len > before);
+    ph_message_close(reader);
+    assert_string_equal(ph_buf_cstr(&text), wanted);
+    ph_buf_fini(&text);
+}
+
 static void content_is_read_without_a_mailbox(void **state)
 {
     struct fixture *f = *state;
     struct ph_uuid id = deliver(f, ANNA, "Subject: tea\r\n\r\n");
     struct ph_message_reader reader;
-    struct ph_buf text = PH_BUF(1024);
     assert_int_equal(
         ph_email_open(f->mail.mailboxes, read_emails(f, &id, 1), PH_MESSAGE_WHOLE, &reader, &f->err), PH_OK);
-    size_t before;
-    do {
-        before = text.len;
-        assert_int_equal(ph_message_read(f->mail.mailboxes, &reader, 5, &text, &f->err), PH_OK);
-    } while (text.len > before);
-    ph_message_close(&reader);
-    assert_string_equal(ph_buf_cstr(&text), "Subject: tea\r\n\r\nHello.\r\n");
-    ph_buf_fini(&text);
+    assert_reads(f, &reader, "Subject: tea\r\n\r\nHello.\r\n");
+}
+
+/* Opens every STEPth that is there, and reads it. Returns how many rounds that took. */
+static uint64_t read_in_turn(struct fixture *f, struct ph_email *emails, size_t count, size_t step)
+{
+    const uint64_t before = ph_db_rounds(f->mail.store.db);
+    struct ph_emails_ahead *ahead = ph_emails_ahead_new(f->mail.mailboxes, emails, count);
+    for (size_t i = 0; i < count; i += step) {
+        struct ph_message_reader reader;
+        if (emails[i].mailbox_count > 0) {
+            assert_int_equal(ph_emails_ahead_open(ahead, &emails[i], &reader, &f->err), PH_OK);
+            assert_reads(f, &reader, ph_arena_printf(&f->arena, "Subject: %zu\r\n\r\nHello.\r\n", i));
+        }
+    }
+    ph_emails_ahead_free(&ahead);
+    return ph_db_rounds(f->mail.store.db) - before;
+}
+
+static void content_of_one_after_the_other_is_fetched_together(void **state)
+{
+    struct fixture *f = *state;
+    enum { COUNT = 18, NOT_HERS = 4 };
+    const struct ph_db_traits *traits = ph_db_traits(f->mail.store.db);
+    struct ph_uuid ids[COUNT];
+    for (size_t i = 0; i < COUNT; i++) {
+        ids[i] =
+            deliver(f, i == NOT_HERS ? BOB : ANNA, ph_arena_printf(&f->arena, "Subject: %zu\r\n\r\n", i));
+    }
+    struct ph_email *emails = read_emails(f, ids, COUNT);
+    const uint64_t of_all = read_in_turn(f, emails, COUNT, 1);
+    const uint64_t of_some = read_in_turn(f, emails, COUNT, 3);
+    if (!traits->is_local) {
+        assert_int_equal(of_all, 1 + 2);
+        assert_int_equal(of_some, COUNT / 3);
+    }
+    if (traits->is_shared) { /* as James writes rows */
+        for (size_t i = 0; i < COUNT; i++) {
+            emails[i].row.has_body_content = false;
+        }
+        assert_int_equal(read_in_turn(f, emails, COUNT, 1), 2 + 2 * 2);
+    }
 }
 
 /* ---- Threads ---- */
@@ -245,6 +292,7 @@ static int run_suite(const struct ph_test_engine *engine)
         EMAIL_TEST(what_is_deleted_is_not_there),
         EMAIL_TEST(nobody_reads_the_mail_of_others),
         EMAIL_TEST(content_is_read_without_a_mailbox),
+        EMAIL_TEST(content_of_one_after_the_other_is_fetched_together),
         EMAIL_TEST(a_thread_has_one_ancestor_and_one_subject),
         EMAIL_TEST(threads_are_the_same_after_a_restart),
 #undef EMAIL_TEST

@@ -22,6 +22,7 @@ struct ph_kept_row {
     const struct ph_listed_field *index; /* ph_summary_index */
     unsigned field_count;
     struct ph_bytes structure;
+    uint16_t body_copies; /* as struct ph_blob_id has them */
     bool has_save_date;
     bool has_body; /* body_blob is known */
 };

@@ -30,7 +30,6 @@ enum {
     PATH_CACHE_SLOTS = 16384,
     PATH_KEPT_US = 60 * 1000 * 1000,
     NEWS_INTERVAL_MS = 10000,
-    ROW_CACHE_BYTES = 32 << 20,
     LIST_CACHE_BYTES = 16 << 20,
     READERS = 7,
 };
@@ -101,7 +100,10 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->maildrop_locks = ph_maildrop_locks_new();
     mailboxes->views = ph_views_new(mailboxes->is_deferred);
     mailboxes->readers = ph_crew_new(READERS, "ph-readers");
-    mailboxes->rows = mailboxes->has_nodes ? NULL : ph_run_cache_new(ROW_CACHE_BYTES);
+    /* James expunges without a MODSEQ: there the row alone says that a message is gone. */
+    if (options->row_cache_bytes > 0 && !ph_db_traits(options->db)->is_shared) {
+        mailboxes->rows = ph_run_cache_new(options->row_cache_bytes);
+    }
     mailboxes->lists = mailboxes->has_nodes ? NULL : ph_list_cache_new(LIST_CACHE_BYTES);
     mailboxes->feeds = ph_feeds_new();
     mailboxes->threads = ph_threads_new();

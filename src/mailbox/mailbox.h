@@ -45,6 +45,7 @@ struct ph_mailboxes_options {
     unsigned floor_age_ms;    /* 0: the default */
     unsigned floor_deletions; /* 0: the default */
     struct ph_quota_options quota;
+    size_t row_cache_bytes; /* mailbox/kept_rows.h; 0: none are kept */
     /* Of a store that is local: the file of the index of texts (mailbox/text_index.h); NULL: there is none. */
     const char *text_index_path;
     unsigned text_index_percent; /* of one processor; 0: all of it */

@@ -20,6 +20,7 @@ sources = files(
   'devices.c',
   'duty.c',
   'emails.c',
+  'emails_ahead.c',
   'feed.c',
   'floor.c',
   'history.c',

@@ -104,6 +104,7 @@ static void start(struct ph_test_mail *mail)
                                          : PH_UIDS_RANDOM,
         .keeps_floors = !traits->is_local && !traits->is_shared,
         .quota = mail->quota,
+        .row_cache_bytes = 1 << 20,
         .shares_with_anyone = true,
     };
     if (ph_mailboxes_new(&mailboxes, &mail->mailboxes, &err) != PH_OK) {

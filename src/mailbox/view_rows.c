@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Rows of messages that a client asks for, a page at a time: what lies together is read by one statement, gaps and all,
- * as long as a gap is shorter than what another statement would cost. Where the store is deferred they are read by name. Where this process
- * has the store to itself, pages that are asked for again and again come from memory (kept_rows.h).
+ * as long as a gap is shorter than what another statement would cost. Where the store is deferred they are read by name. Pages that are
+ * asked for again and again come from memory (kept_rows.h).
  */
 #include <stdlib.h>
 
@@ -21,7 +21,7 @@ struct wanted {
     uint32_t number;
     const struct ph_view_message *message; /* the list's */
     bool is_there;
-    const struct ph_kept_row *kept; /* the run's; where it is not NULL there is no other row */
+    const struct ph_kept_row *kept; /* the run's; where it is not NULL, ROW is set only for fetching ahead */
     struct ph_message_row row;      /* where is_there */
 };
 
@@ -43,7 +43,8 @@ struct ph_view_rows {
     struct ph_run *run; /* of a page from memory */
     struct ph_summary summary;
     bool has_summary;
-    struct ph_content_ahead ahead;
+    struct ph_content_ahead whole;
+    struct ph_content_ahead headers;
 };
 
 int ph_view_rows_begin(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
@@ -79,7 +80,8 @@ void ph_view_rows_end(struct ph_view_rows **rows)
     if (one->has_summary) {
         ph_summary_fini(&one->summary);
     }
-    ph_content_ahead_fini(&one->ahead);
+    ph_content_ahead_fini(&one->whole);
+    ph_content_ahead_fini(&one->headers);
     ph_run_release(&one->run);
     ph_arena_fini(&one->arena);
     ph_view_list_unref(&one->list);
@@ -208,9 +210,10 @@ static void take_run(struct ph_view_rows *rows)
         if (message == NULL) {
             break;
         }
-        is_true = at == run->count ||
-                  (run->rows[at].key == message->key && ph_uuid_eq(&run->rows[at].id, &message->id));
-        if (at == run->count || !is_true) {
+        const bool is_outside = at == run->count || message->key < run->run.first;
+        is_true =
+            is_outside || (run->rows[at].key == message->key && ph_uuid_eq(&run->rows[at].id, &message->id));
+        if (is_outside || !is_true) {
             put_back(rows, number);
             break;
         }
@@ -247,9 +250,10 @@ static void read_kept(struct ph_view_rows *rows, uint64_t *out_end)
     }
 }
 
-static bool is_plain(const struct ph_blob_id *id)
+/* Whether ph_blob_id_shared makes it. */
+static bool is_ours(const struct ph_blob_id *id)
 {
-    return id->has_uuid && id->text_len == 0 && id->copies == 0;
+    return id->has_uuid && (id->text_len == 0 || id->copies > 1);
 }
 
 /* False where a row lacks something, or has names that are not ours. */
@@ -266,11 +270,12 @@ static bool keep_row(const struct ph_message_row *row, unsigned wants, struct ph
         .save_date_ms = row->save_date_ms,
         .envelope = row->envelope,
         .structure = row->bodystructure,
+        .body_copies = row->body_content.copies,
         .has_save_date = row->has_save_date,
         .has_body = row->has_body_content,
     };
-    return ph_message_row_has_header(row) && is_plain(&row->header_content) &&
-           (!row->has_body_content || is_plain(&row->body_content)) &&
+    return ph_message_row_has_header(row) && is_ours(&row->header_content) &&
+           row->header_content.copies == 0 && (!row->has_body_content || is_ours(&row->body_content)) &&
            ((wants & PH_VIEW_WANT_ENVELOPE) == 0 || row->envelope.len > 0) &&
            ((wants & PH_VIEW_WANT_STRUCTURE) == 0 || row->bodystructure.len > 0);
 }
@@ -281,15 +286,17 @@ static void keep_page(struct ph_view_rows *rows)
     struct ph_run_cache *cache = rows->session->mailboxes->rows;
     const struct ph_uuid *mailbox = &rows->session->view->mailbox;
     const struct wanted *first = &rows->page[0];
-    struct ph_kept_row kept[PAGE_ROWS]; /* a store with longer pages has no cache */
     bool is_dense = rows->page_count >= KEPT_MIN &&
                     rows->page[rows->page_count - 1].number - first->number == rows->page_count - 1;
     if (cache == NULL || rows->wants == 0 || (rows->wants & PH_VIEW_WANT_PREVIEW) != 0 || !is_dense ||
         !ph_run_cache_is_due(cache, mailbox, first->message->key, rows->wants)) {
         return;
     }
+    struct ph_kept_row *kept = ph_arena_alloc(&rows->arena, rows->page_count * sizeof *kept);
     for (unsigned i = 0; i < rows->page_count; i++) {
-        if (!rows->page[i].is_there || !keep_row(&rows->page[i].row, rows->wants, &kept[i])) {
+        /* Where the store is deferred, what came late has a lower key than the message before it. */
+        if (!rows->page[i].is_there || !keep_row(&rows->page[i].row, rows->wants, &kept[i]) ||
+            (i > 0 && kept[i].key <= kept[i - 1].key)) {
             return;
         }
         struct ph_listed_field fields[FIELDS_MAX];
@@ -308,6 +315,9 @@ static void fill_kept(const struct ph_kept_row *kept, unsigned wants, struct ph_
     message->header_blob.uuid = kept->header_blob;
     message->body_blob.uuid = kept->body_blob;
     message->header_blob.has_uuid = message->body_blob.has_uuid = true;
+    if (kept->body_copies > 1) {
+        message->body_blob = ph_blob_id_shared(&kept->body_blob, kept->body_copies);
+    }
     message->header_bytes = kept->header_bytes;
     row->has_body = kept->has_body;
     row->save_date_ms = kept->save_date_ms;
@@ -474,10 +484,9 @@ static void tell_read(struct ph_view_session *session, const struct ph_view_row 
     ph_history_tell(session->mailboxes, &session->access, &read, NULL);
 }
 
-int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *row, enum ph_message_part part,
-                         struct ph_message_reader *out_reader, struct ph_error *err)
+static struct ph_message_row places_of(const struct ph_view_session *session, const struct ph_view_row *row)
 {
-    struct ph_message_row message = {
+    return (struct ph_message_row){
         .message_id = row->message.id,
         .mailbox_id = session->view->mailbox,
         .header_content = row->message.header_blob,
@@ -491,6 +500,12 @@ int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *ro
         .has_header_content = true,
         .has_body_content = row->has_body,
     };
+}
+
+int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *row, enum ph_message_part part,
+                         struct ph_message_reader *out_reader, struct ph_error *err)
+{
+    struct ph_message_row message = places_of(session, row);
     *out_reader = (struct ph_message_reader){.size = 0};
     if (row->is_gone) {
         return ph_fail(err, PH_ENOTFOUND, "the message was expunged meanwhile");
@@ -511,14 +526,19 @@ int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *ro
 }
 
 /* The message that was given last, and those behind it. */
-static void fetch_ahead(struct ph_view_rows *rows)
+static void fetch_ahead(struct ph_view_rows *rows, enum ph_message_part part, struct ph_content_ahead *ahead)
 {
     const struct ph_message_row *list[PH_MESSAGES_AT_ONCE];
     uint64_t total = 0;
     unsigned count = 0;
     for (unsigned at = rows->page_at - 1; at < rows->page_count && count < PH_MESSAGES_AT_ONCE; at++) {
-        const struct wanted *wanted = &rows->page[at];
-        if (wanted->is_there && !ph_content_ahead_fits(&wanted->row, &total)) {
+        struct wanted *wanted = &rows->page[at];
+        if (wanted->kept != NULL) {
+            struct ph_view_row row = {.message.id = wanted->message->id};
+            fill_kept(wanted->kept, rows->wants, &row);
+            wanted->row = places_of(rows->session, &row);
+        }
+        if (wanted->is_there && !ph_content_ahead_fits(&wanted->row, part, &total)) {
             break;
         }
         if (wanted->is_there) {
@@ -527,8 +547,7 @@ static void fetch_ahead(struct ph_view_rows *rows)
     }
     if (count > 1) {
         struct ph_error ignored = {0};
-        (void)ph_content_ahead_fetch(&rows->ahead, rows->session->mailboxes, list, count, PH_MESSAGE_WHOLE,
-                                     &ignored);
+        (void)ph_content_ahead_fetch(ahead, rows->session->mailboxes, list, count, part, &ignored);
     }
 }
 
@@ -536,16 +555,17 @@ int ph_view_rows_open(struct ph_view_rows *rows, struct ph_view_row *row, enum p
                       struct ph_message_reader *out_reader, struct ph_error *err)
 {
     struct ph_view_session *session = rows->session;
-    if (part == PH_MESSAGE_WHOLE && session->mailboxes->has_nodes && !row->is_gone) {
-        bool is_here = ph_content_ahead_take(&rows->ahead, &row->message.id, out_reader);
-        if (!is_here) {
-            fetch_ahead(rows);
-            is_here = ph_content_ahead_take(&rows->ahead, &row->message.id, out_reader);
-        }
-        if (is_here) {
-            tell_read(session, row);
-            return PH_OK;
-        }
+    struct ph_content_ahead *ahead = part == PH_MESSAGE_WHOLE ? &rows->whole : &rows->headers;
+    bool is_here = ph_content_ahead_take(ahead, &row->message.id, out_reader);
+    if (!is_here && session->mailboxes->has_nodes && !row->is_gone) {
+        fetch_ahead(rows, part, ahead);
+        is_here = ph_content_ahead_take(ahead, &row->message.id, out_reader);
     }
-    return ph_view_content_open(session, row, part, out_reader, err);
+    if (!is_here) {
+        return ph_view_content_open(session, row, part, out_reader, err);
+    }
+    if (part == PH_MESSAGE_WHOLE) {
+        tell_read(session, row);
+    }
+    return PH_OK;
 }

@@ -129,12 +129,50 @@ static void messages_that_are_read_one_after_the_other_are_fetched_together(void
     ph_buf_fini(&text);
 }
 
+static void content_is_found_by_rows_from_memory(void **state)
+{
+    struct ph_test_view *f = *state;
+    if (!ph_test_view_has_numbers(f)) {
+        return;
+    }
+    enum { COUNT = 16 };
+    const struct ph_db_traits *traits = ph_db_traits(f->mail.store.db);
+    const struct ph_uid_range all = {1, UINT32_MAX};
+    struct ph_error err = {0};
+    struct ph_buf text = PH_BUF(4096);
+    struct ph_view_rows *rows = NULL;
+    struct ph_view_row row;
+    ph_test_view_deliver(f, COUNT);
+    struct ph_view_session *session = ph_test_view_open(f, &f->inbox, true);
+    for (unsigned i = 0; i < 2; i++) {
+        (void)list_subjects(f, session, PH_VIEW_WANT_ENVELOPE);
+    }
+    const uint64_t rounds = ph_db_rounds(f->mail.store.db);
+    assert_int_equal(ph_view_rows_begin(session, &all, 1, PH_VIEW_WANT_ENVELOPE, &rows, &err), PH_OK);
+    for (unsigned i = 0; i < COUNT; i++) {
+        struct ph_message_reader reader;
+        assert_int_equal(ph_view_rows_next(rows, &row, &err), 1);
+        assert_int_equal(row.envelope_fields, traits->is_shared ? 0 : 1); /* kept rows have an index */
+        assert_int_equal(ph_view_rows_open(rows, &row, PH_MESSAGE_WHOLE, &reader, &err), PH_OK);
+        read_whole(f, &reader, &text);
+        assert_string_equal(ph_buf_cstr(&text),
+                            ph_arena_printf(&f->arena, "Subject: %u\r\n\r\nHello.\r\n", i));
+    }
+    if (!traits->is_local) {
+        assert_int_equal(ph_db_rounds(f->mail.store.db) - rounds, COUNT / 8 + (traits->is_shared ? 1 : 0));
+    }
+    ph_view_rows_end(&rows);
+    ph_view_close(&session);
+    ph_buf_fini(&text);
+}
+
 static int run_suite(const struct ph_test_engine *engine)
 {
     const struct CMUnitTest tests[] = {
 #define VIEW_TEST(name) {#name, name, ph_test_view_set_up, ph_test_view_tear_down, (void *)(uintptr_t)engine}
         VIEW_TEST(what_is_listed_again_is_as_it_was),
         VIEW_TEST(messages_that_are_read_one_after_the_other_are_fetched_together),
+        VIEW_TEST(content_is_found_by_rows_from_memory),
 #undef VIEW_TEST
     };
     return cmocka_run_group_tests_name(engine->name, tests, NULL, NULL);

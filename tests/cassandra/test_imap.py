@@ -12,6 +12,7 @@ import sys
 import time
 
 import pytest
+from test_budgets import Costs
 
 from support.imap import Client, Refused
 
@@ -98,6 +99,32 @@ def test_sessions_of_one_node_agree_with_a_model(nodes, user):
 def test_sessions_of_two_nodes_agree_with_a_model(nodes, user):
     addresses = [nodes(name).listener_address("imap-plain") for name in ("standard", "other")]
     Stress(addresses, user, "secret", SEED, sessions=6, has_transactions=False).run(SECONDS, 8)
+
+
+def test_what_is_listed_from_memory_follows_the_other_node(nodes, user, connect):
+    """Their bodies are shared with another user."""
+    other = f"second-{user}"
+    nodes("standard").user_add(other, "secret")
+    with smtplib.SMTP(*nodes("standard").listener_address("smtp"), local_hostname="client.example.org", timeout=60) as client:
+        for number in range(10):
+            client.sendmail("a@example.net", [user, other], MESSAGE % (b"%d" % number, b"shared"))
+    here, there = connect("standard"), connect("other")
+    here.select(b"INBOX")
+
+    def listed():
+        here.command(b"UID FETCH 1:* (ENVELOPE BODY.PEEK[TEXT])")
+        return [(items[b"UID"], items[b"ENVELOPE"], items[b"BODY[TEXT]"]) for _, items in here.fetched if b"ENVELOPE" in items]
+
+    first = listed()
+    assert len(first) == 10 and listed() == first
+    with Costs(nodes("standard")).of() as cost:
+        assert listed() == first
+    assert not any(name.startswith(("MESSAGE_ID_ROWS", "MESSAGE_ID_NAMED")) for name in cost.names), cost.names
+    there.select(b"INBOX")
+    there.command(b"STORE 3 +FLAGS.SILENT (\\Deleted)", may_expunge=False)
+    there.command(b"EXPUNGE")
+    here.command(b"NOOP")
+    assert listed() == first[:2] + first[3:]
 
 
 # ---- News of the other node ----

@@ -72,8 +72,14 @@ def test_what_a_mailbox_costs(full):
         assert names(cost) == {"MESSAGE_ID_ROWS_SUMMARY"}
         assert cost.count <= math.ceil(MESSAGES / PAGE), cost.names
         with costs.of() as cost:
+            client.command(b"FETCH 1:80 BODY.PEEK[HEADER.FIELDS (X-Mailer)]", may_expunge=False)
+        assert len(client.fetched) == cost.names["CONTENT_GET"] == 80 and cost.rounds <= 80 // 3, cost.rounds  # side by side
+        with costs.of() as cost:
             assert len(client.search(b'SEARCH SINCE 1-Jan-2000 LARGER 10 NOT FROM "nobody" NOT SUBJECT "nothing at all"')) == MESSAGES
         assert names(cost) == {"MESSAGE_ID_ROWS_ENVELOPE"}
+        with costs.of() as cost:
+            client.command(b"FETCH 1:* " + LISTING, may_expunge=False)  # the third time
+        assert len(client.fetched) == MESSAGES and cost.count == 0, cost.names
         with costs.of() as cost:
             client.command(b"STATUS INBOX (MESSAGES UNSEEN UIDNEXT HIGHESTMODSEQ SIZE)")
         assert cost.count <= 2, cost.names  # has it moved; and the list, where that is not known
@@ -136,4 +142,6 @@ def test_rows_of_any_age_are_the_same_by_jmap(mixed, kind):
     assert len(answers) == 80 and answers == listing(USER, of_header)[0]
     assert ("MESSAGE_GET" in cost.names) == (kind == "fallback"), cost.names
     of_body = ["preview", "hasAttachment", "bodyStructure"]
-    assert listing(f"{kind}@{DOMAIN}", of_body)[0] == listing(USER, of_body)[0]
+    answers, cost = listing(f"{kind}@{DOMAIN}", of_body)
+    assert answers == listing(USER, of_body)[0]
+    assert cost.rounds < 2 * 80, cost.rounds  # texts come side by side
