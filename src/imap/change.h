@@ -13,6 +13,8 @@ struct ph_imap_change {
     int result;
     struct ph_mailbox to;
     struct ph_view_flag_change flags;
+    struct ph_imap_walk answered; /* of the targets of a STORE */
+    struct ph_imap_set modified;  /* those of WRITE, settled */
 };
 
 /* Hangs a change on SESSION, whose command goes on with RESUME once the function of mailbox/view.h that is called next with

@@ -188,6 +188,7 @@ struct ph_imap_search {
     int64_t page_last;
     struct ph_bytes charset;             /* empty: US-ASCII, or UTF-8 where that was enabled */
     bool has_modseq;                     /* a MODSEQ key stands somewhere */
+    bool has_numbers;                    /* sequence numbers do; "$" is none */
     struct ph_imap_search_key *key;      /* never NULL */
     struct ph_imap_sort_criterion *sort; /* of SORT: at least one */
     size_t sort_count;
@@ -340,7 +341,8 @@ struct ph_imap_row;
 struct ph_imap_command {
     struct ph_bytes tag;
     const struct ph_imap_row *row;
-    bool is_uid; /* behind UID: sets are of UIDs, and answers name them */
+    bool is_uid;        /* behind UID: sets are of UIDs, and answers name them */
+    bool holds_expunge; /* behind UID too: it has sequence numbers all the same */
     union {
         struct ph_imap_fetch fetch;
         struct ph_imap_store store;

@@ -58,17 +58,9 @@ static enum ph_step copy_resumed(struct ph_conn *conn, struct ph_imap_session *s
                       ph_arena_printf(&session->arena, "%sCOPY completed", copyuid(session, change)));
 }
 
-static enum ph_step move_resumed(struct ph_conn *conn, struct ph_imap_session *session)
+static enum ph_step end_move(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct ph_imap_change *change = session->work;
-    struct ph_buf *out = ph_conn_out(conn);
-    /* What was moved before a plan failed is told, too. */
-    const char *code = copyuid(session, change);
-    if (code[0] != '\0') {
-        ph_buf_str(out, "* OK ");
-        ph_buf_str(out, code);
-        ph_buf_str(out, "Moved\r\n");
-    }
     if (change->result != PH_OK) {
         return ph_imap_change_failed(conn, session, change);
     }
@@ -79,6 +71,15 @@ static enum ph_step move_resumed(struct ph_conn *conn, struct ph_imap_session *s
                                           (unsigned long long)change->write.modseq));
     }
     return ph_imap_ok(conn, session, "MOVE completed");
+}
+
+/* What was moved before a plan failed is told, too. */
+static enum ph_step move_resumed(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    const char *code = copyuid(session, session->work);
+    return ph_imap_put_long(conn, session,
+                            code[0] == '\0' ? "" : ph_arena_printf(&session->arena, "* OK %sMoved\r\n", code),
+                            end_move);
 }
 
 static enum ph_step transfer(struct ph_conn *conn, struct ph_imap_session *session,

@@ -18,6 +18,7 @@
 
 #include "base/mem.h"
 #include "imap/format.h"
+#include "imap/vanished.h"
 #include "mailbox/rights.h"
 
 enum { SEEN_CHUNK = 64, STEP_READ_BYTES = 1024 * 1024 };
@@ -359,23 +360,6 @@ static void narrow(struct ph_imap_session *session, const struct ph_imap_fetch *
     }
 }
 
-/* RFC 7162 section 3.2.6. */
-static int put_vanished(struct ph_conn *conn, struct ph_imap_session *session,
-                        const struct ph_imap_fetch *fetch, const struct ph_imap_targets *known,
-                        struct ph_error *err)
-{
-    struct ph_imap_set gone = {.is_saved = false};
-    int result = ph_view_vanished(session->view, fetch->changed_since, known->ranges, known->count,
-                                  &session->arena, &gone.ranges, &gone.count, err);
-    if (result == PH_OK && gone.count > 0) {
-        struct ph_buf *out = ph_conn_out(conn);
-        ph_buf_str(out, "* VANISHED (EARLIER) ");
-        ph_imap_set_put(&gone, out);
-        ph_buf_str(out, "\r\n");
-    }
-    return result;
-}
-
 /* Sizes and dates that rows written elsewhere lack are not in the view. */
 static bool view_lacks(const struct ph_imap_session *session, const struct ph_imap_fetching *fetching)
 {
@@ -398,6 +382,16 @@ static bool view_lacks(const struct ph_imap_session *session, const struct ph_im
     return false;
 }
 
+static enum ph_step begin(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    struct ph_imap_fetching *fetching = session->work;
+    if (!ph_imap_vanished_put(conn, &fetching->vanished)) {
+        session->produce = begin;
+        return PH_STEP_MORE;
+    }
+    return fetching->sets_seen ? next_chunk(conn, session, fetching) : send_chunk(conn, session, fetching);
+}
+
 enum ph_step ph_imap_fetch(struct ph_conn *conn, struct ph_imap_session *session,
                            const struct ph_imap_command *command)
 {
@@ -414,7 +408,9 @@ enum ph_step ph_imap_fetch(struct ph_conn *conn, struct ph_imap_session *session
         ph_imap_enable_condstore(session);
     }
     struct ph_error err = {0};
-    if (fetch->wants_vanished && put_vanished(conn, session, fetch, &targets, &err) != PH_OK) {
+    struct ph_imap_set vanished = {0};
+    if (fetch->wants_vanished &&
+        ph_imap_vanished_find(session, fetch->changed_since, &fetch->set, &vanished, &err) != PH_OK) {
         return ph_imap_fail(conn, session, &err);
     }
     narrow(session, fetch, &targets);
@@ -425,6 +421,7 @@ enum ph_step ph_imap_fetch(struct ph_conn *conn, struct ph_imap_session *session
     fetching->is_uid = command->is_uid;
     fetching->adds_uid = command->is_uid && !ph_imap_is_enabled(session, PH_IMAP_ENABLED_UIDONLY);
     fetching->adds_modseq = fetch->has_changed_since;
+    fetching->vanished = vanished;
     fetching->targets = targets;
     fetching->chunk = targets;
     session->work = fetching;
@@ -433,7 +430,7 @@ enum ph_step ph_imap_fetch(struct ph_conn *conn, struct ph_imap_session *session
     bool may_set = !session->is_read_only && (ph_view_rights(session->view) & PH_RIGHT_SEEN) != 0;
     fetching->sets_seen &= may_set;
     fetching->needs_rows |= view_lacks(session, fetching);
-    return fetching->sets_seen ? next_chunk(conn, session, fetching) : send_chunk(conn, session, fetching);
+    return begin(conn, session);
 }
 
 /* ---- For NOTIFY ---- */

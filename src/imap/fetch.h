@@ -62,6 +62,7 @@ struct ph_imap_fetching {
     unsigned wants; /* of enum ph_view_want */
     bool sets_seen;
 
+    struct ph_imap_set vanished; /* what is still to be told before all else */
     struct ph_imap_targets targets;
     struct ph_imap_walk walk;       /* where the next chunk begins; without chunks, the next message */
     struct ph_imap_targets chunk;   /* of a FETCH that sets \Seen, or reads rows */

@@ -50,6 +50,7 @@ sources = files(
   'sort.c',
   'store.c',
   'targets.c',
+  'vanished.c',
   'thread_references.c',
 )
 needs = []

@@ -213,7 +213,8 @@ enum ph_step ph_imap_news_before_ending(struct ph_conn *conn, struct ph_imap_ses
         !ph_imap_hears_selected(session)) {
         return ph_imap_put_ending(conn, session);
     }
-    bool holds_expunge = (row->flags & PH_IMAP_ROW_HOLDS_EXPUNGE) != 0 && !command->is_uid;
+    bool holds_expunge =
+        command->holds_expunge || ((row->flags & PH_IMAP_ROW_HOLDS_EXPUNGE) != 0 && !command->is_uid);
     bool asks_for_news = (row->flags & PH_IMAP_ROW_ASKS_FOR_NEWS) != 0;
     enum ph_view_news what = asks_for_news ? PH_VIEW_NEWS_NOW : PH_VIEW_NEWS_RECENT;
     return ph_imap_news(conn, session, what, !holds_expunge, ph_imap_put_ending);

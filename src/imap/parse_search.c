@@ -219,6 +219,7 @@ static bool take_key(struct ph_imap_reader *reader, struct ph_imap_search *searc
     } else if (is_set_next(reader)) {
         *out_key = new_key(reader, PH_IMAP_KEY_SET);
         is_taken = ph_imap_set(reader, &(*out_key)->set);
+        search->has_numbers |= !(*out_key)->set.is_saved;
     } else {
         is_taken = take_named_key(reader, search, out_key);
     }

@@ -38,16 +38,41 @@ void ph_imap_log_trouble(struct ph_conn *conn, const struct ph_error *err)
 
 /* ---- The end of a command ---- */
 
+static enum ph_step put_unsaid(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    enum { PIECE_BYTES = 64 * 1024 };
+    const size_t len = strnlen(session->unsaid, PIECE_BYTES);
+    ph_buf_append(ph_conn_out(conn), session->unsaid, len);
+    session->unsaid += len;
+    if (session->unsaid[0] == '\0') {
+        return session->when_said(conn, session);
+    }
+    session->produce = put_unsaid;
+    return PH_STEP_MORE;
+}
+
+enum ph_step ph_imap_put_long(struct ph_conn *conn, struct ph_imap_session *session, const char *text,
+                              ph_imap_continue *then)
+{
+    session->unsaid = text;
+    session->when_said = then;
+    return put_unsaid(conn, session);
+}
+
+static enum ph_step end_line(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    ph_buf_str(ph_conn_out(conn), "\r\n");
+    session->ending = NULL;
+    session->is_over = true;
+    return session->hangs_up ? PH_STEP_CLOSE : PH_STEP_AGAIN;
+}
+
 enum ph_step ph_imap_put_ending(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_bytes(out, session->command == NULL ? PH_BYTES("*") : session->command->tag);
     ph_buf_str(out, session->ending_status);
-    ph_buf_str(out, session->ending);
-    ph_buf_str(out, "\r\n");
-    session->ending = NULL;
-    session->is_over = true;
-    return session->hangs_up ? PH_STEP_CLOSE : PH_STEP_AGAIN;
+    return ph_imap_put_long(conn, session, session->ending, end_line);
 }
 
 static enum ph_step end(struct ph_conn *conn, struct ph_imap_session *session, const char *status,

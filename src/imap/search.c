@@ -321,24 +321,14 @@ static enum ph_step judge_view(struct ph_conn *conn, struct ph_imap_session *ses
     return PH_STEP_MORE;
 }
 
-/* Sequence numbers, which RFC 9586 forbids; "$" is none. */
-static bool has_numbers(const struct ph_imap_search_key *key)
-{
-    for (; key != NULL; key = key->next) {
-        if ((key->kind == PH_IMAP_KEY_SET && !key->set.is_saved) || has_numbers(key->children)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static enum ph_step run(struct ph_conn *conn, struct ph_imap_session *session,
                         const struct ph_imap_command *command, enum ph_imap_ordering ordering)
 {
     const struct ph_imap_search *search = &command->search;
-    if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_UIDONLY) && has_numbers(search->key)) {
+    if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_UIDONLY) && search->has_numbers) {
         return ph_imap_bad(conn, session, PH_IMAP_UIDREQUIRED);
     }
+    session->command->holds_expunge = search->has_numbers; /* RFC 7162 section 3.2.10.2 */
     /* RFC 6855 section 3. UTF-8 itself contradicts nothing, and mail programs do say it. */
     if (ordering == PH_IMAP_ORDER_NONE && ph_imap_is_enabled(session, PH_IMAP_ENABLED_UTF8) &&
         search->charset.len > 0 && !ph_bytes_ieq(search->charset, PH_BYTES("UTF-8")) &&

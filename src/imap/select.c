@@ -7,6 +7,7 @@
 #include "imap/news.h"
 #include "imap/parse.h"
 #include "imap/place.h"
+#include "imap/vanished.h"
 #include "mailbox/name.h"
 #include "mailbox/rights.h"
 
@@ -72,9 +73,7 @@ static void put_state(struct ph_conn *conn, struct ph_imap_session *session)
 }
 
 struct resync {
-    struct ph_uid_range *gone;
-    size_t gone_count;
-    size_t gone_next;
+    struct ph_imap_set gone; /* and not told yet */
     uint64_t modseq;
     uint32_t number; /* the next to look at */
 };
@@ -85,33 +84,11 @@ static enum ph_step end_select(struct ph_conn *conn, struct ph_imap_session *ses
                       session->is_read_only ? "[READ-ONLY] Selected" : "[READ-WRITE] Selected");
 }
 
-/* "* VANISHED (EARLIER) 41,43:116", as many of them as a line should hold. */
-static void put_gone(struct ph_buf *out, struct resync *resync)
-{
-    enum { RANGES_A_LINE = 2000 };
-    const char *separator = "* VANISHED (EARLIER) ";
-    for (size_t i = 0; i < RANGES_A_LINE && resync->gone_next < resync->gone_count; i++) {
-        const struct ph_uid_range *range = &resync->gone[resync->gone_next++];
-        ph_buf_str(out, separator);
-        ph_buf_u64(out, range->first);
-        if (range->last > range->first) {
-            ph_buf_byte(out, ':');
-            ph_buf_u64(out, range->last);
-        }
-        separator = ",";
-    }
-    ph_buf_str(out, "\r\n");
-}
-
 static enum ph_step put_resync(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct resync *resync = session->work;
     struct ph_buf *out = ph_conn_out(conn);
-    while (!ph_conn_out_is_full(conn)) {
-        if (resync->gone_next < resync->gone_count) {
-            put_gone(out, resync);
-            continue;
-        }
+    while (ph_imap_vanished_put(conn, &resync->gone) && !ph_conn_out_is_full(conn)) {
         if (resync->number > ph_view_count(session->view)) {
             session->work = NULL;
             return end_select(conn, session);
@@ -134,13 +111,10 @@ static enum ph_step begin_resync(struct ph_conn *conn, struct ph_imap_session *s
                                  const struct ph_imap_select *select)
 {
     struct resync *resync = ph_arena_zalloc(&session->arena, sizeof *resync);
-    struct ph_imap_set known = select->known_uids;
     struct ph_error err = {0};
     *resync = (struct resync){.modseq = select->modseq, .number = 1};
-    ph_imap_set_settle(&known, UINT32_MAX);
-    int result = ph_view_vanished(session->view, select->modseq, select->has_known_uids ? known.ranges : NULL,
-                                  select->has_known_uids ? known.count : 0, &session->arena, &resync->gone,
-                                  &resync->gone_count, &err);
+    int result = ph_imap_vanished_find(
+        session, select->modseq, select->has_known_uids ? &select->known_uids : NULL, &resync->gone, &err);
     if (result != PH_OK) {
         ph_imap_unselect(session);
         return ph_imap_fail(conn, session, &err);

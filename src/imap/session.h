@@ -98,9 +98,11 @@ struct ph_imap_session {
     void (*work_free)(void *work);
     const char *ending_status; /* " OK " */
     const char *ending;        /* the tagged line's text, while news are written */
-    bool is_over;              /* the tagged line is written */
-    bool has_failed;           /* the last tagged line was NO or BAD */
-    bool hangs_up;             /* behind the tagged line */
+    const char *unsaid;        /* the rest of ph_imap_put_long */
+    ph_imap_continue *when_said;
+    bool is_over;    /* the tagged line is written */
+    bool has_failed; /* the last tagged line was NO or BAD */
+    bool hangs_up;   /* behind the tagged line */
     struct ph_imap_news *news;
     struct ph_imap_told *told;       /* changes of this command that need no news */
     const struct ph_uid_range *made; /* messages of the selected mailbox that this command has made */
@@ -164,6 +166,9 @@ enum ph_step ph_imap_fail(struct ph_conn *conn, struct ph_imap_session *session,
 /* "[UNAVAILABLE] ..." of an error class. Never NULL. */
 const char *ph_imap_text_of(int class);
 void ph_imap_log_trouble(struct ph_conn *conn, const struct ph_error *err);
+/* Writes TEXT, the command arena's, in as many steps as that takes; then THEN. For what grows with a mailbox and cannot be several lines. */
+enum ph_step ph_imap_put_long(struct ph_conn *conn, struct ph_imap_session *session, const char *text,
+                              ph_imap_continue *then);
 /* The tagged line that was prepared; of ph_imap_ok and its kin. */
 enum ph_step ph_imap_put_ending(struct ph_conn *conn, struct ph_imap_session *session);
 void ph_imap_count_error(struct ph_conn *conn, struct ph_imap_session *session);

@@ -10,17 +10,6 @@
 #include "imap/format.h"
 #include "mailbox/rights.h"
 
-static bool has_keyword(struct ph_bytes keywords, struct ph_bytes wanted)
-{
-    struct ph_bytes word;
-    while ((word = ph_bytes_next_word(&keywords)).len > 0) {
-        if (ph_bytes_ieq(word, wanted)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static size_t count_words(struct ph_bytes words)
 {
     size_t count = 0;
@@ -37,7 +26,7 @@ static bool is_so_already(const struct ph_imap_session *session, const struct ph
     struct ph_bytes keywords = ph_view_keywords(session->view, message);
     size_t has = 0;
     for (size_t i = 0; i < store->flags.keyword_count; i++) {
-        has += has_keyword(keywords, store->flags.keywords[i]) ? 1 : 0;
+        has += ph_bytes_has_word(keywords, store->flags.keywords[i]) ? 1 : 0;
     }
     unsigned rights = ph_view_rights(session->view);
     unsigned flags = ph_rights_flags(rights, message->flags);
@@ -53,43 +42,28 @@ static bool is_so_already(const struct ph_imap_session *session, const struct ph
     return flags == wanted && has_all && !has_others;
 }
 
-static bool is_modified(const struct ph_view_write *write, uint32_t uid)
+static void put_if_unchanged(struct ph_conn *conn, struct ph_imap_session *session,
+                             const struct ph_imap_set *modified, uint32_t number)
 {
-    for (size_t i = 0; i < write->modified_count; i++) {
-        if (uid >= write->modified[i].first && uid <= write->modified[i].last) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void put_unchanged(struct ph_conn *conn, struct ph_imap_session *session,
-                          const struct ph_imap_change *change)
-{
-    const struct ph_imap_store *store = &session->command->store;
+    const struct ph_view_message *message = ph_view_at(session->view, number);
     struct ph_buf *out = ph_conn_out(conn);
-    struct ph_imap_walk walk = {0};
-    uint32_t number;
-    while ((number = ph_imap_walk_next(session->view, &change->targets, &walk)) != 0) {
-        const struct ph_view_message *message = ph_view_at(session->view, number);
-        if (!is_so_already(session, store, message) || is_modified(&change->write, message->uid)) {
-            continue;
-        }
-        ph_imap_put_fetch(conn, session, number, message->uid);
-        if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_CONDSTORE)) {
-            ph_buf_printf(out, "MODSEQ (%llu) ", (unsigned long long)message->modseq);
-        }
-        ph_imap_fetch_put_flags(out, session, number, 0);
-        ph_buf_str(out, ")\r\n");
+    if (!is_so_already(session, &session->command->store, message) ||
+        ph_imap_set_has(modified, message->uid)) {
+        return;
     }
+    ph_imap_put_fetch(conn, session, number, message->uid);
+    if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_CONDSTORE)) {
+        ph_buf_printf(out, "MODSEQ (%llu) ", (unsigned long long)message->modseq);
+    }
+    ph_imap_fetch_put_flags(out, session, number, 0);
+    ph_buf_str(out, ")\r\n");
 }
 
 /* "[MODIFIED 7,9] ...": sequence numbers, or UIDs. */
 static const char *modified_text(struct ph_imap_session *session, const struct ph_imap_change *change)
 {
-    const struct ph_imap_targets modified = {(struct ph_uid_range *)(uintptr_t)change->write.modified,
-                                             change->write.modified_count};
-    struct ph_buf set = PH_BUF(1024 * 1024);
+    const struct ph_imap_targets modified = {change->modified.ranges, change->modified.count};
+    struct ph_buf set = PH_BUF(ph_view_count(session->view) * sizeof "4294967295" + 1);
     struct ph_imap_run run = {0};
     struct ph_imap_walk walk = {0};
     uint32_t number;
@@ -102,6 +76,22 @@ static const char *modified_text(struct ph_imap_session *session, const struct p
                                        ph_buf_cstr(&set));
     ph_buf_fini(&set);
     return text;
+}
+
+static enum ph_step answer(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    struct ph_imap_change *change = session->work;
+    uint32_t number;
+    while (!session->command->store.is_silent &&
+           (number = ph_imap_walk_next(session->view, &change->targets, &change->answered)) != 0) {
+        put_if_unchanged(conn, session, &change->modified, number);
+        if (ph_conn_out_is_full(conn)) {
+            session->produce = answer;
+            return PH_STEP_MORE;
+        }
+    }
+    return ph_imap_ok(conn, session,
+                      change->modified.count > 0 ? modified_text(session, change) : "STORE completed");
 }
 
 static enum ph_step store_resumed(struct ph_conn *conn, struct ph_imap_session *session)
@@ -123,13 +113,11 @@ static enum ph_step store_resumed(struct ph_conn *conn, struct ph_imap_session *
         };
         session->told = told;
     }
-    if (!store->is_silent) {
-        put_unchanged(conn, session, change);
-    }
-    if (change->write.modified_count > 0) {
-        return ph_imap_ok(conn, session, modified_text(session, change));
-    }
-    return ph_imap_ok(conn, session, "STORE completed");
+    change->modified.count = change->write.modified_count;
+    change->modified.ranges = ph_arena_copy(&session->arena, change->write.modified,
+                                            change->modified.count * sizeof(struct ph_uid_range));
+    ph_imap_set_settle(&change->modified, UINT32_MAX);
+    return answer(conn, session);
 }
 
 static struct ph_bytes join_keywords(struct ph_arena *arena, const struct ph_imap_flags *flags)

@@ -11,6 +11,8 @@ from maildrops import assert_is, deliver, make_user
 from pop3client import session
 from smtpclient import Smtp
 
+from support.imap import Client
+
 FIELD = b"X: y\r\n"
 HEADER_MAX = 1048576  # limits.header_bytes
 
@@ -82,6 +84,11 @@ def test_ten_thousand_parts_and_levels(server, user, message):
     with bounded(server, 16):
         deliver(server, user, message)
         [fetched] = fetch_all(server, user)
+        with Client(server.listener_address("imap-plain"), user, "secret") as client:
+            client.select(b"INBOX")
+            client.command(b"FETCH 1 (BODYSTRUCTURE BODY.PEEK[1.1.1] PREVIEW)", may_expunge=False)
+            assert b"BODYSTRUCTURE" in client.fetched[0][1]
+            assert client.search(b'SEARCH TEXT "deep"') == [1]
     assert_is(fetched, message)
 
 

@@ -2,6 +2,7 @@
 """Names that try to be more: paths, SQL, formats, controls; names that are too long or no text. They name nothing on disk,
 and are refused or come back as they are. Addresses by SMTP: smtp/mail_errors.txt, rcpt_errors.txt in tests/wire."""
 
+import contextlib
 import json
 import os
 import subprocess
@@ -13,6 +14,8 @@ from hostile import rest_of
 from maildrops import assert_is, deliver, make_user
 from pop3client import Pop3, session
 from smtpclient import Smtp
+
+from support.imap import Client, Refused
 
 PATHS = ["../../../../etc/passwd", "..", "/etc", "a/../b", "a/./b", "~root", "%s%n%x", "'; DROP TABLE mailbox; --", "$(id)",
          "a\\b", "x" * 200, "CON", "\u202e\u0645", "*", "%"]
@@ -41,6 +44,22 @@ def test_mailboxes_are_rows_whatever_their_names(server, number):
     for name in made:
         if name != "%":
             assert mailbox(server, "delete", user, name).returncode == 0, name
+
+
+def test_nor_are_they_paths_by_imap(server, number):
+    user, other = make_user(server, f"by-imap-{number}"), make_user(server, f"beside-{number}")
+    before = files(server)
+    with Client(server.listener_address("imap-plain"), user, "secret") as client:
+        client.command(b"ENABLE UTF8=ACCEPT")
+        for name in [*PATHS, f"../{other}/INBOX", f"~{other}.new"]:
+            literal = b"{%d+}\r\n%s" % (len(name.encode()), name.encode())
+            for command in (b"CREATE " + literal, b"RENAME " + literal + b" plain", b"RENAME plain " + literal, b"DELETE " + literal):
+                with contextlib.suppress(Refused):
+                    client.command(command)
+        client.command(b"CREATE /etc")
+    assert "/etc" in [one["name"] for one in json.loads(mailbox(server, "list", user).stdout)]
+    assert [one["name"] for one in json.loads(mailbox(server, "list", other).stdout)] == ["INBOX"]
+    assert files(server) == before
 
 
 @pytest.mark.parametrize("name", NO_NAMES, ids=range(len(NO_NAMES)))
