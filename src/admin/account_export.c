@@ -180,6 +180,9 @@ static int export_mailbox(struct export *export, const json_t *mailbox, struct p
         *err = trouble;
         return result;
     }
+    if (json_is_true(json_object_get(mailbox, "subscribed"))) {
+        ph_export_subscribe(export->exporter, name);
+    }
     result = export_messages(export, mailbox, err);
     if (result == PH_OK) {
         result = ph_export_mailbox_end(export->exporter, err);

@@ -29,6 +29,7 @@ struct ph_exporter {
     uint32_t uid_validity;
     uint64_t uid_next;
     /* Maildir */
+    struct ph_buf subscriptions; /* task/subscriptions_file.h, the first version */
     struct ph_buf uidlist;
     struct ph_dovecot_keywords keywords;
     struct ph_arena arena; /* of the keywords */
@@ -136,6 +137,7 @@ int ph_export_begin(enum ph_export_format format, const char *path, struct ph_ex
     exporter->folder = -1;
     exporter->file = -1;
     exporter->out = PH_BUF((size_t)2 * OUT_BYTES + PH_MBOX_LOOK_BYTES * 4);
+    exporter->subscriptions = PH_BUF(LIST_BYTES_MAX);
     exporter->uidlist = PH_BUF(LIST_BYTES_MAX);
     exporter->uidl = PH_BUF(1024);
     ph_arena_init(&exporter->arena, 0);
@@ -150,7 +152,14 @@ int ph_export_end(struct ph_exporter **exporter_ptr, bool has_failed, struct ph_
     if (exporter == NULL) {
         return PH_OK;
     }
-    int result = !has_failed && syncfs(exporter->fd) != 0 ? trouble("to disk", err) : PH_OK;
+    int result = PH_OK;
+    if (!has_failed && exporter->subscriptions.len > 0) {
+        result =
+            write_file(exporter, exporter->fd, "subscriptions", ph_buf_view(&exporter->subscriptions), err);
+    }
+    if (!has_failed && result == PH_OK && syncfs(exporter->fd) != 0) {
+        result = trouble("to disk", err);
+    }
     if (exporter->file >= 0) {
         close(exporter->file);
     }
@@ -159,6 +168,7 @@ int ph_export_end(struct ph_exporter **exporter_ptr, bool has_failed, struct ph_
     }
     close(exporter->fd);
     ph_buf_fini(&exporter->out);
+    ph_buf_fini(&exporter->subscriptions);
     ph_buf_fini(&exporter->uidlist);
     ph_buf_fini(&exporter->uidl);
     ph_arena_fini(&exporter->arena);
@@ -220,6 +230,14 @@ int ph_export_mailbox(struct ph_exporter *exporter, struct ph_bytes name, uint32
     }
     ph_buf_fini(&coded);
     return result;
+}
+
+void ph_export_subscribe(struct ph_exporter *exporter, struct ph_bytes name)
+{
+    if (exporter->format == PH_EXPORT_MAILDIR) {
+        ph_mutf7_encode_file(name, &exporter->subscriptions);
+        ph_buf_byte(&exporter->subscriptions, '\n');
+    }
 }
 
 int ph_export_mailbox_end(struct ph_exporter *exporter, struct ph_error *err)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Mail written down for another server: a Maildir with subfolders as Dovecot has them (Maildir++, dovecot-uidlist with
- * UIDs and UIDLs, dovecot-keywords, internal dates as the times of the files), or one mbox file for each mailbox in a
+ * UIDs and UIDLs, dovecot-keywords, subscriptions, internal dates as the times of the files), or one mbox file for each mailbox in a
  * directory.
  *
  * Life: begin; for each mailbox: mailbox, then for each message: message, octets..., message_end, then mailbox_end; end.
@@ -36,6 +36,8 @@ int ph_export_begin(enum ph_export_format format, const char *path, struct ph_ex
 /* PH_EINVALID: a name that no file can have; the mailbox is then left out, and nothing else is called for it. */
 int ph_export_mailbox(struct ph_exporter *exporter, struct ph_bytes name, uint32_t uid_validity,
                       uint64_t uid_next, struct ph_error *err) PH_MUST_USE;
+/* The user has subscribed to the mailbox NAME. A Maildir says so. */
+void ph_export_subscribe(struct ph_exporter *exporter, struct ph_bytes name);
 int ph_export_message(struct ph_exporter *exporter, const struct ph_export_message *message,
                       struct ph_error *err) PH_MUST_USE;
 int ph_export_octets(struct ph_exporter *exporter, struct ph_bytes octets, struct ph_error *err) PH_MUST_USE;

@@ -248,7 +248,7 @@ static bool has_all(struct ph_bytes words, struct ph_bytes wanted)
 {
     while (wanted.len > 0) {
         struct ph_bytes word = ph_bytes_next_word(&wanted);
-        if (word.len > 0 && !ph_remote_has_word(words, word)) {
+        if (word.len > 0 && !ph_bytes_has_word(words, word)) {
             return false;
         }
     }

@@ -105,8 +105,9 @@ static void take_base(struct ph_mbox_message *message, struct ph_bytes value)
 }
 
 /* True: the field is the file's. */
-static bool take_field(struct ph_mbox_message *message, bool is_first, struct ph_bytes line)
+static bool take_field(struct ph_mbox *mbox, struct ph_bytes line)
 {
+    struct ph_mbox_message *message = &mbox->message;
     line = ph_bytes_first(line, PH_MBOX_LOOK_BYTES);
     size_t colon = ph_bytes_find(line, ':');
     struct ph_bytes name = ph_bytes_trim(ph_bytes_first(line, colon));
@@ -114,9 +115,10 @@ static bool take_field(struct ph_mbox_message *message, bool is_first, struct ph
     if (colon == line.len) {
         return false;
     }
+    mbox->is_in_keywords = ph_bytes_ieq(name, PH_BYTES("X-Keywords"));
     if (ph_bytes_ieq(name, PH_BYTES("Status")) || ph_bytes_ieq(name, PH_BYTES("X-Status"))) {
         take_status(message, value);
-    } else if (ph_bytes_ieq(name, PH_BYTES("X-Keywords"))) {
+    } else if (mbox->is_in_keywords) {
         add_keywords(message, value);
     } else if (ph_bytes_ieq(name, PH_BYTES("X-UID"))) {
         uint64_t uid = 0;
@@ -125,7 +127,8 @@ static bool take_field(struct ph_mbox_message *message, bool is_first, struct ph
         take_base(message, value);
     } else if (ph_bytes_ieq(name, PH_BYTES("X-IMAP"))) {
         take_base(message, value);
-        message->is_internal = is_first && message->uid_next != 0; /* any sender can write that name */
+        message->is_internal =
+            mbox->begun == 1 && message->uid_next != 0; /* any sender can write that name */
     } else if (ph_bytes_ieq(name, PH_BYTES("X-UIDL"))) {
         if (ph_uidl_is_valid(value)) {
             ph_buf_clear(&message->uidl);
@@ -180,8 +183,11 @@ static enum ph_mbox_event take_line(struct ph_mbox *mbox, struct ph_bytes line, 
     bool is_header = mbox->state == PH_MBOX_IN_HEADER || mbox->state == PH_MBOX_IN_FIELD;
     if (is_header) {
         bool is_continued = line.ptr[0] == ' ' || line.ptr[0] == '\t';
-        if (is_continued ? mbox->state == PH_MBOX_IN_FIELD
-                         : take_field(&mbox->message, mbox->begun == 1, line)) {
+        if (is_continued ? mbox->state == PH_MBOX_IN_FIELD : take_field(mbox, line)) {
+            if (is_continued && mbox->is_in_keywords) {
+                add_keywords(&mbox->message,
+                             ph_bytes_trim(without_end(ph_bytes_first(line, PH_MBOX_LOOK_BYTES))));
+            }
             mbox->state = PH_MBOX_IN_FIELD;
             return PH_MBOX_MORE;
         }

@@ -45,7 +45,8 @@ struct ph_mbox {
     struct ph_bytes blank;          /* an empty line that may be the end of the message */
     bool is_in_line;                /* the last piece had no line end */
     bool is_behind_blank;
-    uint64_t begun; /* messages */
+    bool is_in_keywords; /* the field at hand is X-Keywords, which may be folded */
+    uint64_t begun;      /* messages */
 };
 
 enum { PH_MBOX_LOOK_BYTES = 2048 };

@@ -106,7 +106,7 @@ static void note_capabilities(struct ph_remote *remote, struct ph_bytes words)
     };
     remote->capabilities = 0;
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        if (ph_remote_has_word(words, ph_bytes_str(names[i].name))) {
+        if (ph_bytes_has_word(words, ph_bytes_str(names[i].name))) {
             remote->capabilities |= names[i].capability;
         }
     }

@@ -435,16 +435,6 @@ bool ph_remote_code_number(struct ph_bytes code, struct ph_bytes name, uint64_t 
     return ph_bytes_ieq(ph_bytes_next_word(&code), name) && ph_bytes_to_u64(ph_bytes_trim(code), out_number);
 }
 
-bool ph_remote_has_word(struct ph_bytes words, struct ph_bytes word)
-{
-    while (words.len > 0) {
-        if (ph_bytes_ieq(ph_bytes_next_word(&words), word)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* ---- Literals ---- */
 
 int ph_remote_literal(struct ph_bytes line, bool *out_has_literal, uint64_t *out_octets, size_t *out_at,

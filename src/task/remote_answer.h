@@ -83,8 +83,6 @@ int ph_remote_answer_parse(struct ph_bytes text, struct ph_remote_answer *answer
 
 /* What follows NAME in CODE: "17" of "UIDVALIDITY 17". False: another code, or no number. */
 bool ph_remote_code_number(struct ph_bytes code, struct ph_bytes name, uint64_t *out_number);
-/* Whether WORDS, separated by blanks, have WORD, in any case. */
-bool ph_remote_has_word(struct ph_bytes words, struct ph_bytes word);
 
 /* LINE ends with "{N}", "{N+}" or "~{N}": a literal follows. PH_EINVALID: with a length that is none. */
 int ph_remote_literal(struct ph_bytes line, bool *out_has_literal, uint64_t *out_octets, size_t *out_at,

@@ -40,7 +40,7 @@ static void test_status(void **state)
     assert_int_equal(number, 3857529045);
     assert_false(ph_remote_code_number(answer.code, PH_BYTES("UIDNEXT"), &number));
     assert_int_equal(parse("+ go on")->kind, PH_REMOTE_CONTINUE);
-    assert_true(ph_remote_has_word(parse("* CAPABILITY IMAP4rev1 AUTH=PLAIN")->text, PH_BYTES("auth=plain")));
+    assert_true(ph_bytes_has_word(parse("* CAPABILITY IMAP4rev1 AUTH=PLAIN")->text, PH_BYTES("auth=plain")));
 }
 
 static void test_mailboxes(void **state)

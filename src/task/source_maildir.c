@@ -374,7 +374,7 @@ static void find_keywords(struct maildir *maildir, const struct ph_maildir_file 
         ph_buf_bytes(&maildir->keywords, ph_bytes_next_word(&words));
     }
     if (file->parts.is_passed &&
-        ph_bytes_find(ph_buf_view(&maildir->keywords), '$') == maildir->keywords.len) {
+        !ph_bytes_has_word(ph_buf_view(&maildir->keywords), PH_BYTES("$Forwarded"))) {
         ph_buf_str(&maildir->keywords, maildir->keywords.len > 0 ? " $Forwarded" : "$Forwarded");
     }
 }

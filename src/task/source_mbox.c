@@ -173,11 +173,15 @@ static void check_unchanged(struct mbox *mbox)
     }
 }
 
-static void find_uidl(struct mbox *mbox)
+/* UID: that the message keeps; 0: none. */
+static void find_uidl(struct mbox *mbox, uint64_t uid)
 {
     const char *format = mbox->source.options.uidl_format;
     const struct ph_mbox_message *message = &mbox->parser.message;
     ph_buf_clear(&mbox->uidl);
+    if (format == NULL && message->uidl.len == 0 && uid != 0) {
+        format = PH_UIDL_FORMAT_DOVECOT; /* which writes UIDs into an mbox, and makes UIDLs of them */
+    }
     if (format == NULL) {
         ph_buf_bytes(&mbox->uidl, ph_buf_view(&message->uidl));
     } else if (strcmp(format, "none") != 0) {
@@ -194,7 +198,9 @@ static void describe(struct mbox *mbox, struct ph_source_message *out)
     int len = snprintf(name, sizeof name, "%s%c%u", slash == NULL ? mbox->source.options.path : slash + 1,
                        '\0', ph_digest_count_add(&mbox->digests, out->digest));
     ph_import_key("mbox", ph_bytes_of(name, len > 0 ? (size_t)len : 0), out->digest, out->key);
-    find_uidl(mbox);
+    bool has_uid = mbox->uid_validity != 0 && !ph_uid_doubles_has(&mbox->doubles, message->uid);
+    out->uid = has_uid ? message->uid : 0;
+    find_uidl(mbox, out->uid);
     out->where = mbox->where;
     out->content = &mbox->source.sink.spool;
     out->kept = (struct ph_message_kept){
@@ -202,8 +208,6 @@ static void describe(struct mbox *mbox, struct ph_source_message *out)
         .keywords = ph_buf_view(&message->keywords),
         .uidl = ph_buf_view(&mbox->uidl),
     };
-    bool has_uid = mbox->uid_validity != 0 && !ph_uid_doubles_has(&mbox->doubles, message->uid);
-    out->uid = has_uid ? message->uid : 0;
     out->internal_date_ms = message->date_ms;
 }
 

@@ -11,15 +11,17 @@ import pytest
 
 import thunderbird
 from conftest import USER
-from dovecot import PASSWORD, Dovecot
+from dovecot import PASSWORD, Dovecot, subscriptions_of
 from support.account import Account
 from support.generator import Generator
 from support.messages import well_formed_messages
 from support.octets import as_delivered, assert_same_set, to_crlf, without_trace
 from test_fetchmail import Fetchmail
 from test_getmail import Getmail
+from test_import import keywords_of
 
 FLAGS = ["\\Seen", "\\Answered", "\\Flagged", "\\Draft", "\\Deleted", "$Forwarded", "work", "NonJunk"]
+SUBSCRIBED = {"INBOX", "Work.Sub", "Entw&APw-rfe"}
 
 
 class Before:
@@ -57,6 +59,8 @@ def fill(dovecot, messages):
                 date = f'"{number + 1:2d}-Feb-2019 03:04:05 +0100"'
                 assert client.append(f'"{folder}"', "(\\Seen work)" if number else "", date, message)[0] == "OK"
         client.create("Empty")
+        for folder in SUBSCRIBED:
+            assert client.subscribe(f'"{folder}"')[0] == "OK"
 
 
 def corpus(seed, count):
@@ -98,6 +102,23 @@ def test_uidls_that_dovecot_saved(pop3_port, store):
         uidl = dovecot.uidl(USER)
         assert " P" in (dovecot.maildir(USER) / "dovecot-uidlist").read_text()
         assert move(dovecot, store).uidl() == uidl
+
+
+def test_uidls_and_keywords_of_an_mbox(pop3_port, store):
+    """Dovecot folds a long list of keywords."""
+    keywords = {f"keyword{number}" for number in range(20)}
+    with Dovecot(pop3_port, "mail_location = mbox:~/mail\nmbox_lazy_writes = no\n") as dovecot:
+        dovecot.deliver(USER, *[b"Subject: %d\r\n\r\nHello.\r\n" % number for number in range(3)])
+        with dovecot.imap(USER) as client:
+            client.select("INBOX")
+            client.store("2", "+FLAGS", f"({' '.join(keywords)})")
+        uidl = dovecot.uidl(USER)
+        dovecot.stop()
+        account = store.add()
+        assert store.imports(USER, dovecot.mail / USER / "mail" / "inbox")["problems"] == []
+    store.start()
+    assert account.uidl() == uidl
+    assert keywords_of(store) == [set(), keywords, set()]
 
 
 def test_fetchmail_fetches_only_the_new(dovecot, store, tmp_path):
@@ -154,7 +175,7 @@ def test_thunderbird_fetches_only_the_new(dovecot, store):
 
 @pytest.mark.parametrize("layout", ["maildir++", "fs"])
 def test_there_and_back_again(pop3_port, store, tmp_path, layout):
-    """UIDVALIDITY, UIDNEXT, UIDs, flags, keywords, dates, octets of all folders, and UIDLs: equal."""
+    """UIDVALIDITY, UIDNEXT, UIDs, flags, keywords, dates, octets of all folders, subscriptions and UIDLs: equal."""
     with Dovecot(pop3_port, f"mail_location = maildir:~/Maildir:LAYOUT={layout}\n") as dovecot:
         fill(dovecot, corpus(10, 15))
         assert (dovecot.maildir(USER) / "Work" / "Sub" / "cur").is_dir() == (layout == "fs")
@@ -164,6 +185,8 @@ def test_there_and_back_again(pop3_port, store, tmp_path, layout):
     with Dovecot() as again:
         again.adopt(USER, tmp_path / "out")
         assert again.uidl(USER) == uidl
+        with again.imap(USER) as client:
+            assert subscriptions_of(client) == SUBSCRIBED
         back = again.state(USER)
         assert set(back) == set(state)
         for name, (validity, uid_next, messages) in state.items():

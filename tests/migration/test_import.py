@@ -97,7 +97,7 @@ def test_mbox_with_uids_and_flags(store, tmp_path):
     result = store.imports(USER, path)
     assert result["total"]["imported"] == 2 and result["mailboxes"][0]["keeps_uids"]
     assert octets_of(store) == [b"Subject: a\r\n\r\n1\r\n", b"Subject: b\r\n\r\n2\r\n"]
-    assert uidls_of(account) == ["abc", "-"]
+    assert uidls_of(account) == ["abc", "000000076553f100"]
     store.exports(USER, tmp_path / "out")
     names = sorted(path.name.split(":2,")[1] for path in (tmp_path / "out/cur").iterdir())
     assert names == ["FR", "Sa"]
@@ -419,6 +419,17 @@ def test_keywords_of_courier(store, tmp_path):
     assert [problem["where"] for problem in result["problems"]] == ["courierimapkeywords/:list"]
     store.start()
     assert keywords_of(store) == [{"work", "$Forwarded"}, {"home", "later"}, set(), set(), set()]
+
+
+def test_what_was_passed_on_is_forwarded(store, tmp_path):
+    store.add()
+    maildir = make_maildir(tmp_path / "m")
+    (maildir / "dovecot-keywords").write_text("0 $Junk\n1 $Forwarded\n")
+    for number, letters in enumerate(("P", "Pa", "Pb")):
+        add_file(maildir / "cur" / f"{number}.host:2,{letters}", b"Subject: %d\r\n\r\n" % number)
+    store.imports(USER, maildir)
+    store.start()
+    assert keywords_of(store) == [{"$Forwarded"}, {"$Junk", "$Forwarded"}, {"$Forwarded"}]
 
 
 def test_subscriptions_of_courier(store, tmp_path):
