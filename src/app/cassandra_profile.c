@@ -80,7 +80,7 @@ static int say_progress(const struct ph_rekey_counts *counts, void *ctx, struct 
     struct saying *saying = ctx;
     uint64_t now_ms = ph_mono_ms(&ph_clock_system);
     (void)err;
-    if (now_ms - saying->said_ms >= SAY_MS) {
+    if (saying->said_ms == 0 || now_ms - saying->said_ms >= SAY_MS) {
         saying->said_ms = now_ms;
         fprintf(stderr, "%s: %.1f %%, %" PRIu64 " mailboxes, %" PRIu64 " messages changed\n",
                 counts->is_second ? "second look" : "mailboxes", counts->part * 100, counts->mailboxes,
@@ -97,7 +97,6 @@ static int rekey(const struct ph_config *config, struct ph_cql_session *session,
     struct ph_rekey_counts counts;
     char text[TEXT_BYTES];
     ph_layers_log(config, &log);
-    saying->said_ms = ph_mono_ms(&ph_clock_system);
     int result = ph_app_cassandra_open_as(config, keyspace, &log, &db, err);
     if (result == PH_OK) {
         const struct ph_rekey_options options = {

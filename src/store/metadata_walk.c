@@ -46,19 +46,45 @@ static void set_key(enum ph_metadata_table table, struct ph_metadata_row *row)
     row->is_first = true;
 }
 
-static int read_page(struct ph_db *db, enum ph_metadata_table table, const struct ph_metadata_row *after,
-                     struct ph_metadata_row *page, unsigned *out_count, struct ph_error *err)
+/* Runs STMT, with the key of AFTER. */
+static int query(struct ph_db *db, enum ph_stmt stmt, enum ph_metadata_table table,
+                 const struct ph_metadata_row *after, struct ph_rows **out_rows, struct ph_error *err)
 {
-    struct ph_rows *rows;
     struct ph_uuid first = {{0}};
     struct ph_uuid second = {{0}};
     uint64_t uid = 0;
     memcpy(first.b, after->position, PH_UUID_BYTES);
     memcpy(second.b, after->position + PH_UUID_BYTES, PH_UUID_BYTES);
     memcpy(&uid, after->position + PH_UUID_BYTES, sizeof uid);
+    return ph_db_query(db, out_rows, err, stmt, ph_uuid_value(&first),
+                       table == PH_METADATA_TRUTH ? ph_uuid_value(&second) : ph_i64((int64_t)uid));
+}
+
+static int count_rows(struct ph_db *db, enum ph_metadata_table table, const struct ph_metadata_row *after,
+                      int64_t *out_all, int64_t *out_behind, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = query(
+        db, table == PH_METADATA_TRUTH ? PH_STMT_METADATA_COUNT_TRUTH : PH_STMT_METADATA_COUNT_PROJECTION,
+        table, after, &rows, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_rows_next(rows, err);
+    if (result == 1) {
+        (void)ph_row_i64(rows, 0, out_all);
+        (void)ph_row_i64(rows, 1, out_behind);
+    }
+    ph_rows_end(&rows);
+    return result < 0 ? result : PH_OK;
+}
+
+static int read_page(struct ph_db *db, enum ph_metadata_table table, const struct ph_metadata_row *after,
+                     struct ph_metadata_row *page, unsigned *out_count, struct ph_error *err)
+{
+    struct ph_rows *rows;
     *out_count = 0;
-    int result = ph_db_query(db, &rows, err, walks[table], ph_uuid_value(&first),
-                             table == PH_METADATA_TRUTH ? ph_uuid_value(&second) : ph_i64((int64_t)uid));
+    int result = query(db, walks[table], table, after, &rows, err);
     if (result != PH_OK) {
         return result;
     }
@@ -79,19 +105,22 @@ static int walk_pages(struct ph_db *db, enum ph_metadata_table table, struct ph_
 {
     struct ph_metadata_row *page = ph_alloc(PAGE_ROWS * sizeof *page);
     struct ph_metadata_row last = {.position_len = 0};
-    unsigned count;
+    unsigned count = PAGE_ROWS;
     memcpy(last.position, position.len == 0 ? (const uint8_t *)"" : position.ptr,
            position.len < sizeof last.position ? position.len : sizeof last.position);
-    int result;
-    do {
+    int64_t all = 0;
+    int64_t behind = 0;
+    int result = count_rows(db, table, &last, &all, &behind, err);
+    while (result == PH_OK && count == PAGE_ROWS) {
         result = read_page(db, table, &last, page, &count, err);
         for (unsigned i = 0; result == PH_OK && i < count; i++) {
+            page[i].part = ++behind < all ? (double)behind / (double)all : 1; /* more may have come */
             result = each(&page[i], ctx, err);
         }
         if (count > 0) {
             last = page[count - 1];
         }
-    } while (result == PH_OK && count == PAGE_ROWS);
+    }
     free(page);
     return result;
 }

@@ -21,7 +21,7 @@ struct ph_metadata_row {
     uint64_t written_us;       /* when it was made; of Cassandra */
     uint8_t position[PH_METADATA_POSITION_BYTES]; /* behind it a walk may go on; see is_first */
     unsigned position_len;
-    double part;   /* how much of the table is behind it, from 0 to 1; 0: not known, as of SQLite */
+    double part;   /* how much of the table is behind it, from 0 to 1 */
     bool is_first; /* of what a walk can go on at: on Cassandra, of its partition */
 };
 

@@ -191,7 +191,7 @@ static int each_row(const struct ph_metadata_row *row, void *ctx, struct ph_erro
     d->last = *row;
     d->rows++;
     d->counts->rows++;
-    d->counts->part = row->part == 0 ? 0 : ((double)d->table + row->part) / (double)PH_METADATA_TABLE_COUNT;
+    d->counts->part = ((double)d->table + row->part) / (double)PH_METADATA_TABLE_COUNT;
     if (result == PH_OK && is_incomplete(&row->row)) {
         result = fill(d, row, err);
     }

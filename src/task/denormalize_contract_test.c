@@ -391,6 +391,7 @@ static void what_was_interrupted_goes_on(void **state)
     run_task(&task);
     assert_int_equal(task.result, PH_EDENIED);
     uint64_t rows = task.counts.rows;
+    assert_float_equal(task.counts.part, (double)rows / (2 * MESSAGES), 0.001);
     task.options.went_on = NULL;
     run_task(&task);
     assert_int_equal(task.result, PH_OK);

@@ -452,6 +452,7 @@ def test_the_way_to_lwt_sends_no_more_than_may_wait(moving, session):
     one.configure("lwt")
     ended = one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
     assert b"too much waits" not in ended.stderr and b"1024 messages of 8 mailboxes" in ended.stdout
+    assert re.search(rb"mailboxes: [\d.]+ %, \d+ mailboxes, \d+ messages changed", ended.stderr), ended.stderr
     assert old_keys(session, one.keyspace) == (0, 0)
 
 
