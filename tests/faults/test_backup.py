@@ -193,6 +193,23 @@ def test_damage_to_a_backup_is_found_and_not_restored(filled):
     assert result.returncode == 65 and b"No such file" in result.stdout
 
 
+def test_a_damaged_segment_that_is_removed_is_taken_again(make_server, make_account, tmp_path):
+    """And with it the generations before are whole again."""
+    server = make_server(settings={**STORE, **may_write(tmp_path)})
+    make_account(on=server).deliver(*LARGE)
+    directory = tmp_path / "backup"
+    backup(server, directory)
+    path = min((directory / "segments").iterdir())
+    os.replace(shutil.copy(path, tmp_path / "copy"), path)  # as on another disk: no link to the store's
+    flip(path, path.stat().st_size // 2)
+    backup(server, directory, "--incremental")
+    assert server.cli("backup", "--verify", directory, check=False).returncode == 65
+    path.unlink()
+    backup(server, directory, "--incremental")
+    server.cli("backup", "--verify", directory)
+    restored(directory, "--generation", generations(directory)[0]).close()
+
+
 def test_a_manifest_that_reaches_out_is_refused(filled, tmp_path):
     server, _, directory = filled
     backup(server, directory)

@@ -181,6 +181,16 @@ def test_purge_keeps_mail_and_says_where(machine):
     assert alices_mail(machine) == before
 
 
+def test_purge_keeps_a_store_whose_segments_are_away(machine):
+    machine.dpkg("-i", "/packages/new.deb")
+    add_alice_with_mail(machine)
+    machine.run("posthouse", "backup", "/var/backups/posthouse")
+    machine.dpkg("-r", "posthouse")
+    machine.run("mv", f"{DATA}/segments", "/segments")
+    assert f"the mail in {DATA}" in machine.dpkg("-P", "posthouse")
+    assert machine.exists(f"{DATA}/posthouse.db") and machine.exists("/var/backups/posthouse/generations")
+
+
 def test_a_policy_that_forbids_daemons_is_obeyed(machine):
     machine.write("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n")
     machine.dpkg("-i", "/packages/new.deb")
