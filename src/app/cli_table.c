@@ -580,10 +580,11 @@ const struct ph_cli_command ph_cli_commands[] = {
         .arguments = "",
         .options = 0,
         .kind = PH_CLI_KIND_SCHEMA,
-        .summary = "Take up a keyspace in Cassandra that was brought back from snapshots.",
+        .summary =
+            "Take up a keyspace in Cassandra that was brought back from snapshots, or has lost a datacenter.",
         .text =
-            "Before the first server starts on it: mailboxes of profile lwt count on above every UID and MODSEQ "
-            "that they may have given since the snapshots, so that no mail program takes one message for another.",
+            "Before the first server starts on it: mailboxes count on above every UID and MODSEQ "
+            "that they may have given since the snapshots, or over there, so that no mail program takes one message for another.",
     },
     {
         .name = "schema statements",

@@ -12,6 +12,7 @@ import math
 
 DELETE = "delete"
 FLAG = b"\\Flagged"
+RECENT = b"\\Recent"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -142,14 +143,34 @@ def check_end(kept, last):
             yield f"{look.node}{' in a session' if look.session else ''} and {last[0].node} differ in the end: {apart[:4]}"
 
 
+def check_news(looks, last):
+    """Who comes back with the HIGHESTMODSEQ that he was told, and asks for what is above it, hears of all that differs in the end."""
+    for end in (look for look in last if not look.session):
+        for look in (look for look in looks if not look.is_of_lwt and look.ended <= end.started):
+            for uid, flags in look.flags.items():
+                if uid not in end.flags and end.highest_modseq <= look.highest_modseq:
+                    yield f"UID {uid} went behind HIGHESTMODSEQ {look.highest_modseq} at {look.node}, and that is not above it at {end.node}"
+                elif uid in end.flags and (flags ^ end.flags[uid]) - {RECENT} and end.modseqs[uid] <= look.highest_modseq:
+                    yield f"flags of UID {uid} changed behind HIGHESTMODSEQ {look.highest_modseq} at {look.node}, and it has {end.modseqs[uid]}"
+
+
+def check_appended(looks, appended):
+    """APPENDUID names the message."""
+    for look in looks:
+        for uid in look.tokens.keys() & appended.keys():
+            if look.tokens[uid] != appended[uid]:
+                yield f"{appended[uid]} was appended as UID {uid}, which is {look.tokens[uid]} at {look.node}"
+
+
 def deleted_by(deeds):
     """What may be gone."""
     return {deed.token for deed in deeds if deed.what == DELETE}
 
 
-def check(looks, acknowledged, deeds, last):
-    """All violations, as sentences. `last`: looks at each datacenter when all is at rest."""
+def check(looks, acknowledged, deeds, last, appended=None):
+    """All violations, as sentences. `last`: looks at each datacenter when all is at rest. `appended`: UID -> token, as APPEND said."""
     deleted = deleted_by(deeds)
     selects = [look for look in looks if not look.session]
     return [*check_names(looks), *check_order(looks, deleted), *check_changes(looks), *check_time(selects), *check_returns(looks),
-            *check_deeds(looks, deeds, last), *check_end(acknowledged - deleted, last)]  # fmt: skip
+            *check_deeds(looks, deeds, last), *check_end(acknowledged - deleted, last), *check_news(looks, last),
+            *check_appended(looks, appended or {})]  # fmt: skip

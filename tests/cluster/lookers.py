@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clients of one mailbox on Posthouse nodes in all datacenters: some deliver, some look through IMAP, some change flags or
+"""Clients of one mailbox on Posthouse nodes in all datacenters: some deliver or append, some look through IMAP, some change flags, copy, move or
 delete, by IMAP and POP3. What they are told is written down for look_checker.py."""
 
 import contextlib
@@ -17,6 +17,7 @@ from look_checker import DELETE, FLAG, Deed, Look
 from support.imap import Client, Refused
 
 MESSAGE = b"Subject: %s\r\n\r\nHello.\r\n"
+ARCHIVE = b"Archive"
 # Others have the maildrop, or took what was asked for: no trouble.
 # The last: a message of another datacenter is listed as soon as its row has come, and its content may come behind it.
 EXPECTED = ("[IN-USE]", "[EXPUNGEISSUED]", "Message is no longer there", "[SYS/TEMP] Cannot read the message now")
@@ -76,10 +77,12 @@ class Crowd:
         self.numbers = itertools.count(1)
         self.lock = threading.Lock()
         self.looks, self.acknowledged, self.deeds, self.troubles = [], set(), [], []
+        self.appended = {}  # UID -> token
+        self.archived = set()  # tokens that somebody was told are in ARCHIVE; nobody takes them from there
         self.errors = []  # that no failure excuses
         self.readers = {}  # place -> the session that lasts there
         self.is_over = threading.Event()
-        works = (self.deliver, 0.1), (self.look, 0.1), (self.watch, 0.3), (self.change, 0.3), (self.fetch, 1)
+        works = (self.deliver, 0.1), (self.look, 0.1), (self.watch, 0.3), (self.change, 0.3), (self.fetch, 1), (self.append, 0.6), (self.archive, 1)
         self.threads = [threading.Thread(target=self.go_on, args=(place, *work), daemon=True) for place in places for work in works]
 
     def __enter__(self):
@@ -126,6 +129,28 @@ class Crowd:
 
     def connect(self, place):
         return Client(place.address("imap", "none"), self.user, self.password)
+
+    def append(self, place):
+        token = f"token-{next(self.numbers)}"
+        message = MESSAGE % token.encode()
+        with self.connect(place) as client:
+            said = re.match(rb"\[APPENDUID \d+ (\d+)\]", client.command(b"APPEND INBOX {%d+}\r\n%s" % (len(message), message)))
+        with self.lock:
+            self.acknowledged.add(token)
+            assert not said or self.appended.setdefault(int(said[1]), token) == token, f"{said[0]} was said twice"
+
+    def archive(self, place):
+        """COPY or MOVE."""
+        with self.connect(place) as client:
+            client.select(b"INBOX")
+            tokens = tokens_of(client) if client.mailbox.messages else {}
+            if not tokens:
+                return
+            uid, verb = random.choice(sorted(tokens)), random.choice([b"COPY", b"MOVE"])
+            with self.attempt(DELETE, tokens[uid], place) if verb == b"MOVE" else contextlib.nullcontext():
+                said = client.command(b"UID %s %d %s" % (verb, uid, ARCHIVE))
+            if any(b"[COPYUID " in octets for octets in (said, *(line.octets for line in client.lines))):
+                self.archived.add(tokens[uid])
 
     def look(self, place):
         started = time.monotonic()

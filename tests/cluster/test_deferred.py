@@ -23,7 +23,7 @@ import pytest
 from cassandra import ConsistencyLevel
 from cluster_server import PORTS, ClusterServer
 from conftest import IS_LONG, KEYSPACES, NODES, REQUEST_TIMEOUT_MS
-from lookers import MESSAGE, TROUBLE, Crowd, Reader, tokens_of
+from lookers import ARCHIVE, MESSAGE, TROUBLE, Crowd, Reader, tokens_of
 
 from support.imap import Refused, uids_of
 from support.jmap import Jmap
@@ -83,7 +83,9 @@ def gather(places, name):
     places[0].user_add(f"{name}@{DOMAIN}", PASSWORD)
     made = Crowd(places, f"{name}@{DOMAIN}", PASSWORD)
     await_look(made, places[0])
-    spread(places[0].cluster, "mailboxpathv3")  # or the other datacenter may make the INBOX again, with another UIDVALIDITY
+    with made.connect(places[0]) as client:
+        client.command(b"CREATE " + ARCHIVE)
+    spread(places[0].cluster, "mailboxpathv3", "mailbox")  # or the other datacenter may make the INBOX again, with another UIDVALIDITY
     for place in places:
         await_look(made, place)
     made.looks.clear()
@@ -136,11 +138,12 @@ def assert_true(crowd, places, some_broke_off=False):
         deadline = time.monotonic() + REST_SECONDS
         while True:
             last = [await_look(crowd, place) for place in places] + [persist(crowd.watch, place) for place in list(crowd.readers)]
-            if not look_checker.check(last, crowd.acknowledged, crowd.deeds, last) or time.monotonic() > deadline:
+            is_at_rest = not look_checker.check(last, crowd.acknowledged, crowd.deeds, last)
+            if (is_at_rest and not any(look_checker.check_news(crowd.looks, last))) or time.monotonic() > deadline:
                 break
             time.sleep(1)
     crowd.close()
-    violations = look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last)
+    violations = look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last, crowd.appended)
     print(f"{len(crowd.looks)} looks, {len(crowd.acknowledged)} messages, {len(crowd.deeds)} deeds, {len(crowd.troubles)} troubles")
     assert violations == [], "\n".join(violations[:12])
     return last[0]
@@ -155,6 +158,12 @@ def unexcused(crowd, places, since, until):
 
 def judge(crowd, places, since=None, until=None):
     assert_true(crowd, places, some_broke_off=bool(crowd.troubles))
+
+    def not_archived(place):
+        with crowd.connect(place) as client:
+            return crowd.archived - set(Reader(client, place, ARCHIVE).look(0).tokens.values())
+
+    await_same(not_archived, [places[0], places[-1]], set())
     assert len(crowd.acknowledged) > 20 and len(crowd.looks) > 10, crowd.troubles[:5]
     if since is not None:
         told = unexcused(crowd, places, since, until)
@@ -166,6 +175,7 @@ def test_all_look_at_once(crowd, places):
     with crowd:
         time.sleep(SECONDS)
     judge(crowd, places, 0, float("inf"))
+    assert crowd.appended and crowd.archived
 
 
 def test_the_link_is_cut(crowd, places, cluster):
@@ -594,9 +604,21 @@ def test_a_datacenter_is_lost_for_good(crowd, places, cluster):
         for _ in range(3):
             crowd.deliver(here)
         assert len(crowd.acknowledged) == 4 and await_look(crowd, here).tokens == seen
+        left = [place for place in places if place.datacenter == "dc1"]
+        for place in left:
+            place.stop()
         with cluster.session("dc1") as session:
             session.execute(f"ALTER KEYSPACE {KEYSPACE} WITH replication = "
                             f"{{'class': 'NetworkTopologyStrategy', 'dc1': {min(3, NODES)}}}")  # fmt: skip
-        assert seen.items() <= await_all(crowd, here).tokens.items()
+        here.cli("schema", "restored", timeout=300)
+        for place in left:
+            place.start()
+        now = await_all(crowd, here).tokens
+        # The other may have shown UIDs of which nobody here has heard.
+        assert seen.items() <= now.items() and min(now.keys() - seen.keys()) > max(seen) + 1000
+        crowd.append(here)
+        while not crowd.archived:
+            crowd.archive(here)
+        assert crowd.appended and look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, [crowd.look(here)], crowd.appended) == []
     finally:
         cluster.start_datacenter("dc2")

@@ -10,7 +10,7 @@ PLAIN = {1: set(), 2: set(), 3: set()}
 FIRST = Look("dc1-a", "dc1", 1, 2, 3, 5, {1: "a", 2: "b"}, {1: 4, 2: 5}, {1: set(), 2: set()}, 99)
 SECOND = Look("dc2-a", "dc2", 3, 4, 4, 7, {1: "a", 2: "b", 3: "c"}, {1: 6, 2: 5, 3: 7}, PLAIN, 99)
 THIRD = Look("dc1-b", "dc1", 5, 6, 4, 7, {1: "a", 2: "b", 3: "c"}, {1: 6, 2: 5, 3: 7}, PLAIN, 99)
-GONE = Look("dc1-b", "dc1", 7, 8, 4, 7, {1: "a", 3: "c"}, {1: 6, 3: 7}, {1: set(), 3: set()}, 99)
+GONE = Look("dc1-b", "dc1", 7, 8, 4, 8, {1: "a", 3: "c"}, {1: 6, 3: 7}, {1: set(), 3: set()}, 99)
 
 
 def judge(looks, *deeds):
@@ -52,5 +52,19 @@ def test_what_was_acknowledged_holds_here_at_once_and_there_in_the_end():
 
 
 def test_nothing_comes_back():
-    back = dataclasses.replace(THIRD, started=9, ended=10)
+    back = dataclasses.replace(THIRD, started=9, ended=10, highest_modseq=8)
     assert judge([FIRST, GONE, back, back], Deed(DELETE, "b", "dc1")) == ["UID 2 was gone and is back at dc1-b"]
+
+
+def test_every_change_has_a_modseq():
+    flagged = dataclasses.replace(THIRD, flags={**PLAIN, 2: {FLAG}})
+    counted = dataclasses.replace(flagged, highest_modseq=8, modseqs={1: 6, 2: 8, 3: 7})
+    assert judge([SECOND, counted, counted], Deed(FLAG, "b", "dc1")) == []
+    assert "flags of UID 2 changed behind HIGHESTMODSEQ 7 at dc2-a, and it has 5" in judge([SECOND, flagged, flagged], Deed(FLAG, "b", "dc1"))
+    gone = dataclasses.replace(GONE, highest_modseq=7)
+    assert judge([SECOND, gone, gone], Deed(DELETE, "b", "dc1"))[0].startswith("UID 2 went behind HIGHESTMODSEQ 7")
+
+
+def test_appenduid_names_the_message():
+    assert check([THIRD], set(), [], [], {3: "c"}) == []
+    assert check([THIRD], set(), [], [], {3: "x"}) == ["x was appended as UID 3, which is c at dc1-b"]
