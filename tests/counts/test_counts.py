@@ -152,8 +152,8 @@ def check(name, counted):
     # Who an address is, is asked again every 30 seconds: that may fall into what is counted, once.
     assert abs(counted[0] - statements) <= 0.15, f"statements {where}"
     assert round(counted[1], 1) == syncs, f"syncs {where}"
-    # A reply may meet the next command, or a segment be looked at: one more or less is no change.
-    assert calls - 2 <= round(counted[2]) <= calls + 1, f"system calls {where}"
+    # A reply may meet the next command, or a segment be looked at: one more or less is no change, but of a handful.
+    assert calls - 2 <= round(counted[2]) <= calls + (calls > 10), f"system calls {where}"
 
 
 def test_delivery(traced):

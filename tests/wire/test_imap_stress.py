@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Many sessions on the same mailboxes, and a model that judges them: imap_model.py. Seconds in the ordinary run;
-POSTHOUSE_STRESS_SECONDS makes it longer, POSTHOUSE_STRESS_SEED repeats a run (commands, not their timing)."""
+"""Many sessions on the same mailboxes, and a model that judges them: imap_model.py. With those on Cassandra two minutes in `make test`;
+POSTHOUSE_STRESS_SECONDS is how long each lasts, POSTHOUSE_STRESS_SEED repeats a run (commands, not their timing)."""
 
 import os
 import random
