@@ -82,6 +82,9 @@ class Server:
     def index(self):
         """What the index of texts has and cost; None without one."""
 
+    def forget_lists(self, user):
+        """Removes what it has on disk only because somebody has listed that user's mail."""
+
 
 class Posthouse(Server):
     name = "posthouse"
@@ -281,6 +284,11 @@ service anvil {{
         self.process = subprocess.Popen(["/usr/sbin/dovecot", "-F", "-c", self.config], stdin=subprocess.DEVNULL)
         self.wait_until_ports_answer()
         return self
+
+    def forget_lists(self, user):
+        """Its cache has the header fields that somebody has asked for."""
+        [cache] = (self.mail / user).rglob("dovecot.index.cache")
+        cache.unlink()
 
     def add_domain(self):
         """Every name is a user."""

@@ -34,6 +34,7 @@ class Work:
     only: str = ""  # this server alone
     target_ms: float = 0  # what an operation shall take at most at the median, by the clock
     is_cold: bool = False  # the server is started anew and nothing is in the page cache; the target is of time then
+    is_first: bool = False  # nobody has listed the mailbox before
     is_shared: bool = False  # another session has the mailbox selected
 
     @property
@@ -67,8 +68,8 @@ WORKS = [
          target=1 / 6, traced=16),
     Work("stat-10k", "POP3 login, STAT of 10,000", "login", "pop3", 1, counts(100, 40), user="large", target=1 / 5),
     Work("uidl-10k", "POP3 login, UIDL of 10,000", "uidl", "pop3", 1, counts(100, 40), user="large", target=1 / 5),
-    Work("stat-100k", "POP3 login, STAT of 100,000", "login", "pop3", 1, counts(10, 0), user="huge", only="posthouse"),
-    Work("uidl-100k", "POP3 login, UIDL of 100,000", "uidl", "pop3", 1, counts(10, 0), user="huge", only="posthouse"),
+    Work("stat-100k", "POP3 login, STAT of 100,000", "login", "pop3", 1, counts(200, 0), user="huge", only="posthouse"),
+    Work("uidl-100k", "POP3 login, UIDL of 100,000", "uidl", "pop3", 1, counts(50, 0), user="huge", only="posthouse"),
     Work("imap-login", "IMAP LOGIN, SELECT, LOGOUT", "imap-login", "imap", 8, counts(4000, 400), user="read", target=1 / 10,
          traced=80),
     Work("imap-list-10k", "IMAP FETCH of a mail program's list, 10,000 messages", "imap-list", "imap", 1, counts(10, 4),
@@ -91,6 +92,8 @@ WORKS = [
          target_ms=150, is_cold=True),
     Work("imap-list-10k-cold", "IMAP FETCH of a mail program's list, 10,000 messages, cold", "imap-list", "imap", 1, counts(1, 1),
          user="large", target=1 / 10, is_cold=True),
+    Work("imap-list-10k-first", "the same, where nobody has listed them before", "imap-list", "imap", 1, counts(1, 1),
+         user="large", target=1 / 10, is_cold=True, is_first=True),
 ]  # fmt: skip
 
 
@@ -190,7 +193,7 @@ class Bench:
         count = self.count(work, server)
         self.fill_for(work, server, count)
         if work.is_cold:
-            self.cool(server)
+            self.cool(work, server)
         other = self.holding(server, "imap-hold", "imap", connections=1, user=work.user) if work.is_shared else contextlib.nullcontext()
         with other:
             before = measure.cpu_s(server.process.pid)
@@ -199,9 +202,11 @@ class Bench:
         return {"cpu_ms": cpu * 1000 / count, "rate": count / result["seconds"], "p50_ms": result["p50_ms"],
                 "p99_ms": result["p99_ms"]}  # fmt: skip
 
-    def cool(self, server):
+    def cool(self, work, server):
         """As after a start of the machine, but for the programs: somebody else has logged in already."""
         server.stop()
+        if work.is_first:
+            server.forget_lists(f"{work.user}0")
         server.start()
         self.load.run(server, "imap-login", "imap", connections=1, count=1, user="read")
         measure.drop_caches()
