@@ -82,6 +82,7 @@ bool ph_keywords_put(struct ph_keywords *keywords, struct ph_bytes words, uint16
     uint16_t *place = place_of(keywords, words);
     if (*place == 0) {
         if (keywords->set_count == PH_KEYWORD_SETS_MAX) {
+            *out_set = PH_KEYWORDS_UNKNOWN;
             return false;
         }
         struct ph_bytes kept = ph_bytes_of(ph_bytes_dup(words), words.len);
@@ -95,5 +96,5 @@ bool ph_keywords_put(struct ph_keywords *keywords, struct ph_bytes words, uint16
 
 struct ph_bytes ph_keywords_get(const struct ph_keywords *keywords, uint16_t set)
 {
-    return set == 0 ? (struct ph_bytes){NULL, 0} : keywords->sets[set - 1];
+    return set == 0 || set == PH_KEYWORDS_UNKNOWN ? (struct ph_bytes){NULL, 0} : keywords->sets[set - 1];
 }

@@ -8,7 +8,10 @@
 
 #include "base/bytes.h"
 
-enum { PH_KEYWORD_SETS_MAX = 65535 };
+enum {
+    PH_KEYWORD_SETS_MAX = 65534,
+    PH_KEYWORDS_UNKNOWN /* a set that found no room; it reads as the empty one */
+};
 
 struct ph_keywords {
     struct ph_bytes *sets; /* set N is sets[N - 1] */
@@ -20,7 +23,7 @@ struct ph_keywords {
 };
 
 void ph_keywords_fini(struct ph_keywords *keywords);
-/* WORDS, separated by blanks. False where there are PH_KEYWORD_SETS_MAX sets already. */
+/* WORDS, separated by blanks. False, and PH_KEYWORDS_UNKNOWN, where there are PH_KEYWORD_SETS_MAX sets already. */
 bool ph_keywords_put(struct ph_keywords *keywords, struct ph_bytes words, uint16_t *out_set);
 struct ph_bytes ph_keywords_get(const struct ph_keywords *keywords, uint16_t set);
 

@@ -419,6 +419,11 @@ static bool build_store(struct change *change, struct ph_error *err, int *out_re
             add_modified(change->write, now->uid);
             continue;
         }
+        if (now->keywords == PH_KEYWORDS_UNKNOWN) { /* they would be written over */
+            *out_result = ph_fail(err, PH_ELIMIT, "a mailbox has up to %d different sets of keywords",
+                                  PH_KEYWORD_SETS_MAX);
+            break;
+        }
         struct ph_bytes had = ph_view_keywords(change->session, now);
         if (!find_change(change, now, had, &flags, &items[count])) {
             continue;

@@ -37,7 +37,7 @@ int ph_view_read(struct ph_mailboxes *mailboxes, struct ph_view *view, uint32_t 
 /* All with the view's lock. */
 void ph_view_apply(struct ph_view *view, const struct ph_view_event *event);
 void ph_view_forget_missed(struct ph_view *view);
-/* The number of the set that WORDS are, for a message that had NUMBER until now. */
-uint16_t ph_view_put_keywords(struct ph_view *view, struct ph_bytes words, uint16_t number);
+/* The number of the set that WORDS are; PH_KEYWORDS_UNKNOWN if there is none left. */
+uint16_t ph_view_put_keywords(struct ph_view *view, struct ph_bytes words);
 
 #endif

@@ -146,10 +146,13 @@ void ph_views_release(struct ph_views *views, struct ph_view *view)
     pthread_mutex_lock(&views->lock);
     if (--view->users == 0) {
         /* Nobody else has it, so its lock is not needed. */
-        bool is_kept = view->state == PH_VIEW_READY && !view->was_removed;
+        /* Who reads it anew has none of the sets of keywords that no message has any more. */
+        bool is_kept = view->state == PH_VIEW_READY && !view->was_removed &&
+                       view->keywords.set_count < PH_KEYWORD_SETS_MAX;
         view->counted_bytes = sizeof *view + ph_view_list_count(view->list) * sizeof(struct ph_view_message);
         link_idle(views, view);
-        while (views->oldest != NULL && (views->idle_bytes > IDLE_BYTES_MAX || !is_kept)) {
+        /* The last one stays however large it is: its user comes again. */
+        while (!is_kept || (views->idle_bytes > IDLE_BYTES_MAX && views->oldest != views->newest)) {
             struct ph_view *victim = is_kept ? views->oldest : view;
             is_kept = true;
             unlink_idle(views, victim);
@@ -182,9 +185,9 @@ static void remove_from_registry(struct ph_views *views, struct ph_view *view)
 
 /* ---- What happens, under the view's lock ---- */
 
-/* NUMBER: of those that it has, where there is no room for others. */
-uint16_t ph_view_put_keywords(struct ph_view *view, struct ph_bytes words, uint16_t number)
+uint16_t ph_view_put_keywords(struct ph_view *view, struct ph_bytes words)
 {
+    uint16_t number;
     (void)ph_keywords_put(&view->keywords, words, &number);
     return number;
 }
@@ -200,7 +203,7 @@ static void add(struct ph_view *view, const struct ph_view_event *event)
         view->looked_us = 0;
         return;
     }
-    message.keywords = ph_view_put_keywords(view, event->keywords, 0);
+    message.keywords = ph_view_put_keywords(view, event->keywords);
     message.modseq = event->modseq & PH_VIEW_MODSEQ_MAX;
     ph_view_list_put(&view->list, &message);
     view->uid_next = message.uid >= view->uid_next ? message.uid + 1 : view->uid_next;
@@ -215,7 +218,7 @@ static void set_flags(struct ph_view *view, const struct ph_news_item *item, uin
     }
     struct ph_view_message message = *found;
     message.flags = item->flags & PH_VIEW_FLAGS;
-    message.keywords = ph_view_put_keywords(view, item->keywords, message.keywords);
+    message.keywords = ph_view_put_keywords(view, item->keywords);
     message.modseq = modseq & PH_VIEW_MODSEQ_MAX;
     ph_view_list_put(&view->list, &message);
 }

@@ -104,7 +104,7 @@ static void put(struct reading *reading, const struct ph_message_viewed *viewed)
     if (viewed->keywords.len > 0) {
         /* Sessions of an earlier load may ask for theirs. */
         pthread_mutex_lock(&reading->view->lock);
-        message.keywords = ph_view_put_keywords(reading->view, viewed->keywords, 0);
+        message.keywords = ph_view_put_keywords(reading->view, viewed->keywords);
         pthread_mutex_unlock(&reading->view->lock);
     }
     read->last_uid = message.uid;
