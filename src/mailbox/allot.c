@@ -10,10 +10,10 @@
 #include "store/message_id.h"
 #include "store/pop3_floor.h"
 
-/* What came is given numbers a thousand at a time. A row may be made by a clock that is a day ahead of ours and is found all the
- * same. */
-enum { BATCH_MAX = 1000, BATCHES_MAX = 50 /* of one reading of strays */ };
+enum { BATCH_MAX = PH_ALLOT_BATCH_MAX, BATCHES_MAX = PH_ALLOT_BATCHES_MAX };
+_Static_assert((int)BATCHES_MAX <= (int)PH_ALLOTMENT_BATCHES, "struct ph_allotment holds all that are made");
 static const uint64_t SETTLED_US = (uint64_t)PH_POP3_FLOOR_MS * 1000;
+/* A row may be made by a clock that is a day ahead of ours and is found all the same. */
 static const uint64_t AHEAD_US = 86400ULL * 1000 * 1000;
 static const uint64_t MODSEQS_AHEAD = 1ULL << 32; /* no others come so far in a moment */
 
@@ -106,6 +106,15 @@ uint64_t ph_allot_last_key(const struct ph_mailboxes *mailboxes)
     return ph_allotment_key(ph_real_us(mailboxes->clock) + AHEAD_US);
 }
 
+void ph_allot_reads_of(const struct ph_uuid *mailbox, const uint64_t *keys, size_t count, bool is_everywhere,
+                       struct ph_arena *arena, struct ph_db_read *out_reads)
+{
+    for (size_t at = 0; at < count; at += BATCH_MAX) {
+        *out_reads++ = ph_store_allotment_list_of(
+            mailbox, keys + at, count - at < BATCH_MAX ? count - at : BATCH_MAX, is_everywhere, arena);
+    }
+}
+
 /* ---- What every datacenter has ---- */
 
 struct looking {
@@ -188,16 +197,17 @@ static int look(struct looking *looking, struct ph_error *err)
     const uint64_t known = allot->known->modseq;
     looking->last = known == 0 || allot->has_strays ? INT64_MAX : ph_allot_last_key(allot->mailboxes);
     struct ph_value own[2];
-    struct ph_db_read reads[PH_LIST_FLOOR_READS + 2];
     choose_keys(looking);
+    const size_t by_name = ph_allot_read_count(looking->key_count);
+    struct ph_db_read *reads =
+        ph_arena_alloc(allot->arena, (1 + PH_LIST_FLOOR_READS + by_name) * sizeof *reads);
     reads[0] = ph_store_allotment_read(allot->mailbox, known == 0 ? 0 : known - 1, true, own);
     size_t count = 1 + ph_store_list_reads(allot->mailbox, &allot->floor, looking->from, looking->last, true,
                                            allot->arena, reads + 1);
-    if (looking->key_count > 0) {
-        reads[count++] =
-            ph_store_allotment_list_of(allot->mailbox, looking->keys, looking->key_count, true, allot->arena);
-    }
-    allot->rows = (struct ph_allot_rows){.arena = allot->arena, .new_max = allot->has_strays ? 0 : BATCH_MAX};
+    ph_allot_reads_of(allot->mailbox, looking->keys, looking->key_count, true, allot->arena, reads + count);
+    count += by_name;
+    allot->rows = (struct ph_allot_rows){.arena = allot->arena,
+                                         .new_max = allot->has_strays ? 0 : BATCHES_MAX * BATCH_MAX};
     looking->behind = INT64_MAX;
     int result = ph_db_query_each(allot->mailboxes->db, reads, count, NULL, take, looking, err);
     drop_behind_cut(looking);
@@ -213,7 +223,9 @@ struct building {
     struct ph_allotted *list;
     size_t count;
     size_t room;
+    size_t marked;       /* messages that the marks name which it counts */
     bool has_left_new;   /* then no mark is counted: it may be all that leads to one of them */
+    bool is_full;        /* something that was read is left to the next batch */
     uint64_t first_left; /* key of a row that is left to the next batch; UINT64_MAX: none */
 };
 
@@ -254,19 +266,31 @@ static bool was_due(const struct looking *looking, const struct ph_allotment_row
     return ph_allot_is_due(&before, looking->begun_us);
 }
 
+static void leave(struct building *building, uint64_t key)
+{
+    building->first_left = key < building->first_left ? key : building->first_left;
+}
+
 static void count_mark(struct building *building, struct ph_allotment_row *mark, uint64_t modseq)
 {
     struct ph_allot *allot = building->allot;
-    struct ph_allotted *named;
-    size_t count = ph_allotted_decode(mark->changes, allot->arena, &named);
+    const uint64_t key = mark->message.uid;
+    if (building->has_left_new || building->marked >= BATCH_MAX) {
+        leave(building, key);
+        building->is_full = true;
+        return;
+    }
+    struct ph_allotted *named = NULL;
+    const bool is_unnamed = allot->unnamed_from != 0 && key >= allot->unnamed_from;
+    const size_t count = is_unnamed ? 0 : ph_allotted_decode(mark->changes, allot->arena, &named);
     const bool was_over = was_due(building->looking, mark);
-    if (!was_over || building->has_left_new || !is_covered(building->looking, named, count)) {
-        uint64_t key = mark->message.uid;
-        building->first_left = key < building->first_left ? key : building->first_left;
+    if (!was_over || is_unnamed || !is_covered(building->looking, named, count)) {
+        leave(building, key);
         /* What ended just now is left to the next look, which reads from the floor on. */
         allot->has_more |= was_over || key < allot->floor.floor;
         return;
     }
+    building->marked += count;
     for (size_t i = 0; i < count; i++) {
         const struct ph_allotment_row *row = ph_allot_rows_find(&allot->rows, named[i].key);
         const struct ph_allotted *known = ph_allotted_find(allot->named, allot->named_count, named[i].key);
@@ -403,12 +427,12 @@ static void choose_new(struct building *building, struct ph_allotment *after)
     }
     for (size_t i = 0; i < count; i++) {
         const uint64_t key = list[i]->message.uid;
-        if (i < BATCH_MAX || !allot->has_strays) {
+        if (i < BATCH_MAX) {
             add(building,
                 &(struct ph_allotted){.key = key, .uid = (uint32_t)after->uid_next++, .is_new = true});
         } else {
-            building->first_left = key < building->first_left ? key : building->first_left;
-            allot->has_more = building->has_left_new = true;
+            leave(building, key);
+            building->is_full = building->has_left_new = true;
         }
     }
     free(list);
@@ -424,7 +448,7 @@ static void choose_changed(struct building *building, const struct ph_allotment 
             count_mark(building, row, after->modseq);
         } else if (!row->is_mark && row->uid != 0 && !row->is_dropped &&
                    row->message.modseq > after->modseq + MODSEQS_AHEAD) {
-            building->allot->has_more |= ++strays > BATCH_MAX;
+            building->is_full |= ++strays > BATCH_MAX;
             if (strays <= BATCH_MAX) {
                 add(building, &(struct ph_allotted){.key = row->message.uid, .uid = row->uid});
             }
@@ -432,7 +456,30 @@ static void choose_changed(struct building *building, const struct ph_allotment 
     }
 }
 
-static int make_batch(struct ph_allot *allot, const struct looking *looking, struct ph_error *err)
+/* What the batch that was just made has written. */
+static void take_batch(struct ph_allot *allot, const struct ph_allotment *after,
+                       const struct ph_allotment_batch *batch)
+{
+    struct ph_allotment *now = &allot->now;
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct ph_allotment_row *found = ph_allot_rows_find(&allot->rows, batch->list[i].key);
+        if (found != NULL && !found->is_mark && !found->is_dropped) {
+            struct ph_allotment_row *row = &allot->rows.list[found - allot->rows.list];
+            row->uid = batch->list[i].uid;
+            row->message.modseq = batch->modseq;
+        }
+    }
+    now->modseq = after->modseq;
+    now->uid_next = after->uid_next;
+    now->since_ms = after->since_ms;
+    now->made_ms = after->made_ms;
+    memmove(now->batches + 1, now->batches, now->batch_count++ * sizeof *batch);
+    now->batches[0] = *batch;
+}
+
+/* *OUT_IS_FULL: what was read is more than that. */
+static int make_batch(struct ph_allot *allot, const struct looking *looking, bool *out_is_full,
+                      struct ph_error *err)
 {
     uint64_t now_us = ph_real_us(allot->mailboxes->clock);
     struct building building = {.allot = allot, .looking = looking, .first_left = UINT64_MAX};
@@ -451,12 +498,15 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, str
     }
     choose_new(&building, &after);
     choose_changed(&building, &after, now_us);
+    *out_is_full = building.is_full;
     uint64_t left_ms = ph_allotment_key_us(building.first_left) / 1000;
     after.since_ms = left_ms < after.since_ms ? left_ms : after.since_ms;
     bool is_first = allot->known->modseq == 0 && allot->rows.count > 0;
     if (building.count == 0 && building.plan.count == 0 && !is_first && !is_outdated) {
         /* The mailbox's own row was read before another's batch, and the rest after it. */
-        return allot->has_more ? PH_OK : ph_fail(err, PH_ECONFLICT, "somebody else gave numbers");
+        return allot->has_more || allot->now.batch_count > 0
+                   ? PH_OK
+                   : ph_fail(err, PH_ECONFLICT, "somebody else gave numbers");
     }
     if (after.uid_next >= UINT32_MAX) {
         return ph_fail(err, PH_ELIMIT, "the mailbox has no UIDs left");
@@ -467,44 +517,21 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, str
     ph_plan_join(&whole, &building.plan);
     result = ph_db_apply_whole(allot->mailboxes->db, &whole, err);
     if (result == PH_OK) {
-        allot->now = after;
-        allot->now.batch_count = 1;
-        allot->now.batches[0] = (struct ph_allotment_batch){after.modseq, building.list, building.count};
+        take_batch(allot, &after, &(struct ph_allotment_batch){after.modseq, building.list, building.count});
     }
     return result;
 }
 
-/* What the batch that was just made has written. Returns whether strays are left. */
-static bool take_batch(struct ph_allot *allot)
-{
-    const struct ph_allotment_batch *batch = &allot->now.batches[0];
-    bool has_left = false;
-    for (size_t i = 0; i < allot->rows.count; i++) {
-        struct ph_allotment_row *row = &allot->rows.list[i];
-        const struct ph_allotted *one = ph_allotted_find(batch->list, batch->count, row->message.uid);
-        if (row->is_mark || row->is_dropped) {
-            continue;
-        }
-        if (one != NULL) {
-            row->uid = one->uid;
-            row->message.modseq = batch->modseq;
-        }
-        has_left |= row->uid == 0 || row->message.modseq > batch->modseq + MODSEQS_AHEAD;
-    }
-    return has_left;
-}
-
-/* Strays are found by reading all of a mailbox: so that is not done for each batch. One that another makes in between ends it. */
+/* Reading costs more than a batch, so that is not done for each. One that another makes in between ends it. */
 static int make_batches(struct ph_allot *allot, const struct looking *looking, struct ph_error *err)
 {
-    int result = make_batch(allot, looking, err);
-    for (unsigned made = 1; made < BATCHES_MAX && result == PH_OK && allot->has_strays &&
-                            allot->now.batch_count > 0 && take_batch(allot);
-         made++) {
+    bool is_full = false;
+    int result = make_batch(allot, looking, &is_full, err);
+    while (result == PH_OK && is_full && allot->now.batch_count < BATCHES_MAX) {
         allot->known = ph_arena_copy(allot->arena, &allot->now, sizeof allot->now);
-        allot->now.batch_count = 0;
-        result = make_batch(allot, looking, err);
+        result = make_batch(allot, looking, &is_full, err);
     }
+    allot->has_more |= is_full;
     return result;
 }
 

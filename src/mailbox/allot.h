@@ -2,7 +2,7 @@
 /*
  * Who gives UIDs and MODSEQs in profile `deferred`: whoever looks at a mailbox through IMAP, for all that came and changed
  * since somebody did. Nobody who delivers, fetches or deletes has to agree with anybody; a look that finds something costs one
- * conditional batch, whatever it finds.
+ * conditional batch for a thousand messages.
  *
  *     who changes   writes rows, by plain statements. What comes is found by the key of its row, which is a time. Of flags and
  *                   deletions a mark says, before anything is written, which messages it is about, and after it that all is written
@@ -36,6 +36,10 @@
 
 #include "mailbox/news.h"
 #include "store/list_floor.h"
+
+/* A batch is one message to Cassandra, and Paxos writes it several times: it gives so many UIDs at most, and counts marks until they name so many
+ * messages. One reading makes several. */
+enum { PH_ALLOT_BATCH_MAX = 1000, PH_ALLOT_BATCHES_MAX = 50, PH_ALLOT_NAMED_MAX = 20 * PH_ALLOT_BATCH_MAX };
 
 /* A row as it is kept: its texts are the arena's. */
 struct ph_allot_rows {
@@ -80,20 +84,29 @@ struct ph_allot {
     struct ph_allot_rows seen; /* marks among them, as they were then; by key */
     const struct ph_allotted *named;
     size_t named_count;
+    uint64_t unnamed_from; /* key of the first due mark left out for PH_ALLOT_NAMED_MAX; 0: none */
     bool has_strays;
     bool has_last_everywhere;   /* the last batch that is known: this process made it and heard so */
     uint64_t since_ms;          /* all older rows have their numbers; 0: those of a mailbox that has none */
     struct ph_list_floor floor; /* from which rows are read */
 
     /* What became of it. */
-    struct ph_allotment now;   /* its first batch is the one that was made, if one was */
-    struct ph_allot_rows rows; /* as they were before it, of all messages that it names and that are there */
+    struct ph_allotment now;   /* its batches are those that were made */
+    struct ph_allot_rows rows; /* of all messages that they name and that are there */
     bool has_more;             /* to be given numbers */
 };
 
-/* Makes one batch of what is there; of strays several, and the caller reads the mailbox anew. PH_ECONFLICT: somebody else made one; look again. Others: nothing is known of it, or nobody
+/* Reads what is there, and makes batches of it; behind strays the caller reads the mailbox anew. PH_ECONFLICT: somebody else made one; look again. Others: nothing is known of it, or nobody
  * can do it now. Blocking. */
 int ph_allot(struct ph_allot *allot, struct ph_error *err) PH_MUST_USE;
+
+/* Reads for the rows of COUNT KEYS, a batch's worth each, into OUT_READS, which has room for ph_allot_read_count of them. */
+static inline size_t ph_allot_read_count(size_t count)
+{
+    return (count + PH_ALLOT_BATCH_MAX - 1) / PH_ALLOT_BATCH_MAX;
+}
+void ph_allot_reads_of(const struct ph_uuid *mailbox, const uint64_t *keys, size_t count, bool is_everywhere,
+                       struct ph_arena *arena, struct ph_db_read *out_reads);
 
 /* Adds to PLAN, which changes flags of ITEMS or deletes them, the mark that says so. Their uid is the key of the row. Nothing where the store is not deferred. */
 void ph_allot_mark(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "mailbox/allot.h"
 #include "mailbox/list_floor.h"
-#include "mailbox/views.h"
+#include "mailbox/views-private.h"
 #include "net/pool.h"
 #include "store/counter.h"
 #include "store/import_state.h"
@@ -34,9 +34,11 @@ struct looking {
     const struct ph_mailbox_row *path; /* to be confirmed, */
     size_t path_index;                 /* by this one of the reads */
     struct ph_view_list *list;
-    struct ph_arena arena;
+    struct ph_arena arena; /* of one reading */
+    struct ph_arena floor_arena;
     struct ph_allotment known;
-    struct ph_allot_rows rows; /* messages without a UID, and marks */
+    struct ph_allot_rows marks; /* that nobody has counted */
+    bool has_new;               /* messages without a UID */
     bool has_last_everywhere;
     size_t random_count;        /* of strays that have a UID, and a random MODSEQ */
     bool has_strays;            /* ph_allot_is_stray; only who reads all finds them */
@@ -44,7 +46,7 @@ struct looking {
     uint64_t counter;           /* the list has all up to this MODSEQ */
     uint64_t since_ms;          /* all older rows have a number, */
     uint64_t passed_ms;         /* and these, by what this process has seen */
-    struct ph_list_floor floor; /* from which rows are read; the arena's */
+    struct ph_list_floor floor; /* from which rows are read */
     uint64_t floor_us;          /* monotonic: when it was read last */
     uint64_t former_uid;        /* the last that profile lwt gave, while there is no batch; 0: none */
     uint64_t former_modseq;
@@ -64,27 +66,51 @@ static void put(struct looking *looking, const struct ph_message_viewed *row, ui
         .flags = row->flags & PH_VIEW_FLAGS,
     };
     if (row->keywords.len > 0) {
-        uint16_t keywords = 0;
         pthread_mutex_lock(&looking->view->lock);
-        (void)ph_keywords_put(&looking->view->keywords, row->keywords, &keywords);
+        message.keywords = ph_view_put_keywords(looking->view, row->keywords);
         pthread_mutex_unlock(&looking->view->lock);
-        message.keywords = keywords;
     }
     ph_view_list_put(&looking->list, &message);
 }
 
-/* KEY: where its UID is not known. */
-static void take_away(struct looking *looking, uint32_t uid, uint64_t key)
+/* The UIDs of messages that are gone: only this process may still know them. NAMED: by key. */
+static void find_uids(const struct looking *looking, struct ph_allotted *named, size_t count)
 {
-    const struct ph_view_message *message = uid == 0 ? NULL : ph_view_list_get(looking->list, uid);
-    if (uid == 0) {
-        for (struct ph_view_cursor at = ph_view_list_first(looking->list);
-             (message = ph_view_cursor_get(&at)) != NULL && message->key != key; ph_view_cursor_next(&at)) {
+    const struct ph_view_message *message;
+    for (struct ph_view_cursor at = ph_view_list_first(looking->list);
+         count > 0 && (message = ph_view_cursor_get(&at)) != NULL; ph_view_cursor_next(&at)) {
+        const struct ph_allotted *found = ph_allotted_find(named, count, message->key);
+        if (found != NULL) {
+            named[found - named].uid = message->uid;
         }
     }
-    if (message != NULL && message->key == key) {
-        uid = message->uid;
-        ph_view_list_remove(&looking->list, &uid, 1);
+}
+
+static int compare_uids(const void *a, const void *b)
+{
+    return *(const uint32_t *)a < *(const uint32_t *)b ? -1 : *(const uint32_t *)a > *(const uint32_t *)b;
+}
+
+/* GONE: by key; with their UIDs, as far as those are known. All at once, for each removal goes through the list. */
+static void take_away(struct looking *looking, struct ph_allotted *gone, size_t count)
+{
+    uint32_t *uids = ph_arena_alloc(&looking->arena, (count + 1) * sizeof *uids);
+    size_t uid_count = 0;
+    bool lacks_uids = false;
+    for (size_t i = 0; i < count; i++) {
+        lacks_uids |= gone[i].uid == 0;
+    }
+    find_uids(looking, gone, lacks_uids ? count : 0);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_view_message *message = ph_view_list_get(looking->list, gone[i].uid);
+        if (message != NULL && message->key == gone[i].key &&
+            (uid_count == 0 || uids[uid_count - 1] != message->uid)) {
+            uids[uid_count++] = message->uid;
+        }
+    }
+    if (uid_count > 0) {
+        qsort(uids, uid_count, sizeof *uids, compare_uids);
+        ph_view_list_remove(&looking->list, uids, uid_count);
     }
 }
 
@@ -98,11 +124,30 @@ static void compare_with_own(struct looking *looking, const struct ph_allotment_
         has_number && looking->known.modseq != 0 && row->message.modseq > looking->known.modseq;
 }
 
+static bool is_numbered(const struct looking *looking, uint64_t key)
+{
+    for (size_t i = 0; i < looking->known.batch_count; i++) {
+        if (ph_allotted_find(looking->known.batches[i].list, looking->known.batches[i].count, key) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What may want a number. Who gives them reads messages himself. */
+static int note_open(struct looking *looking, const struct ph_allotment_row *row, struct ph_error *err)
+{
+    if (row->is_mark) {
+        return row->is_counted ? PH_OK : ph_allot_rows_add(row, &looking->marks, err);
+    }
+    looking->has_new = looking->has_new || (row->uid == 0 && !is_numbered(looking, row->message.uid));
+    return PH_OK;
+}
+
 static int take_new(const struct ph_allotment_row *row, void *ctx, struct ph_error *err)
 {
-    struct looking *looking = ctx;
-    compare_with_own(looking, row);
-    return row->is_counted ? PH_OK : ph_allot_rows_add(row, &looking->rows, err);
+    compare_with_own(ctx, row);
+    return note_open(ctx, row, err);
 }
 
 static int confirm_path(struct ph_rows *rows, const struct ph_mailbox_row *path, struct ph_error *err)
@@ -143,7 +188,7 @@ static int load_one(const struct ph_allotment_row *row, void *ctx, struct ph_err
         compare_with_own(looking, row);
     }
     if (row->is_mark || uid == 0) {
-        return row->is_counted ? PH_OK : ph_allot_rows_add(row, &looking->rows, err);
+        return note_open(looking, row, err);
     }
     if (uid < looking->known.uid_next || looking->known.modseq == 0) {
         uint64_t last_modseq = last == NULL ? 0 : looking->known.modseq;
@@ -156,8 +201,8 @@ static int load_one(const struct ph_allotment_row *row, void *ctx, struct ph_err
 static int take_before(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct looking *looking = ctx;
-    return index == 0 ? ph_store_list_floor_take(rows, ph_real_us(looking->mailboxes->clock), &looking->arena,
-                                                 &looking->floor, err)
+    return index == 0 ? ph_store_list_floor_take(rows, ph_real_us(looking->mailboxes->clock),
+                                                 &looking->floor_arena, &looking->floor, err)
                       : ph_store_allotment_take(rows, &looking->arena, &looking->known, err);
 }
 
@@ -171,6 +216,8 @@ static int look_before(struct looking *looking, bool wants_own, struct ph_error 
         ph_store_allotment_read(&looking->view->mailbox, 0, false, own),
     };
     looking->floor_us = ph_mono_us(looking->mailboxes->clock);
+    looking->floor = (struct ph_list_floor){0};
+    ph_arena_reset(&looking->floor_arena);
     return ph_db_query_each(looking->mailboxes->db, reads, wants_own ? 2 : 1, NULL, take_before, looking,
                             err);
 }
@@ -179,7 +226,6 @@ static int load_all(struct looking *looking, struct ph_error *err)
 {
     ph_view_list_unref(&looking->list);
     looking->list = ph_view_list_new();
-    ph_arena_reset(&looking->arena); /* strays have it read again */
     looking->has_last_everywhere = false;
     looking->has_strays = false;
     looking->random_count = 0;
@@ -197,16 +243,19 @@ static int load_all(struct looking *looking, struct ph_error *err)
 static void apply_batch(struct looking *looking, const struct ph_allotment_batch *batch,
                         const struct ph_allot_rows *rows)
 {
+    struct ph_allotted *gone = ph_arena_alloc(&looking->arena, (batch->count + 1) * sizeof *gone);
+    size_t gone_count = 0;
     for (size_t i = 0; i < batch->count; i++) {
         const struct ph_allotted *one = &batch->list[i];
         const struct ph_allotment_row *row = ph_allot_rows_find(rows, one->key);
         if (row == NULL || row->is_mark || row->is_dropped) {
-            take_away(looking, one->uid, one->key);
+            gone[gone_count++] = *one;
         } else if (one->uid != 0) {
             put(looking, &row->message, one->uid,
                 row->message.modseq > batch->modseq ? row->message.modseq : batch->modseq);
         }
     }
+    take_away(looking, gone, gone_count);
 }
 
 static int take_changed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
@@ -222,9 +271,10 @@ static int read_keys(struct looking *looking, const uint64_t *keys, size_t key_c
     if (key_count == 0) {
         return PH_OK;
     }
-    struct ph_db_read read =
-        ph_store_allotment_list_of(&looking->view->mailbox, keys, key_count, false, &looking->arena);
-    int result = ph_db_query_each(looking->mailboxes->db, &read, 1, NULL, take_changed, out_rows, err);
+    const size_t count = ph_allot_read_count(key_count);
+    struct ph_db_read *reads = ph_arena_alloc(&looking->arena, count * sizeof *reads);
+    ph_allot_reads_of(&looking->view->mailbox, keys, key_count, false, &looking->arena, reads);
+    int result = ph_db_query_each(looking->mailboxes->db, reads, count, NULL, take_changed, out_rows, err);
     ph_allot_rows_sort(out_rows);
     return result;
 }
@@ -274,7 +324,10 @@ static bool is_outdated(const struct looking *looking)
 
 static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
 {
-    looking->rows = (struct ph_allot_rows){.arena = &looking->arena};
+    ph_arena_reset(&looking->arena);
+    looking->known.batch_count = 0;
+    looking->marks = (struct ph_allot_rows){.arena = &looking->arena};
+    looking->has_new = false;
     looking->is_behind = false;
     if (is_new) {
         return load_all(looking, err);
@@ -311,18 +364,6 @@ static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
 
 /* ---- What has no number yet ---- */
 
-static bool is_numbered(const struct looking *looking, uint64_t key)
-{
-    for (size_t i = 0; i < looking->known.batch_count; i++) {
-        for (size_t at = 0; at < looking->known.batches[i].count; at++) {
-            if (looking->known.batches[i].list[at].key == key) {
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 static int compare_named(const void *a, const void *b)
 {
     const struct ph_allotted *left = a;
@@ -330,32 +371,21 @@ static int compare_named(const void *a, const void *b)
     return left->key < right->key ? -1 : left->key > right->key;
 }
 
-/* The UIDs of messages that are gone: only this process may still know them. */
-static void find_uids(const struct looking *looking, struct ph_allotted *named, size_t count)
-{
-    const struct ph_view_message *message;
-    for (struct ph_view_cursor at = ph_view_list_first(looking->list);
-         count > 0 && (message = ph_view_cursor_get(&at)) != NULL; ph_view_cursor_next(&at)) {
-        const struct ph_allotted *found = ph_allotted_find(named, count, message->key);
-        if (found != NULL) {
-            named[found - named].uid = message->uid;
-        }
-    }
-}
-
-/* The messages that due marks name, by key; *OUT_HAS_NEW: some came. */
-static size_t find_open(struct looking *looking, struct ph_allotted **out_named, bool *out_has_new)
+/* The messages that due marks name, by key: of the oldest marks, until there are MAX. *OUT_LEFT: the key of the first other one; 0: there is none. */
+static size_t find_named(struct looking *looking, size_t max, struct ph_allotted **out_named,
+                         uint64_t *out_left)
 {
     uint64_t now_us = ph_real_us(looking->mailboxes->clock);
     size_t room = 0;
     size_t found = 0;
-    *out_has_new = false;
+    *out_left = 0;
     *out_named = NULL;
-    for (size_t i = 0; i < looking->rows.count; i++) {
-        const struct ph_allotment_row *row = &looking->rows.list[i];
-        if (!row->is_mark) {
-            *out_has_new = *out_has_new || (row->uid == 0 && !is_numbered(looking, row->message.uid));
-            continue;
+    ph_allot_rows_sort(&looking->marks);
+    for (size_t i = 0; i < looking->marks.count; i++) {
+        const struct ph_allotment_row *row = &looking->marks.list[i];
+        if (found >= max) {
+            *out_left = row->message.uid;
+            break;
         }
         struct ph_allotted *more;
         size_t count =
@@ -397,8 +427,9 @@ static int find_former_numbers(struct looking *looking, struct ph_error *err)
 static int show_without_numbers(struct looking *looking, struct ph_error *err)
 {
     struct ph_allotted *named;
-    bool has_new;
-    size_t count = find_open(looking, &named, &has_new);
+    uint64_t left;
+    size_t gone_count = 0;
+    size_t count = find_named(looking, SIZE_MAX, &named, &left);
     uint64_t *keys = ph_arena_alloc(&looking->arena, (count + 1) * sizeof *keys);
     struct ph_allot_rows rows;
     for (size_t i = 0; i < count; i++) {
@@ -409,11 +440,12 @@ static int show_without_numbers(struct looking *looking, struct ph_error *err)
         const struct ph_allotment_row *row = ph_allot_rows_find(&rows, keys[i]);
         const struct ph_view_message *shown = ph_view_list_get(looking->list, named[i].uid);
         if (row == NULL) {
-            take_away(looking, named[i].uid, keys[i]);
+            named[gone_count++] = named[i];
         } else if (!row->is_mark && shown != NULL) {
             put(looking, &row->message, shown->uid, shown->modseq);
         }
     }
+    take_away(looking, named, gone_count);
     return result;
 }
 
@@ -463,23 +495,23 @@ static enum outcome settle(struct looking *looking)
 {
     struct ph_mailboxes *mailboxes = looking->mailboxes;
     struct ph_allotted *named;
-    bool has_new;
-    size_t named_count = find_open(looking, &named, &has_new);
+    uint64_t left;
+    size_t named_count = find_named(looking, PH_ALLOT_NAMED_MAX, &named, &left);
     /* One of profile lwt has no row of its own yet. */
     bool is_first = looking->known.modseq == 0 && ph_view_list_count(looking->list) > 0;
-    if (!has_new && named_count == 0 && !is_first && !looking->has_strays && !is_outdated(looking)) {
+    if (!looking->has_new && named_count == 0 && !is_first && !looking->has_strays && !is_outdated(looking)) {
         pass_floor(looking);
         return SETTLED;
     }
     struct ph_allot *allot = ph_arena_zalloc(&looking->arena, sizeof *allot);
-    ph_allot_rows_sort(&looking->rows);
     *allot = (struct ph_allot){.mailboxes = mailboxes,
                                .mailbox = &looking->view->mailbox,
                                .arena = &looking->arena,
                                .known = &looking->known,
-                               .seen = looking->rows,
+                               .seen = looking->marks,
                                .named = named,
                                .named_count = named_count,
+                               .unnamed_from = left,
                                .has_strays = looking->has_strays,
                                .has_last_everywhere = looking->has_last_everywhere,
                                .since_ms = later(looking->known.since_ms, looking->passed_ms),
@@ -490,8 +522,10 @@ static enum outcome settle(struct looking *looking)
     if (result == PH_OK) {
         atomic_store(&mailboxes->last_wait_us, 0);
         looking->has_last_everywhere = true;
+        for (size_t i = allot->now.batch_count; i > 0; i--) {
+            apply_batch(looking, &allot->now.batches[i - 1], &allot->rows);
+        }
         if (allot->now.batch_count > 0) {
-            apply_batch(looking, &allot->now.batches[0], &allot->rows);
             looking->known = allot->now;
         }
         if (allot->has_more || looking->has_strays) {
@@ -599,6 +633,7 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
                                 .passed_ms = view->passed_ms,
                                 .floor_us = view->floor_us};
     ph_arena_init(&looking->arena, 16U << 10);
+    ph_arena_init(&looking->floor_arena, 0);
     view->state = PH_VIEW_LOADING;
     view->is_doubtful = false;
     view->has_nodes = true;
@@ -614,6 +649,7 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
     view->looked_us = view->is_doubtful || result != PH_OK ? 0 : ph_mono_us(mailboxes->clock);
     view->state = result == PH_OK || was_ready ? PH_VIEW_READY : PH_VIEW_ABSENT;
     ph_view_list_unref(&looking->list);
+    ph_arena_fini(&looking->floor_arena);
     ph_arena_fini(&looking->arena);
     free(looking);
     return result;

@@ -2,8 +2,10 @@
 """Profile deferred: what a look at a mailbox through IMAP costs, and who gives numbers to what was there before. What IMAP itself
 promises is in test_imap.py, what delivery and POP3 cost in test_budgets.py."""
 
+import collections
 import contextlib
 import itertools
+import os
 import re
 import struct
 import time
@@ -14,7 +16,7 @@ from one_node import DOMAIN, key_of
 from test_budgets import SMALL, Costs
 
 from support.account import Account
-from support.imap import Client, Refused, uids_of
+from support.imap import Client, Plain, Refused, uids_of
 from support.jmap import Jmap
 from support.posthouse import Server
 
@@ -138,6 +140,32 @@ def test_thousands_of_messages_get_their_numbers(server):
     account = new_account(server)
     account.deliver(*[SMALL] * 2300)
     assert uids(account) == list(range(1, 2301))
+
+
+def test_changes_of_thousands_get_their_numbers(server):
+    """No batch grows with them: Cassandra refuses a large one, and would again at every look."""
+    count = int(os.environ.get("POSTHOUSE_LARGE_MESSAGES", "3000"))
+    account = new_account(server)
+    everything = list(range(1, count + 1))
+
+    def found(pattern, answer):
+        return [uid for one in re.findall(pattern, answer) for uid in uids_of(one)]
+
+    with Plain(server.address("imap"), account.user, account.password) as client:
+        for _ in range(count // 1000):
+            client.command(b"APPEND INBOX" + b" {2+}\r\n\r\n" * 1000)
+        client.command(b"CREATE Other")
+        client.command(b"ENABLE QRESYNC")
+        [before] = re.findall(rb"HIGHESTMODSEQ (\d+)", client.command(b"SELECT INBOX"))
+        changes = b"UID FETCH 1:* FLAGS (CHANGEDSINCE %s VANISHED)" % before
+        client.command(b"STORE 1:* +FLAGS.SILENT (\\Deleted)")
+        flagged = re.findall(rb"UID (\d+) MODSEQ \((\d+)\) FLAGS \(\\Deleted", client.command(changes))
+        assert [int(uid) for uid, _ in flagged] == everything
+        assert max(collections.Counter(modseq for _, modseq in flagged).values()) < 2000
+        assert found(rb"COPYUID \d+ \S+ (\S+)\]", client.command(b"COPY 1:* Other")) == everything
+        assert found(rb"\* VANISHED (\S+)", client.command(b"EXPUNGE")) == everything
+        assert found(rb"\* VANISHED \(EARLIER\) (\S+)", client.command(changes)) == everything
+        assert b"MESSAGES %d UIDNEXT %d" % (count, count + 1) in client.command(b"STATUS Other (MESSAGES UIDNEXT)")
 
 
 def status(account, item):

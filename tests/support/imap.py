@@ -269,3 +269,28 @@ class Client:
             if line.words[1:2] == [b"SEARCH"]:
                 return [int(word) for word in line.words[2:] if isinstance(word, bytes)]
         return None
+
+
+class Plain:
+    """For large mailboxes: it knows nothing, where Client compares each line with all that it knows. Answers have no literals."""
+
+    def __init__(self, address, user, password):
+        self.wire = socket.create_connection(address, timeout=300)
+        self.stream = self.wire.makefile("rb")
+        self.command(b"LOGIN %s %s" % (user.encode(), password.encode()))
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.stream.close()
+        self.wire.close()
+
+    def command(self, octets, status=b"OK"):
+        """All lines of the answer."""
+        self.wire.sendall(b"t " + octets + b"\r\n")
+        lines = [self.stream.readline()]
+        while lines[-1].startswith(b"* "):
+            lines.append(self.stream.readline())
+        assert lines[-1].startswith(b"t %s " % status), lines[-1][:100]
+        return b"".join(lines)
