@@ -197,6 +197,10 @@ void ph_day_files_write(struct ph_day_files *files, struct ph_bytes text)
         ph_buf_bytes(buffer, text);
         files->written += text.len;
     }
+    if (buffer->len > BUFFER_BYTES_MAX / 8 && !files->is_wanted_now) { /* a second may bring more than fits */
+        files->is_wanted_now = true;
+        pthread_cond_broadcast(&files->changed);
+    }
     pthread_mutex_unlock(&files->lock);
 }
 

@@ -397,14 +397,16 @@ void ph_message_tell_transfer(struct ph_mailboxes *mailboxes, const struct ph_ac
                               const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
                               const struct ph_mailbox *to, bool is_move)
 {
-    const struct ph_history_event event = {
-        .name = is_move ? "moved" : "copied",
-        .user = from->user,
-        .mailbox = from->name,
-        .to = to,
-        .ids = {ids, sizeof ids[0], count},
-    };
-    ph_history_tell(mailboxes, access, &event, NULL);
+    for (size_t at = 0; at < count; at += PH_EXPUNGE_CHUNK) { /* in lines of usual length */
+        const struct ph_history_event event = {
+            .name = is_move ? "moved" : "copied",
+            .user = from->user,
+            .mailbox = from->name,
+            .to = to,
+            .ids = {ids + at, sizeof ids[0], count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK},
+        };
+        ph_history_tell(mailboxes, access, &event, NULL);
+    }
 }
 
 static int transfer_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,

@@ -3,11 +3,13 @@
 
 import imaplib
 import poplib
+import re
 import smtplib
 
 import pytest
 
 from support.damage import change
+from support.imap import Plain
 
 from conftest import PASSWORD, SETTINGS, USER, Store
 
@@ -137,6 +139,18 @@ def test_a_message_that_a_protocol_does_not_show(store):
     assert events(store, message["id"])[-1][0] == "is there, but POP3 does not show it"
     store.cli("check", "--repair")
     assert events(store, message["id"])[-1][0] == "is there"
+
+
+def test_a_move_of_very_many(online):
+    online.add_alice()
+    with Plain(online.address("imap"), USER, PASSWORD) as client:
+        for _ in range(30):
+            client.command(b"APPEND INBOX" + b" {2+}\r\n\r\n" * 1000)
+        client.command(b"CREATE Work")
+        client.command(b"SELECT INBOX")
+        last = re.search(rb"EMAILID \((\S+?)\)", client.command(b"FETCH * EMAILID")).group(1).decode()
+        client.command(b"MOVE 1:* Work")
+    assert [event[0] for event in events(online, last)] == ["stored", "moved", "is there"]
 
 
 def test_a_removed_user_has_a_history(online):
