@@ -23,6 +23,8 @@
 
 enum { SEEN_CHUNK = 64, STEP_READ_BYTES = 1024 * 1024 };
 
+static const struct ph_view_flag_change seen_change = {.how = PH_FLAGS_ADD, .flags = PH_FLAG_SEEN};
+
 static void fetching_free(void *work)
 {
     ph_imap_fetching_fini(work);
@@ -57,7 +59,10 @@ static void put_added(struct ph_conn *conn, struct ph_imap_session *session,
     bool is_changed = fetching->sets_seen && fetching->write_result == PH_OK && fetching->write.count > 0 &&
                       (message->flags & PH_FLAG_SEEN) == 0;
     const char *blank = "";
-    if (fetching->adds_uid) {
+    /* RFC 7162 section 3.2.4. */
+    const bool needs_uid = is_changed && !fetching->is_uid && !fetching->asks_uid &&
+                           ph_imap_is_enabled(session, PH_IMAP_ENABLED_CONDSTORE);
+    if (fetching->adds_uid || needs_uid) {
         ph_buf_printf(out, "UID %u", message->uid);
         blank = " ";
     }
@@ -205,15 +210,16 @@ static enum ph_step send_chunk(struct ph_conn *conn, struct ph_imap_session *ses
 }
 
 /* The change is told with the messages themselves. */
-static void remember_told(struct ph_imap_session *session, const struct ph_imap_fetching *fetching)
+static void remember_told(struct ph_imap_session *session, struct ph_imap_fetching *fetching)
 {
     struct ph_imap_told *told = ph_arena_alloc(&session->arena, sizeof *told);
-    *told = (struct ph_imap_told){.ranges = fetching->chunk.ranges,
+    *told = (struct ph_imap_told){.change = &seen_change,
+                                  .ranges = fetching->chunk.ranges,
                                   .count = fetching->chunk.count,
                                   .first_modseq = fetching->write.first_modseq,
-                                  .modseq = fetching->write.modseq,
-                                  .next = session->told};
-    session->told = told;
+                                  .modseq = fetching->write.modseq};
+    *(fetching->told == NULL ? &session->told : &fetching->told->next) = told;
+    fetching->told = told;
 }
 
 static enum ph_step seen_resumed(struct ph_conn *conn, struct ph_imap_session *session)
@@ -266,8 +272,7 @@ static enum ph_step next_chunk(struct ph_conn *conn, struct ph_imap_session *ses
         return send_chunk(conn, session, fetching);
     }
     session->resume = seen_resumed;
-    static const struct ph_view_flag_change seen = {.how = PH_FLAGS_ADD, .flags = PH_FLAG_SEEN};
-    ph_view_store(session->view, unseen.targets.ranges, unseen.targets.count, &seen, &fetching->write);
+    ph_view_store(session->view, unseen.targets.ranges, unseen.targets.count, &seen_change, &fetching->write);
     return PH_STEP_PARK;
 }
 

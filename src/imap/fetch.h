@@ -58,6 +58,7 @@ struct ph_imap_fetching {
     bool is_uid;
     bool adds_uid;    /* the client did not ask for it, and is told all the same */
     bool adds_modseq; /* the same */
+    bool asks_uid;
     bool needs_rows;
     unsigned wants; /* of enum ph_view_want */
     bool sets_seen;
@@ -70,6 +71,7 @@ struct ph_imap_fetching {
     struct ph_imap_walk chunk_walk; /* the messages of the chunk, where no rows are read */
     struct ph_view_write write;     /* \Seen */
     int write_result;
+    struct ph_imap_told *told; /* of the last chunk that had one */
 
     /* The message at hand. */
     bool has_message;

@@ -47,7 +47,10 @@ static void plan_item(struct ph_imap_session *session, struct ph_imap_fetching *
     case PH_IMAP_FETCH_THREADID:
     case PH_IMAP_FETCH_INTERNALDATE:
     case PH_IMAP_FETCH_RFC822_SIZE: break;
-    case PH_IMAP_FETCH_UID: fetching->adds_uid = false; break;
+    case PH_IMAP_FETCH_UID:
+        fetching->adds_uid = false;
+        fetching->asks_uid = true;
+        break;
     case PH_IMAP_FETCH_MODSEQ:
         fetching->adds_modseq = false;
         ph_imap_enable_condstore(session);

@@ -13,6 +13,7 @@
 #include "imap/place.h"
 #include "mailbox/name.h"
 #include "mailbox/other_users.h"
+#include "mailbox/rights.h"
 #include "mailbox/shares.h"
 #include "mailbox/subscriptions.h"
 #include "mailbox/uses.h"
@@ -24,6 +25,7 @@ struct entry {
     struct ph_mailbox mailbox; /* if it exists */
     bool exists;
     bool is_subscribed;
+    bool is_unreadable; /* where STATUS is asked for: RFC 5819 section 2 */
     bool has_children;
     bool has_subscribed_children;
 };
@@ -56,11 +58,13 @@ static struct entry *add_entry(struct listing *listing, struct ph_bytes name)
     return entry;
 }
 
-/* The levels above NAME: they may have no mailbox of their own. */
+/* The levels above NAME: they may have no mailbox of their own. Names come in order, so most are those of the one before. */
 static void add_levels(struct listing *listing, struct ph_bytes name)
 {
+    const struct ph_bytes last =
+        listing->count == 0 ? PH_BYTES("") : listing->entries[listing->count - 1].name;
     for (size_t len = 1; len < name.len; len++) {
-        if (name.ptr[len] == PH_MAILBOX_DELIMITER) {
+        if (name.ptr[len] == PH_MAILBOX_DELIMITER && !ph_bytes_starts(last, ph_bytes_first(name, len + 1))) {
             (void)add_entry(listing, ph_bytes_first(name, len));
         }
     }
@@ -244,8 +248,9 @@ static void put_entry(struct ph_conn *conn, const struct ph_imap_session *sessio
     if (listing->is_lsub && !entry->is_subscribed) {
         put_attribute(out, &separator, "\\Noselect");
     } else if (!listing->is_lsub) {
-        if (!entry->exists) {
-            put_attribute(out, &separator, listing->args->is_extended ? "\\NonExistent" : "\\Noselect");
+        if (!entry->exists || entry->is_unreadable) {
+            put_attribute(out, &separator,
+                          !entry->exists && listing->args->is_extended ? "\\NonExistent" : "\\Noselect");
         }
         if (tells_subscribed && entry->is_subscribed) {
             put_attribute(out, &separator, "\\Subscribed");
@@ -275,6 +280,7 @@ static enum ph_step put_some(struct ph_conn *conn, struct ph_imap_session *sessi
     struct listing *listing = session->work;
     bool wants_status = (listing->args->options & PH_IMAP_LIST_RETURN_STATUS) != 0;
     bool wants_rights = (listing->args->options & PH_IMAP_LIST_RETURN_MYRIGHTS) != 0;
+    const struct ph_access access = ph_imap_access(session);
     unsigned statuses = 0;
     size_t pattern_bytes = 0;
     size_t comparisons = 0;
@@ -283,20 +289,23 @@ static enum ph_step put_some(struct ph_conn *conn, struct ph_imap_session *sessi
     }
     while (listing->next < listing->count && statuses < PH_IMAP_STATUSES_A_STEP &&
            comparisons < COMPARISONS_A_STEP && !ph_conn_out_is_full(conn)) {
-        const struct entry *entry = &listing->entries[listing->next++];
+        struct entry *entry = &listing->entries[listing->next++];
         bool has_childinfo;
         comparisons += entry->name.len * pattern_bytes;
         if (!is_wanted(listing, entry, &has_childinfo)) {
             continue;
         }
-        put_entry(conn, session, listing, entry, has_childinfo, (struct ph_bytes){NULL, 0});
         struct ph_error err = {0};
+        entry->is_unreadable = wants_status && entry->exists &&
+                               ph_rights_check(ph_imap_context_of(conn)->mailboxes, &access, &entry->mailbox,
+                                               PH_RIGHT_READ, &err) == PH_EDENIED;
+        put_entry(conn, session, listing, entry, has_childinfo, (struct ph_bytes){NULL, 0});
         statuses += wants_status && entry->exists ? 1 : 0;
         if (wants_rights && entry->exists &&
             ph_imap_put_myrights(conn, session, &entry->mailbox, &err) != PH_OK) {
             ph_imap_log_trouble(conn, &err); /* RFC 8440 section 3: the line is left out */
         }
-        if (wants_status && entry->exists &&
+        if (wants_status && entry->exists && !entry->is_unreadable &&
             ph_imap_put_status(conn, session, &entry->mailbox, listing->args->status_items, &err) != PH_OK) {
             ph_imap_log_trouble(conn, &err); /* RFC 5819 section 2: the line is left out */
         }

@@ -108,10 +108,40 @@ void ph_imap_put_fetch(struct ph_conn *conn, const struct ph_imap_session *sessi
     }
 }
 
-static void put_changed(struct ph_conn *conn, const struct ph_imap_session *session,
+/* Whether NOW has each of WORDS just where CHANGE leaves it so, of a message that had BEFORE. */
+static bool are_as_made(const struct ph_view_flag_change *change, struct ph_bytes before, struct ph_bytes now,
+                        struct ph_bytes words)
+{
+    struct ph_bytes word;
+    while ((word = ph_bytes_next_word(&words)).len > 0) {
+        const bool is_made = ph_bytes_has_word(change->keywords, word)
+                                 ? change->how != PH_FLAGS_REMOVE
+                                 : change->how != PH_FLAGS_REPLACE && ph_bytes_has_word(before, word);
+        if (is_made != ph_bytes_has_word(now, word)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Whether a client that knows CHANGE, its own, knows the flags. */
+static bool is_as_made(const struct ph_imap_session *session, const struct ph_view_flag_change *change,
+                       const struct ph_view_changed *changed)
+{
+    const struct ph_view_message *message = ph_view_at(session->view, changed->number);
+    const struct ph_bytes before = ph_view_keywords(session->view, &changed->before);
+    const struct ph_bytes now = ph_view_keywords(session->view, message);
+    const unsigned kept = change->how == PH_FLAGS_REPLACE ? 0 : changed->before.flags & ~change->flags;
+    const unsigned flags = change->how == PH_FLAGS_REMOVE ? kept : kept | (change->flags & PH_VIEW_FLAGS);
+    return message->flags == flags && are_as_made(change, before, now, before) &&
+           are_as_made(change, before, now, now) && are_as_made(change, before, now, change->keywords);
+}
+
+static void put_changed(struct ph_conn *conn, struct ph_imap_session *session,
                         const struct ph_view_changed *changed)
 {
     const struct ph_imap_told *told = ph_imap_told_find(session, changed->uid, changed->modseq);
+    told = told != NULL && is_as_made(session, told->change, changed) ? told : NULL;
     if (told == NULL ? !ph_imap_hears_flags(session) : !told->wants_modseq) {
         return;
     }
@@ -167,6 +197,11 @@ static enum ph_step put_some(struct ph_conn *conn, struct ph_imap_session *sessi
     struct ph_imap_news *news = session->news;
     while (!ph_conn_out_is_full(conn)) {
         if (!put_next(conn, session, news)) {
+            /* RFC 7162 section 3.2: or it would take the highest MODSEQ that it has seen for how far it has come. */
+            if (news->changes.owed_from != 0 && ph_imap_is_enabled(session, PH_IMAP_ENABLED_QRESYNC)) {
+                ph_buf_printf(ph_conn_out(conn), "* OK [HIGHESTMODSEQ %llu] VANISHED is delayed\r\n",
+                              (unsigned long long)news->changes.owed_from);
+            }
             session->news = NULL;
             return news->new_uid == 0 ? news->then(conn, session)
                                       : ph_imap_fetch_new(conn, session, &session->listening->notify->fetch,

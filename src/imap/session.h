@@ -56,14 +56,16 @@ enum ph_imap_enabled { /* by ENABLE, or by a command that implies it; by | */
 };
 
 /* Changes of flags that this command made and has told of in its own way, or was asked not to tell (.SILENT): those of the
- * messages in RANGES whose MODSEQ is from first_modseq to modseq. News say nothing of them, or their MODSEQ alone. */
+ * messages in RANGES whose MODSEQ is from first_modseq to modseq. News say nothing of them, or their MODSEQ alone, unless a message is
+ * otherwise than CHANGE makes it of what the client knew: then somebody else has changed it too. Several are in the order of their UIDs. */
 struct ph_imap_told {
+    const struct ph_view_flag_change *change;
     const struct ph_uid_range *ranges;
     size_t count;
+    struct ph_imap_set modified; /* of them, what was left alone */
     uint64_t first_modseq;
     uint64_t modseq;
-    bool
-        wants_modseq; /* RFC 7162 section 3.1.3: .SILENT does not keep MODSEQ back once CONDSTORE is enabled */
+    bool wants_modseq; /* RFC 7162 section 3.1.3: .SILENT does not keep MODSEQ back */
     struct ph_imap_told *next;
 };
 
@@ -265,8 +267,8 @@ ph_imap_handler ph_imap_fetch, ph_imap_store, ph_imap_copy, ph_imap_move, ph_ima
     ph_imap_sort, ph_imap_thread;
 /* "$" is nothing from now on. */
 void ph_imap_forget_saved(struct ph_imap_session *session);
-/* Whether news keep still of the change of UID's flags that MODSEQ is: the record that says so, or NULL. */
-const struct ph_imap_told *ph_imap_told_find(const struct ph_imap_session *session, uint32_t uid,
-                                             uint64_t modseq);
+/* Whether news keep still of the change of UID's flags that MODSEQ is: the record that says so, or NULL. UIDs are asked
+ * for in their order. */
+const struct ph_imap_told *ph_imap_told_find(struct ph_imap_session *session, uint32_t uid, uint64_t modseq);
 
 #endif

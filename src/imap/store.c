@@ -3,7 +3,7 @@
  * STORE and UID STORE (RFC 9051 section 6.4.6), with UNCHANGEDSINCE (RFC 7162 section 3.1.3).
  *
  * What was changed is told by the news that end the command, as every change is. Messages that had the flags already, which are
- * no news, are answered here. .SILENT keeps both back.
+ * no news, are answered here. .SILENT keeps both back, but for MODSEQs behind UNCHANGEDSINCE.
  */
 #include "imap/change.h"
 #include "imap/fetch.h"
@@ -46,6 +46,7 @@ static void put_if_unchanged(struct ph_conn *conn, struct ph_imap_session *sessi
                              const struct ph_imap_set *modified, uint32_t number)
 {
     const struct ph_view_message *message = ph_view_at(session->view, number);
+    const bool is_silent = session->command->store.is_silent;
     struct ph_buf *out = ph_conn_out(conn);
     if (!is_so_already(session, &session->command->store, message) ||
         ph_imap_set_has(modified, message->uid)) {
@@ -53,9 +54,11 @@ static void put_if_unchanged(struct ph_conn *conn, struct ph_imap_session *sessi
     }
     ph_imap_put_fetch(conn, session, number, message->uid);
     if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_CONDSTORE)) {
-        ph_buf_printf(out, "MODSEQ (%llu) ", (unsigned long long)message->modseq);
+        ph_buf_printf(out, "MODSEQ (%llu)%s", (unsigned long long)message->modseq, is_silent ? "" : " ");
     }
-    ph_imap_fetch_put_flags(out, session, number, 0);
+    if (!is_silent) {
+        ph_imap_fetch_put_flags(out, session, number, 0);
+    }
     ph_buf_str(out, ")\r\n");
 }
 
@@ -81,8 +84,9 @@ static const char *modified_text(struct ph_imap_session *session, const struct p
 static enum ph_step answer(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct ph_imap_change *change = session->work;
+    const struct ph_imap_store *store = &session->command->store;
     uint32_t number;
-    while (!session->command->store.is_silent &&
+    while ((!store->is_silent || store->has_unchanged_since) &&
            (number = ph_imap_walk_next(session->view, &change->targets, &change->answered)) != 0) {
         put_if_unchanged(conn, session, &change->modified, number);
         if (ph_conn_out_is_full(conn)) {
@@ -101,22 +105,23 @@ static enum ph_step store_resumed(struct ph_conn *conn, struct ph_imap_session *
     if (change->result != PH_OK) {
         return ph_imap_change_failed(conn, session, change);
     }
-    if (store->is_silent && change->write.modseq != 0) {
-        struct ph_imap_told *told = ph_arena_alloc(&session->arena, sizeof *told);
-        *told = (struct ph_imap_told){
-            .ranges = change->targets.ranges,
-            .count = change->targets.count,
-            .first_modseq = change->write.first_modseq,
-            .modseq = change->write.modseq,
-            .wants_modseq = ph_imap_is_enabled(session, PH_IMAP_ENABLED_CONDSTORE),
-            .next = session->told,
-        };
-        session->told = told;
-    }
     change->modified.count = change->write.modified_count;
     change->modified.ranges = ph_arena_copy(&session->arena, change->write.modified,
                                             change->modified.count * sizeof(struct ph_uid_range));
     ph_imap_set_settle(&change->modified, UINT32_MAX);
+    if (store->is_silent && change->write.modseq != 0) {
+        struct ph_imap_told *told = ph_arena_alloc(&session->arena, sizeof *told);
+        *told = (struct ph_imap_told){
+            .change = &change->flags,
+            .ranges = change->targets.ranges,
+            .count = change->targets.count,
+            .modified = change->modified,
+            .first_modseq = change->write.first_modseq,
+            .modseq = change->write.modseq,
+            .wants_modseq = ph_imap_is_enabled(session, PH_IMAP_ENABLED_CONDSTORE),
+        };
+        session->told = told;
+    }
     return answer(conn, session);
 }
 

@@ -54,6 +54,12 @@ static void what_is_told_already(void **state)
     assert_null(ph_imap_told_find(&session, 6, 70));
     assert_null(ph_imap_told_find(&session, 2, 70));
     assert_null(ph_imap_told_find(&session, 10, 70));
+    told.modified = (struct ph_imap_set){.ranges = &(struct ph_uid_range){4, 4}, .count = 1};
+    assert_null(ph_imap_told_find(&session, 4, 70));
+    const struct ph_uid_range later = {12, 12};
+    told.next = &(struct ph_imap_told){.ranges = &later, .count = 1, .first_modseq = 72, .modseq = 72};
+    assert_ptr_equal(ph_imap_told_find(&session, 9, 71), &told);
+    assert_ptr_equal(ph_imap_told_find(&session, 12, 72), told.next);
     session.told = NULL;
     assert_null(ph_imap_told_find(&session, 3, 70));
 }

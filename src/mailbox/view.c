@@ -379,10 +379,11 @@ static void report_expunged(struct report *report, uint32_t number, uint32_t uid
     report->expunged_count++;
 }
 
-static void report_changed(struct report *report, uint32_t number, const struct ph_view_message *now)
+static void report_changed(struct report *report, uint32_t number, const struct ph_view_difference *one)
 {
     report->changed = grown(report->arena, report->changed, report->changed_count, sizeof report->changed[0]);
-    report->changed[report->changed_count++] = (struct ph_view_changed){number, now->uid, now->modseq};
+    report->changed[report->changed_count++] =
+        (struct ph_view_changed){number, one->now->uid, one->now->modseq, *one->before};
 }
 
 /* What the client would have to be told to come from what it knows to NOW. */
@@ -403,7 +404,7 @@ static void compare(struct report *report, const struct ph_view_list *now, bool 
             report_expunged(report, one.index + 1, one.before->uid);
         } else {
             uint32_t gone = allow_expunge ? (uint32_t)report->expunged_count : 0;
-            report_changed(report, one.index + 1 - gone, one.now);
+            report_changed(report, one.index + 1 - gone, &one);
         }
     }
 }
@@ -511,6 +512,7 @@ int ph_view_sync(struct ph_view_session *session, enum ph_view_news what, bool a
     out_changes->expunged_count = allow_expunge ? report.expunged_count : 0;
     out_changes->changed = report.changed;
     out_changes->changed_count = report.changed_count;
+    out_changes->owed_from = session->owes_expunges ? session->highest_modseq : 0;
     out_changes->has_new = report.has_new;
     out_changes->exists = ph_view_list_count(session->seen);
     out_changes->recent = count_recent(session);

@@ -126,7 +126,8 @@ struct ph_view_expunged {
 struct ph_view_changed {
     uint32_t number; /* after the expunges */
     uint32_t uid;
-    uint64_t modseq; /* that of a write of this session (ph_view_write) says whose change it is */
+    uint64_t modseq; /* that of a write of this session (ph_view_write) says whose the last change is */
+    struct ph_view_message before; /* as the client knew it */
 };
 
 struct ph_view_changes {
@@ -134,12 +135,13 @@ struct ph_view_changes {
     size_t expunged_count;
     const struct ph_view_changed *changed; /* flags of messages known before, by number */
     size_t changed_count;
-    bool has_new;      /* EXISTS is to be told */
-    uint32_t exists;   /* now */
-    uint32_t recent;   /* to this session, now */
-    bool has_keywords; /* FLAGS is to be told, before the changes: there are new keywords, or other rights */
-    bool is_deleted;   /* the mailbox is; what is left of it are numbers */
-    bool is_withdrawn; /* the user may not read it any more; nothing else is said */
+    uint64_t owed_from; /* not 0: expunges wait for a later sync, and the client has all up to this MODSEQ */
+    bool has_new;       /* EXISTS is to be told */
+    uint32_t exists;    /* now */
+    uint32_t recent;    /* to this session, now */
+    bool has_keywords;  /* FLAGS is to be told, before the changes: there are new keywords, or other rights */
+    bool is_deleted;    /* the mailbox is; what is left of it are numbers */
+    bool is_withdrawn;  /* the user may not read it any more; nothing else is said */
 };
 
 enum ph_view_news {
@@ -245,9 +247,10 @@ struct ph_view_write {
     struct ph_arena *arena; /* for the results */
 
     struct ph_error error;
-    uint64_t modseq;       /* of the change; 0: nothing was changed. Of several plans, the last */
-    uint64_t first_modseq; /* the first: changes between the two are this one's */
-    size_t count;          /* messages that were changed, expunged, copied */
+    uint64_t
+        modseq; /* of the change; 0: nothing was changed. Of several plans, the last. Of a move, the highest there is behind it */
+    uint64_t first_modseq;               /* the first: changes between the two are this one's */
+    size_t count;                        /* messages that were changed, expunged, copied */
     const struct ph_uid_range *modified; /* left alone: changed since UNCHANGEDSINCE */
     size_t modified_count;
     const struct ph_view_pair *pairs; /* of a copy or a move, by source UID */

@@ -61,17 +61,16 @@ static int look_for_room(struct ph_view_session *session, const struct picking *
     return ph_quota_look(session->mailboxes, to->user, &usage, err);
 }
 
-/* The UIDs that messages have in TO now, if anybody can give some; a move is shown in its source. */
-static void find_numbers(struct ph_view_session *session, bool is_move, const struct ph_mailbox *to,
+/* The UIDs that messages have in TO now, if anybody can give some; a move is shown in its source, unless this is false. */
+static bool find_numbers(struct ph_view_session *session, bool is_move, const struct ph_mailbox *to,
                          const struct ph_uuid *ids, size_t count, struct ph_numbers *numbers)
 {
     struct ph_error ignored = {0};
     if (ph_view_numbers_find(session->mailboxes, &to->id, ids, count, numbers, &ignored) != PH_OK) {
         memset(numbers, 0, count * sizeof *numbers);
     }
-    if (is_move) {
-        (void)!ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, &ignored);
-    }
+    return !is_move ||
+           ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, &ignored) == PH_OK;
 }
 
 void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
@@ -111,8 +110,13 @@ void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *ui
         ph_message_tell_transfer(session->mailboxes, &session->access, &session->mailbox, ids, picking.count,
                                  to, is_move);
     }
-    if (result == PH_OK && session->mailboxes->is_deferred) {
-        find_numbers(session, is_move, to, ids, picking.count, numbers);
+    const bool is_shown =
+        result == PH_OK &&
+        (!session->mailboxes->is_deferred || find_numbers(session, is_move, to, ids, picking.count, numbers));
+    if (is_shown && is_move && write->count > 0) {
+        pthread_mutex_lock(&session->view->lock);
+        write->modseq = session->view->highest_modseq;
+        pthread_mutex_unlock(&session->view->lock);
     }
     struct ph_view_pair *pairs = ph_arena_alloc(write->arena, (picking.count + 1) * sizeof *pairs);
     for (size_t i = 0; i < picking.count; i++) {
