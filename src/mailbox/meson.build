@@ -81,6 +81,7 @@ sources = files(
   'view_rows.c',
   'view_status.c',
   'view_vanished.c',
+  'view_wait.c',
   'view_write.c',
   'views.c',
   'views_load.c',

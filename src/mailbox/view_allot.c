@@ -22,9 +22,6 @@ enum {
     CHANGES_MAX = 5000, /* more are not read one by one */
     PAUSE_DOUBLINGS = 6,
 };
-/* After it was found that a mailbox cannot be given numbers now: what came waits, and nobody who looks waits with it. One alone says nothing
- * of other mailboxes, which have other replicas and other rows. */
-static const uint64_t AGAIN_US = 5ULL * 1000 * 1000;
 /* What was deleted for longer lies below a floor, if it was much. */
 static const uint64_t FLOOR_US = 600ULL * 1000 * 1000;
 
@@ -449,36 +446,6 @@ static int show_without_numbers(struct looking *looking, struct ph_error *err)
     return result;
 }
 
-static int check_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err)
-{
-    const uint64_t now_us = ph_mono_us(mailboxes->clock);
-    return now_us >= atomic_load(&view->allot_after_us) && now_us >= atomic_load(&mailboxes->allot_after_us)
-               ? PH_OK
-               : ph_fail(err, PH_EUNAVAILABLE, "the mailbox could not be given numbers a moment ago");
-}
-
-/* Where two mailboxes fail one behind the other it is taken for the link, and all wait: else a list of folders would time out once
- * for each. */
-static void begin_wait(struct ph_mailboxes *mailboxes, struct ph_view *view, const struct ph_error *why)
-{
-    uint64_t now_us = ph_mono_us(mailboxes->clock);
-    if (check_wait(mailboxes, view, NULL) != PH_OK) {
-        return;
-    }
-    const uint64_t own_us = atomic_exchange(&view->allot_after_us, now_us + AGAIN_US);
-    const uint64_t last_us = atomic_exchange(&mailboxes->last_wait_us, now_us + AGAIN_US);
-    if (last_us != 0 && last_us != own_us && now_us < last_us + AGAIN_US) {
-        atomic_store(&mailboxes->allot_after_us, now_us + AGAIN_US);
-    }
-    if (now_us >= atomic_load(&mailboxes->warn_after_us)) {
-        struct ph_log_line line;
-        atomic_store(&mailboxes->warn_after_us, now_us + AGAIN_US);
-        ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "numbers-wait");
-        ph_log_error(&line, why);
-        ph_log_end(&line);
-    }
-}
-
 enum outcome { SETTLED, HAS_MORE, HAS_TO_WAIT, IS_BEHIND, WAS_LATE };
 
 /* All that is left below the floor was in every datacenter when that was raised: it has its numbers now, and nothing comes there without a
@@ -517,7 +484,7 @@ static enum outcome settle(struct looking *looking)
                                .since_ms = later(looking->known.since_ms, looking->passed_ms),
                                .floor = looking->floor};
     struct ph_error err = {0};
-    int result = check_wait(mailboxes, looking->view, &err);
+    int result = ph_view_wait_check(mailboxes, looking->view, &err);
     result = result == PH_OK ? ph_allot(allot, &err) : result;
     if (result == PH_OK) {
         atomic_store(&mailboxes->last_wait_us, 0);
@@ -537,7 +504,7 @@ static enum outcome settle(struct looking *looking)
     if (result == PH_ECONFLICT) {
         return WAS_LATE;
     }
-    begin_wait(mailboxes, looking->view, &err);
+    ph_view_wait_begin(mailboxes, looking->view, &err);
     return HAS_TO_WAIT;
 }
 
@@ -697,12 +664,12 @@ int ph_view_find_marked(struct ph_mailboxes *mailboxes, struct ph_view *view, ui
     const struct ph_db_read read =
         ph_store_allotment_list(&view->mailbox, since_us == 0 ? 1 : ph_allotment_key(since_us),
                                 ph_allot_last_key(mailboxes), true, params);
-    int result = check_wait(mailboxes, view, err);
+    int result = ph_view_wait_check(mailboxes, view, err);
     if (result == PH_OK) {
         result = ph_db_query_each(mailboxes->db, &read, 1, NULL, take_marks, &asking, err);
     }
     if (result == PH_EUNAVAILABLE) {
-        begin_wait(mailboxes, view, err);
+        ph_view_wait_begin(mailboxes, view, err);
     }
     ph_allot_rows_sort(changed);
     return result;

@@ -40,4 +40,8 @@ void ph_view_forget_missed(struct ph_view *view);
 /* The number of the set that WORDS are; PH_KEYWORDS_UNKNOWN if there is none left. */
 uint16_t ph_view_put_keywords(struct ph_view *view, struct ph_bytes words);
 
+/* Without it. PH_EUNAVAILABLE for some seconds behind ph_view_wait_begin of this view, or of two others in a row. */
+int ph_view_wait_check(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err);
+void ph_view_wait_begin(struct ph_mailboxes *mailboxes, struct ph_view *view, const struct ph_error *why);
+
 #endif
