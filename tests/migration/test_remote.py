@@ -11,7 +11,7 @@ import pytest
 from conftest import USER
 from dovecot import PASSWORD, Dovecot, free_port, state_of, subscriptions_of, tls_settings
 from support.generator import Generator
-from test_dovecot import corpus, fill
+from test_dovecot import SUBSCRIBED, corpus, fill
 
 MASTER = "admin"
 MASTER_PASSWORD = "master-secret"
@@ -67,7 +67,6 @@ def test_all_of_an_account_comes_over(far, store):
     fill(far.dovecot, corpus(21, 15))
     with far.dovecot.imap(USER) as client:
         client.subscribe("Work")
-        client.subscribe('"Entw&APw-rfe"')
     store.add()
     account = run_import(store, far, "--verify")
     total = account["total"]
@@ -77,7 +76,7 @@ def test_all_of_an_account_comes_over(far, store):
     store.start()
     with store.imap() as client:
         assert_same_state(state_of(client), far.dovecot.state(USER))
-        assert subscriptions_of(client) == {"Work", "Entw&APw-rfe"}
+        assert subscriptions_of(client) == SUBSCRIBED | {"Work"}
     with store.pop3() as client:
         assert [line.split()[1].decode() for line in client.uidl()[1]] == uidl
 
