@@ -176,11 +176,18 @@ class Session:
                 self.stress.boxes[target].may_go.add(after)  # a copy has the flags of its source
             self.stress.boxes[target].touched.add(after)  # it may have been there, marked \Deleted, and is so no more
 
+    def may_revive(self, uids, target):
+        """The target's \\Deleted goes first, and stays away though another takes the source meanwhile and COPYUID leaves it out."""
+        tokens = {self.model.tokens.get(uid) for uid in uids}
+        box = self.stress.boxes[target]
+        box.touched.update(uid for uid, token in box.tokens.items() if token in tokens and b"\\Deleted" in box.flags.get(uid, ()))
+
     def copy(self):
         words, uids = self.some()
         if not uids:
             return self.noop()
         source, target = self.box, self.stress.random.choice([name for name in self.stress.boxes if name != self.box])
+        self.may_revive(uids, target)
         return b"UID COPY %s %s" % (words, self.path(target)), lambda text: self.learn_pairs(source, target, text), True
 
     def move(self):
@@ -190,6 +197,7 @@ class Session:
         source, target = self.box, self.stress.random.choice(list(self.stress.boxes))
         if target != source:
             self.model.may_go.update(uids)
+            self.may_revive(uids, target)
 
         def learn(_):
             for line in self.client.lines:
@@ -331,7 +339,7 @@ class Stress:
         for uid, message in there.items():
             before = box.flags.get(uid)
             if before is not None and before != message.flags:
-                assert uid in box.touched, f"{name}: flags of UID {uid} changed, and nobody did it"
+                assert uid in box.touched, f"{name}: flags of UID {uid} changed from {before} to {message.flags}, and nobody did it"
                 assert message.modseq > box.modseqs[uid], f"{name}: the MODSEQ of UID {uid} did not rise with its flags"
             assert message.modseq <= highest, f"{name}: UID {uid} has MODSEQ {message.modseq} above {highest}"
         assert highest >= box.highest_modseq, f"{name}: HIGHESTMODSEQ fell from {box.highest_modseq} to {highest}"
