@@ -158,8 +158,8 @@ static void content_is_found_by_rows_from_memory(void **state)
         assert_string_equal(ph_buf_cstr(&text),
                             ph_arena_printf(&f->arena, "Subject: %u\r\n\r\nHello.\r\n", i));
     }
-    if (!traits->is_local && !traits->is_shared) { /* there no rows are kept */
-        assert_int_equal(ph_db_rounds(f->mail.store.db) - rounds, COUNT / 8);
+    if (!traits->is_local) { /* where it is shared no rows are kept, and reading them takes two more */
+        assert_int_equal(ph_db_rounds(f->mail.store.db) - rounds, COUNT / 8 + (traits->is_shared ? 2 : 0));
     }
     ph_view_rows_end(&rows);
     ph_view_close(&session);
