@@ -37,30 +37,16 @@ enum ph_step ph_imap_change_failed(struct ph_conn *conn, struct ph_imap_session 
     return ph_imap_fail(conn, session, &err);
 }
 
-static bool has_uid(const struct ph_uid_range *ranges, size_t count, uint32_t uid)
-{
-    size_t low = 0;
-    size_t high = count;
-    while (low < high) {
-        size_t middle = low + (high - low) / 2;
-        if (ranges[middle].last < uid) {
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    return low < count && ranges[low].first <= uid;
-}
-
 const struct ph_imap_told *ph_imap_told_find(struct ph_imap_session *session, uint32_t uid, uint64_t modseq)
 {
     struct ph_imap_told *told = session->told;
     while (told != NULL && told->next != NULL && told->next->ranges[0].first <= uid) {
         told = session->told = told->next;
     }
-    return told != NULL && modseq >= told->first_modseq && modseq <= told->modseq &&
-                   has_uid(told->ranges, told->count, uid) &&
-                   !has_uid(told->modified.ranges, told->modified.count, uid)
-               ? told
-               : NULL;
+    if (told == NULL || modseq < told->first_modseq || modseq > told->modseq) {
+        return NULL;
+    }
+    const struct ph_imap_set named = {.ranges = (struct ph_uid_range *)(uintptr_t)told->ranges,
+                                      .count = told->count};
+    return ph_imap_set_has(&named, uid) && !ph_imap_set_has(&told->modified, uid) ? told : NULL;
 }

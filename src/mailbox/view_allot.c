@@ -14,6 +14,7 @@
 #include "mailbox/views-private.h"
 #include "net/pool.h"
 #include "store/counter.h"
+#include "store/expunged.h"
 #include "store/import_state.h"
 
 enum {
@@ -83,11 +84,6 @@ static void find_uids(const struct looking *looking, struct ph_allotted *named, 
     }
 }
 
-static int compare_uids(const void *a, const void *b)
-{
-    return *(const uint32_t *)a < *(const uint32_t *)b ? -1 : *(const uint32_t *)a > *(const uint32_t *)b;
-}
-
 /* GONE: by key; with their UIDs, as far as those are known. All at once, for each removal goes through the list. */
 static void take_away(struct looking *looking, struct ph_allotted *gone, size_t count)
 {
@@ -106,7 +102,7 @@ static void take_away(struct looking *looking, struct ph_allotted *gone, size_t 
         }
     }
     if (uid_count > 0) {
-        qsort(uids, uid_count, sizeof *uids, compare_uids);
+        qsort(uids, uid_count, sizeof *uids, ph_imap_uid_compare);
         ph_view_list_remove(&looking->list, uids, uid_count);
     }
 }

@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "mailbox/view_session.h"
+#include "store/expunged.h"
 
 enum { BUCKETS = 4096 };
 
@@ -228,13 +229,6 @@ static int compare_ids(const void *a, const void *b)
     return memcmp(((const struct ph_uuid *)a)->b, ((const struct ph_uuid *)b)->b, PH_UUID_BYTES);
 }
 
-static int compare_uids(const void *a, const void *b)
-{
-    uint32_t left = *(const uint32_t *)a;
-    uint32_t right = *(const uint32_t *)b;
-    return left < right ? -1 : left > right;
-}
-
 /* The UIDs of messages that are known by their ids alone: all of the mailbox is looked at, once. */
 static size_t find_uids(const struct ph_view *view, struct ph_uuid *ids, size_t id_count, uint32_t *out_uids)
 {
@@ -273,7 +267,7 @@ static void expunge(struct ph_view *view, const struct ph_view_event *event)
     if (id_count > 0) {
         uid_count += find_uids(view, ids, id_count, uids + uid_count);
     }
-    qsort(uids, uid_count, sizeof uids[0], compare_uids);
+    qsort(uids, uid_count, sizeof uids[0], ph_imap_uid_compare);
     ph_view_list_remove(&view->list, uids, uid_count);
     free(ids);
     free(uids);

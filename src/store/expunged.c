@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-static int compare_uids(const void *a, const void *b)
+int ph_imap_uid_compare(const void *a, const void *b)
 {
     uint32_t left = *(const uint32_t *)a;
     uint32_t right = *(const uint32_t *)b;
@@ -18,7 +18,7 @@ static struct ph_bytes text_of(struct ph_arena *arena, uint32_t *uids, size_t co
     enum { RANGE_MAX = sizeof "4294967295:4294967295," - 1 };
     char *text = ph_arena_alloc(arena, count * RANGE_MAX + 1);
     size_t len = 0;
-    qsort(uids, count, sizeof uids[0], compare_uids);
+    qsort(uids, count, sizeof uids[0], ph_imap_uid_compare);
     for (size_t i = 0; i < count;) {
         uint32_t first = uids[i];
         uint32_t last = first;

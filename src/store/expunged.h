@@ -41,4 +41,7 @@ int ph_store_expunged_list(struct ph_db *db, const struct ph_uuid *mailbox_id,
 /* Takes the next UIDs, *OUT_FIRST to *OUT_LAST, from the front of UIDS; false at its end, and where it is none. */
 bool ph_expunged_next(struct ph_bytes *uids, uint32_t *out_first, uint32_t *out_last);
 
+/* For qsort: two uint32_t. */
+int ph_imap_uid_compare(const void *a, const void *b);
+
 #endif
