@@ -6,6 +6,9 @@
 #     posthouse check-config        says what is wrong after a change by hand
 #     systemctl restart posthouse   or: service posthouse restart
 
+# Selects the defaults of all other keys. An upgrade never raises it.
+compatibility_level: 1
+
 data_dir: /var/lib/posthouse
 # Whom the server becomes where root starts it.
 user: posthouse

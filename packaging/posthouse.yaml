@@ -2,6 +2,9 @@
 #
 # Example configuration of Posthouse. posthouse.yaml(5) has every key; `posthouse check-config` says what is wrong.
 
+# Selects the defaults of all other keys. An upgrade never raises it.
+compatibility_level: 1
+
 # What the server calls itself, in greetings and in Received fields. Default: the machine's name.
 hostname: mx.example.org
 

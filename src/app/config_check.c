@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "app/config.h"
 #include "app/config_kind.h"
 
 enum { KEY_PATH_MAX = 256, FOUND_MAX = 80 };
@@ -76,8 +77,8 @@ static void check_number(struct ph_config_document *document, const struct ph_co
     bool is_number = ph_bytes_to_u64(text, &value) && (text.len == 1 || text.ptr[0] != '0');
     if (!is_number || value < key->min || value > key->max) {
         char what[FOUND_MAX];
-        snprintf(what, sizeof what, "a number of %s from %llu to %llu", key->unit,
-                 (unsigned long long)key->min, (unsigned long long)key->max);
+        snprintf(what, sizeof what, "a number%s%s from %llu to %llu", key->unit[0] == '\0' ? "" : " of ",
+                 key->unit, (unsigned long long)key->min, (unsigned long long)key->max);
         expected(document, node, path, what);
     }
 }
@@ -218,8 +219,31 @@ static void check_section(struct ph_config_document *document, const struct ph_c
     }
 }
 
+/* Reports a file that was written for a newer release. */
+static bool check_level_is_known(struct ph_config_document *document)
+{
+    if (ph_config_node(document, PH_CONFIG_ROOT_NODE)->type != YAML_MAPPING_NODE) {
+        return true;
+    }
+    int node = ph_config_node_get(document, PH_CONFIG_ROOT_NODE, "compatibility_level");
+    uint64_t level = 0;
+    if (node == 0 || ph_config_node(document, node)->type != YAML_SCALAR_NODE ||
+        !ph_bytes_to_u64(ph_config_node_text(document, node), &level) || level <= PH_CONFIG_LEVEL_NEWEST) {
+        return true;
+    }
+    ph_config_document_problem(document, node, "compatibility_level",
+                               "level %llu is newer than this version of Posthouse supports; "
+                               "upgrade Posthouse, or set a level from 0 to %d",
+                               (unsigned long long)level, PH_CONFIG_LEVEL_NEWEST);
+    return false;
+}
+
 void ph_config_check(struct ph_config_document *document)
 {
+    /* Errors about the newer release's keys would hide the cause. */
+    if (!check_level_is_known(document)) {
+        return;
+    }
     check_section(document, ph_config_table, PH_CONFIG_ROOT_NODE, "");
     if (document->problem_count == 0) {
         ph_config_check_agreement(document);
@@ -228,6 +252,8 @@ void ph_config_check(struct ph_config_document *document)
 
 /* ---- Completing ---- */
 
+/* Adds a node with the default of KEY. Every default is chosen here, so this is where one may depend on
+ * compatibility_level (see PH_CONFIG_LEVEL_NEWEST). That key is the first of the table and is completed first. */
 static int default_of(struct ph_config_document *document, const struct ph_config_key *key)
 {
     if (key->type == PH_CONFIG_TYPE_TEXTS) {

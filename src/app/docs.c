@@ -62,8 +62,8 @@ static void describe_value(const struct ph_config_key *key, char *out, size_t si
     };
     switch (key->type) {
     case PH_CONFIG_TYPE_NUMBER:
-        snprintf(out, size, "%llu to %llu %s", (unsigned long long)key->min, (unsigned long long)key->max,
-                 key->unit);
+        snprintf(out, size, "%llu to %llu%s%s", (unsigned long long)key->min, (unsigned long long)key->max,
+                 key->unit[0] == '\0' ? "" : " ", key->unit);
         break;
     case PH_CONFIG_TYPE_SWITCH: snprintf(out, size, "`true` or `false`"); break;
     case PH_CONFIG_TYPE_CHOICE: {

@@ -18,6 +18,10 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
     ph_buf_str(text,
                "# Configuration of Posthouse, written by `posthouse init`; posthouse.yaml(5) has every key.\n"
                "# After a change: `posthouse check-config`, then restart or reload.\n\n");
+    ph_buf_printf(text,
+                  "# Selects the defaults of all other keys. An upgrade never raises it.\n"
+                  "compatibility_level: %d\n\n",
+                  PH_CONFIG_LEVEL_NEWEST);
     ph_buf_printf(text, "hostname: %s\ndata_dir: \"%s\"\n", plan->hostname, plan->data_dir);
     if (plan->has_owner) {
         ph_buf_str(text, "# Whom the server becomes where root starts it.\nuser: " PH_INIT_SERVER_USER "\n");

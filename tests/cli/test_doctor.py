@@ -48,7 +48,8 @@ def test_a_server_that_runs(online, names):
     assert set(wrong) <= {"configuration", "certificates", "disk", "clock", "server"}, wrong
     assert not any("mx.example.org" in what for what in wrong.get("certificates", [])
                    if "does not lead to an authority" not in what), wrong
-    assert notes == {}
+    assert list(notes) == ["configuration"]
+    assert [what.split(",")[0] for what in notes["configuration"]] == ["compatibility_level is 0"]
 
 
 def test_for_people(offline):

@@ -21,6 +21,8 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CACHE = ROOT / "build" / "packaging"
 SUITE = "bookworm"
+TEMPLATE = "usr/share/posthouse/posthouse.yaml"
+LEVEL_LINE = r"(?m)^compatibility_level: \d+\n"
 ENVIRONMENT = {"HOME": "/root", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive",
                "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}
 
@@ -179,18 +181,38 @@ def base(package):
     return directory
 
 
-@pytest.fixture(scope="session")
-def packages(package, tmp_path_factory):
-    """Directory with new.deb, and old.deb as an older version had it: other number, other default configuration."""
-    directory = tmp_path_factory.mktemp("packages")
-    shutil.copy(package, directory / "new.deb")
-    tree = directory / "old"
+def repack(package, target, version, change):
+    """Builds TARGET from PACKAGE, with another version and after change(tree)."""
+    tree = target.with_suffix("")
     run("dpkg-deb", "-R", package, tree)
     fields = tree / "DEBIAN" / "control"
-    fields.write_text(re.sub(r"(?m)^Version: .*", "Version: 0.0.9-1", fields.read_text()))
-    with open(tree / "etc/posthouse/posthouse.yaml", "a") as config:
-        config.write("# of the older version\n")
-    run("dpkg-deb", "--root-owner-group", "-b", tree, directory / "old.deb")
+    fields.write_text(re.sub(r"(?m)^Version: .*", f"Version: {version}", fields.read_text()))
+    (tree / "DEBIAN" / "md5sums").unlink()  # dpkg computes them when it unpacks
+    change(tree)
+    run("dpkg-deb", "--root-owner-group", "-Znone", "-b", tree, target)
+
+
+def as_first_release(tree):
+    """The first release shipped its configuration as a conffile, without a compatibility level."""
+    template = tree / TEMPLATE
+    (tree / "etc/posthouse/posthouse.yaml").write_text(re.sub(LEVEL_LINE, "", template.read_text()))
+    template.unlink()
+    with open(tree / "DEBIAN" / "conffiles", "a") as conffiles:
+        conffiles.write("/etc/posthouse/posthouse.yaml\n")
+
+
+def as_later_release(tree):
+    template = tree / TEMPLATE
+    template.write_text(re.sub(LEVEL_LINE, "compatibility_level: 999\n", template.read_text()))
+
+
+@pytest.fixture(scope="session")
+def packages(package, tmp_path_factory):
+    """Directory with new.deb, old.deb (packaged like the first release) and later.deb (with a higher compatibility level)."""
+    directory = tmp_path_factory.mktemp("packages")
+    shutil.copy(package, directory / "new.deb")
+    repack(package, directory / "old.deb", "0.0.9-1", as_first_release)
+    repack(package, directory / "later.deb", "999.0-1", as_later_release)
     return directory
 
 

@@ -4,7 +4,7 @@
 import json
 
 import pytest
-from conftest import control
+from conftest import TEMPLATE, control
 
 # The first builds the package and, once, the base system.
 pytestmark = pytest.mark.timeout(1800)
@@ -29,6 +29,10 @@ def alices_mail(machine):
     return [machine.run("posthouse", "message", "show", "alice@example.org", one["id"]).stdout for one in messages]
 
 
+def compatibility_level(machine):
+    return int(json.loads(machine.text("posthouse", "--json", "check-config"))["compatibility_level"])
+
+
 def has_user(machine):
     return machine.run("getent", "passwd", "posthouse", check=False).returncode == 0
 
@@ -50,7 +54,7 @@ def test_installed_it_serves_as_its_own_user(machine):
 def test_files_are_where_they_belong(machine):
     machine.dpkg("-i", "/packages/new.deb")
     assert machine.text("dpkg-query", "-W", "-f", "${Conffiles}", "posthouse").split()[::2] == [
-        "/etc/init.d/posthouse", "/etc/logrotate.d/posthouse", CONFIG]
+        "/etc/init.d/posthouse", "/etc/logrotate.d/posthouse"]
     assert machine.text("dpkg", "-V", "posthouse") == ""
     machine.run("posthouse", "check-config")
     machine.run("logrotate", "--debug", "/etc/logrotate.d/posthouse")
@@ -109,23 +113,55 @@ def test_upgrade_keeps_mail_and_edits(machine, package):
     machine.write(CONFIG, edited)
     pid = machine.text("cat", "/run/posthouse.pid")
 
-    # As apt does without a terminal; the edited file is the administrator's.
-    machine.dpkg("--force-confdef", "--force-confold", "-i", "/packages/new.deb")
+    machine.dpkg("-i", "/packages/new.deb")
 
     assert machine.installed() == "install ok installed " + control(package, "Version")
     assert machine.text("cat", CONFIG) == edited
-    assert machine.exists(CONFIG + ".dpkg-dist")
     assert is_serving(machine)
     assert machine.text("cat", "/run/posthouse.pid") != pid
     assert alices_mail(machine) == before
     assert before[0].endswith(b"\r\n\r\nstill here\r\n")
 
 
-def test_upgrade_brings_the_new_default_where_nobody_edited(machine):
-    machine.dpkg("-i", "/packages/old.deb")
-    assert "of the older version" in machine.text("cat", CONFIG)
+def test_first_installation_gets_the_newest_level_and_keeps_it(machine):
     machine.dpkg("-i", "/packages/new.deb")
-    assert "of the older version" not in machine.text("cat", CONFIG)
+    assert machine.text("cat", CONFIG) == machine.text("cat", f"/{TEMPLATE}")
+    assert machine.text("stat", "-c", "%U:%G %a", CONFIG) == "root:root 644\n"
+    level = compatibility_level(machine)
+    assert level > 0
+    machine.dpkg("-i", "/packages/later.deb")
+    assert compatibility_level(machine) == level
+    assert is_serving(machine)
+
+
+@pytest.mark.parametrize("is_removed_first", [False, True], ids=["installed", "removed"])
+def test_upgrade_keeps_the_level_of_an_unmodified_conffile(machine, is_removed_first):
+    machine.dpkg("-i", "/packages/old.deb")
+    before = machine.text("cat", CONFIG)
+    if is_removed_first:
+        machine.dpkg("-r", "posthouse")
+    for name in ("new", "later"):
+        assert "warning" not in machine.dpkg("--force-confnew", "-i", f"/packages/{name}.deb")
+        assert machine.text("cat", CONFIG) == before
+        assert compatibility_level(machine) == 0
+        assert is_serving(machine)
+    machine.dpkg("-P", "posthouse")
+    assert not machine.exists("/etc/posthouse")
+
+
+def test_upgrade_does_not_recreate_a_deleted_configuration(machine):
+    machine.dpkg("-i", "/packages/old.deb")
+    machine.run("rm", CONFIG)
+    machine.dpkg("-i", "/packages/new.deb")
+    assert not machine.exists(CONFIG)
+
+
+def test_first_installation_keeps_the_configuration_of_a_source_installation(machine):
+    text = f"data_dir: {DATA}\nuser: posthouse\n"
+    machine.run("mkdir", "/etc/posthouse")
+    machine.write(CONFIG, text)
+    machine.dpkg("-i", "/packages/new.deb")
+    assert machine.text("cat", CONFIG) == text
     assert is_serving(machine)
 
 
