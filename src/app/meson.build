@@ -47,6 +47,7 @@ sources = files(
   's3.c',
   'sandbox.c',
   'sandbox_landlock.c',
+  'sandbox_resolver.c',
   'sandbox_seccomp.c',
   'server.c',
   'signals.c',
@@ -56,6 +57,7 @@ needs = [resolv, cyaml, yaml, jansson, openssl, seccomp, systemd]
 unit_tests = files(
   'cli_test.c',
   'config_test.c',
+  'sandbox_seccomp_test.c',
   'sandbox_test.c',
 )
 fuzzers = files('fuzz_dns.c')

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "app/sandbox_resolver.h"
 #include "base/mem.h"
 #include "mime/charset.h"
 
@@ -102,10 +103,17 @@ int ph_privileges_lower(const struct ph_privileges *privileges, const struct ph_
     return PH_OK;
 }
 
+/* On 32-bit x86 and ARM the call with the plain name takes 16-bit user ids. */
+#ifdef SYS_setresuid32
+enum { SETRESUID = SYS_setresuid32 };
+#else
+enum { SETRESUID = SYS_setresuid };
+#endif
+
 /* The system call itself reaches the calling thread alone; libc's function would take along those that write files. */
 static void set_effective(const struct ph_privileges *privileges, uid_t uid)
 {
-    if (privileges->has_user && syscall(SYS_setresuid, (uid_t)-1, uid, (uid_t)-1) != 0 && uid != 0) {
+    if (privileges->has_user && syscall(SETRESUID, (uid_t)-1, uid, (uid_t)-1) != 0 && uid != 0) {
         abort(); /* root that cannot be left is no state to go on in */
     }
 }
@@ -204,6 +212,29 @@ static void add_file(struct path_list *list, const char *path)
     free(real);
 }
 
+/* Allows the directory of PATH, or PATH alone where that directory is / or /etc. */
+static void add_narrowly(struct path_list *list, const char *path)
+{
+    add_directory_of(list, path);
+    char **last = &list->paths[list->count - 1];
+    char *directory = realpath(*last, NULL);
+    if (directory != NULL && (strcmp(directory, "/") == 0 || strcmp(directory, "/etc") == 0)) {
+        free(*last);
+        *last = ph_strdup(path);
+    }
+    free(directory);
+}
+
+/* Allows the file that PATH resolves to, and its replacements unless it is directly in / or /etc. */
+static void add_target(struct path_list *list, const char *path)
+{
+    char *real = realpath(path, NULL);
+    if (real != NULL) {
+        add_narrowly(list, real);
+    }
+    free(real);
+}
+
 static void free_list(struct path_list *list)
 {
     for (size_t i = 0; i < list->count; i++) {
@@ -217,18 +248,21 @@ static bool is_cassandra(const struct ph_config *config)
     return config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA;
 }
 
-/* What proves us and those that content and rows lie at, and what finds them by their names. */
 /* Whether the server connects to others by itself. */
 static bool may_connect(const struct ph_config *config)
 {
     return is_cassandra(config) || config->root->jmap.push != PH_CONFIG_PUSH_OFF;
 }
 
+/* Allows what outgoing connections need: name resolution, trusted CAs and credentials. */
 static void add_remote(struct path_list *readable, const struct ph_config_root *root)
 {
     const struct ph_config_cassandra *config = &root->cassandra;
     const struct ph_config_s3 *s3 = &root->s3;
-    static const char *const of_names[] = {"/etc/hosts", "/etc/host.conf", "/etc/gai.conf"};
+    static const char *const of_system[] = {
+        "/etc/hosts",        "/etc/host.conf",       "/etc/gai.conf",     "/etc/ssl/certs",
+        "/etc/ssl/cert.pem", "/etc/ca-certificates", "/etc/pki/ca-trust", "/etc/pki/tls/certs",
+    };
     const char *const files[] = {config->password_file,
                                  config->tls_ca_file,
                                  config->tls_certificate_file,
@@ -238,13 +272,14 @@ static void add_remote(struct path_list *readable, const struct ph_config_root *
                                  root->jmap.push_ca_file,
                                  root->history.token_file,
                                  root->history.tls_ca_file};
-    add_file(readable, "/etc/resolv.conf"); /* who manages the network puts another in its place */
-    for (size_t i = 0; i < sizeof of_names / sizeof of_names[0]; i++) {
-        add(readable, of_names[i]); /* a link is followed */
+    add_target(readable, "/etc/resolv.conf");
+    for (size_t i = 0; i < sizeof of_system / sizeof of_system[0]; i++) {
+        add(readable, of_system[i]); /* a link is followed */
     }
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         if (files[i][0] != '\0') {
-            add_file(readable, files[i]);
+            add_narrowly(readable, files[i]);
+            add_target(readable, files[i]);
         }
     }
 }
@@ -255,7 +290,10 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
     /* Of the system: time zones, settings of OpenSSL, libraries that libc loads late, the number of processors. */
     static const char *const of_system[] = {
         "/etc/localtime",
-        "/etc/ssl",
+        "/etc/ssl/openssl.cnf",
+        "/etc/pki/tls/openssl.cnf",
+        "/etc/crypto-policies",
+        "/usr/share/crypto-policies",
         "/etc/ld.so.cache",
         "/etc/nsswitch.conf",
         "/etc/passwd",
@@ -292,6 +330,7 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
     }
     if (may_connect(config)) {
         add_remote(&readable, root);
+        ph_resolver_snapshot();
     }
     const struct ph_paths paths = {
         .writable = (const char *const *)writable.paths,

@@ -57,6 +57,8 @@ int ph_landlock_restrict(const struct ph_paths *paths, int *out_version, struct 
  * new process, no TCP socket, no executable memory, nothing of mounts, modules, tracing. MAY_CONNECT: sockets that
  * connect to elsewhere, and none that listens. */
 int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph_error *err) PH_MUST_USE;
+/* Writes that filter to FD as a BPF program for ARCH, an SCMP_ARCH_* value. For tests of other architectures. */
+int ph_seccomp_export(uint32_t arch, bool may_connect, int fd, struct ph_error *err) PH_MUST_USE;
 
 /* Sanitizers start processes and read what they like: built with them, both do nothing and say so. */
 bool ph_sandbox_is_possible(void);

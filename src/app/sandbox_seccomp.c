@@ -176,6 +176,50 @@ static const char *const calls[] = {
     "prlimit64",
     "sysinfo",
     "uname",
+    /* what libc calls instead of the above on 32-bit architectures, and on some others */
+    "_llseek",
+    "_newselect",
+    "arm_fadvise64_64",
+    "arm_sync_file_range",
+    "clock_getres_time64",
+    "clock_gettime64",
+    "clock_nanosleep_time64",
+    "fadvise64_64",
+    "fchown32",
+    "fcntl64",
+    "fstat64",
+    "fstatat64",
+    "fstatfs64",
+    "ftruncate64",
+    "futex_time64",
+    "get_thread_area",
+    "get_tls",
+    "getegid32",
+    "geteuid32",
+    "getgid32",
+    "getgroups32",
+    "getresgid32",
+    "getresuid32",
+    "getuid32",
+    "lstat64",
+    "ppoll_time64",
+    "pselect6_time64",
+    "recv",
+    "recvmmsg_time64",
+    "rt_sigtimedwait_time64",
+    "send",
+    "sendfile64",
+    "set_thread_area",
+    "set_tls",
+    "sigreturn",
+    "stat64",
+    "statfs64",
+    "sync_file_range2",
+    "timerfd_gettime64",
+    "timerfd_settime64",
+    "truncate64",
+    "ugetrlimit",
+    "utimensat_time64",
 };
 
 static const uint32_t actions[] = {
@@ -185,14 +229,31 @@ static const uint32_t actions[] = {
     [PH_CONFIG_SECCOMP_OFF] = SCMP_ACT_ALLOW,
 };
 
-/* 0 or a negative errno, as libseccomp has it. */
-static int add_rules(scmp_filter_ctx filter, bool may_connect)
+/* Allows mappings that are not executable. On x86 and s390, mmap takes its arguments in memory, out of a filter's
+ * sight. On x86 libc uses mmap2, so mmap stays refused; s390 has no such alternative. */
+static int add_mmap(scmp_filter_ctx filter, uint32_t arch)
 {
+    if (arch == SCMP_ARCH_S390 || arch == SCMP_ARCH_S390X) {
+        int result = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(mmap), 0);
+        return result == 0 ? seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(mmap2), 0) : result;
+    }
+    const struct scmp_arg_cmp not_executable = SCMP_CMP(2, SCMP_CMP_MASKED_EQ, PROT_EXEC, 0);
+    int result = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(mmap2), 1, not_executable);
+    if (result == 0 && arch != SCMP_ARCH_X86) {
+        result = seccomp_rule_add(filter, SCMP_ACT_ALLOW, SCMP_SYS(mmap), 1, not_executable);
+    }
+    return result;
+}
+
+/* 0 or a negative errno, as libseccomp has it. */
+static int add_rules(scmp_filter_ctx filter, uint32_t arch, bool may_connect)
+{
+    const bool is_s390 = arch == SCMP_ARCH_S390 || arch == SCMP_ARCH_S390X;
     int result = 0;
     for (size_t i = 0; result == 0 && i < sizeof calls / sizeof calls[0]; i++) {
         int number = seccomp_syscall_resolve_name(calls[i]);
-        /* Below zero: this architecture has no such call. */
-        result = number < 0 ? 0 : seccomp_rule_add(filter, SCMP_ACT_ALLOW, number, 0);
+        /* Other negative numbers are libseccomp's own, for calls that go through socketcall here or do not exist. */
+        result = number == __NR_SCMP_ERROR ? 0 : seccomp_rule_add(filter, SCMP_ACT_ALLOW, number, 0);
     }
     const struct {
         int number;
@@ -200,16 +261,18 @@ static int add_rules(scmp_filter_ctx filter, bool may_connect)
         scmp_datum_t mask;
         scmp_datum_t value;
     } by_argument[] = {
-        {SCMP_SYS(clone), 0, CLONE_THREAD | CLONE_NEWUSER, CLONE_THREAD},
+        {SCMP_SYS(clone), is_s390 ? 1 : 0, CLONE_THREAD | CLONE_NEWUSER, CLONE_THREAD},
         {SCMP_SYS(socket), 0, UINT32_MAX, AF_UNIX},
         {SCMP_SYS(socketpair), 0, UINT32_MAX, AF_UNIX},
-        {SCMP_SYS(mmap), 2, PROT_EXEC, 0},
         {SCMP_SYS(mprotect), 2, PROT_EXEC, 0},
     };
     for (size_t i = 0; result == 0 && i < sizeof by_argument / sizeof by_argument[0]; i++) {
         result = seccomp_rule_add(
             filter, SCMP_ACT_ALLOW, by_argument[i].number, 1,
             SCMP_CMP(by_argument[i].argument, SCMP_CMP_MASKED_EQ, by_argument[i].mask, by_argument[i].value));
+    }
+    if (result == 0) {
+        result = add_mmap(filter, arch);
     }
     /* Connections to Cassandra, and what asks for the addresses of its nodes: DNS, and the kernel about our own. */
     static const int families[] = {AF_INET, AF_INET6, AF_NETLINK};
@@ -235,7 +298,7 @@ int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph
     if (filter == NULL) {
         return ph_fail(err, PH_EUNAVAILABLE, "seccomp: no filter could be made");
     }
-    int result = add_rules(filter, may_connect);
+    int result = add_rules(filter, seccomp_arch_native(), may_connect);
     if (result == 0) {
         result = seccomp_attr_set(filter, SCMP_FLTATR_CTL_TSYNC, 1);
     }
@@ -243,6 +306,23 @@ int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph
         /* By call number in a tree: a few comparisons each call, not a hundred. */
         (void)seccomp_attr_set(filter, SCMP_FLTATR_CTL_OPTIMIZE, 2);
         result = seccomp_load(filter);
+    }
+    seccomp_release(filter);
+    return result == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, -result, "seccomp");
+}
+
+int ph_seccomp_export(uint32_t arch, bool may_connect, int fd, struct ph_error *err)
+{
+    scmp_filter_ctx filter = seccomp_init(actions[PH_CONFIG_SECCOMP_ENFORCE]);
+    int result = filter == NULL ? -ENOMEM : seccomp_arch_remove(filter, SCMP_ARCH_NATIVE);
+    if (result == 0) {
+        result = seccomp_arch_add(filter, arch);
+    }
+    if (result == 0) {
+        result = add_rules(filter, arch, may_connect);
+    }
+    if (result == 0) {
+        result = seccomp_export_bpf(filter, fd);
     }
     seccomp_release(filter);
     return result == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, -result, "seccomp");

@@ -123,6 +123,45 @@ static void test_files_outside_are_out_of_reach(void **state)
     assert_int_equal(status, 0);
 }
 
+/* Applies the server's own rules for a configuration with push, whose CA file is directly in /etc. */
+static int try_etc(const char *directory)
+{
+    char path[128];
+    snprintf(path, sizeof path, "%s/etc/file", directory);
+    FILE *file = fopen(path, "we");
+    CHECK(file != NULL);
+    fprintf(file,
+            "hostname: mx.example.org\ndata_dir: %s/data\njmap: {push: public, push_ca_file: /etc/shells}\n"
+            "listeners: [{protocol: lmtp, address: \"127.0.0.1:0\", tls: none}]\n",
+            directory);
+    CHECK(fclose(file) == 0);
+    struct ph_buf problems = PH_BUF(PH_CONFIG_PROBLEMS_MAX);
+    struct ph_config *config = NULL;
+    CHECK(ph_config_load(&(struct ph_config_source){.path = path}, &config, &problems, NULL) == PH_OK);
+    int version = 0;
+    CHECK(ph_sandbox_paths(config, path, &version, NULL) == PH_OK);
+    static const char *const needed[] = {"resolv.conf", "hosts", "shells", "ssl/openssl.cnf", "ssl/certs"};
+    for (size_t i = 0; i < sizeof needed / sizeof needed[0]; i++) {
+        CHECK(can_open("/etc", needed[i], O_RDONLY) || errno == ENOENT);
+    }
+    /* Without Landlock (an old kernel, a sanitizer) they stay readable. */
+    static const char *const others[] = {".", "profile", "ssl"};
+    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++) {
+        CHECK(version == 0 || !can_open("/etc", others[i], O_RDONLY));
+    }
+    return 0;
+}
+
+static void test_outgoing_connections_do_not_open_all_of_etc(void **state)
+{
+    (void)state;
+    char directory[64];
+    make_tree(directory);
+    int status = in_child(try_etc, directory);
+    remove_tree(directory);
+    assert_int_equal(status, 0);
+}
+
 static void *touch_memory(void *arg)
 {
     free(malloc(1 << 20));
@@ -341,6 +380,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_files_outside_are_out_of_reach),
+        cmocka_unit_test(test_outgoing_connections_do_not_open_all_of_etc),
         cmocka_unit_test(test_calls_that_a_server_never_makes_are_refused),
         cmocka_unit_test(test_connections_to_elsewhere_are_made_where_the_store_is_there),
         cmocka_unit_test(test_or_end_the_process),
