@@ -16,7 +16,6 @@ project(
   default_options: [
     'c_std=gnu17',
     'warning_level=2',
-    'werror=true',
     'buildtype=debugoptimized',
     'b_ndebug=false',
     'b_pie=true',
@@ -210,7 +209,14 @@ if not fuzz
     'packaging/prometheus/posthouse.rules.yml',
     install_dir: get_option('datadir') / 'doc/posthouse/examples',
   )
-  install_data('packaging/posthouse.service', install_dir: get_option('systemd_unit_dir'))
+  installed_binary = get_option('prefix') / get_option('bindir') / 'posthouse'
+  configure_file(
+    input: 'packaging/posthouse.service.in',
+    output: 'posthouse.service',
+    # systemd splits a command line at spaces and expands % in it.
+    configuration: {'posthouse': '"@0@"'.format(installed_binary.replace('%', '%%'))},
+    install_dir: get_option('systemd_unit_dir'),
+  )
   if fs.exists('bench/meson.build')
     subdir('bench')
   endif

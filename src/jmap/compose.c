@@ -407,9 +407,11 @@ static int put_header(struct composing *composing)
             result = refuse(composing, name, "no message can have this");
             break;
         }
-        for (size_t i = 0; i <= header.name.len; i++) {
-            field[i] = i < header.name.len ? ph_ascii_lower((char)header.name.ptr[i]) : '\0';
+        size_t len = 0;
+        for (; len < header.name.len && len < sizeof field - 1; len++) {
+            field[len] = ph_ascii_lower((char)header.name.ptr[len]);
         }
+        field[len] = '\0';
         if (json_object_get(seen, field) != NULL) {
             result = refuse(composing, name, "a header field that is given twice");
         }

@@ -181,8 +181,12 @@ static const struct ph_part *parse(struct ph_summary *summary, const char *messa
 
 static void check_text(struct ph_bytes text, const char *expected)
 {
-    assert_true(ph_bytes_eq(text, ph_bytes_str(expected)));
-    assert_true(text.ptr == NULL || expected != NULL);
+    if (expected == NULL) {
+        assert_null(text.ptr);
+        assert_int_equal(text.len, 0);
+    } else {
+        assert_true(ph_bytes_eq(text, ph_bytes_str(expected)));
+    }
 }
 
 static void test_what_a_header_says(void **state)
