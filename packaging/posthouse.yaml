@@ -24,7 +24,7 @@ listeners:
   # Mail from users' programs, with login.
   - {protocol: submission, address: "0.0.0.0:587", tls: starttls}
   - {protocol: submission, address: "0.0.0.0:465", tls: implicit}
-  # Mail from a mail server in front, as Postfix: `mailbox_transport = lmtp:unix:/run/posthouse/lmtp.sock`.
+  # Mail from another mail server on this machine. Postfix needs other settings: see docs/postfix.md.
   - {protocol: lmtp, address: "unix:/run/posthouse/lmtp.sock", tls: none, mode: "0660"}
   # Users' mailboxes.
   - {protocol: pop3, address: "0.0.0.0:110", tls: starttls}
