@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`make run`: the commands that it prints deliver and read mail. It runs in a private network, which needs root."""
+
+import contextlib
+import json
+import os
+import re
+import signal
+import subprocess
+
+import pytest
+import yaml
+
+from support.documents import indented_blocks
+from support.link import Namespace
+from support.posthouse import BINARY, ROOT
+from support.process import end, run, until
+
+WELCOME = "This message was delivered by SMTP."
+
+
+@pytest.fixture
+def network():
+    one = Namespace()
+    one.ip("link", "set", "lo", "up")
+    yield one
+    one.close()
+
+
+@contextlib.contextmanager
+def make_run(network, data):
+    """Yields what `make run` printed, and then stops it as Ctrl-C does."""
+    path = data.with_name("output")
+    with open(path, "wb") as output:
+        # A shell cannot trap a signal that it inherits as ignored.
+        process = subprocess.Popen(
+            network.command("env", "--default-signal=INT", f"POSTHOUSE_DEMO={data}", "make", "run"),
+            cwd=ROOT, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
+    try:
+        until(lambda: "Ctrl-C stops" in path.read_text() or process.poll() is not None, seconds=280)
+        assert process.poll() is None, path.read_text()
+        yield path.read_text()
+        os.killpg(process.pid, signal.SIGINT)
+        process.wait(60)
+        until(lambda: "event=stopped" in (data / "posthouse.log").read_text())
+    finally:
+        end(process)
+
+
+def shell(network, command):
+    return run(*network.command("sh", "-ec", command)).stdout.decode()
+
+
+def run_examples(network, printed):
+    """Returns what the examples for POP3 and IMAP print, and the messages that the one for JMAP lists."""
+    pop3, _, imap, jmap = (shell(network, block) for block in indented_blocks(printed) if "curl " in block)
+    [_, [_, answer, _]] = json.loads(jmap)["methodResponses"]
+    return pop3, imap, sorted((email["subject"], email["preview"][:len(WELCOME)].strip()) for email in answer["list"])
+
+
+def value(printed, name):
+    return re.search(rf"(?m)^  {name} +(\S+)", printed).group(1)
+
+
+def level_of(path):
+    return yaml.safe_load(path.read_text())["compatibility_level"]
+
+
+def test_printed_commands_deliver_and_read_mail(network, tmp_path):
+    data = tmp_path / "demo data"
+    with make_run(network, data) as printed:
+        pop3, imap, jmap = run_examples(network, printed)
+        assert WELCOME in pop3
+        assert "\r\nSubject: Hello\r\n" in imap and imap.endswith("\r\n\r\nIt works.\r\n")
+        assert jmap == [("Hello", "It works."), ("Welcome to Posthouse", WELCOME)]
+        console = value(printed, "console")
+        assert "<html" in shell(network, f"curl -sSf {console}")
+        users = shell(network, f"curl -sSf -H 'Authorization: Bearer {value(printed, 'token')}' {console}users")
+        assert value(printed, "user") in users
+
+    # init writes the newest level.
+    run(BINARY, "--config", tmp_path / "init.yaml", "init", "--hostname", "mx.example.org", "--data-dir", tmp_path / "store")
+    assert level_of(data / "posthouse.yaml") == level_of(tmp_path / "init.yaml")
+
+    # Earlier versions had only the first five listeners. Here one of them has the port that IMAP wants.
+    (data / "ports").write_text("smtp=2525\nsubmission=2587\nlmtp=2424\npop3=2143\npop3s=2995\n")
+    with make_run(network, data) as again:
+        assert value(again, "password") == value(printed, "password")
+        assert (value(again, "POP3"), value(again, "IMAP")) == ("127.0.0.1:2143", "127.0.0.1:2144")
+        assert run_examples(network, again) == (pop3, imap, [jmap[0], *jmap])
+        second = run(*network.command("env", f"POSTHOUSE_DEMO={data}", "tools/run-demo"), cwd=ROOT, check=False)
+        assert second.returncode == 69 and b"Port 2525 is in use" in second.stderr
