@@ -30,6 +30,7 @@ sources = files(
   'sqlite/open.c',
   'sqlite/page_cache.c',
   'sqlite/reader.c',
+  'sqlite/reset_guard.c',
   'sqlite/schema.c',
   'sqlite/text_index.c',
   'sqlite/writer.c',
@@ -51,6 +52,7 @@ unit_tests = files(
   'sqlite/kept_locks_test.c',
   'sqlite/opening_test.c',
   'sqlite/page_cache_test.c',
+  'sqlite/reset_guard_test.c',
 )
 fuzzers = files('cassandra/fuzz_cell.c')
 contract_tests = files('db_contract_test.c')

@@ -9,6 +9,8 @@
  *
  * A reader looks for each page in the log first, through one table for each 4,096 frames of it; so a log that has grown that
  * long is moved as soon as nobody writes for a moment, too, however far it is from the threshold.
+ *
+ * A checkpoint concurrent with a commit is safe only because both connections follow reset_guard.h.
  */
 #include <errno.h>
 #include <stdio.h>

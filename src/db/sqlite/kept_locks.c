@@ -16,6 +16,8 @@
 
 #include <sqlite3.h>
 
+#include "db/sqlite/reset_guard.h"
+
 static const char layer_name[] = "posthouse-locks";
 
 static sqlite3_vfs *lower;
@@ -38,6 +40,7 @@ struct kept_file {
     const char *path;                 /* SQLite's, as long as the file is open */
     struct locked_database *database; /* NULL: not mapped, or plain */
     bool is_plain; /* locked something before it could join; so it stays as the lower layer has it */
+    struct ph_reset_guard guard;
     struct kept_file *next;
 };
 
@@ -173,8 +176,9 @@ static int give_back(struct locked_database *database, int first, int count)
     return SQLITE_OK;
 }
 
-static int locked_shm_lock(struct kept_file *own, int first, int count, int flags)
+static int locked_shm_lock(sqlite3_file *file, int first, int count, int flags)
 {
+    struct kept_file *own = of(file);
     struct locked_database *database = own->database;
     bool is_shared = (flags & SQLITE_SHM_SHARED) != 0;
     bool is_taken = (flags & SQLITE_SHM_LOCK) != 0;
@@ -200,7 +204,7 @@ static int locked_shm_lock(struct kept_file *own, int first, int count, int flag
 static int do_shm_lock(sqlite3_file *file, int first, int count, int flags)
 {
     pthread_mutex_lock(&lock);
-    int rc = locked_shm_lock(of(file), first, count, flags);
+    int rc = ph_reset_guard_lock(&of(file)->guard, locked_shm_lock, file, first, count, flags);
     pthread_mutex_unlock(&lock);
     return rc;
 }
@@ -212,6 +216,7 @@ static int do_shm_map(sqlite3_file *file, int region, int size, int extend, void
     struct kept_file *own = of(file);
     if (region == 0 && (rc & 0xFF) == SQLITE_OK) {
         pthread_mutex_lock(&lock);
+        own->guard.index = *out_region;
         if (own->database == NULL && !own->is_plain) {
             join(own);
         }
@@ -225,6 +230,7 @@ static int do_shm_unmap(sqlite3_file *file, int is_deleted)
     pthread_mutex_lock(&lock);
     leave(of(file));
     of(file)->is_plain = false;
+    of(file)->guard = (struct ph_reset_guard){0};
     pthread_mutex_unlock(&lock);
     return lower_methods->xShmUnmap(file, is_deleted);
 }

@@ -10,7 +10,8 @@
  * Another process may read the file as ever (sqlite3 -readonly); only its own checkpoint may not get to start the log
  * anew, which is the server's business anyway. The locks are the kernel's, of the process: none outlives it.
  *
- * All connections to a database that this process has open go through this layer.
+ * All connections to a database that this process has open go through this layer. It also applies the rules of
+ * reset_guard.h to each of them.
  */
 #ifndef PH_DB_SQLITE_KEPT_LOCKS_H
 #define PH_DB_SQLITE_KEPT_LOCKS_H
