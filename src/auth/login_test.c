@@ -107,12 +107,9 @@ static void a_new_password_ends_the_old_one(void **state)
 
 static void store_password(const char *alg, const char *password)
 {
-    struct ph_plan plan;
     struct ph_user_row row = {
         .name = PH_BYTES("alice@example.org"), .password = ph_bytes_str(password), .alg = ph_bytes_str(alg)};
-    ph_plan_init(&plan, &t.store.arena);
-    ph_store_user_set_password(&plan, &row);
-    assert_int_equal(ph_db_apply(t.store.db, &plan, &t.store.err), PH_OK);
+    assert_int_equal(ph_store_user_set_password(t.store.db, &row, &t.store.arena, &t.store.err), PH_OK);
 }
 
 static void a_password_that_cannot_be_verified_is_refused(void **state)

@@ -182,7 +182,6 @@ int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, str
                          struct ph_error *err)
 {
     struct ph_arena arena;
-    struct ph_plan plan;
     struct ph_user_row row = {0};
     ph_arena_init(&arena, 0);
     int result = ph_address_canonical(user, &arena, &row.name, err);
@@ -193,9 +192,7 @@ int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, str
         result = hash_password(accounts, password, &arena, &row, err);
     }
     if (result == PH_OK) {
-        ph_plan_init(&plan, &arena);
-        ph_store_user_set_password(&plan, &row);
-        result = ph_db_apply(accounts->db, &plan, err);
+        result = ph_store_user_set_password(accounts->db, &row, &arena, err);
     }
     ph_arena_fini(&arena);
     return result;

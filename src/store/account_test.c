@@ -129,12 +129,10 @@ static void a_password_is_replaced_as_a_whole(void **state)
     row.password = PH_BYTES("other");
     row.alg = PH_BYTES("SHA-512");
     row.has_scram = false;
-    ph_store_user_set_password(begin(), &row);
-    assert_int_equal(apply(), PH_ENOTFOUND);
+    assert_int_equal(ph_store_user_set_password(f.db, &row, &f.arena, &f.err), PH_ENOTFOUND);
     assert_int_equal(add_domain("example.org"), PH_OK);
     assert_int_equal(add_user("a@example.org", "example.org"), PH_OK);
-    ph_store_user_set_password(begin(), &row);
-    assert_int_equal(apply(), PH_OK);
+    assert_int_equal(ph_store_user_set_password(f.db, &row, &f.arena, &f.err), PH_OK);
     assert_int_equal(ph_store_user_get(f.db, PH_BYTES("a@example.org"), &f.arena, &row, &f.err), PH_OK);
     assert_bytes(row.password, PH_BYTES("other"));
     assert_bytes(row.alg, PH_BYTES("SHA-512"));

@@ -84,12 +84,51 @@ void ph_store_user_add(struct ph_plan *plan, const struct ph_user_row *row, stru
                     scram_value(row, row->scram_stored_key), scram_value(row, row->scram_server_key));
 }
 
-void ph_store_user_set_password(struct ph_plan *plan, const struct ph_user_row *row)
+/* Sets the password once. With REPLACED, fails with PH_ECONFLICT unless that is the stored hash. */
+static int update_password(struct ph_db *db, const struct ph_user_row *row, const struct ph_bytes *replaced,
+                           struct ph_arena *arena, struct ph_error *err)
 {
-    ph_plan_require(plan, PH_ENOTFOUND, PH_STAGE_TRUTH, PH_STMT_USER_UPDATE_PASSWORD, ph_text(row->name),
-                    ph_text(row->password), ph_text(row->alg), scram_value(row, row->scram_salt),
-                    row->has_scram ? ph_i64(row->scram_iterations) : ph_null(),
-                    scram_value(row, row->scram_stored_key), scram_value(row, row->scram_server_key));
+    const struct ph_value values[] = {
+        ph_text(row->name),
+        ph_text(row->password),
+        ph_text(row->alg),
+        scram_value(row, row->scram_salt),
+        row->has_scram ? ph_i64(row->scram_iterations) : ph_null(),
+        scram_value(row, row->scram_stored_key),
+        scram_value(row, row->scram_server_key),
+        replaced == NULL ? ph_null() : ph_text(*replaced),
+    };
+    const unsigned count = sizeof values / sizeof values[0];
+    struct ph_plan plan;
+    ph_plan_init(&plan, arena);
+    ph_plan_add_values(&plan, PH_STAGE_TRUTH, PH_STMT_USER_UPDATE_PASSWORD,
+                       replaced == NULL ? PH_ENOTFOUND : PH_ECONFLICT, values,
+                       replaced == NULL ? count - 1 : count);
+    return ph_db_apply(db, &plan, err);
+}
+
+/* In profile lwt, Paxos dates a write when it arrives. The condition on the replaced hash keeps a request that timed
+ * out and arrives late from undoing a newer password. */
+int ph_store_user_set_password(struct ph_db *db, const struct ph_user_row *row, struct ph_arena *arena,
+                               struct ph_error *err)
+{
+    enum { TRIES_MAX = 16 };
+    const struct ph_db_traits *traits = ph_db_traits(db);
+    if (traits->is_local || !traits->has_conditions) {
+        return update_password(db, row, NULL, arena, err);
+    }
+    for (unsigned i = 0; i < TRIES_MAX; i++) {
+        struct ph_user_row stored;
+        int result = ph_store_user_get(db, row->name, arena, &stored, err);
+        if (result == PH_OK) {
+            result = update_password(db, row, &stored.password, arena, err);
+        }
+        if (result != PH_ECONFLICT) {
+            return result;
+        }
+    }
+    return ph_fail(err, PH_EBUSY, "the password of %.*s is being changed concurrently: try again",
+                   (int)row->name.len, (const char *)row->name.ptr);
 }
 
 void ph_store_user_renew(struct ph_plan *plan, const struct ph_user_row *row, struct ph_bytes seen,

@@ -39,12 +39,14 @@ int ph_store_user_page(struct ph_db *db, struct ph_bytes domain, struct ph_bytes
 
 /* The plan fails with PH_ECONFLICT where the user exists or the domain does not. */
 void ph_store_user_add(struct ph_plan *plan, const struct ph_user_row *row, struct ph_bytes domain);
-/* Both fail the plan with PH_ENOTFOUND where the user does not exist. */
-void ph_store_user_set_password(struct ph_plan *plan, const struct ph_user_row *row);
+/* Stores the password of ROW and waits for the result. Returns PH_ENOTFOUND if the user does not exist. */
+int ph_store_user_set_password(struct ph_db *db, const struct ph_user_row *row, struct ph_arena *arena,
+                               struct ph_error *err) PH_MUST_USE;
 /* As ph_store_user_set_password, if the password is still SEEN, which it was at SEEN_US of Unix time; else nothing is
  * changed, and nothing is said. */
 void ph_store_user_renew(struct ph_plan *plan, const struct ph_user_row *row, struct ph_bytes seen,
                          uint64_t seen_us);
+/* Fails the plan with PH_ENOTFOUND if the user does not exist. */
 void ph_store_user_remove(struct ph_plan *plan, struct ph_bytes name);
 
 #endif

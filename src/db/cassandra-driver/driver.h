@@ -7,6 +7,11 @@
  * Values cross as the octets of Cassandra's native protocol (big-endian integers, sixteen octets for a uuid), so the
  * types are the caller's business. Every length is in octets.
  *
+ * Every request that is not conditional gets a client timestamp when it is passed in. Its retries and speculative
+ * executions carry the same one, so a delayed attempt never overwrites a newer write. Timestamps ascend within a session
+ * and follow Cassandra's clock (timestamps.rs). USING TIMESTAMP in a statement takes precedence. A conditional write is
+ * sent only once, whatever its settings say.
+ *
  * Threads: any, at once. Completions are called on threads of the driver: they must be short and must not block (to
  * start further requests is fine). Whatever is passed in is copied before a function returns, but for contexts.
  *

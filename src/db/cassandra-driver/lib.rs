@@ -4,7 +4,7 @@
 //! `driver.h` is the contract; what stands here is how. `session.rs` connects and closes, `statement.rs` prepares,
 //! `request.rs` runs, `queue.rs` hands over, `result.rs` holds what came back, `error.rs` says which of our statuses an error is, `policy.rs`
 //! decides which node gets a request and which request is sent again, `runtime.rs` has the threads, `tls.rs` the
-//! certificates, and `handover.rs` tells ThreadSanitizer what it cannot see.
+//! certificates, `timestamps.rs` dates writes, and `handover.rs` tells ThreadSanitizer what it cannot see.
 //!
 //! Every pointer that C hands over is what `driver.h` says it is; that is the safety of all `unsafe` here. Nothing
 //! unwinds into C: a panic ends the process (Cargo.toml).
@@ -21,4 +21,5 @@ mod result;
 mod runtime;
 mod session;
 mod statement;
+mod timestamps;
 mod tls;

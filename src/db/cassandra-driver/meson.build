@@ -30,6 +30,7 @@ cassandra_library = custom_target(
     'runtime.rs',
     'session.rs',
     'statement.rs',
+    'timestamps.rs',
     'tls.rs',
   ),
   console: true,

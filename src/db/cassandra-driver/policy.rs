@@ -24,6 +24,9 @@ use crate::error;
 /// What became of the attempts of one request.
 #[derive(Default)]
 pub struct Tried {
+    /// The request is a conditional write or a serial read. The crate tells a retry policy only the consistency level,
+    /// which for a conditional write is that of its commit.
+    pub is_serial: bool,
     /// One failed in a way that leaves open whether it was done.
     pub is_unsure: Cell<bool>,
     /// One was refused as every node would refuse it. The crate would keep that to itself until it is time to ask another.
@@ -133,15 +136,7 @@ struct Attempts {
 
 impl RetrySession for Attempts {
     fn decide_should_retry(&mut self, info: RequestInfo) -> RetryDecision {
-        // Outside of a request of ours (the crate's own) there is nobody to tell.
-        let _ = TRIED.try_with(|tried| {
-            if error::is_for_tombstones(info.error) {
-                tried.refusal.set(Some(Box::new(info.error.clone())));
-            } else if !is_surely_not_done(info.error) {
-                tried.is_unsure.set(true);
-            }
-        });
-        let decision = decide(&mut self.was_retried, info.error, info.is_idempotent, info.consistency.is_serial());
+        let decision = self.on_failure(info.error, info.is_idempotent, info.consistency.is_serial());
         if decision != RetryDecision::DontRetry {
             self.figures.retries.fetch_add(1, Relaxed);
         }
@@ -151,6 +146,28 @@ impl RetrySession for Attempts {
     fn reset(&mut self) {
         self.was_retried = Was::default();
     }
+}
+
+impl Attempts {
+    /// Records a failed attempt for its request and decides whether to retry.
+    fn on_failure(&mut self, error: &RequestAttemptError, is_idempotent: bool, is_serial_level: bool) -> RetryDecision {
+        // Outside of a request of ours (the crate's own) there is nobody to tell.
+        let is_serial = TRIED.try_with(|tried| {
+            if error::is_for_tombstones(error) {
+                tried.refusal.set(Some(Box::new(error.clone())));
+            } else if !is_surely_not_done(error) || (tried.is_serial && is_commit_unavailable(error)) {
+                tried.is_unsure.set(true);
+            }
+            tried.is_serial
+        });
+        decide(&mut self.was_retried, error, is_idempotent, is_serial.unwrap_or(is_serial_level))
+    }
+}
+
+/// Whether a conditional write found too few replicas for its commit. Paxos may have accepted it by then, and the next
+/// round on that partition completes it.
+fn is_commit_unavailable(error: &RequestAttemptError) -> bool {
+    matches!(error, RequestAttemptError::DbError(DbError::Unavailable { consistency, .. }, _) if !consistency.is_serial())
 }
 
 /// Whether a request that was answered so has changed nothing.
@@ -230,6 +247,22 @@ mod tests {
         assert_eq!(decide(&mut Was::default(), &write_timeout(WriteType::Cas), true, false), NO);
         assert_eq!(decide(&mut Was::default(), &write_timeout(WriteType::Counter), true, false), NO);
         assert_eq!(decide(&mut Was::default(), &unavailable(), true, true), NO);
+    }
+
+    /// Returns the decision, and whether the outcome is unknown.
+    fn fail_once(is_serial: bool, error: &RequestAttemptError) -> (RetryDecision, bool) {
+        let mut attempts = Attempts { figures: Arc::default(), was_retried: Was::default() };
+        TRIED.sync_scope(Tried { is_serial, ..Tried::default() }, || {
+            (attempts.on_failure(error, false, false), TRIED.with(|tried| tried.is_unsure.get()))
+        })
+    }
+
+    #[test]
+    fn a_conditional_write_is_not_retried_on_unavailable() {
+        let no_paxos = answered(DbError::Unavailable { consistency: Consistency::Serial, required: 2, alive: 1 });
+        assert_eq!(fail_once(true, &no_paxos), (NO, false));
+        assert_eq!(fail_once(true, &unavailable()), (NO, true));
+        assert_eq!(fail_once(false, &unavailable()), (NEXT, false));
     }
 
     #[test]

@@ -19,9 +19,9 @@ use scylla::response::{PagingState, PagingStateResponse};
 use scylla::serialize::SerializationError;
 use scylla::serialize::row::{RowSerializationContext, SerializeRow};
 use scylla::serialize::writers::RowWriter;
-use scylla::statement::{Consistency, Statement};
 use scylla::statement::batch::{Batch, BatchStatement, BatchType};
 use scylla::statement::bound::BoundStatement;
+use scylla::statement::{Consistency, Statement};
 
 use crate::error;
 use crate::ffi::{Completion, NULL, Settings, Status, UNSET, Value, array, put_error};
@@ -158,6 +158,19 @@ enum What {
     Refused(SerializationError),
 }
 
+impl What {
+    /// Sets the protocol's default timestamp, which every attempt of the request then carries. USING TIMESTAMP in a
+    /// statement overrides it, and reads ignore it.
+    fn set_timestamp(&mut self, timestamp_us: i64) {
+        match self {
+            What::One(bound, _) => bound.set_timestamp(Some(timestamp_us)),
+            What::Many(batch, _) => batch.set_timestamp(Some(timestamp_us)),
+            What::Text(statement) => statement.set_timestamp(Some(timestamp_us)),
+            What::Refused(_) => {}
+        }
+    }
+}
+
 /// A request that is to be started.
 pub struct Job {
     what: What,
@@ -201,7 +214,7 @@ async fn finish(
             (polled, _) => polled.map(|answer| (answer, tried.is_unsure.get())),
         })
     });
-    let (answer, is_unsure) = TRIED.scope(Tried::default(), answered).await;
+    let (answer, is_unsure) = TRIED.scope(Tried { is_serial, ..Tried::default() }, answered).await;
     let result = match answer {
         Ok((answer, paging)) => ph_cql_result::good(answer, paging),
         Err(error) => ph_cql_result::failed(error::of_execution(&error, is_serial, is_unsure)),
@@ -216,7 +229,11 @@ async fn finish(
     result
 }
 
-fn queue(session: &ph_cql_session, what: What, is_serial: bool, call: Call) {
+/// Queues a request and dates it, on the caller's thread. Paxos dates conditional writes itself.
+fn queue(session: &ph_cql_session, mut what: What, is_serial: bool, call: Call) {
+    if !is_serial {
+        what.set_timestamp(session.shared.timestamps.next());
+    }
     session.shared.begin();
     handover::give(call.ctx);
     session.shared.queue.push(Job { what, is_serial, call });
@@ -314,7 +331,7 @@ pub unsafe extern "C" fn ph_cql_execute_batch(
         batch.set_consistency(consistency);
     }
     batch.set_serial_consistency(settings.serial_consistency.serial());
-    batch.set_is_idempotent(settings.is_idempotent);
+    batch.set_is_idempotent(settings.is_idempotent && !is_serial);
     if settings.timeout_ms != 0 {
         batch.set_request_timeout(Some(Duration::from_millis(settings.timeout_ms.into())));
     }
@@ -354,6 +371,7 @@ pub unsafe extern "C" fn ph_cql_run(
     let session = unsafe { &*session };
     let mut statement = Statement::new(unsafe { CStr::from_ptr(text) }.to_string_lossy());
     statement.set_request_timeout(Some(DEFINITION_TIMEOUT));
+    statement.set_timestamp(Some(session.shared.timestamps.next()));
     let shared = session.shared.clone();
     let result = runtime::wait(session.handle(), async move {
         shared.begin();

@@ -24,6 +24,7 @@ use crate::handover::{self, Inside};
 use crate::policy::{Again, Figures, Nodes};
 use crate::queue::{self, Queue};
 use crate::runtime::{self, Threads};
+use crate::timestamps::{self, Timestamps};
 use crate::tls;
 
 const DEFAULT_PORT: u16 = 9042;
@@ -55,6 +56,7 @@ pub struct Shared {
     pub figures: Arc<Figures>,
     pub blocking_timeout: Duration,
     pub queue: Queue,
+    pub timestamps: Timestamps,
     under_way: AtomicU64,
     is_closing: Mutex<bool>,
     idle: Condvar,
@@ -236,7 +238,12 @@ fn open(options: &Options) -> Result<ph_cql_session, Failure> {
         Ok(session) => {
             let blocking_timeout = wanted.request_timeout.max(BLOCKING_TIMEOUT);
             let (queue, under_way, is_closing, idle) = Default::default();
-            let shared = Arc::new(Shared { session, figures, blocking_timeout, queue, under_way, is_closing, idle });
+            let timestamps = Timestamps::new();
+            let shared =
+                Arc::new(Shared { session, figures, blocking_timeout, queue, timestamps, under_way, is_closing, idle });
+            let measured = shared.clone();
+            runtime::wait(threads.handle(), async move { timestamps::synchronize(&measured).await });
+            threads.handle().spawn(timestamps::keep_synchronized(shared.clone()));
             threads.handle().spawn(queue::serve(shared.clone()));
             Ok(ph_cql_session { shared, threads })
         }

@@ -67,13 +67,14 @@ impl ph_cql_statement {
     fn new(mut prepared: PreparedStatement, text: &str, settings: &Settings) -> Result<ph_cql_statement, Failure> {
         let words = words(text);
         let is_read = words.first().is_some_and(|word| word == "SELECT");
+        let is_conditional = !is_read && words.iter().any(|word| word == "IF");
         let consistency = settings
             .consistency
             .consistency()
             .ok_or_else(|| Failure::new(Status::Invalid, "no such consistency level"))?;
         prepared.set_consistency(consistency);
         prepared.set_serial_consistency(settings.serial_consistency.serial());
-        prepared.set_is_idempotent(settings.is_idempotent);
+        prepared.set_is_idempotent(settings.is_idempotent && !is_conditional);
         // The columns of a read are those it names; what a conditional write answers depends on what it met.
         prepared.set_use_cached_result_metadata(is_read);
         if settings.page_rows != 0 {
@@ -85,7 +86,6 @@ impl ph_cql_statement {
         let params = prepared.get_variable_col_specs().iter().map(|spec| type_code(spec.typ())).collect();
         let columns =
             prepared.get_current_result_set_col_specs().get().iter().map(|spec| type_code(spec.typ())).collect();
-        let is_conditional = !is_read && words.iter().any(|word| word == "IF");
         let key = match prepared.get_variable_pk_indexes() {
             [only] => Some(only.index),
             _ => None,

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A relay in front of one Cassandra node that holds a chosen request back and delivers it later (CQL protocol v4).
+
+The driver retries and speculates only on another node, so the relay presents the node twice: it listens on two
+loopback addresses and redirects the driver's query of system.peers to a table that names the second one."""
+
+import contextlib
+import re
+import socket
+import struct
+import threading
+import uuid
+
+HEADER = struct.Struct(">BBhBI")  # version, flags, stream, opcode, length
+ERROR, STARTUP, READY, RESULT, PREPARE, EXECUTE, BATCH = 0x00, 0x01, 0x02, 0x08, 0x09, 0x0A, 0x0D
+LOCAL_QUORUM, SERIAL = 6, 8
+ADDRESSES = ("127.0.0.1", "127.0.0.2")
+PEERS_TABLE = "test_relay.peers"
+
+
+def string(text):
+    return struct.pack(">H", len(text)) + text
+
+
+def write_timeout():
+    return struct.pack(">I", 0x1100) + string(b"held") + struct.pack(">HII", LOCAL_QUORUM, 0, 1) + string(b"SIMPLE")
+
+
+def unavailable(consistency):
+    return struct.pack(">I", 0x1000) + string(b"held") + struct.pack(">HII", consistency, 2, 1)
+
+
+def frame(version, stream, opcode, body, flags=0):
+    return HEADER.pack(version, flags, stream, opcode, len(body)) + body
+
+
+def frames(connection):
+    """Yields (version, flags, stream, opcode, body) until the connection ends."""
+    with connection.makefile("rb") as reader:
+        while len(header := reader.read(HEADER.size)) == HEADER.size:
+            *fields, length = HEADER.unpack(header)
+            yield *fields, reader.read(length)
+
+
+class CqlRelay:
+    """Has `address` and `port`, as a node does. `attempts` counts the requests that matched since hold()."""
+
+    def __init__(self, node, session, datacenter):
+        session.execute("CREATE KEYSPACE IF NOT EXISTS test_relay WITH replication = "
+                        f"{{'class': 'NetworkTopologyStrategy', '{datacenter}': 1}}", timeout=120)
+        session.execute(f"CREATE TABLE IF NOT EXISTS {PEERS_TABLE} (host_id uuid PRIMARY KEY, rpc_address inet, "
+                        "data_center text, rack text, tokens set<text>)", timeout=120)
+        session.execute(f"INSERT INTO {PEERS_TABLE} (host_id, rpc_address, data_center, rack, tokens) "
+                        "VALUES (%s, %s, %s, 'rack1', {'1'})", (uuid.UUID(int=1), ADDRESSES[1], datacenter))
+        self.node = (node.address, node.port)
+        self.lock = threading.Lock()
+        self.texts = {}  # prepared id -> CQL
+        self.pattern = self.reply = self.held = None
+        self.attempts = 0
+        self.address = ADDRESSES[0]
+        self.sockets = [socket.create_server((self.address, 0))]
+        self.port = self.sockets[0].getsockname()[1]
+        self.sockets.append(socket.create_server((ADDRESSES[1], self.port)))
+        for listener in list(self.sockets):
+            self.spawn(self.accept, listener)
+
+    def close(self):
+        for one in list(self.sockets):
+            with contextlib.suppress(OSError):
+                one.shutdown(socket.SHUT_RDWR)
+            one.close()
+
+    def hold(self, pattern, reply=None):
+        """Holds the next request whose CQL matches. The client gets the error `reply`, or no response."""
+        with self.lock:
+            self.pattern, self.reply, self.held, self.attempts = re.compile(pattern), reply, None, 0
+
+    def release(self):
+        """Sends the held request to the node and waits until it has been executed."""
+        assert self.held, f"no request matched {self.pattern.pattern}"
+        with socket.create_connection(self.node, timeout=60) as connection, contextlib.closing(frames(connection)) as responses:
+            connection.sendall(frame(4, 0, STARTUP, b"\0\1" + string(b"CQL_VERSION") + string(b"3.0.0")))
+            assert next(responses)[3] == READY
+            connection.sendall(self.held)
+            *_, opcode, body = next(responses)
+            assert opcode == RESULT, body
+
+    @staticmethod
+    def spawn(function, *arguments):
+        def run():
+            with contextlib.suppress(OSError):
+                function(*arguments)
+
+        threading.Thread(target=run, daemon=True).start()
+
+    def accept(self, listener):
+        while True:
+            client, _ = listener.accept()
+            upstream = socket.create_connection(self.node)
+            for one in (client, upstream):
+                one.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                self.sockets.append(one)
+            preparing, sending = {}, threading.Lock()
+            self.spawn(self.forward_requests, client, upstream, preparing, sending)
+            self.spawn(self.forward_responses, client, upstream, preparing, sending)
+
+    def takes(self, request, body):
+        with self.lock:
+            if not self.pattern or not any(id_ in body and self.pattern.search(text) for id_, text in self.texts.items()):
+                return False
+            self.attempts += 1
+            self.held = self.held or request
+            return self.attempts == 1
+
+    def forward_requests(self, client, upstream, preparing, sending):
+        for version, flags, stream, opcode, body in frames(client):
+            if opcode == PREPARE:
+                text = body[4:].replace(b"tokens FROM system.peers", b"tokens FROM " + PEERS_TABLE.encode())
+                preparing[stream] = text.decode()
+                body = struct.pack(">I", len(text)) + text
+            request = frame(version, stream, opcode, body, flags)
+            if opcode not in (EXECUTE, BATCH) or not self.takes(request, body):
+                upstream.sendall(request)
+            elif self.reply:
+                with sending:
+                    client.sendall(frame(version | 0x80, stream, ERROR, self.reply))
+        upstream.shutdown(socket.SHUT_RDWR)
+
+    def forward_responses(self, client, upstream, preparing, sending):
+        for version, flags, stream, opcode, body in frames(upstream):
+            text = preparing.pop(stream, None)
+            if text and opcode == RESULT and not flags:
+                (length,) = struct.unpack_from(">H", body, 4)
+                with self.lock:
+                    self.texts[body[6:6 + length]] = text
+            with sending:
+                client.sendall(frame(version, stream, opcode, body, flags))
