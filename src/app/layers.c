@@ -237,6 +237,7 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
         .ids = &layers->ids,
         .clock = &ph_clock_system,
         .log = layers->log,
+        .spool_directory = layers->spool_directory,
         .uids = uids(layers),
         .keeps_floors = is_cassandra(layers) && !layers->config->root->cassandra.shared_with_james,
         .quota = quota(layers),

@@ -23,6 +23,8 @@ struct ph_blob_functions {
                 struct ph_error *err);
     /* As ph_blob_look. NULL: nothing can be known at little cost. */
     int (*look)(struct ph_blob_store *store, struct ph_blob_reader *reader, struct ph_error *err);
+    /* As ph_blob_add_reference, for one blob. NULL: the store does not count references. */
+    void (*add_reference)(struct ph_plan *plan, const struct ph_blob_id *id);
     /* As ph_blob_remove. NULL: content goes with the last row that names it. */
     void (*remove)(struct ph_blob_store *store, struct ph_plan *plan, const struct ph_uuid *message,
                    const struct ph_blob_id *header, const struct ph_blob_id *body);

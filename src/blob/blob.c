@@ -141,6 +141,16 @@ bool ph_blob_shares(const struct ph_blob_store *store)
     return store->shares;
 }
 
+void ph_blob_add_reference(struct ph_blob_store *store, struct ph_plan *plan, const struct ph_blob_id *header,
+                           const struct ph_blob_id *body)
+{
+    assert(store->functions->add_reference != NULL);
+    store->functions->add_reference(plan, header);
+    if (!ph_blob_id_eq(header, body)) {
+        store->functions->add_reference(plan, body);
+    }
+}
+
 void ph_blob_remove(struct ph_blob_store *store, struct ph_plan *plan, const struct ph_uuid *message,
                     const struct ph_blob_id *header, const struct ph_blob_id *body)
 {

@@ -57,6 +57,11 @@ int ph_blob_put_all(struct ph_blob_store *store, struct ph_plan *plan, struct ph
 /* Whether one blob can serve several messages; else each needs its own, and REFERENCES is 1. */
 bool ph_blob_shares(const struct ph_blob_store *store);
 
+/* Add to PLAN a reference from one more message id to existing content. HEADER and BODY may name the same blob. Only the segment
+ * store counts references; the plan must also require that the content's present message still exists. */
+void ph_blob_add_reference(struct ph_blob_store *store, struct ph_plan *plan, const struct ph_blob_id *header,
+                           const struct ph_blob_id *body);
+
 /* For a plan that takes MESSAGE out of a mailbox: behind everything else, its content goes if no mailbox holds it any
  * more and, of a blob that is shared, if all that share it are gone. Either name may be NULL. Adds statements to the plan, or
  * does it once the plan is done; on a store whose rows count, nothing needs to be done. */

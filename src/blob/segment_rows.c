@@ -176,6 +176,11 @@ void ph_blob_row_add(struct ph_plan *plan, const struct ph_uuid *id, const struc
                 ph_i64((int64_t)place->check), ph_i64(references));
 }
 
+void ph_blob_row_add_reference(struct ph_plan *plan, const struct ph_blob_id *id)
+{
+    ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_BLOB_SHARE, ph_blob_id_value(id));
+}
+
 /* ---- Writing ---- */
 
 int ph_segment_apply(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,

@@ -5,6 +5,7 @@
 #ifndef PH_BLOB_SEGMENT_ROWS_H
 #define PH_BLOB_SEGMENT_ROWS_H
 
+#include "blob/blob_id.h"
 #include "db/db.h"
 
 enum ph_segment_state {
@@ -58,6 +59,7 @@ int ph_blob_place_of_row(const struct ph_rows *rows, unsigned column, struct ph_
 
 void ph_blob_row_add(struct ph_plan *plan, const struct ph_uuid *id, const struct ph_blob_place *place,
                      unsigned references);
+void ph_blob_row_add_reference(struct ph_plan *plan, const struct ph_blob_id *id);
 
 /* Applies one statement on its own. PARAMS as the statement's. */
 int ph_segment_apply(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,

@@ -50,6 +50,7 @@ static const struct ph_blob_functions functions = {
     .find_recent = ph_segment_find_recent,
     .read = ph_segment_read_blob,
     .look = ph_segment_look_blob,
+    .add_reference = ph_blob_row_add_reference,
     .check = check,
 };
 

@@ -47,12 +47,19 @@ static void remember_made(struct ph_imap_session *session, const struct ph_imap_
     session->made_count = write->pair_count;
 }
 
+static enum ph_step fail(struct ph_conn *conn, struct ph_imap_session *session, struct ph_imap_change *change)
+{
+    return change->result == PH_ENOTFOUND && change->write.needs_all
+               ? ph_imap_no(conn, session, "[EXPUNGEISSUED] Some of the messages no longer exist")
+               : ph_imap_change_failed(conn, session, change);
+}
+
 static enum ph_step copy_resumed(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct ph_imap_change *change = session->work;
     remember_made(session, change);
     if (change->result != PH_OK) {
-        return ph_imap_change_failed(conn, session, change);
+        return fail(conn, session, change);
     }
     return ph_imap_ok(conn, session,
                       ph_arena_printf(&session->arena, "%sCOPY completed", copyuid(session, change)));
@@ -62,7 +69,7 @@ static enum ph_step end_move(struct ph_conn *conn, struct ph_imap_session *sessi
 {
     struct ph_imap_change *change = session->work;
     if (change->result != PH_OK) {
-        return ph_imap_change_failed(conn, session, change);
+        return fail(conn, session, change);
     }
     session->expunged += change->write.count;
     if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_QRESYNC) && change->write.modseq != 0) {
@@ -104,6 +111,7 @@ static enum ph_step transfer(struct ph_conn *conn, struct ph_imap_session *sessi
         return ph_imap_ok(conn, session, is_move ? "MOVE completed" : "COPY completed");
     }
     change->targets = targets;
+    change->write.needs_all = !command->is_uid; /* RFC 9051 section 6.4.9: an unknown UID is ignored */
     ph_view_copy(session->view, targets.ranges, targets.count, &change->to, is_move, &change->write);
     return PH_STEP_PARK;
 }

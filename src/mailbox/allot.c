@@ -8,6 +8,7 @@
 #include "store/counter.h"
 #include "store/import_state.h"
 #include "store/message_id.h"
+#include "store/message_state.h"
 #include "store/pop3_floor.h"
 
 enum { BATCH_MAX = PH_ALLOT_BATCH_MAX, BATCHES_MAX = PH_ALLOT_BATCHES_MAX };
@@ -367,6 +368,19 @@ static int compare_messages(const void *a, const void *b)
     return order != 0 ? order : left->message.uid > right->message.uid ? 1 : -1;
 }
 
+/* Find out whether ROW's message is still stored under its key. The rows of one reading are not a snapshot: they may show a message
+ * both before it left the mailbox and after it came back. */
+static int is_still_stored(struct ph_allot *allot, const struct ph_allotment_row *row, bool *out_is_stored,
+                           struct ph_error *err)
+{
+    struct ph_message_state state = {0};
+    int result =
+        ph_store_message_state_get_sure(allot->mailboxes->db, allot->mailbox, &row->message.message_id,
+                                        &row->message.uid, 1, allot->arena, &state, err);
+    *out_is_stored = result == PH_OK && state.exists;
+    return result;
+}
+
 /* Two who put the same message there at the same instant make a row each. The last of them is kept, and has its own UID: who takes
  * the message elsewhere takes away the rows that he saw, and may not have seen that one (mailbox/copy.c). Last by the save date:
  * a key may be random, or of a clock that is behind. With a mark, for the batch may never be made. */
@@ -384,9 +398,14 @@ static int drop_doubles(struct building *building, struct ph_error *err)
         count += rows->list[i].is_mark || rows->list[i].is_dropped ? 0 : 1;
     }
     qsort(list, count, sizeof(void *), compare_messages);
-    for (size_t i = 0; i + 1 < count; i++) {
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i + 1 < count; i++) {
         const struct ph_message_viewed *message = &list[i]->message;
-        if (ph_uuid_eq(&message->message_id, &list[i + 1]->message.message_id)) {
+        bool is_double = ph_uuid_eq(&message->message_id, &list[i + 1]->message.message_id);
+        if (is_double) {
+            result = is_still_stored(allot, list[i + 1], &is_double, err);
+        }
+        if (is_double) {
             ph_store_imap_uid_remove_one(&plan, &message->message_id, allot->mailbox, message->uid);
             ph_store_message_id_remove(&plan, allot->mailbox, message->uid, &message->message_id);
             list[i]->is_dropped = true;
@@ -403,7 +422,7 @@ static int drop_doubles(struct building *building, struct ph_error *err)
     ph_allot_mark(allot->mailboxes, allot->mailbox, (const struct ph_news_item *)(const void *)dropped.ptr,
                   dropped.len / sizeof(struct ph_news_item), true, &plan);
     ph_buf_fini(&dropped);
-    return plan.count == 0 ? PH_OK : ph_db_apply(allot->mailboxes->db, &plan, err);
+    return result != PH_OK || plan.count == 0 ? result : ph_db_apply(allot->mailboxes->db, &plan, err);
 }
 
 static int compare_coming(const void *a, const void *b)

@@ -164,17 +164,39 @@ static int add_allowed(struct ph_mailboxes *mailboxes, const struct ph_access *a
     return result == PH_OK ? add_rows(mailboxes, &allowed, &row->id, plan, err) : result;
 }
 
+/* OUT_KEPT must outlive the result. */
+static struct ph_message_row row_of_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *source,
+                                         const struct ph_message_kept *kept, const struct ph_uuid *mailbox,
+                                         struct ph_message_kept *out_kept)
+{
+    struct ph_message_row row = *source;
+    *out_kept = *kept;
+    out_kept->flags |= PH_FLAG_RECENT;
+    row.mailbox_id = *mailbox;
+    row.save_date_ms = now_ms(mailboxes);
+    row.kept = out_kept;
+    return row;
+}
+
+int ph_append_duplicate(struct ph_mailboxes *mailboxes, const struct ph_message_row *row,
+                        const struct ph_message_kept *kept, const struct ph_uuid *mailbox,
+                        struct ph_numbers *out_numbers, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_message_kept recent;
+    struct ph_message_row added = row_of_copy(mailboxes, row, kept, mailbox, &recent);
+    if (mailboxes->has_nodes) {
+        ph_store_message_add(plan, &added);
+    }
+    return add_metadata(mailboxes, &added, NULL, out_numbers, plan, err);
+}
+
 int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *source,
                    const struct ph_message_row *replaced, const struct ph_message_kept *kept,
                    const struct ph_uuid *mailbox, struct ph_numbers *out_numbers, struct ph_plan *plan,
                    struct ph_error *err)
 {
-    struct ph_message_row row = *source;
-    struct ph_message_kept recent = *kept;
-    recent.flags |= PH_FLAG_RECENT;
-    row.mailbox_id = *mailbox;
-    row.save_date_ms = now_ms(mailboxes);
-    row.kept = &recent;
+    struct ph_message_kept recent;
+    struct ph_message_row row = row_of_copy(mailboxes, source, kept, mailbox, &recent);
     row.source = mailboxes->has_nodes && mailboxes->uids->has_imap_numbers ? source : NULL;
     if (replaced != NULL && replaced->save_date_ms >= row.save_date_ms) {
         row.save_date_ms = replaced->save_date_ms + 1;

@@ -21,6 +21,8 @@ struct copying {
     const struct ph_mailbox *from;
     const struct ph_mailbox *to;
     const struct ph_uuid *ids;
+    const uint64_t *keys;     /* as in struct ph_transfer */
+    struct ph_uuid *copy_ids; /* the same */
     size_t count;
     struct ph_arena arena;
     struct ph_message_state *sources;
@@ -40,8 +42,8 @@ int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_messa
     static const struct ph_access administrator = {.is_administrator = true};
     struct ph_uuid *ids = ph_alloc((transfer->count + 1) * sizeof *ids);
     size_t count = 0;
-    bool is_same = ph_uuid_eq(&transfer->from->id, &transfer->to->id);
-    for (size_t i = 0; !is_same && i < transfer->count; i++) {
+    bool may_revive = transfer->copy_ids == NULL && !ph_uuid_eq(&transfer->from->id, &transfer->to->id);
+    for (size_t i = 0; may_revive && i < transfer->count; i++) {
         bool is_deleted = targets[i].exists && (targets[i].kept.flags & PH_FLAG_DELETED) != 0;
         if (is_deleted && sources[i].exists &&
             (ph_rights_kept(transfer->to_rights, &sources[i].kept).flags & PH_FLAG_DELETED) == 0) {
@@ -61,7 +63,12 @@ int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_messa
 static int read_states(struct copying *c, struct ph_error *err)
 {
     struct ph_db *db = c->mailboxes->db;
-    int result = ph_store_message_state_get(db, &c->from->id, c->ids, c->count, &c->arena, c->sources, err);
+    int result = ph_store_message_state_get_exact(db, &c->from->id, c->ids, c->keys, c->count, &c->arena,
+                                                  c->sources, err);
+    if (c->copy_ids != NULL && c->mailboxes->has_nodes) {
+        memset(c->targets, 0, c->count * sizeof *c->targets); /* the claim has found the target free */
+        return result;
+    }
     if (result == PH_OK && ph_uuid_eq(&c->from->id, &c->to->id)) {
         memcpy(c->targets, c->sources,
                c->count * sizeof *c->targets); /* what went since is not to come back */
@@ -79,7 +86,8 @@ static int read_both(struct copying *c, struct ph_error *err)
                                          .to = c->to,
                                          .to_rights = c->to_rights,
                                          .ids = c->ids,
-                                         .count = c->count};
+                                         .count = c->count,
+                                         .copy_ids = c->copy_ids};
     bool has_revived = false;
     int result = read_states(c, err);
     if (result == PH_OK) {
@@ -117,6 +125,18 @@ static int choose_own_rows(struct copying *c, bool is_move, struct ph_error *err
                : ph_mend_find_unlisted(c->mailboxes, c->targets, c->count, c->makes_row, err);
 }
 
+/* Add the message under a new id that shares the content. Local stores only. */
+static int add_duplicate(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_message_row row = c->sources[at].row;
+    const struct ph_message_kept kept = ph_rights_kept(c->to_rights, &c->sources[at].kept);
+    row.message_id = c->copy_ids[at] = ph_uuid_gen_next(c->mailboxes->ids);
+    c->added.messages++;
+    c->added.octets += row.full_content_octets;
+    ph_blob_add_reference(c->mailboxes->blobs, plan, &row.header_content, &row.body_content);
+    return ph_append_duplicate(c->mailboxes, &row, &kept, &c->to->id, &c->numbers[at], plan, err);
+}
+
 static int add_copy(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
 {
     const struct ph_message_state *source = &c->sources[at];
@@ -139,7 +159,8 @@ static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, str
         if (!source->exists) {
             continue;
         }
-        if (!c->targets[i].exists || c->makes_row[i]) {
+        const bool needs_new_id = c->copy_ids != NULL && c->targets[i].exists;
+        if (!c->targets[i].exists || c->makes_row[i] || needs_new_id) {
             result = ph_message_row_complete(c->mailboxes, &source->row, err);
             if (result == PH_ENOTFOUND) {
                 result = PH_OK;
@@ -149,7 +170,7 @@ static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, str
                 require(c, source, plan);
             }
             if (result == PH_OK) {
-                result = add_copy(c, i, plan, err);
+                result = needs_new_id ? add_duplicate(c, i, plan, err) : add_copy(c, i, plan, err);
             }
         } else {
             if (c->targets[i].row.has_uid) {
@@ -287,6 +308,9 @@ static int transfer(struct copying *c, bool is_move, struct ph_error *err)
     c->done_count = 0;
     c->added = (struct ph_usage){0, 0};
     memset(c->numbers, 0, c->count * sizeof *c->numbers);
+    if (c->copy_ids != NULL) {
+        memcpy(c->copy_ids, c->ids, c->count * sizeof *c->ids);
+    }
     int result = read_both(c, err);
     if (result == PH_OK) {
         result = add_copies(c, is_move, &plan, err);
@@ -324,16 +348,57 @@ static int transfer(struct copying *c, bool is_move, struct ph_error *err)
     return apply_and_clear(c, &plan, err);
 }
 
-static int transfer_between_nodes(struct ph_transfer *all, size_t *out_count, struct ph_error *err)
+static int transfer_chunk(struct ph_transfer *some, struct ph_error *err)
 {
+    struct copying c = {.mailboxes = some->mailboxes,
+                        .from = some->from,
+                        .to = some->to,
+                        .ids = some->ids,
+                        .keys = some->keys,
+                        .copy_ids = some->copy_ids,
+                        .count = some->count,
+                        .sources = ph_alloc(some->count * sizeof *c.sources),
+                        .targets = ph_alloc(some->count * sizeof *c.targets),
+                        .done = ph_alloc(some->count * sizeof *c.done),
+                        .numbers = some->numbers,
+                        .to_rights = some->to_rights};
+    ph_arena_init(&c.arena, 16U << 10);
+    unsigned tries = 0;
+    int result;
+    do {
+        result = transfer(&c, some->is_move, err);
+    } while (result == PH_ECONFLICT && ++tries < TRIES_MAX);
+    if (result == PH_ECONFLICT) {
+        result = ph_fail(err, PH_EBUSY, "others put the same messages there all the time");
+    }
+    some->done_count = result == PH_OK ? c.done_count : 0;
+    ph_arena_fini(&c.arena);
+    free(c.done);
+    free(c.targets);
+    free(c.sources);
+    return result;
+}
+
+struct ph_transfer ph_transfer_slice(const struct ph_transfer *all, size_t at, size_t max)
+{
+    struct ph_transfer some = *all;
+    some.ids += at;
+    some.numbers += at;
+    some.keys = all->keys == NULL ? NULL : all->keys + at;
+    some.copy_ids = all->copy_ids == NULL ? NULL : all->copy_ids + at;
+    some.count = all->count - at < max ? all->count - at : max;
+    some.done_count = 0;
+    return some;
+}
+
+int ph_transfer_run(struct ph_transfer *transfer, struct ph_error *err)
+{
+    const bool has_conditions = transfer->mailboxes->has_nodes && transfer->mailboxes->uids->has_imap_numbers;
     int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < all->count; at += PH_EXPUNGE_CHUNK) {
-        struct ph_transfer some = *all;
-        some.ids += at;
-        some.numbers += at;
-        some.count = all->count - at < PH_EXPUNGE_CHUNK ? all->count - at : PH_EXPUNGE_CHUNK;
-        result = ph_transfer_between_nodes(&some, err);
-        *out_count += some.done_count;
+    for (size_t at = 0; result == PH_OK && at < transfer->count; at += PH_EXPUNGE_CHUNK) {
+        struct ph_transfer some = ph_transfer_slice(transfer, at, PH_EXPUNGE_CHUNK);
+        result = has_conditions ? ph_transfer_between_nodes(&some, err) : transfer_chunk(&some, err);
+        transfer->done_count += some.done_count;
     }
     return result;
 }
@@ -343,40 +408,16 @@ int ph_message_transfer(struct ph_mailboxes *mailboxes, const struct ph_mailbox 
                         unsigned to_rights, bool is_move, struct ph_numbers *out_numbers, size_t *out_count,
                         struct ph_error *err)
 {
-    bool is_same = ph_uuid_eq(&from->id, &to->id);
-    int result = PH_OK;
-    *out_count = 0;
-    if (mailboxes->has_nodes && mailboxes->uids->has_imap_numbers) {
-        struct ph_transfer all = {mailboxes, from,  to,          to_rights, is_move && !is_same,
-                                  ids,       count, out_numbers, 0};
-        return transfer_between_nodes(&all, out_count, err);
-    }
-    for (size_t at = 0; result == PH_OK && at < count; at += PH_EXPUNGE_CHUNK) {
-        size_t size = count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK;
-        struct copying c = {.mailboxes = mailboxes,
-                            .from = from,
-                            .to = to,
-                            .ids = ids + at,
-                            .count = size,
-                            .sources = ph_alloc(size * sizeof *c.sources),
-                            .targets = ph_alloc(size * sizeof *c.targets),
-                            .done = ph_alloc(size * sizeof *c.done),
-                            .numbers = out_numbers + at,
-                            .to_rights = to_rights};
-        ph_arena_init(&c.arena, 16U << 10);
-        unsigned tries = 0;
-        do {
-            result = transfer(&c, is_move && !is_same, err);
-        } while (result == PH_ECONFLICT && ++tries < TRIES_MAX);
-        if (result == PH_ECONFLICT) {
-            result = ph_fail(err, PH_EBUSY, "others put the same messages there all the time");
-        }
-        *out_count += result == PH_OK ? c.done_count : 0;
-        ph_arena_fini(&c.arena);
-        free(c.done);
-        free(c.targets);
-        free(c.sources);
-    }
+    struct ph_transfer all = {.mailboxes = mailboxes,
+                              .from = from,
+                              .to = to,
+                              .to_rights = to_rights,
+                              .is_move = is_move && !ph_uuid_eq(&from->id, &to->id),
+                              .ids = ids,
+                              .count = count,
+                              .numbers = out_numbers};
+    int result = ph_transfer_run(&all, err);
+    *out_count = all.done_count;
     return result;
 }
 

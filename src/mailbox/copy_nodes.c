@@ -41,35 +41,38 @@ struct spare {
     uint64_t other_uid;
 };
 
-static int read_states(struct transferring *t, const struct ph_mailbox *mailbox,
-                       struct ph_message_state *states, struct ph_error *err)
+static int read_targets(struct transferring *t, struct ph_message_state *states, struct ph_error *err)
 {
     const struct ph_transfer *transfer = t->transfer;
-    return ph_store_message_state_get(transfer->mailboxes->db, &mailbox->id, transfer->ids, transfer->count,
-                                      &t->arena, states, err);
+    return ph_store_message_state_get(transfer->mailboxes->db, &transfer->to->id, transfer->ids,
+                                      transfer->count, &t->arena, states, err);
 }
 
-static int remove_unlisted(struct transferring *t, const struct ph_message_state *sources,
+static int remove_unusable(struct transferring *t, const struct ph_message_state *sources,
                            struct ph_message_state *targets, struct ph_error *err);
 
-static int read_all(struct transferring *t, struct ph_error *err)
+static int read_all(struct transferring *t, bool is_first_pass, struct ph_error *err)
 {
-    size_t count = t->transfer->count;
-    struct ph_message_state *states = ph_alloc(2 * count * sizeof *states);
+    const struct ph_transfer *transfer = t->transfer;
+    size_t count = transfer->count;
+    struct ph_message_state *states = ph_zalloc(2 * count * sizeof *states);
     ph_arena_reset(&t->arena);
     bool has_revived = false;
-    int result = read_states(t, t->transfer->from, states, err);
-    if (result == PH_OK) {
-        result = read_states(t, t->transfer->to, states + count, err);
+    /* The holder of a claim has just found the target free. */
+    const bool is_target_known = is_first_pass && transfer->copy_ids != NULL;
+    int result = ph_store_message_state_get_exact(transfer->mailboxes->db, &transfer->from->id, transfer->ids,
+                                                  transfer->keys, count, &t->arena, states, err);
+    if (result == PH_OK && !is_target_known) {
+        result = read_targets(t, states + count, err);
     }
     if (result == PH_OK && !ph_uuid_eq(&t->transfer->from->id, &t->transfer->to->id)) {
-        result = remove_unlisted(t, states, states + count, err);
+        result = remove_unusable(t, states, states + count, err);
     }
     if (result == PH_OK) {
         result = ph_transfer_revive(t->transfer, states, states + count, &has_revived, err);
     }
     if (result == PH_OK && has_revived) {
-        result = read_states(t, t->transfer->to, states + count, err);
+        result = read_targets(t, states + count, err);
     }
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         t->all[i].source = states[i];
@@ -262,23 +265,39 @@ static int remove_listings(struct ph_mailboxes *mailboxes, const struct ph_mailb
     return result;
 }
 
-/* A copy or an expunge that broke off has left TARGETS that no list has, under UIDs that clients are past: the copy is made anew. Who is
- * still at work leaves them so for a moment, hence a second look. */
-static int remove_unlisted(struct transferring *t, const struct ph_message_state *sources,
+/* Find the TARGETS that the transfer cannot rely on:
+ *   - rows that no list has, left by an interrupted copy or expunge. A running one leaves them so for a moment, hence the recheck;
+ *   - in a move, rows marked \Deleted: a concurrent EXPUNGE may have read the flag already, and would remove the last copy. */
+static int find_unusable(const struct ph_transfer *transfer, const struct ph_message_state *targets,
+                         bool *out_is_unusable, struct ph_error *err)
+{
+    int result = ph_mend_find_unlisted(transfer->mailboxes, targets, transfer->count, out_is_unusable, err);
+    if (result == PH_OK && memchr(out_is_unusable, true, transfer->count) != NULL) {
+        ph_pool_pause(SECOND_LOOK_US);
+        result = ph_mend_find_unlisted(transfer->mailboxes, targets, transfer->count, out_is_unusable, err);
+    }
+    for (size_t i = 0; result == PH_OK && transfer->is_move && i < transfer->count; i++) {
+        const bool is_own_copy = transfer->numbers[i].uid != 0;
+        out_is_unusable[i] |=
+            targets[i].exists && !is_own_copy && (targets[i].kept.flags & PH_FLAG_DELETED) != 0;
+    }
+    return result;
+}
+
+/* Remove the TARGETS that find_unusable reports, so that their copies are made from scratch. */
+static int remove_unusable(struct transferring *t, const struct ph_message_state *sources,
                            struct ph_message_state *targets, struct ph_error *err)
 {
     const struct ph_transfer *transfer = t->transfer;
-    bool *is_unlisted = ph_arena_alloc(&t->arena, transfer->count * sizeof *is_unlisted);
-    int result = ph_mend_find_unlisted(transfer->mailboxes, targets, transfer->count, is_unlisted, err);
-    if (result != PH_OK || memchr(is_unlisted, true, transfer->count) == NULL) {
+    bool *is_unusable = ph_arena_alloc(&t->arena, transfer->count * sizeof *is_unusable);
+    int result = find_unusable(transfer, targets, is_unusable, err);
+    if (result != PH_OK || memchr(is_unusable, true, transfer->count) == NULL) {
         return result;
     }
-    ph_pool_pause(SECOND_LOOK_US);
-    result = ph_mend_find_unlisted(transfer->mailboxes, targets, transfer->count, is_unlisted, err);
     struct spare *spares = ph_arena_alloc(&t->arena, transfer->count * sizeof *spares);
     size_t count = 0;
     for (size_t i = 0; result == PH_OK && i < transfer->count; i++) {
-        if (is_unlisted[i] && sources[i].exists) {
+        if (is_unusable[i] && sources[i].exists) {
             spares[count++] = (struct spare){.index = i,
                                              .item = {.id = transfer->ids[i], .uid = targets[i].row.uid},
                                              .other = &transfer->from->id,
@@ -291,7 +310,7 @@ static int remove_unlisted(struct transferring *t, const struct ph_message_state
     if (result == PH_OK) {
         result = remove_listings(transfer->mailboxes, transfer->to, spares, count, false, err);
     }
-    return result == PH_OK ? read_states(t, transfer->to, targets, err) : result;
+    return result == PH_OK ? read_targets(t, targets, err) : result;
 }
 
 /* ---- Two who put the same message there at once ---- */
@@ -423,7 +442,7 @@ int ph_transfer_between_nodes(struct ph_transfer *transfer, struct ph_error *err
             break;
         }
         t.has_added = false;
-        result = read_all(&t, err);
+        result = read_all(&t, pass == 0, err);
         if (result == PH_OK) {
             result = add_missing(&t, err);
         }

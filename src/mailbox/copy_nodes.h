@@ -15,15 +15,24 @@
 struct ph_transfer {
     struct ph_mailboxes *mailboxes;
     const struct ph_mailbox *from;
-    const struct ph_mailbox *to; /* another one */
-    unsigned to_rights;          /* of who does it */
+    const struct ph_mailbox *to;
+    unsigned to_rights; /* of who does it */
     bool is_move;
     const struct ph_uuid *ids;
-    size_t count; /* up to PH_EXPUNGE_CHUNK */
+    const uint64_t *keys; /* the exact source row of each id; NULL: any row */
+    size_t count;
     /* Of each of IDS in TO; 0 and 0: it is not there. */
     struct ph_numbers *numbers;
+    /* NULL: TO holds an id once (mailbox/copy.h). Else every message is added (mailbox/copy_imap.h), and this is the id of each copy. */
+    struct ph_uuid *copy_ids;
     size_t done_count; /* of those that are */
 };
+
+/* Return the part of ALL that begins at AT and has up to MAX messages. */
+struct ph_transfer ph_transfer_slice(const struct ph_transfer *all, size_t at, size_t max);
+
+/* Copy or move any number of messages. On Cassandra with copy_ids the caller holds a claim on every id (mailbox/copy_claim.h). Blocking. */
+int ph_transfer_run(struct ph_transfer *transfer, struct ph_error *err) PH_MUST_USE;
 
 /* What is in the target already and has \Deleted there, as its copy would not, loses the flag. SOURCES and TARGETS: of the ids, as
  * they were read; to be read again where *OUT_HAS_REVIVED. */
@@ -36,7 +45,7 @@ int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_messa
 int ph_transfer_keep_target(struct ph_mailboxes *mailboxes, const struct ph_mailbox *to,
                             struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 
-/* PH_EBUSY: others move the same messages all the time. Blocking. */
+/* Up to PH_EXPUNGE_CHUNK messages. PH_EBUSY: others move the same messages all the time. Blocking. */
 int ph_transfer_between_nodes(struct ph_transfer *transfer, struct ph_error *err) PH_MUST_USE;
 
 #endif

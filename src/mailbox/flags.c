@@ -130,7 +130,8 @@ static int go_by_listed(struct flagging *f, struct ph_message_state *states, siz
 
 /* ---- A plan's worth ---- */
 
-static int change_some(struct flagging *f, const struct ph_uuid *ids, size_t count, struct ph_error *err)
+static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint64_t *keys, size_t count,
+                       struct ph_error *err)
 {
     struct ph_message_state *states = ph_alloc(count * sizeof *states);
     int result = PH_ECONFLICT;
@@ -141,7 +142,8 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, size_t cou
         }
         ph_arena_reset(&f->arena);
         ph_plan_init(&plan, &f->arena);
-        result = ph_store_message_state_get(f->mailboxes->db, f->mailbox, ids, count, &f->arena, states, err);
+        result = ph_store_message_state_get_exact(f->mailboxes->db, f->mailbox, ids, keys, count, &f->arena,
+                                                  states, err);
         if (result == PH_OK && f->mailboxes->is_deferred) {
             result = go_by_listed(f, states, count, err);
         }
@@ -170,8 +172,8 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, size_t cou
 }
 
 int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count,
-                            enum ph_flags_how how, unsigned flags, struct ph_bytes keywords,
+                            const struct ph_mailbox *mailbox, const struct ph_uuid *ids, const uint64_t *keys,
+                            size_t count, enum ph_flags_how how, unsigned flags, struct ph_bytes keywords,
                             size_t *out_found, size_t *out_changed, struct ph_error *err)
 {
     *out_found = 0;
@@ -192,7 +194,7 @@ int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_acce
     size_t chunk = traits->has_conditions && !traits->is_all_or_nothing ? 1 : PH_EXPUNGE_CHUNK;
     for (size_t at = 0; result == PH_OK && at < count; at += chunk) {
         size_t size = count - at < chunk ? count - at : chunk;
-        result = change_some(&f, ids + at, size, err);
+        result = change_some(&f, ids + at, keys == NULL ? NULL : keys + at, size, err);
     }
     ph_arena_fini(&f.arena);
     *out_found = f.found;
@@ -206,6 +208,6 @@ int ph_message_set_flags(struct ph_mailboxes *mailboxes, const struct ph_access 
                          struct ph_error *err)
 {
     size_t changed;
-    return ph_message_change_flags(mailboxes, access, mailbox, ids, count, how, flags, keywords, out_count,
-                                   &changed, err);
+    return ph_message_change_flags(mailboxes, access, mailbox, ids, NULL, count, how, flags, keywords,
+                                   out_count, &changed, err);
 }

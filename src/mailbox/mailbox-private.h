@@ -31,6 +31,7 @@ struct ph_mailboxes {
     struct ph_uuid_gen *ids;
     const struct ph_clock *clock;
     const struct ph_log *log;
+    const char *spool_directory;
     struct ph_path_cache *paths;
     struct ph_shares_cache *shares;
     struct ph_uid_policy *uids;
@@ -147,6 +148,12 @@ int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *
                    const struct ph_uuid *mailbox, struct ph_numbers *out_numbers, struct ph_plan *plan,
                    struct ph_error *err) PH_MUST_USE;
 
+/* Like ph_append_copy, for a copy with a new message id. ROW has that id and names content that the plan keeps for it. */
+int ph_append_duplicate(struct ph_mailboxes *mailboxes, const struct ph_message_row *row,
+                        const struct ph_message_kept *kept, const struct ph_uuid *mailbox,
+                        struct ph_numbers *out_numbers, struct ph_plan *plan,
+                        struct ph_error *err) PH_MUST_USE;
+
 /* What projections may still say of a message that has no row of imapUidTable in MAILBOX. */
 void ph_expunge_stale(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *id,
                       struct ph_plan *plan);
@@ -180,10 +187,11 @@ void ph_message_tell_transfer(struct ph_mailboxes *mailboxes, const struct ph_ac
                               const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
                               const struct ph_mailbox *to, bool is_move);
 
-/* As ph_message_set_flags, and says of how many the flags were others. */
+/* Like ph_message_set_flags, and also count the messages whose flags changed. KEYS, unless NULL, names the exact row of each id: a
+ * message that left the mailbox and came back has another key, and is not changed. */
 int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                            const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count,
-                            enum ph_flags_how how, unsigned flags, struct ph_bytes keywords,
+                            const struct ph_mailbox *mailbox, const struct ph_uuid *ids, const uint64_t *keys,
+                            size_t count, enum ph_flags_how how, unsigned flags, struct ph_bytes keywords,
                             size_t *out_found, size_t *out_changed, struct ph_error *err) PH_MUST_USE;
 
 struct ph_news_item;

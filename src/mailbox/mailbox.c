@@ -80,6 +80,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->news_interval_ms =
         options->news_interval_ms == 0 ? NEWS_INTERVAL_MS : options->news_interval_ms;
     mailboxes->blobs = options->blobs;
+    mailboxes->spool_directory = options->spool_directory;
     mailboxes->ids = options->ids;
     mailboxes->log = options->log;
     mailboxes->history = options->history;

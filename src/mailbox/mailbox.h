@@ -38,7 +38,8 @@ struct ph_mailboxes_options {
     struct ph_uuid_gen *ids;
     const struct ph_clock *clock;
     const struct ph_log *log;
-    const struct ph_rand *rand; /* NULL: the system's */
+    const struct ph_rand *rand;  /* NULL: the system's */
+    const char *spool_directory; /* borrowed; for large messages whose content a copy duplicates */
     enum ph_uids uids;
     /* Only of a store that several nodes share and no James: store/pop3_floor.h. */
     bool keeps_floors;

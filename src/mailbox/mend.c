@@ -58,14 +58,13 @@ static void note_there(size_t index, uint64_t uid, void *ctx)
 }
 
 static int find_truth(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, size_t count,
-                      void (*note)(size_t index, uint64_t uid, void *ctx), struct mending *mending,
-                      struct ph_error *err)
+                      struct mending *mending, struct ph_error *err)
 {
     struct ph_uuid *ids = ph_alloc((count + 1) * sizeof *ids);
     for (size_t i = 0; i < count; i++) {
         ids[i] = mending->listed[i].id;
     }
-    int result = ph_store_imap_uids_get(mailboxes->db, mailbox, ids, count, note, mending, err);
+    int result = ph_store_imap_uids_get(mailboxes->db, mailbox, ids, count, note_there, mending, err);
     free(ids);
     return result;
 }
@@ -88,16 +87,14 @@ static int check_gone(struct ph_db *db, const struct ph_uuid *mailbox, const str
 {
     int result = has_row(db, PH_STMT_MESSAGE_ID_GET, ph_uuid_value(mailbox), ph_i64((int64_t)item->uid), err);
     if (result == 1) {
-        result =
-            has_row(db, PH_STMT_IMAP_UID_GET_ANYWHERE, ph_uuid_value(&item->id), ph_uuid_value(mailbox), err);
+        struct ph_arena arena;
+        struct ph_message_state state;
+        ph_arena_init(&arena, 0);
+        result = ph_store_message_state_get_sure(db, mailbox, &item->id, &item->uid, 1, &arena, &state, err);
+        result = result == PH_OK && state.exists ? 1 : result;
+        ph_arena_fini(&arena);
     }
     return result == 1 ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole") : result;
-}
-
-static void note_any(size_t index, uint64_t uid, void *ctx)
-{
-    (void)uid;
-    ((struct mending *)ctx)->is_there[index] = true;
 }
 
 int ph_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
@@ -107,7 +104,7 @@ int ph_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailb
         return PH_OK;
     }
     struct mending mending = {.listed = listed, .is_there = ph_zalloc(count * sizeof(bool))};
-    int result = find_truth(mailboxes, mailbox, count, note_any, &mending, err);
+    int result = find_truth(mailboxes, mailbox, count, &mending, err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         result = mending.is_there[i] ? PH_OK : check_gone(mailboxes->db, mailbox, &listed[i], err);
     }
@@ -120,7 +117,7 @@ int ph_mend_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
 {
     struct mending mending = {.listed = listed, .is_there = ph_zalloc((count + 1) * sizeof(bool))};
     int result = ph_check_arrived(mailboxes, mailbox, listed, count, err);
-    result = result == PH_OK ? find_truth(mailboxes, mailbox, count, note_there, &mending, err) : result;
+    result = result == PH_OK ? find_truth(mailboxes, mailbox, count, &mending, err) : result;
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (!mending.is_there[i]) {
             take_away(&mending, &listed[i].id, listed[i].uid);

@@ -9,6 +9,9 @@ sources = files(
   'background.c',
   'content_ahead.c',
   'copy.c',
+  'copy_claim.c',
+  'copy_duplicate.c',
+  'copy_imap.c',
   'copy_nodes.c',
   'expunge_log.c',
   'flags.c',
@@ -89,5 +92,5 @@ sources = files(
 )
 needs = []
 unit_tests = files('indexer_test.c', 'list_cache_test.c', 'other_users_test.c', 'rights_test.c', 'run_cache_test.c', 'text_index_test.c', 'uid_owner_test.c', 'uid_random_test.c', 'view_list_test.c', 'views_read_test.c')
-contract_tests = files('acl_contract_test.c', 'adopt_contract_test.c', 'allot_contract_test.c', 'copy_contract_test.c', 'emails_contract_test.c', 'expunge_log_contract_test.c', 'feed_contract_test.c', 'floor_contract_test.c', 'list_floor_contract_test.c', 'mailbox_contract_test.c', 'mailbox_property_contract_test.c', 'maildrop_contract_test.c', 'manage_contract_test.c', 'metadata_contract_test.c', 'nodes_contract_test.c', 'quota_contract_test.c', 'uid_lwt_contract_test.c', 'view_contract_test.c', 'view_rows_contract_test.c', 'view_status_contract_test.c')
+contract_tests = files('acl_contract_test.c', 'adopt_contract_test.c', 'allot_contract_test.c', 'copy_contract_test.c', 'copy_imap_contract_test.c', 'emails_contract_test.c', 'expunge_log_contract_test.c', 'feed_contract_test.c', 'floor_contract_test.c', 'list_floor_contract_test.c', 'mailbox_contract_test.c', 'mailbox_property_contract_test.c', 'maildrop_contract_test.c', 'manage_contract_test.c', 'metadata_contract_test.c', 'nodes_contract_test.c', 'quota_contract_test.c', 'uid_lwt_contract_test.c', 'view_contract_test.c', 'view_rows_contract_test.c', 'view_status_contract_test.c')
 test_support = files('test_mail.c', 'test_nodes.c', 'test_view.c')

@@ -245,6 +245,7 @@ struct ph_view_write {
     void (*done)(struct ph_view_write *write, int result);
     void *ctx;
     struct ph_arena *arena; /* for the results */
+    bool needs_all;         /* of a copy or a move: fail rather than skip an expunged message */
 
     struct ph_error error;
     uint64_t
@@ -285,8 +286,8 @@ void ph_view_expunge(struct ph_view_session *session, const struct ph_uid_range 
 int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_plan *plan,
                     const struct ph_value **out_modseq, struct ph_error *err) PH_MUST_USE;
 
-/* COPY, MOVE: the same messages in TO, under the UIDs in write->pairs. A message that is in TO already is left there
- * and has its UID in the pairs. Plans as above. */
+/* COPY, MOVE: add a message to TO for each of UIDS, under the new UID in write->pairs (mailbox/copy_imap.h). TO may be the selected
+ * mailbox. Plans as above. PH_ENOTFOUND: write->needs_all is set and another session expunged one of the messages. */
 void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                   const struct ph_mailbox *to, bool is_move, struct ph_view_write *write);
 
@@ -300,5 +301,9 @@ int ph_view_check_numbers(struct ph_mailboxes *mailboxes, const struct ph_uuid *
 int ph_view_numbers_find(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                          const struct ph_uuid *ids, size_t count, struct ph_numbers *out_numbers,
                          struct ph_error *err) PH_MUST_USE;
+/* The same for exact rows: KEYS, unless NULL, has the key of each id. */
+int ph_view_numbers_find_exact(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                               const struct ph_uuid *ids, const uint64_t *keys, size_t count,
+                               struct ph_numbers *out_numbers, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -288,7 +288,7 @@ static void copies_have_uids_of_their_own(void **state)
     assert_int_equal(changes.expunged_count, 3);
     assert_int_equal(changes.exists, 1);
     changes = ph_test_view_sync(f, to, true);
-    assert_int_equal(changes.exists, 4);
+    assert_int_equal(changes.exists, 5); /* the second message twice */
     ph_view_close(&from);
     ph_view_close(&to);
 }

@@ -31,6 +31,13 @@ int ph_view_numbers_find(struct ph_mailboxes *mailboxes, const struct ph_uuid *m
                          const struct ph_uuid *ids, size_t count, struct ph_numbers *out_numbers,
                          struct ph_error *err)
 {
+    return ph_view_numbers_find_exact(mailboxes, mailbox, ids, NULL, count, out_numbers, err);
+}
+
+int ph_view_numbers_find_exact(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                               const struct ph_uuid *ids, const uint64_t *keys, size_t count,
+                               struct ph_numbers *out_numbers, struct ph_error *err)
+{
     struct ph_view *view;
     memset(out_numbers, 0, count * sizeof *out_numbers);
     int result = ph_views_get(mailboxes, mailbox, &view, err);
@@ -50,7 +57,7 @@ int ph_view_numbers_find(struct ph_mailboxes *mailboxes, const struct ph_uuid *m
          ph_view_cursor_next(&at)) {
         const struct ph_uuid *id = &message->id;
         const struct ph_uuid *const *found = bsearch(&id, wanted, count, sizeof(void *), compare_ids);
-        if (found != NULL) {
+        if (found != NULL && (keys == NULL || keys[*found - ids] == message->key)) {
             out_numbers[*found - ids] = (struct ph_numbers){message->uid, message->modseq};
         }
     }

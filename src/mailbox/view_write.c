@@ -268,14 +268,17 @@ static void keep_uid(struct change *change, uint32_t uid)
     change->uids[change->uid_count++] = uid;
 }
 
-/* Of those that are picked and still there; to be freed. */
-static struct ph_uuid *ids_now(const struct change *change, size_t *out_count)
+/* Of those that are picked and still there; to be freed. OUT_KEYS, unless NULL, has room for the key of each. */
+static struct ph_uuid *ids_now(const struct change *change, uint64_t *out_keys, size_t *out_count)
 {
     struct ph_view_list *list = list_now(change->session->view);
     struct ph_uuid *ids = ph_alloc((change->uid_count + 1) * sizeof *ids);
     *out_count = 0;
     for (size_t i = 0; i < change->uid_count; i++) {
         const struct ph_view_message *now = ph_view_list_get(list, change->uids[i]);
+        if (now != NULL && out_keys != NULL) {
+            out_keys[*out_count] = now->key;
+        }
         if (now != NULL) {
             ids[(*out_count)++] = now->id;
         }
@@ -314,13 +317,15 @@ static int store_by_ids(struct change *change, bool *out_has_all)
     size_t found = 0;
     size_t changed = 0;
     size_t count;
-    struct ph_uuid *ids = ids_now(change, &count);
+    uint64_t *keys = ph_alloc((change->uid_count + 1) * sizeof *keys);
+    struct ph_uuid *ids = ids_now(change, keys, &count);
     int result =
         count == 0 ? PH_OK
                    : ph_message_change_flags(session->mailboxes, &session->access, &session->mailbox, ids,
-                                             count, change->flags.how, change->flags.flags,
+                                             keys, count, change->flags.how, change->flags.flags,
                                              change->flags.keywords, &found, &changed, &change->write->error);
     free(ids);
+    free(keys);
     change->write->count += changed;
     *out_has_all = found == count;
     return result;
@@ -555,7 +560,7 @@ static int keep_in_vault(struct change *change)
         return PH_OK;
     }
     size_t count;
-    struct ph_uuid *ids = ids_now(change, &count);
+    struct ph_uuid *ids = ids_now(change, NULL, &count);
     int result = ph_vault_keep(session->mailboxes, &session->mailbox, ids, count, &change->write->error);
     free(ids);
     return result;
@@ -588,11 +593,11 @@ void ph_view_expunge(struct ph_view_session *session, const struct ph_uid_range 
 
 /* ---- REPLACE ---- */
 
-/* Of two who replace the same message one is told. */
+/* Fail the plan unless the replaced UID still exists: another session may have replaced it, or moved the message out and back. */
 static void require_old(struct ph_plan *plan)
 {
     for (struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
-        if (entry->stmt == PH_STMT_IMAP_UID_DELETE) {
+        if (entry->stmt == PH_STMT_MESSAGE_ID_DELETE) {
             entry->required = PH_ENOTFOUND;
             plan->has_requirements = true;
         }

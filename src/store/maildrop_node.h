@@ -5,6 +5,8 @@
  *
  * All writes of a row come from its node, which gives them timestamps of its own that ascend: a row that was given up
  * and taken again stands, whichever coordinator was asked.
+ *
+ * The table also holds the short-lived claims of IMAP copies, in partitions keyed by message id: mailbox/copy_claim.h.
  */
 #ifndef PH_STORE_MAILDROP_NODE_H
 #define PH_STORE_MAILDROP_NODE_H
