@@ -7,14 +7,13 @@ import subprocess
 
 import pytest
 import yaml
-
 from support.posthouse import BINARY, ROOT
 
 
 def check_config(tmp_path, text, *words):
     path = tmp_path / "checked.yaml"
     path.write_text(text)
-    return subprocess.run([BINARY, "--config", path, "check-config", *words], capture_output=True, text=True, timeout=60)
+    return subprocess.run([BINARY, "--config", path, "check-config", *words], capture_output=True, text=True, timeout=60, check=False)
 
 
 @pytest.fixture

@@ -1,0 +1,144 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lists the public names of a binary. Each function returns sorted strings, one for each fact that a script may rely on.
+
+Log events come from the sources, because no run triggers all of them. They are found by the calls that log them, in any file
+under src. Everything else comes from the binary.
+"""
+
+import http.client
+import json
+import re
+
+from support.metrics import metrics_of
+
+# Routes that the OpenAPI document does not describe: (listener, method, path).
+OTHER_ROUTES = [
+    ("admin", "GET", "/"), ("admin", "GET", "/console/console.css"),
+    ("jmap", "GET", "/.well-known/jmap"), ("jmap", "GET", "/jmap/session"), ("jmap", "POST", "/jmap/api"),
+    ("jmap", "POST", "/jmap/upload/account/"), ("jmap", "GET", "/jmap/download/account/blob/name"),
+    ("jmap", "GET", "/jmap/events"), ("jmap", "GET", "/jmap/ws"),
+]  # fmt: skip
+C_STRING = r'"(?:[^"\\]|\\.)*"'
+
+
+def command_names(server):
+    listing = server.cli("--help").stdout.decode().split("Commands:\n")[1].split("\n\n")[0]
+    return sorted(re.findall(r"(?m)^  ([a-z][a-z0-9-]*(?: [a-z][a-z0-9-]*)?)\s", listing))
+
+
+def flags(server):
+    """Lists "COMMAND FLAG", followed by "=" if the flag takes a value."""
+    found = []
+    for command in command_names(server):
+        options = server.cli(*command.split(), "--help").stdout.decode().split("\nOptions:\n")[1]
+        for names, value in re.findall(r"(?m)^ +((?:--?[\w-]+, )*--[\w-]+)( [A-Z][A-Z_=]+\b)?", options):
+            found += [f"{command} {name}{'=' if value else ''}" for name in names.split(", ")]
+    return sorted(found)
+
+
+def settings_of(server, *words):
+    return json.loads(server.cli("--json", *words, "check-config").stdout)
+
+
+def configuration_keys(server):
+    return sorted({re.sub(r"\.\d+\.", ".0.", key) for key in settings_of(server)})
+
+
+def configuration_defaults(server):
+    """Lists "KEY=VALUE" for a file that sets only the required keys, and so has compatibility level 0."""
+    path = server.directory / "minimal.yaml"
+    listener = {"protocol": "smtp", "address": "127.0.0.1:0"}
+    path.write_text(json.dumps({"hostname": "mx.example.org", "listeners": [listener], "tls": server.config["tls"]}))
+    settings = settings_of(server, "--config", path)
+    return sorted(f"{key}={value}" for key, value in settings.items() if not key.startswith("tls.certificates."))
+
+
+def configuration_choices(server):
+    """Lists "KEY=CHOICE", as the error for an invalid value names them."""
+    overrides = [word for key in configuration_keys(server) for word in ("--set", f"{key}={{}}")]
+    problems = ""
+    for start in range(0, len(overrides), 64):
+        problems += server.cli(*overrides[start:start + 64], "check-config", check=False).stderr.decode()
+    return sorted(f"{key}={choice}" for key, choices in re.findall(r"(\S+): expected one of (\S+(?:, \S+)*), found", problems)
+                  for choice in choices.split(", "))  # fmt: skip
+
+
+def request(server, listener, method, path, token=None):
+    """Returns (status, content)."""
+    connection = http.client.HTTPConnection(*server.address(listener, "none"), timeout=60)
+    try:
+        connection.request(method, path, headers={"Authorization": f"Bearer {token}"} if token else {})
+        response = connection.getresponse()
+        return response.status, response.read()
+    finally:
+        connection.close()
+
+
+def routes(server):
+    """Lists "LISTENER METHOD PATH", and the same with "?NAME" for each query parameter."""
+    found = [" ".join(route) for route in OTHER_ROUTES if request(server, *route)[0] not in (404, 405)]
+    for path, operations in json.loads(request(server, "admin", "GET", "/openapi.json")[1])["paths"].items():
+        for method, operation in operations.items():
+            route = f"admin {method.upper()} {re.sub(r'{[^}]*}', '{}', path)}"
+            found += [route, *(f"{route}?{one['name']}" for one in operation.get("parameters", []) if one["in"] == "query")]
+    return sorted(found)
+
+
+def metrics(server, source):
+    """Lists the type, labels and label values of each metric, and the metrics that an idle server exports.
+
+    Many metrics appear only after their first event, so they are read from docs/metrics.md, which is generated from the
+    metrics table. Each name must also be in the binary.
+    """
+    found = [f"{name} exported" for name in metrics_of(server).types]
+    binary = server.binary.read_bytes()
+    table = (source / "docs/metrics.md").read_text(encoding="utf-8")
+    for name, kind, labels in re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram) \|([^|]*)\|", table):
+        if name.encode() + b"\0" in binary:
+            found.append(f"{name} {kind}")
+            for label, values in re.findall(r"`(\w+)`(?: \(([^)]*)\))?", labels):
+                found += [f"{name} {{{label}}}", *(f"{name} {{{label}={value}}}" for value in values.split(", ") if value)]
+    return sorted(found)
+
+
+def call_arguments(code, start):
+    """Splits the arguments of the C call whose opening parenthesis ends at START."""
+    arguments, depth = [""], 0
+    for token in re.compile(rf"{C_STRING}|'(?:[^'\\]|\\.)+'|.", re.DOTALL).finditer(code, start):
+        text = token.group()
+        depth += (text in ("(", "{")) - (text in (")", "}"))
+        if depth < 0:
+            break
+        if text == "," and depth == 0:
+            arguments.append("")
+        else:
+            arguments[-1] += text
+    return arguments
+
+
+def log_events(source):
+    """Lists the literals passed for a parameter `const char *event`, and the names of history events."""
+    files = [path.read_text(encoding="utf-8") for path in sorted((source / "src").rglob("*.[ch]"))
+             if not re.search(r"^(test|fuzz)_|_(test|fixture)\.", path.name)]  # fmt: skip
+    everything = "\n".join(files)
+    expressions = re.findall(r"struct ph_history_event \w+ = \{[^;]*?\.name = ([^,]*)", everything)
+    for code in files:
+        for is_static, function, before in re.findall(r"(?m)^(static )?\w[\w *]*?\b(\w+)\(([^()]*)const char \*event\b", code):
+            scope = code if is_static else everything
+            for call in re.finditer(rf"{function}\(", scope):
+                expressions += call_arguments(scope, call.end())[before.count(","):][:1]
+    return sorted({name for expression in expressions for name in re.findall(r'"([a-z0-9-]+)"', expression)})
+
+
+def describe(server, source):
+    """SERVER is running; SOURCE is the tree that its binary was built from."""
+    return {
+        "commands": command_names(server),
+        "flags": flags(server),
+        "configuration_keys": configuration_keys(server),
+        "configuration_defaults": configuration_defaults(server),
+        "configuration_choices": configuration_choices(server),
+        "routes": routes(server),
+        "metrics": metrics(server, source),
+        "log_events": log_events(source),
+    }
