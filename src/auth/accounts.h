@@ -62,7 +62,9 @@ struct ph_mapping {
     struct ph_bytes target;
     enum ph_mapping_type type;
 };
-/* Targets must be addresses of local domains: PH_EDENIED otherwise. A mapping onto itself alone is PH_EINVALID. */
+enum { PH_MAPPING_TARGETS_MAX = 10000 }; /* of one source */
+/* Targets must be addresses of local domains: PH_EDENIED otherwise. A mapping onto itself alone is PH_EINVALID.
+ * Returns PH_ELIMIT if the source already has PH_MAPPING_TARGETS_MAX other targets. */
 int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                    struct ph_error *err) PH_MUST_USE;
 int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping,

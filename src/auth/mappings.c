@@ -75,7 +75,8 @@ static int collect(struct ph_bytes mapping, void *ctx)
     return 0;
 }
 
-enum { MAPPINGS_BYTES_MAX = 4 * 1024 * 1024 };
+/* Far more than PH_MAPPING_TARGETS_MAX addresses need: James and older versions store groups of any size. */
+enum { MAPPINGS_BYTES_MAX = 64 * 1024 * 1024 };
 
 /* All mappings of the canonical SOURCE ("@domain" too) as one text. */
 static int read_mappings(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
@@ -274,6 +275,28 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
     return result;
 }
 
+/* Refuses a new target of a source that is full. Concurrent additions may pass the limit, which delivery tolerates. */
+static int check_capacity(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                          struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_bytes rest;
+    struct ph_mapping stored;
+    unsigned count = 0;
+    int result = read_mappings(accounts, mapping->source, arena, &rest, err);
+    while (result == PH_OK && next_mapping(&rest, arena, &stored)) {
+        if (stored.type == mapping->type && ph_bytes_eq(stored.target, mapping->target)) {
+            return PH_OK; /* the store reports the duplicate */
+        }
+        count++;
+    }
+    if (count < PH_MAPPING_TARGETS_MAX) {
+        return result;
+    }
+    return ph_fail(err, PH_ELIMIT,
+                   "%.*s has reached the limit of %d members: remove one, or use nested groups",
+                   (int)mapping->source.len, (const char *)mapping->source.ptr, PH_MAPPING_TARGETS_MAX);
+}
+
 static int canonical_mapping(const struct ph_mapping *mapping, struct ph_arena *arena, struct ph_mapping *out,
                              struct ph_error *err)
 {
@@ -309,6 +332,9 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
     }
     if (result == PH_OK) {
         result = check_target(accounts, &canonical, &arena, err);
+    }
+    if (result == PH_OK) {
+        result = check_capacity(accounts, &canonical, &arena, err);
     }
     if (result == PH_OK) {
         result = apply(accounts, &canonical, &arena, ph_store_mapping_add, err);

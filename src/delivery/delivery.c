@@ -18,7 +18,7 @@ enum {
     IDLE_MAX = 64,
     SPOOL_KEPT_BYTES = 16384,
     LINE_BYTES_MAX = 1000, /* RFC 5322 section 2.1.1, with CRLF */
-    TARGETS_MAX = 10000,   /* mailboxes of one delivery */
+    TARGETS_MAX = 100000,  /* mailboxes of one delivery, unless its first recipient alone has more */
     RECIPIENTS_MIN = 8,
 };
 
@@ -191,7 +191,7 @@ static unsigned keep_target(struct ph_delivery *delivery, const struct ph_target
 static int keep_recipient(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets targets,
                           unsigned *out_index, struct ph_error *err)
 {
-    if (targets.count > TARGETS_MAX - delivery->targets.count) {
+    if (delivery->recipient_count > 0 && (uint64_t)delivery->targets.count + targets.count > TARGETS_MAX) {
         return ph_fail(err, PH_EBUSY, "more than %d mailboxes in one delivery", TARGETS_MAX);
     }
     if (delivery->recipient_count == delivery->recipient_capacity) {

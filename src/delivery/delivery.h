@@ -5,7 +5,8 @@
  * A delivery collects the recipients of one envelope and the octets of one message, then puts the message into
  * every recipient's mailbox in one plan: content once, rows for each. Its completion with PH_OK means: on disk, in
  * every mailbox. It adds the trace header: Return-Path and Delivered-To for each mailbox, Received once
- * (RFC 5321 section 4.4).
+ * (RFC 5321 section 4.4). A delivery to very many mailboxes takes several plans (submit.c); after a failure, some of
+ * those mailboxes may have the message.
  *
  * Life: ph_delivery_new for a transaction; ph_delivery_add_recipient for each RCPT; ph_delivery_write as content arrives;
  * ph_delivery_submit; ph_delivery_free after its completion (or instead of submit: the message is forgotten).
@@ -63,7 +64,8 @@ void ph_delivery_expect(struct ph_delivery *delivery, uint64_t octets);
 
 /* ADDRESS as in RCPT TO without <>; "postmaster" without a domain is one too. PH_OK, and *OUT_INDEX counts
  * recipients as the client named them, from 0. PH_ENOTFOUND: local domain, no such user. PH_EDENIED: domain not
- * local (relaying). PH_EINVALID: not an address. PH_ELIMIT: an alias expands too far. PH_EOVERQUOTA: the account is full, or all that the address stands for are.
+ * local (relaying). PH_EINVALID: not an address. PH_EBUSY: too many mailboxes for this transaction; never for its first recipient.
+ * PH_ELIMIT: the stored mappings of one address are too large to read. PH_EOVERQUOTA: the account is full, or all that the address stands for are.
  * PH_EUNAVAILABLE: the store. */
 int ph_delivery_add_recipient(struct ph_delivery *delivery, struct ph_bytes address, unsigned *out_index,
                               struct ph_error *err) PH_MUST_USE;
@@ -81,8 +83,8 @@ enum ph_delivery_outcome { PH_DELIVERY_STORED, PH_DELIVERY_DEFERRED, PH_DELIVERY
 
 /* Ends the content and stores it. DONE is called exactly once: before this returns where it fails at once, else
  * on a thread of the store. RESULT: PH_OK; PH_ELIMIT: message or header too large, and will always be;
- * PH_ECONFLICT: a mail loop; PH_EOVERQUOTA: no recipient has room, or with one reply for all not each of them; PH_EFULL: the disk is full; PH_EUNAVAILABLE: the store; PH_EUNKNOWN_OUTCOME. The plan is all or
- * nothing, so the result holds for every recipient, but for those that ph_delivery_recipient_result tells of. The
+ * PH_ECONFLICT: a mail loop; PH_EOVERQUOTA: no recipient has room, or with one reply for all not each of them; PH_EFULL: the disk is full; PH_EUNAVAILABLE: the store; PH_EUNKNOWN_OUTCOME. The result
+ * holds for every recipient, but for those that ph_delivery_recipient_result tells of. The
  * text is in ph_delivery_error. */
 void ph_delivery_submit(struct ph_delivery *delivery, const struct ph_trace *trace,
                         void (*done)(void *ctx, int result), void *ctx);

@@ -10,6 +10,9 @@
  * Targets are looked up the same way, breadth first. Each address is looked up once, so a loop ends by itself;
  * what it leads to besides is delivered. A target whose domain is not local (any more) is passed over: nothing
  * leaves this server here.
+ *
+ * Expansion has no limit on depth or width, because a limit here would refuse mail for mappings that were accepted. Its
+ * cost is bounded by the stored mappings, and their number per address is limited when they are added.
  */
 #include "delivery/recipient.h"
 
@@ -22,7 +25,6 @@ struct set {
 struct item {
     struct item *next;
     struct ph_bytes address;
-    unsigned depth;
 };
 
 struct expansion {
@@ -37,13 +39,10 @@ struct expansion {
     struct item *found; /* the users, in the order found */
     struct item **last_found;
     /* Of the address at hand. */
-    unsigned depth;
     struct ph_bytes local;
     struct ph_bytes user; /* whose forwards are read; empty while aliases are */
     unsigned mappings;
 };
-
-enum { SEEN_MAX = 4 * PH_EXPANSION_TARGETS_MAX };
 
 /* ---- A set of names ---- */
 
@@ -89,37 +88,29 @@ static bool set_add(struct set *set, struct ph_bytes name, struct ph_arena *aren
 
 /* ---- The way from address to users ---- */
 
-static int too_far(struct expansion *x)
+/* Appends ADDRESS to the list that ends at *LAST, unless SET has it already. */
+static void add_once(struct expansion *x, struct set *set, struct item ***last, struct ph_bytes address)
 {
-    return ph_fail(x->err, PH_ELIMIT, "expands to more than %d addresses or through more than %d mappings",
-                   PH_EXPANSION_TARGETS_MAX, PH_EXPANSION_DEPTH_MAX);
+    if (set->size > 0 && slot_of(set, address)->len > 0) {
+        return;
+    }
+    struct item *item = ph_arena_alloc(x->arena, sizeof *item);
+    *item = (struct item){.address = ph_arena_bytes(x->arena, address)};
+    (void)set_add(set, item->address, x->arena);
+    **last = item;
+    *last = &item->next;
 }
 
 static int push(struct expansion *x, struct ph_bytes address)
 {
-    struct item *item = ph_arena_alloc(x->arena, sizeof *item);
-    *item = (struct item){.address = ph_arena_bytes(x->arena, address), .depth = x->depth + 1};
-    if (!set_add(&x->seen, item->address, x->arena)) {
-        return PH_OK;
-    }
-    if (item->depth > PH_EXPANSION_DEPTH_MAX || x->seen.count > SEEN_MAX) {
-        return too_far(x);
-    }
-    *x->last = item;
-    x->last = &item->next;
+    add_once(x, &x->seen, &x->last, address);
     return PH_OK;
 }
 
 static int deliver_to(struct expansion *x, struct ph_bytes user)
 {
-    struct item *item = ph_arena_zalloc(x->arena, sizeof *item);
-    item->address = ph_arena_bytes(x->arena, user);
-    if (!set_add(&x->users, item->address, x->arena)) {
-        return PH_OK;
-    }
-    *x->last_found = item;
-    x->last_found = &item->next;
-    return x->users.count > PH_EXPANSION_TARGETS_MAX ? too_far(x) : PH_OK;
+    add_once(x, &x->users, &x->last_found, user);
+    return PH_OK;
 }
 
 static int take_mapping(const struct ph_mapping *mapping, void *ctx)
@@ -284,7 +275,6 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
     }
     for (struct item *item = x.first; item != NULL && (result == PH_OK || result == PH_ENOTFOUND);
          item = item->next) {
-        x.depth = item->depth;
         result = resolve(&x, item->address);
         if (result == PH_EDENIED) {
             result = PH_OK;

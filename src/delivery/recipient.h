@@ -18,9 +18,7 @@ struct ph_targets {
     unsigned count;
 };
 
-enum { PH_EXPANSION_DEPTH_MAX = 16, PH_EXPANSION_TARGETS_MAX = 1000 };
-
-/* Expands ADDRESS. Errors as ph_delivery_add_recipient says; PH_ELIMIT past the maxima above. A loop among aliases is passed over
+/* Expands ADDRESS, to any depth and width. Errors as ph_delivery_add_recipient says. A loop among aliases is passed over
  * where another way leads to a user, else PH_ENOTFOUND. */
 int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address,
                         struct ph_arena *arena, struct ph_targets *out_targets,

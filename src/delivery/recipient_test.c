@@ -223,40 +223,58 @@ static void targets_whose_domain_went_are_passed_over(void **state)
     assert_fails("away@example.org", PH_ENOTFOUND);
 }
 
-static void depth_has_a_limit(void **state)
+static void a_long_chain_of_aliases_is_followed(void **state)
 {
     (void)state;
+    enum { LENGTH = 100 };
     char source[64];
     char target[64];
-    for (int i = 1; i <= PH_EXPANSION_DEPTH_MAX; i++) {
+    for (int i = 1; i <= LENGTH; i++) {
         snprintf(source, sizeof source, "a%d@example.org", i);
         snprintf(target, sizeof target, "a%d@example.org", i + 1);
-        add(PH_MAPPING_ALIAS, source, i == PH_EXPANSION_DEPTH_MAX ? "bob@example.org" : target);
+        add(PH_MAPPING_ALIAS, source, i == LENGTH ? "bob@example.org" : target);
     }
     assert_users("a1@example.org", "bob ");
-    add(PH_MAPPING_ALIAS, "a0@example.org", "a1@example.org");
-    assert_fails("a0@example.org", PH_ELIMIT);
 }
 
-static void width_has_a_limit(void **state)
+/* Stores a full group NAME whose members are NAME0, NAME1 and so on, and with HAS_USERS those users too. */
+static void add_full_group(const char *name, bool has_users)
 {
-    (void)state;
-    struct ph_targets targets;
     struct ph_plan plan;
     ph_plan_init(&plan, &f.arena);
-    for (int i = 0; i < PH_EXPANSION_TARGETS_MAX; i++) {
-        struct ph_user_row user = {.name = ph_bytes_str(ph_arena_printf(&f.arena, "user%d@example.org", i))};
-        struct ph_mapping_row mapping = {
-            PH_BYTES("all"), PH_BYTES("example.org"),
-            ph_bytes_str(ph_arena_printf(&f.arena, "group:user%d@example.org", i))};
-        ph_store_user_add(&plan, &user, PH_BYTES("example.org"));
+    for (int i = 0; i < PH_MAPPING_TARGETS_MAX; i++) {
+        const char *member = ph_arena_printf(&f.arena, "%s%d@example.org", name, i);
+        struct ph_user_row user = {.name = ph_bytes_str(member)};
+        struct ph_mapping_row mapping = {ph_bytes_str(name), PH_BYTES("example.org"),
+                                         ph_bytes_str(ph_arena_printf(&f.arena, "group:%s", member))};
+        if (has_users) {
+            ph_store_user_add(&plan, &user, PH_BYTES("example.org"));
+        }
         ph_store_mapping_add(&plan, &mapping);
     }
     assert_int_equal(ph_db_apply(f.db, &plan, &f.err), PH_OK);
+}
+
+static void nested_groups_may_exceed_the_member_limit(void **state)
+{
+    (void)state;
+    struct ph_targets targets;
+    add_full_group("staff", true);
+    add(PH_MAPPING_GROUP, "all@example.org", "staff@example.org");
+    add(PH_MAPPING_GROUP, "all@example.org", "alice@example.org");
+    add(PH_MAPPING_FORWARD, "staff7@example.org", "bob@example.org");
+    add(PH_MAPPING_FORWARD, "staff7@example.org", "carol@example.org");
     assert_int_equal(expand("all@example.org", &targets), PH_OK);
-    assert_int_equal(targets.count, PH_EXPANSION_TARGETS_MAX);
+    assert_int_equal(targets.count, PH_MAPPING_TARGETS_MAX + 2);
+}
+
+static void members_that_do_not_exist_do_not_block_a_group(void **state)
+{
+    (void)state;
+    add_full_group("former", false);
+    add(PH_MAPPING_GROUP, "all@example.org", "former@example.org");
     add(PH_MAPPING_GROUP, "all@example.org", "bob@example.org");
-    assert_fails("all@example.org", PH_ELIMIT);
+    assert_users("all@example.org", "bob ");
 }
 
 static void postmaster_needs_no_domain(void **state)
@@ -303,8 +321,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_domain_may_be_another_name_of_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(loops_are_passed_over, set_up, tear_down),
         cmocka_unit_test_setup_teardown(targets_whose_domain_went_are_passed_over, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(depth_has_a_limit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(width_has_a_limit, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_long_chain_of_aliases_is_followed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(nested_groups_may_exceed_the_member_limit, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(members_that_do_not_exist_do_not_block_a_group, set_up, tear_down),
         cmocka_unit_test_setup_teardown(postmaster_needs_no_domain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(warm_expansion_costs_no_statement, set_up, tear_down),
     };

@@ -4,6 +4,9 @@
  * all of them share. Together they are the trace fields and the message, octet for octet, but for Return-Path
  * fields: a delivered message has one (RFC 5321 section 4.4). Loops are known by the number of Received fields
  * (section 6.3) and, mailbox by mailbox, by our own Delivered-To.
+ *
+ * A delivery to very many mailboxes is stored in batches, one plan after the other. Each batch has its own copy of the
+ * body, because a plan that fails removes the content that it wrote.
  */
 #include "base/mem.h"
 #include "delivery/delivery-private.h"
@@ -13,6 +16,7 @@
 #include "mime/date.h"
 
 enum { ID_AGE_MAX_US = 10 * 1000 * 1000, USER_AGE_MAX_US = 1000 * 1000 };
+enum { BATCH_LOCAL = 20000, BATCH_REMOTE = 500, BATCH_LWT = 100 };
 
 /* What the header says that delivery must know. */
 struct header_facts {
@@ -26,6 +30,11 @@ struct span {
     size_t at;
     size_t len;
 };
+
+static bool is_id_older(const struct ph_delivery *delivery, uint64_t age_us)
+{
+    return ph_real_us(delivery->shared->options.clock) > ph_uuid_unix_us(&delivery->id) + age_us;
+}
 
 /* The header in one piece: the spool's own memory, or the arena's. */
 static int read_header(struct ph_delivery *delivery, struct ph_bytes *out_header)
@@ -104,8 +113,9 @@ static void put_common(struct ph_delivery *delivery, const struct ph_trace *trac
 }
 
 /* The header of one mailbox's copy, and next to it the body, for BODY_REFERENCES copies; 0: it was put before. */
-static int put_content(struct ph_delivery *delivery, const struct ph_blob_content *header,
-                       unsigned body_references, struct ph_append *append)
+static int put_content(struct ph_delivery *delivery, struct ph_plan *plan,
+                       const struct ph_blob_content *header, unsigned body_references,
+                       struct ph_append *append)
 {
     struct ph_blob_item items[2] = {
         {.kind = PH_BLOB_HEADER, .content = *header, .references = 1, .message = &append->message_id},
@@ -115,8 +125,8 @@ static int put_content(struct ph_delivery *delivery, const struct ph_blob_conten
                      .length = delivery->spool.size - ph_delivery_header_bytes(delivery)},
          .references = body_references},
     };
-    int rc = ph_blob_put_all(delivery->shared->options.blobs, &delivery->plan, items,
-                             body_references > 0 ? 2 : 1, &delivery->error);
+    int rc = ph_blob_put_all(delivery->shared->options.blobs, plan, items, body_references > 0 ? 2 : 1,
+                             &delivery->error);
     if (rc == PH_OK) {
         append->header_blob = items[0].id;
         append->body_blob = body_references > 0 ? items[1].id : append->body_blob;
@@ -124,9 +134,9 @@ static int put_content(struct ph_delivery *delivery, const struct ph_blob_conten
     return rc;
 }
 
-static int add_to_mailbox(struct ph_delivery *delivery, const struct ph_target *target, struct ph_buf *prefix,
-                          struct ph_bytes common, uint64_t header_from, unsigned body_references,
-                          struct ph_append *append)
+static int add_to_mailbox(struct ph_delivery *delivery, struct ph_plan *plan, const struct ph_target *target,
+                          struct ph_buf *prefix, struct ph_bytes common, uint64_t header_from,
+                          unsigned body_references, struct ph_append *append)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     ph_buf_clear(prefix);
@@ -144,13 +154,13 @@ static int add_to_mailbox(struct ph_delivery *delivery, const struct ph_target *
     };
     append->header_bytes = header.prefix.len + header.length;
     append->total_bytes = append->header_bytes + delivery->spool.size - ph_delivery_header_bytes(delivery);
-    int rc = put_content(delivery, &header, body_references, append);
+    int rc = put_content(delivery, plan, &header, body_references, append);
     if (rc != PH_OK) {
         return rc;
     }
     struct ph_access access = {.user = target->user, .is_administrator = true, .by = &delivery->by};
-    return ph_mailbox_append(options->mailboxes, &access, target->user, target->mailbox, append,
-                             &delivery->plan, &delivery->error);
+    return ph_mailbox_append(options->mailboxes, &access, target->user, target->mailbox, append, plan,
+                             &delivery->error);
 }
 
 /* Of a message that has no header it would take the first line for one. */
@@ -164,40 +174,93 @@ static void summarize(struct ph_delivery *delivery, struct ph_bytes added, struc
     }
 }
 
+/* Returns how many copies one plan holds. On Cassandra a plan must be written soon after it is begun: message ids expire
+ * (store/pop3_floor.h), and in profile lwt readers wait only briefly for a UID that was assigned (mailbox/uid_lwt.c). */
+static unsigned batch_size(struct ph_db *db)
+{
+    const struct ph_db_traits *traits = ph_db_traits(db);
+    return traits->is_local ? BATCH_LOCAL : traits->has_conditions ? BATCH_LWT : BATCH_REMOTE;
+}
+
+/* The copies of one message, while they are added to plans. */
+struct copies {
+    struct ph_append append;
+    struct ph_buf prefix;
+    struct ph_bytes common;
+    uint64_t header_from;
+    unsigned next_target;
+    unsigned added;
+};
+
+/* Adds the next COUNT copies to PLAN. */
+static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsigned count,
+                     struct ph_plan *plan)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    const bool has_one_body = ph_blob_shares(options->blobs);
+    int rc = PH_OK;
+    for (unsigned i = 0; i < count && rc == PH_OK;) {
+        const struct ph_delivery_target *one = &delivery->targets.list[copies->next_target++];
+        if (ph_delivery_target_is_out(one)) {
+            continue;
+        }
+        /* The first copy has the id of the delivery, so that the log leads to the message. Checking the quotas of a
+         * large group can take so long that this id would expire. */
+        if (copies->added++ > 0 || is_id_older(delivery, 2 * (uint64_t)ID_AGE_MAX_US)) {
+            copies->append.message_id = ph_uuid_gen_next(options->ids);
+        }
+        unsigned body_references = !has_one_body ? 1 : i == 0 ? count : 0;
+        rc = add_to_mailbox(delivery, plan, &one->target, &copies->prefix, copies->common,
+                            copies->header_from, body_references, &copies->append);
+        i++;
+    }
+    return rc;
+}
+
+/* Stores the next COUNT copies and waits for the result. */
+static int store_batch(struct ph_delivery *delivery, struct ph_db *db, struct copies *copies, unsigned count)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    int rc = add_batch(delivery, copies, count, &plan);
+    if (rc == PH_OK) {
+        rc = ph_db_apply(db, &plan, &delivery->error);
+    }
+    ph_arena_fini(&arena);
+    return rc;
+}
+
+/* Stores all batches but the last, and adds the last one to the delivery's plan. */
 static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struct span added,
                      uint64_t header_from, uint64_t now_us)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    struct ph_buf prefix = PH_BUF(common.len + PH_TRACE_BYTES_MAX);
-    struct ph_append append = {
-        .message_id = delivery->id,
-        .internal_date_ms = (int64_t)(now_us / 1000),
-        .quota = PH_QUOTA_TAKEN,
-        .has_sender = true,
-        .sender = delivery->sender,
+    struct ph_db *db = ph_mailboxes_db(options->mailboxes);
+    struct copies copies = {
+        .append = {.message_id = delivery->id,
+                   .internal_date_ms = (int64_t)(now_us / 1000),
+                   .quota = PH_QUOTA_TAKEN,
+                   .has_sender = true,
+                   .sender = delivery->sender},
+        .prefix = PH_BUF(common.len + PH_TRACE_BYTES_MAX),
+        .common = common,
+        .header_from = header_from,
     };
-    bool has_one_body = ph_blob_shares(options->blobs);
-    summarize(delivery, ph_bytes_first(ph_bytes_from(common, added.at), added.len), &append);
-    unsigned copies = 0;
+    summarize(delivery, ph_bytes_first(ph_bytes_from(common, added.at), added.len), &copies.append);
+    unsigned left = 0;
     for (unsigned i = 0; i < delivery->targets.count; i++) {
-        copies += ph_delivery_target_is_out(&delivery->targets.list[i]) ? 0 : 1;
+        left += ph_delivery_target_is_out(&delivery->targets.list[i]) ? 0 : 1;
     }
     int rc = PH_OK;
-    bool is_first = true;
-    for (unsigned i = 0; i < delivery->targets.count && rc == PH_OK; i++) {
-        const struct ph_delivery_target *one = &delivery->targets.list[i];
-        if (ph_delivery_target_is_out(one)) {
-            continue;
-        }
-        /* The first copy has the id of the delivery, so that the log leads to the message. */
-        if (!is_first) {
-            append.message_id = ph_uuid_gen_next(options->ids);
-        }
-        unsigned body_references = !has_one_body ? 1 : is_first ? copies : 0;
-        is_first = false;
-        rc = add_to_mailbox(delivery, &one->target, &prefix, common, header_from, body_references, &append);
+    for (const unsigned size = batch_size(db); left > size && rc == PH_OK; left -= size) {
+        rc = store_batch(delivery, db, &copies, size);
     }
-    ph_buf_fini(&prefix);
+    if (rc == PH_OK) {
+        rc = add_batch(delivery, &copies, left, &delivery->plan);
+    }
+    ph_buf_fini(&copies.prefix);
     return rc;
 }
 
@@ -267,7 +330,7 @@ static int check_users(struct ph_delivery *delivery)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     int rc = PH_OK;
-    if (ph_real_us(options->clock) > ph_uuid_unix_us(&delivery->id) + USER_AGE_MAX_US) {
+    if (is_id_older(delivery, USER_AGE_MAX_US)) {
         for (unsigned i = 0; i < delivery->targets.count && rc == PH_OK; i++) {
             rc = ph_user_check(options->accounts, delivery->targets.list[i].target.user, &delivery->error);
         }
@@ -280,7 +343,7 @@ static int check_users(struct ph_delivery *delivery)
 static void renew_id(struct ph_delivery *delivery)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
-    if (ph_real_us(options->clock) > ph_uuid_unix_us(&delivery->id) + ID_AGE_MAX_US) {
+    if (is_id_older(delivery, ID_AGE_MAX_US)) {
         delivery->id = ph_uuid_gen_next(options->ids);
         ph_uuid_format(&delivery->id, delivery->id_text);
     }
