@@ -5,7 +5,6 @@ import shutil
 
 import pytest
 from conftest import PASSWORD, USER, Store
-
 from support import dns
 from support.jmap import Jmap
 from support.push_service import PushService, subscribe

@@ -10,7 +10,6 @@ import subprocess
 
 import pytest
 import yaml
-
 from support.documents import indented_blocks
 from support.link import Namespace
 from support.posthouse import BINARY, ROOT

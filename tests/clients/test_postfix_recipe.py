@@ -9,7 +9,6 @@ import subprocess
 
 import pytest
 import yaml
-
 from support.documents import fenced_blocks, section
 from support.posthouse import ROOT
 from support.process import WITH_US, run, until
