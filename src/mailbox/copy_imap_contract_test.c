@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The guarantees of copy_imap.h, on every engine.
+ * The guarantees of copy_imap.h, on SQLite and in every profile of Cassandra.
  */
 #include <pthread.h>
 #include <setjmp.h>
@@ -296,7 +296,7 @@ static void a_claim_takes_the_id_in_its_mailbox_only(void **state)
 int main(void)
 {
     int failed = 0;
-    for (unsigned i = 0; i < ph_test_engine_count; i++) {
+    for (unsigned i = 0; i < ph_test_imap_engine_count; i++) {
         const struct ph_test_engine *engine = &ph_test_engines[i];
 #define TEST(name)                                                                              \
     cmocka_unit_test_prestate_setup_teardown(name, ph_test_view_set_up, ph_test_view_tear_down, \
