@@ -14,5 +14,5 @@ data_dir: /var/lib/posthouse
 user: posthouse
 
 listeners:
-  # Mail from a mail server in front, as Postfix: `virtual_transport = lmtp:unix:/run/posthouse/lmtp.sock`.
+  # Mail from another mail server on this machine. Postfix needs other settings: see postfix.md in /usr/share/doc/posthouse.
   - {protocol: lmtp, address: "unix:/run/posthouse/lmtp.sock", tls: none, mode: "0660"}
