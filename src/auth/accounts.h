@@ -74,4 +74,9 @@ int ph_mapping_list(struct ph_accounts *accounts, struct ph_bytes source_or_empt
                     int (*each)(const struct ph_mapping *mapping, void *ctx), void *ctx,
                     struct ph_error *err) PH_MUST_USE;
 
+enum { PH_ACCOUNTS_PREFETCH_MAX = 128 };
+/* Loads the user and the mappings of up to PH_ACCOUNTS_PREFETCH_MAX canonical addresses into the cache, in one round
+ * trip. Does nothing on a local store. Errors are left for the lookups that follow to report. */
+void ph_accounts_prefetch(struct ph_accounts *accounts, const struct ph_bytes *addresses, unsigned count);
+
 #endif

@@ -10,6 +10,8 @@
  */
 #include "auth/accounts-private.h"
 
+#include <assert.h>
+
 #include "auth/address.h"
 #include "store/mapping.h"
 
@@ -105,6 +107,79 @@ static int read_mappings(struct ph_accounts *accounts, struct ph_bytes source, s
     }
     ph_buf_fini(&text);
     return result;
+}
+
+struct prefetch {
+    struct ph_name_cache *names;
+    uint64_t mark;
+    unsigned count;
+    struct ph_db_read reads[2 * PH_ACCOUNTS_PREFETCH_MAX];
+    struct ph_value params[2 * PH_ACCOUNTS_PREFETCH_MAX][2];
+    struct ph_bytes addresses[2 * PH_ACCOUNTS_PREFETCH_MAX];
+};
+
+static int cache_prefetched(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    struct prefetch *prefetch = ctx;
+    const struct ph_bytes address = prefetch->addresses[index];
+    if (prefetch->reads[index].stmt == PH_STMT_USER_CHECK) {
+        const int found = ph_rows_next(rows, err);
+        if (found < 0) {
+            return found;
+        }
+        ph_name_cache_put(prefetch->names, prefetch->mark, PH_NAME_USER, address, found == 1,
+                          (struct ph_bytes){0});
+        return PH_OK;
+    }
+    struct ph_buf text = PH_BUF(PH_NAME_VALUE_MAX);
+    int result = ph_store_mapping_take(rows, collect, &text, err);
+    if (result == PH_OK && !text.has_overflowed) {
+        ph_name_cache_put(prefetch->names, prefetch->mark, PH_NAME_MAPPINGS, address, text.len > 0,
+                          ph_buf_view(&text));
+    }
+    ph_buf_fini(&text);
+    return result;
+}
+
+/* Adds the read of one kind for ADDRESS, unless its result is cached. */
+static void add_prefetch(struct prefetch *prefetch, enum ph_name_kind kind, struct ph_bytes address,
+                         struct ph_arena *arena)
+{
+    bool is_there;
+    struct ph_bytes cached;
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    if (!ph_address_split(address, &local, &domain) || local.len == 0 || ph_accounts_is_reserved(address) ||
+        ph_name_cache_get(prefetch->names, kind, address, arena, &is_there, &cached)) {
+        return;
+    }
+    const unsigned at = prefetch->count++;
+    prefetch->addresses[at] = address;
+    prefetch->reads[at] = kind == PH_NAME_USER ? ph_store_user_check_read(address, prefetch->params[at])
+                                               : ph_store_mapping_read(local, domain, prefetch->params[at]);
+}
+
+void ph_accounts_prefetch(struct ph_accounts *accounts, const struct ph_bytes *addresses, unsigned count)
+{
+    assert(count <= PH_ACCOUNTS_PREFETCH_MAX);
+    if (count < 2 || ph_db_traits(accounts->db)->is_local) {
+        return;
+    }
+    struct ph_arena arena;
+    struct ph_error ignored = {0};
+    ph_arena_init(&arena, 0);
+    struct prefetch *prefetch = ph_arena_zalloc(&arena, sizeof *prefetch);
+    prefetch->names = accounts->names;
+    prefetch->mark = ph_name_cache_mark(accounts->names);
+    for (unsigned i = 0; i < count; i++) {
+        add_prefetch(prefetch, PH_NAME_USER, addresses[i], &arena);
+        add_prefetch(prefetch, PH_NAME_MAPPINGS, addresses[i], &arena);
+    }
+    if (prefetch->count > 0) {
+        (void)!ph_db_query_each(accounts->db, prefetch->reads, prefetch->count, NULL, cache_prefetched,
+                                prefetch, &ignored);
+    }
+    ph_arena_fini(&arena);
 }
 
 static bool next_mapping(struct ph_bytes *rest, struct ph_arena *arena, struct ph_mapping *out_mapping)

@@ -254,6 +254,19 @@ static void fill_targets(const struct expansion *x, struct ph_targets *out_targe
     }
 }
 
+/* Prefetches the next addresses of the queue, from FIRST on. Returns how many those are. */
+static unsigned prefetch(const struct expansion *x, const struct item *first)
+{
+    struct ph_bytes addresses[PH_ACCOUNTS_PREFETCH_MAX];
+    unsigned count = 0;
+    for (const struct item *item = first; item != NULL && count < PH_ACCOUNTS_PREFETCH_MAX;
+         item = item->next) {
+        addresses[count++] = item->address;
+    }
+    ph_accounts_prefetch(x->accounts, addresses, count);
+    return count;
+}
+
 int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address,
                         struct ph_arena *arena, struct ph_targets *out_targets, struct ph_error *err)
 {
@@ -273,8 +286,10 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
     if (result == PH_EDENIED) {
         return ph_fail(err, PH_EDENIED, "the domain is not local");
     }
+    unsigned prefetched = 0;
     for (struct item *item = x.first; item != NULL && (result == PH_OK || result == PH_ENOTFOUND);
          item = item->next) {
+        prefetched = (prefetched > 0 ? prefetched : prefetch(&x, item)) - 1;
         result = resolve(&x, item->address);
         if (result == PH_EDENIED) {
             result = PH_OK;

@@ -12,6 +12,7 @@
 #include "delivery/delivery-private.h"
 #include "delivery/trace.h"
 #include "delivery/vacation.h"
+#include "mailbox/inbox_prefetch.h"
 #include "mailbox/quota.h"
 #include "mime/date.h"
 
@@ -34,6 +35,20 @@ struct span {
 static bool is_id_older(const struct ph_delivery *delivery, uint64_t age_us)
 {
     return ph_real_us(delivery->shared->options.clock) > ph_uuid_unix_us(&delivery->id) + age_us;
+}
+
+/* Collects the users of the window of targets that begins at INDEX. Returns 0 if no window begins there. */
+static unsigned prefetch_window(const struct ph_delivery *delivery, unsigned index,
+                                struct ph_bytes out_users[PH_ACCOUNTS_PREFETCH_MAX])
+{
+    unsigned count = 0;
+    if (index % PH_ACCOUNTS_PREFETCH_MAX != 0) {
+        return 0;
+    }
+    for (; count < PH_ACCOUNTS_PREFETCH_MAX && index + count < delivery->targets.count; count++) {
+        out_users[count] = delivery->targets.list[index + count].target.user;
+    }
+    return count;
 }
 
 /* The header in one piece: the spool's own memory, or the arena's. */
@@ -200,6 +215,8 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
     const bool has_one_body = ph_blob_shares(options->blobs);
     int rc = PH_OK;
     for (unsigned i = 0; i < count && rc == PH_OK;) {
+        struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
+        ph_inboxes_prefetch(options->mailboxes, users, prefetch_window(delivery, copies->next_target, users));
         const struct ph_delivery_target *one = &delivery->targets.list[copies->next_target++];
         if (ph_delivery_target_is_out(one)) {
             continue;
@@ -332,6 +349,8 @@ static int check_users(struct ph_delivery *delivery)
     int rc = PH_OK;
     if (is_id_older(delivery, USER_AGE_MAX_US)) {
         for (unsigned i = 0; i < delivery->targets.count && rc == PH_OK; i++) {
+            struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
+            ph_accounts_prefetch(options->accounts, users, prefetch_window(delivery, i, users));
             rc = ph_user_check(options->accounts, delivery->targets.list[i].target.user, &delivery->error);
         }
     }

@@ -16,6 +16,7 @@ sources = files(
   'expunge_log.c',
   'flags.c',
   'flag_words.c',
+  'inbox_prefetch.c',
   'kept_rows.c',
   'kept_texts.c',
   'keywords.c',

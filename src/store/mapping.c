@@ -1,14 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mapping.h"
 
-int ph_store_mapping_get(struct ph_db *db, struct ph_bytes user, struct ph_bytes domain,
-                         int (*each)(struct ph_bytes mapping, void *ctx), void *ctx, struct ph_error *err)
+struct ph_db_read ph_store_mapping_read(struct ph_bytes user, struct ph_bytes domain,
+                                        struct ph_value params[2])
 {
-    struct ph_rows *rows;
-    int result = ph_db_query(db, &rows, err, PH_STMT_MAPPING_GET, ph_text(user), ph_text(domain));
-    if (result != PH_OK) {
-        return result;
-    }
+    params[0] = ph_text(user);
+    params[1] = ph_text(domain);
+    return (struct ph_db_read){PH_STMT_MAPPING_GET, 2, params};
+}
+
+int ph_store_mapping_take(struct ph_rows *rows, int (*each)(struct ph_bytes mapping, void *ctx), void *ctx,
+                          struct ph_error *err)
+{
+    int result;
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_bytes mapping;
         result = ph_row_bytes(rows, 0, &mapping) ? each(mapping, ctx)
@@ -17,7 +21,18 @@ int ph_store_mapping_get(struct ph_db *db, struct ph_bytes user, struct ph_bytes
             break;
         }
     }
-    ph_rows_end(&rows);
+    return result;
+}
+
+int ph_store_mapping_get(struct ph_db *db, struct ph_bytes user, struct ph_bytes domain,
+                         int (*each)(struct ph_bytes mapping, void *ctx), void *ctx, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, PH_STMT_MAPPING_GET, ph_text(user), ph_text(domain));
+    if (result == PH_OK) {
+        result = ph_store_mapping_take(rows, each, ctx, err);
+        ph_rows_end(&rows);
+    }
     return result;
 }
 

@@ -26,6 +26,11 @@ struct ph_mapping_rows {
 int ph_store_mapping_get(struct ph_db *db, struct ph_bytes user, struct ph_bytes domain,
                          int (*each)(struct ph_bytes mapping, void *ctx), void *ctx,
                          struct ph_error *err) PH_MUST_USE;
+/* Splits ph_store_mapping_get into the read and its result, for ph_db_query_each. */
+struct ph_db_read ph_store_mapping_read(struct ph_bytes user, struct ph_bytes domain,
+                                        struct ph_value params[2]);
+int ph_store_mapping_take(struct ph_rows *rows, int (*each)(struct ph_bytes mapping, void *ctx), void *ctx,
+                          struct ph_error *err) PH_MUST_USE;
 /* The page behind AFTER (empty parts: the first), in order. */
 int ph_store_mapping_page(struct ph_db *db, const struct ph_mapping_row *after, struct ph_arena *arena,
                           struct ph_mapping_rows *out_rows, struct ph_error *err) PH_MUST_USE;

@@ -59,6 +59,12 @@ int ph_store_user_check(struct ph_db *db, struct ph_bytes name, struct ph_error 
     return result == PH_OK ? ph_store_rows_check(&rows, "user", name, err) : result;
 }
 
+struct ph_db_read ph_store_user_check_read(struct ph_bytes name, struct ph_value params[1])
+{
+    params[0] = ph_text(name);
+    return (struct ph_db_read){PH_STMT_USER_CHECK, 1, params};
+}
+
 int ph_store_user_page(struct ph_db *db, struct ph_bytes domain, struct ph_bytes after,
                        struct ph_arena *arena, struct ph_store_names *out_names, struct ph_error *err)
 {

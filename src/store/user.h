@@ -32,6 +32,8 @@ int ph_store_user_take(struct ph_rows *rows, struct ph_bytes name, struct ph_are
                        struct ph_user_row *out_row, struct ph_error *err) PH_MUST_USE;
 /* PH_OK or PH_ENOTFOUND. */
 int ph_store_user_check(struct ph_db *db, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
+/* Builds the read of ph_store_user_check, for ph_db_query_each. It returns a row if the user exists. */
+struct ph_db_read ph_store_user_check_read(struct ph_bytes name, struct ph_value params[1]);
 /* The page of names behind AFTER (empty: the first), in order; of one domain, or of all with an empty DOMAIN. */
 int ph_store_user_page(struct ph_db *db, struct ph_bytes domain, struct ph_bytes after,
                        struct ph_arena *arena, struct ph_store_names *out_names,

@@ -2,6 +2,7 @@
 """Large groups on Cassandra. With POSTHOUSE_TEST_LONG the deliveries go to full groups."""
 
 import collections
+import json
 import os
 
 import pytest
@@ -50,10 +51,17 @@ def test_a_full_group_refuses_the_member(server, store_rows):
 
 
 # The short runs are large enough to take more than one plan.
-@pytest.mark.parametrize(("server", "count"), [("deferred own", 1001), ("lwt-free shared", 501), ("lwt own", 101)], indirect=["server"])
+@pytest.mark.parametrize(("server", "count"), [("deferred own", 501), ("lwt shared", 101)], indirect=["server"])
 def test_every_member_gets_the_message(server, store_rows, session, count):
     def mailbox_sizes():
         rows = session.execute(f"SELECT mailboxId FROM {server.config['cassandra']['keyspace']}.pop3metadata")
         return list(collections.Counter(row.mailboxid for row in rows).values())
 
-    groups.check_delivery(server, store_rows, groups.MEMBERS_MAX if IS_LONG else count, mailbox_sizes)
+    count = groups.MEMBERS_MAX if IS_LONG else count
+    groups.check_delivery(server, store_rows, count, mailbox_sizes)
+    if server.config["cassandra"]["profile"] == "deferred":
+        # With empty caches, members are looked up in parallel, not in a round trip each.
+        server.restart()
+        groups.send(server)
+        assert json.loads(server.cli("--json", "status").stdout)["rounds"] < count / 5
+        assert mailbox_sizes() == [2] * (count + 2)

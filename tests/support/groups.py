@@ -45,6 +45,11 @@ def check_member_limit(server, store_rows):
     assert request("PUT", extra) == (204, False)
 
 
+def send(server):
+    with smtplib.SMTP(*server.address("smtp", "none"), timeout=1800) as client:
+        assert client.sendmail("sender@example.net", [f"outer@{DOMAIN}", f"single@{DOMAIN}"], MESSAGE) == {}
+
+
 def check_delivery(server, store_rows, count, mailbox_sizes):
     """Sends one message to a group that contains a group of `count` users, and to one more user.
     `mailbox_sizes()` returns the number of messages in each mailbox that has any."""
@@ -55,8 +60,7 @@ def check_delivery(server, store_rows, count, mailbox_sizes):
     store_rows([user for user in members if user not in readers], members)
     server.alias_add(f"outer@{DOMAIN}", GROUP, "group")
     server.alias_add(f"outer@{DOMAIN}", f"nested@{DOMAIN}", "group")
-    with smtplib.SMTP(*server.address("smtp", "none"), timeout=1800) as client:
-        assert client.sendmail("sender@example.net", [f"outer@{DOMAIN}", f"single@{DOMAIN}"], MESSAGE) == {}
+    send(server)
     assert mailbox_sizes() == [1] * (count + 2)
     for user in readers:
         [message] = Account(server, user, PASSWORD).fetch()
