@@ -130,14 +130,18 @@ static enum ph_step run(struct ph_conn *conn)
     return send_answer(conn);
 }
 
-static enum ph_step refuse(struct ph_conn *conn, const char *why)
+static enum ph_step close_with(struct ph_conn *conn, const struct ph_error *err)
 {
-    struct session *session = ph_conn_session(conn);
-    struct ph_error err = {0};
-    (void)ph_fail(&err, PH_EINVALID, "%s", why);
-    put_failure(session, &err);
+    put_failure(ph_conn_session(conn), err);
     (void)send_answer(conn); /* short: it goes out at once */
     return PH_STEP_CLOSE;
+}
+
+static enum ph_step refuse(struct ph_conn *conn, const char *why)
+{
+    struct ph_error err = {0};
+    (void)ph_fail(&err, PH_EINVALID, "%s", why);
+    return close_with(conn, &err);
 }
 
 static enum ph_step take_line(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
@@ -172,7 +176,7 @@ static enum ph_step take_octets(struct ph_conn *conn, struct ph_bytes input, siz
     session->octets_left -= piece.len;
     struct ph_error err = {0};
     if (ph_spool_write(&session->content, piece, &err) != PH_OK) {
-        return refuse(conn, err.text);
+        return close_with(conn, &err); /* a full disk stays a temporary error */
     }
     return session->octets_left == 0 ? run(conn) : PH_STEP_AGAIN;
 }

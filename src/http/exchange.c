@@ -166,8 +166,16 @@ static enum MHD_Result answer(struct ph_http_exchange *exchange)
     const struct ph_http_options *options = &exchange->server->options;
     struct ph_http_response response;
     ph_http_response_init(&response, options);
-    exchange->request.content = &exchange->content;
-    options->answer(options->ctx, &exchange->request, &response);
+    if (exchange->spool_error.code != PH_OK) {
+        struct ph_log_line line;
+        ph_log_begin(&line, options->log, PH_LOG_ERROR, "trouble");
+        ph_log_error(&line, &exchange->spool_error);
+        ph_log_end(&line);
+        response.status = MHD_HTTP_SERVICE_UNAVAILABLE;
+    } else {
+        exchange->request.content = &exchange->content;
+        options->answer(options->ctx, &exchange->request, &response);
+    }
     return ph_http_response_send(exchange, &response);
 }
 
@@ -191,13 +199,21 @@ enum MHD_Result ph_http_exchange_go_on(void *ctx, struct MHD_Connection *connect
         return answer(exchange);
     }
     /* Whoever sends content has the same time for each stretch of it as for his header. */
-    if ((exchange->content.size + *piece_len) / STRETCH_BYTES > exchange->content.size / STRETCH_BYTES) {
+    if ((exchange->received_bytes + *piece_len) / STRETCH_BYTES > exchange->received_bytes / STRETCH_BYTES) {
         ph_http_dawdler_may_ask(server->dawdlers, dawdler);
     }
+    const struct ph_bytes content = ph_bytes_of(piece, *piece_len);
+    exchange->received_bytes += content.len;
+    *piece_len = 0;
     /* More than it may be: libmicrohttpd takes no answer here, so the connection ends. `admit` has refused what said
      * its length. */
-    int result = ph_spool_write(&exchange->content, ph_bytes_of(piece, *piece_len), NULL);
-    *piece_len = 0;
-    exchange->status = result == PH_OK ? exchange->status : MHD_HTTP_CONTENT_TOO_LARGE;
-    return result == PH_OK ? MHD_YES : MHD_NO;
+    if (exchange->received_bytes > exchange->content.size_max) {
+        exchange->status = MHD_HTTP_CONTENT_TOO_LARGE;
+        return MHD_NO;
+    }
+    /* After a failure, such as a full disk, read to the end so that the client gets a temporary error. */
+    if (exchange->spool_error.code == PH_OK) {
+        exchange->spool_error.code = ph_spool_write(&exchange->content, content, &exchange->spool_error);
+    }
+    return MHD_YES;
 }

@@ -44,6 +44,8 @@ struct ph_http_exchange {
     struct ph_http_server *server;
     struct ph_http_request request;
     struct ph_spool content;
+    uint64_t received_bytes;     /* of content, including what was discarded */
+    struct ph_error spool_error; /* once set, the rest of the content is discarded */
     uint64_t began_us;
     unsigned status;
     char by[64];
