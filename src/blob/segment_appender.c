@@ -154,22 +154,27 @@ static bool meets_zeroing(const struct ph_appender *a, uint64_t length)
     return a->is_zeroing && a->active->end + length > a->active->zeroed;
 }
 
+/* Takes one step towards making the next segment active. The caller holds the lock, which may be released meanwhile. */
+static int advance(struct ph_appender *a, struct ph_error *err)
+{
+    if (!a->is_zeroing && a->active != NULL && a->active->next != NULL) {
+        a->active = a->active->next;
+        a->options.wants_care(a->options.ctx);
+    } else if (a->is_zeroing || a->is_making) {
+        pthread_cond_wait(&a->made, &a->lock);
+    } else {
+        return make_next(a, err);
+    }
+    return PH_OK;
+}
+
 /* With the lock: makes active a segment that has room. */
 static int find_room(struct ph_appender *a, uint64_t length, struct ph_error *err)
 {
     while (!a->is_broken && (a->active == NULL || meets_zeroing(a, length) || !fits(a, a->active, length))) {
-        if (a->is_zeroing) {
-            pthread_cond_wait(&a->made, &a->lock);
-        } else if (a->active != NULL && a->active->next != NULL) {
-            a->active = a->active->next;
-            a->options.wants_care(a->options.ctx);
-        } else if (a->is_making) {
-            pthread_cond_wait(&a->made, &a->lock);
-        } else {
-            int result = make_next(a, err);
-            if (result != PH_OK) {
-                return result;
-            }
+        int result = advance(a, err);
+        if (result != PH_OK) {
+            return result;
         }
     }
     return a->is_broken ? ph_fail(err, PH_EUNAVAILABLE, "a sync of content failed: %s", a->sync_error.text)
@@ -444,6 +449,17 @@ int ph_appender_care(struct ph_appender *appender, struct ph_error *err)
         }
     }
     pthread_mutex_unlock(&appender->caring);
+    return result;
+}
+
+int ph_appender_retire(struct ph_appender *a, uint32_t number, struct ph_error *err)
+{
+    int result = PH_OK;
+    pthread_mutex_lock(&a->lock);
+    while (result == PH_OK && !a->is_broken && a->active != NULL && a->active->file->number == number) {
+        result = advance(a, err);
+    }
+    pthread_mutex_unlock(&a->lock);
     return result;
 }
 

@@ -78,6 +78,9 @@ struct ph_db_companion ph_appender_companion(struct ph_appender *appender);
 /* Makes the next segment before it is needed, and seals those that are full and on disk. */
 int ph_appender_care(struct ph_appender *appender, struct ph_error *err) PH_MUST_USE;
 
+/* Stops appending to segment NUMBER, if it is the active one, so that ph_appender_care can seal it early. */
+int ph_appender_retire(struct ph_appender *appender, uint32_t number, struct ph_error *err) PH_MUST_USE;
+
 /* Records the verified marks as they are, once nobody appends any more. Nothing where a sync failed. */
 int ph_appender_mark(struct ph_appender *appender, struct ph_error *err) PH_MUST_USE;
 

@@ -21,11 +21,14 @@
  * whoever can still read something from it.
  *
  * The output is a segment of its own kind. What has lived long stays together, and deliveries do not sync it.
+ *
+ * On a full disk the copies are written with a loan from the reserve (db/reserve.h), which the removed file repays.
  */
 #include "base/mem.h"
 #include "blob/segment_store-private.h"
 
 enum { WINDOW_BYTES = 1 << 18, MOVES_MAX = 512, MOVED_BYTES_MAX = 8 << 20, PAUSES_PER_SECOND = 16 };
+enum { RECLAIM_PERCENT = 99 };
 
 struct move {
     struct ph_uuid id;
@@ -49,6 +52,7 @@ struct drain {
     uint64_t moved_bytes;
     uint64_t damaged_bytes; /* of records that live and stay */
     bool is_thorough;       /* only a row says how long a record is */
+    struct ph_loan loan;
 };
 
 static bool is_stopping(const struct drain *d)
@@ -130,7 +134,9 @@ static int make_room(struct drain *d, uint64_t length, struct ph_error *err)
     }
     if (result == PH_OK && output->file == NULL) {
         uint32_t number = 0;
-        result = ph_appender_make_segment(store->appender, PH_SEGMENT_OUTPUT, &number, err);
+        do {
+            result = ph_appender_make_segment(store->appender, PH_SEGMENT_OUTPUT, &number, err);
+        } while (ph_loan_retry(&d->loan, result));
         if (result == PH_OK) {
             result = ph_segment_hold(store->files, number, &output->file, err);
             output->end = PH_SEGMENT_HEADER_BYTES;
@@ -147,8 +153,10 @@ static int copy_record(struct drain *d, uint64_t from, uint64_t length, struct p
         size_t len = length - at < WINDOW_BYTES ? (size_t)(length - at) : WINDOW_BYTES;
         result = ph_segment_read(d->file, from + at, d->copy, len, err);
         if (result == PH_OK) {
-            struct iovec part = {d->copy, len};
-            result = ph_segment_write(d->store->files, output->file, &part, 1, output->end + at, err);
+            do {
+                struct iovec part = {d->copy, len};
+                result = ph_segment_write(d->store->files, output->file, &part, 1, output->end + at, err);
+            } while (ph_loan_retry(&d->loan, result));
         }
         at += len;
     }
@@ -299,6 +307,12 @@ static int empty(struct drain *d, const struct ph_segment_row *row, struct ph_er
         ph_segment_release(d->store->files, &d->file);
         return ph_segment_put_away(d->store, row, size, d->lack, err);
     }
+    if (result == PH_OK && !ph_loan_covers(&d->loan, row->live)) {
+        result =
+            ph_fail(err, PH_EFULL,
+                    "segment %u: no space to copy its %llu live bytes; delete more mail or free disk space",
+                    d->number, (unsigned long long)row->live);
+    }
     if (result == PH_OK) {
         d->window = ph_alloc(WINDOW_BYTES);
         d->copy = ph_alloc(WINDOW_BYTES);
@@ -346,14 +360,19 @@ static int drain_segment(struct drain *d, struct ph_error *err)
 
 /* ---- Choosing ---- */
 
+static bool has_garbage(uint64_t size, uint64_t live, unsigned percent)
+{
+    uint64_t octets = size > PH_SEGMENT_HEADER_BYTES ? size - PH_SEGMENT_HEADER_BYTES : 0;
+    return live * 100 < octets * percent;
+}
+
 static bool is_wanted(const struct ph_segment_row *row, unsigned percent, uint32_t segment_max)
 {
     if (row->state == PH_SEGMENT_DRAINING) {
         return true;
     }
-    uint64_t octets = row->size > PH_SEGMENT_HEADER_BYTES ? row->size - PH_SEGMENT_HEADER_BYTES : 0;
     return row->state == PH_SEGMENT_SEALED && row->number <= segment_max &&
-           row->live * 100 < octets * percent;
+           has_garbage(row->size, row->live, percent);
 }
 
 /* Whichever costs least, since each frees one file. 0: none. */
@@ -376,14 +395,16 @@ static int choose(struct ph_segment_store *store, unsigned percent, uint32_t seg
     return result;
 }
 
-int ph_segment_compact(struct ph_segment_store *store, unsigned percent, uint32_t segment_max,
-                       bool is_limited, struct ph_error *err)
+static int compact(struct ph_segment_store *store, unsigned percent, uint32_t segment_max, bool is_limited,
+                   bool stops_when_ample, struct ph_error *err)
 {
     int result = PH_OK;
     bool is_done = false;
     while (result == PH_OK && !is_done && !(is_limited && atomic_load(&store->is_stopping)) &&
            atomic_load(&store->holds) == 0) {
-        struct drain drain = {.store = store, .is_limited = is_limited};
+        struct drain drain = {.store = store,
+                              .is_limited = is_limited,
+                              .loan = {.reserve = store->reserve, .limit = PH_LOAN_MOST}};
         pthread_mutex_lock(&store->compacting);
         result = choose(store, percent, segment_max, &drain.number, err);
         is_done = drain.number == 0;
@@ -391,6 +412,59 @@ int ph_segment_compact(struct ph_segment_store *store, unsigned percent, uint32_
             result = drain_segment(&drain, err);
         }
         pthread_mutex_unlock(&store->compacting);
+        ph_loan_end(&drain.loan);
+        is_done = is_done || (stops_when_ample && ph_reserve_space(store->reserve) == PH_SPACE_AMPLE);
     }
     return result;
+}
+
+int ph_segment_compact(struct ph_segment_store *store, unsigned percent, uint32_t segment_max,
+                       bool is_limited, struct ph_error *err)
+{
+    return compact(store, percent, segment_max, is_limited, false, err);
+}
+
+/* ---- A full disk ---- */
+
+/* Seals the active segment if it has garbage, and any full segment before it. */
+static int seal_active_early(struct ph_segment_store *store, struct ph_error *err)
+{
+    struct ph_segment_row row;
+    uint32_t number = ph_appender_active(store->appender);
+    int result = number == 0 ? PH_OK : ph_segment_get(store->db, number, &row, err);
+    if (number != 0 && result == PH_OK && has_garbage(row.size, row.live, RECLAIM_PERCENT)) {
+        result = ph_appender_retire(store->appender, number, err);
+    }
+    return result == PH_OK ? ph_appender_care(store->appender, err) : result;
+}
+
+static int seal_output_early(struct ph_segment_store *store, struct ph_error *err)
+{
+    struct ph_segment_row row;
+    int result = PH_OK;
+    pthread_mutex_lock(&store->compacting);
+    if (store->output.file != NULL) {
+        result = ph_segment_get(store->db, store->output.file->number, &row, err);
+        if (result == PH_OK && has_garbage(store->output.end, row.live, RECLAIM_PERCENT)) {
+            result = seal_output(store, err);
+        }
+    }
+    pthread_mutex_unlock(&store->compacting);
+    return result;
+}
+
+int ph_segment_reclaim(struct ph_segment_store *store, struct ph_error *err)
+{
+    struct ph_loan loan = {.reserve = store->reserve, .limit = PH_LOAN_ALL};
+    int sealed;
+    do {
+        sealed = seal_active_early(store, err);
+    } while (ph_loan_retry(&loan, sealed));
+    ph_loan_end(&loan);
+    /* A segment without live content is removed even if no file can be created. */
+    int result = sealed == PH_OK || sealed == PH_EFULL ? seal_output_early(store, err) : sealed;
+    if (result == PH_OK) {
+        result = compact(store, RECLAIM_PERCENT, UINT32_MAX, true, true, err);
+    }
+    return result == PH_OK ? sealed : result;
 }

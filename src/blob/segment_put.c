@@ -96,7 +96,10 @@ static int place_all(struct ph_segment_store *store, struct ph_plan *plan, struc
     }
     struct ph_uuid ids[PH_BLOB_ITEMS_MAX];
     struct ph_reservation reservation;
-    int result = ph_appender_reserve(store->appender, length, ids, count, &reservation, err);
+    int result = ph_reserve_admit(store->reserve, length, err);
+    if (result == PH_OK) {
+        result = ph_appender_reserve(store->appender, length, ids, count, &reservation, err);
+    }
     if (result != PH_OK) {
         return result;
     }
@@ -174,5 +177,8 @@ int ph_segment_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_b
                      ? put_together(store, plan, items, workspace, err)
                      : put_items(store, plan, items, count, workspace, NULL, err);
     ph_codec_give(store->codec, workspace);
+    if (result == PH_EFULL) {
+        (void)ph_reserve_space(store->reserve);
+    }
     return result;
 }

@@ -13,6 +13,7 @@
 #include "blob/recent_places.h"
 #include "blob/segment_appender.h"
 #include "blob/segment_store.h"
+#include "db/reserve.h"
 
 /* Where the compactor writes. Its own: only the thread that compacts uses it. */
 struct ph_compact_output {
@@ -33,6 +34,7 @@ struct ph_segment_store {
     char *directory;                   /* the options' texts */
     char *spool_directory;
     struct ph_db *db;
+    struct ph_reserve *reserve; /* the database's; NULL: none */
     struct ph_segment_files *files;
     struct ph_codec *codec;
     struct ph_recent_places *recent;
@@ -51,6 +53,7 @@ struct ph_segment_store {
     pthread_mutex_t lock;
     pthread_cond_t changed;
     bool is_care_wanted;
+    bool is_space_wanted; /* the disk has become full: ends a pause */
     struct ph_segment_suspects suspects;
     atomic_bool is_stopping;
     int care_result; /* of the last time, so that lasting trouble is logged once */
@@ -116,6 +119,9 @@ int ph_segment_look_for_away(struct ph_segment_store *store, struct ph_error *er
 /* Compacts what PERCENT asks for among the segments up to SEGMENT_MAX, with the rate limited or not. */
 int ph_segment_compact(struct ph_segment_store *store, unsigned percent, uint32_t segment_max,
                        bool is_limited, struct ph_error *err) PH_MUST_USE;
+/* Frees space on a full disk: compacts every segment with garbage, including those that are still being written,
+ * until space is ample. PH_EFULL: the live content of no such segment fits into the reserve. */
+int ph_segment_reclaim(struct ph_segment_store *store, struct ph_error *err) PH_MUST_USE;
 /* Removes the file of a segment to which nothing points any more, then its row. */
 int ph_segment_bury(struct ph_segment_store *store, uint32_t number, struct ph_error *err) PH_MUST_USE;
 

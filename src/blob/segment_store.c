@@ -29,6 +29,8 @@
 enum {
     DEFAULT_COMPACT_PERCENT = 50,
     DEFAULT_COMPACT_INTERVAL_SECONDS = 60,
+    LOW_SPACE_PERCENT = 90, /* the least compact_percent while space is low */
+    FULL_INTERVAL_MS = 1000,
     CARE_NICE = 10,
     SETTLE_SECONDS = 900, /* longer than anybody takes from put to submit */
 };
@@ -61,6 +63,15 @@ void ph_segment_wants_care(void *ctx)
     struct ph_segment_store *store = ctx;
     pthread_mutex_lock(&store->lock);
     store->is_care_wanted = true;
+    pthread_cond_signal(&store->changed);
+    pthread_mutex_unlock(&store->lock);
+}
+
+static void on_full_disk(void *ctx)
+{
+    struct ph_segment_store *store = ctx;
+    pthread_mutex_lock(&store->lock);
+    store->is_space_wanted = true;
     pthread_cond_signal(&store->changed);
     pthread_mutex_unlock(&store->lock);
 }
@@ -99,7 +110,7 @@ void ph_segment_pause(struct ph_segment_store *store, uint64_t ms)
     };
     int rc = 0;
     pthread_mutex_lock(&store->lock);
-    while (rc == 0 && !atomic_load(&store->is_stopping)) {
+    while (rc == 0 && !store->is_space_wanted && !atomic_load(&store->is_stopping)) {
         if (store->is_care_wanted) {
             store->is_care_wanted = false;
             pthread_mutex_unlock(&store->lock);
@@ -109,7 +120,20 @@ void ph_segment_pause(struct ph_segment_store *store, uint64_t ms)
         }
         rc = pthread_cond_timedwait(&store->changed, &store->lock, &deadline);
     }
+    store->is_space_wanted = false;
     pthread_mutex_unlock(&store->lock);
+}
+
+/* Compacts the segments up to SETTLED, or more where disk space is short. */
+static int compact_as_needed(struct ph_segment_store *store, uint32_t settled, struct ph_error *err)
+{
+    unsigned percent = store->options.compact_percent;
+    switch (ph_reserve_space(store->reserve)) {
+    case PH_SPACE_FULL: return ph_segment_reclaim(store, err);
+    case PH_SPACE_LOW: percent = percent > LOW_SPACE_PERCENT ? percent : LOW_SPACE_PERCENT; break;
+    case PH_SPACE_AMPLE: break;
+    }
+    return ph_segment_compact(store, percent, settled, true, err);
 }
 
 /* Compacts only what was full at the look before the last SETTLE_SECONDS: whoever put content there has submitted
@@ -121,9 +145,12 @@ static void *thread_main(void *arg)
     uint32_t settled = store->newest_at_open;
     uint32_t settling = 0;
     uint64_t settling_since_ms = 0;
+    const uint64_t interval_ms = (uint64_t)store->options.compact_interval_seconds * 1000;
+    uint64_t looked_ms = now_ms();
     int last_result = PH_OK;
     while (!atomic_load(&store->is_stopping)) {
-        ph_segment_pause(store, (uint64_t)store->options.compact_interval_seconds * 1000);
+        ph_segment_pause(store,
+                         ph_reserve_space(store->reserve) == PH_SPACE_FULL ? FULL_INTERVAL_MS : interval_ms);
         if (settling == 0) {
             settling = ph_appender_active(store->appender);
             settling_since_ms = now_ms();
@@ -132,9 +159,13 @@ static void *thread_main(void *arg)
             settling = 0;
         }
         struct ph_error err = {0};
-        int result = ph_segment_look_for_away(store, &err);
-        if (result == PH_OK) {
-            result = ph_segment_compact(store, store->options.compact_percent, settled, true, &err);
+        int result = PH_OK;
+        if (now_ms() - looked_ms >= interval_ms) {
+            looked_ms = now_ms();
+            result = ph_segment_look_for_away(store, &err);
+        }
+        if (result == PH_OK && !atomic_load(&store->is_stopping)) {
+            result = compact_as_needed(store, settled, &err);
         }
         if (result != PH_OK && result != last_result) {
             log_trouble(store, "compaction_failed", &err);
@@ -179,6 +210,8 @@ static struct ph_segment_store *new_store(const struct ph_segment_options *optio
         store->options.compact_bytes_per_second = default_compact_rate;
     }
     store->db = db;
+    store->reserve = ph_reserve_of(db);
+    store->options.segment_bytes = ph_reserve_fit(store->reserve, store->options.segment_bytes);
     pthread_mutex_init(&store->compacting, NULL);
     pthread_mutex_init(&store->lock, NULL);
     pthread_condattr_t attributes;
@@ -207,6 +240,7 @@ static int open_parts(struct ph_segment_store *store, struct ph_error *err)
     if (result == PH_OK) {
         struct ph_db_companion companion = ph_appender_companion(store->appender);
         ph_db_set_companion(store->db, &companion);
+        ph_reserve_listen(store->reserve, on_full_disk, store);
         result = start_thread(store, err);
     }
     return result;
@@ -243,6 +277,7 @@ void ph_segment_store_close(struct ph_blob_store **base)
         return;
     }
     struct ph_segment_store *store = (struct ph_segment_store *)*base;
+    ph_reserve_listen(store->reserve, NULL, NULL);
     if (store->has_thread) {
         pthread_mutex_lock(&store->lock);
         atomic_store(&store->is_stopping, true);

@@ -60,6 +60,7 @@ enum { PH_LIST_PLACES = 16384 };
 struct ph_db {
     const struct ph_db_engine *engine;
     const struct ph_clock *clock;
+    struct ph_reserve *reserve; /* reserve.h; NULL: none */
     atomic_uint_fast64_t rounds;
     atomic_uint all_lists_written; /* lists.h */
     atomic_uint lists_written[PH_LIST_PLACES];

@@ -22,6 +22,7 @@ sources = files(
   'db.c',
   'lists.c',
   'plan.c',
+  'reserve.c',
   'sqlite/checkpoint.c',
   'sqlite/connection.c',
   'sqlite/copy.c',

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/reserve.h"
 #include "mailbox/hidden.h"
 #include "mailbox/history.h"
 #include "mailbox/mailbox-private.h"
@@ -135,6 +136,11 @@ int ph_vault_keep(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
 {
     if (!mailboxes->has_vault || count == 0 || ph_hidden_is(from->user)) {
         return PH_OK;
+    }
+    /* The copy could use the reserve, but then the deletion would free no content. */
+    if (ph_reserve_space(ph_reserve_of(mailboxes->db)) == PH_SPACE_FULL) {
+        (void)ph_fail(err, PH_EFULL, "the disk is full");
+        return go_on_without(mailboxes, from, err);
     }
     struct ph_arena arena;
     struct ph_mailbox vault;

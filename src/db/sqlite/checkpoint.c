@@ -14,11 +14,10 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "db/sqlite/engine.h"
 
-/* Large enough that a page which is written again and again is moved once. */
-static const uint64_t DEFAULT_THRESHOLD_BYTES = 64U << 20;
 /* How much longer the log may be than the threshold before the writer waits for readers that hold it. */
 enum { PATIENCE_FACTOR = 4, READER_WAIT_MS = 50, FRAME_HEADER_BYTES = 24 };
 enum { ROUNDS_MAX = 4, SHORT_REST_BYTES = 256 << 10 };
@@ -126,7 +125,7 @@ int ph_sqlite_checkpointer_start(struct ph_sqlite_checkpointer *checkpointer, co
     checkpointer->log = log;
     checkpointer->clock = clock;
     checkpointer->frame_bytes = page_bytes + FRAME_HEADER_BYTES;
-    checkpointer->threshold_bytes = threshold_bytes == 0 ? DEFAULT_THRESHOLD_BYTES : threshold_bytes;
+    checkpointer->threshold_bytes = threshold_bytes;
     pthread_mutex_init(&checkpointer->lock, NULL);
     pthread_condattr_t attributes;
     pthread_condattr_init(&attributes);
@@ -185,6 +184,49 @@ static void look_at_length(struct ph_sqlite_checkpointer *checkpointer, unsigned
     }
 }
 
+/* Runs a checkpoint after which the next commit resets the WAL. Returns SQLite's result code. */
+static int restart_log(struct ph_sqlite_connection *writer, int wait_ms)
+{
+    sqlite3_busy_timeout(writer->handle, wait_ms);
+    int rc = sqlite3_wal_checkpoint_v2(writer->handle, NULL, SQLITE_CHECKPOINT_RESTART, NULL, NULL);
+    sqlite3_busy_timeout(writer->handle, PH_SQLITE_BUSY_MS);
+    return rc;
+}
+
+/* Returns by how much a complete checkpoint lengthens the database file; 0 if that is unknown. */
+static uint64_t pending_growth(struct ph_sqlite_connection *writer)
+{
+    static const char sql[] = "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size";
+    sqlite3_stmt *stmt = NULL;
+    struct stat file;
+    int64_t growth = 0;
+    if (sqlite3_prepare_v2(writer->handle, sql, -1, &stmt, NULL) == SQLITE_OK &&
+        sqlite3_step(stmt) == SQLITE_ROW && stat(sqlite3_db_filename(writer->handle, "main"), &file) == 0) {
+        growth = sqlite3_column_int64(stmt, 0) - file.st_size;
+    }
+    sqlite3_finalize(stmt);
+    return growth > 0 ? (uint64_t)growth : 0;
+}
+
+bool ph_sqlite_checkpoint_for_space(struct ph_sqlite_checkpointer *checkpointer,
+                                    struct ph_sqlite_connection *writer, struct ph_loan *loan)
+{
+    /* A checkpoint that cannot finish would use up the reserve and free nothing. */
+    uint64_t growth = pending_growth(writer);
+    if (growth > 0 && !ph_loan_take(loan, growth)) {
+        return false;
+    }
+    int rc;
+    do {
+        rc = restart_log(writer, READER_WAIT_MS);
+    } while (rc == SQLITE_FULL && ph_loan_retry(loan, PH_EFULL));
+    if (rc == SQLITE_OK) {
+        checkpointer->is_log_shortened = true;
+        (void)sqlite3_exec(writer->handle, "PRAGMA journal_size_limit = 524288", NULL, NULL, NULL);
+    }
+    return rc == SQLITE_OK;
+}
+
 void ph_sqlite_checkpointer_look(struct ph_sqlite_checkpointer *checkpointer,
                                  struct ph_sqlite_connection *writer, unsigned frames)
 {
@@ -195,16 +237,17 @@ void ph_sqlite_checkpointer_look(struct ph_sqlite_checkpointer *checkpointer,
     }
     if (atomic_exchange(&checkpointer->has_moved, false)) {
         bool is_patient = log_bytes < PATIENCE_FACTOR * checkpointer->threshold_bytes;
-        sqlite3_busy_timeout(writer->handle, is_patient ? 0 : READER_WAIT_MS);
-        int rc = sqlite3_wal_checkpoint_v2(writer->handle, NULL, SQLITE_CHECKPOINT_RESTART, NULL, NULL);
-        sqlite3_busy_timeout(writer->handle, PH_SQLITE_BUSY_MS);
-        if (rc == SQLITE_OK) {
+        if (restart_log(writer, is_patient ? 0 : READER_WAIT_MS) == SQLITE_OK) {
             checkpointer->asked_bytes = 0;
             return;
         }
     }
     if (log_bytes >= checkpointer->asked_bytes + checkpointer->threshold_bytes) {
         checkpointer->asked_bytes = log_bytes;
+        if (checkpointer->is_log_shortened) {
+            checkpointer->is_log_shortened = false;
+            (void)sqlite3_exec(writer->handle, PH_SQLITE_LIMIT_LOG, NULL, NULL, NULL);
+        }
         ask(checkpointer, &checkpointer->is_wanted);
     } else {
         look_at_length(checkpointer, frames);

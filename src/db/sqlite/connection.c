@@ -96,10 +96,8 @@ int ph_sqlite_run_kept(struct ph_sqlite_connection *connection, enum ph_sqlite_k
 static const char *const settings[] = {
     [PH_SQLITE_READER] = "PRAGMA query_only = ON; PRAGMA cache_size = -1024; PRAGMA mmap_size = 1073741824",
     [PH_SQLITE_WRITER] = "PRAGMA synchronous = FULL; PRAGMA cache_size = 8192; PRAGMA foreign_keys = OFF;"
-                         "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = FAST;"
-                         "PRAGMA journal_size_limit = 134217728",
-    [PH_SQLITE_CHECKPOINTER] = ("PRAGMA synchronous = FULL; PRAGMA cache_size = -256;"
-                                "PRAGMA journal_size_limit = 134217728"),
+                         "PRAGMA temp_store = MEMORY; PRAGMA secure_delete = FAST;" PH_SQLITE_LIMIT_LOG,
+    [PH_SQLITE_CHECKPOINTER] = ("PRAGMA synchronous = FULL; PRAGMA cache_size = -256;" PH_SQLITE_LIMIT_LOG),
 };
 
 int ph_sqlite_connect(struct ph_sqlite_connection *connection, const char *path, enum ph_sqlite_role role,

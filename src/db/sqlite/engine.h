@@ -9,11 +9,15 @@
 #include <sqlite3.h>
 
 #include "db/db-private.h"
+#include "db/reserve.h"
 #include "db/sqlite/sqlite.h"
 
 /* ---- connection.c: a connection with its prepared statements ---- */
 
 enum { PH_SQLITE_PARAMS_MAX = 24, PH_SQLITE_BUSY_MS = 5000 };
+
+/* The usual length to which the WAL file is truncated after a reset. */
+#define PH_SQLITE_LIMIT_LOG "PRAGMA journal_size_limit = 134217728"
 
 /* What begins and ends a transaction. */
 enum ph_sqlite_kept { PH_SQLITE_BEGIN, PH_SQLITE_COMMIT, PH_SQLITE_KEPT_COUNT };
@@ -84,6 +88,8 @@ bool ph_sqlite_cell_uuid(const struct ph_rows *rows, unsigned column, struct ph_
 
 /* ---- checkpoint.c: moving the log into the file ---- */
 
+enum { PH_SQLITE_CHECKPOINT_BYTES = 64 << 20 }; /* by default: a page that is written often is copied once */
+
 struct ph_sqlite_checkpointer {
     struct ph_sqlite_connection connection;
     const struct ph_log *log;
@@ -102,6 +108,7 @@ struct ph_sqlite_checkpointer {
     atomic_uint moved;     /* of them, after the last round */
     unsigned long_frames;  /* the writer's: how long the log was when it last said is_long */
     uint64_t asked_bytes;  /* the writer's: how long the log was when it last asked */
+    bool is_log_shortened; /* the writer's: journal_size_limit is lowered, because the disk was full */
 };
 
 int ph_sqlite_checkpointer_start(struct ph_sqlite_checkpointer *checkpointer, const char *path,
@@ -111,6 +118,10 @@ void ph_sqlite_checkpointer_stop(struct ph_sqlite_checkpointer *checkpointer);
 /* On the writer thread, between transactions; FRAMES is the length of the log. May start the log anew. */
 void ph_sqlite_checkpointer_look(struct ph_sqlite_checkpointer *checkpointer,
                                  struct ph_sqlite_connection *writer, unsigned frames);
+/* On the writer thread, between transactions, when the disk is full: copies the whole WAL, with space from LOAN. Returns
+ * whether it did. The next commit then reuses the start of the WAL file and frees the rest. */
+bool ph_sqlite_checkpoint_for_space(struct ph_sqlite_checkpointer *checkpointer,
+                                    struct ph_sqlite_connection *writer, struct ph_loan *loan);
 
 /* ---- writer.c: the one thread that writes ---- */
 
@@ -136,8 +147,9 @@ struct ph_sqlite_writer {
 
     /* The thread's own. */
     unsigned log_frames;
-    uint64_t run_us;  /* what the last transaction's statements took */
-    uint64_t sync_us; /* and its commit, with all syncs */
+    bool is_index_full; /* the last commit failed because the WAL index could not grow */
+    uint64_t run_us;    /* what the last transaction's statements took */
+    uint64_t sync_us;   /* and its commit, with all syncs */
     struct ph_arena companion_arena;
     unsigned batch_max;
     unsigned batch_count;

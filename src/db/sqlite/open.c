@@ -13,6 +13,7 @@
 #include "db/sqlite/page_cache.h"
 
 enum { DEFAULT_PAGE_BYTES = 2048 };
+enum { OPENING_BYTES = 1 << 20 }; /* for the WAL index, which every first connection creates */
 
 /* ---- The directory and the store's lock ---- */
 
@@ -44,8 +45,9 @@ static int lock_busy(int fd, const char *path, struct ph_error *err)
 
 static int hold_lock(int fd, const char *path, struct ph_error *err)
 {
+    /* The process id only improves an error message, so a full disk may leave it out. */
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0 && ftruncate(fd, 0) == 0 &&
-        dprintf(fd, "%ld\n", (long)getpid()) > 0) {
+        (dprintf(fd, "%ld\n", (long)getpid()) > 0 || ph_error_class_of_errno(errno) == PH_EFULL)) {
         return PH_OK;
     }
     int errnum = errno;
@@ -148,6 +150,7 @@ static void close_engine(struct ph_db *db)
     if (engine->writer.connection.handle != NULL) {
         ph_sqlite_disconnect(&engine->writer.connection);
     }
+    ph_reserve_close(&db->reserve);
     if (engine->lock_fd >= 0) {
         close(engine->lock_fd);
     }
@@ -177,14 +180,30 @@ static const struct ph_db_engine functions = {
 
 static int start(struct ph_sqlite *engine, const struct ph_sqlite_options *options, struct ph_error *err)
 {
+    char *path = path_in(options->directory, "reserve");
+    int result = ph_reserve_open(path, options->reserve_bytes, options->log, &engine->db.reserve, err);
+    free(path);
+    if (result != PH_OK) {
+        return result;
+    }
     unsigned page_bytes = 0;
-    int result = open_writer(engine, options, &page_bytes, err);
+    struct ph_loan loan = {.reserve = engine->db.reserve, .limit = PH_LOAN_ALL};
+    if (!ph_loan_take(&loan, OPENING_BYTES)) {
+        (void)ph_loan_retry(&loan, PH_EFULL);
+    }
+    do {
+        result = open_writer(engine, options, &page_bytes, err);
+    } while (ph_loan_retry(&loan, result));
+    ph_loan_end(&loan);
     if (result == PH_OK) {
         result = sync_directory(options->directory, err);
     }
     if (result == PH_OK) {
-        result = ph_sqlite_checkpointer_start(&engine->checkpointer, engine->path, options->checkpoint_bytes,
-                                              page_bytes, options->clock, options->log, err);
+        uint64_t threshold =
+            options->checkpoint_bytes == 0 ? PH_SQLITE_CHECKPOINT_BYTES : options->checkpoint_bytes;
+        result = ph_sqlite_checkpointer_start(&engine->checkpointer, engine->path,
+                                              ph_reserve_fit(engine->db.reserve, threshold), page_bytes,
+                                              options->clock, options->log, err);
     }
     if (result == PH_OK) {
         result = ph_sqlite_writer_start(&engine->writer, err);

@@ -19,6 +19,7 @@ struct ph_sqlite_options {
     uint64_t database_bytes_max; /* then plans that need room fail with PH_EFULL; 0: no limit but the disk */
     unsigned batch_max;          /* plans in one transaction; 0: 512 */
     uint64_t checkpoint_bytes;   /* of log before it is moved into the file; 0: the default */
+    uint64_t reserve_bytes;      /* of DIRECTORY/reserve (db/reserve.h); 0: none */
     const struct ph_clock *clock;
     const struct ph_log *log;
 };

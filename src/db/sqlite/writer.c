@@ -16,6 +16,9 @@
  * Any other failure undoes the transaction; the batch is then cut in halves, down to the single plan that fails, so
  * that the others do not suffer from it and a full disk still takes what fits.
  *
+ * On a full disk the writer first checkpoints, so that the WAL file is reused. A plan that still fails is repeated with
+ * space from the reserve (db/reserve.h), as far as its kind allows.
+ *
  * What a failed COMMIT leaves: after a failed write the log has no whole commit record, so nothing was changed.
  * After a failed sync the record may or may not be on disk, which only a restart after a crash would show: unknown
  * outcome. The same if the companion's sync fails behind a good commit.
@@ -80,6 +83,35 @@ static int run_entries(struct ph_sqlite_writer *writer, struct ph_plan *plan, bo
     return PH_OK;
 }
 
+/* Decides how much of the reserve PLAN may use. A copy may use some, because clients copy to Trash before they delete. */
+static enum ph_loan_limit loan_limit_of(const struct ph_plan *plan)
+{
+    long added = 0;
+    for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        switch (entry->stmt) {
+        case PH_STMT_BLOB_INSERT: return PH_LOAN_NONE;
+        case PH_STMT_ANNOTATION_PUT:
+        case PH_STMT_MESSAGE_ID_INSERT:
+        case PH_STMT_MESSAGE_ID_INSERT_KEPT: added++; break;
+        case PH_STMT_MESSAGE_ID_DELETE:
+        case PH_STMT_MESSAGE_ID_DELETE_MARKED:
+        case PH_STMT_MESSAGE_ID_DELETE_OF: added--; break;
+        default: break;
+        }
+    }
+    return added > 0 ? PH_LOAN_HALF : PH_LOAN_ALL;
+}
+
+/* Checks before PLAN runs: a reused WAL lets it commit without space, and the checkpoint would pay for it later. */
+static bool is_over_loan_limit(const struct ph_sqlite_writer *writer, const struct ph_plan *plan)
+{
+    if (ph_reserve_is_settled(writer->db->reserve)) {
+        return false;
+    }
+    const struct ph_loan loan = {.reserve = writer->db->reserve, .limit = loan_limit_of(plan)};
+    return !ph_loan_covers(&loan, 0);
+}
+
 enum mode { WITHOUT_SAVEPOINTS, WITH_SAVEPOINTS };
 
 /* *OUT_RESULT is the plan's. Fails only if the transaction cannot go on; *OUT_IS_UNMET says that it could, with a
@@ -89,6 +121,11 @@ static int run_plan(struct ph_sqlite_writer *writer, struct ph_plan *plan, enum 
 {
     plan->error = (struct ph_error){0};
     *out_is_unmet = false;
+    if (is_over_loan_limit(writer, plan)) {
+        *out_result =
+            ph_fail_errno(&plan->error, PH_EFULL, ENOSPC, "the rest of the reserve is for deleting mail");
+        return *out_result;
+    }
     if (!plan->has_requirements || mode == WITHOUT_SAVEPOINTS) {
         *out_result = run_entries(writer, plan, out_is_unmet);
         return *out_result;
@@ -149,6 +186,7 @@ static int commit(struct ph_sqlite_writer *writer, struct ph_error *err)
         return PH_OK;
     }
     int result = ph_sqlite_fail(&writer->connection, err, "COMMIT");
+    writer->is_index_full = rc == SQLITE_IOERR_SHMSIZE;
     bool has_written_nothing = rc == SQLITE_FULL || rc == SQLITE_IOERR_WRITE || (rc & 0xFF) == SQLITE_BUSY ||
                                rc == SQLITE_NOMEM || rc == SQLITE_IOERR_NOMEM;
     if (!has_written_nothing) {
@@ -228,10 +266,12 @@ static void log_failure(struct ph_sqlite_writer *writer, unsigned plans, const s
     ph_log_end(&line);
 }
 
+/* Flag changes count: IMAP clients set \Deleted before they expunge. */
 static bool has_removals(const struct ph_plan *plan)
 {
     const struct ph_plan_entry *entry = plan->first;
-    while (entry != NULL && strncmp(ph_stmt_info(entry->stmt)->sql, "DELETE", 6) != 0) {
+    while (entry != NULL && entry->stmt != PH_STMT_IMAP_UID_SET_FLAGS &&
+           strncmp(ph_stmt_info(entry->stmt)->sql, "DELETE", 6) != 0) {
         entry = entry->next;
     }
     return entry != NULL;
@@ -254,16 +294,61 @@ static int run_removal(struct ph_sqlite_writer *writer, unsigned at, struct ph_e
     return result;
 }
 
+static int try_range(struct ph_sqlite_writer *writer, unsigned from, unsigned *to, bool can_grow,
+                     struct ph_error *err)
+{
+    bool is_unmet = false;
+    writer->is_index_full = false;
+    int result = run_transaction(writer, from, to, can_grow, WITHOUT_SAVEPOINTS, &is_unmet, err);
+    if (result == PH_EFULL && *to - from == 1 && writer->pages_max != 0 &&
+        has_removals(writer->batch[from])) {
+        result = run_removal(writer, from, err);
+    }
+    if (is_unmet) {
+        result = run_transaction(writer, from, to, false, WITH_SAVEPOINTS, &is_unmet, err);
+    }
+    return result;
+}
+
+static bool lacks_space(const struct ph_sqlite_writer *writer, int result)
+{
+    return result == PH_EFULL || writer->is_index_full;
+}
+
+/* Repeats plans that failed with RESULT for lack of space. Only a single plan gets a loan; the caller splits a batch. */
+static int retry_with_space(struct ph_sqlite_writer *writer, unsigned from, unsigned to, int result,
+                            struct ph_error *err)
+{
+    struct ph_reserve *reserve = writer->db->reserve;
+    const enum ph_loan_limit limit = to - from == 1 ? loan_limit_of(writer->batch[from]) : PH_LOAN_NONE;
+    struct ph_loan loan = {.reserve = reserve, .limit = limit == PH_LOAN_ALL ? PH_LOAN_ALL : PH_LOAN_MOST};
+    bool has_space = ph_sqlite_checkpoint_for_space(writer->checkpointer, &writer->connection, &loan);
+    if (has_space) {
+        writer->log_frames = 0;
+    }
+    loan.limit = limit;
+    bool is_unknown = false;
+    while (lacks_space(writer, result) && (has_space || ph_loan_retry(&loan, PH_EFULL))) {
+        /* The index grows after the commit record is synced, so a crash could still reveal that attempt. */
+        is_unknown = is_unknown || writer->is_index_full;
+        has_space = false;
+        result = try_range(writer, from, &to, false, err);
+    }
+    ph_loan_end(&loan);
+    (void)ph_reserve_space(reserve);
+    if (result != PH_OK && is_unknown) {
+        result = PH_EUNKNOWN_OUTCOME;
+        err->code = result;
+    }
+    return result;
+}
+
 static void run_range(struct ph_sqlite_writer *writer, unsigned from, unsigned to, bool can_grow)
 {
     struct ph_error err = {0};
-    bool is_unmet = false;
-    int result = run_transaction(writer, from, &to, can_grow, WITHOUT_SAVEPOINTS, &is_unmet, &err);
-    if (result == PH_EFULL && to - from == 1 && writer->pages_max != 0 && has_removals(writer->batch[from])) {
-        result = run_removal(writer, from, &err);
-    }
-    if (is_unmet) {
-        result = run_transaction(writer, from, &to, false, WITH_SAVEPOINTS, &is_unmet, &err);
+    int result = try_range(writer, from, &to, can_grow, &err);
+    if (lacks_space(writer, result) && writer->db->reserve != NULL) {
+        result = retry_with_space(writer, from, to, result, &err);
     }
     if (result == PH_OK) {
         return;
