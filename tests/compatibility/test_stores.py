@@ -87,10 +87,11 @@ def upgraded(request, recorded, kind):
 
 def assert_unchanged(server, expected):
     was, now = snapshot.flatten(expected), snapshot.flatten(snapshot.take(server))
-    if "cassandra" not in server.config:
-        # SQLite reserves UIDs and MODSEQs in blocks. A restart or a restore skips those that may have been assigned.
-        for path in [path for path in was if path.endswith(("/UIDNEXT", "/HIGHESTMODSEQ"))]:
-            assert now.pop(path) >= was.pop(path), path
+    # Profile deferred raises HIGHESTMODSEQ when its change records expire. SQLite reserves UIDs and MODSEQs in blocks,
+    # and a restart or a restore skips those that may have been assigned.
+    may_rise = ("/HIGHESTMODSEQ",) if "cassandra" in server.config else ("/HIGHESTMODSEQ", "/UIDNEXT")
+    for path in [path for path in was.keys() & now.keys() if path.endswith(may_rise)]:
+        assert now.pop(path) >= was.pop(path), path
     differences = [f"{path}: was {was.get(path)}, is {now.get(path)}" for path in sorted(was | now) if was.get(path, ...) != now.get(path, ...)]
     assert not differences, "\n".join(differences)
 
@@ -169,19 +170,19 @@ def test_a_released_store_is_complete_and_accepts_changes(upgraded, recorded, ki
     recording = json.loads((recorded / "expected.json").read_text())
     expected = recording["snapshot"]
     assert_unchanged(upgraded, expected)
+
+    # An optional schema upgrade and a restart change nothing either.
+    upgraded.stop()
+    upgraded.cli("schema", "upgrade", timeout=300)
+    upgraded.cli("schema", "check")
+    assert_unchanged(upgraded.start(), expected)
+
     check_credentials(upgraded, recording["tokens"])
     check_unread_mail(upgraded)
     if kind not in stores.KEYSPACES:
         upgraded.cli("check", "--full")
     check_delivery(upgraded, expected)
     check_changes_to_old_rows(upgraded, expected)
-
-    # An optional schema upgrade and a restart change nothing either.
-    changed = snapshot.take(upgraded)
-    upgraded.stop()
-    upgraded.cli("schema", "upgrade", timeout=300)
-    upgraded.cli("schema", "check")
-    assert_unchanged(upgraded.start(), changed)
 
 
 def test_the_recorded_wal_holds_mail_that_the_database_file_lacks(release, tmp_path):
