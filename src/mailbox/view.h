@@ -287,7 +287,7 @@ int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_pla
                     const struct ph_value **out_modseq, struct ph_error *err) PH_MUST_USE;
 
 /* COPY, MOVE: add a message to TO for each of UIDS, under the new UID in write->pairs (mailbox/copy_imap.h). TO may be the selected
- * mailbox. Plans as above. PH_ENOTFOUND: write->needs_all is set and another session expunged one of the messages. */
+ * mailbox. Plans as above. PH_ENOTFOUND: write->needs_all is set and another session had expunged one of the messages; nothing was copied. */
 void ph_view_copy(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                   const struct ph_mailbox *to, bool is_move, struct ph_view_write *write);
 

@@ -194,7 +194,8 @@ static int copy_picked(struct ph_view_session *session, struct ph_transfer trans
     if (transfer.done_count > 0) {
         report(session, &transfer, picking, write);
     }
-    if (result == PH_OK && write->needs_all && transfer.done_count < transfer.count) {
+    /* A failed COPY must leave the target unchanged. So a source that vanishes now is skipped, unless all have. */
+    if (result == PH_OK && write->needs_all && transfer.done_count == 0) {
         result = fail_expunged(&write->error);
     }
     free(transfer.copy_ids);
