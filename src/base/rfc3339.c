@@ -5,8 +5,9 @@
 #include <time.h>
 
 #include "base/bytes.h"
+#include "base/date_split.h"
 
-enum { YEAR_MAX = 9999, DAY_MINUTES = 1440 };
+enum { DAY_MINUTES = 1440 };
 
 /* "Z", or "+01:00". */
 static bool take_zone(struct ph_bytes text, int *out_minutes)
@@ -49,13 +50,13 @@ void ph_rfc3339_format(int64_t unix_ms, int zone_minutes, char out_text[PH_RFC33
 {
     int64_t local_ms = unix_ms + (int64_t)zone_minutes * 60 * 1000;
     unsigned zone = (unsigned)(zone_minutes < 0 ? -zone_minutes : zone_minutes) % DAY_MINUTES;
-    time_t seconds = (time_t)(local_ms / 1000);
     struct tm parts;
-    if (local_ms < 0 || gmtime_r(&seconds, &parts) == NULL || parts.tm_year > YEAR_MAX - 1900) {
-        snprintf(out_text, PH_RFC3339_BYTES, "1970-01-01T00:00:00Z");
-        return;
+    if (!ph_date_split(local_ms, &parts)) {
+        zone = 0;
     }
-    size_t len = strftime(out_text, PH_RFC3339_BYTES, "%Y-%m-%dT%H:%M:%S", &parts);
+    /* %Y would not pad a year before 1000. */
+    size_t len = (size_t)snprintf(out_text, PH_RFC3339_BYTES, "%04d", parts.tm_year + 1900);
+    len += strftime(out_text + len, PH_RFC3339_BYTES - len, "-%m-%dT%H:%M:%S", &parts);
     if (zone == 0) {
         snprintf(out_text + len, PH_RFC3339_BYTES - len, "Z");
     } else {

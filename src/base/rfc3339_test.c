@@ -47,13 +47,26 @@ static void test_what_no_calendar_has(void **state)
     char text[PH_RFC3339_BYTES];
     ph_rfc3339_format(INT64_C(1) << 55, 0, text);
     assert_string_equal(text, "1970-01-01T00:00:00Z");
-    ph_rfc3339_format(0, -60, text);
+    ph_rfc3339_format(-(INT64_C(1) << 55), -60, text);
     assert_string_equal(text, "1970-01-01T00:00:00Z");
+}
+
+static void test_dates_before_1970(void **state)
+{
+    (void)state;
+    char text[PH_RFC3339_BYTES];
+    ph_rfc3339_format(0, -60, text);
+    assert_string_equal(text, "1969-12-31T23:00:00-01:00");
+    ph_rfc3339_format(-1, 0, text);
+    assert_string_equal(text, "1969-12-31T23:59:59Z");
+    ph_rfc3339_format(-62135596800000, 0, text);
+    assert_string_equal(text, "0001-01-01T00:00:00Z");
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_dates),
-                                       cmocka_unit_test(test_what_no_calendar_has)};
+                                       cmocka_unit_test(test_what_no_calendar_has),
+                                       cmocka_unit_test(test_dates_before_1970)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,7 +40,7 @@ static int append_one(struct ph_jmap_call *call, const struct ph_jmap_append *ap
         .header_bytes = end.offset,
         .total_bytes = append->content->size,
         .internal_date_ms =
-            append->received_ms != 0 ? append->received_ms : (int64_t)(ph_real_us(jmap->clock) / 1000),
+            append->has_received ? append->received_ms : (int64_t)(ph_real_us(jmap->clock) / 1000),
         .has_summary = true,
         .create_mailbox = append->is_hidden,
         .origin = &origin,

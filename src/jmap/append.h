@@ -13,7 +13,8 @@ struct ph_jmap_append {
     size_t name_count; /* at least one; a mailbox that is missing is made only where is_hidden */
     unsigned flags;
     struct ph_bytes keywords;
-    int64_t received_ms; /* 0: now */
+    bool has_received; /* false: the current time is used */
+    int64_t received_ms;
     bool is_hidden;
 };
 

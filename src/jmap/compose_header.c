@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+#include "base/date_split.h"
 #include "base/rfc3339.h"
 #include "base/utf8.h"
 #include "delivery/header_text.h"
@@ -207,11 +208,10 @@ static bool put_value(struct ph_buf *out, const struct ph_jmap_header_property *
     case PH_JMAP_MESSAGE_IDS: return put_bracketed(out, value, "\r\n <");
     case PH_JMAP_URLS: return put_bracketed(out, value, ",\r\n <");
     case PH_JMAP_DATE:
-        if (!json_is_string(value) || !ph_rfc3339_parse(json_string_value(value), &unix_ms, &zone) ||
-            unix_ms < 0) {
+        if (!json_is_string(value) || !ph_rfc3339_parse(json_string_value(value), &unix_ms, &zone)) {
             return false;
         }
-        ph_date_put_zone(out, (uint64_t)unix_ms * 1000, zone);
+        ph_date_put_zone(out, ph_date_seconds(unix_ms), zone);
         return true;
     case PH_JMAP_RAW: break;
     }

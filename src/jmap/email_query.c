@@ -416,10 +416,10 @@ static int64_t number_of(const struct ph_jmap_candidate *candidate, const struct
     case BY_KEYWORD: return ph_jmap_has_keyword(candidate->flags, candidate->keywords, sort->keyword);
     case BY_ALL_IN_THREAD: return (candidate->all_have & sort->thread_bit) != 0;
     case BY_SOME_IN_THREAD: return (candidate->some_have & sort->thread_bit) != 0;
+    case BY_SENT: return INT64_MIN; /* a message without a Date field sorts before every date */
     case BY_FROM:
     case BY_TO:
-    case BY_SUBJECT:
-    case BY_SENT: break;
+    case BY_SUBJECT: break;
     }
     return 0;
 }

@@ -93,10 +93,10 @@ int ph_jmap_take_placing(struct ph_jmap_call *call, const json_t *record, struct
     if (result != PH_OK) {
         return refuse_keywords(out_refusal, result);
     }
-    if (received != NULL && !json_is_null(received) &&
+    out_placing->has_received = received != NULL && !json_is_null(received);
+    if (out_placing->has_received &&
         (!json_is_string(received) ||
-         !ph_rfc3339_parse(json_string_value(received), &out_placing->received_ms, NULL) ||
-         out_placing->received_ms < 0)) {
+         !ph_rfc3339_parse(json_string_value(received), &out_placing->received_ms, NULL))) {
         return refuse(out_refusal, "invalidProperties", "receivedAt", "something that is no date");
     }
     return PH_OK;
@@ -112,6 +112,7 @@ int ph_jmap_place(struct ph_jmap_call *call, const struct ph_jmap_placing *placi
         .name_count = placing->name_count,
         .flags = placing->flags,
         .keywords = placing->keywords,
+        .has_received = placing->has_received,
         .received_ms = placing->received_ms,
     };
     int result = ph_jmap_append(call, &append, out_id);

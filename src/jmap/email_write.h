@@ -13,7 +13,8 @@ struct ph_jmap_placing {
     size_t name_count;
     unsigned flags;
     struct ph_bytes keywords;
-    int64_t received_ms; /* 0: now */
+    bool has_received; /* false: the current time is used */
+    int64_t received_ms;
 };
 /* PH_EINVALID with *OUT_REFUSAL. */
 int ph_jmap_take_placing(struct ph_jmap_call *call, const json_t *record, struct ph_jmap_placing *out_placing,

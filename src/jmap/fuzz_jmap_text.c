@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/date_split.h"
 #include "base/rfc3339.h"
 #include "jmap/blobs.h"
 #include "jmap/push.h"
@@ -92,14 +93,15 @@ static void try_types(struct ph_bytes text)
 static void try_date(const char *text)
 {
     const int64_t day_ms = 86400000;
-    const int64_t last_ms = INT64_C(253402300799000); /* of the year 9999 */
+    const int64_t first_ms = INT64_C(-62167219200000); /* of the year 0 */
+    const int64_t last_ms = INT64_C(253402300799000);  /* of the year 9999 */
     int64_t ms[2];
     int zone[2];
     char written[PH_RFC3339_BYTES];
-    if (ph_rfc3339_parse(text, &ms[0], &zone[0]) && ms[0] > day_ms && ms[0] < last_ms - day_ms) {
+    if (ph_rfc3339_parse(text, &ms[0], &zone[0]) && ms[0] > first_ms + day_ms && ms[0] < last_ms - day_ms) {
         ph_rfc3339_format(ms[0], zone[0], written);
         check(ph_rfc3339_parse(written, &ms[1], &zone[1]));
-        check(ms[1] == ms[0] / 1000 * 1000 && zone[1] == zone[0]);
+        check(ms[1] == ph_date_seconds(ms[0]) * 1000 && zone[1] == zone[0]);
     }
 }
 

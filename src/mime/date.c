@@ -5,22 +5,25 @@
 #include "base/calendar.h"
 #include "base/digits.h"
 
-enum { YEAR_MAX = 9999 };
+enum { YEAR_MAX = 9999, SHIFT_YEARS = 2000 };
+/* The calendar repeats every 400 years, weekdays included. Adding five cycles makes every date since the year 0 positive. */
+static const int64_t SHIFT_SECONDS = INT64_C(5) * 146097 * 86400;
 
 void ph_date_put(struct ph_buf *out, uint64_t unix_us)
 {
-    ph_date_put_zone(out, unix_us, 0);
+    ph_date_put_zone(out, (int64_t)(unix_us / 1000000), 0);
 }
 
-void ph_date_put_zone(struct ph_buf *out, uint64_t unix_us, int zone_minutes)
+void ph_date_put_zone(struct ph_buf *out, int64_t unix_seconds, int zone_minutes)
 {
     static const char days[7][4] = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
     static const char months[12][4] = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
                                        "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-    int64_t seconds = (int64_t)(unix_us / 1000000) + (int64_t)zone_minutes * 60;
+    int64_t seconds = unix_seconds + (int64_t)zone_minutes * 60 + SHIFT_SECONDS;
     unsigned zone = (unsigned)(zone_minutes < 0 ? -zone_minutes : zone_minutes);
     struct ph_calendar date = ph_calendar_of(seconds < 0 ? 0 : (uint64_t)seconds);
-    if (seconds < 0 || date.year > YEAR_MAX) {
+    date.year -= SHIFT_YEARS; /* wraps around before the year 0 */
+    if (date.year > YEAR_MAX) {
         zone = 0;
         date = ph_calendar_of(0);
     }

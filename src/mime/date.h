@@ -9,7 +9,7 @@
 
 /* Appends the date in UTC; an hour that no calendar has (past the year 9999) is written as that of the epoch. */
 void ph_date_put(struct ph_buf *out, uint64_t unix_us);
-/* The same as clocks show it so many minutes east of there; less than a day. */
-void ph_date_put_zone(struct ph_buf *out, uint64_t unix_us, int zone_minutes);
+/* Appends the date in a zone that is ZONE_MINUTES (less than a day) east of UTC. The date can be before 1970. */
+void ph_date_put_zone(struct ph_buf *out, int64_t unix_seconds, int zone_minutes);
 
 #endif

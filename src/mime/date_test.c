@@ -30,13 +30,15 @@ static void test_zones(void **state)
 {
     (void)state;
     struct ph_buf out = PH_BUF(256);
-    ph_date_put_zone(&out, UINT64_C(1795379700) * 1000000, 330);
+    ph_date_put_zone(&out, 1795379700, 330);
     ph_buf_byte(&out, '|');
-    ph_date_put_zone(&out, UINT64_C(1795379700) * 1000000, -90);
+    ph_date_put_zone(&out, 1795379700, -90);
     ph_buf_byte(&out, '|');
     ph_date_put_zone(&out, 0, -60);
+    ph_buf_byte(&out, '|');
+    ph_date_put_zone(&out, -2209161600, 0);
     assert_string_equal(ph_buf_cstr(&out), "Mon, 23 Nov 2026 02:05:00 +0530|Sun, 22 Nov 2026 19:05:00 -0130|"
-                                           "Thu, 1 Jan 1970 00:00:00 +0000");
+                                           "Wed, 31 Dec 1969 23:00:00 -0100|Sat, 30 Dec 1899 00:00:00 +0000");
     ph_buf_fini(&out);
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/arena.h"
+#include "base/date_split.h"
 #include "base/mem.h"
 #include "base/mutf7.h"
 #include "task/dovecot_keywords.h"
@@ -298,10 +299,10 @@ static int end_file(struct ph_exporter *exporter, bool is_whole, struct ph_error
 {
     const struct ph_export_message *message = &exporter->message;
     int result = flush(exporter, err);
-    const struct timespec date = {.tv_sec = (time_t)(message->internal_date_ms / 1000),
-                                  .tv_nsec = (long)(message->internal_date_ms % 1000) * 1000000};
-    if (result == PH_OK && message->internal_date_ms >= 0 &&
-        futimens(exporter->file, (const struct timespec[]){date, date}) != 0) {
+    const int64_t seconds = ph_date_seconds(message->internal_date_ms);
+    const struct timespec date = {.tv_sec = (time_t)seconds,
+                                  .tv_nsec = (long)(message->internal_date_ms - seconds * 1000) * 1000000};
+    if (result == PH_OK && futimens(exporter->file, (const struct timespec[]){date, date}) != 0) {
         result = trouble(exporter->base, err);
     }
     int closed = close_file(exporter, err);

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "base/arena.h"
+#include "base/date_split.h"
 #include "base/mem.h"
 #include "blob/spool.h"
 #include "task/dovecot_keywords.h"
@@ -84,11 +85,10 @@ static void put_head(const struct ph_remote_export *export, const struct item *i
 {
     static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
     const struct ph_export_message *message = &item->message;
-    time_t seconds = (time_t)(message->internal_date_ms / 1000);
     struct tm parts;
     ph_buf_byte(out, ' ');
     put_flags(out, message->kept.flags, message->kept.keywords);
-    if (message->internal_date_ms > 0 && gmtime_r(&seconds, &parts) != NULL && parts.tm_year < 9999 - 1900) {
+    if (ph_date_split(message->internal_date_ms, &parts)) {
         ph_buf_printf(out, " \"%02d-%.3s-%04d %02d:%02d:%02d +0000\"", parts.tm_mday,
                       months + (ptrdiff_t)3 * parts.tm_mon, parts.tm_year + 1900, parts.tm_hour, parts.tm_min,
                       parts.tm_sec);

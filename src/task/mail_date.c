@@ -1,15 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/mail_date.h"
 
-#include <time.h>
-
 #include "base/buf.h"
+#include "base/date_split.h"
 
 static const char MONTHS[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
 static const char DAYS[] = "SunMonTueWedThuFriSat";
 
 struct date {
-    int year;
+    int year;  /* -1: not seen */
     int month; /* 1 to 12 */
     int day;
     int seconds; /* of the day; -1: not seen */
@@ -107,8 +106,10 @@ static bool is_leap(int year)
 static int64_t days_before(int year, int month)
 {
     static const int before[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334};
-    int64_t y = year - 1;
-    int64_t days = y * 365 + y / 4 - y / 100 + y / 400 - 719162; /* from 0001-01-01 to 1970-01-01 */
+    /* Count from one 400-year cycle earlier, so that the divisions round down for the year 0 too. */
+    enum { CYCLE_DAYS = 146097, DAYS_BEFORE_1970 = 719162 };
+    int64_t y = year + 400 - 1;
+    int64_t days = y * 365 + y / 4 - y / 100 + y / 400 - CYCLE_DAYS - DAYS_BEFORE_1970;
     return days + before[month - 1] + (month > 2 && is_leap(year) ? 1 : 0);
 }
 
@@ -120,12 +121,12 @@ bool ph_mail_date_parse(struct ph_bytes text, int64_t *out_unix_ms)
 
 bool ph_mail_date_parse_zone(struct ph_bytes text, int64_t *out_unix_ms, int *out_zone_minutes)
 {
-    struct date date = {.seconds = -1};
+    struct date date = {.year = -1, .seconds = -1};
     for (unsigned words = 0; words < 16 && text.len > 0 && text.ptr[0] != '('; words++) {
         take_word(&date, ph_bytes_next_word(&text));
     }
-    bool can_be = date.seconds >= 0 && date.month > 0 && date.day >= 1 && date.day <= 31 &&
-                  date.year >= 1970 && date.year <= 9999;
+    bool can_be = date.seconds >= 0 && date.month > 0 && date.day >= 1 && date.day <= 31 && date.year >= 0 &&
+                  date.year <= 9999;
     if (!can_be) {
         return false;
     }
@@ -133,17 +134,14 @@ bool ph_mail_date_parse_zone(struct ph_bytes text, int64_t *out_unix_ms, int *ou
         (days_before(date.year, date.month) + date.day - 1) * 86400 + date.seconds - (int64_t)date.zone * 60;
     *out_unix_ms = seconds * 1000;
     *out_zone_minutes = date.zone;
-    return seconds >= 0;
+    return true;
 }
 
 void ph_mail_date_put_asctime(struct ph_buf *out, int64_t unix_ms)
 {
-    time_t seconds = (time_t)(unix_ms / 1000);
     struct tm parts;
-    if (unix_ms < 0 || gmtime_r(&seconds, &parts) == NULL || parts.tm_year > 9999 - 1900) {
-        seconds = 0;
-        (void)gmtime_r(&seconds, &parts);
-    }
-    ph_buf_printf(out, "%.3s %.3s %2d %02d:%02d:%02d %d", DAYS + 3 * parts.tm_wday, MONTHS + 3 * parts.tm_mon,
-                  parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec, parts.tm_year + 1900);
+    (void)ph_date_split(unix_ms, &parts);
+    ph_buf_printf(out, "%.3s %.3s %2d %02d:%02d:%02d %04d", DAYS + 3 * parts.tm_wday,
+                  MONTHS + 3 * parts.tm_mon, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
+                  parts.tm_year + 1900);
 }

@@ -219,12 +219,16 @@ static void test_dates(void **state)
         {"22 Nov 2026", -1},
         {"", -1},
         {"Nov Nov Nov", -1},
-        {"1 Jan 1970 00:00:00 +0100", -1},
+        {"1 Jan 1970 00:00:00 +0100", -3600},
+        {"20 Jul 69 20:17:40 GMT", -14182940},
+        {"Sat Dec 30 00:00:00 1899", -2209161600},
+        {"1 Mar 0000 00:00:00 +0000", -62162035200},
+        {"22 Nov 20:35:00", -1},
     };
     for (size_t i = 0; i < sizeof dates / sizeof dates[0]; i++) {
         int64_t ms = -1000;
         bool is_date = ph_mail_date_parse(ph_bytes_str(dates[i].text), &ms);
-        assert_int_equal(is_date, dates[i].seconds >= 0);
+        assert_int_equal(is_date, dates[i].seconds != -1);
         if (is_date) {
             assert_int_equal(ms, dates[i].seconds * 1000);
         }

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/date_split.h"
 #include "base/mem.h"
 #include "mime/header.h"
 
@@ -68,7 +69,7 @@ uint64_t ph_remote_message_name(struct ph_bytes message_id, int64_t date_ms, uin
             is_empty = false;
         }
     }
-    hash = (hash ^ (uint64_t)(date_ms / 1000)) * UINT64_C(1099511628211);
+    hash = (hash ^ (uint64_t)ph_date_seconds(date_ms)) * UINT64_C(1099511628211);
     hash = (hash ^ (is_empty ? octets : 0)) * UINT64_C(1099511628211);
     return hash ^ hash >> 31;
 }
