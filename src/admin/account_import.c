@@ -134,9 +134,29 @@ static int subscribe(void *ctx, struct ph_bytes mailbox, struct ph_error *err)
     return code;
 }
 
+static int probe(void *ctx, struct ph_bytes mailbox, int64_t origin, bool *out_exists, bool *out_has_origin,
+                 struct ph_error *err)
+{
+    const struct ph_account_import *import = ctx;
+    json_t *result = NULL;
+    struct ph_error trouble = {0};
+    json_t *arguments = json_pack("{s:s, s:s%, s:I, s:b}", "user", import->user, "mailbox", mailbox.ptr,
+                                  mailbox.len, "probe_origin", (json_int_t)origin, "dry_run", 1);
+    int code =
+        arguments == NULL ? PH_EINVALID : ask(import, "import begin", arguments, NULL, &result, &trouble);
+    *out_exists = json_is_true(json_object_get(result, "exists"));
+    *out_has_origin = json_is_true(json_object_get(result, "has_origin"));
+    json_decref(result);
+    if (code == PH_OK || code == PH_EINVALID) {
+        return PH_OK; /* no mailbox has an invalid name */
+    }
+    *err = trouble;
+    return code;
+}
+
 struct ph_import_target ph_account_import_target(struct ph_account_import *import)
 {
-    return (struct ph_import_target){import, begin, put, look, sweep, subscribe};
+    return (struct ph_import_target){import, begin, put, look, sweep, subscribe, probe};
 }
 
 int ph_account_import_check(const struct ph_account_import *import, struct ph_error *err)

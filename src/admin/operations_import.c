@@ -3,6 +3,7 @@
  * The store's side of `posthouse import`, which is a loop of these; no commands of their own.
  *
  *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids}
+ *         with {probe_origin} also {has_origin}: whether the mailbox has messages from that folder
  *     import put {user, mailbox, uid_validity, origin, dry_run, verify}, a batch (task/import_wire.h) as content
  *         -> {imported, present, ..., trouble: [{index, text}]}
  *     import look {user, mailbox, uid_validity, dry_run}, a batch without octets
@@ -78,6 +79,12 @@ int ph_op_import_begin(struct ph_operation *op)
     if (result == PH_OK) {
         json_object_set_new(op->result, "exists", json_boolean(adoption.exists));
         json_object_set_new(op->result, "keeps_uids", json_boolean(adoption.keeps_uids));
+    }
+    const int64_t probed = number_or(op, "probe_origin", 0);
+    if (result == PH_OK && probed != 0 && adoption.exists) {
+        bool has_origin = false;
+        result = ph_import_has_origin(op->admin->mailboxes, &adoption.mailbox, probed, &has_origin, op->err);
+        json_object_set_new(op->result, "has_origin", json_boolean(has_origin));
     }
     return result;
 }

@@ -105,6 +105,24 @@ int ph_files_read(int directory, const char *name, struct ph_buf *out, struct ph
     return result;
 }
 
+int ph_files_read_at(int fd, uint64_t offset, uint8_t *out, size_t size, size_t *out_len,
+                     struct ph_error *err)
+{
+    *out_len = 0;
+    while (*out_len < size) {
+        ssize_t got = pread(fd, out + *out_len, size - *out_len, (off_t)(offset + *out_len));
+        if (got == 0) {
+            break;
+        }
+        if (got > 0) {
+            *out_len += (size_t)got;
+        } else if (errno != EINTR) {
+            return ph_fail_errno(err, PH_ECORRUPT, errno, "it cannot be read");
+        }
+    }
+    return PH_OK;
+}
+
 int ph_files_list(int directory, int (*each)(void *ctx, const char *name), void *ctx, struct ph_error *err)
 {
     int fd = openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);

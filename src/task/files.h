@@ -21,6 +21,10 @@ int ph_files_open_directory(int directory, const char *name, int *out_fd, struct
 /* All of a file that is not large; PH_ELIMIT past OUT's maximum. */
 int ph_files_read(int directory, const char *name, struct ph_buf *out, struct ph_error *err) PH_MUST_USE;
 
+/* Reads SIZE bytes at OFFSET; fewer only at the end of the file. PH_ECORRUPT: a read error. */
+int ph_files_read_at(int fd, uint64_t offset, uint8_t *out, size_t size, size_t *out_len,
+                     struct ph_error *err) PH_MUST_USE;
+
 /* Calls EACH for every name in the directory but "." and "..", in the directory's order; stops at a result that is
  * not 0 and returns it. */
 int ph_files_list(int directory, int (*each)(void *ctx, const char *name), void *ctx,

@@ -17,16 +17,29 @@ static void check(bool holds)
     }
 }
 
+static size_t peek(void *ctx, uint64_t offset, uint8_t *out, size_t size)
+{
+    const struct ph_bytes *text = ctx;
+    if (offset >= text->len) {
+        return 0;
+    }
+    struct ph_bytes part = ph_bytes_first(ph_bytes_from(*text, (size_t)offset), size);
+    memcpy(out, part.ptr, part.len);
+    return part.len;
+}
+
 static void take_apart(struct ph_bytes text, size_t piece, struct ph_buf *out)
 {
     struct ph_mbox mbox;
-    ph_mbox_init(&mbox);
+    ph_mbox_init(&mbox, (struct ph_mbox_peek){peek, &text});
     struct ph_bytes rest = ph_bytes_first(text, piece);
     size_t given = rest.len;
     for (;;) {
         struct ph_bytes bytes = {0};
         enum ph_mbox_event event = ph_mbox_next(&mbox, &rest, given == text.len, &bytes);
         if (event == PH_MBOX_OVER || event == PH_MBOX_WRONG) {
+            /* Once a message has begun, all input is read. */
+            check(event == PH_MBOX_OVER ? mbox.offset == text.len : mbox.begun == 0);
             break;
         }
         if (event == PH_MBOX_MORE) {

@@ -42,7 +42,6 @@ struct import {
     struct sweep *sweeps;
     size_t sweep_count;
     bool has_left_out;
-    struct ph_arena names;
 };
 
 static void add_counts(struct ph_import_counts *sum, const struct ph_import_counts *part)
@@ -236,7 +235,8 @@ static int take_listed(struct import *import, struct ph_error *err)
 static void note_sweep(struct import *import, const struct ph_source_folder *folder)
 {
     uint64_t seen = (import->keys.size - import->keys_before) / PH_IMPORT_KEY_BYTES;
-    if (!import->options->takes_deletions || folder->origin == 0 || folder->messages == 0) {
+    if (!import->options->takes_deletions || folder->origin == 0 || folder->ignores_deletions ||
+        folder->messages == 0) {
         return;
     }
     if (seen != folder->messages) {
@@ -252,7 +252,6 @@ static void note_sweep(struct import *import, const struct ph_source_folder *fol
     }
     struct sweep *sweep = &import->sweeps[import->sweep_count++];
     *sweep = (struct sweep){import->folder, import->keys_before, seen * PH_IMPORT_KEY_BYTES};
-    sweep->folder.mailbox = ph_arena_bytes(&import->names, import->folder.mailbox);
 }
 
 /* At the very end: what was moved from one folder to another is in the other by now. */
@@ -282,27 +281,24 @@ static int run_sweep(struct import *import, const struct sweep *sweep, struct ph
     return result;
 }
 
-/* Into ARENA: INBOX goes to the mailbox that was asked for, other folders below it. */
-static struct ph_bytes target_name(const struct import *import, struct ph_bytes name, struct ph_arena *arena)
+static void report_suffix(const struct import *import, const struct ph_folder_name *name)
 {
-    const char *mailbox = import->options->mailbox;
-    bool is_inbox = ph_bytes_eq(name, PH_BYTES("INBOX"));
-    if (mailbox == NULL || (is_inbox && mailbox[0] == '\0')) {
-        return ph_arena_bytes(arena, name);
-    }
-    const char *text =
-        is_inbox ? ph_arena_printf(arena, "%s", mailbox)
-                 : ph_arena_printf(arena, "%s.%.*s", mailbox, (int)name.len, (const char *)name.ptr);
-    return ph_bytes_str(text);
+    char text[1024];
+    snprintf(text, sizeof text, "imported as \"%.400s\", because \"%.400s\" is the mailbox of another folder",
+             name->mailbox, name->key);
+    import->listener->problem(import->listener->ctx, name->path[0] == '\0' ? "INBOX" : name->path, text);
 }
 
 static int run_folder(struct import *import, const struct ph_source_folder *folder, struct ph_error *err)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    const struct ph_folder_name *name =
+        ph_folder_names_get(ph_source_folder_names(import->source), folder->path);
+    if (name->has_suffix) {
+        report_suffix(import, name);
+    }
     import->counts = (struct ph_import_counts){0};
-    import->folder = (struct ph_import_folder){target_name(import, folder->name, &arena),
-                                               folder->uid_validity, folder->uid_next, folder->origin};
+    import->folder = (struct ph_import_folder){ph_bytes_str(name->mailbox), folder->uid_validity,
+                                               folder->uid_next, folder->origin};
     import->keys_before = import->keys.size;
     if (folder->uid_next > UID_NEXT_MAX) {
         /* What is delivered later could have no UID that IMAP can say. */
@@ -321,7 +317,6 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
         import->listener->problem(import->listener->ctx, where, trouble_of.text);
         import->total->found += folder->messages;
         import->total->failed += folder->messages;
-        ph_arena_fini(&arena);
         return PH_OK;
     }
     if (result != PH_OK) {
@@ -334,7 +329,22 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
         note_sweep(import, folder);
     }
     import->listener->folder(import->listener->ctx, &import->folder, keeps_uids, &import->counts);
-    ph_arena_fini(&arena);
+    return result;
+}
+
+static int subscribe_to(struct import *import, const char *mailbox, struct ph_error *err)
+{
+    struct ph_error trouble = {0};
+    int result = import->target->subscribe(import->target->ctx, ph_bytes_str(mailbox), &trouble);
+    if (result == PH_EINVALID) {
+        char where[512];
+        snprintf(where, sizeof where, "subscription %s", mailbox);
+        import->listener->problem(import->listener->ctx, where, trouble.text);
+        return PH_OK;
+    }
+    if (result != PH_OK) {
+        *err = trouble;
+    }
     return result;
 }
 
@@ -344,19 +354,16 @@ static int subscribe(struct import *import, struct ph_error *err)
     int more = 0;
     int result = PH_OK;
     while (result == PH_OK && (more = ph_source_next_subscription(import->source, &name, err)) == 1) {
-        struct ph_arena arena;
-        ph_arena_init(&arena, 0);
-        struct ph_error trouble = {0};
-        result = import->target->subscribe(import->target->ctx, target_name(import, name, &arena), &trouble);
-        if (result == PH_EINVALID) {
-            char where[512];
-            snprintf(where, sizeof where, "subscription %.*s", (int)name.len, (const char *)name.ptr);
-            import->listener->problem(import->listener->ctx, where, trouble.text);
-            result = PH_OK;
-        } else if (result != PH_OK) {
-            *err = trouble;
+        /* The name can stand for several folders. All are subscribed to, so that none is hidden. */
+        char *key = ph_folder_key(import->options->mailbox, name);
+        size_t count = 0;
+        const struct ph_folder_name *folders =
+            ph_folder_names_with_key(ph_source_folder_names(import->source), key, &count);
+        result = count == 0 ? subscribe_to(import, key, err) : PH_OK;
+        for (size_t i = 0; result == PH_OK && i < count; i++) {
+            result = subscribe_to(import, folders[i].mailbox, err);
         }
-        ph_arena_fini(&arena);
+        free(key);
     }
     return result == PH_OK ? more : result;
 }
@@ -376,13 +383,13 @@ int ph_import_run(struct ph_source *source, const struct ph_import_options *opti
     };
     *out_counts = (struct ph_import_counts){0};
     ph_arena_init(&import.arena, 0);
-    ph_arena_init(&import.names, 0);
     ph_spool_init(&import.batch, options->spool_directory, BATCH_MEMORY,
                   options->message_max_bytes + BATCH_MEMORY);
     ph_spool_init(&import.keys, options->spool_directory, BATCH_MEMORY, (uint64_t)1 << 32);
     struct ph_source_folder folder;
+    const struct ph_folder_probe probe = {target->probe, target->ctx};
     int more = 1;
-    int result = PH_OK;
+    int result = ph_folder_names_assign(ph_source_folder_names(source), options->mailbox, &probe, err);
     while (result == PH_OK && (more = ph_source_next_folder(source, &folder, err)) == 1) {
         result = run_folder(&import, &folder, err);
     }
@@ -401,7 +408,6 @@ int ph_import_run(struct ph_source *source, const struct ph_import_options *opti
     }
     ph_spool_fini(&import.batch);
     ph_spool_fini(&import.keys);
-    ph_arena_fini(&import.names);
     free(import.sweeps);
     ph_arena_fini(&import.arena);
     ph_buf_fini(&import.line);

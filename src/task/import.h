@@ -54,6 +54,9 @@ struct ph_import_target {
                  uint64_t *out_removed, struct ph_error *err);
     /* PH_EINVALID: a name that is none here. */
     int (*subscribe)(void *ctx, struct ph_bytes mailbox, struct ph_error *err);
+    /* Implements struct ph_folder_probe. Changes nothing. */
+    int (*probe)(void *ctx, struct ph_bytes mailbox, int64_t origin, bool *out_exists, bool *out_has_origin,
+                 struct ph_error *err);
 };
 
 /* What whoever runs it hears. */

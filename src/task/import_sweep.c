@@ -82,6 +82,15 @@ int ph_import_check_names(struct ph_mailboxes *mailboxes, const struct ph_mailbo
                : result;
 }
 
+int ph_import_has_origin(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
+                         bool *out_has_origin, struct ph_error *err)
+{
+    struct comparing comparing = {.origin = origin};
+    int result = ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, compare, &comparing, err);
+    *out_has_origin = comparing.has_these || comparing.has_earlier;
+    return result;
+}
+
 /* ---- What the source has no more ---- */
 
 static int expunge(struct ph_mailboxes *mailboxes, const struct ph_by *by, const struct ph_mailbox *mailbox,

@@ -22,4 +22,8 @@ int ph_import_sweep(struct ph_mailboxes *mailboxes, const struct ph_by *by, cons
 int ph_import_check_names(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
                           struct ph_error *err) PH_MUST_USE;
 
+/* Tests whether messages were imported into MAILBOX from the folder ORIGIN, under any UIDVALIDITY. */
+int ph_import_has_origin(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
+                         bool *out_has_origin, struct ph_error *err) PH_MUST_USE;
+
 #endif

@@ -12,6 +12,7 @@
 #include "task/courier_keywords.h"
 #include "task/courier_sizelist.h"
 #include "task/files.h"
+#include "task/message_file.h"
 #include "task/uid_doubles.h"
 #include "task/uidlist.h"
 
@@ -30,6 +31,13 @@ static int add_file(void *ctx, const char *name)
     struct ph_maildir_scan *scan = ctx;
     struct ph_maildir_name parts;
     if (!ph_maildir_name_parse(ph_bytes_str(name), &parts)) {
+        if (scan->is_first_listing && ph_message_file_may_be_mail(scan->listed_fd, name)) {
+            char where[NAME_MAX + 8];
+            snprintf(where, sizeof where, "%s/%s", scan->is_adding_new ? "new" : "cur", name);
+            complain(scan, where,
+                     "not imported: not a valid Maildir file name; rename it if it is a message");
+            scan->has_left_out = true;
+        }
         return PH_OK;
     }
     if (scan->count == scan->capacity) {
@@ -54,6 +62,7 @@ static int add_files(struct ph_maildir_scan *scan, int directory, const char *na
         return result;
     }
     scan->is_adding_new = strcmp(name, "new") == 0;
+    scan->listed_fd = fd;
     result = ph_files_list(fd, add_file, scan, err);
     close(fd);
     return result;
@@ -70,6 +79,16 @@ static int by_base(const void *a, const void *b)
 {
     return compare_base(((const struct ph_maildir_file *)a)->parts.base,
                         ((const struct ph_maildir_file *)b)->parts.base);
+}
+
+/* Orders files of one base name too, so that repeated entries are adjacent and each run keeps the same file. */
+static int by_name(const void *left, const void *right)
+{
+    const struct ph_maildir_file *a = left;
+    const struct ph_maildir_file *b = right;
+    int order = by_base(a, b);
+    order = order != 0 ? order : (int)b->is_new - (int)a->is_new;
+    return order != 0 ? order : strcmp(a->name, b->name);
 }
 
 static int by_uid(const void *left, const void *right)
@@ -259,33 +278,65 @@ static bool is_at_rest(int directory)
     return ph_files_at_rest(directory, "new") && ph_files_at_rest(directory, "cur");
 }
 
-/* -1: it is not there any more. */
-static int64_t size_of(int directory, const struct ph_maildir_file *file)
+static int open_listed(int directory, const struct ph_maildir_file *file, int *out_fd)
 {
-    char path[NAME_MAX + 8];
+    int place;
     struct stat info;
-    snprintf(path, sizeof path, "%s/%s", file->is_new ? "new" : "cur", file->name);
-    return fstatat(directory, path, &info, AT_SYMLINK_NOFOLLOW) == 0 ? info.st_size : -1;
+    int result = ph_files_open_directory(directory, file->is_new ? "new" : "cur", &place, NULL);
+    if (result == PH_OK) {
+        result = ph_files_open(place, file->name, out_fd, &info, NULL);
+        close(place);
+    }
+    return result;
+}
+
+static bool have_same_content(const int fds[2])
+{
+    enum { PIECE_BYTES = 8192 };
+    uint8_t pieces[2][PIECE_BYTES];
+    size_t lens[2] = {PIECE_BYTES, PIECE_BYTES};
+    bool is_same = true;
+    for (uint64_t at = 0; is_same && lens[0] == PIECE_BYTES; at += PIECE_BYTES) {
+        is_same = ph_files_read_at(fds[0], at, pieces[0], PIECE_BYTES, &lens[0], NULL) == PH_OK &&
+                  ph_files_read_at(fds[1], at, pieces[1], PIECE_BYTES, &lens[1], NULL) == PH_OK &&
+                  ph_bytes_eq(ph_bytes_of(pieces[0], lens[0]), ph_bytes_of(pieces[1], lens[1]));
+    }
+    return is_same;
+}
+
+/* Handles OTHER, which has the base name of KEPT: it replaces KEPT if that is gone, and is reported if it is another message. */
+static void compare_twins(struct ph_maildir_scan *scan, int directory, struct ph_maildir_file *kept,
+                          const struct ph_maildir_file *other)
+{
+    int fds[2] = {-1, -1};
+    const int results[] = {open_listed(directory, kept, &fds[0]), open_listed(directory, other, &fds[1])};
+    if (results[0] == PH_ENOTFOUND) {
+        *kept = *other;
+    } else if (results[1] != PH_ENOTFOUND &&
+               (results[0] != PH_OK || results[1] != PH_OK || !have_same_content(fds))) {
+        complain(scan, other->name, "left out: another message has its name. Give it one of its own");
+        scan->has_left_out = true;
+    }
+    for (size_t i = 0; i < 2; i++) {
+        if (fds[i] >= 0) {
+            close(fds[i]);
+        }
+    }
 }
 
 /* A file that was moved from new to cur while we read is in both lists, and one listed again in each listing; a copy of a Maildir may have both. */
 static void drop_twins(struct ph_maildir_scan *scan, int directory)
 {
     size_t kept = 0;
-    size_t told = 0; /* of the last that was kept, when this is `kept` */
+    struct ph_maildir_file previous = {0};
     for (size_t i = 0; i < scan->count; i++) {
-        const struct ph_maildir_file *file = &scan->files[i];
-        const struct ph_maildir_file *last = &scan->files[kept == 0 ? 0 : kept - 1];
-        if (kept == 0 || compare_base(last->parts.base, file->parts.base) != 0) {
-            scan->files[kept++] = *file;
-        } else if (told != kept && (last->is_new != file->is_new || strcmp(last->name, file->name) != 0)) {
-            const int64_t sizes[] = {size_of(directory, last), size_of(directory, file)};
-            if (sizes[0] >= 0 && sizes[1] >= 0 && sizes[0] != sizes[1]) {
-                complain(scan, file->name, "left out: another message has its name. Give it one of its own");
-                told = kept;
-                scan->has_left_out = true;
-            }
+        const struct ph_maildir_file file = scan->files[i];
+        if (kept == 0 || by_base(&previous, &file) != 0) {
+            scan->files[kept++] = file;
+        } else if (by_name(&previous, &file) != 0) {
+            compare_twins(scan, directory, &scan->files[kept - 1], &file);
         }
+        previous = file;
     }
     scan->count = kept;
 }
@@ -298,6 +349,7 @@ int ph_maildir_scan(struct ph_maildir_scan *scan, int directory, struct ph_error
     int result;
     do {
         was_at_rest = is_at_rest(directory);
+        scan->is_first_listing = rounds == 0;
         result = add_files(scan, directory, "new", err);
         if (result == PH_OK) {
             result = add_files(scan, directory, "cur", err);
@@ -307,7 +359,7 @@ int ph_maildir_scan(struct ph_maildir_scan *scan, int directory, struct ph_error
         scan->count = 0;
     }
     if (scan->count > 0) {
-        qsort(scan->files, scan->count, sizeof *scan->files, by_base);
+        qsort(scan->files, scan->count, sizeof *scan->files, by_name);
         drop_twins(scan, directory);
     }
     if (result == PH_OK) {

@@ -37,6 +37,8 @@ struct ph_maildir_scan {
     void (*problem)(void *ctx, const char *where, const char *text);
     void *ctx;
     bool is_adding_new; /* while it reads */
+    int listed_fd;      /* the directory that is being listed */
+    bool is_first_listing;
 };
 
 /* DIRECTORY is the folder's, open. Zero SCAN but for problem and ctx. */

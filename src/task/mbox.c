@@ -4,11 +4,12 @@
 #include "store/message_row.h"
 #include "task/dovecot_keywords.h"
 #include "task/mail_date.h"
+#include "task/mbox_separator.h"
 #include "task/uidl_format.h"
 
-void ph_mbox_init(struct ph_mbox *mbox)
+void ph_mbox_init(struct ph_mbox *mbox, struct ph_mbox_peek peek)
 {
-    *mbox = (struct ph_mbox){0};
+    *mbox = (struct ph_mbox){.peek = peek};
     mbox->message.keywords = PH_BUF(PH_KEYWORDS_BYTES_MAX);
     mbox->message.uidl = PH_BUF(PH_UIDL_MAX);
 }
@@ -19,14 +20,17 @@ void ph_mbox_fini(struct ph_mbox *mbox)
     ph_buf_fini(&mbox->message.uidl);
 }
 
-static void begin_message(struct ph_mbox *mbox, int64_t date_ms)
+static void begin_message(struct ph_mbox *mbox, const struct ph_mbox_from *from)
 {
     struct ph_mbox_message *message = &mbox->message;
     ph_buf_clear(&message->keywords);
     ph_buf_clear(&message->uidl);
-    *message =
-        (struct ph_mbox_message){.date_ms = date_ms, .keywords = message->keywords, .uidl = message->uidl};
+    *message = (struct ph_mbox_message){.has_date = from->has_date,
+                                        .date_ms = from->date_ms,
+                                        .keywords = message->keywords,
+                                        .uidl = message->uidl};
     mbox->state = PH_MBOX_IN_HEADER;
+    mbox->has_content_length = false;
     mbox->begun++;
 }
 
@@ -39,15 +43,80 @@ static struct ph_bytes without_end(struct ph_bytes line)
     return line;
 }
 
-/* "From sender Sun Nov 22 20:35:00 2026"; the sender may be missing, or have blanks in it. */
-static bool is_from_line(struct ph_bytes line, int64_t *out_date_ms)
+static void consume(struct ph_mbox *mbox, struct ph_bytes *rest, size_t len)
 {
-    if (line.len > PH_MBOX_LOOK_BYTES) {
+    *rest = ph_bytes_from(*rest, len);
+    mbox->offset += len;
+}
+
+/* ---- Where messages begin ---- */
+
+struct separator {
+    struct ph_mbox_from from;
+    size_t len; /* with the line end */
+    bool ends_with_cr;
+};
+
+/* Parses the line at the front of TEXT, which has PH_MBOX_LOOK_BYTES or all that is left of the input. */
+static struct separator parse_separator(struct ph_bytes text)
+{
+    struct ph_bytes after;
+    text = ph_bytes_first(text, PH_MBOX_LOOK_BYTES);
+    size_t len = ph_mbox_first_line(text, &after);
+    struct separator separator = {.len = text.len - after.len};
+    if (separator.len < PH_MBOX_LOOK_BYTES - 2) { /* so the whole line end is in view */
+        separator.from = ph_mbox_from_parse(ph_bytes_first(text, len));
+        separator.ends_with_cr = separator.len > 0 && text.ptr[separator.len - 1] == '\r';
+    }
+    return separator;
+}
+
+/* Decides whether SEPARATOR, the line at OFFSET, begins a message. */
+static bool begins_message(const struct ph_mbox *mbox, const struct separator *separator, uint64_t offset,
+                           bool is_after_blank)
+{
+    const enum ph_mbox_from_kind kind = separator->from.kind;
+    uint8_t following[PH_MBOX_HEADER_LOOK_BYTES];
+    size_t len = 0;
+    if (kind != PH_MBOX_FROM_TEXT && (kind != PH_MBOX_FROM_STANDARD || !is_after_blank)) {
+        len = mbox->peek.read(mbox->peek.ctx, offset + separator->len, following, sizeof following);
+    }
+    return ph_mbox_is_separator(kind, is_after_blank, ph_bytes_of(following, len));
+}
+
+/* Tests whether a body can end at END: one optional line end follows, then a From line or the end of the input. */
+static bool is_end_of_message(const struct ph_mbox *mbox, uint64_t end)
+{
+    uint8_t window[PH_MBOX_LOOK_BYTES + 4];
+    /* The byte before END shows whether the input is that long. */
+    size_t len = mbox->peek.read(mbox->peek.ctx, end - 1, window, sizeof window);
+    if (len == 0) {
         return false;
     }
-    line = without_end(line);
-    return ph_bytes_starts(line, PH_BYTES("From ")) &&
-           ph_mail_date_parse(ph_bytes_from(line, 5), out_date_ms);
+    const struct ph_bytes text = ph_bytes_of(window + 1, len - 1);
+    struct ph_bytes next;
+    if (ph_mbox_first_line(text, &next) > 0) {
+        if (window[0] != '\n' && window[0] != '\r') {
+            return false;
+        }
+        next = text;
+    }
+    const struct separator separator = parse_separator(next);
+    return next.len == 0 || begins_message(mbox, &separator, end + (text.len - next.len), true);
+}
+
+static void note_content_length(struct ph_mbox *mbox, struct ph_bytes value)
+{
+    mbox->has_content_length =
+        ph_bytes_to_u64(value, &mbox->content_length) && mbox->content_length < INT64_MAX / 2;
+}
+
+static void begin_body(struct ph_mbox *mbox)
+{
+    mbox->state = PH_MBOX_IN_BODY;
+    if (mbox->has_content_length && is_end_of_message(mbox, mbox->offset + mbox->content_length)) {
+        mbox->body_end = mbox->offset + mbox->content_length;
+    }
 }
 
 static struct ph_bytes unquote(struct ph_bytes line)
@@ -88,6 +157,8 @@ static void add_keywords(struct ph_mbox_message *message, struct ph_bytes value)
             message->keywords.len + keyword.len + 1 <= PH_KEYWORDS_BYTES_MAX) {
             ph_buf_str(&message->keywords, message->keywords.len > 0 ? " " : "");
             ph_buf_bytes(&message->keywords, keyword);
+        } else if (keyword.len > 0) {
+            message->has_lost_keywords = true;
         }
     }
 }
@@ -135,6 +206,9 @@ static bool take_field(struct ph_mbox *mbox, struct ph_bytes line)
             ph_buf_bytes(&message->uidl, value);
         }
     } else {
+        if (ph_bytes_ieq(name, PH_BYTES("Content-Length"))) {
+            note_content_length(mbox, value);
+        }
         return false;
     }
     return true;
@@ -147,37 +221,97 @@ static bool is_blank(struct ph_bytes line)
     return line.len > 0 && without_end(line).len == 0;
 }
 
-/* LINE is whole, or too long to be anything but data. */
-static enum ph_mbox_event take_line(struct ph_mbox *mbox, struct ph_bytes line, struct ph_bytes *rest,
-                                    struct ph_bytes *out_data)
+/* Returns the first line of REST with its line end. Without one, *OUT_IS_WHOLE is false. */
+static struct ph_bytes next_line(const struct ph_mbox *mbox, struct ph_bytes rest, bool is_end,
+                                 bool *out_is_whole)
 {
-    int64_t date_ms;
-    bool can_begin = mbox->state == PH_MBOX_OUTSIDE || mbox->is_behind_blank;
-    if (can_begin && is_from_line(line, &date_ms)) {
+    size_t end = 0;
+    if (mbox->has_cr_lines) {
+        struct ph_bytes unused;
+        end = ph_mbox_first_line(rest, &unused);
+        if (end + 1 == rest.len && rest.ptr[end] == '\r' && !is_end) {
+            *out_is_whole = false; /* an LF can follow */
+            return ph_bytes_first(rest, end);
+        }
+        end += ph_bytes_starts(ph_bytes_from(rest, end), PH_BYTES("\r\n")) ? 1 : 0;
+    } else {
+        end = ph_bytes_find(rest, '\n');
+    }
+    *out_is_whole = end < rest.len;
+    return ph_bytes_first(rest, end + 1);
+}
+
+/* Returns LINE as data. A CR that ends it is replaced by an LF in the next event. */
+static enum ph_mbox_event give(struct ph_mbox *mbox, struct ph_bytes line, struct ph_bytes *out_data)
+{
+    mbox->owes_line_end = mbox->has_cr_lines && line.ptr[line.len - 1] == '\r';
+    *out_data = ph_bytes_first(line, line.len - (mbox->owes_line_end ? 1 : 0));
+    return PH_MBOX_DATA;
+}
+
+/* Handles a From line at the front of *REST. Returns PH_MBOX_MORE if there is none. */
+static enum ph_mbox_event take_separator(struct ph_mbox *mbox, struct ph_bytes *rest)
+{
+    if (mbox->offset < mbox->body_end || !ph_bytes_starts(*rest, PH_BYTES("From "))) {
+        return PH_MBOX_MORE;
+    }
+    struct separator separator = parse_separator(*rest);
+    if (mbox->state != PH_MBOX_OUTSIDE) {
+        if (!begins_message(mbox, &separator, mbox->offset, mbox->is_behind_blank)) {
+            return PH_MBOX_MORE;
+        }
         mbox->blank.len = 0;
         mbox->is_behind_blank = false;
-        if (mbox->state != PH_MBOX_OUTSIDE) {
-            mbox->state = PH_MBOX_OUTSIDE;
-            return PH_MBOX_END; /* the line stays: it begins the next */
-        }
-        *rest = ph_bytes_from(*rest, line.len);
-        begin_message(mbox, date_ms);
-        return PH_MBOX_BEGIN;
+        mbox->state = PH_MBOX_OUTSIDE;
+        return PH_MBOX_END; /* the line stays: it begins the next */
+    }
+    if (separator.from.kind == PH_MBOX_FROM_TEXT && separator.len < PH_MBOX_LOOK_BYTES - 2) {
+        separator.from.kind = PH_MBOX_FROM_ODD; /* the first line of a file cannot be body text */
+    }
+    if (!separator.from.has_date && !begins_message(mbox, &separator, mbox->offset, true)) {
+        return PH_MBOX_MORE;
+    }
+    consume(mbox, rest, separator.len);
+    mbox->has_cr_lines = separator.ends_with_cr;
+    begin_message(mbox, &separator.from);
+    return PH_MBOX_BEGIN;
+}
+
+/* Skips a byte order mark or a line end before the first message. */
+static enum ph_mbox_event skip_preamble(struct ph_mbox *mbox, struct ph_bytes *rest)
+{
+    size_t len = rest->ptr[0] == '\r' || rest->ptr[0] == '\n' ? 1
+                 : mbox->offset == 0                          ? rest->len - ph_mbox_without_bom(*rest).len
+                                                              : 0;
+    consume(mbox, rest, len);
+    return len > 0 ? PH_MBOX_MORE : PH_MBOX_WRONG;
+}
+
+/* Handles LINE, which is at the front of *REST and is whole or too long to be anything but data. */
+static enum ph_mbox_event take_line(struct ph_mbox *mbox, struct ph_bytes line, bool is_whole,
+                                    struct ph_bytes *rest, struct ph_bytes *out_data)
+{
+    enum ph_mbox_event event = take_separator(mbox, rest);
+    if (event != PH_MBOX_MORE) {
+        return event;
     }
     if (mbox->state == PH_MBOX_OUTSIDE) {
-        return PH_MBOX_WRONG;
+        return skip_preamble(mbox, rest);
     }
     if (mbox->blank.len > 0) {
         *out_data = mbox->blank;
         mbox->blank.len = 0;
         return PH_MBOX_DATA; /* the line stays */
     }
-    *rest = ph_bytes_from(*rest, line.len);
-    mbox->is_in_line = line.ptr[line.len - 1] != '\n';
+    const bool is_verbatim = mbox->offset < mbox->body_end;
+    consume(mbox, rest, line.len);
+    mbox->is_in_line = !is_whole;
     mbox->is_behind_blank = is_blank(line);
     if (mbox->is_behind_blank) {
         mbox->blank = line.len == 2 ? PH_BYTES("\r\n") : PH_BYTES("\n");
-        mbox->state = PH_MBOX_IN_BODY;
+        if (mbox->state != PH_MBOX_IN_BODY) {
+            begin_body(mbox);
+        }
         return PH_MBOX_MORE;
     }
     bool is_header = mbox->state == PH_MBOX_IN_HEADER || mbox->state == PH_MBOX_IN_FIELD;
@@ -193,8 +327,7 @@ static enum ph_mbox_event take_line(struct ph_mbox *mbox, struct ph_bytes line, 
         }
         mbox->state = PH_MBOX_IN_HEADER;
     }
-    *out_data = unquote(line);
-    return PH_MBOX_DATA;
+    return give(mbox, is_verbatim ? line : unquote(line), out_data);
 }
 
 static enum ph_mbox_event at_end(struct ph_mbox *mbox)
@@ -210,27 +343,34 @@ static enum ph_mbox_event at_end(struct ph_mbox *mbox)
 enum ph_mbox_event ph_mbox_next(struct ph_mbox *mbox, struct ph_bytes *rest, bool is_end,
                                 struct ph_bytes *out_data)
 {
+    if (mbox->owes_line_end) {
+        mbox->owes_line_end = false;
+        *out_data = PH_BYTES("\n");
+        return PH_MBOX_DATA;
+    }
     enum ph_mbox_event event = PH_MBOX_MORE;
     while (event == PH_MBOX_MORE) {
         if (rest->len == 0) {
             return is_end ? at_end(mbox) : PH_MBOX_MORE;
         }
-        size_t end = ph_bytes_find(*rest, '\n');
-        bool is_whole = end < rest->len;
-        struct ph_bytes line = ph_bytes_first(*rest, is_whole ? end + 1 : end);
-        if (mbox->is_in_line) {
-            mbox->is_in_line = !is_whole;
-            *rest = ph_bytes_from(*rest, line.len);
-            if (mbox->state == PH_MBOX_IN_FIELD) {
-                continue;
-            }
-            *out_data = line;
-            return PH_MBOX_DATA;
-        }
-        if (!is_whole && !is_end && rest->len < PH_MBOX_LOOK_BYTES) {
+        /* A fixed lookahead makes the result independent of how the input is cut into pieces. */
+        if (!is_end && rest->len <= PH_MBOX_LOOK_BYTES) {
             return PH_MBOX_MORE;
         }
-        event = take_line(mbox, line, rest, out_data);
+        bool is_whole = false;
+        struct ph_bytes line = {0};
+        if (mbox->state != PH_MBOX_OUTSIDE) {
+            line = next_line(mbox, *rest, is_end, &is_whole);
+        }
+        if (mbox->state == PH_MBOX_OUTSIDE || !mbox->is_in_line) {
+            event = take_line(mbox, line, is_whole, rest, out_data);
+            continue;
+        }
+        mbox->is_in_line = !is_whole;
+        consume(mbox, rest, line.len);
+        if (mbox->state != PH_MBOX_IN_FIELD) {
+            event = give(mbox, line, out_data);
+        }
     }
     return event;
 }
@@ -321,8 +461,9 @@ static void put_quoted(struct ph_mbox_quote *quote, struct ph_bytes text, struct
 
 static bool is_of_file(struct ph_bytes name)
 {
+    /* A sender's Content-Length could make a reader take the next messages for this one's body. */
     static const char *const names[] = {"Status",     "X-Status", "X-Keywords", "X-UID",
-                                        "X-IMAPbase", "X-IMAP",   "X-UIDL"};
+                                        "X-IMAPbase", "X-IMAP",   "X-UIDL",     "Content-Length"};
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (ph_bytes_ieq(name, ph_bytes_str(names[i]))) {
             return true;

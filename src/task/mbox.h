@@ -1,16 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * An mbox file taken apart: messages behind "From " lines, with the quoting of mboxrd (">From ", ">>From " lose one ">")
- * undone, and without the empty line that ends each. Lines may end with LF or CRLF; they are handed on as they are.
+ * Splits an mbox file into messages. Each follows a "From " line (task/mbox_separator.h says which lines count), and loses
+ * the blank line that ends it. The quoting of mboxrd is undone: ">From " and ">>From " lose one ">". LF and CRLF line ends are
+ * passed on as they are. In a message whose From line ends with CR alone, such line ends become LF.
  *
- * A From line is one that stands at the start of the file or behind an empty line, and has a date: a line of a body
- * that only begins so, in files whose writer quoted nothing, is part of the body.
+ * A Content-Length field holds if the body then ends at a From line or at the end of the file (mboxcl2, as Dovecot and mutt write
+ * it). Such a body is neither split nor unquoted. Any other Content-Length is ignored.
  *
  * Some programs keep what they know of a message in its header: Status, X-Status, X-Keywords, X-UID, X-IMAPbase, X-IMAP,
  * X-UIDL. These fields belong to the file and not to the message: they are read into struct ph_mbox_message and left out.
  * The first message of a file is none if it has X-IMAP with its numbers; it holds the program's own data.
  *
- * A pure parser over whatever comes: it holds one line at most, of LOOK_BYTES; longer lines pass through.
+ * A pure parser over whatever comes: it holds one line at most, of LOOK_BYTES; longer lines pass through. It reads ahead through
+ * a callback: a few kilobytes for each doubtful From line and for each Content-Length.
  */
 #ifndef PH_TASK_MBOX_H
 #define PH_TASK_MBOX_H
@@ -18,6 +20,7 @@
 #include "base/buf.h"
 
 struct ph_mbox_message {
+    bool has_date;
     int64_t date_ms; /* of the From line */
     unsigned flags;  /* of enum ph_flag */
     uint64_t uid;    /* 0: not said, as the others */
@@ -25,6 +28,7 @@ struct ph_mbox_message {
     uint64_t uid_next;
     struct ph_buf keywords; /* separated by blanks */
     struct ph_buf uidl;
+    bool has_lost_keywords;
     bool is_internal; /* no message */
 };
 
@@ -39,7 +43,20 @@ enum ph_mbox_event {
 
 enum ph_mbox_state { PH_MBOX_OUTSIDE, PH_MBOX_IN_HEADER, PH_MBOX_IN_FIELD, PH_MBOX_IN_BODY };
 
+/* Reads up to SIZE bytes at OFFSET of the input. Returns how many it read: fewer only at the end of the input. */
+struct ph_mbox_peek {
+    size_t (*read)(void *ctx, uint64_t offset, uint8_t *out, size_t size);
+    void *ctx;
+};
+
 struct ph_mbox {
+    struct ph_mbox_peek peek;
+    uint64_t offset;   /* of the next byte in the input */
+    uint64_t body_end; /* the offset that a valid Content-Length gives; 0: none */
+    uint64_t content_length;
+    bool has_content_length;
+    bool has_cr_lines;  /* the current message */
+    bool owes_line_end; /* the last line was returned without its CR */
     enum ph_mbox_state state;
     struct ph_mbox_message message; /* of the last BEGIN; stays until the next */
     struct ph_bytes blank;          /* an empty line that may be the end of the message */
@@ -51,12 +68,12 @@ struct ph_mbox {
 
 enum { PH_MBOX_LOOK_BYTES = 2048 };
 
-void ph_mbox_init(struct ph_mbox *mbox);
+void ph_mbox_init(struct ph_mbox *mbox, struct ph_mbox_peek peek);
 void ph_mbox_fini(struct ph_mbox *mbox);
 
 /* Takes the next piece off the front of *REST; IS_END says that nothing comes behind. *OUT_DATA, for DATA, is a view of
- * *REST or lives as long as MBOX. For MORE the caller comes again with what is left in *REST and more behind it, at
- * least PH_MBOX_LOOK_BYTES or the end. */
+ * *REST or lives as long as MBOX. For MORE the caller comes again with what is left in *REST and more behind it: more
+ * than PH_MBOX_LOOK_BYTES, or the end. */
 enum ph_mbox_event ph_mbox_next(struct ph_mbox *mbox, struct ph_bytes *rest, bool is_end,
                                 struct ph_bytes *out_data);
 

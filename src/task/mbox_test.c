@@ -10,13 +10,25 @@
 
 #include "store/message_row.h"
 #include "task/mail_date.h"
+#include "task/mbox_separator.h"
 
 #define FROM "From alice@example.org Sun Nov 22 20:35:00 2026\n"
 
-/* The messages of TEXT, fed PIECE octets at a time, each between < and >. */
+static size_t peek(void *ctx, uint64_t offset, uint8_t *out, size_t size)
+{
+    const struct ph_bytes *text = ctx;
+    size_t len = 0;
+    for (; len < size && offset + len < text->len; len++) {
+        out[len] = text->ptr[offset + len];
+    }
+    return len;
+}
+
+/* Initializes MBOX. The messages of TEXT, fed PIECE octets at a time, each between < and >. */
 static void read_all(const char *text, size_t piece, struct ph_mbox *mbox, struct ph_buf *out)
 {
     struct ph_bytes all = ph_bytes_str(text);
+    ph_mbox_init(mbox, (struct ph_mbox_peek){peek, &all});
     size_t given = 0;
     struct ph_bytes rest = {all.ptr, 0};
     ph_buf_clear(out);
@@ -43,7 +55,6 @@ static void assert_reads(const char *text, const char *messages)
     struct ph_buf out = PH_BUF(65536);
     for (size_t piece = 1; piece < 100; piece += piece < 8 ? 1 : 13) {
         struct ph_mbox mbox;
-        ph_mbox_init(&mbox);
         read_all(text, piece, &mbox, &out);
         assert_string_equal(ph_buf_cstr(&out), messages);
         ph_mbox_fini(&mbox);
@@ -79,7 +90,7 @@ static void test_quoting_is_undone(void **state)
 static void test_a_line_that_only_begins_so_is_text(void **state)
 {
     (void)state;
-    /* Not behind an empty line; and without a date. */
+    /* Neither after a blank line nor before a header; and without a date. */
     assert_reads(FROM "A: b\n\nx\n" FROM "y\n", "<A: b\n\nx\n" FROM "y\n>");
     assert_reads(FROM "A: b\n\nx\n\nFrom here on\n", "<A: b\n\nx\n\nFrom here on\n>");
     /* A sender with blanks, or none, begins a message all the same. */
@@ -91,7 +102,73 @@ static void test_what_is_no_mbox_is_refused(void **state)
 {
     (void)state;
     assert_reads("Subject: x\n\n" FROM, "!");
-    assert_reads("\n" FROM, "!");
+    assert_reads("From here on\nit is text\n", "!");
+    assert_reads("\xef\xbb\xbf\r\n\n" FROM "A: b\n", "<A: b\n>");
+}
+
+static void test_a_separator_needs_no_blank_line(void **state)
+{
+    (void)state;
+    assert_reads(FROM "A: b\n\nx\n" FROM "C: d\n\ny\n", "<A: b\n\nx\n><C: d\n\ny\n>");
+    assert_reads(FROM "A: b\n" FROM "C: d\n", "<A: b\n><C: d\n>");
+}
+
+static void test_separators_without_a_standard_date(void **state)
+{
+    (void)state;
+    assert_reads("From \nTo: a\n\nx\n\nFrom \nA: b\nTo: b\n\ny\nFrom \r\nTo: c\r\n",
+                 "<To: a\n\nx\n><A: b\nTo: b\n\ny\n><To: c\r\n>");
+    assert_reads(
+        "From ann\nTo: a\n\nx\n\nFrom - Mo 02.03.2020\nTo: b\n\nFrom x Mon, 2 Mar 2020 10:00 +0100\nTo: c\n",
+        "<To: a\n\nx\n><To: b\n><To: c\n>");
+}
+
+static void test_unquoted_body_lines_are_not_separators(void **state)
+{
+    (void)state;
+#define BODY                                                                              \
+    "To: a\n\nFrom \nhere\n\nFrom \nNote: x\n\nFrom 3 March 2020 10:00 we are closed\n\n" \
+    "From Mon Mar 2 2020 10:00 we are open\n\nFrom ann@example.net:\nSubject: x\n\nFrom my notes\nDate: today\n"
+    assert_reads(FROM BODY, "<" BODY ">");
+#undef BODY
+}
+
+static void test_content_length_holds_only_at_the_end_of_a_message(void **state)
+{
+    (void)state;
+#define INNER "\n" FROM "A: b\n>From x\n" /* 62 bytes */
+    assert_reads(FROM "Content-Length: 62\n\n" INNER "\n" FROM "C: d\n",
+                 "<Content-Length: 62\n\n" INNER "><C: d\n>");
+    assert_reads(FROM "Content-Length: 62\n\n" INNER FROM "C: d\n",
+                 "<Content-Length: 62\n\n" INNER "><C: d\n>");
+    assert_reads(FROM "Content-Length: 62\n\n" INNER, "<Content-Length: 62\n\n" INNER ">");
+    assert_reads(FROM "Content-Length: 62\n\n" INNER "\n", "<Content-Length: 62\n\n" INNER ">");
+    assert_reads(FROM "Content-Length: 57\n\n" INNER, "<Content-Length: 57\n\n><A: b\nFrom x\n>");
+    assert_reads(FROM "Content-Length: 63\n\n" INNER, "<Content-Length: 63\n\n><A: b\nFrom x\n>");
+#undef INNER
+}
+
+static void test_cr_line_ends_become_lf(void **state)
+{
+    (void)state;
+#define FROM_CR "From x Sun Nov 22 20:35:00 2026\r"
+    assert_reads(FROM_CR "A: b\rStatus: R\r\r>From x\r\r" FROM_CR "C: d\r\ry\r\nz\r",
+                 "<A: b\n\nFrom x\n><C: d\n\ny\r\nz\n>");
+    /* Concatenated files. In a message with LF line ends, a CR is data. */
+    assert_reads(FROM "A: b\n\nx\ry\n\n" FROM_CR "C: d\r\r" FROM "E: f\n\nx\ry\n",
+                 "<A: b\n\nx\ry\n><C: d\n><E: f\n\nx\ry\n>");
+#undef FROM_CR
+}
+
+static void test_the_sender_is_no_part_of_the_date(void **state)
+{
+    (void)state;
+    static const char *const lines[] = {"From mark@example.org Sun Nov 22 20:35:00 2026",
+                                        "From Jan Smith 7 Sun Nov 22 20:35:00 +0000 2026",
+                                        "From junk@example.org Sun, 22 Nov 2026 20:35:00 +0000"};
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        assert_int_equal(ph_mbox_from_parse(ph_bytes_str(lines[i])).date_ms, 1795379700000);
+    }
 }
 
 static void test_fields_of_the_file_are_read_and_left_out(void **state)
@@ -101,7 +178,6 @@ static void test_fields_of_the_file_are_read_and_left_out(void **state)
     struct ph_buf out = PH_BUF(65536);
     const char *text = FROM "X-IMAPbase: 12345 0000000099 work\nX-UID: 7\nStatus: RO\nA: b\nx-status: AF\n"
                             "X-Keywords: work $Forwarded\n  bad(atom)\nX-UIDL: 0001abc\n\nStatus: here\n";
-    ph_mbox_init(&mbox);
     read_all(text, 10, &mbox, &out);
     assert_string_equal(ph_buf_cstr(&out), "<A: b\n\nStatus: here\n>");
     assert_int_equal(mbox.message.flags, PH_FLAG_SEEN | PH_FLAG_ANSWERED | PH_FLAG_FLAGGED);
@@ -111,10 +187,10 @@ static void test_fields_of_the_file_are_read_and_left_out(void **state)
     assert_string_equal(ph_buf_cstr(&mbox.message.keywords), "work $Forwarded");
     assert_string_equal(ph_buf_cstr(&mbox.message.uidl), "0001abc");
     assert_int_equal(mbox.message.date_ms, 1795379700000);
+    assert_true(mbox.message.has_lost_keywords);
     assert_false(mbox.message.is_internal);
     ph_mbox_fini(&mbox);
 
-    ph_mbox_init(&mbox);
     read_all(FROM "X-IMAP: 1 2\nSubject: DON'T DELETE THIS MESSAGE\n\ndata\n", 5, &mbox, &out);
     assert_true(mbox.message.is_internal);
     ph_mbox_fini(&mbox);
@@ -159,6 +235,7 @@ static void test_messages_are_quoted(void **state)
     assert_writes("A: b\r\n\r\nFrom x\r\n>From y\r\nFro\r\nx From \r\n",
                   "A: b\n\n>From x\n>>From y\nFro\nx From \n\n");
     assert_writes("", "\n");
+    assert_writes("Content-Length: 9\r\nA: b\r\n\r\nx\r\n", "A: b\n\nx\n\n");
     assert_writes("A: b\r\n\r\nno end", "A: b\n\nno end\n\n");
     assert_writes("A: b\r\n\r\nFrom", "A: b\n\nFrom\n\n");
     assert_writes("a\rb\r\n\rFrom x\r\n", "a\rb\n\rFrom x\n\n");
@@ -182,7 +259,6 @@ static void test_what_is_written_is_read_again(void **state)
     ph_mbox_put_fields(&file, &head);
     ph_mbox_quote(&quote, PH_BYTES("A: b\r\n\r\nFrom x\r\n\r\n"), &file);
     ph_mbox_quote_end(&quote, &file);
-    ph_mbox_init(&mbox);
     read_all(ph_buf_cstr(&file), 7, &mbox, &out);
     assert_string_equal(ph_buf_cstr(&out), "<A: b\n\nFrom x\n\n>");
     assert_int_equal(mbox.message.flags, head.flags);
@@ -243,6 +319,12 @@ int main(void)
         cmocka_unit_test(test_quoting_is_undone),
         cmocka_unit_test(test_a_line_that_only_begins_so_is_text),
         cmocka_unit_test(test_what_is_no_mbox_is_refused),
+        cmocka_unit_test(test_a_separator_needs_no_blank_line),
+        cmocka_unit_test(test_separators_without_a_standard_date),
+        cmocka_unit_test(test_unquoted_body_lines_are_not_separators),
+        cmocka_unit_test(test_content_length_holds_only_at_the_end_of_a_message),
+        cmocka_unit_test(test_cr_line_ends_become_lf),
+        cmocka_unit_test(test_the_sender_is_no_part_of_the_date),
         cmocka_unit_test(test_fields_of_the_file_are_read_and_left_out),
         cmocka_unit_test(test_long_lines_pass),
         cmocka_unit_test(test_messages_are_quoted),

@@ -24,6 +24,7 @@ sources = files(
   'fix_mailboxes.c',
   'fix_pop3.c',
   'fix_pop3_look.c',
+  'folder_names.c',
   'id_filter.c',
   'import.c',
   'import_flags.c',
@@ -36,8 +37,11 @@ sources = files(
   'maildir_name.c',
   'maildir_scan.c',
   'mbox.c',
+  'mbox_separator.c',
+  'message_file.c',
   'message_sink.c',
   'orphans.c',
+  'packing.c',
   'rekey.c',
   'remote.c',
   'remote_answer.c',
@@ -49,12 +53,13 @@ sources = files(
   'source_maildir.c',
   'source_mbox.c',
   'source_remote.c',
+  'source_tree.c',
   'subscriptions_file.c',
   'uid_doubles.c',
   'uidl_format.c',
   'uidlist.c',
 )
-needs = [jansson, openssl]
+needs = [jansson, openssl, zlib, zstd]
 unit_tests = files('id_filter_test.c', 'import_wire_test.c', 'long_walk_test.c', 'maildir_test.c', 'mbox_test.c', 'remote_answer_test.c')
 contract_tests = files(
   'denormalize_contract_test.c',
@@ -64,5 +69,5 @@ contract_tests = files(
   'import_store_contract_test.c',
   'orphans_contract_test.c',
 )
-fuzzers = files('fuzz_import_wire.c', 'fuzz_maildir.c', 'fuzz_mbox.c', 'fuzz_remote_answer.c')
+fuzzers = files('fuzz_import_wire.c', 'fuzz_maildir.c', 'fuzz_mbox.c', 'fuzz_packing.c', 'fuzz_remote_answer.c')
 

@@ -1,9 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/message_sink.h"
 
-#include <errno.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include <openssl/evp.h>
 
@@ -58,27 +56,6 @@ int ph_message_sink_write(struct ph_message_sink *sink, struct ph_bytes octets, 
 void ph_message_sink_end(struct ph_message_sink *sink, uint8_t out_digest[PH_DIGEST_BYTES])
 {
     must(EVP_DigestFinal_ex(sink->digest, out_digest, NULL));
-}
-
-int ph_message_sink_file(struct ph_message_sink *sink, int fd, uint8_t out_digest[PH_DIGEST_BYTES],
-                         struct ph_error *err)
-{
-    uint8_t piece[PIECE_BYTES];
-    int result = PH_OK;
-    ph_message_sink_begin(sink);
-    while (result == PH_OK) {
-        ssize_t got = read(fd, piece, sizeof piece);
-        if (got == 0) {
-            break;
-        }
-        if (got > 0) {
-            result = ph_message_sink_write(sink, ph_bytes_of(piece, (size_t)got), err);
-        } else if (errno != EINTR) {
-            result = ph_fail_errno(err, PH_ECORRUPT, errno, "it cannot be read");
-        }
-    }
-    ph_message_sink_end(sink, out_digest);
-    return result;
 }
 
 void ph_import_key(const char *format, struct ph_bytes name, const uint8_t digest[PH_DIGEST_BYTES],

@@ -271,6 +271,8 @@ static bool take_flags(struct reader *reader, struct ph_remote_fetched *fetched)
         if (word.ptr[0] != '\\' && ph_keyword_is_valid(word) && len + 1 + word.len <= PH_KEYWORDS_BYTES_MAX) {
             ph_buf_str(reader->strings, len > 0 ? " " : "");
             ph_buf_bytes(reader->strings, word);
+        } else if (word.ptr[0] != '\\') {
+            fetched->has_lost_keywords = true;
         }
     }
     fetched->keywords = ph_bytes_of(reader->strings->ptr + at, reader->strings->len - at);
@@ -350,6 +352,8 @@ static bool take_numbered(struct reader *reader, struct ph_remote_answer *answer
     struct ph_bytes word = take_atom(reader);
     if (ph_bytes_ieq(word, PH_BYTES("EXISTS"))) {
         answer->kind = PH_REMOTE_EXISTS;
+    } else if (ph_bytes_ieq(word, PH_BYTES("EXPUNGE"))) {
+        answer->kind = PH_REMOTE_EXPUNGE;
     } else if (ph_bytes_ieq(word, PH_BYTES("FETCH"))) {
         answer->kind = PH_REMOTE_FETCH;
         return take_fetch(reader, &answer->fetched);

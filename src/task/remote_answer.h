@@ -25,6 +25,7 @@ enum ph_remote_kind {
     PH_REMOTE_LSUB,
     PH_REMOTE_MESSAGES, /* STATUS: number, of messages */
     PH_REMOTE_EXISTS,
+    PH_REMOTE_EXPUNGE,
     PH_REMOTE_FETCH,
 };
 
@@ -46,6 +47,7 @@ struct ph_remote_fetched {
     bool has_flags;
     unsigned flags;           /* of enum ph_flag */
     struct ph_bytes keywords; /* separated by blanks; without those that are none */
+    bool has_lost_keywords;
     bool has_date;
     int64_t date_ms;
     int64_t save_date_ms; /* 0: not said */

@@ -14,6 +14,8 @@ struct reading {
     struct ph_remote_listing *listing;
     uint64_t exists;
     bool with_names;
+    bool has_exists;
+    uint64_t expunged;
 };
 
 /* ---- Selecting ---- */
@@ -26,6 +28,7 @@ static int note_selected(void *ctx, struct ph_error *err)
     uint64_t number = 0;
     if (answer->kind == PH_REMOTE_EXISTS) {
         reading->exists = answer->number;
+        reading->has_exists = true;
     } else if (ph_remote_code_number(answer->code, PH_BYTES("UIDVALIDITY"), &number) &&
                number <= UINT32_MAX) {
         reading->listing->uid_validity = (uint32_t)number;
@@ -91,8 +94,13 @@ static int note_message(void *ctx, struct ph_error *err)
         reading->remote->answer.number > reading->exists) {
         reading->exists = reading->remote->answer.number;
     }
-    if (reading->remote->answer.kind != PH_REMOTE_FETCH || fetched->uid == 0 || !fetched->has_date) {
-        return PH_OK; /* news of flags: the next run has them */
+    reading->expunged += reading->remote->answer.kind == PH_REMOTE_EXPUNGE ? 1 : 0;
+    if (reading->remote->answer.kind != PH_REMOTE_FETCH || fetched->uid == 0) {
+        return PH_OK;
+    }
+    const uint64_t number = reading->remote->answer.number;
+    if (reading->has_exists && number > listing->selected && !fetched->has_date && !fetched->has_size) {
+        return PH_OK; /* a flag update for a message that just arrived: the next run lists it */
     }
     if (listing->count == MESSAGES_MAX) {
         return ph_fail(err, PH_ELIMIT, "more than %d messages in a mailbox", MESSAGES_MAX);
@@ -105,6 +113,10 @@ static int note_message(void *ctx, struct ph_error *err)
     *one = (struct ph_remote_listed){
         .uid = (uint32_t)fetched->uid,
         .flags = (uint16_t)fetched->flags,
+        .number = number < UINT32_MAX ? (uint32_t)number : UINT32_MAX,
+        .has_flags = fetched->has_flags,
+        .has_lost_keywords = fetched->has_lost_keywords,
+        .has_date = fetched->has_date,
         .octets = fetched->size,
         .date_ms = fetched->date_ms,
         .save_date_ms = fetched->save_date_ms,
@@ -122,6 +134,33 @@ static int by_uid(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
+/* Merges two responses about one message. A server can split the items, or add an unsolicited flag update. */
+static void merge(struct ph_remote_listed *into, struct ph_remote_listed other)
+{
+    if (other.has_date && !into->has_date) {
+        const struct ph_remote_listed first = *into;
+        *into = other;
+        other = first;
+    }
+    if (!into->has_flags) {
+        into->has_flags = other.has_flags;
+        into->flags = other.flags;
+        into->keywords = other.keywords;
+        into->has_lost_keywords = other.has_lost_keywords;
+    }
+    into->octets = into->octets != 0 ? into->octets : other.octets;
+    into->save_date_ms = into->save_date_ms != 0 ? into->save_date_ms : other.save_date_ms;
+}
+
+static void count_unlisted(struct ph_remote_listing *listing, uint64_t expunged)
+{
+    uint64_t known = expunged;
+    for (size_t i = 0; i < listing->count; i++) {
+        known += listing->list[i].number <= listing->selected ? 1 : 0;
+    }
+    listing->unlisted = listing->selected > known ? listing->selected - known : 0;
+}
+
 static void sort(struct ph_remote_listing *listing)
 {
     if (listing->count == 0) {
@@ -132,6 +171,8 @@ static void sort(struct ph_remote_listing *listing)
     for (size_t i = 1; i < listing->count; i++) {
         if (listing->list[i].uid != listing->list[kept - 1].uid) {
             listing->list[kept++] = listing->list[i];
+        } else {
+            merge(&listing->list[kept - 1], listing->list[i]);
         }
     }
     listing->count = kept;
@@ -144,7 +185,8 @@ int ph_remote_listing_read(struct ph_remote *remote, struct ph_bytes name, bool 
 {
     struct reading reading = {remote, listing, 0, with_names};
     int result = select_mailbox(&reading, name, with_names ? "SELECT " : "EXAMINE ", err);
-    if (result == PH_OK && reading.exists > 0) {
+    listing->selected = reading.exists;
+    if (result == PH_OK && (reading.exists > 0 || !reading.has_exists)) {
         bool has_save_date = (remote->capabilities & PH_REMOTE_CAN_SAVEDATE) != 0;
         char command[160];
         snprintf(command, sizeof command, "UID FETCH 1:* (UID FLAGS INTERNALDATE RFC822.SIZE%s%s)",
@@ -155,6 +197,7 @@ int ph_remote_listing_read(struct ph_remote *remote, struct ph_bytes name, bool 
         remote->is_listing = false;
     }
     sort(listing);
+    count_unlisted(listing, reading.expunged);
     listing->exists = reading.exists > listing->count ? reading.exists : listing->count;
     return result;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a mailbox at another IMAP server holds: UIDs, flags, dates and sizes of all messages, without their content. About 40
+ * What a mailbox at another IMAP server holds: UIDs, flags, dates and sizes of all messages, without their content. About 50
  * octets a message.
  */
 #ifndef PH_TASK_REMOTE_LISTING_H
@@ -13,6 +13,10 @@ struct ph_remote_listed {
     uint32_t uid;
     uint16_t flags;
     uint16_t keywords; /* of the listing's */
+    uint32_t number;   /* the message sequence number */
+    bool has_flags;
+    bool has_lost_keywords;
+    bool has_date; /* the server gave a valid INTERNALDATE */
     uint64_t octets;
     int64_t date_ms;
     int64_t save_date_ms; /* 0: not known */
@@ -30,6 +34,8 @@ struct ph_remote_listing {
     size_t capacity;
     uint64_t
         exists; /* as many as the server says there are; more than COUNT where it did not list them all */
+    uint64_t selected; /* how many messages there were when the mailbox was opened */
+    uint64_t unlisted; /* how many of those the server neither listed nor reported as expunged */
     struct ph_keywords keywords;
 };
 

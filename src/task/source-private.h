@@ -23,6 +23,7 @@ struct ph_source {
     const struct ph_source_kind *kind;
     struct ph_source_options options;
     struct ph_message_sink sink;
+    struct ph_folder_names names; /* filled when the source is opened */
     uint64_t count;
     bool has_left_out; /* a folder or a message, and said so */
 };
@@ -40,5 +41,13 @@ int ph_source_remote_new(const struct ph_source_options *options, struct ph_sour
 void ph_source_init(struct ph_source *source, const struct ph_source_kind *kind,
                     const struct ph_source_options *options);
 void ph_source_problem(const struct ph_source *source, const char *where, const struct ph_error *err);
+/* Reports something that can hold mail and is not imported. */
+void ph_source_leave_out(struct ph_source *source, const char *where, const char *text);
+/* Reports that a dot in the name of a folder was replaced. */
+void ph_source_report_dot(const struct ph_source *source, const char *where);
+/* Reports that a message is imported without some of its keywords. */
+void ph_source_report_keywords(const struct ph_source *source, const char *where);
+/* Returns the time in the Date field of the message CONTENT, or FALLBACK_MS. */
+int64_t ph_source_sent_date(struct ph_spool *content, int64_t fallback_ms);
 
 #endif

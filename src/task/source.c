@@ -3,12 +3,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/mem.h"
+#include "mime/header.h"
+#include "task/mail_date.h"
 #include "task/uidl_format.h"
 
-enum { MEMORY_BYTES = 1 << 20 };
+enum { MEMORY_BYTES = 1 << 20, HEADER_LOOK_BYTES = 65536 };
 
 void ph_source_init(struct ph_source *source, const struct ph_source_kind *kind,
                     const struct ph_source_options *options)
@@ -21,6 +25,47 @@ void ph_source_init(struct ph_source *source, const struct ph_source_kind *kind,
 void ph_source_problem(const struct ph_source *source, const char *where, const struct ph_error *err)
 {
     source->options.problem(source->options.ctx, where, err->text);
+}
+
+void ph_source_leave_out(struct ph_source *source, const char *where, const char *text)
+{
+    source->has_left_out = true;
+    source->options.problem(source->options.ctx, where, text);
+}
+
+void ph_source_report_dot(const struct ph_source *source, const char *where)
+{
+    source->options.problem(source->options.ctx, where,
+                            "its name has a dot, which separates levels here; it becomes _");
+}
+
+void ph_source_report_keywords(const struct ph_source *source, const char *where)
+{
+    source->options.problem(source->options.ctx, where,
+                            "some of its keywords are not imported: they are invalid, or there are too many");
+}
+
+int64_t ph_source_sent_date(struct ph_spool *content, int64_t fallback_ms)
+{
+    int64_t date_ms = fallback_ms;
+    size_t len = content->size < HEADER_LOOK_BYTES ? (size_t)content->size : HEADER_LOOK_BYTES;
+    uint8_t *start = ph_alloc(HEADER_LOOK_BYTES);
+    if (len > 0 && ph_spool_read(content, 0, start, len, NULL) == PH_OK) {
+        struct ph_bytes rest = {start, len};
+        struct ph_header_field field;
+        while (ph_header_next(&rest, &field)) {
+            if (ph_header_is(&field, PH_BYTES("Date")) && ph_mail_date_parse(field.value, &date_ms)) {
+                break;
+            }
+        }
+    }
+    free(start);
+    return date_ms;
+}
+
+struct ph_folder_names *ph_source_folder_names(struct ph_source *source)
+{
+    return &source->names;
 }
 
 bool ph_source_has_left_out(const struct ph_source *source)
@@ -82,6 +127,7 @@ void ph_source_close(struct ph_source **source)
 {
     if (*source != NULL) {
         ph_message_sink_fini(&(*source)->sink);
+        ph_folder_names_fini(&(*source)->names);
         (*source)->kind->free(*source);
         *source = NULL;
     }

@@ -18,6 +18,7 @@
 
 #include "store/import_state.h"
 #include "store/message_row.h"
+#include "task/folder_names.h"
 #include "task/message_sink.h"
 
 enum ph_source_format { PH_SOURCE_AUTO, PH_SOURCE_MBOX, PH_SOURCE_MAILDIR, PH_SOURCE_EML };
@@ -37,6 +38,7 @@ struct ph_source_options {
 };
 
 struct ph_source_folder {
+    const char *path;      /* its key in ph_source_folder_names */
     struct ph_bytes name;  /* UTF-8, levels separated by '.'; INBOX for the main one */
     uint32_t uid_validity; /* 0: the source knows no UIDs */
     uint64_t uid_next;
@@ -44,6 +46,7 @@ struct ph_source_folder {
     /* Names the folder among those of all sources (ph_import_origin); 0: it cannot say what is gone. Where the upper half alone is as
      * before, it is the same folder, and all in it has new names. */
     int64_t origin;
+    bool ignores_deletions; /* it has an origin, but a missing message is no reason to delete one here */
 };
 
 struct ph_source_message {
@@ -68,6 +71,8 @@ void ph_source_close(struct ph_source **source);
 const char *ph_source_format_name(const struct ph_source *source);
 /* How many messages there are, as far as one can tell beforehand. */
 uint64_t ph_source_count(const struct ph_source *source);
+/* Returns all folders that ph_source_next_folder can return, for the caller to assign mailboxes to. */
+struct ph_folder_names *ph_source_folder_names(struct ph_source *source);
 
 /* 1: *OUT_FOLDER, until the next call; 0: no more; negative: it cannot go on. */
 int ph_source_next_folder(struct ph_source *source, struct ph_source_folder *out_folder,

@@ -11,20 +11,17 @@
 
 #include "base/mem.h"
 #include "base/mutf7.h"
-#include "task/files.h"
 #include "task/maildir_scan.h"
-#include "task/source-private.h"
+#include "task/message_file.h"
+#include "task/source_tree.h"
 #include "task/subscriptions_file.h"
 #include "task/uidl_format.h"
 
-enum { FOLDERS_MAX = 100000, WHERE_BYTES = 1024, SEARCHES_MAX = 100, PATH_BYTES = 512, DEPTH_MAX = 20 };
+enum { WHERE_BYTES = 1024, SEARCHES_MAX = 100, NAME_BYTES = 4096 };
 
 struct maildir {
     struct ph_source source;
-    int fd;
-    char **folders; /* paths of directories, sorted; the first is "", the Maildir itself */
-    size_t folder_count;
-    size_t folder_capacity;
+    struct ph_tree tree;
     size_t next_folder;
     int folder_fd; /* -1: none stands */
     struct ph_maildir_scan scan;
@@ -40,83 +37,61 @@ struct maildir {
 
 /* ---- Folders ---- */
 
-static int add_folder(struct maildir *maildir, const char *name)
+/* Tests for an entry "cur" or "new" of any type in the directory NAME. */
+static bool is_maildir(int parent, const char *name)
 {
-    if (maildir->folder_count == FOLDERS_MAX) {
-        return PH_ELIMIT;
-    }
-    if (maildir->folder_count == maildir->folder_capacity) {
-        maildir->folder_capacity = maildir->folder_capacity == 0 ? 16 : maildir->folder_capacity * 2;
-        maildir->folders = ph_realloc(maildir->folders, maildir->folder_capacity * sizeof *maildir->folders);
-    }
-    maildir->folders[maildir->folder_count++] = ph_strdup(name);
-    return PH_OK;
-}
-
-static bool is_maildir(int directory)
-{
-    struct stat info;
-    return (fstatat(directory, "cur", &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode)) ||
-           (fstatat(directory, "new", &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode));
-}
-
-/* A directory whose entries are looked through. */
-struct level {
-    struct maildir *maildir;
-    int fd;
-    const char *path; /* "" for the Maildir */
-    unsigned depth;
-};
-
-static int add_entry(void *ctx, const char *name)
-{
-    const struct level *level = ctx;
-    if (name[0] == '.') {
-        return level->depth == 0 ? add_folder(level->maildir, name) : PH_OK;
-    }
-    char path[PATH_BYTES];
-    int len = snprintf(path, sizeof path, "%s%s%s", level->path, level->depth == 0 ? "" : "/", name);
-    bool is_content = strcmp(name, "cur") == 0 || strcmp(name, "new") == 0 || strcmp(name, "tmp") == 0;
-    struct level below = {level->maildir, -1, path, level->depth + 1};
-    if (is_content || len >= PATH_BYTES || below.depth == DEPTH_MAX ||
-        ph_files_open_directory(level->fd, name, &below.fd, NULL) != PH_OK) {
-        return PH_OK;
-    }
-    int result = is_maildir(below.fd) ? add_folder(level->maildir, path) : PH_OK;
-    if (result == PH_OK) {
-        result = ph_files_list(below.fd, add_entry, &below, NULL);
-        /* What may not be read has no folders. */
-        result = result == PH_ELIMIT ? result : PH_OK;
-    }
-    close(below.fd);
-    return result;
-}
-
-/* By one part of PATH after the other, none of them a link. */
-static int open_path(int directory, const char *path, int *out_fd, struct ph_error *err)
-{
-    char part[PATH_BYTES];
     int fd = -1;
-    int result = PH_OK;
-    while (result == PH_OK && path != NULL) {
-        const char *slash = strchr(path, '/');
-        int len = slash == NULL ? (int)strlen(path) : (int)(slash - path);
-        snprintf(part, sizeof part, "%.*s", len, path);
-        int next = -1;
-        result = ph_files_open_directory(fd < 0 ? directory : fd, part, &next, err);
-        if (fd >= 0) {
-            close(fd);
-        }
-        fd = next;
-        path = slash == NULL ? NULL : slash + 1;
+    if (name != NULL && ph_files_open_directory(parent, name, &fd, NULL) != PH_OK) {
+        return false;
     }
-    *out_fd = fd;
-    return result;
+    struct stat info;
+    bool has_one = fstatat(fd < 0 ? parent : fd, "cur", &info, AT_SYMLINK_NOFOLLOW) == 0 ||
+                   fstatat(fd < 0 ? parent : fd, "new", &info, AT_SYMLINK_NOFOLLOW) == 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return has_one;
 }
 
-static int by_name(const void *a, const void *b)
+/* Tests for the files that Dovecot and Courier keep alongside the messages, and for Sieve scripts. */
+static bool is_control_file(const char *name)
 {
-    return strcmp(*(char *const *)a, *(char *const *)b);
+    const char *extension = strrchr(name, '.');
+    return strncmp(name, "dovecot-", 8) == 0 || strncmp(name, "dovecot.", 8) == 0 ||
+           strncmp(name, "courier", 7) == 0 || strcmp(name, "subscriptions") == 0 ||
+           strcmp(name, "maildirsize") == 0 || (extension != NULL && strcmp(extension, ".sieve") == 0);
+}
+
+static enum ph_tree_step visit(struct ph_source *source, const struct ph_tree_entry *entry)
+{
+    if (strcmp(entry->name, "cur") == 0 || strcmp(entry->name, "new") == 0) {
+        return PH_TREE_SKIP; /* ph_maildir_scan reads these, and reports what is wrong with them */
+    }
+    if (!S_ISDIR(entry->mode)) {
+        if (is_control_file(entry->name)) {
+            return PH_TREE_SKIP;
+        }
+        if (S_ISREG(entry->mode) && ph_message_file_may_be_mail(entry->parent, entry->name)) {
+            ph_source_leave_out(source, entry->path,
+                                "not imported: the file may hold mail, but is outside cur and new; import it "
+                                "separately");
+        }
+        return PH_TREE_DEFAULT;
+    }
+    if (!is_maildir(entry->parent, entry->name)) {
+        /* The tmp of a Maildir holds unfinished deliveries. */
+        bool is_tmp = strcmp(entry->name, "tmp") == 0 && is_maildir(entry->parent, NULL);
+        return is_tmp || strcmp(entry->name, "courierimapkeywords") == 0 ? PH_TREE_SKIP : PH_TREE_DEFAULT;
+    }
+    bool is_nested = strchr(entry->path, '/') != NULL;
+    if (is_nested && (entry->path[0] == '.' || strstr(entry->path, "/.") != NULL)) {
+        ph_source_leave_out(
+            source, entry->path,
+            "not imported: this Maildir fits neither the Maildir++ nor the fs layout; import it "
+            "separately, with --mailbox");
+        return PH_TREE_SKIP;
+    }
+    return PH_TREE_FOLDER;
 }
 
 static int count_one(void *ctx, const char *name)
@@ -138,32 +113,6 @@ static void count_files(int directory, uint64_t *count)
     }
 }
 
-/* What has neither cur nor new is no folder, but whatever else lies there. PH_ENOTFOUND then. */
-static int open_folder(struct maildir *maildir, const char *name, int *out_fd, struct ph_error *err)
-{
-    int result = PH_OK;
-    if (name[0] == '\0') {
-        *out_fd = dup(maildir->fd);
-        result = *out_fd < 0 ? ph_fail(err, PH_EUNAVAILABLE, "no file descriptor is left") : PH_OK;
-    } else {
-        struct stat info;
-        result = open_path(maildir->fd, name, out_fd, err);
-        if (result == PH_OK && fstatat(*out_fd, "cur", &info, AT_SYMLINK_NOFOLLOW) != 0 &&
-            fstatat(*out_fd, "new", &info, AT_SYMLINK_NOFOLLOW) != 0) {
-            close(*out_fd);
-            result = ph_fail(err, PH_ENOTFOUND, "no folder");
-        }
-    }
-    return result;
-}
-
-static bool is_plain_file(const struct maildir *maildir, const char *name)
-{
-    struct stat info;
-    return fstatat(maildir->fd, name, &info, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISDIR(info.st_mode) &&
-           !S_ISLNK(info.st_mode);
-}
-
 static void close_folder(struct maildir *maildir)
 {
     if (maildir->has_scan) {
@@ -179,49 +128,53 @@ static void close_folder(struct maildir *maildir)
 static void scan_problem(void *ctx, const char *where, const char *text)
 {
     struct maildir *maildir = ctx;
-    const char *folder = maildir->folders[maildir->next_folder - 1];
+    const char *folder = maildir->tree.folders[maildir->next_folder - 1];
     snprintf(maildir->where, sizeof maildir->where, "%s%s%s", folder, folder[0] == '\0' ? "" : "/", where);
     maildir->source.options.problem(maildir->source.options.ctx, maildir->where, text);
 }
 
-/* The name that a path stands for, with a dot between its parts. */
-static int name_of_path(struct maildir *maildir, const char *path, struct ph_error *err)
+/* Sets maildir->name for the folder at PATH. *OUT_HAS_DOT: a dot in it was replaced. */
+static int name_of_path(struct maildir *maildir, const char *path, bool *out_has_dot, struct ph_error *err)
 {
-    if (path[0] == '.') {
-        return ph_mutf7_decode(ph_bytes_str(path + 1), &maildir->name, err);
+    struct ph_buf coded = PH_BUF(NAME_BYTES);
+    *out_has_dot = false;
+    if (path[0] == '\0' || path[0] == '.') {
+        ph_buf_str(&coded, path[0] == '.' ? path + 1 : "INBOX");
+    } else {
+        *out_has_dot = ph_tree_put_name(path, &coded);
     }
-    char dotted[PATH_BYTES];
-    bool has_dot = strchr(path, '.') != NULL;
-    snprintf(dotted, sizeof dotted, "%s", path);
-    for (char *at = dotted; *at != '\0'; at++) {
-        *at = *at == '/' ? '.' : *at == '.' ? '_' : *at;
-    }
-    if (has_dot) {
-        maildir->source.options.problem(maildir->source.options.ctx, path,
-                                        "its name has a dot, which is between names here; it becomes _");
-    }
-    return ph_mutf7_decode(ph_bytes_str(dotted), &maildir->name, err);
+    ph_buf_clear(&maildir->name);
+    int result = ph_mutf7_decode(ph_buf_view(&coded), &maildir->name, err);
+    ph_buf_fini(&coded);
+    return result;
 }
 
-/* 1: the folder stands; 0: it is none, which was said if need be. */
+/* Counts the messages of the folder at PATH, and registers its name. enter_folder reports what fails here. */
+static void survey_folder(struct maildir *maildir, const char *path)
+{
+    int fd;
+    bool has_dot;
+    if (ph_tree_open(&maildir->tree, path, &fd, NULL) == PH_OK) {
+        count_files(fd, &maildir->source.count);
+        close(fd);
+    }
+    if (name_of_path(maildir, path, &has_dot, NULL) == PH_OK) {
+        ph_folder_names_add(&maildir->source.names, path, ph_buf_view(&maildir->name), has_dot,
+                            ph_tree_origin(&maildir->source, "maildir folder", path));
+    }
+}
+
+/* Returns 1 if the folder is open, 0 if it was reported as left out. */
 static int enter_folder(struct maildir *maildir, const char *name)
 {
     struct ph_error err = {0};
-    ph_buf_clear(&maildir->name);
-    int result = PH_OK;
-    if (name[0] == '\0') {
-        ph_buf_str(&maildir->name, "INBOX");
-    } else {
-        if (name[0] == '.' && is_plain_file(maildir, name)) {
-            return 0;
-        }
-        result = name_of_path(maildir, name, &err);
+    bool has_dot;
+    int result = name_of_path(maildir, name, &has_dot, &err);
+    if (has_dot) {
+        ph_source_report_dot(&maildir->source, name);
     }
     if (result == PH_OK) {
-        result = open_folder(maildir, name, &maildir->folder_fd, &err);
-        if (result != PH_OK) {
-            maildir->folder_fd = -1;
-        }
+        result = ph_tree_open(&maildir->tree, name, &maildir->folder_fd, &err);
     }
     if (result == PH_OK) {
         maildir->scan = (struct ph_maildir_scan){.problem = scan_problem, .ctx = maildir};
@@ -233,22 +186,8 @@ static int enter_folder(struct maildir *maildir, const char *name)
         return 1;
     }
     close_folder(maildir);
-    if (result != PH_ENOTFOUND) {
-        maildir->source.has_left_out = true;
-        ph_source_problem(&maildir->source, name, &err);
-    }
+    ph_source_leave_out(&maildir->source, name, err.text);
     return 0;
-}
-
-static int64_t origin_of(const struct maildir *maildir)
-{
-    char *path = realpath(maildir->source.options.path, NULL);
-    char name[8192];
-    int len = snprintf(name, sizeof name, "%s%c%s", path == NULL ? "" : path, '\0',
-                       maildir->folders[maildir->next_folder - 1]);
-    bool is_whole = path != NULL && len > 0 && (size_t)len < sizeof name;
-    free(path);
-    return is_whole ? ph_import_origin("maildir folder", ph_bytes_of(name, (size_t)len)) : 0;
 }
 
 static int next_folder(struct ph_source *source, struct ph_source_folder *out_folder, struct ph_error *err)
@@ -256,15 +195,17 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
     (void)err;
     struct maildir *maildir = (struct maildir *)source;
     close_folder(maildir);
-    while (maildir->next_folder < maildir->folder_count) {
-        if (enter_folder(maildir, maildir->folders[maildir->next_folder++]) == 1) {
+    while (maildir->next_folder < maildir->tree.count) {
+        const char *path = maildir->tree.folders[maildir->next_folder++];
+        if (enter_folder(maildir, path) == 1) {
             maildir->next_file = 0;
             *out_folder = (struct ph_source_folder){
+                .path = path,
                 .name = ph_buf_view(&maildir->name),
                 .uid_validity = maildir->scan.uid_validity,
                 .uid_next = maildir->scan.uid_next,
                 .messages = maildir->scan.count,
-                .origin = origin_of(maildir),
+                .origin = ph_tree_origin(source, "maildir folder", path),
             };
             return 1;
         }
@@ -377,6 +318,23 @@ static void find_keywords(struct maildir *maildir, const struct ph_maildir_file 
         !ph_bytes_has_word(ph_buf_view(&maildir->keywords), PH_BYTES("$Forwarded"))) {
         ph_buf_str(&maildir->keywords, maildir->keywords.len > 0 ? " $Forwarded" : "$Forwarded");
     }
+    if (maildir->keywords.has_overflowed) {
+        ph_source_report_keywords(&maildir->source, maildir->where);
+    }
+}
+
+/* Tests whether the name of the file states another size (",S=1234") than the file has. */
+static bool has_other_size(struct ph_bytes base, const struct stat *info)
+{
+    for (struct ph_bytes rest = base; rest.len > 0;) {
+        rest = ph_bytes_from(rest, ph_bytes_find(rest, ',') + 1);
+        struct ph_bytes field = ph_bytes_first(rest, ph_bytes_find(rest, ','));
+        uint64_t size;
+        if (ph_bytes_starts(field, PH_BYTES("S=")) && ph_bytes_to_u64(ph_bytes_from(field, 2), &size)) {
+            return size != (uint64_t)info->st_size;
+        }
+    }
+    return false;
 }
 
 static int read_message(struct maildir *maildir, const struct ph_maildir_file *file,
@@ -389,7 +347,9 @@ static int read_message(struct maildir *maildir, const struct ph_maildir_file *f
         return result;
     }
     *out = (struct ph_source_message){.where = maildir->where, .content = &maildir->source.sink.spool};
-    result = ph_message_sink_file(&maildir->source.sink, fd, out->digest, err);
+    const struct ph_message_file content = {.fd = fd,
+                                            .has_other_size = has_other_size(file->parts.base, &info)};
+    result = ph_message_file_read(&content, &maildir->source.sink, out->digest, err);
     close(fd);
     if (result != PH_OK) {
         return result;
@@ -414,7 +374,7 @@ static int next_message(struct ph_source *source, struct ph_source_message *out_
     struct maildir *maildir = (struct maildir *)source;
     while (maildir->next_file < maildir->scan.count) {
         const struct ph_maildir_file *file = &maildir->scan.files[maildir->next_file++];
-        const char *folder = maildir->folders[maildir->next_folder - 1];
+        const char *folder = maildir->tree.folders[maildir->next_folder - 1];
         snprintf(maildir->where, sizeof maildir->where, "%s%s%s/%s", folder, folder[0] == '\0' ? "" : "/",
                  file->is_new ? "new" : "cur", file->name);
         struct ph_error trouble = {0};
@@ -438,7 +398,7 @@ static void read_subscriptions(struct maildir *maildir)
     static const char *const names[] = {"subscriptions", "courierimapsubscribed"};
     for (unsigned i = 0; i < 2 && maildir->subscribed.len == 0; i++) {
         struct ph_error trouble = {0};
-        int result = ph_files_read(maildir->fd, names[i], &maildir->subscribed, &trouble);
+        int result = ph_files_read(maildir->tree.root, names[i], &maildir->subscribed, &trouble);
         if (result != PH_OK && result != PH_ENOTFOUND) {
             ph_source_problem(&maildir->source, names[i], &trouble);
             ph_buf_clear(&maildir->subscribed);
@@ -450,8 +410,8 @@ static void read_subscriptions(struct maildir *maildir)
 /* LAYOUT=fs: folders without a dot in front. */
 static char separator_of(const struct maildir *maildir)
 {
-    for (size_t i = 1; i < maildir->folder_count; i++) {
-        if (maildir->folders[i][0] != '.') {
+    for (size_t i = 1; i < maildir->tree.count; i++) {
+        if (maildir->tree.folders[i][0] != '.') {
             return '/';
         }
     }
@@ -484,11 +444,7 @@ static void free_maildir(struct ph_source *source)
 {
     struct maildir *maildir = (struct maildir *)source;
     close_folder(maildir);
-    close(maildir->fd);
-    for (size_t i = 0; i < maildir->folder_count; i++) {
-        free(maildir->folders[i]);
-    }
-    free(maildir->folders);
+    ph_tree_fini(&maildir->tree);
     ph_buf_fini(&maildir->name);
     ph_buf_fini(&maildir->keywords);
     ph_buf_fini(&maildir->uidl);
@@ -509,35 +465,17 @@ int ph_source_maildir_new(const struct ph_source_options *options, int fd, struc
 {
     struct maildir *maildir = ph_zalloc(sizeof *maildir);
     ph_source_init(&maildir->source, &kind, options);
-    maildir->fd = fd;
+    maildir->tree.root = fd;
     maildir->folder_fd = -1;
-    maildir->name = PH_BUF(4096);
+    maildir->name = PH_BUF(NAME_BYTES);
     maildir->keywords = PH_BUF(PH_KEYWORDS_BYTES_MAX);
     maildir->uidl = PH_BUF(PH_UIDL_MAX);
     maildir->subscribed = PH_BUF((size_t)16 << 20);
-    struct level root = {maildir, fd, "", 0};
-    int result = ph_files_list(fd, add_entry, &root, err);
-    if (result == PH_ELIMIT) {
-        result = ph_fail(err, result, "%.180s: more than %d folders", options->path, FOLDERS_MAX);
-    }
-    if (maildir->folder_count > 0) {
-        qsort(maildir->folders, maildir->folder_count, sizeof *maildir->folders, by_name);
-    }
+    int result = ph_tree_walk(&maildir->tree, &maildir->source, visit, err);
     if (result == PH_OK) {
-        count_files(fd, &maildir->source.count);
-        for (size_t i = 0; i < maildir->folder_count; i++) {
-            int folder;
-            if (open_path(fd, maildir->folders[i], &folder, NULL) == PH_OK) {
-                count_files(folder, &maildir->source.count);
-                close(folder);
-            }
+        for (size_t i = 0; i < maildir->tree.count; i++) {
+            survey_folder(maildir, maildir->tree.folders[i]);
         }
-        /* The Maildir itself is the first. */
-        maildir->folders =
-            ph_realloc(maildir->folders, (maildir->folder_count + 1) * sizeof *maildir->folders);
-        memmove(maildir->folders + 1, maildir->folders, maildir->folder_count * sizeof *maildir->folders);
-        maildir->folders[0] = ph_strdup("");
-        maildir->folder_count++;
         read_subscriptions(maildir);
     }
     *out_source = &maildir->source;

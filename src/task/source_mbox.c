@@ -18,6 +18,7 @@
 #include "task/digest_count.h"
 #include "task/files.h"
 #include "task/mbox.h"
+#include "task/packing.h"
 #include "task/source-private.h"
 #include "task/uid_doubles.h"
 #include "task/uidl_format.h"
@@ -32,6 +33,7 @@ struct mbox {
     uint8_t *piece; /* what was read and not yet parsed: REST, at its front or behind */
     struct ph_bytes rest;
     bool is_at_end;
+    struct ph_error peek_error; /* of a read ahead, which cannot return one */
     bool has_given_folder;
     uint32_t uid_validity;
     uint64_t uid_next;
@@ -73,10 +75,28 @@ static int lock_file(const char *path, int fd, struct ph_error *err)
 
 /* ---- Reading ---- */
 
+static size_t peek(void *ctx, uint64_t offset, uint8_t *out, size_t size)
+{
+    struct mbox *mbox = ctx;
+    size_t len = 0;
+    return ph_files_read_at(mbox->fd, offset, out, size, &len, &mbox->peek_error) == PH_OK ? len : 0;
+}
+
+static int refuse_format(struct mbox *mbox, struct ph_error *err)
+{
+    uint8_t start[PH_PACKING_LOOK_BYTES];
+    const struct ph_packing *packing = ph_packing_of(ph_bytes_of(start, peek(mbox, 0, start, sizeof start)));
+    const char *path = mbox->source.options.path;
+    return packing != NULL
+               ? ph_fail(err, PH_EINVALID, "%.140s: not an mbox: the file is %s; %s", path,
+                         packing->description, packing->advice)
+               : ph_fail(err, PH_EINVALID, "%.180s: not an mbox: it does not begin with a From line", path);
+}
+
 static int rewind_file(struct mbox *mbox, struct ph_error *err)
 {
     ph_mbox_fini(&mbox->parser);
-    ph_mbox_init(&mbox->parser);
+    ph_mbox_init(&mbox->parser, (struct ph_mbox_peek){peek, mbox});
     mbox->rest = (struct ph_bytes){mbox->piece, 0};
     mbox->is_at_end = false;
     return lseek(mbox->fd, 0, SEEK_SET) == 0
@@ -107,6 +127,10 @@ static int next_event(struct mbox *mbox, struct ph_bytes *out_data, struct ph_er
 {
     for (;;) {
         enum ph_mbox_event event = ph_mbox_next(&mbox->parser, &mbox->rest, mbox->is_at_end, out_data);
+        if (mbox->peek_error.code != PH_OK) {
+            return ph_fail(err, PH_EUNAVAILABLE, "%.140s: %.80s", mbox->source.options.path,
+                           mbox->peek_error.text);
+        }
         if (event != PH_MBOX_MORE) {
             return (int)event;
         }
@@ -125,8 +149,7 @@ static int count_messages(struct mbox *mbox, struct ph_error *err)
         event = next_event(mbox, &data, err);
         const struct ph_mbox_message *message = &mbox->parser.message;
         if (event == PH_MBOX_WRONG) {
-            return ph_fail(err, PH_EINVALID, "%.180s: not an mbox: it does not begin with a From line",
-                           mbox->source.options.path);
+            return refuse_format(mbox, err);
         }
         if (event == PH_MBOX_END) {
             mbox->source.count += message->is_internal ? 0 : 1;
@@ -150,6 +173,7 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
     }
     mbox->has_given_folder = true;
     *out_folder = (struct ph_source_folder){
+        .path = "",
         .name = PH_BYTES("INBOX"),
         .uid_validity = mbox->uid_validity,
         .uid_next = mbox->uid_validity == 0 ? 0 : mbox->uid_next,
@@ -208,7 +232,12 @@ static void describe(struct mbox *mbox, struct ph_source_message *out)
         .keywords = ph_buf_view(&message->keywords),
         .uidl = ph_buf_view(&mbox->uidl),
     };
-    out->internal_date_ms = message->date_ms;
+    out->internal_date_ms =
+        message->has_date ? message->date_ms
+                          : ph_source_sent_date(out->content, (int64_t)mbox->info.st_mtim.tv_sec * 1000);
+    if (message->has_lost_keywords) {
+        ph_source_report_keywords(&mbox->source, mbox->where);
+    }
 }
 
 /* Up to the end of the message that began. */
@@ -284,7 +313,7 @@ int ph_source_mbox_new(const struct ph_source_options *options, int fd, struct p
     mbox->fd = fd;
     mbox->piece = ph_alloc(PIECE_BYTES);
     mbox->uidl = PH_BUF(PH_UIDL_MAX);
-    ph_mbox_init(&mbox->parser);
+    ph_folder_names_add(&mbox->source.names, "", PH_BYTES("INBOX"), false, 0);
     int result = lock_file(options->path, fd, err);
     if (result == PH_OK && fstat(fd, &mbox->info) != 0) {
         result = ph_fail_errno(err, PH_EUNAVAILABLE, errno, "%.180s", options->path);

@@ -8,6 +8,7 @@
  */
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/mem.h"
 #include "task/remote_listing.h"
@@ -21,6 +22,7 @@ struct folder {
     char *wire; /* its name there */
     char *name;
     uint64_t messages;
+    bool has_dot; /* a dot in its name was replaced */
 };
 
 /* One of those that were asked for. */
@@ -49,6 +51,7 @@ struct account {
     struct wanted *wanted;
     size_t wanted_count;
     size_t wanted_capacity;
+    bool has_inbox; /* LIST returned it */
     bool is_fetching;
     bool is_careful;   /* one by one, after something went wrong */
     unsigned failures; /* since a message came */
@@ -60,8 +63,7 @@ struct account {
 
 static void say(struct account *account, const char *where, const char *text)
 {
-    account->source.has_left_out = true;
-    account->source.options.problem(account->source.options.ctx, where, text);
+    ph_source_leave_out(&account->source, where, text);
 }
 
 static const char *where_is(struct account *account, uint64_t uid)
@@ -123,20 +125,18 @@ static bool is_of_others(const struct ph_remote *remote, struct ph_bytes name)
 }
 
 /* The name here of what the answer lists; NULL: none, which was said. */
-static char *name_of(struct account *account)
+static char *name_of(struct account *account, bool *out_has_dot)
 {
     const struct ph_remote_answer *answer = &account->remote->answer;
     const struct ph_remote_names names = {answer->delimiter, ph_buf_view(&account->remote->prefix)};
     struct ph_buf name = PH_BUF(8192);
     struct ph_error trouble = {0};
-    bool has_dot = false;
     char *text = NULL;
     char *wire = ph_bytes_dup(answer->name);
-    if (ph_remote_name_from(&names, answer->name, &name, &has_dot, &trouble) == PH_OK) {
+    if (ph_remote_name_from(&names, answer->name, &name, out_has_dot, &trouble) == PH_OK) {
         text = ph_bytes_dup(ph_buf_view(&name));
-        if (has_dot && answer->kind == PH_REMOTE_LIST) {
-            account->source.options.problem(account->source.options.ctx, wire,
-                                            "its name has a dot, which is between names here; it becomes _");
+        if (*out_has_dot && answer->kind == PH_REMOTE_LIST) {
+            ph_source_report_dot(&account->source, wire);
         }
     } else {
         say(account, wire, trouble.text);
@@ -146,10 +146,21 @@ static char *name_of(struct account *account)
     return text;
 }
 
+/* Takes ownership of FOLDER's strings. */
+static void add_folder(struct account *account, struct folder folder)
+{
+    if ((account->folder_count & (account->folder_count - 1)) == 0) {
+        size_t capacity = account->folder_count == 0 ? 1 : account->folder_count * 2;
+        account->folders = ph_realloc(account->folders, capacity * sizeof account->folders[0]);
+    }
+    account->folders[account->folder_count++] = folder;
+}
+
 static int note_folder(void *ctx, struct ph_error *err)
 {
     struct account *account = ctx;
     const struct ph_remote_answer *answer = &account->remote->answer;
+    account->has_inbox |= answer->kind == PH_REMOTE_LIST && ph_bytes_ieq(answer->name, PH_BYTES("INBOX"));
     if (answer->kind != PH_REMOTE_LIST || (answer->attributes & PH_REMOTE_NO_MAILBOX) != 0 ||
         is_of_others(account->remote, answer->name)) {
         return PH_OK;
@@ -157,13 +168,10 @@ static int note_folder(void *ctx, struct ph_error *err)
     if (account->folder_count == FOLDERS_MAX) {
         return ph_fail(err, PH_ELIMIT, "more than %d mailboxes", FOLDERS_MAX);
     }
-    char *name = name_of(account);
+    bool has_dot = false;
+    char *name = name_of(account, &has_dot);
     if (name != NULL) {
-        if ((account->folder_count & (account->folder_count - 1)) == 0) {
-            size_t capacity = account->folder_count == 0 ? 1 : account->folder_count * 2;
-            account->folders = ph_realloc(account->folders, capacity * sizeof account->folders[0]);
-        }
-        account->folders[account->folder_count++] = (struct folder){ph_bytes_dup(answer->name), name, 0};
+        add_folder(account, (struct folder){ph_bytes_dup(answer->name), name, 0, has_dot});
     }
     return PH_OK;
 }
@@ -179,7 +187,8 @@ static int note_subscription(void *ctx, struct ph_error *err)
     if (account->subscription_count == FOLDERS_MAX) {
         return ph_fail(err, PH_ELIMIT, "more than %d subscriptions", FOLDERS_MAX);
     }
-    char *name = name_of(account);
+    bool has_dot = false;
+    char *name = name_of(account, &has_dot);
     if (name != NULL) {
         size_t count = account->subscription_count;
         if ((count & (count - 1)) == 0) {
@@ -219,6 +228,12 @@ static int count_messages(struct account *account, struct ph_error *err)
     return result;
 }
 
+/* Returns the name that identifies the folder at the server, where INBOX is case-insensitive. */
+static const char *path_of(const struct folder *folder)
+{
+    return ph_bytes_ieq(ph_bytes_str(folder->wire), PH_BYTES("INBOX")) ? "INBOX" : folder->wire;
+}
+
 /* INBOX first, as everywhere. */
 static int by_name(const void *a, const void *b)
 {
@@ -226,7 +241,8 @@ static int by_name(const void *a, const void *b)
     const char *right = ((const struct folder *)b)->name;
     int is_left = strcmp(left, "INBOX") == 0;
     int is_right = strcmp(right, "INBOX") == 0;
-    return is_left != is_right ? is_right - is_left : strcmp(left, right);
+    int order = is_left != is_right ? is_right - is_left : strcmp(left, right);
+    return order != 0 ? order : strcmp(path_of(a), path_of(b));
 }
 
 static void end_folder(struct account *account)
@@ -250,6 +266,51 @@ static int64_t origin_of(const struct account *account, const char *wire)
     return is_whole ? (int64_t)((origin & ~(uint64_t)UINT32_MAX) | account->listing.uid_validity) : 0;
 }
 
+/* Sorts the folders, drops those that the server listed twice, and registers their names. */
+static void register_folders(struct account *account)
+{
+    size_t kept = 0;
+    qsort(account->folders, account->folder_count, sizeof account->folders[0], by_name);
+    for (size_t i = 0; i < account->folder_count; i++) {
+        const struct folder folder = account->folders[i];
+        if (kept > 0 && by_name(&account->folders[kept - 1], &folder) == 0) {
+            free(folder.wire);
+            free(folder.name);
+            continue;
+        }
+        account->folders[kept++] = folder;
+        ph_folder_names_add(&account->source.names, path_of(&folder), ph_bytes_str(folder.name),
+                            folder.has_dot, origin_of(account, folder.wire));
+    }
+    account->folder_count = kept;
+}
+
+/* Reports the messages that the server counts but did not list, by the gaps in the sequence numbers. */
+static void report_unlisted(struct account *account, const struct folder *folder)
+{
+    enum { GAPS_MAX = 20 };
+    const struct ph_remote_listing *listing = &account->listing;
+    struct ph_buf text = PH_BUF(2048);
+    ph_buf_printf(&text, "not imported: the server did not list %llu of its %llu messages; sequence numbers",
+                  (unsigned long long)listing->unlisted, (unsigned long long)listing->selected);
+    uint64_t expected = 1;
+    unsigned gaps = 0;
+    for (size_t i = 0; i <= listing->count && gaps <= GAPS_MAX; i++) {
+        uint64_t number = i < listing->count ? listing->list[i].number : listing->selected + 1;
+        if (number > expected && ++gaps > GAPS_MAX) {
+            ph_buf_str(&text, " and more");
+        } else if (number == expected + 1) {
+            ph_buf_printf(&text, " %llu", (unsigned long long)expected);
+        } else if (number > expected) {
+            ph_buf_printf(&text, " %llu:%llu", (unsigned long long)expected,
+                          (unsigned long long)(number - 1));
+        }
+        expected = number >= expected ? number + 1 : expected;
+    }
+    say(account, folder->name, ph_buf_cstr(&text));
+    ph_buf_fini(&text);
+}
+
 static int next_folder(struct ph_source *source, struct ph_source_folder *out_folder, struct ph_error *err)
 {
     struct account *account = (struct account *)source;
@@ -264,7 +325,11 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
                              "the server gives it no UIDVALIDITY, so nothing in it has a name");
         }
         if (result == PH_OK) {
+            if (account->listing.unlisted > 0) {
+                report_unlisted(account, folder);
+            }
             *out_folder = (struct ph_source_folder){
+                .path = path_of(folder),
                 .name = ph_bytes_str(folder->name),
                 .uid_validity = account->listing.uid_validity,
                 .uid_next = account->listing.uid_next,
@@ -444,7 +509,11 @@ static int look_for_rest(struct account *account, struct ph_error *err)
     missing = 0;
     for (size_t i = 0; i < account->wanted_count; i++) {
         struct wanted *one = &account->wanted[i];
-        one->is_done |= result == PH_OK && one->is_asked && !one->is_there;
+        if (result == PH_OK && one->is_asked && !one->is_done && !one->is_there) {
+            say(account, where_is(account, account->listing.list[one->index].uid),
+                "not imported: it was deleted or moved at the server during the import; import again");
+            one->is_done = true;
+        }
         missing += one->is_asked && !one->is_done ? 1 : 0;
     }
     if (missing > 0) {
@@ -499,9 +568,12 @@ static int take_message(struct account *account, struct ph_source_message *out, 
             return result;
         }
     }
+    const struct ph_remote_listed *listed = &account->listing.list[one->index];
+    if (account->source.sink.spool.size == 0 && !account->is_too_large && listed->octets > 0) {
+        return 0; /* servers return NIL or "" for a message they cannot read; look_for_rest reports it */
+    }
     one->is_done = true;
     account->failures = 0;
-    const struct ph_remote_listed *listed = &account->listing.list[one->index];
     if (account->is_too_large) {
         say(account, where_is(account, listed->uid),
             "larger than limits.message_bytes, or than the disk has room for");
@@ -510,6 +582,12 @@ static int take_message(struct account *account, struct ph_source_message *out, 
     describe(account, listed, out);
     ph_message_sink_end(&account->source.sink, out->digest);
     out->content = &account->source.sink.spool;
+    if (!listed->has_date) {
+        out->internal_date_ms = ph_source_sent_date(out->content, (int64_t)time(NULL) * 1000);
+    }
+    if (listed->has_lost_keywords) {
+        ph_source_report_keywords(&account->source, out->where);
+    }
     return 1;
 }
 
@@ -622,8 +700,12 @@ int ph_source_remote_new(const struct ph_source_options *options, struct ph_sour
     if (result == PH_OK) {
         result = ph_remote_run(account->remote, "LSUB \"\" \"*\"", note_subscription, account, err);
     }
+    if (result == PH_OK && !account->has_inbox) {
+        /* Every account has an INBOX, even if LIST omits it. */
+        add_folder(account, (struct folder){ph_strdup("INBOX"), ph_strdup("INBOX"), 0, false});
+    }
     if (result == PH_OK && account->folder_count > 0) {
-        qsort(account->folders, account->folder_count, sizeof account->folders[0], by_name);
+        register_folders(account);
         result = count_messages(account, err);
     }
     *out_source = &account->source;

@@ -110,7 +110,8 @@ def test_eml(either, tmp_path):
     for number, message in enumerate(messages):
         (tmp_path / f"{number}.EML").write_bytes(message)
     (tmp_path / "notes.txt").write_bytes(b"no message")
-    result = either.imports("--verify", USER, tmp_path)
+    result = either.imports("--verify", USER, tmp_path, code=65)
+    assert [problem["where"] for problem in result["problems"]] == ["notes.txt"]
     assert result["format"] == "eml" and result["total"]["verified"] == 5
     assert octets_of(either) == messages
 
