@@ -17,7 +17,7 @@
 #include "mime/date.h"
 
 enum { ID_AGE_MAX_US = 10 * 1000 * 1000, USER_AGE_MAX_US = 1000 * 1000 };
-enum { BATCH_LOCAL = 20000, BATCH_REMOTE = 500, BATCH_LWT = 100 };
+enum { BATCH_LOCAL = 20000, BATCH_REMOTE = 500, BATCH_LWT = 100, BATCH_TRIES = 4 };
 
 /* What the header says that delivery must know. */
 struct header_facts {
@@ -249,6 +249,22 @@ static int store_batch(struct ph_delivery *delivery, struct ph_db *db, struct co
     return rc;
 }
 
+/* Stores a batch, and repeats it after a temporary failure if earlier batches are stored. That may duplicate the message
+ * within this batch, whereas the client's retry would duplicate it in all earlier ones. */
+static int store_batch_retrying(struct ph_delivery *delivery, struct ph_db *db, struct copies *copies,
+                                unsigned count)
+{
+    const unsigned first_target = copies->next_target;
+    for (unsigned tries_left = copies->added > 0 ? BATCH_TRIES : 1;;) {
+        copies->next_target = first_target;
+        const int rc = store_batch(delivery, db, copies, count);
+        const bool is_temporary = rc == PH_EUNAVAILABLE || rc == PH_EUNKNOWN_OUTCOME || rc == PH_EBUSY;
+        if (!is_temporary || --tries_left == 0) {
+            return rc;
+        }
+    }
+}
+
 /* Stores all batches but the last, and adds the last one to the delivery's plan. */
 static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struct span added,
                      uint64_t header_from, uint64_t now_us)
@@ -272,7 +288,7 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
     }
     int rc = PH_OK;
     for (const unsigned size = batch_size(db); left > size && rc == PH_OK; left -= size) {
-        rc = store_batch(delivery, db, &copies, size);
+        rc = store_batch_retrying(delivery, db, &copies, size);
     }
     if (rc == PH_OK) {
         rc = add_batch(delivery, &copies, left, &delivery->plan);

@@ -2,13 +2,15 @@
 """Large groups on Cassandra. With POSTHOUSE_TEST_LONG the deliveries go to full groups."""
 
 import collections
+import contextlib
 import json
 import os
 
 import pytest
 from cassandra.query import BatchStatement, BatchType
+from one_node import DATACENTER
 
-from support import groups
+from support import cql_relay, groups
 from support.posthouse import Server
 
 IS_LONG = bool(os.environ.get("POSTHOUSE_TEST_LONG"))
@@ -16,12 +18,32 @@ BATCH_ROWS = 100
 
 
 @pytest.fixture
-def server(request, kept_keyspaces):
-    profile, kind = request.param.split()
-    with (kept_keyspaces.maker() as make,
-          Server(make(profile=profile, shared_with_james=kind == "shared"), listeners=groups.LISTENERS) as one):  # fmt: skip
-        one.domain_add(groups.DOMAIN)
+def relay(node, session):
+    with contextlib.closing(cql_relay.CqlRelay(node, session, DATACENTER)) as one:
         yield one
+
+
+@pytest.fixture
+def server(request, kept_keyspaces):
+    """Connects through `relay` if the test uses one."""
+    profile, kind = request.param.split()
+    with kept_keyspaces.maker() as make:
+        settings = make(profile=profile, shared_with_james=kind == "shared")
+        if "relay" in request.fixturenames:
+            relay = request.getfixturevalue("relay")
+            settings["cassandra"]["contact_points"] = [f"{relay.address}:{relay.port}"]
+        with Server(settings, listeners=groups.LISTENERS) as one:
+            one.domain_add(groups.DOMAIN)
+            yield one
+
+
+@pytest.fixture
+def mailbox_sizes(server, session):
+    def sizes():
+        rows = session.execute(f"SELECT mailboxId FROM {server.config['cassandra']['keyspace']}.pop3metadata")
+        return list(collections.Counter(row.mailboxid for row in rows).values())
+
+    return sizes
 
 
 @pytest.fixture
@@ -51,12 +73,8 @@ def test_a_full_group_refuses_the_member(server, store_rows):
 
 
 # The short runs are large enough to take more than one plan.
-@pytest.mark.parametrize(("server", "count"), [("deferred own", 501), ("lwt shared", 101)], indirect=["server"])
-def test_every_member_gets_the_message(server, store_rows, session, count):
-    def mailbox_sizes():
-        rows = session.execute(f"SELECT mailboxId FROM {server.config['cassandra']['keyspace']}.pop3metadata")
-        return list(collections.Counter(row.mailboxid for row in rows).values())
-
+@pytest.mark.parametrize(("server", "count"), [("deferred own", 501), ("lwt own", 101)], indirect=["server"])
+def test_every_member_gets_the_message(server, store_rows, mailbox_sizes, count):
     count = groups.MEMBERS_MAX if IS_LONG else count
     groups.check_delivery(server, store_rows, count, mailbox_sizes)
     if server.config["cassandra"]["profile"] == "deferred":
@@ -65,3 +83,16 @@ def test_every_member_gets_the_message(server, store_rows, session, count):
         groups.send(server)
         assert json.loads(server.cli("--json", "status").stdout)["rounds"] < count / 5
         assert mailbox_sizes() == [2] * (count + 2)
+
+
+@pytest.mark.parametrize("server", ["lwt shared"], indirect=True)
+def test_a_batch_that_times_out_is_repeated(relay, server, store_rows, mailbox_sizes):
+    """The second of three batches fails once. The first one is not stored again."""
+    members = groups.names(201)
+    store_rows(members, members)
+    relay.hold(r"INSERT INTO \w+\.imapUidTable ", cql_relay.write_timeout(), after=150)
+    server.deliver(groups.MESSAGE, groups.GROUP)
+    assert relay.held
+    sizes = mailbox_sizes()
+    assert len(sizes) == len(members)
+    assert sizes.count(1) > 100

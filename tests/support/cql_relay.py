@@ -56,7 +56,7 @@ class CqlRelay:
         self.lock = threading.Lock()
         self.texts = {}  # prepared id -> CQL
         self.pattern = self.reply = self.held = None
-        self.attempts = 0
+        self.attempts = self.after = 0
         self.address = ADDRESSES[0]
         self.sockets = [socket.create_server((self.address, 0))]
         self.port = self.sockets[0].getsockname()[1]
@@ -70,10 +70,11 @@ class CqlRelay:
                 one.shutdown(socket.SHUT_RDWR)
             one.close()
 
-    def hold(self, pattern, reply=None):
-        """Holds the next request whose CQL matches. The client gets the error `reply`, or no response."""
+    def hold(self, pattern, reply=None, after=0):
+        """Lets `after` requests whose CQL matches pass, and holds the next. The client gets the error `reply`, or no response."""
         with self.lock:
             self.pattern, self.reply, self.held, self.attempts = re.compile(pattern), reply, None, 0
+            self.after = after
 
     def release(self):
         """Sends the held request to the node and waits until it has been executed."""
@@ -109,8 +110,10 @@ class CqlRelay:
             if not self.pattern or not any(id_ in body and self.pattern.search(text) for id_, text in self.texts.items()):
                 return False
             self.attempts += 1
-            self.held = self.held or request
-            return self.attempts == 1
+            if self.attempts != self.after + 1:
+                return False
+            self.held = request
+            return True
 
     def forward_requests(self, client, upstream, preparing, sending):
         for version, flags, stream, opcode, body in frames(client):
