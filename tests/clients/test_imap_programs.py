@@ -75,6 +75,14 @@ def test_mutt_reads_flags_saves_and_deletes(account, tmp_path):
     assert "\\Flagged" in flags_of(account)["number 0"]
 
 
+def test_mutt_saves_a_message_to_the_open_folder(account, tmp_path):
+    """mutt copies the message, then deletes the original."""
+    first, second = numbered(2)
+    account.deliver(first, second)
+    ImapMutt(account, tmp_path).run("1<enter><save-message><kill-line>=INBOX<enter><sync-mailbox><quit>")
+    assert held(account) == [second, first]
+
+
 def test_mutt_brings_a_local_mailbox(account, tmp_path):
     """Copied from a Maildir: one APPEND a message."""
     messages = [as_delivered(data) for data in Generator(62).messages(12)]

@@ -3,14 +3,19 @@
 
 A Look is one SELECT and FETCH of all, or what a session that lasts has to believe after a NOOP, by all the EXISTS, EXPUNGE and FETCH that it was
 sent. A Deed is an attempt to delete a message, or to give it a flag that nobody takes away. `acknowledged` are the tokens of messages that
-somebody was told are stored."""
+somebody was told are stored.
+
+A Copy is an attempt to COPY or MOVE one message. Copies share the token of their source, so a token can have several UIDs in one mailbox. The
+checker takes the user's view: each UID in a COPYUID is new, and it stays until a client asks to remove exactly that UID."""
 
 import bisect
 import collections
 import dataclasses
 import math
 
+INBOX = "INBOX"
 DELETE = "delete"
+MOVE = "move"
 FLAG = b"\\Flagged"
 RECENT = b"\\Recent"
 
@@ -37,34 +42,108 @@ class Look:
 
 @dataclasses.dataclass
 class Deed:
-    what: object  # DELETE or FLAG
+    what: object  # DELETE, MOVE or FLAG
     token: str
     datacenter: str
     acknowledged: float = math.inf  # when
+    uid: int = None  # None for POP3, which names no UID: any one message with that token
+    mailbox: str = INBOX
+
+
+@dataclasses.dataclass
+class Copy:
+    token: str
+    source: tuple  # (mailbox, UID)
+    target: str
+    started: float
+    datacenter: str
+    uid: int = None  # from COPYUID. Without one the copy may exist, may not, or may have appeared briefly and been taken back
+
+
+class Messages:
+    """Every UID that one mailbox is known to have had, and what clients asked to do with each."""
+
+    def __init__(self, mailbox, shown, deeds, copies):
+        """`shown`: dictionaries of UID -> token, from looks and APPENDUIDs."""
+        self.mailbox = mailbox
+        copies_here = [copy for copy in copies if copy.target == mailbox]
+        self.attempts = collections.Counter(copy.token for copy in copies_here)
+        self.unreported = collections.Counter(copy.token for copy in copies_here if copy.uid is None)
+        self.reported = {copy.uid: copy.token for copy in copies_here if copy.uid is not None}
+        sources = {copy.source[1]: copy.token for copy in copies if copy.source[0] == mailbox}
+        self.tokens = {uid: token for tokens in (self.reported, sources, *shown) for uid, token in tokens.items()}
+        self.uids = collections.defaultdict(list)  # token -> UIDs, ascending
+        for uid, token in sorted(self.tokens.items()):
+            self.uids[token].append(uid)
+        self.deeds = [self.with_uid(deed) for deed in deeds if deed.mailbox == mailbox]
+        self.removed = {deed.uid for deed in self.deeds if deed.what != FLAG}
+        self.removed_by_token = collections.Counter(deed.token for deed in self.deeds if deed.what != FLAG and deed.uid is None)
+
+    def with_uid(self, deed):
+        """Fill in the UID if the token can have only one."""
+        if deed.uid is None and not self.attempts[deed.token] and self.uids[deed.token]:
+            return dataclasses.replace(deed, uid=self.uids[deed.token][0])
+        return deed
+
+    def is_original(self, uid):
+        """Return whether it was delivered or appended."""
+        return self.mailbox == INBOX and uid == self.uids[self.tokens[uid]][0]
+
+    def is_promised(self, uid):
+        return uid in self.reported or self.is_original(uid)
+
+    def may_be_gone(self, uid):
+        return uid in self.removed or self.tokens[uid] in self.removed_by_token or not self.is_promised(uid)
 
 
 def check_names(looks):
-    """A message has one UID, and a UID is one message's, for all and for ever."""
-    uid_of, token_of = {}, {}
+    """A UID names one message, for all clients and permanently."""
+    token_of = {}
     for look in looks:
         if look.uid_validity != looks[0].uid_validity:
             yield f"UIDVALIDITY was {looks[0].uid_validity} and is {look.uid_validity} at {look.node}"
         for uid, token in look.tokens.items():
-            if uid_of.setdefault(token, uid) != uid:
-                yield f"{token} had UID {uid_of[token]} and has {uid} at {look.node}"
             if token_of.setdefault(uid, token) != token:
                 yield f"UID {uid} was {token_of[uid]} and is {token} at {look.node}"
 
 
-def check_order(looks, deleted):
+def check_extras(messages):
+    """Only a COPY or a MOVE gives a token another UID, and each gives it at most one."""
+    for token, uids in messages.uids.items():
+        if sum(not messages.is_promised(uid) for uid in uids) > messages.unreported[token]:
+            yield f"{token} had UIDs {uids} in {messages.mailbox}, after {messages.attempts[token]} copies"
+
+
+def check_new(mailbox, looks, copies, appended):
+    """Each COPYUID names a new UID, which holds the message that was copied."""
+    taken = set(appended)
+    for copy in (copy for copy in copies if copy.target == mailbox and copy.uid is not None):
+        showing = [look for look in looks if copy.uid in look.tokens]
+        if copy.uid in taken or copy.source == (mailbox, copy.uid) or any(look.ended < copy.started for look in showing):
+            yield f"a copy of {copy.token} got UID {copy.uid} in {mailbox}, which is not new"
+        if any(look.tokens[copy.uid] != copy.token for look in showing):
+            yield f"a copy of {copy.token} got UID {copy.uid} in {mailbox}, which is another message"
+        taken.add(copy.uid)
+
+
+def check_kept(messages, last):
+    """A UID stays until a client asks to remove it. Each POP3 DELE accounts for one UID of its token."""
+    for look in last:
+        for token, uids in messages.uids.items():
+            lost = [uid for uid in uids if uid not in look.tokens and uid not in messages.removed and messages.is_promised(uid)]
+            if len(lost) > messages.removed_by_token[token]:
+                yield f"{token} lost UIDs {lost} of {messages.mailbox} at {look.node}, and no client removed them"
+
+
+def check_order(looks, messages):
     """Who is told a UIDNEXT has all messages below it."""
-    everything = {uid: token for look in looks for uid, token in look.tokens.items()}
+    staying = {uid: token for uid, token in messages.tokens.items() if not messages.may_be_gone(uid)}
     for look in looks:
         for uid in look.tokens:
             if uid >= look.uid_next:
                 yield f"{look.node} showed UID {uid}, and UIDNEXT {look.uid_next}"
-        for uid, token in everything.items():
-            if uid < look.uid_next and uid not in look.tokens and token not in deleted:
+        for uid, token in staying.items():
+            if uid < look.uid_next and uid not in look.tokens:
                 yield f"{look.node} was at UIDNEXT {look.uid_next} without UID {uid}, {token}"
 
 
@@ -109,16 +188,15 @@ def check_returns(looks):
         before[look.node, look.session] = look
 
 
-def check_deeds(looks, deeds, last):
+def check_deeds(looks, messages, last):
     """What was acknowledged holds in its datacenter from then on, and in the end everywhere. But who finds the work of another half done
     may leave it to him: so a deletion counts when all who tried were told yes, and a flag where nobody tried to delete."""
-    uid_of = {token: uid for look in looks for uid, token in look.tokens.items()}
     attempts = collections.defaultdict(list)
-    for deed in deeds:
-        attempts[deed.what, deed.token].append(deed)
-    for (what, token), tried in attempts.items():
-        uid, since = uid_of.get(token), max(deed.acknowledged for deed in tried)
-        if since == math.inf or (what == FLAG and (DELETE, token) in attempts):
+    for deed in messages.deeds:
+        attempts[FLAG if deed.what == FLAG else DELETE, deed.uid, deed.token].append(deed)
+    for (what, uid, token), tried in attempts.items():
+        since = max(deed.acknowledged for deed in tried + attempts.get((what, None, token), []))
+        if since == math.inf or (what == FLAG and uid in messages.tokens and messages.may_be_gone(uid)):
             continue
         where = {deed.datacenter for deed in tried}
         later = [look for look in looks if not look.session and look.started > since and {look.datacenter} == where]
@@ -127,9 +205,11 @@ def check_deeds(looks, deeds, last):
                 yield f"{token} was deleted, and {look.node} shows it"
             elif uid in look.flags and FLAG not in look.flags[uid]:
                 yield f"{token} was flagged, and is not at {look.node}"
+    flagged = {deed.token for deed in messages.deeds if deed.what == FLAG}
     for look in looks:
         for uid, token in look.tokens.items():
-            if FLAG in look.flags.get(uid, ()) and (FLAG, token) not in attempts:
+            is_inherited = token in flagged and not messages.is_original(uid)
+            if FLAG in look.flags.get(uid, ()) and (FLAG, uid, token) not in attempts and not is_inherited:
                 yield f"nobody flagged {token}, and it is at {look.node}"
 
 
@@ -162,15 +242,23 @@ def check_appended(looks, appended):
                 yield f"{appended[uid]} was appended as UID {uid}, which is {look.tokens[uid]} at {look.node}"
 
 
-def deleted_by(deeds):
-    """What may be gone."""
-    return {deed.token for deed in deeds if deed.what == DELETE}
-
-
-def check(looks, acknowledged, deeds, last, appended=None):
-    """All violations, as sentences. `last`: looks at each datacenter when all is at rest. `appended`: UID -> token, as APPEND said."""
-    deleted = deleted_by(deeds)
+def check(looks, acknowledged, deeds, last, appended=None, copies=()):
+    """All violations in the INBOX, as sentences. `last`: looks at each datacenter when all is at rest. `appended`: UID -> token, as APPEND said."""
+    appended = appended or {}
+    messages = Messages(INBOX, [appended, *(look.tokens for look in looks)], deeds, copies)
+    kept = acknowledged - {deed.token for deed in messages.deeds if deed.what != FLAG}
     selects = [look for look in looks if not look.session]
-    return [*check_names(looks), *check_order(looks, deleted), *check_changes(looks), *check_time(selects), *check_returns(looks),
-            *check_deeds(looks, deeds, last), *check_end(acknowledged - deleted, last), *check_news(looks, last),
-            *check_appended(looks, appended or {})]  # fmt: skip
+    return [*check_names(looks), *check_extras(messages), *check_new(INBOX, looks, copies, appended), *check_order(looks, messages),
+            *check_changes(looks), *check_time(selects), *check_returns(looks), *check_deeds(looks, messages, last),
+            *check_kept(messages, last), *check_end(kept, last), *check_news(looks, last), *check_appended(looks, appended)]  # fmt: skip
+
+
+def check_archive(mailbox, last, inbox, deeds, copies):
+    """Return the violations in a mailbox that only copies fill. `last`: looks at it when all is at rest. `inbox`: such a look at the INBOX."""
+    messages = Messages(mailbox, [look.tokens for look in last], deeds, copies)
+    # A MOVE never removes a message from the account, whatever its reply was.
+    kept = {copy.token for copy in copies} - {deed.token for deed in deeds if deed.what == DELETE}
+    lost = [f"{token} is in no mailbox at {look.node}, and no client deleted it"
+            for look in last for token in sorted(kept - {*look.tokens.values(), *inbox.tokens.values()})]  # fmt: skip
+    return [*check_names(last), *check_extras(messages), *check_new(mailbox, last, copies, {}), *check_kept(messages, last),
+            *check_end(set(), last), *lost]  # fmt: skip

@@ -12,12 +12,15 @@ import threading
 import time
 import traceback
 
-from look_checker import DELETE, FLAG, Deed, Look
+from look_checker import DELETE, FLAG, INBOX, MOVE, Copy, Deed, Look
 
-from support.imap import Client, Refused
+from support.imap import Client, Refused, copied_pairs
 
 MESSAGE = b"Subject: %s\r\n\r\nHello.\r\n"
-ARCHIVE = b"Archive"
+ARCHIVE = "Archive"
+# (command, source, target). Each node takes them in turn, so messages also go to their own mailbox and to one that already holds them.
+ROUTES = [("COPY", INBOX, INBOX), ("COPY", INBOX, ARCHIVE), ("COPY", ARCHIVE, INBOX), ("MOVE", INBOX, ARCHIVE), ("MOVE", ARCHIVE, INBOX),
+          ("MOVE", INBOX, INBOX), ("COPY", ARCHIVE, ARCHIVE)]  # fmt: skip
 # Others have the maildrop, or took what was asked for: no trouble.
 # The last: a message of another datacenter is listed as soon as its row has come, and its content may come behind it.
 EXPECTED = ("[IN-USE]", "[EXPUNGEISSUED]", "Message is no longer there", "[SYS/TEMP] Cannot read the message now")
@@ -78,11 +81,12 @@ class Crowd:
         self.lock = threading.Lock()
         self.looks, self.acknowledged, self.deeds, self.troubles = [], set(), [], []
         self.appended = {}  # UID -> token
-        self.archived = set()  # tokens that somebody was told are in ARCHIVE; nobody takes them from there
+        self.copies = []
+        self.routes = {place: itertools.cycle(ROUTES) for place in places}
         self.errors = []  # that no failure excuses
         self.readers = {}  # place -> the session that lasts there
         self.is_over = threading.Event()
-        works = (self.deliver, 0.1), (self.look, 0.1), (self.watch, 0.3), (self.change, 0.3), (self.fetch, 1), (self.append, 0.6), (self.archive, 1)
+        works = (self.deliver, 0.1), (self.look, 0.1), (self.watch, 0.3), (self.change, 0.3), (self.fetch, 1), (self.append, 0.6), (self.transfer, 0.4)
         self.threads = [threading.Thread(target=self.go_on, args=(place, *work), daemon=True) for place in places for work in works]
 
     def __enter__(self):
@@ -113,8 +117,8 @@ class Crowd:
                 self.errors.append(f"at {place.name}: {traceback.format_exc()}")
 
     @contextlib.contextmanager
-    def attempt(self, what, token, place):
-        deed = Deed(what, token, place.datacenter)
+    def attempt(self, what, token, place, uid=None, mailbox=INBOX):
+        deed = Deed(what, token, place.datacenter, uid=uid, mailbox=mailbox)
         self.deeds.append(deed)
         yield
         deed.acknowledged = time.monotonic()
@@ -139,18 +143,22 @@ class Crowd:
             self.acknowledged.add(token)
             assert not said or self.appended.setdefault(int(said[1]), token) == token, f"{said[0]} was said twice"
 
-    def archive(self, place):
-        """COPY or MOVE."""
+    def transfer(self, place):
+        """COPY or MOVE one message. Half the time it is one of the two oldest, so that nodes compete for it."""
+        verb, source, target = next(self.routes[place])
         with self.connect(place) as client:
-            client.select(b"INBOX")
+            client.select(source.encode())
             tokens = tokens_of(client) if client.mailbox.messages else {}
             if not tokens:
                 return
-            uid, verb = random.choice(sorted(tokens)), random.choice([b"COPY", b"MOVE"])
-            with self.attempt(DELETE, tokens[uid], place) if verb == b"MOVE" else contextlib.nullcontext():
-                said = client.command(b"UID %s %d %s" % (verb, uid, ARCHIVE))
-            if any(b"[COPYUID " in octets for octets in (said, *(line.octets for line in client.lines))):
-                self.archived.add(tokens[uid])
+            uid = random.choice(sorted(tokens)[:random.choice([2, None])])
+            copy = Copy(tokens[uid], (source, uid), target, time.monotonic(), place.datacenter)
+            self.copies.append(copy)
+            with self.attempt(MOVE, copy.token, place, uid, source) if verb == "MOVE" else contextlib.nullcontext():
+                reply = client.command(f"UID {verb} {uid} {target}".encode())
+            pairs = copied_pairs(client, reply)
+            assert [before for before, _ in pairs] in ([], [uid]), f"COPYUID has {pairs} for UID {uid}"
+            copy.uid = dict(pairs).get(uid)
 
     def look(self, place):
         started = time.monotonic()
@@ -189,12 +197,12 @@ class Crowd:
                 self.flag(client, place, chosen[0], tokens[chosen[0]])
 
     def flag(self, client, place, uid, token):
-        with self.attempt(FLAG, token, place):
+        with self.attempt(FLAG, token, place, uid):
             client.command(b"UID STORE %d +FLAGS.SILENT (%s)" % (uid, FLAG))
 
     def expunge(self, client, place, uid, token):
         client.command(b"UID STORE %d +FLAGS.SILENT (\\Deleted)" % uid)
-        with self.attempt(DELETE, token, place):
+        with self.attempt(DELETE, token, place, uid):
             client.command(b"UID EXPUNGE %d" % uid)
 
     def fetch(self, place):

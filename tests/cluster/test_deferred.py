@@ -23,7 +23,7 @@ import pytest
 from cassandra import ConsistencyLevel
 from cluster_server import PORTS, ClusterServer
 from conftest import IS_LONG, KEYSPACES, NODES, REQUEST_TIMEOUT_MS
-from lookers import ARCHIVE, MESSAGE, TROUBLE, Crowd, Reader, tokens_of
+from lookers import ARCHIVE, MESSAGE, ROUTES, TROUBLE, Crowd, Reader, tokens_of
 
 from support.imap import Refused, uids_of
 from support.jmap import Jmap
@@ -84,7 +84,7 @@ def gather(places, name):
     made = Crowd(places, f"{name}@{DOMAIN}", PASSWORD)
     await_look(made, places[0])
     with made.connect(places[0]) as client:
-        client.command(b"CREATE " + ARCHIVE)
+        client.command(b"CREATE " + ARCHIVE.encode())
     spread(places[0].cluster, "mailboxpathv3", "mailbox")  # or the other datacenter may make the INBOX again, with another UIDVALIDITY
     for place in places:
         await_look(made, place)
@@ -138,13 +138,14 @@ def assert_true(crowd, places, some_broke_off=False):
         deadline = time.monotonic() + REST_SECONDS
         while True:
             last = [await_look(crowd, place) for place in places] + [persist(crowd.watch, place) for place in list(crowd.readers)]
-            is_at_rest = not look_checker.check(last, crowd.acknowledged, crowd.deeds, last)
+            is_at_rest = not look_checker.check(last, crowd.acknowledged, crowd.deeds, last, copies=crowd.copies)
             if (is_at_rest and not any(look_checker.check_news(crowd.looks, last))) or time.monotonic() > deadline:
                 break
             time.sleep(1)
     crowd.close()
-    violations = look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last, crowd.appended)
-    print(f"{len(crowd.looks)} looks, {len(crowd.acknowledged)} messages, {len(crowd.deeds)} deeds, {len(crowd.troubles)} troubles")
+    violations = look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last, crowd.appended, crowd.copies)
+    print(f"{len(crowd.looks)} looks, {len(crowd.acknowledged)} messages, {len(crowd.deeds)} deeds, {len(crowd.copies)} copies, "
+          f"{len(crowd.troubles)} troubles")
     assert violations == [], "\n".join(violations[:12])
     return last[0]
 
@@ -157,13 +158,16 @@ def unexcused(crowd, places, since, until):
 
 
 def judge(crowd, places, since=None, until=None):
-    assert_true(crowd, places, some_broke_off=bool(crowd.troubles))
+    inbox = assert_true(crowd, places, some_broke_off=bool(crowd.troubles))
 
-    def not_archived(place):
+    def archive(place):
         with crowd.connect(place) as client:
-            return crowd.archived - set(Reader(client, place, ARCHIVE).look(0).tokens.values())
+            return Reader(client, place, ARCHIVE.encode()).look(time.monotonic())
 
-    await_same(not_archived, [places[0], places[-1]], set())
+    def violations(_):
+        return look_checker.check_archive(ARCHIVE, [archive(places[0]), archive(places[-1])], inbox, crowd.deeds, crowd.copies)
+
+    await_same(violations, places[:1], [])
     assert len(crowd.acknowledged) > 20 and len(crowd.looks) > 10, crowd.troubles[:5]
     if since is not None:
         told = unexcused(crowd, places, since, until)
@@ -172,10 +176,14 @@ def judge(crowd, places, since=None, until=None):
 
 
 def test_all_look_at_once(crowd, places):
+    def routes_taken(_):
+        return {(copy.datacenter, copy.source[0], copy.target) for copy in crowd.copies if copy.uid is not None}
+
     with crowd:
         time.sleep(SECONDS)
+        await_same(routes_taken, places[:1], {(place.datacenter, source, target) for place in places for _, source, target in ROUTES})
     judge(crowd, places, 0, float("inf"))
-    assert crowd.appended and crowd.archived
+    assert crowd.appended
 
 
 def test_the_link_is_cut(crowd, places, cluster):
@@ -231,7 +239,7 @@ def open_jmap(crowd, place):
 
 
 def transfer(crowd, place, token, command):
-    """What "COPY # name" or "MOVE # name" would do."""
+    """Do "COPY # name" or "MOVE # name" by JMAP. mailboxIds is a set: unlike IMAP, two such copies leave one message."""
     verb, _, name = command.split()
     with open_jmap(crowd, place) as jmap:
         [box] = [box["id"] for box in jmap.call("Mailbox/get", ids=None)["list"] if box["name"] == name]
@@ -406,7 +414,7 @@ def test_who_gives_numbers_behind_the_back_of_others_is_found_out(crowd, places)
         with contextlib.suppress(AssertionError), crowd:  # a session may see for itself that a rule is broken
             while not found and time.monotonic() < deadline:
                 time.sleep(1)
-                found = look_checker.check(list(crowd.looks), set(), list(crowd.deeds), [])
+                found = look_checker.check(list(crowd.looks), set(), list(crowd.deeds), [], copies=list(crowd.copies))
     finally:
         for place in places:
             place.restart_with(None)
@@ -617,8 +625,9 @@ def test_a_datacenter_is_lost_for_good(crowd, places, cluster):
         # The other may have shown UIDs of which nobody here has heard.
         assert seen.items() <= now.items() and min(now.keys() - seen.keys()) > max(seen) + 1000
         crowd.append(here)
-        while not crowd.archived:
-            crowd.archive(here)
-        assert crowd.appended and look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, [crowd.look(here)], crowd.appended) == []
+        while not any(copy.uid for copy in crowd.copies):
+            crowd.transfer(here)
+        last = [crowd.look(here)]
+        assert crowd.appended and look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last, crowd.appended, crowd.copies) == []
     finally:
         cluster.start_datacenter("dc2")

@@ -150,6 +150,13 @@ def uids_of(text):
     return result
 
 
+def copied_pairs(client, text):
+    """Return [(source UID, new UID)] from every COPYUID of the client's last command. TEXT is that of its tagged reply."""
+    replies = [line.octets for line in client.lines if line.octets.startswith(b"* OK ")] + [text]
+    return [pair for sources, targets in re.findall(rb"\[COPYUID \d+ (\S+) (\S+)\]", b"".join(replies))
+            for pair in zip(uids_of(sources), uids_of(targets), strict=True)]
+
+
 class Refused(Exception):
     """A tagged NO or BAD."""
 

@@ -9,6 +9,7 @@ command that was under way, or without it; nothing in between. `check` holds the
   no UID is another message's than before, also not one that was told and whose message is gone;
   UIDNEXT, HIGHESTMODSEQ and the MODSEQ of a message are at least what was told; UIDVALIDITY is the same, and another one
   in a mailbox that is made anew under the name of a deleted one;
+  every COPY and MOVE added a message with a new UID, also in the selected mailbox and in one that already held the message;
   the counts of STATUS are those of the messages.
 """
 
@@ -16,7 +17,7 @@ import copy
 import dataclasses
 import re
 
-from support.imap import Client, Refused, uids_of
+from support.imap import Client, Refused, copied_pairs
 from support.octets import assert_same, without_trace
 
 NAMES = ["Archive", "Archive.2026", "Drafts", "Work", "Work.old", "Work.old.er"]
@@ -31,43 +32,39 @@ NOT_TOLD = None
 class Held:
     """One message in one mailbox."""
 
-    uid: int  # NOT_TOLD, where the answer did not come
+    token: str  # copies of a message share it
     flags: frozenset
     modseq: int = 0  # at least
 
 
 @dataclasses.dataclass
 class Folder:
-    """What a client knows of a mailbox. A mailbox has a message once, so tokens name them."""
+    """What a client knows of a mailbox."""
 
     uid_validity: int = NOT_TOLD
     uid_next: int = 1  # at least
     highest_modseq: int = 0  # at least
-    messages: dict = dataclasses.field(default_factory=dict)  # token -> Held
+    messages: dict = dataclasses.field(default_factory=dict)  # UID -> Held
+    unnumbered: list = dataclasses.field(default_factory=list)  # Held, in order, added by the command that got no reply
 
     def add(self, token, uid, flags):
-        if token in self.messages:
-            assert uid in (NOT_TOLD, self.messages[token].uid), f"{token} has UID {uid}, not {self.messages[token].uid}"
-            self.revive(token, flags)
+        held = Held(token, flags, self.highest_modseq + 1)
+        if uid is NOT_TOLD:
+            self.unnumbered.append(held)
             return
-        assert uid is NOT_TOLD or uid >= self.uid_next, f"{token} got UID {uid}, and UIDNEXT was {self.uid_next} before"
-        self.messages[token] = Held(uid, flags, self.highest_modseq + 1)
-        self.uid_next = max(self.uid_next, (uid or 0) + 1)
+        assert uid >= self.uid_next, f"{token} got UID {uid}, and UIDNEXT was {self.uid_next} before"
+        self.messages[uid] = held
+        self.uid_next = uid + 1
 
-    def store(self, tokens, flags, is_added):
-        for held in (self.messages[token] for token in tokens):
+    def store(self, uids, flags, is_added):
+        for held in (self.messages[uid] for uid in uids):
             changed = held.flags | flags if is_added else held.flags - flags
             if changed != held.flags:
                 held.flags, held.modseq = changed, self.highest_modseq + 1
 
-    def revive(self, token, flags):
-        """A message with FLAGS is copied to where it is already: the next EXPUNGE is not to take what was put there now."""
-        if token in self.messages and b"\\Deleted" not in flags:
-            self.store([token], frozenset([b"\\Deleted"]), is_added=False)
-
-    def remove(self, tokens):
-        for token in tokens:
-            del self.messages[token]
+    def remove(self, uids):
+        for uid in uids:
+            del self.messages[uid]
 
     def heard(self, modseqs):
         self.highest_modseq = max([self.highest_modseq, *modseqs])
@@ -90,23 +87,20 @@ class Known:
         """Messages go before their mailbox does."""
         left = seen.folders[name].messages if name in seen.folders else {}
         messages = self.folders[name].messages
-        self.folders[name].messages = {token: held for token, held in messages.items() if token in left}
+        self.folders[name].messages = {uid: held for uid, held in messages.items() if uid in left}
 
     def rename(self, old, new):
         for name in with_children(self.folders, old):
             self.folders[new + name[len(old):]] = self.folders.pop(name)
 
     def copy(self, source, target, uids, told):
-        """UIDS by token; TOLD are those in the target by those in the source, NOT_TOLD where no answer came."""
-        for token, uid in sorted(uids.items(), key=lambda item: item[1]):
+        """TOLD maps UIDs of the source to those of the target; it is NOT_TOLD if no reply came."""
+        for uid in sorted(uids):
             if told is NOT_TOLD or uid in told:
-                flags = self.folders[source].messages[token].flags
-                self.folders[target].add(token, told and told[uid], flags)
-
-    def copy_halfway(self, source, target, tokens):
-        """What lies deleted in the target is so no more before anything is copied."""
-        for token in tokens:
-            self.folders[target].revive(token, self.folders[source].messages[token].flags)
+                held = self.folders[source].messages[uid]
+                self.folders[target].add(held.token, told and told[uid], held.flags)
+            else:
+                assert source == "INBOX", f"UID {uid} of {source} was not copied, and no other client can have removed it"
 
     def select(self, name, told):
         folder = self.folders[name]
@@ -211,21 +205,19 @@ class ImapClient:
         self._select(client, name)
         for _ in range(chance.randint(1, 5)):
             messages = self.known.folders[name].messages
-            tokens = chance.sample(sorted(messages), min(len(messages), chance.choice([1, 1, 2, 5])))
+            uids = chance.sample(sorted(messages), min(len(messages), chance.choice([1, 1, 2, 5])))
             if len(messages) > MESSAGES_MAX:
-                self._store(client, name, tokens, frozenset([b"\\Deleted"]), is_added=True)
+                self._store(client, name, uids, frozenset([b"\\Deleted"]), is_added=True)
                 self._expunge(client, name)
-            elif not tokens or chance.random() < 0.4:
+            elif not uids or chance.random() < 0.4:
                 self._append(client, name, chance)
             elif chance.random() < 0.6:
                 flags = frozenset(chance.sample(FLAGS, chance.choice([1, 1, 2])))
-                self._store(client, name, tokens, flags, is_added=chance.random() < 0.7)
+                self._store(client, name, uids, flags, is_added=chance.random() < 0.7)
             elif chance.random() < 0.3:
                 self._expunge(client, name)
             else:
-                target = chance.choice(own)
-                if target != name:
-                    self._copy(client, name, target, tokens, is_move=chance.random() < 0.5)
+                self._copy(client, name, chance.choice(own), uids, is_move=chance.random() < 0.5)
         client.command(b"UNSELECT")
         client.mailbox = None
 
@@ -236,25 +228,22 @@ class ImapClient:
         self._do(lambda known, uid: known.folders[name].add(token, uid, flags),
                  lambda: client.append(name.encode(), content, b" ".join(flags)))
 
-    def _store(self, client, name, tokens, flags, is_added):
-        words = uid_set(self.known.folders[name].messages[token].uid for token in tokens)
-        self._do(lambda known, _: known.folders[name].store(tokens, flags, is_added),
+    def _store(self, client, name, uids, flags, is_added):
+        words = uid_set(uids)
+        self._do(lambda known, _: known.folders[name].store(uids, flags, is_added),
                  lambda: client.command(b"UID STORE %s %sFLAGS (%s)" % (words, b"+" if is_added else b"-", b" ".join(flags))))
         self._hear(client, name)
 
     def _expunge(self, client, name):
-        gone = [token for token, held in self.known.folders[name].messages.items() if b"\\Deleted" in held.flags]
+        gone = [uid for uid, held in self.known.folders[name].messages.items() if b"\\Deleted" in held.flags]
         self._do(lambda known, _: known.folders[name].remove(gone), lambda: client.command(b"EXPUNGE"))
 
-    def _copy(self, client, source, target, tokens, is_move):
-        uids = {token: self.known.folders[source].messages[token].uid for token in tokens}
-
+    def _copy(self, client, source, target, uids, is_move):
         def change(known, told):
             known.copy(source, target, uids, told)
             if is_move:
-                known.folders[source].remove(tokens)
-        return self._do(change, lambda: copied(client, uids.values(), target, is_move),
-                        halfway=lambda known, _: known.copy_halfway(source, target, tokens))
+                known.folders[source].remove(uids)
+        return self._do(change, lambda: copied(client, uids, target, is_move))
 
     def _take_from_inbox(self, client, chance, target):
         """One message that was delivered lately, if there is any."""
@@ -272,21 +261,21 @@ class ImapClient:
         seen_below = self.known.folders["INBOX"].uid_next
         _, messages = self._do(Known.look_at_inbox, command).told
         if messages:
-            token = chance.choice(sorted(messages))
-            self._take(client, token, messages[token].uid, target, chance)
+            uid = chance.choice(sorted(messages))
+            self._take(client, messages[uid].token, uid, target, chance)
         client.command(b"UNSELECT")
         client.mailbox = None
 
     def _take(self, client, token, uid, target, chance):
         """Every other message is only ever copied, so that of the rest it can be said that it is here or there."""
         flags = frozenset(chance.sample(FLAGS, 1)) - {b"\\Deleted"}
-        self._store(client, "INBOX", [token], flags, is_added=True)
+        self._store(client, "INBOX", [uid], flags, is_added=True)
         is_move = int(token.rpartition(".")[2]) % 2 == 0
         delivered = self.ledger.copies[self.account.user, token]
         self.contents[token] = (delivered.content, True)
         if is_move:
             delivered.move_tried_at = self.ledger.mark()
-        step = self._do(lambda known, told: known.copy("INBOX", target, {token: uid}, told),
+        step = self._do(lambda known, told: known.copy("INBOX", target, [uid], told),
                         lambda: copied(client, [uid], target, is_move))
         if is_move and step.told:
             delivered.moved_at = step.told_at
@@ -303,7 +292,7 @@ class ImapClient:
         if settle:
             seen.buried = next(known for known, different in found if not different).buried
             self.base, self.known, self.steps = seen, copy.deepcopy(seen), []
-        return {token for name, folder in seen.folders.items() if name != "INBOX" for token in folder.messages}
+        return {held.token for name, folder in seen.folders.items() if name != "INBOX" for held in folder.messages.values()}
 
     def _must_be(self, happened, seen):
         """What is known without the command that was under way, with it, and with a part of it where it has parts."""
@@ -335,7 +324,7 @@ class ImapClient:
             if client.mailbox.messages:
                 client.command(b"FETCH 1:* (UID FLAGS MODSEQ BODY.PEEK[%s])" % part, may_expunge=False)
             messages = messages_of(client)
-            assert len(messages) == len(client.mailbox.messages), f"{name} of {self.account.user} has a message twice"
+            assert len(messages) == len(client.mailbox.messages), f"{name} of {self.account.user} has a UID twice"
             seen.folders[name] = Folder(told["UIDVALIDITY"], told["UIDNEXT"], told["HIGHESTMODSEQ"], messages)
             if name != "INBOX":
                 self._check_contents(client)
@@ -381,18 +370,21 @@ def differences_of_folder(known, seen, is_shared):
     if seen.highest_modseq < known.highest_modseq:
         yield f"HIGHESTMODSEQ {seen.highest_modseq} below {known.highest_modseq}"
     if not is_shared and known.messages.keys() - seen.messages.keys():
-        yield f"lost {known.messages.keys() - seen.messages.keys()}"
-    for token, held in seen.messages.items():
-        wanted = known.messages.get(token)
-        if wanted is None:
-            if not is_shared:
-                yield f"{token} is there, which nobody put there"
-            elif held.uid < known.uid_next:
-                yield f"UID {held.uid} is {token}, which was not there when UIDNEXT was {known.uid_next}"
-        elif wanted.uid is NOT_TOLD and held.uid < known.uid_next:
-            yield f"{token} has UID {held.uid}, and UIDNEXT was {known.uid_next} before"
-        elif wanted.uid not in (NOT_TOLD, held.uid):
-            yield f"{token} has UID {held.uid}, not {wanted.uid}"
+        yield f"lost {[(uid, held.token) for uid, held in known.messages.items() if uid not in seen.messages]}"
+    new = sorted(seen.messages.keys() - known.messages.keys())
+    if len(new) < len(known.unnumbered):
+        yield f"{len(new)} new messages, not {len(known.unnumbered)}"
+    expected = known.messages | dict(zip(new, known.unnumbered))
+    tokens = {held.token for held in known.messages.values()}
+    for uid, held in seen.messages.items():
+        wanted, token = expected.get(uid), held.token
+        if uid in new and uid < known.uid_next:
+            yield f"UID {uid} is {token}, which was not there when UIDNEXT was {known.uid_next}"
+        elif wanted is None:
+            if not is_shared or token in tokens:
+                yield f"UID {uid} is {token}, which no client put there"
+        elif wanted.token != token:
+            yield f"UID {uid} is {token}, not {wanted.token}"
         elif wanted.flags != held.flags:
             yield f"{token} has flags {set(held.flags)}, not {set(wanted.flags)}"
         elif held.modseq < wanted.modseq:
@@ -418,15 +410,14 @@ def token_of(items):
 
 
 def messages_of(client):
-    return {token_of(items): Held(int(items[b"UID"]), frozenset(items[b"FLAGS"]) - {b"\\Recent"}, int(items[b"MODSEQ"][0]))
+    return {int(items[b"UID"]): Held(token_of(items), frozenset(items[b"FLAGS"]) - {b"\\Recent"}, int(items[b"MODSEQ"][0]))
             for _, items in client.fetched}
 
 
 def copied(client, uids, target, is_move):
     """{UID in the source: UID in the target}, as COPYUID says."""
     text = client.command(b"UID %s %s %s" % (b"MOVE" if is_move else b"COPY", uid_set(uids), target.encode()))
-    code = re.search(rb"\[COPYUID \d+ (\S+) (\S+)\]", b"".join(line.octets for line in client.lines) + text)
-    return dict(zip(uids_of(code.group(1)), uids_of(code.group(2)))) if code else {}
+    return dict(copied_pairs(client, text))
 
 
 def uid_set(uids):

@@ -6,36 +6,85 @@ acknowledged goes to the model: APPENDUID and COPYUID say which UID is which mes
 `settle` then brings every session to rest, and holds what each believes, what FETCH tells, and the model against each
 other: no message lost or doubled, none gone that nobody expunged, UIDs above all earlier ones, one set of flags and one
 MODSEQ for all, a MODSEQ that rose with every change.
+
+The model takes the user's view. Each pair of a COPYUID is a new message with a new UID and its own flags, also in the selected
+mailbox and in one that already holds the message. A UID may disappear for two reasons only: a MOVE reported it in COPYUID, or
+an EXPUNGE covered it while it could have had \\Deleted.
 """
 
 import collections
+import dataclasses
 import random
 import re
 import time
 
-from support.imap import Client, Refused, uids_of
+from support.imap import Client, Refused, copied_pairs
 
 FLAGS = [b"\\Seen", b"\\Answered", b"\\Flagged", b"\\Draft", b"\\Deleted", b"$Work", b"later"]
 MESSAGE = b"Message-ID: <%s@stress.example>\r\nFrom: a@example.net\r\nSubject: %s\r\n\r\n%s\r\n"
 
 
+@dataclasses.dataclass
+class Entry:
+    """One UID. Concurrent STOREs can apply in any order, so its flags have a lower and an upper bound."""
+
+    token: bytes
+    must_have: frozenset = frozenset()
+    may_have: frozenset = frozenset()
+    may_go: bool = False  # a client asked to remove this UID
+    must_go: bool = False  # a reply said that it is gone
+    is_moved: bool = False
+    at_rest: tuple = None  # (flags, MODSEQ) at the last `settle`
+
+
+@dataclasses.dataclass
+class Change:
+    """One STORE."""
+
+    uids: list
+    added: frozenset
+    removed: frozenset
+    is_acknowledged: bool = False
+
+
 class Box:
     """One mailbox as it must be."""
 
-    def __init__(self):
-        self.tokens = {}  # UID -> token of the message
-        self.highest_uid = 0
-        self.may_go = set()  # UIDs that somebody marked \Deleted, or moved
-        self.modseqs = {}  # UID -> MODSEQ at the last rest
-        self.flags = {}
-        self.touched = set()  # UIDs whose flags somebody may have changed since
+    def __init__(self, name):
+        self.name = name
+        self.entries = {}  # UID -> Entry
+        self.highest_uid = 0  # before this round
         self.highest_modseq = 0
+        self.changes = []  # of this round
+        self.expunges = []  # of this round: the UIDs of a UID EXPUNGE, None for EXPUNGE
 
-    def add(self, uid, token):
-        if uid in self.tokens:
-            assert self.tokens[uid] == token, f"UID {uid} was {self.tokens[uid]}, is {token}"
-            return
-        self.tokens[uid] = token
+    def add(self, uid, entry):
+        assert uid > self.highest_uid and uid not in self.entries, f"{self.name}: {entry.token} got UID {uid}, which is not new"
+        self.entries[uid] = entry
+
+    def known(self, uids):
+        """Return the entries of UIDS. A session may briefly know the UID of a copy that was taken back, which has none."""
+        return [self.entries[uid] for uid in uids if uid in self.entries]
+
+    def begin_change(self, change):
+        """Widen the bounds: any command of this round may see the flags before or after CHANGE."""
+        self.changes.append(change)
+        for entry in self.known(change.uids):
+            entry.may_have |= change.added
+            entry.must_have -= change.removed
+
+    def end_round(self):
+        """Record what the EXPUNGEs were allowed to remove, then narrow the bounds by the acknowledged STOREs."""
+        for uids in self.expunges:
+            for entry in self.known(self.entries if uids is None else uids):
+                entry.may_go |= b"\\Deleted" in entry.may_have
+        for change in (change for change in self.changes if change.is_acknowledged):
+            for uid in self.entries.keys() & change.uids:
+                concurrent = [other for other in self.changes if uid in other.uids]
+                self.entries[uid].must_have |= change.added.difference(*(other.removed for other in concurrent))
+                self.entries[uid].may_have -= change.removed.difference(*(other.added for other in concurrent))
+        self.changes, self.expunges = [], []
+        self.highest_uid = max([self.highest_uid, *self.entries])
 
 
 class Session:
@@ -105,51 +154,48 @@ class Session:
             for _, items in self.client.fetched:
                 if b"BODY[]" in items:
                     uid, octets = int(items[b"UID"]), items[b"BODY[]"]
-                    token = self.model.tokens.get(uid)
-                    assert token is None or b"Subject: %s\r\n" % token in octets, f"UID {uid} is not {token}"
+                    for entry in self.model.known([uid]):
+                        assert b"Subject: %s\r\n" % entry.token in octets, f"UID {uid} is not {entry.token}"
         return b"UID FETCH %s (FLAGS BODY.PEEK[])" % words, check, True
+
+    def some_numbers(self):
+        """Choose a range of sequence numbers: (the words, the UIDs)."""
+        count = len(self.mailbox.messages)
+        if count == 0 or None in self.mailbox.uids():
+            return None, []
+        first = self.stress.random.randint(1, count)
+        last = min(count, first + self.stress.random.choice([0, 0, 1, 3]))
+        return b"%d:%d" % (first, last), self.mailbox.uids()[first - 1:last]
 
     def flags(self):
         chosen = self.stress.random.sample(FLAGS, self.stress.random.choice([0, 1, 1, 2]))
         action = self.stress.random.choice([b"+FLAGS", b"-FLAGS", b"FLAGS"])
-        silent = self.stress.random.choice([b"", b".SILENT"])
-        return b"%s%s (%s)" % (action, silent, b" ".join(chosen)), chosen
+        return action + self.stress.random.choice([b"", b".SILENT"]), chosen
 
-    def store_of(self, words, uids, prefix, may_expunge):
-        text, chosen = self.flags()
-        if b"\\Deleted" in chosen:
-            self.model.may_go.update(uids)
-        self.model.touched.update(uids)
-        return b"%sSTORE %s %s" % (prefix, words, text), self.forget_flags(uids, text), may_expunge
+    def store_of(self, prefix, words, uids, action, chosen):
+        flags, nothing = frozenset(chosen), frozenset()
+        added, removed = {b"+": (flags, nothing), b"-": (nothing, flags), b"F": (flags, frozenset(FLAGS) - flags)}[action[:1]]
+        change = Change(uids, added, removed)
+        self.model.begin_change(change)
 
-    def forget_flags(self, uids, text):
-        """After .SILENT the client does not know for sure."""
-        def forget():
-            for uid in uids:
-                message = self.mailbox.by_uid(uid)
-                if message is not None:
+        def learn(answer):
+            change.is_acknowledged = answer is not None
+            if action.endswith(b".SILENT"):  # the client no longer knows the flags for sure
+                for message in filter(None, map(self.mailbox.by_uid, uids)):
                     message.flags = None
-        return forget if b".SILENT" in text else None
+        return b"%sSTORE %s %s (%s)" % (prefix, words, action, b" ".join(chosen)), learn, prefix == b"UID "
 
     def uid_store(self):
         words, uids = self.some()
-        return self.store_of(words, uids, b"UID ", True) if uids else self.noop()
+        return self.store_of(b"UID ", words, uids, *self.flags()) if uids else self.noop()
 
     def store(self):
-        count = len(self.mailbox.messages)
-        if count == 0 or None in self.mailbox.uids():
-            return self.noop()
-        first = self.stress.random.randint(1, count)
-        last = min(count, first + self.stress.random.choice([0, 0, 1, 3]))
-        return self.store_of(b"%d:%d" % (first, last), self.mailbox.uids()[first - 1:last], b"", False)
+        words, uids = self.some_numbers()
+        return self.store_of(b"", words, uids, *self.flags()) if uids else self.noop()
 
     def delete(self):
         words, uids = self.some()
-        if not uids:
-            return self.noop()
-        self.model.may_go.update(uids)
-        self.model.touched.update(uids)
-        return b"UID STORE %s +FLAGS.SILENT (\\Deleted)" % words, self.forget_flags(uids, b".SILENT"), True
+        return self.store_of(b"UID ", words, uids, b"+FLAGS.SILENT", [b"\\Deleted"]) if uids else self.noop()
 
     def append(self):
         name = self.stress.random.choice(list(self.stress.boxes))
@@ -158,58 +204,56 @@ class Session:
 
         def learn(text):
             uid = int(re.match(rb"\[APPENDUID \d+ (\d+)\]", text).group(1))
-            self.stress.is_new(name, uid)
-            self.stress.boxes[name].add(uid, token)
+            self.stress.boxes[name].add(uid, Entry(token))
         return b"APPEND %s {%d+}\r\n%s" % (self.path(name), len(message), message), learn, True
 
-    def learn_pairs(self, source, target, code):
-        match = re.search(rb"\[COPYUID \d+ (\S+) (\S+)\]", code)
-        if not match:
-            return
-        pairs = list(zip(uids_of(match.group(1)), uids_of(match.group(2)), strict=True))
-        for before, after in pairs:
-            token = self.stress.tokens_ever[source].get(before) or self.stress.boxes[source].tokens.get(before)
-            if token is not None:
-                self.stress.boxes[target].add(after, token)
-                self.stress.tokens_ever[target][after] = token
-            if before in self.stress.boxes[source].may_go:
-                self.stress.boxes[target].may_go.add(after)  # a copy has the flags of its source
-            self.stress.boxes[target].touched.add(after)  # it may have been there, marked \Deleted, and is so no more
+    def learn_pair(self, before, after, target, is_move):
+        assert before in self.model.entries, f"{self.box}: UID {before} was copied, and no client put it there"
+        source = self.model.entries[before]
+        if target is self.model:
+            self.stress.cases["into the selected mailbox"] += 1
+        elif any(entry.token == source.token and not entry.may_go for entry in target.entries.values()):
+            self.stress.cases["into another mailbox that holds the message"] += 1
+        target.add(after, Entry(source.token, source.must_have, source.may_have))
+        if is_move:
+            assert not (source.is_moved and self.stress.has_transactions), f"{self.box}: UID {before} was moved twice"
+            source.may_go = source.must_go = source.is_moved = True
 
-    def may_revive(self, uids, target):
-        """The target's \\Deleted goes first, and stays away though another takes the source meanwhile and COPYUID leaves it out."""
-        tokens = {self.model.tokens.get(uid) for uid in uids}
-        box = self.stress.boxes[target]
-        box.touched.update(uid for uid, token in box.tokens.items() if token in tokens and b"\\Deleted" in box.flags.get(uid, ()))
+    def transfer(self, verb):
+        """COPY or MOVE to any mailbox, by UID or by sequence number."""
+        prefix = self.stress.random.choice([b"UID ", b"UID ", b""])
+        words, uids = self.some() if prefix else self.some_numbers()
+        if not uids:
+            return self.noop()
+        target = self.stress.random.choice(list(self.stress.boxes.values()))
+
+        def learn(answer):
+            assert answer is not None or not prefix, f"UID {verb} must ignore messages that are gone"
+            pairs = copied_pairs(self.client, answer or b"")
+            assert len(dict(pairs)) == len(pairs) and dict(pairs).keys() <= set(uids), f"COPYUID has {pairs} for {uids}"
+            for before, after in pairs:
+                self.learn_pair(before, after, target, is_move=verb == b"MOVE")
+            if answer is not None:  # OK may leave out only what another session removed
+                for entry in self.model.known(set(uids) - dict(pairs).keys()):
+                    entry.must_go = True
+        return b"%s%s %s %s" % (prefix, verb, words, self.path(target.name)), learn, True
 
     def copy(self):
-        words, uids = self.some()
-        if not uids:
-            return self.noop()
-        source, target = self.box, self.stress.random.choice([name for name in self.stress.boxes if name != self.box])
-        self.may_revive(uids, target)
-        return b"UID COPY %s %s" % (words, self.path(target)), lambda text: self.learn_pairs(source, target, text), True
+        return self.transfer(b"COPY")
 
     def move(self):
-        words, uids = self.some()
-        if not uids:
-            return self.noop()
-        source, target = self.box, self.stress.random.choice(list(self.stress.boxes))
-        if target != source:
-            self.model.may_go.update(uids)
-            self.may_revive(uids, target)
-
-        def learn(_):
-            for line in self.client.lines:
-                self.learn_pairs(source, target, line.octets)
-        return b"UID MOVE %s %s" % (words, self.path(target)), learn, True
+        return self.transfer(b"MOVE")
 
     def expunge(self):
+        self.model.expunges.append(None)
         return b"EXPUNGE", None, True
 
     def uid_expunge(self):
         words, uids = self.some()
-        return (b"UID EXPUNGE %s" % words, None, True) if uids else self.noop()
+        if not uids:
+            return self.noop()
+        self.model.expunges.append(uids)
+        return b"UID EXPUNGE %s" % words, None, True
 
     def search(self):
         before = self.mailbox.uids()
@@ -226,16 +270,16 @@ class Stress:
     def __init__(self, addresses, user, password, seed, sessions=5, boxes=(b"INBOX", b"one", b"two"), has_transactions=True,
                  guest=None):
         """ADDRESSES: of one server, or of several that have the same store; sessions are spread over them. Without
-        HAS_TRANSACTIONS two who copy a message to one mailbox at the same instant may both be told a UID, of which one stays;
-        and who moves it to where it is already gives it a new one. GUEST: (user, password) of somebody with whom the mailboxes
+        HAS_TRANSACTIONS two concurrent MOVEs of one message may both succeed, and each copy stays.
+        GUEST: (user, password) of somebody with whom the mailboxes
         are shared; the later half of the sessions are his. Flags are the same for both, \\Seen too, so one model judges all."""
         self.has_transactions = has_transactions
         self.logins = [(address, user, password) for address in addresses]
         self.seed = seed
         self.random = random.Random(seed)
         self.tokens = 0
-        self.boxes = {name: Box() for name in boxes}
-        self.tokens_ever = {name: {} for name in boxes}
+        self.boxes = {name: Box(name) for name in boxes}
+        self.cases = collections.Counter()  # the two kinds of copy that every run must include
         self.commands = collections.Counter()
         with Client(*self.logins[0]) as client:
             for name in boxes:
@@ -261,19 +305,16 @@ class Stress:
                     self.round()
                 self.settle()
                 self.wander()
-                if time.monotonic() > end:
+                if time.monotonic() > end and len(self.cases) == 2:
                     break
         finally:
-            print(f"seed {self.seed}, {sum(self.commands.values())} commands: {dict(self.commands)}")
+            print(f"seed {self.seed}, {sum(self.commands.values())} commands: {dict(self.commands)}, copies: {dict(self.cases)}")
             self.close()
         assert self.tokens > 0
 
     def token(self):
         self.tokens += 1
         return b"token-%d." % self.tokens
-
-    def is_new(self, name, uid):
-        assert uid > self.boxes[name].highest_uid, f"a new message in {name} has UID {uid}, no more than another had"
 
     def round(self):
         """Some sessions, a command each, all sent before an answer is read."""
@@ -289,13 +330,13 @@ class Stress:
             except Refused as refused:
                 gone = re.search(rb"\[EXPUNGEISSUED\]", refused.args[0])
                 assert gone, f"{text[:100]!r}: {refused}"
-                answer = b""
+                answer = None
             except AssertionError as error:
                 raise AssertionError(f"session {session.number}, {text[:100]!r}: {error}") from error
             if learn is not None:
                 learn(*([answer] if learn.__code__.co_argcount > 0 else []))
-        for name, box in self.boxes.items():
-            self.tokens_ever[name].update(box.tokens)
+        for box in self.boxes.values():
+            box.end_round()
 
     def settle(self):
         """All sessions at rest; every assertion of this file."""
@@ -313,7 +354,7 @@ class Stress:
                 client.select(name, how=b"EXAMINE")
                 highest = client.mailbox.highest_modseq
                 if client.mailbox.messages:
-                    client.command(b"FETCH 1:* (UID FLAGS MODSEQ BODY.PEEK[HEADER.FIELDS (SUBJECT)])", may_expunge=False)
+                    client.command(b"FETCH 1:* (UID FLAGS MODSEQ EMAILID BODY.PEEK[HEADER.FIELDS (SUBJECT)])", may_expunge=False)
                 self.judge(name, box, client, highest)
 
     def judge(self, name, box, client, highest):
@@ -322,33 +363,29 @@ class Stress:
             text = next(value for key, value in items.items() if key.startswith(b"BODY["))
             subjects[int(items[b"UID"])] = text.split(b": ", 1)[1].strip()
         there = {message.uid: message for message in client.mailbox.messages}
+        ids = [items[b"EMAILID"][0] for _, items in client.fetched]
+        assert len(set(ids)) == len(there), f"{name}: two messages have one EMAILID: {ids}"
         for uid, token in subjects.items():
-            assert uid in box.tokens, f"{name}: UID {uid} is there, and nobody put it"
-            assert box.tokens[uid] == token, f"{name}: UID {uid} is {token}, was {box.tokens[uid]}"
-        last_uids = {token: uid for uid, token in sorted(box.tokens.items())}
-        for uid in set(box.tokens) - set(there):
-            token = box.tokens[uid]  # a later UID took its place, and may have gone since
-            is_twice = not self.has_transactions and (token in subjects.values() or last_uids[token] in box.may_go)
-            assert uid in box.may_go or is_twice, f"{name}: UID {uid} is lost"
-            del box.tokens[uid]
+            assert uid in box.entries, f"{name}: UID {uid} is there, and nobody put it"
+            assert box.entries[uid].token == token, f"{name}: UID {uid} is {token}, was {box.entries[uid].token}"
+            assert not box.entries[uid].must_go, f"{name}: UID {uid} is still there after it was moved, or skipped by COPY or MOVE"
+        for uid in box.entries.keys() - there.keys():
+            assert box.entries.pop(uid).may_go, f"{name}: UID {uid} is lost"
         for session in self.sessions:
             if session.box == name:
                 seen = [(one.uid, one.flags, one.modseq) for one in session.mailbox.messages]
                 true = [(one.uid, one.flags, one.modseq) for one in client.mailbox.messages]
                 assert seen == true, f"session {session.number} in {name}: {seen} for {true}"
         for uid, message in there.items():
-            before = box.flags.get(uid)
-            if before is not None and before != message.flags:
-                assert uid in box.touched, f"{name}: flags of UID {uid} changed from {before} to {message.flags}, and nobody did it"
-                assert message.modseq > box.modseqs[uid], f"{name}: the MODSEQ of UID {uid} did not rise with its flags"
+            entry = box.entries[uid]
+            assert entry.must_have <= message.flags <= entry.may_have, f"{name}: UID {uid} has {message.flags}, expected {entry}"
+            if entry.at_rest is not None and entry.at_rest[0] != message.flags:
+                assert message.modseq > entry.at_rest[1], f"{name}: the MODSEQ of UID {uid} did not rise with its flags"
             assert message.modseq <= highest, f"{name}: UID {uid} has MODSEQ {message.modseq} above {highest}"
         assert highest >= box.highest_modseq, f"{name}: HIGHESTMODSEQ fell from {box.highest_modseq} to {highest}"
         box.highest_modseq = highest
-        box.flags = {uid: message.flags for uid, message in there.items()}
-        box.modseqs = {uid: message.modseq for uid, message in there.items()}
-        box.may_go = {uid for uid, message in there.items() if b"\\Deleted" in message.flags}
-        box.touched = set()
-        box.highest_uid = max([box.highest_uid, *there])
+        box.entries = {uid: Entry(subjects[uid], message.flags, message.flags, at_rest=(message.flags, message.modseq))
+                       for uid, message in there.items()}
 
     def wander(self):
         """One session selects another mailbox, or the same."""
