@@ -59,6 +59,7 @@ static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
         .database_bytes_max = root->store.database_bytes_max,
         .batch_max = root->store.batch_plans,
         .checkpoint_bytes = root->store.checkpoint_bytes,
+        .reserve_bytes = root->store.reserve_bytes,
         .clock = &ph_clock_system,
         .log = layers->log,
     };
