@@ -13,8 +13,8 @@ run: ## install what is missing, build, and start a server with a demo user and 
 test: ## install what is missing, build, and run the tests (ARGS=--thorough: with S3 too, and more under each sanitizer)
 	@tools/install-packages build cassandra test deb && exec tools/run-tests $(ARGS)
 
-test-long: ## hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model
-	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only faults --only wire --only cassandra $(ARGS)
+test-long: ## hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, a current SQLite (needs micromamba)
+	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only faults --only wire --only cassandra --only sqlite $(ARGS)
 
 test-cluster: ## the tests on two datacenters with three nodes of Apache Cassandra in each, and those that take minutes
 	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only unit --only cluster $(ARGS)
