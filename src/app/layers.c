@@ -2,6 +2,7 @@
 #include "app/layers.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -13,6 +14,7 @@
 #include "blob/cassandra_store.h"
 #include "blob/segment_store.h"
 #include "db/sqlite/sqlite.h"
+#include "task/history_last.h"
 
 char *ph_layers_path(const struct ph_config *config, const char *name)
 {
@@ -96,6 +98,13 @@ static int open_database(struct ph_layers *layers, struct ph_error *err)
     return make_directory(layers->spool_directory, err);
 }
 
+static bool find_last_stored(const char *data_directory, struct ph_uuid *out_message)
+{
+    char directory[PATH_MAX];
+    snprintf(directory, sizeof directory, "%s/history", data_directory);
+    return ph_history_last_stored(directory, out_message);
+}
+
 static int open_segments(struct ph_layers *layers, struct ph_error *err)
 {
     const struct ph_config_store *config = &layers->config->root->store;
@@ -112,6 +121,8 @@ static int open_segments(struct ph_layers *layers, struct ph_error *err)
         .ids = &layers->ids,
         .clock = &ph_clock_system,
         .log = layers->log,
+        .data_directory = layers->config->root->data_dir,
+        .find_last_stored = find_last_stored,
     };
     int result = ph_segment_store_open(&options, layers->db, &layers->blobs, err);
     free(directory);

@@ -30,10 +30,13 @@ sources = files(
   'segment_get.c',
   'segment_put.c',
   'segment_recovery.c',
+  'segment_rollback.c',
   'segment_rows.c',
   'segment_salvage.c',
+  'segment_scan.c',
   'segment_store.c',
   'segment_suspects.c',
+  'segment_unnamed.c',
   'sharing.c',
   'spool.c',
 )

@@ -17,13 +17,15 @@
  *
  * The walk meets the last row of the active segment first of all its rows, so it knows where that ends, also where it
  * stops soon. What lies behind belongs to plans that were never committed, and is cut off. The segment is synced
- * before its mark is set anew: after a kill -9 what was checked may be in the page cache alone.
+ * before its mark is set anew: after a kill -9 what was checked may be in the page cache alone. The exception is a database
+ * that has lost commits (segment_rollback.h): the records after its last row may be acknowledged mail, and are saved and kept.
  *
  * A segment that is missing, or ends before its mark, was not left so by a crash: it is put away (segment_away.c) and
  * nothing of it is removed, for its last rows may be acknowledged mail. The walk passes over them. Segments before it
  * are sealed, since new ids ascend.
  */
 #include "base/mem.h"
+#include "blob/segment_rollback.h"
 #include "blob/segment_store-private.h"
 
 /* A segment that deliveries appended to when the last run ended. */
@@ -197,56 +199,109 @@ static void log_lost(const struct ph_log *log, const struct ph_uuid *blob, const
     ph_log_end(&line);
 }
 
-/* Message ids that refer to BLOB go into the plan that removes them. */
-static int remove_messages(struct recovery *r, const struct ph_uuid *blob, struct ph_plan *plan,
-                           struct ph_error *err)
+/* A message that refers to lost content. */
+struct victim {
+    struct ph_uuid message; /* first, for compare_descending */
+    size_t lost;            /* index of that content in recovery.lost */
+};
+
+static int compare_descending(const void *a, const void *b)
+{
+    uint8_t one[PH_UUID_BYTES];
+    uint8_t other[PH_UUID_BYTES];
+    ph_uuid_to_sortable(a, one);
+    ph_uuid_to_sortable(b, other);
+    return memcmp(other, one, PH_UUID_BYTES);
+}
+
+/* Finds the messages of all lost content with one scan. The walk listed that content by descending id. */
+static int find_victims(struct recovery *r, struct ph_buf *victims, bool *has_message, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
-    int result = ph_db_query(r->store->db, &rows, err, PH_STMT_BLOB_MESSAGES, ph_uuid_value(blob));
-    bool has_message = false;
-    while (result == PH_OK) {
-        int next = ph_rows_next(rows, err);
-        if (next <= 0) {
-            result = next;
-            break;
+    int result = ph_db_query(r->store->db, &rows, err, PH_STMT_BLOB_MESSAGES,
+                             ph_uuid_value(&r->lost[r->lost_count - 1]));
+    while (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
+        struct victim victim = {.lost = SIZE_MAX};
+        for (unsigned column = 1; column <= 2; column++) {
+            struct ph_uuid id;
+            const struct ph_uuid *lost =
+                ph_row_uuid(rows, column, &id)
+                    ? bsearch(&id, r->lost, r->lost_count, sizeof id, compare_descending)
+                    : NULL;
+            if (lost != NULL) {
+                victim.lost = (size_t)(lost - r->lost);
+                has_message[victim.lost] = true;
+            }
         }
-        struct ph_uuid id;
-        if (ph_row_uuid(rows, 0, &id)) {
-            has_message = true;
-            log_lost(r->store->options.log, blob, &id);
-            struct ph_value message = ph_uuid_value(&id);
-            ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_LOST_POP3_METADATA_DELETE, message);
-            ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_LOST_EXPUNGED_DELETE, message);
-            ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_LOST_MESSAGE_ID_DELETE, message);
-            ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_LOST_IMAP_UID_DELETE, message);
-            ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_LOST_MESSAGE_DELETE, message);
-            r->store->removed_lost++;
+        if (victim.lost != SIZE_MAX && ph_row_uuid(rows, 0, &victim.message)) {
+            ph_buf_append(victims, &victim, sizeof victim);
         }
+        result = PH_OK;
     }
     ph_rows_end(&rows);
-    if (!has_message) {
-        log_lost(r->store->options.log, blob, NULL);
-    }
     return result;
 }
 
-/* A message has two blobs and may have lost both, so one plan for each blob, one after the other. */
+static void remove_victims(struct recovery *r, struct victim *victims, size_t count, struct ph_plan *plan)
+{
+    qsort(victims, count, sizeof *victims, compare_descending);
+    for (size_t i = 0; i < count; i++) {
+        if (i > 0 && ph_uuid_eq(&victims[i].message, &victims[i - 1].message)) {
+            continue;
+        }
+        log_lost(r->store->options.log, &r->lost[victims[i].lost], &victims[i].message);
+        struct ph_value message = ph_uuid_value(&victims[i].message);
+        ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_LOST_POP3_METADATA_DELETE, message);
+        ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_LOST_EXPUNGED_DELETE, message);
+        ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_LOST_MESSAGE_ID_DELETE, message);
+        ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_LOST_IMAP_UID_DELETE, message);
+        ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_LOST_MESSAGE_DELETE, message);
+        r->store->removed_lost++;
+    }
+}
+
+/* Removes the lost content and its messages in one plan. */
 static int remove_lost(struct recovery *r, struct ph_error *err)
 {
-    int result = PH_OK;
-    for (size_t i = 0; i < r->lost_count && result == PH_OK; i++) {
-        struct ph_arena arena;
-        ph_arena_init(&arena, 0);
-        struct ph_plan plan;
-        ph_plan_init(&plan, &arena);
-        result = remove_messages(r, &r->lost[i], &plan, err);
-        if (result == PH_OK) {
-            ph_plan_add(&plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_BLOB_DELETE, ph_uuid_value(&r->lost[i]));
-            result = ph_db_apply(r->store->db, &plan, err);
-        }
-        ph_arena_fini(&arena);
+    if (r->lost_count == 0) {
+        return PH_OK;
     }
+    struct ph_buf victims = PH_BUF(SIZE_MAX);
+    bool *has_message = ph_zalloc(r->lost_count * sizeof *has_message);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &r->arena);
+    int result = find_victims(r, &victims, has_message, err);
+    if (result == PH_OK && victims.len > 0) {
+        remove_victims(r, (void *)victims.ptr, victims.len / sizeof(struct victim), &plan);
+    }
+    for (size_t i = 0; i < r->lost_count && result == PH_OK; i++) {
+        if (!has_message[i]) {
+            log_lost(r->store->options.log, &r->lost[i], NULL);
+        }
+        ph_plan_add(&plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_BLOB_DELETE, ph_uuid_value(&r->lost[i]));
+    }
+    if (result == PH_OK) {
+        result = ph_db_apply(r->store->db, &plan, err);
+    }
+    free(has_message);
+    ph_buf_fini(&victims);
     return result;
+}
+
+/* ---- Lost commits ---- */
+
+/* Moves the end of each tail past the records that were saved, so that they are not cut off. */
+static int save_lost_commits(struct recovery *r, struct ph_error *err)
+{
+    struct ph_segment_end *ends = ph_arena_alloc(&r->arena, (r->tail_count + 1) * sizeof *ends);
+    size_t count = 0;
+    for (size_t i = 0; i < r->tail_count; i++) {
+        if (r->tails[i].file != NULL) {
+            ends[count++] =
+                (struct ph_segment_end){r->tails[i].row.number, r->tails[i].row.size, &r->tails[i].end};
+        }
+    }
+    return ph_segment_rollback_recover(r->store, &r->list, ends, count, err);
 }
 
 /* ---- Going on ---- */
@@ -352,6 +407,9 @@ int ph_segment_recover(struct ph_segment_store *store, struct ph_error *err)
         result = walk(&r, err);
     }
     if (result == PH_OK) {
+        result = save_lost_commits(&r, err);
+    }
+    if (result == PH_OK) {
         result = remove_lost(&r, err);
     }
     if (result == PH_OK) {
@@ -365,6 +423,9 @@ int ph_segment_recover(struct ph_segment_store *store, struct ph_error *err)
     }
     if (result == PH_OK) {
         result = ph_segment_look_for_away(store, err);
+    }
+    if (result == PH_OK) {
+        ph_segment_rollback_note(store);
     }
     /* What is appended to from now on is not settled. */
     uint32_t active = result == PH_OK ? ph_appender_active(store->appender) : 0;

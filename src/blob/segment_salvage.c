@@ -8,19 +8,14 @@
  */
 #include <stdlib.h>
 
-#include "base/mem.h"
-#include "blob/record.h"
+#include "blob/segment_scan.h"
 #include "blob/segment_store-private.h"
-
-enum { WINDOW_BYTES = 1 << 18 };
 
 struct salvage {
     struct ph_segment_store *store;
-    struct ph_segment_lost *lost; /* by id */
+    struct ph_segment_lost *lost; /* by content, then by message */
     size_t count;
     struct ph_segment_file *file;
-    uint64_t size; /* of the file */
-    uint8_t *window;
 };
 
 static int compare(const void *a, const void *b)
@@ -40,75 +35,71 @@ static struct ph_segment_lost *find(const struct salvage *s, const struct ph_uui
     return found;
 }
 
-static int restore_row(struct ph_db *db, const struct ph_uuid *id, const struct ph_blob_place *place,
+static int compare_with_message(const void *a, const void *b)
+{
+    int order = compare(a, b);
+    return order != 0 ? order
+                      : memcmp(&((const struct ph_segment_lost *)a)->message,
+                               &((const struct ph_segment_lost *)b)->message, sizeof(struct ph_uuid));
+}
+
+/* Restores the row of the content that the entries from FIRST to END share, with one reference per message. */
+static int restore_row(struct ph_db *db, const struct ph_segment_lost *first,
+                       const struct ph_segment_lost *end, const struct ph_blob_place *place,
                        struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
+    struct ph_value id = ph_uuid_value(&first->content);
+    int64_t references = 0;
+    for (const struct ph_segment_lost *lost = first; lost < end; lost++) {
+        references += lost == first || compare_with_message(lost - 1, lost) != 0;
+    }
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_plan_add(&plan, PH_STAGE_CONTENT, PH_STMT_BLOB_RESTORE, ph_uuid_value(id), ph_i64(place->segment),
-                ph_i64((int64_t)place->offset), ph_i64((int64_t)place->length), ph_i64((int64_t)place->size),
-                ph_i64((int64_t)place->check));
-    ph_plan_add(&plan, PH_STAGE_CONTENT, PH_STMT_BLOB_MOVE, ph_uuid_value(id), ph_i64(0),
-                ph_i64((int64_t)place->offset), ph_i64(place->segment), ph_i64((int64_t)place->offset));
+    /* Any of the messages may have been deleted in the meantime; the first that still exists restores the row. */
+    for (const struct ph_segment_lost *lost = first; lost < end; lost++) {
+        ph_plan_add(&plan, PH_STAGE_CONTENT, PH_STMT_BLOB_RESTORE, id, ph_i64(place->segment),
+                    ph_i64((int64_t)place->offset), ph_i64((int64_t)place->length),
+                    ph_i64((int64_t)place->size), ph_i64((int64_t)place->check), ph_i64(references),
+                    ph_uuid_value(&lost->message));
+    }
+    ph_plan_add(&plan, PH_STAGE_CONTENT, PH_STMT_BLOB_MOVE, id, ph_i64(0), ph_i64((int64_t)place->offset),
+                ph_i64(place->segment), ph_i64((int64_t)place->offset));
     int result = ph_db_apply(db, &plan, err);
     ph_arena_fini(&arena);
     return result;
 }
 
-static int restore(struct salvage *s, struct ph_segment_lost *first, const struct ph_record *record,
-                   uint64_t offset, struct ph_error *err)
+static int restore(const struct ph_record *record, const struct ph_blob_place *place, void *ctx,
+                   struct ph_error *err)
 {
-    const struct ph_blob_place place = {
-        .segment = s->file->number,
-        .offset = offset,
-        .length = ph_record_span(record->stored_length),
-        .size = record->raw_length,
-        .check = record->check,
-    };
+    struct salvage *s = ctx;
+    struct ph_segment_lost *first = find(s, &record->id);
+    if (first == NULL || first->is_found) {
+        return PH_OK;
+    }
     struct ph_error reason = {0};
-    int result = ph_segment_verify(s->store, s->file, &record->id, &place, &reason);
+    int result = ph_segment_verify(s->store, s->file, &record->id, place, &reason);
     if (result == PH_ECORRUPT) {
         return PH_OK;
     }
     if (result != PH_OK) {
         return ph_fail(err, result, "%s", reason.text);
     }
-    result = restore_row(s->store->db, &record->id, &place, err);
+    struct ph_segment_lost *end = first;
+    while (end < s->lost + s->count && compare(end, first) == 0) {
+        end++;
+    }
+    result = restore_row(s->store->db, first, end, place, err);
     struct ph_blob_place now;
     if (result == PH_OK && ph_blob_place_get(s->store->db, &record->id, &now, &reason) == PH_OK) {
-        const struct ph_segment_lost *end = s->lost + s->count;
-        for (struct ph_segment_lost *lost = first; lost < end && compare(lost, first) == 0; lost++) {
+        for (struct ph_segment_lost *lost = first; lost < end; lost++) {
             lost->is_found = true;
         }
+        first->segment = place->segment;
+        first->length = place->length;
     }
-    return result;
-}
-
-/* The records of one window; *OUT_NEXT: how far they reach. */
-static int look_at_window(struct salvage *s, uint64_t at, size_t len, uint64_t *out_next,
-                          struct ph_error *err)
-{
-    uint64_t pos = 0;
-    struct ph_record record;
-    size_t skip = 0;
-    int result = PH_OK;
-    while (result == PH_OK && pos + PH_RECORD_HEADER_BYTES <= len) {
-        bool is_record = ph_record_find(ph_bytes_of(s->window + pos, len - (size_t)pos), &skip, &record);
-        pos += skip;
-        if (!is_record) {
-            break;
-        }
-        uint64_t span = ph_record_span(record.stored_length);
-        bool is_whole = span <= s->size - (at + pos);
-        struct ph_segment_lost *lost = is_whole ? find(s, &record.id) : NULL;
-        if (lost != NULL && !lost->is_found) {
-            result = restore(s, lost, &record, at + pos, err);
-        }
-        pos += is_whole ? span : PH_RECORD_ALIGN;
-    }
-    *out_next = at + pos;
     return result;
 }
 
@@ -119,20 +110,7 @@ static int look_at_segment(struct salvage *s, uint32_t number, struct ph_error *
         return PH_OK;
     }
     if (result == PH_OK) {
-        result = ph_segment_size(s->file, &s->size, err);
-    }
-    uint64_t at = PH_SEGMENT_HEADER_BYTES;
-    while (result == PH_OK && at + PH_RECORD_HEADER_BYTES <= s->size) {
-        size_t len = 0;
-        uint64_t next = at;
-        result = ph_segment_read_some(s->file, at, s->window, WINDOW_BYTES, &len, err);
-        if (result == PH_OK) {
-            result = look_at_window(s, at, len, &next, err);
-        }
-        if (next == at) {
-            break;
-        }
-        at = next;
+        result = ph_segment_scan(s->file, PH_SEGMENT_HEADER_BYTES, restore, s, err);
     }
     ph_segment_release(s->store->files, &s->file);
     return result;
@@ -147,9 +125,8 @@ int ph_segment_store_salvage(struct ph_blob_store *base, struct ph_segment_lost 
     if (count == 0) {
         return PH_OK;
     }
-    qsort(lost, count, sizeof *lost, compare);
+    qsort(lost, count, sizeof *lost, compare_with_message);
     ph_arena_init(&arena, 0);
-    s.window = ph_alloc(WINDOW_BYTES);
     ph_segment_store_hold(base);
     int result = ph_segment_list(s.store->db, &arena, &list, err);
     for (size_t i = 0; i < list.count && result == PH_OK; i++) {
@@ -159,7 +136,6 @@ int ph_segment_store_salvage(struct ph_blob_store *base, struct ph_segment_lost 
         }
     }
     ph_segment_store_unhold(base);
-    free(s.window);
     ph_arena_fini(&arena);
     return result;
 }

@@ -10,6 +10,9 @@
  *   segment_recovery.c   opening after whatever ended the last run
  *   segment_suspects.c   what is known of content before it is sent
  *   segment_salvage.c    finding content that has lost its row
+ *   segment_rollback.c   detecting a database that has lost commits
+ *   segment_unnamed.c    saving the records of those commits
+ *   segment_scan.c       reading the record headers of a file
  *   segment_away.c       segments that are missing, and their coming back
  *   segment_compactor.c  giving the space of deleted content back
  *   segment_rows.c       the rows of both tables
@@ -24,6 +27,7 @@
 #include <sys/syscall.h>
 
 #include "base/mem.h"
+#include "blob/segment_rollback.h"
 #include "blob/segment_store-private.h"
 
 enum {
@@ -158,6 +162,7 @@ static void *thread_main(void *arg)
             settled = settling - 1;
             settling = 0;
         }
+        ph_segment_rollback_note(store);
         struct ph_error err = {0};
         int result = PH_OK;
         if (now_ms() - looked_ms >= interval_ms) {
@@ -288,6 +293,7 @@ void ph_segment_store_close(struct ph_blob_store **base)
     ph_db_set_companion(store->db, NULL);
     if (store->has_thread) {
         mark_all(store);
+        ph_segment_rollback_note(store);
     }
     ph_appender_free(&store->appender);
     if (store->files != NULL) {

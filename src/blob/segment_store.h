@@ -36,6 +36,10 @@ struct ph_segment_options {
     const struct ph_clock *clock;
     const struct ph_log *log;
     const struct ph_file_ops *file_ops; /* NULL: the system's */
+    /* For blob/segment_rollback.h. */
+    const char *data_directory; /* borrowed until the store is closed; NULL: lost commits are not detected */
+    /* Finds the last message that was reported as stored, from a source outside the database. May be NULL. */
+    bool (*find_last_stored)(const char *data_directory, struct ph_uuid *out_message);
 };
 
 /* Becomes the database's companion. A segment that is missing does not hinder it. PH_EINVALID: one was written by a
@@ -84,6 +88,9 @@ struct ph_segment_lost {
     struct ph_uuid message;
     struct ph_uuid mailbox;
     bool is_found; /* it has one again */
+    /* The restored record; set in one entry per content, 0 in the others. */
+    uint32_t segment;
+    uint64_t length;
 };
 /* Looks for LOST in all segments, and gives what is whole there its row back. Sorts LOST. Reads all segments. */
 int ph_segment_store_salvage(struct ph_blob_store *store, struct ph_segment_lost *lost, size_t count,

@@ -53,6 +53,7 @@ unit_tests = files(
   'sqlite/kept_locks_test.c',
   'sqlite/opening_test.c',
   'sqlite/page_cache_test.c',
+  'sqlite/query_plan_test.c',
   'sqlite/reset_guard_test.c',
 )
 fuzzers = files('cassandra/fuzz_cell.c')

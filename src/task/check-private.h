@@ -10,14 +10,13 @@
 
 enum { PH_CHECK_CELLS_MAX = 16, PH_CHECK_PAGE_ROWS = 256 };
 
-/* Segments of higher numbers are not summed up on the way, only one by one. */
-enum { PH_CHECK_SEGMENTS_MAX = 1 << 16 };
-
 struct ph_check {
     const struct ph_check_options *options;
     struct ph_check_counts *counts;
     struct ph_error *err;
-    int64_t *live;      /* PH_CHECK_SEGMENTS_MAX: the lengths of content, by segment */
+    struct ph_segment_lost
+        *lost; /* content that messages refer to and that had no row; only when repairing */
+    size_t lost_count;
     uint64_t rested_us; /* when it last did */
     bool is_damaged;    /* the database cannot be read as a whole */
     bool
@@ -74,6 +73,12 @@ static inline bool ph_check_removes(const struct ph_check *check)
 int ph_check_report(struct ph_check *check, const struct ph_check_finding *finding) PH_MUST_USE;
 /* To be called for every page of rows, and for every piece of content that is read. */
 int ph_check_went_on(struct ph_check *check) PH_MUST_USE;
+/* Reports progress without pausing, for a caller that has a read open. */
+int ph_check_report_progress(struct ph_check *check) PH_MUST_USE;
+/* Bracket the reading and repair of stored counts. Two checks may run concurrently, and a difference that is added twice
+ * would free content that is in use. */
+void ph_check_lock_counts(const struct ph_check *check);
+void ph_check_unlock_counts(const struct ph_check *check);
 /* A failed read: PH_OK and a finding where the database is damaged, else the failure. */
 int ph_check_read_failed(struct ph_check *check, const struct ph_error *reason) PH_MUST_USE;
 
@@ -84,6 +89,7 @@ int ph_check_messages(struct ph_check *check) PH_MUST_USE;
 int ph_check_lost_content(struct ph_check *check) PH_MUST_USE;
 /* check_content.c: */
 int ph_check_content(struct ph_check *check) PH_MUST_USE;
+/* check_segments.c: */
 int ph_check_segments(struct ph_check *check) PH_MUST_USE;
 
 #endif

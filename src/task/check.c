@@ -6,6 +6,7 @@
  * may put a message back; then the truth, from which the listings are completed; content last, when it is settled
  * which messages there are.
  */
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -102,10 +103,31 @@ static void rest(struct ph_check *check)
     }
 }
 
+int ph_check_report_progress(struct ph_check *check)
+{
+    return check->options->went_on(check->counts, check->options->ctx, check->err);
+}
+
 int ph_check_went_on(struct ph_check *check)
 {
     rest(check);
-    return check->options->went_on(check->counts, check->options->ctx, check->err);
+    return ph_check_report_progress(check);
+}
+
+static pthread_mutex_t repairing_counts = PTHREAD_MUTEX_INITIALIZER;
+
+void ph_check_lock_counts(const struct ph_check *check)
+{
+    if (check->options->is_repairing) {
+        pthread_mutex_lock(&repairing_counts);
+    }
+}
+
+void ph_check_unlock_counts(const struct ph_check *check)
+{
+    if (check->options->is_repairing) {
+        pthread_mutex_unlock(&repairing_counts);
+    }
 }
 
 /* ---- Pages ---- */
@@ -371,13 +393,12 @@ int ph_check_run(const struct ph_check_options *options, struct ph_check_counts 
     };
     *out_counts = (struct ph_check_counts){0};
     struct ph_check check = {.options = options, .counts = out_counts, .err = err};
-    check.live = ph_zalloc(PH_CHECK_SEGMENTS_MAX * sizeof *check.live);
     count_rows(&check);
     int result = PH_OK;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0] && result == PH_OK; i++) {
         check.rested_us = ph_mono_us(&ph_clock_system);
         result = parts[i](&check);
     }
-    free(check.live);
+    free(check.lost);
     return result;
 }

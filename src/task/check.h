@@ -6,7 +6,7 @@
  * What is looked at: the database's own structure; mailboxes against their names; the listings (messageIdTable,
  * pop3metadata) against imapUidTable, which is the truth, both ways; messageV3 and the rows of content against it; how
  * often content is referred to, and how much of each segment lives; each record of content in its segment: its header,
- * or with is_full every octet of it.
+ * or with is_full every octet of it. Records whose commits the database has lost are reported too (check_segments.c).
  *
  * Nothing stands still for it: a page of rows is one read, of one moment, that ends before the page is looked at. What
  * seems wrong is read again before it is reported. A repair is a plan like any other, with its own condition, and
@@ -71,6 +71,8 @@
     X(SEGMENT_AWAY, "segment-away", "a segment with content is missing, or shorter than it was",             \
       "nothing: put the whole file back; until then POP3 says [SYS/TEMP]")                                   \
     X(SEGMENT_COUNT, "segment-count", "more or less of a segment lives than is counted", "sets the count")   \
+    X(COMMITS_LOST, "commits-lost", "a segment has records that no row names and no deletion explains",      \
+      "saves them under lost/ in the data directory; deliver them again, then remove the saved files")       \
     X(TEXT_INDEX, "text-index", "entries of the index of texts are damaged: searches read those messages",   \
       "makes the index anew, which the server then goes on with")
 

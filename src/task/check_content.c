@@ -2,35 +2,41 @@
 /*
  * Content: each row of blobs against its record in a segment, and how many messages refer to it.
  *
- * Counting needs all messages, of which there is no index by content and should be none. So content is taken
- * CHUNK_MAX rows at a time, each looked at in its segment, and then the messages are walked once for all of them. That
- * walk also says to which messages damaged content belongs.
+ * There is no index from content to messages, so the counts are compared in two steps, in linear time and bounded memory.
  *
- * It is many reads, so what was counted may have changed meanwhile; but a count only ever falls, with a message that
- * goes. So a count that reads the same before and behind the walk was the same all the while, and what was found then
- * is exact. Content whose count did change is looked at no further: it was right a moment ago and is counted by the same rules.
+ * Screening reads blobs once and the messages once, a page at a time. Content ids are hashed into buckets. A stored count adds the
+ * id's hash to its bucket that many times, and each reference subtracts it. A bucket that ends at zero holds only correct counts.
+ *
+ * Content in any other bucket is suspect: a count is wrong, or messages were added, copied or deleted between two pages. Suspects are
+ * recounted, CHUNK_MAX at a time, by one statement that returns the references and the stored counts from a single snapshot. The
+ * difference found there stays valid, because later transactions change both sides alike.
  */
-#include <pthread.h>
 #include <stdlib.h>
 #include <time.h>
 
 #include "base/mem.h"
+#include "blob/record.h"
 #include "blob/segment_rows.h"
 #include "task/check-private.h"
 
-enum { CHUNK_MAX = 1 << 18, SLICES_PER_SECOND = 20 };
+enum { CHUNK_MAX = 1 << 18, BUCKETS_MAX = 1 << 21, SLICES_PER_SECOND = 20 };
 
+/* Suspect content. */
 struct item {
     uint8_t id[PH_UUID_BYTES]; /* sortable */
     int64_t references;
     int64_t found;
-    bool is_unreadable;
+    bool has_row;   /* in the snapshot */
     bool is_listed; /* a mailbox's row names it; only where that was asked */
 };
 
 struct chunk {
     struct ph_check *check;
-    struct item *items; /* by id */
+    size_t bucket_count;
+    uint64_t *balances;   /* by bucket */
+    bool *has_unreadable; /* by bucket */
+    bool is_incomplete;   /* a page of messages could not be read */
+    struct item *items;   /* by id */
     size_t count;
     uint64_t unpaid_bytes; /* read since the last pause */
 };
@@ -50,19 +56,53 @@ static void pause_for(struct chunk *chunk, uint64_t bytes)
     }
 }
 
-/* ---- Content in its segment ---- */
+/* ---- Screening ---- */
 
-enum { BLOB_ID, BLOB_REFS, BLOB_SEGMENT, BLOB_LENGTH };
+enum { BLOB_ID, BLOB_REFS };
+enum { MESSAGE_ID, MESSAGE_HEADER, MESSAGE_BODY, SNAPSHOT_REFS };
 
-static const struct ph_check_pass blobs = {
-    .page = PH_STMT_CHECK_BLOB_PAGE, .key_count = 1, .columns = "uiii"};
-static const struct ph_check_pass messages = {
-    .page = PH_STMT_CHECK_REFERENCE_PAGE, .key_count = 1, .columns = "uuu"};
+static const struct ph_check_pass blobs = {.page = PH_STMT_CHECK_BLOB_PAGE, .key_count = 1, .columns = "ui"};
+static const struct ph_check_pass messages[] = {
+    {.page = PH_STMT_CHECK_REFERENCE_PAGE, .key_count = 1, .columns = "uuu"},
+    {.page = PH_STMT_CHECK_OWN_REFERENCE_PAGE, .key_count = 1, .columns = "uuu"},
+};
+static const struct ph_uuid lowest_id;
 
-/* Content that cannot be read is looked at twice, too: it may have been moved or deleted just then. */
-static int verify(struct chunk *chunk, const struct ph_uuid *id, struct item *item)
+/* Calls EACH for every row of PASS. Rows before a damaged page are still visited; REASON then describes the damage. */
+static int visit(struct chunk *chunk, const struct ph_check_pass *pass,
+                 int (*each)(struct chunk *chunk, const struct ph_check_row *row), struct ph_error *reason)
+{
+    struct ph_check_row *rows = ph_alloc(PH_CHECK_PAGE_ROWS * sizeof *rows);
+    struct ph_value key = ph_uuid_value(&lowest_id);
+    int result = PH_OK;
+    int read = PH_OK;
+    size_t count = PH_CHECK_PAGE_ROWS;
+    while (result == PH_OK && read == PH_OK && count == PH_CHECK_PAGE_ROWS) {
+        /* No arena: these passes have no text columns. */
+        read = ph_check_page(chunk->check, pass, &key, PH_CHECK_PAGE_ROWS, NULL, rows, &count, reason);
+        for (size_t i = 0; i < count && result == PH_OK; i++) {
+            key = rows[i].cells[0];
+            result = each(chunk, &rows[i]);
+        }
+        result = result == PH_OK ? ph_check_went_on(chunk->check) : result;
+    }
+    free(rows);
+    return result == PH_OK && read != PH_OK && read != PH_ECORRUPT
+               ? ph_check_read_failed(chunk->check, reason)
+               : result;
+}
+
+static uint64_t hash_of(const struct ph_uuid *id)
+{
+    return ph_check(ph_bytes_of(id->b, sizeof id->b));
+}
+
+/* Verifies the record of a blob and credits its stored count. An unreadable record is read twice, because the compactor may have
+ * just moved it. */
+static int screen_blob(struct chunk *chunk, const struct ph_check_row *row)
 {
     const struct ph_check_options *options = chunk->check->options;
+    const struct ph_uuid *id = &row->cells[BLOB_ID].uuid;
     struct ph_error reason = {0};
     int result = PH_ECORRUPT;
     for (unsigned look = 0; look < 2 && result == PH_ECORRUPT; look++) {
@@ -71,70 +111,12 @@ static int verify(struct chunk *chunk, const struct ph_uuid *id, struct item *it
         pause_for(chunk, seen.octets);
     }
     chunk->check->counts->contents++;
-    item->is_unreadable = result == PH_ECORRUPT;
+    uint64_t hash = hash_of(id);
+    chunk->balances[hash % chunk->bucket_count] += hash * (uint64_t)ph_check_number(row, BLOB_REFS);
+    chunk->has_unreadable[hash % chunk->bucket_count] |= result == PH_ECORRUPT;
     return result == PH_OK || result == PH_ENOTFOUND || result == PH_ECORRUPT
                ? ph_check_went_on(chunk->check)
                : ph_fail(chunk->check->err, result, "%s", reason.text);
-}
-
-static int add_page(struct chunk *chunk, const struct ph_check_row *rows, size_t count)
-{
-    int result = PH_OK;
-    for (size_t i = 0; i < count && result == PH_OK; i++) {
-        struct item *item = &chunk->items[chunk->count++];
-        int64_t segment = ph_check_number(&rows[i], BLOB_SEGMENT);
-        if (segment >= 0 && segment < PH_CHECK_SEGMENTS_MAX) {
-            chunk->check->live[segment] += ph_check_number(&rows[i], BLOB_LENGTH);
-        }
-        *item = (struct item){.references = ph_check_number(&rows[i], BLOB_REFS)};
-        ph_uuid_to_sortable(&rows[i].cells[BLOB_ID].uuid, item->id);
-        result = verify(chunk, &rows[i].cells[BLOB_ID].uuid, item);
-    }
-    return result;
-}
-
-/* Fills the chunk from behind KEY on, and moves that. *OUT_IS_LAST: there is no more. */
-static int fill(struct chunk *chunk, struct ph_value *key, struct ph_check_row *rows, bool *out_is_last)
-{
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    int result = PH_OK;
-    chunk->count = 0;
-    *out_is_last = false;
-    while (result == PH_OK && !*out_is_last && chunk->count + PH_CHECK_PAGE_ROWS <= CHUNK_MAX) {
-        size_t count = 0;
-        struct ph_error reason = {0};
-        ph_arena_reset(&arena);
-        int read =
-            ph_check_page(chunk->check, &blobs, key, PH_CHECK_PAGE_ROWS, &arena, rows, &count, &reason);
-        result = add_page(chunk, rows, count);
-        *out_is_last = count < PH_CHECK_PAGE_ROWS;
-        if (count > 0) {
-            *key = rows[count - 1].cells[BLOB_ID];
-        }
-        if (result == PH_OK && read != PH_OK) {
-            result = ph_check_read_failed(chunk->check, &reason);
-            *out_is_last = true;
-        }
-    }
-    ph_arena_fini(&arena);
-    return result;
-}
-
-/* ---- The messages that refer to it ---- */
-
-enum { MESSAGE_ID, MESSAGE_HEADER, MESSAGE_BODY };
-
-static int compare(const void *key, const void *item)
-{
-    return memcmp(key, ((const struct item *)item)->id, PH_UUID_BYTES);
-}
-
-static struct item *find(const struct chunk *chunk, const struct ph_uuid *id)
-{
-    uint8_t key[PH_UUID_BYTES];
-    ph_uuid_to_sortable(id, key);
-    return bsearch(key, chunk->items, chunk->count, sizeof *chunk->items, compare);
 }
 
 /* The mailbox that holds MESSAGE; false where none does. */
@@ -169,80 +151,87 @@ static int report_unreadable(struct ph_check *check, const struct ph_uuid *messa
     return ph_check_report(check, &finding);
 }
 
-static int count_reference(struct chunk *chunk, const struct ph_check_row *row, unsigned column)
+static int screen_message(struct chunk *chunk, const struct ph_check_row *row)
 {
-    const struct ph_uuid *content = ph_check_uuid(row, column);
-    struct item *item = content == NULL ? NULL : find(chunk, content);
-    if (item == NULL) {
-        return PH_OK;
-    }
-    item->found++;
-    return item->is_unreadable ? report_unreadable(chunk->check, &row->cells[MESSAGE_ID].uuid, content)
-                               : PH_OK;
-}
-
-static int count_all(struct chunk *chunk, struct ph_check_row *rows)
-{
-    static const struct ph_uuid zero;
-    struct ph_value key = ph_uuid_value(&zero);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
+    const struct ph_uuid *contents[] = {ph_check_uuid(row, MESSAGE_HEADER), ph_check_uuid(row, MESSAGE_BODY)};
+    bool is_one = contents[0] != NULL && contents[1] != NULL && ph_uuid_eq(contents[0], contents[1]);
     int result = PH_OK;
-    size_t count = PH_CHECK_PAGE_ROWS;
-    while (result == PH_OK && count == PH_CHECK_PAGE_ROWS) {
-        ph_arena_reset(&arena);
-        /* What cannot be read was reported when the messages were walked for their own sake. */
-        result = ph_check_page(chunk->check, &messages, &key, PH_CHECK_PAGE_ROWS, &arena, rows, &count,
-                               chunk->check->err);
-        for (size_t i = 0; i < count && result == PH_OK; i++) {
-            const struct ph_uuid *header = ph_check_uuid(&rows[i], MESSAGE_HEADER);
-            const struct ph_uuid *body = ph_check_uuid(&rows[i], MESSAGE_BODY);
-            bool is_one = header != NULL && body != NULL && ph_uuid_eq(header, body);
-            result = count_reference(chunk, &rows[i], MESSAGE_HEADER);
-            if (result == PH_OK && !is_one) {
-                result = count_reference(chunk, &rows[i], MESSAGE_BODY);
-            }
+    for (unsigned i = 0; i < (is_one ? 1U : 2U) && result == PH_OK; i++) {
+        if (contents[i] == NULL) {
+            continue;
         }
-        if (count > 0) {
-            key = rows[count - 1].cells[MESSAGE_ID];
+        uint64_t hash = hash_of(contents[i]);
+        chunk->balances[hash % chunk->bucket_count] -= hash;
+        if (chunk->has_unreadable[hash % chunk->bucket_count]) {
+            result = report_unreadable(chunk->check, &row->cells[MESSAGE_ID].uuid, contents[i]);
         }
-        result = result == PH_OK ? ph_check_went_on(chunk->check) : result;
     }
-    ph_arena_fini(&arena);
     return result;
 }
 
-/* ---- Counts that are wrong ---- */
-
-/* A check that comes round by itself may meet one that somebody asked for. Each looks again and mends in one go: the same difference added twice would
- * let go of content that is in use. */
-static pthread_mutex_t mending = PTHREAD_MUTEX_INITIALIZER;
-
-static int read_references(struct ph_check *check, const struct ph_uuid *id, int64_t *out_references)
+static int screen(struct chunk *chunk)
 {
-    struct ph_rows *rows = NULL;
-    *out_references = -1;
-    int result =
-        ph_db_query(check->options->db, &rows, check->err, PH_STMT_CHECK_BLOB_REFS, ph_uuid_value(id));
-    if (result == PH_OK) {
-        result = ph_rows_next(rows, check->err);
-        if (result == 1) {
-            (void)ph_row_i64(rows, 0, out_references);
-        }
+    struct ph_error reason = {0};
+    int result = visit(chunk, &blobs, screen_blob, &reason);
+    if (result == PH_OK && reason.code != PH_OK) {
+        result = ph_check_read_failed(chunk->check, &reason);
     }
-    ph_rows_end(&rows);
-    return result < 0 ? result : PH_OK;
+    /* Damage in these tables was reported when the messages themselves were checked. */
+    struct ph_error damage = {0};
+    for (size_t i = 0; i < sizeof messages / sizeof messages[0] && result == PH_OK; i++) {
+        result = visit(chunk, &messages[i], screen_message, &damage);
+    }
+    chunk->is_incomplete = damage.code != PH_OK;
+    return result;
 }
 
-static int add(struct ph_check *check, enum ph_stmt stmt, struct ph_value key, int64_t difference)
+/* ---- Recounting the suspects ---- */
+
+static int compare(const void *key, const void *item)
 {
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    struct ph_plan plan;
-    ph_plan_init(&plan, &arena);
-    ph_plan_add(&plan, PH_STAGE_CONTENT, stmt, key, ph_i64(difference));
-    int result = ph_db_apply(check->options->db, &plan, check->err);
-    ph_arena_fini(&arena);
+    return memcmp(key, ((const struct item *)item)->id, PH_UUID_BYTES);
+}
+
+static struct item *find(const struct chunk *chunk, const struct ph_rows *rows, unsigned column)
+{
+    struct ph_uuid id;
+    uint8_t key[PH_UUID_BYTES];
+    if (!ph_row_uuid(rows, column, &id)) {
+        return NULL;
+    }
+    ph_uuid_to_sortable(&id, key);
+    return bsearch(key, chunk->items, chunk->count, sizeof *chunk->items, compare);
+}
+
+static void count_row(const struct chunk *chunk, const struct ph_rows *rows)
+{
+    struct item *header = find(chunk, rows, MESSAGE_HEADER);
+    struct item *body = find(chunk, rows, MESSAGE_BODY);
+    if (header != NULL && ph_row_i64(rows, SNAPSHOT_REFS, &header->references)) {
+        header->has_row = true;
+    } else if (header != NULL) {
+        header->found++;
+    }
+    if (body != NULL && body != header) {
+        body->found++;
+    }
+}
+
+static int recount(struct chunk *chunk)
+{
+    struct ph_check *check = chunk->check;
+    struct ph_rows *rows = NULL;
+    struct ph_uuid first;
+    struct ph_uuid last;
+    ph_uuid_from_sortable(chunk->items[0].id, &first);
+    ph_uuid_from_sortable(chunk->items[chunk->count - 1].id, &last);
+    int result = ph_db_query(check->options->db, &rows, check->err, PH_STMT_CHECK_REFERENCE_SNAPSHOT,
+                             ph_uuid_value(&lowest_id), ph_uuid_value(&first), ph_uuid_value(&last));
+    for (uint64_t read = 1; result == PH_OK && (result = ph_rows_next(rows, check->err)) == 1; read++) {
+        count_row(chunk, rows);
+        result = read % PH_CHECK_PAGE_ROWS == 0 ? ph_check_report_progress(check) : PH_OK;
+    }
+    ph_rows_end(&rows);
     return result;
 }
 
@@ -255,8 +244,7 @@ static int mark_listed(struct chunk *chunk)
         ph_db_query_values(check->options->db, PH_STMT_CHECK_CONTENT_LISTED, NULL, 0, &rows, check->err);
     while (result == PH_OK && (result = ph_rows_next(rows, check->err)) == 1) {
         for (unsigned column = 0; column < 2; column++) {
-            struct ph_uuid id;
-            struct item *item = ph_row_uuid(rows, column, &id) ? find(chunk, &id) : NULL;
+            struct item *item = find(chunk, rows, column);
             if (item != NULL) {
                 item->is_listed = true;
             }
@@ -267,7 +255,7 @@ static int mark_listed(struct chunk *chunk)
     return result;
 }
 
-/* References never come to content that is there, so what nobody refers to nobody will. */
+/* Only a copy of a message adds a reference, so content without a message never gains one. */
 static int remove_unused(struct ph_check *check, const struct ph_uuid *id, bool *out_is_removed)
 {
     int result = ph_check_went_on(check);
@@ -281,12 +269,8 @@ static int remove_unused(struct ph_check *check, const struct ph_uuid *id, bool 
 static int mend_item(struct ph_check *check, const struct item *item)
 {
     struct ph_uuid id;
-    int64_t now = 0;
     ph_uuid_from_sortable(item->id, &id);
-    int result = read_references(check, &id, &now);
-    if (result != PH_OK || now != item->references) {
-        return result;
-    }
+    int result = PH_OK;
     char text[96];
     snprintf(text, sizeof text, "%lld messages refer to it, %lld are counted", (long long)item->found,
              (long long)item->references);
@@ -296,7 +280,8 @@ static int mend_item(struct ph_check *check, const struct item *item)
         .text = text,
     };
     if (check->options->is_repairing && item->found != 0) {
-        result = add(check, PH_STMT_CHECK_BLOB_ADD_REFS, ph_uuid_value(&id), item->found - item->references);
+        result = ph_segment_apply_one(check->options->db, check->err, PH_STMT_CHECK_BLOB_ADD_REFS,
+                                      ph_uuid_value(&id), ph_i64(item->found - item->references));
         finding.is_repaired = result == PH_OK;
     } else if (item->found == 0 && !item->is_listed && ph_check_removes(check)) {
         result = remove_unused(check, &id, &finding.is_repaired);
@@ -304,159 +289,83 @@ static int mend_item(struct ph_check *check, const struct item *item)
     return result == PH_OK ? ph_check_report(check, &finding) : result;
 }
 
-static int judge_item(struct ph_check *check, const struct item *item)
-{
-    if (item->found == item->references) {
-        return PH_OK;
-    }
-    pthread_mutex_lock(&mending);
-    int result = mend_item(check, item);
-    pthread_mutex_unlock(&mending);
-    return result;
-}
-
 static bool has_unused(const struct chunk *chunk)
 {
     size_t i = 0;
-    while (i < chunk->count && chunk->items[i].found != 0) {
+    while (i < chunk->count && (chunk->items[i].found != 0 || !chunk->items[i].has_row)) {
         i++;
     }
     return i < chunk->count;
 }
 
-static int check_chunk(struct chunk *chunk, struct ph_check_row *rows)
+/* Recounts the suspects collected so far, reports the wrong counts, and empties the chunk. */
+static int check_chunk(struct chunk *chunk)
 {
-    int result = count_all(chunk, rows);
+    ph_check_lock_counts(chunk->check);
+    int result = recount(chunk);
     if (result == PH_ECORRUPT) {
-        return PH_OK; /* reported, and what was counted is for nobody */
+        chunk->count = 0; /* screening reported the damage, and a partial count proves nothing */
+        result = PH_OK;
     }
     if (result == PH_OK && ph_check_removes(chunk->check) && has_unused(chunk)) {
         result = mark_listed(chunk);
     }
     for (size_t i = 0; i < chunk->count && result == PH_OK; i++) {
-        result = judge_item(chunk->check, &chunk->items[i]);
+        const struct item *item = &chunk->items[i];
+        if (item->has_row && item->found != item->references) {
+            result = mend_item(chunk->check, item);
+        }
     }
+    ph_check_unlock_counts(chunk->check);
+    chunk->count = 0;
+    return result;
+}
+
+static int collect_suspect(struct chunk *chunk, const struct ph_check_row *row)
+{
+    const struct ph_uuid *id = &row->cells[BLOB_ID].uuid;
+    if (chunk->balances[hash_of(id) % chunk->bucket_count] == 0) {
+        return PH_OK;
+    }
+    struct item *item = &chunk->items[chunk->count++];
+    *item = (struct item){0};
+    ph_uuid_to_sortable(id, item->id);
+    return chunk->count == CHUNK_MAX ? check_chunk(chunk) : PH_OK;
+}
+
+static int check_suspects(struct chunk *chunk)
+{
+    size_t bucket = 0;
+    while (bucket < chunk->bucket_count && chunk->balances[bucket] == 0) {
+        bucket++;
+    }
+    if (bucket == chunk->bucket_count || chunk->is_incomplete) {
+        return PH_OK;
+    }
+    struct ph_error reported = {0};
+    chunk->items = ph_alloc(CHUNK_MAX * sizeof *chunk->items);
+    int result = visit(chunk, &blobs, collect_suspect, &reported);
+    if (result == PH_OK && chunk->count > 0) {
+        result = check_chunk(chunk);
+    }
+    free(chunk->items);
     return result;
 }
 
 int ph_check_content(struct ph_check *check)
 {
-    static const struct ph_uuid zero;
-    struct ph_check_row *rows = ph_alloc(PH_CHECK_PAGE_ROWS * sizeof *rows);
-    struct chunk chunk = {.check = check, .items = ph_alloc(CHUNK_MAX * sizeof *chunk.items)};
-    struct ph_value key = ph_uuid_value(&zero);
-    int result = PH_OK;
-    bool is_last = false;
+    uint64_t rows = check->counts->rows_all + PH_CHECK_PAGE_ROWS;
+    struct chunk chunk = {.check = check, .bucket_count = rows < BUCKETS_MAX ? (size_t)rows : BUCKETS_MAX};
+    chunk.balances = ph_zalloc(chunk.bucket_count * sizeof *chunk.balances);
+    chunk.has_unreadable = ph_zalloc(chunk.bucket_count * sizeof *chunk.has_unreadable);
     struct ph_error ignored = {0};
     /* Where it fails, what was seen last stands. */
     (void)!ph_segment_store_look_for_away(check->options->blobs, &ignored);
-    while (result == PH_OK && !is_last) {
-        result = fill(&chunk, &key, rows, &is_last);
-        if (result == PH_OK && chunk.count > 0) {
-            result = check_chunk(&chunk, rows);
-        }
-    }
-    free(chunk.items);
-    free(rows);
-    return result;
-}
-
-/* ---- How much of a segment lives ---- */
-
-enum { SEGMENT_NUMBER, SEGMENT_STATE, SEGMENT_LIVE };
-
-/* Octets that rows say, less those that are counted: both of one moment. */
-static int read_difference(struct ph_check *check, int64_t number, int64_t *out_difference)
-{
-    struct ph_rows *rows = NULL;
-    *out_difference = 0;
-    int result =
-        ph_db_query(check->options->db, &rows, check->err, PH_STMT_CHECK_SEGMENT_DIFFERENCE, ph_i64(number));
+    int result = screen(&chunk);
     if (result == PH_OK) {
-        result = ph_rows_next(rows, check->err);
-        if (result == 1) {
-            (void)ph_row_i64(rows, 0, out_difference);
-        }
+        result = check_suspects(&chunk);
     }
-    ph_rows_end(&rows);
-    return result < 0 ? result : PH_OK;
-}
-
-static int report_away(struct ph_check *check, const struct ph_check_row *row)
-{
-    char text[96];
-    snprintf(text, sizeof text, "segment %lld, with %lld octets in use",
-             (long long)ph_check_number(row, SEGMENT_NUMBER), (long long)ph_check_number(row, SEGMENT_LIVE));
-    const struct ph_check_finding finding = {
-        .kind = PH_CHECK_SEGMENT_AWAY,
-        .segment = (uint32_t)ph_check_number(row, SEGMENT_NUMBER),
-        .text = text,
-    };
-    return ph_check_report(check, &finding);
-}
-
-static int mend_segment(struct ph_check *check, int64_t number)
-{
-    int64_t difference = 0;
-    int result = read_difference(check, number, &difference);
-    if (result != PH_OK || difference == 0) {
-        return result;
-    }
-    char text[96];
-    snprintf(text, sizeof text, "segment %lld: %+lld octets live than are counted", (long long)number,
-             (long long)difference);
-    struct ph_check_finding finding = {
-        .kind = PH_CHECK_SEGMENT_COUNT, .segment = (uint32_t)number, .text = text};
-    if (check->options->is_repairing) {
-        result = add(check, PH_STMT_CHECK_SEGMENT_ADD_LIVE, ph_i64(number), difference);
-        finding.is_repaired = result == PH_OK;
-    }
-    return result == PH_OK ? ph_check_report(check, &finding) : result;
-}
-
-/* The sums were made over many reads, so one that is right is right, and one that is not is looked at again. */
-static int judge_segment(struct ph_check *check, const struct ph_check_row *row)
-{
-    int64_t number = ph_check_number(row, SEGMENT_NUMBER);
-    if (number < PH_CHECK_SEGMENTS_MAX && check->live[number] == ph_check_number(row, SEGMENT_LIVE)) {
-        return PH_OK;
-    }
-    pthread_mutex_lock(&mending);
-    int result = mend_segment(check, number);
-    pthread_mutex_unlock(&mending);
-    return result;
-}
-
-int ph_check_segments(struct ph_check *check)
-{
-    static const struct ph_check_pass segments = {
-        .page = PH_STMT_CHECK_SEGMENT_PAGE, .key_count = 1, .columns = "iii"};
-    struct ph_check_row *rows = ph_alloc(PH_CHECK_PAGE_ROWS * sizeof *rows);
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    struct ph_value key = ph_i64(0);
-    struct ph_error reason = {0};
-    int result = PH_OK;
-    size_t count = PH_CHECK_PAGE_ROWS;
-    while (result == PH_OK && count == PH_CHECK_PAGE_ROWS) {
-        int read = ph_check_page(check, &segments, &key, PH_CHECK_PAGE_ROWS, &arena, rows, &count, &reason);
-        for (size_t i = 0; i < count && result == PH_OK; i++) {
-            result = ph_check_number(&rows[i], SEGMENT_STATE) == PH_SEGMENT_AWAY
-                         ? report_away(check, &rows[i])
-                         : PH_OK;
-            if (result == PH_OK) {
-                result = judge_segment(check, &rows[i]);
-            }
-        }
-        if (result == PH_OK && read != PH_OK) {
-            result = ph_check_read_failed(check, &reason);
-            break;
-        }
-        if (count > 0) {
-            key = rows[count - 1].cells[SEGMENT_NUMBER];
-        }
-    }
-    ph_arena_fini(&arena);
-    free(rows);
+    free(chunk.has_unreadable);
+    free(chunk.balances);
     return result;
 }

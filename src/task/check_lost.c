@@ -89,6 +89,7 @@ int ph_check_lost_content(struct ph_check *check)
             result = ph_check_report(check, &finding);
         }
     }
-    free(list.lost);
+    check->lost = list.lost;
+    check->lost_count = list.count;
     return result;
 }

@@ -89,6 +89,16 @@ def test_what_can_be_repaired_is(filled, kind):
     assert_all_there(filled)
 
 
+def test_restored_content_is_counted_once_for_each_message_that_shares_it(filled):
+    filled.user_add("bob@example.org", "correct-horse-battery")
+    filled.deliver(MESSAGES[0], USER, "bob@example.org")
+    counts = rows(filled, "SELECT id, refs FROM blobs")
+    assert max(refs for _, refs in counts) == 2
+    change(filled, "DELETE FROM blobs")
+    assert {kind for kind, _ in kinds(check(filled, "--repair", code=0))} == {"content-gone", "segment-count"}
+    assert rows(filled, "SELECT id, refs FROM blobs") == counts
+
+
 def test_a_repair_gives_no_mailbox_a_second_name(filled):
     """Who deleted the one would empty the other."""
     change(filled, "UPDATE mailbox SET name = 'Old'")
