@@ -10,8 +10,10 @@ import pytest
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "wire"))
 
-from servers import WireServer  # noqa: E402
-from test_imap_copy import SETTINGS, Store, TestCopy  # noqa: E402, F401
+from servers import WireServer
+from test_imap_copy import SETTINGS, Store, TestCopy
+
+__all__ = ["TestCopy"]  # collected here, with the `store` below
 
 
 class Keyspace(Store):
