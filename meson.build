@@ -125,6 +125,7 @@ include = include_directories('src')
 layers = [
   'base',
   'net',
+  'dns',
   'mime',
   'db',
   'blob',
@@ -133,6 +134,7 @@ layers = [
   'auth',
   'mailbox',
   'delivery',
+  'migrate',
   'task',
   'pop3',
   'imap',
@@ -173,7 +175,8 @@ foreach layer : layers
   foreach suite, files : {'unit': unit_tests, 'contract': contract_tests, 'cassandra': cassandra_tests}
     foreach file : files
       if with_tests
-        name = fs.stem(file)
+        folder = fs.name(fs.parent(file))
+        name = folder == layer ? fs.stem(file) : folder + '-' + fs.stem(file)
         test(
           layer / name,
           executable(layer + '-' + name, file, dependencies: [test_below, below], link_depends: link_needs),

@@ -17,9 +17,9 @@
 #include <sys/resource.h>
 
 #include "base/mem.h"
-#include "blob/segment_store.h"
+#include "blob/segment/store.h"
 #include "db/sqlite/sqlite.h"
-#include "mailbox/maildrop.h"
+#include "mailbox/maildrop/maildrop.h"
 
 struct settings {
     const char *directory;

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Completion of posthouse(1) for bash. Made by tools/generate-docs from docs/templates and src/app/cli_table.c.
+# Completion of posthouse(1) for bash. Made by tools/generate-docs from docs/templates and src/app/cli/table.c.
 
 _posthouse() {
     local commands="serve check-config init domain user alias quota vacation mailbox message history deleted expire import export account deliver check fix-pop3-inconsistencies solve-mailbox-inconsistencies solve-message-inconsistencies recompute-counters recompute-quotas denormalize-metadata remove-orphaned-content index task backup restore schema token status health metrics doctor connection drain version"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# Completion of posthouse(1) for bash. Made by tools/generate-docs from docs/templates and src/app/cli_table.c.
+# Completion of posthouse(1) for bash. Made by tools/generate-docs from docs/templates and src/app/cli/table.c.
 
 _posthouse() {
 @BASH@

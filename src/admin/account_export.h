@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A user's mail written down as files (task/export.h): a loop of the operations "export mailboxes" and "export messages". `posthouse export`
+ * A user's mail written down as files (migrate/export.h): a loop of the operations "export mailboxes" and "export messages". `posthouse export`
  * asks them of a server and writes with the rights of whoever runs it; the server asks itself, as a task.
  *
  * Threads: one. Blocking: for as long as it takes.
@@ -8,8 +8,8 @@
 #ifndef PH_ADMIN_ACCOUNT_EXPORT_H
 #define PH_ADMIN_ACCOUNT_EXPORT_H
 
-#include "admin/operations.h"
-#include "task/export.h"
+#include "admin/operations/operations.h"
+#include "migrate/export.h"
 
 /* As ph_admin_run; takes over the reference to ARGUMENTS. SINK NULL: nothing but the result is expected. */
 typedef int ph_admin_ask_function(void *ctx, const char *operation, json_t *arguments,

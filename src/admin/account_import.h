@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Whoever has the store, as an import sees it (task/import.h): the operations "import begin", "put", "look", "sweep" and "subscribe".
+ * Whoever has the store, as an import sees it (migrate/import.h): the operations "import begin", "put", "look", "sweep" and "subscribe".
  * `posthouse import` asks them of a server; the server asks itself, as a task.
  */
 #ifndef PH_ADMIN_ACCOUNT_IMPORT_H
 #define PH_ADMIN_ACCOUNT_IMPORT_H
 
 #include "admin/account_export.h"
-#include "task/import.h"
+#include "migrate/import.h"
 
 struct ph_account_import {
     const char *user;

@@ -11,7 +11,7 @@
 #include <time.h>
 
 #include "admin/health-private.h"
-#include "admin/operations.h"
+#include "admin/operations/operations.h"
 #include "base/jobs.h"
 #include "base/mem.h"
 

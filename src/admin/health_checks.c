@@ -8,7 +8,7 @@
 #include <sys/statvfs.h>
 
 #include "admin/health-private.h"
-#include "admin/operations.h"
+#include "admin/operations/operations.h"
 #include "net/tls.h"
 #include "store/task_progress.h"
 

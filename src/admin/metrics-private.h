@@ -6,7 +6,7 @@
 #ifndef PH_ADMIN_METRICS_PRIVATE_H
 #define PH_ADMIN_METRICS_PRIVATE_H
 
-#include "admin/operations-private.h"
+#include "admin/operations/operations-private.h"
 #include "base/arena.h"
 #include "base/metrics_text.h"
 #include "store/task_row.h"

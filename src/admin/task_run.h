@@ -9,7 +9,7 @@
 #ifndef PH_ADMIN_TASK_RUN_H
 #define PH_ADMIN_TASK_RUN_H
 
-#include "admin/operations.h"
+#include "admin/operations/operations.h"
 #include "store/task_row.h"
 
 struct ph_task_run;

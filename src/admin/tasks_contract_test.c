@@ -15,7 +15,7 @@
 
 #include "admin/task_item.h"
 #include "mailbox/test_mail.h"
-#include "store/message.h"
+#include "store/message/message.h"
 
 enum { MESSAGES = 4, LOOK_US = 10 * 1000 };
 

@@ -4,7 +4,7 @@
  */
 #include <sysexits.h>
 
-#include "app/cli.h"
+#include "app/cli/cli.h"
 
 static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) = {
     [PH_CLI_KIND_IMPORT] = ph_cli_import,

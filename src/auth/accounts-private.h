@@ -8,7 +8,7 @@
 #include "auth/accounts.h"
 #include "auth/name_cache.h"
 #include "auth/password.h"
-#include "store/user.h"
+#include "store/account/user.h"
 
 struct ph_accounts {
     struct ph_db *db;

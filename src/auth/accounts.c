@@ -12,8 +12,8 @@
 
 #include "auth/address.h"
 #include "base/mem.h"
-#include "store/domain.h"
-#include "store/mapping.h"
+#include "store/account/domain.h"
+#include "store/account/mapping.h"
 
 enum { CACHE_ENTRIES = 8192, CACHE_SECONDS = 30 };
 

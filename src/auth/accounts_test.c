@@ -10,8 +10,8 @@
 
 #include "auth/password.h"
 #include "auth/scram.h"
+#include "store/account/user.h"
 #include "store/store_fixture.h"
-#include "store/user.h"
 
 static struct ph_store_fixture f;
 static struct ph_accounts *accounts;

@@ -14,7 +14,7 @@
 #include "auth/password.h"
 #include "auth/scram.h"
 #include "auth/throttle.h"
-#include "store/user.h"
+#include "store/account/user.h"
 
 enum { PH_AUTH_SECRET_BYTES = 32, PH_AUTH_GENERATIONS = 1024 };
 

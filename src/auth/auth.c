@@ -13,7 +13,7 @@
 #include "auth/james_password.h"
 #include "auth/sasl.h"
 #include "base/mem.h"
-#include "store/secret.h"
+#include "store/account/secret.h"
 
 enum { DEFAULT_HASH_THREADS = 2, DEFAULT_HASH_QUEUE = 1000 };
 

@@ -13,7 +13,7 @@
 #include <assert.h>
 
 #include "auth/address.h"
-#include "store/mapping.h"
+#include "store/account/mapping.h"
 
 static const struct {
     enum ph_mapping_type type;

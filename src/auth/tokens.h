@@ -8,7 +8,7 @@
 #ifndef PH_AUTH_TOKENS_H
 #define PH_AUTH_TOKENS_H
 
-#include "store/admin_token.h"
+#include "store/account/admin_token.h"
 
 /* X(NAME, "name", "what it allows") */
 #define PH_TOKEN_SCOPES(X)                                                                                \

@@ -14,7 +14,7 @@
 #include "auth/james_password.h"
 #include "auth/scram.h"
 #include "base/mem.h"
-#include "store/mapping.h"
+#include "store/account/mapping.h"
 
 enum { PREPARED_NAME_MAX = 4 * PH_ADDRESS_MAX };
 

@@ -16,8 +16,8 @@
 #ifndef PH_BLOB_BLOB_H
 #define PH_BLOB_BLOB_H
 
+#include "base/spool.h"
 #include "blob/blob_id.h"
-#include "blob/spool.h"
 
 struct ph_blob_store;
 

@@ -15,9 +15,9 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "blob/cassandra_store.h"
-#include "blob/s3_store.h"
-#include "blob/segment_fixture.h"
+#include "blob/cassandra/store.h"
+#include "blob/s3/store.h"
+#include "blob/segment/fixture.h"
 #ifdef PH_WITH_CASSANDRA
 #include "db/cassandra/test_keyspace.h"
 #endif

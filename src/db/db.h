@@ -29,8 +29,9 @@ struct ph_db_traits {
     bool is_local;       /* the data is this process's alone and lies in a directory: segments, copy, check */
     bool has_conditions; /* of two that make the same name at once, one is told */
     bool is_shared;      /* an Apache James works on the same tables */
-    bool is_deferred;    /* UIDs and MODSEQs are given to messages later, by who looks: mailbox/allot.h */
-    bool has_old_keys;   /* rows of a former profile still have keys that are no UIDs: mailbox/rekey.h */
+    bool
+        is_deferred; /* UIDs and MODSEQs are given to messages later, by who looks: mailbox/deferred/allot.h */
+    bool has_old_keys; /* rows of a former profile still have keys that are no UIDs: mailbox/lwt/rekey.h */
 };
 const struct ph_db_traits *ph_db_traits(const struct ph_db *db);
 

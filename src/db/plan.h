@@ -100,7 +100,7 @@ void ph_plan_join(struct ph_plan *plan, struct ph_plan *more);
 
 /* From AT_US on (real time, by this process's clock; the earliest given counts) an engine without transactions sends
  * no statement of the plan any more: it fails with PH_EUNAVAILABLE, and what is behind the round at hand is not there.
- * For rows that a clock elsewhere counts as settled some time later (store/pop3_floor.h). */
+ * For rows that a clock elsewhere counts as settled some time later (store/cluster/pop3_floor.h). */
 void ph_plan_expire(struct ph_plan *plan, uint64_t at_us);
 
 /* Where the higher timestamp wins: what the entries from FIRST on add or delete of a message wins over its row of WRITTEN_US, which may be

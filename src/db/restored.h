@@ -3,7 +3,7 @@
  * A store that was brought back from a copy of AGE_S seconds ago: how far its mailboxes leap ahead, so that no UID is given to a second
  * message and no MODSEQ to a second change. Above what a mailbox may have got since: a million messages, four thousand million
  * changes; and more with every second, so that the same copy, brought back once more, goes on above what was given after
- * it was first. However old the copy is, MODSEQs stay within what a view keeps of them (PH_VIEW_MODSEQ_MAX in mailbox/view.h).
+ * it was first. However old the copy is, MODSEQs stay within what a view keeps of them (PH_VIEW_MODSEQ_MAX in mailbox/view/view.h).
  */
 #ifndef PH_DB_RESTORED_H
 #define PH_DB_RESTORED_H

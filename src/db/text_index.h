@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Entries for messages, by mailbox and UID, in a SQLite file of its own: where the index of texts is kept
- * (mailbox/text_index.h says what is in an entry).
+ * (mailbox/fts/text_index.h says what is in an entry).
  *
  * All of it can be made again, so nothing is synced: no commit of the store waits for it. A process that is killed loses what was
  * not committed; a machine that loses power may leave a file that is damaged, or that has entries of earlier. So whoever

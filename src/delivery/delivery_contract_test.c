@@ -11,8 +11,8 @@
 #include <cmocka.h>
 
 #include "delivery/test_delivery.h"
-#include "mailbox/message_summary.h"
-#include "mailbox/view.h"
+#include "mailbox/message/summary.h"
+#include "mailbox/view/view.h"
 
 /* ---- What is stored ---- */
 

@@ -8,7 +8,7 @@
 #include "base/jobs.h"
 #include "base/mem.h"
 #include "delivery/letter.h"
-#include "mailbox/quota.h"
+#include "mailbox/user/quota.h"
 #include "mime/date.h"
 
 enum { TEXT_BYTES_MAX = 8192 };

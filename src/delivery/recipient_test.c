@@ -7,9 +7,9 @@
 
 #include <cmocka.h>
 
-#include "store/mapping.h"
+#include "store/account/mapping.h"
+#include "store/account/user.h"
 #include "store/store_fixture.h"
-#include "store/user.h"
 
 static struct ph_store_fixture f;
 static struct ph_accounts *accounts;

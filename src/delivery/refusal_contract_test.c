@@ -9,7 +9,7 @@
 #include <cmocka.h>
 
 #include "delivery/test_delivery.h"
-#include "mailbox/quota.h"
+#include "mailbox/user/quota.h"
 
 /* ---- Refusals ---- */
 

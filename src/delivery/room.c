@@ -12,7 +12,7 @@
 #include "delivery/delivery-private.h"
 #include "delivery/trace.h"
 #include "mailbox/history.h"
-#include "mailbox/quota.h"
+#include "mailbox/user/quota.h"
 
 /* Who waits for that mail finds it there. */
 static void tell_refused(const struct ph_delivery *delivery, const struct ph_target *target)

@@ -12,8 +12,8 @@
 #include "delivery/delivery-private.h"
 #include "delivery/trace.h"
 #include "delivery/vacation.h"
-#include "mailbox/inbox_prefetch.h"
-#include "mailbox/quota.h"
+#include "mailbox/tree/inbox_prefetch.h"
+#include "mailbox/user/quota.h"
 #include "mime/date.h"
 
 enum { ID_AGE_MAX_US = 10 * 1000 * 1000, USER_AGE_MAX_US = 1000 * 1000 };
@@ -190,7 +190,7 @@ static void summarize(struct ph_delivery *delivery, struct ph_bytes added, struc
 }
 
 /* Returns how many copies one plan holds. On Cassandra a plan must be written soon after it is begun: message ids expire
- * (store/pop3_floor.h), and in profile lwt readers wait only briefly for a UID that was assigned (mailbox/uid_lwt.c). */
+ * (store/cluster/pop3_floor.h), and in profile lwt readers wait only briefly for a UID that was assigned (mailbox/lwt/uid_lwt.c). */
 static unsigned batch_size(struct ph_db *db)
 {
     const struct ph_db_traits *traits = ph_db_traits(db);

@@ -10,7 +10,7 @@
 #include "delivery/letter.h"
 #include "delivery/original.h"
 #include "delivery/sender.h"
-#include "mailbox/vacation.h"
+#include "mailbox/user/vacation.h"
 
 enum {
     ANSWERS_MAX = 25, /* for one message */

@@ -14,7 +14,7 @@
 
 #include <sys/types.h>
 
-#include "blob/spool.h"
+#include "base/spool.h"
 #include "http/certificates.h"
 #include "net/address.h"
 

@@ -17,7 +17,7 @@ struct ph_imap_change {
     struct ph_imap_set modified;  /* those of WRITE, settled */
 };
 
-/* Hangs a change on SESSION, whose command goes on with RESUME once the function of mailbox/view.h that is called next with
+/* Hangs a change on SESSION, whose command goes on with RESUME once the function of mailbox/view/view.h that is called next with
  * &change->write is done; the handler then returns PH_STEP_PARK. */
 struct ph_imap_change *ph_imap_change_new(struct ph_conn *conn, struct ph_imap_session *session,
                                           ph_imap_continue *resume);

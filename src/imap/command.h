@@ -9,11 +9,11 @@
 #define PH_IMAP_COMMAND_H
 
 #include "imap/set.h"
-#include "mailbox/metadata.h"
+#include "mailbox/tree/metadata.h"
 
 /* ---- Flags ---- */
 
-/* PH_FLAG_ANSWERED and others of store/message_row.h, without PH_FLAG_RECENT, which no client may set. */
+/* PH_FLAG_ANSWERED and others of store/message/row.h, without PH_FLAG_RECENT, which no client may set. */
 struct ph_imap_flags {
     unsigned system;
     struct ph_bytes *keywords; /* as written, each once (ASCII case is folded for that) */
@@ -213,7 +213,7 @@ struct ph_imap_select {
 struct ph_imap_mailbox_args { /* CREATE, DELETE, RENAME, SUBSCRIBE, UNSUBSCRIBE, GETACL, MYRIGHTS */
     struct ph_bytes mailbox;
     struct ph_bytes to; /* of RENAME */
-    unsigned use;       /* of CREATE: enum ph_use of mailbox/uses.h */
+    unsigned use;       /* of CREATE: enum ph_use of mailbox/tree/uses.h */
     bool has_use;
     bool has_unknown_use;
     bool ends_in_delimiter; /* of CREATE: "foo." asks for a name that will have children */
@@ -232,8 +232,8 @@ struct ph_imap_metadata {              /* GETMETADATA, SETMETADATA */
 struct ph_imap_acl { /* SETACL, DELETEACL, LISTRIGHTS */
     struct ph_bytes mailbox;
     struct ph_bytes identifier; /* as written, UTF-8, not empty */
-    int how;                    /* enum ph_acl_how (mailbox/acl.h) */
-    unsigned rights;            /* enum ph_right (mailbox/rights.h) */
+    int how;                    /* enum ph_acl_how (mailbox/acl/acl.h) */
+    unsigned rights;            /* enum ph_right (mailbox/acl/rights.h) */
 };
 
 enum ph_imap_status_item { /* by | */

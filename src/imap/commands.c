@@ -2,7 +2,7 @@
 /*
  * Every command of the server: what it is called, how its arguments are read, who answers it, when it may be said.
  */
-#include "imap/parse.h"
+#include "imap/parse/parse.h"
 
 enum {
     NOBODY = PH_IMAP_NOT_AUTHENTICATED,

@@ -7,7 +7,7 @@
 
 #include <time.h>
 
-#include "store/message_row.h"
+#include "store/message/row.h"
 
 enum { QUOTED_MAX = 1024 }; /* longer is a literal: some clients read lines of a fixed length */
 

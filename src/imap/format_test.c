@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "imap/format.h"
-#include "store/message_row.h"
+#include "store/message/row.h"
 
 static struct ph_buf out = PH_BUF(64 * 1024);
 

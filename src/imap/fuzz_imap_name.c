@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "base/utf8.h"
-#include "imap/pattern.h"
+#include "imap/parse/pattern.h"
+#include "mailbox/acl/other_users.h"
 #include "mailbox/name.h"
-#include "mailbox/other_users.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

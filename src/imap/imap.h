@@ -10,7 +10,7 @@
 
 #include "auth/auth.h"
 #include "mailbox/mailbox.h"
-#include "mailbox/metadata.h"
+#include "mailbox/tree/metadata.h"
 #include "net/conn.h"
 
 struct ph_imap_context {

@@ -7,10 +7,10 @@
  */
 #include "imap/news.h"
 
-#include "imap/fetch.h"
+#include "imap/cmd/notify.h"
+#include "imap/fetch/fetch.h"
 #include "imap/format.h"
-#include "imap/notify.h"
-#include "mailbox/rights.h"
+#include "mailbox/acl/rights.h"
 
 struct ph_imap_news {
     struct ph_view_changes changes;

@@ -2,9 +2,9 @@
 #include "imap/place.h"
 
 #include "auth/address.h"
-#include "mailbox/manage.h"
+#include "mailbox/acl/other_users.h"
 #include "mailbox/name.h"
-#include "mailbox/other_users.h"
+#include "mailbox/tree/manage.h"
 
 /* "Other Users", a user's name, of which each octet may take three, and a name. */
 enum { NAME_MAX_BYTES = 16 + 3 * PH_ADDRESS_MAX + PH_MAILBOX_NAME_MAX };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Names of mailboxes as clients know them, and whose mailboxes they are: one's own, and others' below Other Users
- * (mailbox/other_users.h).
+ * (mailbox/acl/other_users.h).
  */
 #ifndef PH_IMAP_PLACE_H
 #define PH_IMAP_PLACE_H

@@ -9,12 +9,12 @@
 
 #include <stdlib.h>
 
-#include "imap/append.h"
+#include "imap/cmd/append.h"
+#include "imap/cmd/idle.h"
+#include "imap/cmd/login.h"
+#include "imap/cmd/notify.h"
 #include "imap/frame.h"
-#include "imap/idle.h"
-#include "imap/login.h"
-#include "imap/notify.h"
-#include "imap/parse.h"
+#include "imap/parse/parse.h"
 
 enum {
     LOGIN_TIMEOUT_MS = 60 * 1000,

@@ -18,7 +18,7 @@
 
 #include "imap/command.h"
 #include "imap/imap.h"
-#include "mailbox/view.h"
+#include "mailbox/view/view.h"
 
 struct ph_imap_append;
 struct ph_imap_listening;

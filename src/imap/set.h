@@ -11,7 +11,7 @@
 
 #include "base/arena.h"
 #include "base/buf.h"
-#include "mailbox/view.h"
+#include "mailbox/view/view.h"
 
 enum { PH_IMAP_STAR = 0 };
 

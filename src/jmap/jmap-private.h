@@ -9,8 +9,8 @@
 #include <jansson.h>
 
 #include "jmap/jmap.h"
-#include "mailbox/emails.h"
-#include "mailbox/rights.h"
+#include "mailbox/acl/rights.h"
+#include "mailbox/email/emails.h"
 
 /* RFC 8620 section 2; the session tells them. */
 enum {
@@ -52,7 +52,7 @@ struct ph_jmap_request {
     const struct ph_jmap *jmap;
     struct ph_by by;
     struct ph_access access;
-    struct ph_bytes owner; /* of the account at hand: jmap/accounts.h */
+    struct ph_bytes owner; /* of the account at hand: jmap/core/accounts.h */
     const char *account;   /* its id */
     struct ph_jmap_credentials credentials;
     struct ph_arena arena;

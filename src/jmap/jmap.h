@@ -22,7 +22,7 @@
 #include "base/metrics.h"
 #include "delivery/delivery.h"
 #include "http/http.h"
-#include "jmap/visitors.h"
+#include "jmap/core/visitors.h"
 #include "mailbox/mailbox.h"
 
 struct ph_jmap_pusher;

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/acl/rights.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/rights.h"
 
 enum { MAILBOX_BUCKETS = 4096, USER_BUCKETS = 1024 };
 

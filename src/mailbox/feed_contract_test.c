@@ -11,11 +11,11 @@
 #include <cmocka.h>
 
 #include "base/mem.h"
-#include "mailbox/copy.h"
 #include "mailbox/feed.h"
-#include "mailbox/manage.h"
-#include "mailbox/subscriptions.h"
+#include "mailbox/message/copy.h"
 #include "mailbox/test_mail.h"
+#include "mailbox/tree/manage.h"
+#include "mailbox/tree/subscriptions.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Mailboxes that belong to a user and that he does not see: his vault (mailbox/vault.h), and what he uploaded for JMAP. Their owner is a name that
+ * Mailboxes that belong to a user and that he does not see: his vault (mailbox/message/vault.h), and what he uploaded for JMAP. Their owner is a name that
  * nobody can log in as: his own with "#" and a word behind it, for "#" is in no domain. So no list, no quota and no export has them, and
  * every repair takes care of them as of any other. Whoever removes the user removes them.
  */

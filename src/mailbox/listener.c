@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/listener.h"
 
-#include "mailbox/import_listener.h"
-#include "mailbox/pop3_listener.h"
+#include "mailbox/maildrop/pop3_listener.h"
+#include "mailbox/tree/import_listener.h"
 
 static const struct ph_mailbox_listener *const listeners[] = {
     &ph_pop3_listener,

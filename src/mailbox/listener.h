@@ -8,7 +8,7 @@
 #ifndef PH_MAILBOX_LISTENER_H
 #define PH_MAILBOX_LISTENER_H
 
-#include "store/message_row.h"
+#include "store/message/row.h"
 
 struct ph_mailbox_listener {
     const char *name;

@@ -7,17 +7,17 @@
 
 #include <stdatomic.h>
 
-#include "mailbox/ahead.h"
-#include "mailbox/copy.h"
-#include "mailbox/floor.h"
-#include "mailbox/known_floors.h"
-#include "mailbox/listing.h"
+#include "mailbox/acl/rights.h"
+#include "mailbox/cluster/floor.h"
+#include "mailbox/deferred/known_floors.h"
 #include "mailbox/mailbox.h"
-#include "mailbox/maildrop_lock.h"
-#include "mailbox/path_cache.h"
-#include "mailbox/rights.h"
+#include "mailbox/maildrop/ahead.h"
+#include "mailbox/maildrop/listing.h"
+#include "mailbox/maildrop/lock.h"
+#include "mailbox/message/copy.h"
+#include "mailbox/tree/path_cache.h"
 #include "mailbox/uid_policy.h"
-#include "mailbox/vacation.h"
+#include "mailbox/user/vacation.h"
 
 struct ph_indexer;
 struct ph_list_cache;
@@ -52,7 +52,7 @@ struct ph_mailboxes {
     struct ph_history *history;  /* the same */
     struct ph_node node;
     bool has_nodes;   /* others may have the store too */
-    bool is_deferred; /* UIDs and MODSEQs are given by who looks: mailbox/allot.h */
+    bool is_deferred; /* UIDs and MODSEQs are given by who looks: mailbox/deferred/allot.h */
     unsigned news_interval_ms;
     bool shares_with_anyone;
     bool has_vault;
@@ -88,7 +88,7 @@ void ph_mailbox_row_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, st
 int ph_mailbox_choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row,
                          struct ph_error *err) PH_MUST_USE;
 
-/* Adds to PLAN that what is written of a mailbox that goes, and of a user who does, goes too: mailbox/uses.h, mailbox/metadata.h. */
+/* Adds to PLAN that what is written of a mailbox that goes, and of a user who does, goes too: mailbox/tree/uses.h, mailbox/tree/metadata.h. */
 int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                            struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
 void ph_uses_forget_user(struct ph_bytes user, struct ph_plan *plan);
@@ -166,7 +166,7 @@ enum { PH_EXPUNGE_CHUNK = 1000 };
  * no message it takes away what projections may still say. HAS_LATE: as ph_listing_read said; the repair puts rows into
  * pop3late that do not say so themselves.
  * OUT_FOUND NULL: nobody asks, and a store that is local is spared the reads.
- * While rows are taken over from another profile a message may be gone before PLAN is run (mailbox/rekey.h): not for a move there. */
+ * While rows are taken over from another profile a message may be gone before PLAN is run (mailbox/lwt/rekey.h): not for a move there. */
 int ph_expunge(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
                size_t count, bool has_late, struct ph_plan *plan, size_t *out_found,
                struct ph_error *err) PH_MUST_USE;

@@ -3,27 +3,27 @@
  * Mailboxes as such: finding, making, listing.
  */
 #include "mailbox/mailbox.h"
-#include "mailbox/threads.h"
+#include "mailbox/email/threads.h"
 
 #include <stdlib.h>
 
 #include "base/crew.h"
 #include "base/mem.h"
-#include "mailbox/acl.h"
-#include "mailbox/indexer.h"
-#include "mailbox/list_cache.h"
+#include "mailbox/acl/acl.h"
+#include "mailbox/acl/shares.h"
+#include "mailbox/fts/text_index.h"
+#include "mailbox/local/indexer.h"
+#include "mailbox/lwt/rekey.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/maildrop/list_cache.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
-#include "mailbox/quotas.h"
-#include "mailbox/rekey.h"
-#include "mailbox/run_cache.h"
-#include "mailbox/shares.h"
-#include "mailbox/text_index.h"
-#include "mailbox/uid_validity.h"
-#include "mailbox/uses.h"
-#include "mailbox/views.h"
-#include "store/allotment.h"
+#include "mailbox/tree/uid_validity.h"
+#include "mailbox/tree/uses.h"
+#include "mailbox/user/quotas.h"
+#include "mailbox/view/run_cache.h"
+#include "mailbox/view/views.h"
+#include "store/cluster/allotment.h"
 
 /* Where others have the store too, what they do to a mailbox shows here so much later. */
 enum {

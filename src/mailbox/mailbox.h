@@ -12,18 +12,18 @@
 
 #include "blob/blob.h"
 #include "net/address.h"
-#include "store/message_row.h"
+#include "store/message/row.h"
 
 struct ph_mailboxes;
 
 /* Where UIDs and MODSEQs come from: mailbox/uid_policy.h. */
 enum ph_uids {
     PH_UIDS_OWNER,  /* counted by this process, which alone has the store */
-    PH_UIDS_RANDOM, /* none; where the store is deferred they are given later: mailbox/allot.h */
+    PH_UIDS_RANDOM, /* none; where the store is deferred they are given later: mailbox/deferred/allot.h */
     PH_UIDS_LWT,    /* compare and set */
 };
 
-/* How much mail an account may have where nothing else is set for it: mailbox/quota.h. */
+/* How much mail an account may have where nothing else is set for it: mailbox/user/quota.h. */
 enum { PH_QUOTA_WARNINGS_MAX = 8 };
 struct ph_quota_options {
     uint64_t messages_max;                    /* 0: no limit */
@@ -41,20 +41,20 @@ struct ph_mailboxes_options {
     const struct ph_rand *rand;  /* NULL: the system's */
     const char *spool_directory; /* borrowed; for large messages whose content a copy duplicates */
     enum ph_uids uids;
-    /* Only of a store that several nodes share and no James: store/pop3_floor.h. */
+    /* Only of a store that several nodes share and no James: store/cluster/pop3_floor.h. */
     bool keeps_floors;
     unsigned floor_age_ms;    /* 0: the default */
     unsigned floor_deletions; /* 0: the default */
     struct ph_quota_options quota;
-    size_t row_cache_bytes; /* mailbox/kept_rows.h; 0: none are kept */
-    /* Of a store that is local: the file of the index of texts (mailbox/text_index.h); NULL: there is none. */
+    size_t row_cache_bytes; /* mailbox/view/kept_rows.h; 0: none are kept */
+    /* Of a store that is local: the file of the index of texts (mailbox/fts/text_index.h); NULL: there is none. */
     const char *text_index_path;
     unsigned text_index_percent; /* of one processor; 0: all of it */
     /* Where other nodes have the store too: how long their changes may take to be seen. 0: ten seconds. */
     unsigned news_interval_ms;
-    bool shares_with_anyone;    /* whoever has the mailbox may: see mailbox/acl.h */
+    bool shares_with_anyone;    /* whoever has the mailbox may: see mailbox/acl/acl.h */
     struct ph_history *history; /* mailbox/history.h; NULL: none is kept */
-    bool has_vault;             /* mailbox/vault.h */
+    bool has_vault;             /* mailbox/message/vault.h */
 };
 
 int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailboxes **out_mailboxes,
@@ -145,7 +145,7 @@ struct ph_append {
     struct ph_numbers *out_numbers; /* NULL, or filled in by the plan before its completion is called */
 };
 
-/* What a message keeps that comes from another server (see mailbox/adopt.h for the UIDs). */
+/* What a message keeps that comes from another server (see mailbox/tree/adopt.h for the UIDs). */
 struct ph_append_origin {
     struct ph_message_kept kept; /* a UIDL that another message of the mailbox has is not taken */
     int64_t save_date_ms;        /* 0: now */
@@ -215,12 +215,12 @@ int ph_message_expunge(struct ph_mailboxes *mailboxes, const struct ph_access *a
                        const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count,
                        struct ph_plan *plan, size_t *out_found, struct ph_error *err) PH_MUST_USE;
 
-/* To be called every few seconds: begins what was put off for its time (mailbox/floor.h). Never blocks. */
+/* To be called every few seconds: begins what was put off for its time (mailbox/cluster/floor.h). Never blocks. */
 void ph_mailboxes_tick(struct ph_mailboxes *mailboxes);
 /* Waits until every floor that deletions gave reason to raise has been looked at: for tests. */
 void ph_mailboxes_settle(struct ph_mailboxes *mailboxes);
 
-/* Whether maildrops are listed from a floor on: store/pop3_floor.h. */
+/* Whether maildrops are listed from a floor on: store/cluster/pop3_floor.h. */
 bool ph_mailboxes_keep_floors(const struct ph_mailboxes *mailboxes);
 struct ph_db *ph_mailboxes_db(struct ph_mailboxes *mailboxes);
 /* Makes message ids. */

@@ -12,8 +12,8 @@
 #include <cmocka.h>
 
 #include "mailbox/test_mail.h"
-#include "store/imap_uid.h"
-#include "store/message.h"
+#include "store/message/imap_uid.h"
+#include "store/message/message.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"

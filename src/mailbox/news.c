@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/news.h"
 
-#include "mailbox/allot.h"
+#include "mailbox/deferred/allot.h"
+#include "mailbox/fts/text_index.h"
 #include "mailbox/name.h"
-#include "mailbox/text_index.h"
-#include "mailbox/views.h"
+#include "mailbox/view/views.h"
 
 /* Lives in the plan's arena. */
 struct telling {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a plan does to a mailbox, told to the mailbox's view (mailbox/view.h) and to feeds (mailbox/feed.h) once the plan is done, with the
+ * What a plan does to a mailbox, told to the mailbox's view (mailbox/view/view.h) and to feeds (mailbox/feed.h) once the plan is done, with the
  * numbers that the UID policy really gave. To be called while the plan is built, behind the policy's own hook. What concerns a
  * mailbox that nobody has open costs a look.
  */

@@ -13,15 +13,15 @@
 #include <cmocka.h>
 
 #include "auth/auth.h"
-#include "mailbox/copy.h"
+#include "mailbox/cluster/mend.h"
 #include "mailbox/mailbox-private.h"
-#include "mailbox/manage.h"
-#include "mailbox/mend.h"
+#include "mailbox/message/copy.h"
 #include "mailbox/test_nodes.h"
-#include "store/imap_uid.h"
-#include "store/maildrop_node.h"
-#include "store/message_id.h"
-#include "store/pop3_metadata.h"
+#include "mailbox/tree/manage.h"
+#include "store/cluster/maildrop_node.h"
+#include "store/message/id.h"
+#include "store/message/imap_uid.h"
+#include "store/message/pop3_metadata.h"
 
 enum { NODES = 4 };
 

@@ -11,9 +11,9 @@
 
 #include <cmocka.h>
 
-#include "blob/cassandra_store.h"
-#include "blob/s3_store.h"
-#include "blob/segment_store.h"
+#include "blob/cassandra/store.h"
+#include "blob/s3/store.h"
+#include "blob/segment/store.h"
 
 const struct ph_access ph_test_mail_administrator = {.is_administrator = true};
 

@@ -8,7 +8,7 @@
 #include <semaphore.h>
 
 #include "db/test_store.h"
-#include "mailbox/maildrop.h"
+#include "mailbox/maildrop/maildrop.h"
 
 struct ph_test_mail {
     struct ph_test_store store;

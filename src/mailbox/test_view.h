@@ -8,7 +8,7 @@
 #include <pthread.h>
 
 #include "mailbox/test_mail.h"
-#include "mailbox/view.h"
+#include "mailbox/view/view.h"
 
 struct ph_test_view {
     struct ph_test_mail mail;

@@ -9,7 +9,7 @@
 #ifndef PH_MAILBOX_UID_POLICY_H
 #define PH_MAILBOX_UID_POLICY_H
 
-#include "store/imap_uid.h"
+#include "store/message/imap_uid.h"
 
 /* A UID that a message had on another server. It is given if it is above all that were given, or up to LIMIT, below
  * which this server gives none of its own (see reserve); whoever asks has seen that no message has it. Else the

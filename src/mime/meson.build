@@ -18,6 +18,7 @@ sources = files(
   'header.c',
   'html_text.c',
   'lines.c',
+  'mail_date.c',
   'message_ids.c',
   'preview.c',
   'structure.c',

@@ -13,6 +13,7 @@ sources = files(
   'pool.c',
   'proxy.c',
   'registry.c',
+  'remote_link.c',
   'scheduler.c',
   'tls.c',
   'turn.c',

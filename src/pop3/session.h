@@ -13,7 +13,7 @@
 #ifndef PH_POP3_SESSION_H
 #define PH_POP3_SESSION_H
 
-#include "mailbox/maildrop.h"
+#include "mailbox/maildrop/maildrop.h"
 #include "pop3/command.h"
 #include "pop3/pop3.h"
 

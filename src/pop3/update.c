@@ -2,7 +2,7 @@
 /*
  * QUIT and the UPDATE state (RFC 1939 section 6): the one place where messages are removed.
  *
- * All that DELE marked goes in one plan or, where that is very much, in several (mailbox/maildrop.h): what
+ * All that DELE marked goes in one plan or, where that is very much, in several (mailbox/maildrop/maildrop.h): what
  * breaks in between has removed some, which RFC 1939 allows. The reply comes after the last plan is done and after the
  * maildrop's lock is released, so that a client that logs in again upon "+OK" never meets itself.
  */

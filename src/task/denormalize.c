@@ -5,8 +5,8 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "mailbox/message_summary.h"
-#include "store/metadata_walk.h"
+#include "mailbox/message/summary.h"
+#include "store/message/metadata_walk.h"
 #include "store/task_progress.h"
 
 enum { SAVE_MS = 15 * 1000, TELL_MS = 1000, PAUSE_MS = 100, PATIENCE_MS = 60 * 1000, RETRY_MS = 2000 };

@@ -5,7 +5,7 @@
  * its rows and nothing else. Until then rows are served as well, with the same answers, at more cost.
  *
  * Only absent columns are written: never flags, MODSEQ or the date of saving; and a row that is deleted meanwhile stays so
- * (store/metadata_walk.h). So it runs beside all other work, on any node, and again without harm. Both tables are read from
+ * (store/message/metadata_walk.h). So it runs beside all other work, on any node, and again without harm. Both tables are read from
  * the last place that was finished when the task ran before.
  *
  * Threads: any. Blocking: for as long as it takes.

@@ -15,9 +15,9 @@
 #include <cmocka.h>
 
 #include "mailbox/test_mail.h"
-#include "mailbox/view.h"
+#include "mailbox/view/view.h"
 #include "mime/summary.h"
-#include "store/counter.h"
+#include "store/mailbox/counter.h"
 
 /* A sanitizer sees in a part of them what there is to see, and is ten times slower. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)

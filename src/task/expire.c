@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "store/message_view.h"
+#include "store/message/view.h"
 #include "task/long_walk.h"
 
 enum { BATCH = 200, PATIENCE_MS = 60 * 1000, RETRY_MS = 2000 };

@@ -10,10 +10,10 @@
 
 #include <cmocka.h>
 
-#include "mailbox/quota.h"
 #include "mailbox/test_mail.h"
-#include "task/import_store.h"
-#include "task/import_wire.h"
+#include "mailbox/user/quota.h"
+#include "migrate/import_store.h"
+#include "migrate/import_wire.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"

@@ -9,7 +9,7 @@
 #ifndef PH_TASK_LONG_WALK_H
 #define PH_TASK_LONG_WALK_H
 
-#include "store/walk.h"
+#include "store/cluster/walk.h"
 
 struct ph_long_walk {
     /* The caller's; what is left out is 0. */

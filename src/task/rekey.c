@@ -11,9 +11,9 @@
 #include <time.h>
 
 #include "base/mem.h"
-#include "mailbox/rekey.h"
-#include "store/metadata_walk.h"
-#include "store/old_keys.h"
+#include "mailbox/lwt/rekey.h"
+#include "store/cluster/old_keys.h"
+#include "store/message/metadata_walk.h"
 #include "task/long_walk.h"
 
 enum { THREADS = 8, GROUP = 64 };

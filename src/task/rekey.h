@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * `schema upgrade --profile lwt`, its long part: mailboxes whose rows have keys that are no UIDs are taken over, all of them, while servers work
- * (mailbox/rekey.h). Then the messages are looked through for such as no mailbox listed.
+ * (mailbox/lwt/rekey.h). Then the messages are looked through for such as no mailbox listed.
  *
  * Interrupted, it goes on where it was. It may run several times at once; that only costs.
  */

@@ -15,5 +15,5 @@ def on_cassandra(node, keyspace, **of_cassandra):
 
 
 def key_of(seconds):
-    """The key that a row of messageIdTable has in profile deferred if it was made then: src/store/allotment.h."""
+    """The key that a row of messageIdTable has in profile deferred if it was made then: src/store/cluster/allotment.h."""
     return int((seconds - 1577836800) * 1e6) << 12

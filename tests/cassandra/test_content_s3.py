@@ -90,7 +90,7 @@ def test_the_contract_of_stores(node, service):
 
 def test_orphans_are_found_among_objects_too(node, service):
     """The suite of the task, with mail in this service."""
-    binary = BINARY.with_name("task-orphans_contract_test")
+    binary = BINARY.with_name("task-repair-orphans_contract_test")
     env = {**os.environ, "POSTHOUSE_TEST_S3": service.endpoint, "POSTHOUSE_TEST_CASSANDRA": f"{node.address}:{node.port}"}
     result = subprocess.run([binary], env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=240)
     assert result.returncode == 0, result.stdout[-3000:] + result.stderr[-3000:]

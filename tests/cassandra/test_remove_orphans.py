@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """`posthouse remove-orphaned-content`, as an administrator gives it while the server serves. What it removes and what it leaves
-alone is src/task/orphans_contract_test.c's matter, for its second look comes two minutes after the first."""
+alone is src/task/repair/orphans_contract_test.c's matter, for its second look comes two minutes after the first."""
 
 import uuid
 

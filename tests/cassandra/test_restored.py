@@ -87,7 +87,7 @@ def test_where_who_looks_gives_the_uids_none_is_given_twice(make_keyspace, sessi
         assert session.execute(f"UPDATE {table} SET modseq = %s, imapuid = %s, internaldate = %s, save_date = %s "
                                f"WHERE mailboxid = %s AND {own} IF EXISTS",
                                (kept.modseq, kept.imapuid, kept.internaldate, kept.save_date, kept.mailboxid)).was_applied  # fmt: skip
-        # A floor that was raised between the snapshots of two nodes (store/list_floor.h), over a message that is back.
+        # A floor that was raised between the snapshots of two nodes (store/cluster/list_floor.h), over a message that is back.
         now = int(time.time() * 1e6)
         floor = struct.pack(">4Q", now // 1000, (now - 1577836800 * 10**6) << 12, 0, 0)
         session.execute(f"INSERT INTO {settings['cassandra']['keyspace']}.pop3floor (mailboxid, listed) VALUES (%s, %s) USING TIMESTAMP %s",

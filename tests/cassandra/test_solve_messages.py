@@ -11,7 +11,7 @@ from support.imap import Client
 
 MAIL = b"Subject: one\r\n\r\nbody\r\n"
 
-# A mark of profile deferred, as src/store/allotment.h has it.
+# A mark of profile deferred, as src/store/cluster/allotment.h has it.
 GONE = 2
 KEYS_FROM_US = 1577836800 * 10**6
 

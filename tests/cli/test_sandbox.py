@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a running server has given up, as the kernel tells it. What each restriction forbids is tried in
-src/app/sandbox_test.c; that nothing is forbidden that the server needs, all other suites show."""
+src/app/server/sandbox_test.c; that nothing is forbidden that the server needs, all other suites show."""
 
 import os
 import pathlib

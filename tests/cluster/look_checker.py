@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Judges what IMAP clients of one mailbox were told, wherever and whenever they looked: the promises of src/mailbox/allot.h.
+"""Judges what IMAP clients of one mailbox were told, wherever and whenever they looked: the promises of src/mailbox/deferred/allot.h.
 
 A Look is one SELECT and FETCH of all, or what a session that lasts has to believe after a NOOP, by all the EXISTS, EXPUNGE and FETCH that it was
 sent. A Deed is an attempt to delete a message, or to give it a flag that nobody takes away. `acknowledged` are the tokens of messages that

@@ -6,7 +6,7 @@
  * Profile `lwt`: UIDs and MODSEQs by compare-and-set, conditional inserts, SERIAL reads, as James does by default.
  * Profile `lwt-free`: no conditional statement at all; LOCAL_QUORUM; random UIDs and MODSEQs.
  * Profile `deferred`: as lwt-free, and whoever looks at a mailbox through IMAP gives UIDs and MODSEQs to what came and
- * changed, by one conditional batch (mailbox/allot.h).
+ * changed, by one conditional batch (mailbox/deferred/allot.h).
  *
  * What is written here is on a quorum of every datacenter before the call returns; a reader asks a quorum of its own.
  * All calls that take a session block.
@@ -31,7 +31,7 @@ struct ph_cassandra_keyspace {
     const char *name; /* as ph_cassandra_keyspace_name_is_valid wants it */
     enum ph_cassandra_profile profile;
     bool is_shared; /* with James; never of profile deferred */
-    /* Of profile lwt, and it was of another: some rows still have keys that are no UIDs (mailbox/rekey.h). Who opens the keyspace finds it
+    /* Of profile lwt, and it was of another: some rows still have keys that are no UIDs (mailbox/lwt/rekey.h). Who opens the keyspace finds it
      * out. */
     bool has_old_keys;
 };
@@ -65,7 +65,7 @@ static inline unsigned ph_cassandra_variant(const struct ph_cassandra_keyspace *
 }
 
 /* The name in `settings` of the keyspace's identity, a text that no other keyspace of any cluster has: what lies elsewhere says
- * by it whose it is (blob/s3_owner.c). Given when the keyspace is made, or upgraded, and kept. */
+ * by it whose it is (blob/s3/owner.c). Given when the keyspace is made, or upgraded, and kept. */
 #define PH_CASSANDRA_IDENTITY "identity"
 /* There while the profile is being changed, which takes moments: its new one. Nobody starts meanwhile. */
 #define PH_CASSANDRA_CHANGE "change"

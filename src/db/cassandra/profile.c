@@ -221,7 +221,7 @@ static int run(struct ph_cql_session *session, const char *text, struct ph_error
     return status == PH_CQL_OK ? PH_OK : ph_cassandra_fail(err, status, true, text, error);
 }
 
-/* What was noted of deletions ends where another profile began; who asks for more is told that it is not known (mailbox/expunge_log.c). */
+/* What was noted of deletions ends where another profile began; who asks for more is told that it is not known (mailbox/message/expunge_log.c). */
 static int empty_log(struct ph_cql_session *session, const char *keyspace, struct ph_error *err)
 {
     char text[TEXT_BYTES];
@@ -230,7 +230,7 @@ static int empty_log(struct ph_cql_session *session, const char *keyspace, struc
     return run(session, text, err);
 }
 
-/* Floors of lists (store/list_floor.h) that are left of an earlier time as `deferred` would hide what came since under other keys. The column
+/* Floors of lists (store/cluster/list_floor.h) that are left of an earlier time as `deferred` would hide what came since under other keys. The column
  * is made again, and Cassandra shows nothing that was written to the one before. */
 static int forget_floors(struct ph_cql_session *session, const char *keyspace, struct ph_error *err)
 {

@@ -3,9 +3,9 @@
  * Giving a keyspace another profile.
  *
  * That takes moments, however much mail there is, and nobody may have the keyspace open meanwhile: the rows of presence.h say whether
- * somebody has, and who starts is told to wait. Servers that offer it are called away, and come back by themselves (app/profile_change.c).
+ * somebody has, and who starts is told to wait. Servers that offer it are called away, and come back by themselves (app/server/profile_change.c).
  * What the new profile wants of the rows is done afterwards, while servers work: in
- * profile deferred by who looks (mailbox/allot.h), in profile lwt by who looks and by a command (mailbox/rekey.h, task/rekey.h).
+ * profile deferred by who looks (mailbox/deferred/allot.h), in profile lwt by who looks and by a command (mailbox/lwt/rekey.h, task/rekey.h).
  *
  * Interrupted anywhere it is done again from the start, which changes nothing of what was done. Until then no server starts.
  * All of it blocks.

@@ -7,7 +7,7 @@
  * seconds later, side by side, each again and again until all datacenters answer for it. Their first parameter is the message.
  *
  * They wait in memory, 200,000 at most for their first try and as many for another.
- * What is lost there is content that nothing refers to (task/orphans.h), never mail.
+ * What is lost there is content that nothing refers to (task/repair/orphans.h), never mail.
  *
  * Threads: any. Blocking: only ph_cassandra_removals_free.
  */

@@ -2,7 +2,7 @@
 /*
  * The counters of a snapshot are those of its moment. How long ago that was, the time says at which a counter was last written; one that
  * is not there belongs to a mailbox that had no message yet, and may have had some since. Where who looks gives the numbers, they
- * stand in the mailbox's own row of messageIdTable (store/allotment.h), and who looks first counts on from the counters.
+ * stand in the mailbox's own row of messageIdTable (store/cluster/allotment.h), and who looks first counts on from the counters.
  */
 #include <stdio.h>
 #include <stdlib.h>

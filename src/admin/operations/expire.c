@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Deletes old messages. */
+#include "task/expire.h"
+#include "admin/operations/operations-private.h"
+#include "mailbox/name.h"
+
+enum { ROWS_PER_SECOND = 500, RATE_MAX = 10000000, DAYS_MAX = 36500 };
+
+static const uint64_t DAY_MS = UINT64_C(24) * 3600 * 1000;
+
+static int found(const struct ph_expire_found *found, void *ctx, struct ph_error *err)
+{
+    (void)err;
+    return ph_op_item(ctx, json_pack("{s:o, s:o, s:I, s:I}", "user", ph_op_string(found->user), "mailbox",
+                                     ph_op_string(found->mailbox), "messages", (json_int_t)found->messages,
+                                     "octets", (json_int_t)found->octets));
+}
+
+static json_t *figures(const struct ph_expire_counts *counts)
+{
+    return json_pack("{s:I, s:I, s:I, s:I}", "users", (json_int_t)counts->users, "messages",
+                     (json_int_t)counts->messages, "expired", (json_int_t)counts->expired, "octets",
+                     (json_int_t)counts->octets);
+}
+
+static struct ph_op_progress progress_of(const struct ph_expire_counts *counts)
+{
+    return (struct ph_op_progress){
+        .done = counts->messages,
+        .part = counts->users_all == 0 ? 0 : (double)counts->users / (double)counts->users_all,
+        .figures = figures(counts),
+    };
+}
+
+static int went_on(const struct ph_expire_counts *counts, void *ctx, struct ph_error *err)
+{
+    const struct ph_op_progress progress = progress_of(counts);
+    (void)err;
+    return ph_op_went_on(ctx, &progress);
+}
+
+static int read_arguments(struct ph_operation *op, struct ph_expire_options *options)
+{
+    struct ph_bytes name;
+    struct ph_op_whose whose;
+    unsigned days = 0;
+    int result = ph_op_text(op, "name", &name);
+    result = result == PH_OK ? ph_op_find_whose(op, name, &whose) : result;
+    result = result == PH_OK ? ph_op_text_or(op, "mailbox", PH_BYTES(""), &options->mailbox) : result;
+    if (result == PH_OK && options->mailbox.len > 0) {
+        result = ph_mailbox_name_canonical(options->mailbox, &op->arena, &options->mailbox, op->err);
+    }
+    result = result == PH_OK ? ph_op_number_or(op, "age", 0, DAYS_MAX, &days) : result;
+    result = result == PH_OK
+                 ? ph_op_number_or(op, "rate", ROWS_PER_SECOND, RATE_MAX, &options->rows_per_second)
+                 : result;
+    if (result == PH_OK && days == 0) {
+        result = ph_fail(op->err, PH_EINVALID, "--age: expected how many days old a message must be");
+    }
+    if (result == PH_OK) {
+        options->user = whose.scope == PH_QUOTA_USER ? whose.name : PH_BYTES("");
+        options->domain = whose.scope == PH_QUOTA_DOMAIN ? whose.name : PH_BYTES("");
+        options->age_ms = days * DAY_MS;
+    }
+    return result;
+}
+
+static int run(struct ph_operation *op, struct ph_expire_options *options)
+{
+    struct ph_expire_counts counts = {0};
+    options->accounts = op->admin->accounts;
+    options->mailboxes = op->admin->mailboxes;
+    options->clock = op->admin->clock;
+    options->by = op->request->by;
+    options->is_dry_run = json_is_true(json_object_get(op->request->arguments, "dry-run"));
+    options->found = found;
+    options->went_on = went_on;
+    options->ctx = op;
+    int result = ph_expire_run(options, &counts, op->err);
+    if (result == PH_OK) {
+        const struct ph_op_progress progress = progress_of(&counts);
+        ph_op_arrived(op, &progress);
+    }
+    json_object_update_new(op->result, figures(&counts));
+    return result;
+}
+
+int ph_op_expire(struct ph_operation *op)
+{
+    struct ph_expire_options options = {0};
+    int result = read_arguments(op, &options);
+    return result != PH_OK || op->is_rehearsal ? result : run(op, &options);
+}
+
+/* All of one mailbox, which stays. */
+int ph_op_mailbox_clear(struct ph_operation *op)
+{
+    const struct ph_access access = ph_op_access(op);
+    struct ph_expire_options options = {0};
+    struct ph_mailbox mailbox;
+    struct ph_bytes name;
+    int result = ph_op_user(op, &options.user);
+    result = result == PH_OK ? ph_op_text(op, "name", &name) : result;
+    result = result == PH_OK ? ph_mailbox_open(op->admin->mailboxes, &access, options.user, name, &op->arena,
+                                               &mailbox, op->err)
+                             : result;
+    result = result == PH_OK ? ph_op_number_or(op, "rate", 0, RATE_MAX, &options.rows_per_second) : result;
+    if (result != PH_OK || op->is_rehearsal) {
+        return result;
+    }
+    options.mailbox = mailbox.name;
+    return run(op, &options);
+}

@@ -1,0 +1,215 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The store's side of `posthouse import`, which is a loop of these; no commands of their own.
+ *
+ *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids}
+ *         with {probe_origin} also {has_origin}: whether the mailbox has messages from that folder
+ *     import put {user, mailbox, uid_validity, origin, dry_run, verify}, a batch (migrate/import_wire.h) as content
+ *         -> {imported, present, ..., trouble: [{index, text}]}
+ *     import look {user, mailbox, uid_validity, dry_run}, a batch without octets
+ *         -> the same, and {missing: [index]}: what is not there yet
+ *     import sweep {user, mailbox, origin, dry_run}, the keys of all that the source has -> {removed}
+ *     import subscribe {user, mailbox}
+ */
+#include "admin/operations/operations-private.h"
+#include "mailbox/tree/adopt.h"
+#include "mailbox/tree/subscriptions.h"
+#include "migrate/import_store.h"
+#include "migrate/import_sweep.h"
+
+static const struct ph_access administrator = {.is_administrator = true};
+
+static int64_t number_or(const struct ph_operation *op, const char *key, int64_t fallback)
+{
+    const json_t *value = json_object_get(op->request->arguments, key);
+    return json_is_integer(value) ? json_integer_value(value) : fallback;
+}
+
+static bool is_set(const struct ph_operation *op, const char *key)
+{
+    return json_is_true(json_object_get(op->request->arguments, key));
+}
+
+static int read_into(struct ph_operation *op, struct ph_import_into *into)
+{
+    int result = ph_op_user(op, &into->user);
+    if (result == PH_OK) {
+        result = ph_op_text(op, "mailbox", &into->mailbox);
+    }
+    int64_t uid_validity = number_or(op, "uid_validity", 0);
+    if (result == PH_OK && (uid_validity < 0 || uid_validity > UINT32_MAX)) {
+        result = ph_fail(op->err, PH_EINVALID, "a UIDVALIDITY is a number of 32 bits");
+    }
+    into->uid_validity = (uint32_t)uid_validity;
+    into->origin = number_or(op, "origin", 0);
+    into->is_dry = is_set(op, "dry_run");
+    into->wants_verify = is_set(op, "verify");
+    return result;
+}
+
+static int check_names(struct ph_operation *op, const struct ph_import_into *into)
+{
+    struct ph_mailbox mailbox;
+    struct ph_error absent = {0};
+    int result = ph_mailbox_open(op->admin->mailboxes, &administrator, into->user, into->mailbox, &op->arena,
+                                 &mailbox, &absent);
+    if (result != PH_OK) {
+        return PH_OK; /* there is none yet, or whoever makes it will be told */
+    }
+    return ph_import_check_names(op->admin->mailboxes, &mailbox, into->origin, op->err);
+}
+
+int ph_op_import_begin(struct ph_operation *op)
+{
+    struct ph_import_into into = {0};
+    struct ph_adoption adoption;
+    int64_t uid_next = number_or(op, "uid_next", 0);
+    int result = read_into(op, &into);
+    if (result == PH_OK && (uid_next < 0 || uid_next > INT64_C(1) << 32)) {
+        result = ph_fail(op->err, PH_EINVALID, "a UID is a number of 32 bits");
+    }
+    if (result == PH_OK && into.origin != 0) {
+        result = check_names(op, &into);
+    }
+    if (result == PH_OK) {
+        result =
+            ph_mailbox_adopt(op->admin->mailboxes, &administrator, into.user, into.mailbox, into.uid_validity,
+                             (uint64_t)uid_next, into.is_dry, &op->arena, &adoption, op->err);
+    }
+    if (result == PH_OK) {
+        json_object_set_new(op->result, "exists", json_boolean(adoption.exists));
+        json_object_set_new(op->result, "keeps_uids", json_boolean(adoption.keeps_uids));
+    }
+    const int64_t probed = number_or(op, "probe_origin", 0);
+    if (result == PH_OK && probed != 0 && adoption.exists) {
+        bool has_origin = false;
+        result = ph_import_has_origin(op->admin->mailboxes, &adoption.mailbox, probed, &has_origin, op->err);
+        json_object_set_new(op->result, "has_origin", json_boolean(has_origin));
+    }
+    return result;
+}
+
+struct tally {
+    json_int_t imported;
+    json_int_t present;
+    json_int_t gone;
+    json_int_t failed;
+    json_int_t verified;
+    json_int_t differing;
+    json_int_t renumbered;
+    json_int_t uidls_lost;
+    json_int_t flagged;
+    json_t *trouble;
+    json_t *missing;
+};
+
+static void note(void *ctx, unsigned index, const struct ph_import_outcome *outcome)
+{
+    struct tally *tally = ctx;
+    const char *why = outcome->why;
+    bool is_failed = outcome->fate == PH_IMPORT_FAILED;
+    tally->imported += outcome->fate == PH_IMPORT_NEW;
+    tally->present += outcome->fate == PH_IMPORT_PRESENT;
+    tally->failed += is_failed;
+    tally->gone += outcome->is_gone;
+    tally->verified += outcome->is_verified;
+    tally->differing += !is_failed && why != NULL;
+    tally->renumbered += !is_failed && outcome->has_lost_uid;
+    tally->uidls_lost += outcome->has_lost_uidl;
+    tally->flagged += outcome->has_new_flags;
+    if (outcome->fate == PH_IMPORT_NEW) {
+        json_array_append_new(tally->missing, json_integer((json_int_t)index));
+    }
+    if (why == NULL && outcome->has_lost_uidl) {
+        why = "another message has its UIDL: it shows its message id instead";
+    }
+    if (why != NULL) {
+        json_array_append_new(tally->trouble, json_pack("{s:I, s:o}", "index", (json_int_t)index, "text",
+                                                        ph_op_string(ph_bytes_str(why))));
+    }
+}
+
+static int run_batch(struct ph_operation *op, bool only_looks)
+{
+    struct ph_import_into into = {0};
+    const struct ph_import_store store = {op->admin->mailboxes, op->admin->blobs};
+    int result = read_into(op, &into);
+    if (result == PH_OK && op->request->content == NULL) {
+        result = ph_fail(op->err, PH_EINVALID, "expected messages, found none");
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    into.only_looks = only_looks;
+    into.by = op->request->by;
+    struct tally tally = {.trouble = json_array(), .missing = json_array()};
+    result = ph_import_put(&store, &into, op->request->content, &op->arena, note, &tally, op->err);
+    if (result != PH_OK) {
+        json_decref(tally.trouble);
+        json_decref(tally.missing);
+        return result;
+    }
+    const struct {
+        const char *name;
+        json_int_t value;
+    } numbers[] = {
+        {"imported", tally.imported},     {"present", tally.present},       {"gone", tally.gone},
+        {"failed", tally.failed},         {"verified", tally.verified},     {"differing", tally.differing},
+        {"renumbered", tally.renumbered}, {"uidls_lost", tally.uidls_lost}, {"flagged", tally.flagged}};
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        json_object_set_new(op->result, numbers[i].name, json_integer(numbers[i].value));
+    }
+    json_object_set_new(op->result, "trouble", tally.trouble);
+    if (only_looks) {
+        json_object_set_new(op->result, "missing", tally.missing);
+    } else {
+        json_decref(tally.missing);
+    }
+    return PH_OK;
+}
+
+int ph_op_import_put(struct ph_operation *op)
+{
+    return run_batch(op, false);
+}
+
+int ph_op_import_look(struct ph_operation *op)
+{
+    return run_batch(op, true);
+}
+
+/* Deletes what came from ORIGIN and is not among the keys that are the content. */
+int ph_op_import_sweep(struct ph_operation *op)
+{
+    struct ph_import_into into = {0};
+    struct ph_mailbox mailbox;
+    uint64_t removed = 0;
+    int result = read_into(op, &into);
+    if (result == PH_OK && op->request->content == NULL) {
+        result = ph_fail(op->err, PH_EINVALID, "expected keys, found none");
+    }
+    if (result == PH_OK) {
+        result = ph_mailbox_open(op->admin->mailboxes, &administrator, into.user, into.mailbox, &op->arena,
+                                 &mailbox, op->err);
+    }
+    if (result == PH_OK) {
+        result = ph_import_sweep(op->admin->mailboxes, op->request->by, &mailbox, into.origin,
+                                 op->request->content, into.is_dry, &removed, op->err);
+    }
+    json_object_set_new(op->result, "removed", json_integer((json_int_t)removed));
+    return result;
+}
+
+/* Names that the user wants to see. What breaks the rules of names here is said. */
+int ph_op_import_subscribe(struct ph_operation *op)
+{
+    struct ph_bytes user;
+    struct ph_bytes mailbox = {0};
+    int result = ph_op_user(op, &user);
+    if (result == PH_OK) {
+        result = ph_op_text(op, "mailbox", &mailbox);
+    }
+    return result == PH_OK
+               ? ph_subscription_set(op->admin->mailboxes, &administrator, user, mailbox, true, op->err)
+               : result;
+}

@@ -1,0 +1,88 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The index of texts: how much there is of it, and making it anew. */
+#include <unistd.h>
+
+#include "admin/operations/operations-private.h"
+#include "mailbox/fts/text_index.h"
+
+enum { LOOK_MS = 250 };
+
+static int stats_of(struct ph_operation *op, struct ph_text_index_stats *out_stats)
+{
+    if (!ph_db_traits(op->admin->db)->is_local) {
+        return ph_fail(op->err, PH_EINVALID,
+                       "on Cassandra there is no index of texts: a search reads the messages");
+    }
+    return ph_text_index_stats(op->admin->mailboxes, out_stats, op->err);
+}
+
+static json_t *figures(const struct ph_text_index_stats *stats)
+{
+    return json_pack("{s:s, s:I, s:I, s:I, s:I, s:I, s:I}", "state",
+                     !stats->is_on        ? "off"
+                     : stats->waiting > 0 ? "working"
+                                          : "ready",
+                     "mailboxes", (json_int_t)stats->mailboxes, "messages", (json_int_t)stats->messages,
+                     "octets", (json_int_t)stats->octets, "waiting", (json_int_t)stats->waiting, "made",
+                     (json_int_t)stats->made, "cpu_ms", (json_int_t)(stats->cpu_us / 1000));
+}
+
+int ph_op_index_status(struct ph_operation *op)
+{
+    struct ph_text_index_stats stats;
+    int result = stats_of(op, &stats);
+    if (result == PH_OK) {
+        json_object_update_new(op->result, figures(&stats));
+    }
+    return result;
+}
+
+static int want(const struct ph_mailbox *mailbox, void *ctx)
+{
+    struct ph_operation *op = ctx;
+    ph_text_index_want(op->admin->mailboxes, &mailbox->id);
+    return PH_OK;
+}
+
+/* USER empty: all of it. */
+static int begin(struct ph_operation *op, struct ph_bytes user)
+{
+    static const struct ph_access access = {.is_administrator = true};
+    return user.len == 0 ? ph_text_index_rebuild(op->admin->mailboxes, op->err)
+                         : ph_mailbox_list(op->admin->mailboxes, &access, user, want, op, op->err);
+}
+
+int ph_op_index_rebuild(struct ph_operation *op)
+{
+    struct ph_text_index_stats stats;
+    uint64_t most = 0; /* mailboxes that waited */
+    struct ph_bytes user = {0};
+    int result = stats_of(op, &stats);
+    if (result == PH_OK && !stats.is_on) {
+        result = ph_fail(op->err, PH_EINVALID,
+                         "there is no index: `store.text_index` is off, or the log says why");
+    }
+    if (result == PH_OK && json_object_get(op->request->arguments, "user") != NULL) {
+        result = ph_op_user(op, &user);
+    }
+    if (result != PH_OK || op->is_rehearsal) {
+        return result;
+    }
+    result = begin(op, user);
+    /* Whoever asked may leave: it is made all the same. */
+    while (result == PH_OK && (result = stats_of(op, &stats)) == PH_OK && stats.waiting > 0) {
+        most = stats.waiting > most ? stats.waiting : most;
+        const struct ph_op_progress progress = {
+            .done = most - stats.waiting,
+            .of = most,
+            .figures = json_pack("{s:I, s:I}", "waiting", (json_int_t)stats.waiting, "messages",
+                                 (json_int_t)stats.messages),
+        };
+        result = ph_op_went_on(op, &progress);
+        usleep(LOOK_MS * 1000U);
+    }
+    if (result == PH_OK) {
+        json_object_update_new(op->result, figures(&stats));
+    }
+    return result;
+}

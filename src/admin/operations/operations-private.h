@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What the files of operations share.
+ */
+#ifndef PH_ADMIN_OPERATIONS_PRIVATE_H
+#define PH_ADMIN_OPERATIONS_PRIVATE_H
+
+#include "admin/operations/operations.h"
+#include "base/arena.h"
+#include "base/wait.h"
+#include "store/account/quota_limit.h"
+
+/* One operation while it runs. */
+struct ph_operation {
+    struct ph_admin *admin;
+    const struct ph_admin_request *request;
+    const struct ph_admin_sink *sink;
+    struct ph_arena arena;
+    json_t *result; /* an object, to be filled */
+    struct ph_error *err;
+    uint64_t told_ms;  /* when it was last time to say how far it is */
+    bool is_rehearsal; /* its arguments are to be judged, for a task to come, and nothing done */
+};
+
+typedef int ph_operation_run(struct ph_operation *op);
+
+/* operations_account.c */
+ph_operation_run ph_op_domain_add, ph_op_domain_remove, ph_op_domain_list;
+ph_operation_run ph_op_user_add, ph_op_user_remove, ph_op_user_list, ph_op_user_passwd, ph_op_user_verify;
+ph_operation_run ph_op_alias_add, ph_op_alias_remove, ph_op_alias_list;
+/* operations_quota.c */
+ph_operation_run ph_op_quota_set, ph_op_quota_list, ph_op_quota_show, ph_op_quota_limits;
+/* Takes back what is set for somebody who goes. */
+int ph_op_quota_remove(struct ph_operation *op, enum ph_quota_scope scope, struct ph_bytes name) PH_MUST_USE;
+/* operations_import.c */
+ph_operation_run ph_op_import_begin, ph_op_import_put, ph_op_import_look, ph_op_import_sweep,
+    ph_op_import_subscribe;
+/* operations_drain.c */
+ph_operation_run ph_op_drain;
+/* operations_export.c */
+ph_operation_run ph_op_export_mailboxes, ph_op_export_messages;
+/* operations_mailbox.c */
+ph_operation_run ph_op_mailbox_list, ph_op_mailbox_create, ph_op_mailbox_delete, ph_op_mailbox_status;
+ph_operation_run ph_op_message_list, ph_op_message_show, ph_op_message_delete;
+/* operations_rights.c */
+ph_operation_run ph_op_mailbox_rights, ph_op_mailbox_grant, ph_op_mailbox_revoke;
+/* operations_deliver.c */
+ph_operation_run ph_op_deliver;
+/* operations_backup.c */
+ph_operation_run ph_op_backup;
+/* operations_check.c */
+ph_operation_run ph_op_check;
+/* operations_connection.c */
+ph_operation_run ph_op_connection_list, ph_op_connection_close;
+/* operations_counters.c */
+ph_operation_run ph_op_recompute_counters;
+/* operations_denormalize.c */
+ph_operation_run ph_op_denormalize;
+/* operations_expire.c */
+ph_operation_run ph_op_expire, ph_op_mailbox_clear;
+/* operations_fix.c */
+ph_operation_run ph_op_fix_pop3;
+/* operations_health.c */
+ph_operation_run ph_op_health;
+/* operations_transfer.c */
+ph_operation_run ph_op_account_export, ph_op_account_import;
+/* operations_vault.c */
+ph_operation_run ph_op_deleted_list, ph_op_deleted_restore, ph_op_deleted_purge;
+/* operations_history.c */
+ph_operation_run ph_op_history;
+/* operations_index.c */
+ph_operation_run ph_op_index_status, ph_op_index_rebuild;
+/* operations_listings.c */
+ph_operation_run ph_op_solve_messages;
+/* operations_orphans.c */
+ph_operation_run ph_op_remove_orphans;
+/* operations_recompute.c */
+ph_operation_run ph_op_recompute_quotas;
+/* operations_solve.c */
+ph_operation_run ph_op_solve_mailboxes;
+/* operations_metrics.c */
+ph_operation_run ph_op_metrics;
+/* operations_status.c */
+ph_operation_run ph_op_status;
+/* Octets that the files below PATH take on disk. What goes away meanwhile is not counted. */
+uint64_t ph_op_tree_bytes(const char *path);
+/* operations_token.c */
+ph_operation_run ph_op_token_create, ph_op_token_list, ph_op_token_revoke;
+
+/* operations_vacation.c */
+ph_operation_run ph_op_vacation_show, ph_op_vacation_set, ph_op_vacation_end;
+/* operations_task.c */
+ph_operation_run ph_op_task_submit, ph_op_task_list, ph_op_task_show, ph_op_task_await, ph_op_task_cancel,
+    ph_op_task_forget;
+
+/* An administrator's, with whoever he is. */
+struct ph_access ph_op_access(const struct ph_operation *op);
+
+/* A text argument. PH_EINVALID where it is missing or no text. */
+int ph_op_text(struct ph_operation *op, const char *key, struct ph_bytes *out_text) PH_MUST_USE;
+/* The same; FALLBACK where it is missing. */
+int ph_op_text_or(struct ph_operation *op, const char *key, struct ph_bytes fallback,
+                  struct ph_bytes *out_text) PH_MUST_USE;
+/* A number of decimal digits, up to MAX; FALLBACK where it is missing. */
+int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback, unsigned max,
+                    unsigned *out_number) PH_MUST_USE;
+/* The argument "wait", in seconds: how long what seems wrong has to become right. 0 ms where it is missing. */
+int ph_op_second_look(struct ph_operation *op, unsigned *out_ms) PH_MUST_USE;
+/* How fast a walk through a table goes: by the argument "rate", rows a second; or with "scrub" slowly, and yet so that it is through before
+ * it comes round again. */
+int ph_op_pace(struct ph_operation *op, unsigned *out_rows_per_second, uint64_t *out_within_ms) PH_MUST_USE;
+/* The argument "user" in canonical form; PH_ENOTFOUND where there is no such user. */
+int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user) PH_MUST_USE;
+
+/* The id of a message: VALUE, or each of the list KEY, of 1 to MAX. */
+int ph_op_id(struct ph_operation *op, const json_t *value, struct ph_uuid *out_id) PH_MUST_USE;
+int ph_op_ids(struct ph_operation *op, const char *key, size_t max, struct ph_uuid **out_ids,
+              size_t *out_count) PH_MUST_USE;
+
+/* How far it is. */
+struct ph_op_progress {
+    uint64_t done;
+    uint64_t of;     /* 0: not known */
+    double part;     /* how much of all that is, from 0 to 1; 0: not known, or as DONE and OF say */
+    json_t *figures; /* an object, for people; the reference goes to who is called */
+};
+/* True about once a second: time for ph_op_went_on. */
+bool ph_op_is_time_to_tell(struct ph_operation *op);
+/* To be called every second or so: whoever asked sees how far it is, and ends it where nobody wants it any more. */
+int ph_op_went_on(struct ph_operation *op, const struct ph_op_progress *progress) PH_MUST_USE;
+/* The last word of an operation that has come to its end, which nobody can end any more. */
+void ph_op_arrived(struct ph_operation *op, const struct ph_op_progress *progress);
+
+/* Whose mail is meant: a user's by his address, a domain's by one without @, everybody's by "all". PH_ENOTFOUND. */
+struct ph_op_whose {
+    enum ph_quota_scope scope;
+    struct ph_bytes name; /* canonical; empty for everybody */
+};
+struct ph_quota;
+/* What USER has and may have, as `quota show` lists it. */
+json_t *ph_op_quota_item(struct ph_bytes user, const struct ph_quota *quota);
+int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text,
+                     struct ph_op_whose *out_whose) PH_MUST_USE;
+
+/* Hands ITEM, whose reference it takes, to the sink. */
+int ph_op_item(struct ph_operation *op, json_t *item) PH_MUST_USE;
+/* A JSON string; octets that are no UTF-8 become "?". */
+json_t *ph_op_string(struct ph_bytes text);
+/* "2026-01-31T23:59:59Z" (RFC 3339). */
+json_t *ph_op_date(int64_t unix_ms);
+
+#endif

@@ -1,0 +1,393 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/operations.h"
+
+#include "admin/operations/operations-private.h"
+#include "base/rfc3339.h"
+
+enum { TELL_MS = 1000 };
+
+static const struct operation {
+    const char *name;
+    ph_operation_run *run;
+} operations[] = {
+    {"domain add", ph_op_domain_add},
+    {"domain remove", ph_op_domain_remove},
+    {"domain list", ph_op_domain_list},
+    {"user add", ph_op_user_add},
+    {"user remove", ph_op_user_remove},
+    {"user list", ph_op_user_list},
+    {"user passwd", ph_op_user_passwd},
+    {"user verify", ph_op_user_verify},
+    {"alias add", ph_op_alias_add},
+    {"alias remove", ph_op_alias_remove},
+    {"alias list", ph_op_alias_list},
+    {"quota set", ph_op_quota_set},
+    {"quota list", ph_op_quota_list},
+    {"quota show", ph_op_quota_show},
+    {"quota limits", ph_op_quota_limits},
+    {"vacation show", ph_op_vacation_show},
+    {"vacation set", ph_op_vacation_set},
+    {"vacation end", ph_op_vacation_end},
+    {"mailbox list", ph_op_mailbox_list},
+    {"mailbox create", ph_op_mailbox_create},
+    {"mailbox delete", ph_op_mailbox_delete},
+    {"mailbox clear", ph_op_mailbox_clear},
+    {"mailbox status", ph_op_mailbox_status},
+    {"mailbox rights", ph_op_mailbox_rights},
+    {"mailbox grant", ph_op_mailbox_grant},
+    {"mailbox revoke", ph_op_mailbox_revoke},
+    {"message list", ph_op_message_list},
+    {"message show", ph_op_message_show},
+    {"import begin", ph_op_import_begin},
+    {"import put", ph_op_import_put},
+    {"import look", ph_op_import_look},
+    {"import sweep", ph_op_import_sweep},
+    {"import subscribe", ph_op_import_subscribe},
+    {"export mailboxes", ph_op_export_mailboxes},
+    {"export messages", ph_op_export_messages},
+    {"message delete", ph_op_message_delete},
+    {"deliver", ph_op_deliver},
+    {"check", ph_op_check},
+    {"expire", ph_op_expire},
+    {"fix-pop3-inconsistencies", ph_op_fix_pop3},
+    {"solve-mailbox-inconsistencies", ph_op_solve_mailboxes},
+    {"solve-message-inconsistencies", ph_op_solve_messages},
+    {"recompute-counters", ph_op_recompute_counters},
+    {"recompute-quotas", ph_op_recompute_quotas},
+    {"denormalize-metadata", ph_op_denormalize},
+    {"remove-orphaned-content", ph_op_remove_orphans},
+    {"index status", ph_op_index_status},
+    {"index rebuild", ph_op_index_rebuild},
+    {"history", ph_op_history},
+    {"deleted list", ph_op_deleted_list},
+    {"account export", ph_op_account_export},
+    {"account import", ph_op_account_import},
+    {"deleted restore", ph_op_deleted_restore},
+    {"deleted purge", ph_op_deleted_purge},
+    {"backup", ph_op_backup},
+    {"metrics", ph_op_metrics},
+    {"connection list", ph_op_connection_list},
+    {"connection close", ph_op_connection_close},
+    {"drain", ph_op_drain},
+    {"status", ph_op_status},
+    {"health", ph_op_health},
+    {"token create", ph_op_token_create},
+    {"token list", ph_op_token_list},
+    {"token revoke", ph_op_token_revoke},
+    {"task submit", ph_op_task_submit},
+    {"task list", ph_op_task_list},
+    {"task show", ph_op_task_show},
+    {"task await", ph_op_task_await},
+    {"task cancel", ph_op_task_cancel},
+    {"task forget", ph_op_task_forget},
+};
+
+/* Those that a server may do by itself, with the arguments that each knows. What one would not heed is refused: a dry run
+ * that is none deletes mail. */
+static const struct task {
+    const char *operation;
+    const char *arguments;
+} tasks[] = {
+    {"account export", "user"},
+    {"account import", "user name dry-run"},
+    {"check", "full repair scrub dry-run"},
+    {"expire", "name mailbox age rate dry-run"},
+    {"deleted purge", "user id days dry-run"},
+    {"deleted restore", "user id origins mailbox"},
+    {"mailbox clear", "user name rate dry-run"},
+    {"task forget", "seconds"},
+    {"fix-pop3-inconsistencies", "rate scrub wait anew dry-run"},
+    {"solve-mailbox-inconsistencies", "rate scrub wait dry-run"},
+    {"solve-message-inconsistencies", "rate scrub wait anew dry-run"},
+    {"recompute-counters", "rate scrub dry-run"},
+    {"recompute-quotas", "name rate dry-run"},
+    {"denormalize-metadata", "rate anew dry-run"},
+    {"remove-orphaned-content", "rate age anew dry-run"},
+    {"index rebuild", "user"},
+};
+
+enum { OPERATION_COUNT = sizeof operations / sizeof operations[0] };
+
+/* From 1; 0: there is none. */
+static unsigned number_of(const char *operation)
+{
+    for (unsigned i = 0; i < OPERATION_COUNT; i++) {
+        if (strcmp(operations[i].name, operation) == 0) {
+            return i + 1;
+        }
+    }
+    return 0;
+}
+
+const char *ph_admin_name(unsigned number)
+{
+    return number <= OPERATION_COUNT ? operations[number - 1].name : NULL;
+}
+
+bool ph_admin_has(const char *operation)
+{
+    return number_of(operation) != 0;
+}
+
+static const struct task *find_task(const char *operation)
+{
+    for (size_t i = 0; i < sizeof tasks / sizeof tasks[0]; i++) {
+        if (strcmp(tasks[i].operation, operation) == 0) {
+            return &tasks[i];
+        }
+    }
+    return NULL;
+}
+
+bool ph_admin_is_bound(struct ph_bytes operation)
+{
+    return ph_bytes_starts(operation, PH_BYTES("account "));
+}
+
+int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
+                 const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
+{
+    *out_result = NULL;
+    unsigned number = number_of(request->operation);
+    if (number == 0) {
+        return ph_fail(err, PH_EINVALID, "no such operation: %.60s", request->operation);
+    }
+    struct ph_operation op = {
+        .admin = admin,
+        .request = request,
+        .sink = sink,
+        .result = json_object(),
+        .err = err,
+        .told_ms = ph_mono_ms(admin->clock),
+    };
+    ph_arena_init(&op.arena, 0);
+    uint64_t began_us = ph_mono_us(admin->clock);
+    struct ph_span_scope scope;
+    ph_span_enter(&scope, admin->log);
+    int result = operations[number - 1].run(&op);
+    ph_span_leave(&scope, "admin", request->operation, result != PH_OK);
+    /* Whoever asked: by the admin socket, by HTTP, or the server itself. */
+    ph_metrics_count_command(admin->pool == NULL ? NULL : ph_pool_metrics(admin->pool), "admin", number,
+                             result != PH_OK, ph_mono_us(admin->clock) - began_us);
+    ph_arena_fini(&op.arena);
+    if (result == PH_OK) {
+        *out_result = op.result;
+    } else {
+        json_decref(op.result);
+    }
+    return result;
+}
+
+static bool has_word(const char *words, const char *word)
+{
+    struct ph_bytes rest = ph_bytes_str(words);
+    struct ph_bytes one = ph_bytes_next_word(&rest);
+    while (one.len > 0 && !ph_bytes_eq(one, ph_bytes_str(word))) {
+        one = ph_bytes_next_word(&rest);
+    }
+    return one.len > 0;
+}
+
+static int no_item(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)ctx;
+    (void)item;
+    return ph_fail(err, PH_EBUG, "a rehearsal has nothing to say");
+}
+
+int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_t *arguments,
+                      struct ph_error *err)
+{
+    const struct task *task = find_task(operation);
+    if (task == NULL) {
+        return ph_fail(err, PH_EINVALID, "no operation that may be a task: %.60s", operation);
+    }
+    const char *name;
+    json_t *value;
+    json_object_foreach((json_t *)(uintptr_t)arguments, name, value)
+    {
+        if (!has_word(task->arguments, name)) {
+            return ph_fail(err, PH_EINVALID, "%s takes no \"%.60s\"", operation, name);
+        }
+    }
+    const struct ph_admin_request request = {.operation = operation, .arguments = arguments};
+    const struct ph_admin_sink sink = {.item = no_item};
+    struct ph_operation op = {.admin = admin,
+                              .request = &request,
+                              .sink = &sink,
+                              .result = json_object(),
+                              .err = err,
+                              .is_rehearsal = true};
+    ph_arena_init(&op.arena, 0);
+    int result = operations[number_of(operation) - 1].run(&op);
+    ph_arena_fini(&op.arena);
+    json_decref(op.result);
+    return result;
+}
+
+/* ---- For the files of operations ---- */
+
+struct ph_access ph_op_access(const struct ph_operation *op)
+{
+    return (struct ph_access){.is_administrator = true, .by = op->request->by};
+}
+
+int ph_op_text(struct ph_operation *op, const char *key, struct ph_bytes *out_text)
+{
+    const json_t *value = json_object_get(op->request->arguments, key);
+    if (!json_is_string(value)) {
+        return ph_fail(op->err, PH_EINVALID, "%s: expected the argument \"%s\"", op->request->operation, key);
+    }
+    *out_text = ph_bytes_of(json_string_value(value), json_string_length(value));
+    return PH_OK;
+}
+
+int ph_op_text_or(struct ph_operation *op, const char *key, struct ph_bytes fallback,
+                  struct ph_bytes *out_text)
+{
+    if (json_object_get(op->request->arguments, key) == NULL) {
+        *out_text = fallback;
+        return PH_OK;
+    }
+    return ph_op_text(op, key, out_text);
+}
+
+int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback, unsigned max,
+                    unsigned *out_number)
+{
+    struct ph_bytes text;
+    int result = ph_op_text_or(op, key, PH_BYTES(""), &text);
+    uint64_t number = 0;
+    *out_number = fallback;
+    if (result != PH_OK || text.len == 0) {
+        return result;
+    }
+    for (size_t i = 0; i < text.len; i++) {
+        number = number * 10 + (uint64_t)(text.ptr[i] - '0');
+        if (text.ptr[i] < '0' || text.ptr[i] > '9' || number > max) {
+            return ph_fail(op->err, PH_EINVALID, "--%s: expected a number from 0 to %u", key, max);
+        }
+    }
+    *out_number = (unsigned)number;
+    return PH_OK;
+}
+
+int ph_op_pace(struct ph_operation *op, unsigned *out_rows_per_second, uint64_t *out_within_ms)
+{
+    enum { ROWS_PER_SECOND = 500, SCRUB_ROWS_PER_SECOND = 100, RATE_MAX = 10000000 };
+    static const uint64_t DAY_MS = UINT64_C(24) * 3600 * 1000;
+    bool is_scrub = json_is_true(json_object_get(op->request->arguments, "scrub"));
+    *out_within_ms = is_scrub ? (op->admin->scrub_days == 0 ? 1 : op->admin->scrub_days) * DAY_MS : 0;
+    return ph_op_number_or(op, "rate", is_scrub ? SCRUB_ROWS_PER_SECOND : ROWS_PER_SECOND, RATE_MAX,
+                           out_rows_per_second);
+}
+
+int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
+{
+    struct ph_bytes text = {0};
+    int result = ph_op_text(op, "user", &text);
+    if (result == PH_OK) {
+        result = ph_address_canonical(text, &op->arena, out_user, op->err);
+    }
+    return result == PH_OK ? ph_user_check(op->admin->accounts, *out_user, op->err) : result;
+}
+
+int ph_op_item(struct ph_operation *op, json_t *item)
+{
+    int result = op->sink->item(op->sink->ctx, item, op->err);
+    json_decref(item);
+    return result;
+}
+
+bool ph_op_is_time_to_tell(struct ph_operation *op)
+{
+    uint64_t now_ms = ph_mono_ms(op->admin->clock);
+    if (now_ms - op->told_ms < TELL_MS) {
+        return false;
+    }
+    op->told_ms = now_ms;
+    return true;
+}
+
+int ph_op_second_look(struct ph_operation *op, unsigned *out_ms)
+{
+    enum { SECONDS_MAX = 3600 };
+    unsigned seconds = 0;
+    int result = ph_op_number_or(op, "wait", 0, SECONDS_MAX, &seconds);
+    *out_ms = seconds * 1000;
+    return result;
+}
+
+int ph_op_went_on(struct ph_operation *op, const struct ph_op_progress *progress)
+{
+    json_t *item = json_pack("{s:o, s:I}", "progress", progress->figures, "done", (json_int_t)progress->done);
+    if (progress->of > 0) {
+        json_object_set_new(item, "of", json_integer((json_int_t)progress->of));
+    }
+    if (progress->part > 0 || progress->of > 0) {
+        double part = progress->of > 0 ? (double)progress->done / (double)progress->of : progress->part;
+        json_object_set_new(item, "part", json_real(part));
+    }
+    return ph_op_item(op, item);
+}
+
+void ph_op_arrived(struct ph_operation *op, const struct ph_op_progress *progress)
+{
+    struct ph_error *err = op->err;
+    struct ph_error ignored = {0};
+    op->err = &ignored;
+    int result = ph_op_went_on(op, progress);
+    op->err = err;
+    (void)result;
+}
+
+json_t *ph_op_string(struct ph_bytes text)
+{
+    json_t *value = text.len == 0 ? json_string("") : json_stringn((const char *)text.ptr, text.len);
+    if (value != NULL) {
+        return value;
+    }
+    struct ph_buf plain = PH_BUF(text.len + 1);
+    for (size_t i = 0; i < text.len; i++) {
+        ph_buf_byte(&plain, text.ptr[i] < 0x80 ? text.ptr[i] : '?');
+    }
+    value = json_stringn((const char *)plain.ptr, plain.len);
+    ph_buf_fini(&plain);
+    return value;
+}
+
+int ph_op_id(struct ph_operation *op, const json_t *value, struct ph_uuid *out_id)
+{
+    if (!json_is_string(value)) {
+        return ph_fail(op->err, PH_EINVALID, "expected the id of a message");
+    }
+    struct ph_bytes text = ph_bytes_of(json_string_value(value), json_string_length(value));
+    if (ph_uuid_parse(text, out_id) != PH_OK) {
+        return ph_fail(op->err, PH_EINVALID, "expected the id of a message, found \"%.*s\"",
+                       (int)(text.len > 60 ? 60 : text.len), (const char *)text.ptr);
+    }
+    return PH_OK;
+}
+
+int ph_op_ids(struct ph_operation *op, const char *key, size_t max, struct ph_uuid **out_ids,
+              size_t *out_count)
+{
+    const json_t *list = json_object_get(op->request->arguments, key);
+    *out_count = json_array_size(list);
+    if (*out_count == 0 || *out_count > max) {
+        return ph_fail(op->err, PH_EINVALID, "expected 1 to %zu ids of messages", max);
+    }
+    *out_ids = ph_arena_alloc(&op->arena, *out_count * sizeof **out_ids);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < *out_count; i++) {
+        result = ph_op_id(op, json_array_get(list, i), &(*out_ids)[i]);
+    }
+    return result;
+}
+
+json_t *ph_op_date(int64_t unix_ms)
+{
+    char date[PH_RFC3339_BYTES];
+    ph_rfc3339_format(unix_ms, 0, date);
+    return json_string(date);
+}

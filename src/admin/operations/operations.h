@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Administrative operations: what the command line does to a store, whether a running server does it (asked through
+ * the admin socket) or the command itself has the store open.
+ *
+ * One table has every operation by the name of its command ("user add"). Arguments are a JSON object whose keys are
+ * the words of the command line in lower case. Lists and octets go to a sink as they come, so that no answer is
+ * held as a whole; what remains is the result, a JSON object.
+ *
+ * Threads: any. Blocking: yes, for as long as the store or a password hash takes.
+ * Errors: PH_ENOTFOUND what was named, PH_ECONFLICT it exists, PH_EDENIED, PH_EINVALID the arguments, PH_ELIMIT,
+ * PH_EBUSY, PH_EUNAVAILABLE, PH_EUNKNOWN_OUTCOME; the text is for the administrator.
+ */
+#ifndef PH_ADMIN_OPERATIONS_H
+#define PH_ADMIN_OPERATIONS_H
+
+#include <jansson.h>
+
+#include "auth/auth.h"
+#include "base/spool.h"
+#include "blob/segment/store.h"
+#include "delivery/delivery.h"
+#include "mailbox/mailbox.h"
+#include "net/pool.h"
+
+struct ph_health;
+struct ph_peers;
+struct ph_tasks;
+
+/* The layers that operations work on; all borrowed. */
+struct ph_admin {
+    struct ph_db *db;
+    struct ph_blob_store *blobs;
+    struct ph_accounts *accounts;
+    struct ph_auth *auth;
+    struct ph_mailboxes *mailboxes;
+    struct ph_deliveries *deliveries;
+    struct ph_pool *pool;   /* NULL: no server, the command line has the store open */
+    struct ph_tasks *tasks; /* what the server does by itself (admin/tasks.h); NULL: no server */
+    const struct ph_clock *clock;
+    const struct ph_log *log;
+    const char *engine; /* "sqlite", "cassandra" */
+    const char *data_dir;
+    const char *version;
+    uint64_t started_us; /* real time */
+    uint64_t message_max_bytes;
+    unsigned vault_days;                         /* 0: no vault is kept */
+    unsigned scrub_days;                         /* how often everything is looked at; 0: never */
+    const struct ph_peers *peers;                /* the other servers of the store; NULL: none are known */
+    struct ph_health *health;                    /* NULL: no server */
+    json_t *(*describe_store)(struct ph_db *db); /* of a store that is not on this machine; else NULL */
+};
+
+struct ph_admin_request {
+    const char *operation;
+    const json_t *arguments;  /* an object */
+    struct ph_spool *content; /* a message or a password; NULL without */
+    const struct ph_by *by;   /* whose word it is, for the history; NULL: the server's own */
+};
+
+/* Where an answer goes. A failure ends the operation with that result. */
+struct ph_admin_sink {
+    void *ctx;
+    int (*item)(void *ctx, json_t *item, struct ph_error *err);
+    int (*octets)(void *ctx, struct ph_bytes octets, struct ph_error *err);
+};
+
+/* *OUT_RESULT is an object that the caller releases; NULL where it fails. */
+int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
+                 const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err) PH_MUST_USE;
+
+/* True for a name in the table. */
+bool ph_admin_has(const char *operation);
+/* Whether OPERATION is one that a server may do by itself (it says how far it is every second or so, ends when it is told, and
+ * bears to be begun again), and would begin with ARGUMENTS. It fails as that would; PH_EINVALID also for an argument that it would not heed. */
+int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_t *arguments,
+                      struct ph_error *err) PH_MUST_USE;
+/* Of those that may be tasks, one that reads or writes files of its server. Where several have the store it ends with the server that it was submitted to. */
+bool ph_admin_is_bound(struct ph_bytes operation);
+/* For metrics: operations are numbered from 1; 0 for a name that is not in the table. */
+unsigned ph_admin_number(const char *operation);
+/* For metrics: operations are numbered from 1. */
+ph_metrics_command_name ph_admin_name;
+
+#endif

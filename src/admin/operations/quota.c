@@ -1,0 +1,220 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* How much mail accounts may have, and have. */
+#include "mailbox/user/quota.h"
+#include "admin/operations/operations-private.h"
+#include "auth/address.h"
+
+static const struct ph_access administrator = {.is_administrator = true};
+
+/* ---- Whose ---- */
+
+int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op_whose *out_whose)
+{
+    int result = PH_OK;
+    *out_whose = (struct ph_op_whose){PH_QUOTA_GLOBAL, {NULL, 0}};
+    if (ph_bytes_eq(text, PH_BYTES("all"))) {
+        return PH_OK;
+    }
+    if (ph_bytes_find(text, '@') < text.len) {
+        out_whose->scope = PH_QUOTA_USER;
+        result = ph_address_canonical(text, &op->arena, &out_whose->name, op->err);
+        return result == PH_OK ? ph_user_check(op->admin->accounts, out_whose->name, op->err) : result;
+    }
+    out_whose->scope = PH_QUOTA_DOMAIN;
+    result = ph_domain_canonical(text, &op->arena, &out_whose->name, op->err);
+    return result == PH_OK ? ph_domain_check(op->admin->accounts, out_whose->name, op->err) : result;
+}
+
+/* ---- quota set ---- */
+
+/* "10G", "5000": decimal digits, and of octets K, M, G or T for powers of 1024. */
+static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
+{
+    static const char units[] = "KMGT";
+    unsigned shift = 0;
+    for (unsigned i = 0; has_units && text.len > 1 && i < sizeof units - 1; i++) {
+        if (ph_ascii_lower((char)text.ptr[text.len - 1]) == ph_ascii_lower(units[i])) {
+            shift = 10 * (i + 1);
+            text.len--;
+            break;
+        }
+    }
+    uint64_t number;
+    if (!ph_bytes_to_u64(text, &number) || number > (uint64_t)INT64_MAX >> shift) {
+        return false;
+    }
+    *out_amount = number << shift;
+    return true;
+}
+
+static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enum ph_quota_type type,
+                   const char *key, bool *is_said)
+{
+    struct ph_bytes text;
+    uint64_t max = PH_QUOTA_UNLIMITED;
+    int result = ph_op_text_or(op, key, PH_BYTES(""), &text);
+    if (result != PH_OK || text.len == 0) {
+        return result;
+    }
+    *is_said = true;
+    if (ph_bytes_eq(text, PH_BYTES("default"))) {
+        return ph_quota_set(op->admin->mailboxes, &administrator, whose->scope, whose->name, type, NULL,
+                            op->err);
+    }
+    if (!ph_bytes_eq(text, PH_BYTES("none")) && !parse_amount(text, type == PH_QUOTA_OCTETS, &max)) {
+        return ph_fail(op->err, PH_EINVALID, "--%s: expected a number%s, none or default, found \"%.*s\"",
+                       key, type == PH_QUOTA_OCTETS ? " as 500M or 10G" : "",
+                       (int)(text.len > 60 ? 60 : text.len), (const char *)text.ptr);
+    }
+    return ph_quota_set(op->admin->mailboxes, &administrator, whose->scope, whose->name, type, &max, op->err);
+}
+
+int ph_op_quota_set(struct ph_operation *op)
+{
+    struct ph_bytes name;
+    struct ph_op_whose whose;
+    bool is_said = false;
+    int result = ph_op_text(op, "name", &name);
+    if (result == PH_OK) {
+        result = ph_op_find_whose(op, name, &whose);
+    }
+    if (result == PH_OK) {
+        result = set_one(op, &whose, PH_QUOTA_MESSAGES, "messages", &is_said);
+    }
+    if (result == PH_OK) {
+        result = set_one(op, &whose, PH_QUOTA_OCTETS, "octets", &is_said);
+    }
+    return result != PH_OK || is_said ? result
+                                      : ph_fail(op->err, PH_EINVALID, "expected --messages or --octets");
+}
+
+int ph_op_quota_remove(struct ph_operation *op, enum ph_quota_scope scope, struct ph_bytes name)
+{
+    int result = PH_OK;
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        result = ph_quota_set(op->admin->mailboxes, &administrator, scope, name, type, NULL, op->err);
+    }
+    return result;
+}
+
+/* ---- quota list ---- */
+
+static json_t *limit(uint64_t max)
+{
+    return max == PH_QUOTA_UNLIMITED ? json_string("none") : json_integer((json_int_t)max);
+}
+
+/* What is set for one name, until the next comes. */
+struct listing {
+    struct ph_operation *op;
+    json_t *item;
+};
+
+static int put_item(struct listing *listing)
+{
+    json_t *item = listing->item;
+    listing->item = NULL;
+    return item == NULL ? PH_OK : ph_op_item(listing->op, item);
+}
+
+static int each_limit(const struct ph_quota_limit_row *row, void *ctx)
+{
+    struct listing *listing = ctx;
+    json_t *name = row->scope == PH_QUOTA_GLOBAL ? json_string("all") : ph_op_string(row->name);
+    int result = PH_OK;
+    if (listing->item != NULL && !json_equal(json_object_get(listing->item, "name"), name)) {
+        result = put_item(listing);
+    }
+    if (listing->item == NULL) {
+        listing->item =
+            json_pack("{s:O, s:s, s:s}", "name", name, "messages", "default", "octets", "default");
+    }
+    json_decref(name);
+    json_object_set_new(listing->item, row->type == PH_QUOTA_MESSAGES ? "messages" : "octets",
+                        limit(row->max));
+    return result;
+}
+
+int ph_op_quota_list(struct ph_operation *op)
+{
+    struct listing listing = {.op = op};
+    int result = ph_store_quota_limits_list(op->admin->db, each_limit, &listing, op->err);
+    if (result == PH_OK) {
+        return put_item(&listing);
+    }
+    json_decref(listing.item);
+    return result;
+}
+
+/* ---- quota limits ---- */
+
+static json_t *limits_of(const struct ph_quota_limits *limits)
+{
+    json_t *all = json_object();
+    static const char *const keys[] = {[PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "octets"};
+    for (unsigned i = 0; i < PH_QUOTA_TYPE_COUNT; i++) {
+        json_object_set_new(all, keys[i], limits->is_set[i] ? limit(limits->max[i]) : json_null());
+    }
+    return all;
+}
+
+/* What is set at each level that counts for NAME; null where nothing is. */
+int ph_op_quota_limits(struct ph_operation *op)
+{
+    static const char *const scopes[] = {
+        [PH_QUOTA_USER] = "user", [PH_QUOTA_DOMAIN] = "domain", [PH_QUOTA_GLOBAL] = "global"};
+    struct ph_bytes name;
+    struct ph_op_whose whose = {0};
+    struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT];
+    int result = ph_op_text(op, "name", &name);
+    if (result == PH_OK) {
+        result = ph_op_find_whose(op, name, &whose);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    /* A domain is asked for by an address in it that nobody has. */
+    struct ph_bytes user = whose.scope != PH_QUOTA_DOMAIN
+                               ? whose.name
+                               : ph_bytes_str(ph_arena_printf(&op->arena, "@%.*s", (int)whose.name.len,
+                                                              (const char *)whose.name.ptr));
+    result = ph_store_quota_limits_get(op->admin->db, user, limits, op->err);
+    for (unsigned i = whose.scope; result == PH_OK && i < PH_QUOTA_SCOPE_COUNT; i++) {
+        json_object_set_new(op->result, scopes[i], limits_of(&limits[i]));
+    }
+    return result;
+}
+
+/* ---- quota show ---- */
+
+json_t *ph_op_quota_item(struct ph_bytes user, const struct ph_quota *quota)
+{
+    return json_pack("{s:o, s:I, s:o, s:I, s:o, s:i}", "user", ph_op_string(user), "messages",
+                     (json_int_t)quota->usage.messages, "messages_max", limit(quota->max[PH_QUOTA_MESSAGES]),
+                     "octets", (json_int_t)quota->usage.octets, "octets_max",
+                     limit(quota->max[PH_QUOTA_OCTETS]), "percent", (int)ph_quota_percent(quota));
+}
+
+static int show_user(struct ph_bytes user, void *ctx)
+{
+    struct ph_operation *op = ctx;
+    struct ph_quota quota;
+    int result = ph_quota_get(op->admin->mailboxes, &administrator, user, &quota, op->err);
+    return result == PH_OK ? ph_op_item(op, ph_op_quota_item(user, &quota)) : result;
+}
+
+int ph_op_quota_show(struct ph_operation *op)
+{
+    struct ph_bytes name;
+    struct ph_op_whose whose;
+    int result = ph_op_text_or(op, "name", PH_BYTES("all"), &name);
+    if (result == PH_OK) {
+        result = ph_op_find_whose(op, name, &whose);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    return whose.scope == PH_QUOTA_USER
+               ? show_user(whose.name, op)
+               : ph_user_list(op->admin->accounts, whose.name, show_user, op, op->err);
+}

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Who else may do what with a user's mailboxes. */
+#include "admin/operations/operations-private.h"
+#include "mailbox/acl/acl.h"
+
+static const struct ph_access administrator = {.is_administrator = true};
+
+int ph_op_mailbox_rights(struct ph_operation *op)
+{
+    struct ph_bytes user;
+    struct ph_bytes name;
+    struct ph_acl_entry *entries;
+    size_t count = 0;
+    int result = ph_op_user(op, &user);
+    if (result == PH_OK) {
+        result = ph_op_text(op, "name", &name);
+    }
+    if (result == PH_OK) {
+        result = ph_acl_get(op->admin->mailboxes, &administrator, user, name, &op->arena, &entries, &count,
+                            op->err);
+    }
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        char rights[PH_RIGHTS_TEXT_MAX];
+        ph_rights_format(entries[i].rights, false, rights);
+        result = ph_op_item(
+            op, json_pack("{s:o, s:s}", "identifier", ph_op_string(entries[i].identifier), "rights", rights));
+    }
+    return result;
+}
+
+static int change(struct ph_operation *op, enum ph_acl_how how)
+{
+    struct ph_bytes user;
+    struct ph_bytes name = {0};
+    struct ph_bytes identifier = {0};
+    struct ph_bytes letters = {0};
+    unsigned rights = 0;
+    int result = ph_op_user(op, &user);
+    if (result == PH_OK) {
+        result = ph_op_text(op, "name", &name);
+    }
+    if (result == PH_OK) {
+        result = ph_op_text(op, "identifier", &identifier);
+    }
+    if (result == PH_OK) {
+        result = ph_op_text_or(op, "rights", PH_BYTES("lrswipkxtea"), &letters);
+    }
+    if (result == PH_OK && !ph_rights_parse(letters, &rights)) {
+        result = ph_fail(op->err, PH_EINVALID, "rights: expected letters of lrswipkxtea, found \"%.*s\"",
+                         (int)(letters.len > 60 ? 60 : letters.len), (const char *)letters.ptr);
+    }
+    return result == PH_OK ? ph_acl_set(op->admin->mailboxes, &administrator, user, name, identifier, how,
+                                        rights, op->err)
+                           : result;
+}
+
+int ph_op_mailbox_grant(struct ph_operation *op)
+{
+    return change(op, PH_ACL_ADD);
+}
+
+int ph_op_mailbox_revoke(struct ph_operation *op)
+{
+    return change(op, PH_ACL_REMOVE);
+}

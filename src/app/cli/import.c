@@ -1,0 +1,308 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `posthouse import`: reads the source here, with the rights of whoever runs it, and hands its messages to the store.
+ */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "admin/account_import.h"
+#include "app/cli/channel.h"
+#include "app/cli/progress.h"
+#include "app/cli/remote.h"
+#include "app/config/check_config.h"
+#include "base/mem.h"
+
+enum { PASSWORD_MAX = 4096 };
+
+/* One run of the command. */
+struct run {
+    const struct ph_cli_call *call;
+    const struct ph_config *config;
+    struct ph_channel *channel;
+    enum ph_source_format format;
+    const char *spool_directory;
+    struct ph_buf password; /* at the other server, of all who have none of their own */
+    json_t *accounts;       /* of the result, for --json */
+    int worst;              /* of all accounts */
+    int store_trouble;      /* the store's, which is everybody's */
+};
+
+/* One account of it. */
+struct account {
+    struct run *run;
+    const char *user;
+    struct ph_account_import store;
+    json_t *result;
+    json_t *mailboxes;
+    json_t *problems;
+    struct ph_progress progress;
+    bool has_progress;
+};
+
+static bool is_dry(const struct run *run)
+{
+    return ph_cli_has(run->call, PH_CLI_DRY_RUN);
+}
+
+/* ---- What is said ---- */
+
+static void on_problem(void *ctx, const char *where, const char *text)
+{
+    struct account *account = ctx;
+    json_array_append_new(account->problems,
+                          json_pack("{s:o, s:o}", "where", ph_cli_text(where), "text", ph_cli_text(text)));
+    if (account->has_progress) {
+        ph_progress_clear(&account->progress);
+    }
+    fprintf(stderr, "posthouse: %s: ", account->user);
+    ph_cli_print_plain(stderr, where);
+    fputs(": ", stderr);
+    ph_cli_print_plain(stderr, text);
+    fputc('\n', stderr);
+}
+
+static void on_progress(void *ctx, const struct ph_import_counts *so_far)
+{
+    struct account *account = ctx;
+    ph_progress_update(&account->progress, so_far->found, so_far->octets);
+}
+
+static void print_count(const char *name, uint64_t count)
+{
+    if (count > 0) {
+        printf(", %" PRIu64 " %s", count, name);
+    }
+}
+
+static void on_folder(void *ctx, const struct ph_import_folder *folder, bool keeps_uids,
+                      const struct ph_import_counts *counts)
+{
+    struct account *account = ctx;
+    struct run *run = account->run;
+    json_t *entry = ph_account_import_counts(counts);
+    char *name = ph_bytes_dup(folder->mailbox);
+    json_object_set_new(entry, "mailbox", ph_cli_text(name));
+    json_object_set_new(entry, "keeps_uids", json_boolean(keeps_uids));
+    json_array_append_new(account->mailboxes, entry);
+    if (!ph_cli_has(run->call, PH_CLI_JSON)) {
+        ph_progress_clear(&account->progress);
+        printf("%s %s: %" PRIu64 " found, %" PRIu64 " %s", account->user, name, counts->found,
+               counts->imported, is_dry(run) ? "to import" : "imported");
+        print_count("imported before", counts->present);
+        print_count("of them deleted since", counts->gone);
+        print_count("with other flags since", counts->flagged);
+        print_count("failed", counts->failed);
+        print_count("with new UIDs", counts->renumbered);
+        print_count("without their UIDL", counts->uidls_lost);
+        print_count("verified", counts->verified);
+        print_count("DIFFERENT", counts->differing);
+        putchar('\n');
+    }
+    free(name);
+}
+
+static void on_sweep(void *ctx, const struct ph_import_folder *folder, uint64_t removed)
+{
+    struct account *account = ctx;
+    if (removed > 0 && !ph_cli_has(account->run->call, PH_CLI_JSON)) {
+        ph_progress_clear(&account->progress);
+        printf("%s %.*s: %" PRIu64 " %s\n", account->user, (int)folder->mailbox.len,
+               (const char *)folder->mailbox.ptr, removed,
+               is_dry(account->run) ? "to delete, as at the source" : "deleted, as at the source");
+    }
+}
+
+/* ---- The store ---- */
+
+/* Trouble with the store is everybody's. */
+static bool ends_all(int result)
+{
+    return result == PH_EUNAVAILABLE || result == PH_EUNKNOWN_OUTCOME || result == PH_ELIMIT ||
+           result == PH_EFULL || result == PH_EBUG;
+}
+
+static int ask(void *ctx, const char *operation, json_t *arguments, struct ph_spool *batch,
+               const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
+{
+    struct run *run = ctx;
+    int code = ph_channel_ask(run->channel, operation, arguments, batch, sink, out_result, err);
+    run->store_trouble = ends_all(code) ? code : run->store_trouble;
+    return code;
+}
+
+/* ---- One account ---- */
+
+static int import_source(struct account *account, struct ph_source *source, struct ph_import_counts *counts,
+                         struct ph_error *err)
+{
+    struct run *run = account->run;
+    const struct ph_import_options options = {
+        .mailbox = run->call->values[PH_CLI_MAILBOX],
+        .is_dry = is_dry(run),
+        .takes_deletions = ph_cli_has(run->call, PH_CLI_DELETE),
+        .spool_directory = run->spool_directory,
+        .message_max_bytes = run->config->root->limits.message_bytes,
+    };
+    const struct ph_import_target target = ph_account_import_target(&account->store);
+    const struct ph_import_listener listener = {account, on_progress, on_folder, on_sweep, on_problem};
+    json_object_set_new(account->result, "format", json_string(ph_source_format_name(source)));
+    ph_progress_begin(&account->progress, stderr, isatty(STDERR_FILENO) != 0, account->user,
+                      ph_source_count(source));
+    account->has_progress = true;
+    int result = ph_import_run(source, &options, &target, &listener, counts, err);
+    ph_progress_end(&account->progress, counts->found, counts->octets);
+    account->has_progress = false;
+    return result;
+}
+
+static int import_account(struct run *run, const struct ph_cli_account *whose)
+{
+    const char *user = whose->user;
+    const char *path = whose->path;
+    struct ph_error err = {0};
+    struct ph_import_counts counts = {0};
+    struct account account = {
+        .run = run,
+        .user = user,
+        .store = {.user = user,
+                  .is_dry = is_dry(run),
+                  .wants_verify = ph_cli_has(run->call, PH_CLI_VERIFY),
+                  .ask = ask,
+                  .ask_ctx = run},
+    };
+    account.mailboxes = json_array();
+    account.problems = json_array();
+    account.result =
+        json_pack("{s:o, s:o, s:o, s:o, s:b}", "user", ph_cli_text(user), "path", ph_cli_text(path),
+                  "mailboxes", account.mailboxes, "problems", account.problems, "dry_run", is_dry(run));
+    struct ph_cli_remote remote;
+    struct ph_source_options options = {
+        .path = path,
+        .format = run->format,
+        .uidl_format = run->call->values[PH_CLI_UIDL_FORMAT],
+        .spool_directory = run->spool_directory,
+        .message_max_bytes = run->config->root->limits.message_bytes,
+        .problem = on_problem,
+        .ctx = &account,
+    };
+    struct ph_source *source = NULL;
+    int result = ph_account_import_check(&account.store, &err);
+    if (result == PH_OK && ph_remote_url_is(path)) {
+        result = ph_cli_remote_fill(run->call, whose, &run->password, &remote, &err);
+        options.remote = &remote.options;
+    }
+    if (result == PH_OK) {
+        result = ph_source_open(&options, &source, &err);
+        /* What is not found here is the path, not the user. */
+        result = result == PH_ENOTFOUND ? PH_EINVALID : result;
+        err.code = result;
+    }
+    if (result == PH_OK) {
+        result = import_source(&account, source, &counts, &err);
+    }
+    ph_source_close(&source);
+    json_object_set_new(account.result, "total", ph_account_import_counts(&counts));
+    if (result != PH_OK) {
+        fprintf(stderr, "posthouse: %s: ", user);
+        ph_cli_print_plain(stderr, err.text);
+        fputc('\n', stderr);
+        json_object_set_new(
+            account.result, "error",
+            json_pack("{s:s, s:o}", "class", ph_error_name(result), "text", ph_cli_text(err.text)));
+    } else if (json_array_size(account.problems) > 0) {
+        result = PH_EINVALID;
+    }
+    json_array_append_new(run->accounts, account.result);
+    run->worst = run->worst == PH_OK || result == PH_EUNAVAILABLE ? result : run->worst;
+    return result;
+}
+
+/* ---- Many ---- */
+
+static int import_one(void *ctx, const struct ph_cli_account *account)
+{
+    struct run *run = ctx;
+    (void)import_account(run, account); /* it said what went wrong */
+    return run->store_trouble;
+}
+
+/* ---- The command ---- */
+
+static int check_call(const struct ph_cli_call *call, enum ph_source_format *out_format, struct ph_error *err)
+{
+    static const char *const names[] = {[PH_SOURCE_AUTO] = "auto",
+                                        [PH_SOURCE_MBOX] = "mbox",
+                                        [PH_SOURCE_MAILDIR] = "maildir",
+                                        [PH_SOURCE_EML] = "eml"};
+    const char *format = call->values[PH_CLI_FORMAT];
+    *out_format = PH_SOURCE_AUTO;
+    bool is_known = format == NULL;
+    for (unsigned i = PH_SOURCE_MBOX; format != NULL && i <= PH_SOURCE_EML; i++) {
+        if (strcmp(format, names[i]) == 0) {
+            *out_format = i;
+            is_known = true;
+        }
+    }
+    if (!is_known) {
+        return ph_fail(err, PH_EINVALID, "--format: expected mbox, maildir or eml, found \"%.60s\"", format);
+    }
+    bool has_map = ph_cli_has(call, PH_CLI_MAP);
+    if (call->word_count != (has_map ? 0 : 2)) {
+        return ph_fail(err, PH_EINVALID, "import: expected USER and PATH, or --map FILE alone");
+    }
+    return PH_OK;
+}
+
+static void print_result(struct run *run)
+{
+    if (ph_cli_has(run->call, PH_CLI_JSON)) {
+        json_t *result = json_pack("{s:O}", "accounts", run->accounts);
+        json_dumpf(result, stdout, JSON_INDENT(2));
+        fputc('\n', stdout);
+        json_decref(result);
+    }
+}
+
+int ph_cli_import(const struct ph_cli_call *call)
+{
+    struct run run = {.call = call};
+    struct ph_error err = {0};
+    if (check_call(call, &run.format, &err) != PH_OK) {
+        (void)ph_cli_report(call, &err);
+        return EX_USAGE;
+    }
+    struct ph_config *config = NULL;
+    int code = ph_cli_load_config(call, &config);
+    if (code != EX_OK) {
+        return code;
+    }
+    const char *temporary = getenv("TMPDIR");
+    run.config = config;
+    run.spool_directory = temporary == NULL ? "/tmp" : temporary;
+    run.accounts = json_array();
+    run.password = PH_BUF(PASSWORD_MAX);
+    (void)ph_buf_reserve(&run.password, PASSWORD_MAX);
+    if (ph_channel_open(config, &run.channel, &err) == PH_OK) {
+        if (ph_cli_has(call, PH_CLI_MAP)) {
+            int worst = ph_cli_map_each(call->values[PH_CLI_MAP], import_one, &run, &err);
+            run.worst = run.worst == PH_OK ? worst : run.worst;
+        } else {
+            const struct ph_cli_account one = {.user = call->words[0], .path = call->words[1]};
+            (void)import_account(&run, &one);
+        }
+    }
+    if (err.code != PH_OK) {
+        code = ph_cli_report(call, &err);
+    } else {
+        print_result(&run);
+        code = ph_cli_exit_code(run.worst);
+    }
+    ph_buf_wipe(&run.password);
+    ph_channel_close(&run.channel);
+    json_decref(run.accounts);
+    ph_config_free(&config);
+    return code;
+}

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What `import` and `export` are told of accounts: one on the command line, or many in a file; and of an account at another
+ * IMAP server, imaps://USER@HOST/, how to log in there.
+ */
+#ifndef PH_APP_CLI_REMOTE_H
+#define PH_APP_CLI_REMOTE_H
+
+#include <jansson.h>
+
+#include "app/cli/cli.h"
+#include "migrate/imap/remote.h"
+#include "migrate/imap/remote_name.h"
+
+struct ph_cli_account {
+    const char *user;         /* ours */
+    const char *path;         /* or an account at another server */
+    struct ph_bytes password; /* there; empty: that of all */
+};
+
+/* Calls EACH for every line of FILE: a user and a path, or a user, an account at another server and its password; # begins
+ * a comment. EACH's first result that is not PH_OK ends it. The result is PH_OK, or the class of a line's trouble, which was said; ERR is
+ * set where the file cannot be read. */
+int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli_account *account), void *ctx,
+                    struct ph_error *err) PH_MUST_USE;
+
+/* OPTIONS points into the rest, and into what ph_cli_remote_fill was given. */
+struct ph_cli_remote {
+    struct ph_remote_options options;
+    struct ph_remote_url url;
+};
+
+/* ACCOUNT is at another server. PASSWORD is that of all who have none of their own: where it is needed and empty, it is read from
+ * --password-file, from standard input or from the terminal. The caller wipes it. */
+int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_account *account,
+                       struct ph_buf *password, struct ph_cli_remote *out_remote,
+                       struct ph_error *err) PH_MUST_USE;
+
+/* What another server, or its files, say: as JSON, and for a terminal, without control characters. */
+json_t *ph_cli_text(const char *text);
+void ph_cli_print_plain(FILE *out, const char *text);
+
+#endif

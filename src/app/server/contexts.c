@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What the protocols of a server get: of its configuration, and of its layers.
+ */
+#include "app/server/server.h"
+#include "app/storage/schema.h"
+#include "base/mem.h"
+
+/* The texts are checked: they parse. */
+static int parse_networks(char *const *texts, unsigned count, struct ph_networks *out_networks,
+                          struct ph_error *err)
+{
+    out_networks->list = ph_zalloc((count + 1U) * sizeof out_networks->list[0]);
+    for (unsigned i = 0; i < count; i++) {
+        int result = ph_network_parse(texts[i], &out_networks->list[i], err);
+        if (result != PH_OK) {
+            return result;
+        }
+        out_networks->count++;
+    }
+    return PH_OK;
+}
+
+static int check_schema(void *ctx, void (*each)(const char *text, const char *statement, void *each_ctx),
+                        void *each_ctx, struct ph_error *err)
+{
+    const struct ph_server *server = ctx;
+    const struct ph_app_schema_request request = {.work = PH_APP_SCHEMA_CHECK,
+                                                  .keyspace = ph_app_cassandra_keyspace(server->config)};
+    return ph_app_schema(server->config, &request, each, each_ctx, err);
+}
+
+static int reload_by_request(void *ctx, struct ph_error *err)
+{
+    return ph_server_reload(ctx, err);
+}
+
+/* Only the operator knows by which address clients come. */
+static const char *jmap_url(const struct ph_config_root *root)
+{
+    for (unsigned i = 0; i < root->listeners_count; i++) {
+        if (root->listeners[i].protocol == PH_CONFIG_PROTOCOL_JMAP && root->jmap.url[0] != '\0') {
+            return root->jmap.url;
+        }
+    }
+    return NULL;
+}
+
+int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err)
+{
+    const struct ph_config_root *root = server->config->root;
+    int result = parse_networks(root->auth.plaintext_networks, root->auth.plaintext_networks_count,
+                                &server->plaintext_networks, err);
+    if (result == PH_OK) {
+        result = parse_networks(root->proxy_protocol.networks, root->proxy_protocol.networks_count,
+                                &server->proxy_networks, err);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    if (root->pop3.login_delay_seconds > 0) {
+        server->login_delays = ph_login_delays_new(root->pop3.login_delay_seconds, &ph_clock_system);
+    }
+    return PH_OK;
+}
+
+void ph_server_fill_contexts(struct ph_server *server)
+{
+    const struct ph_config_root *root = server->config->root;
+    server->pop3 = (struct ph_pop3_context){
+        .mailboxes = server->layers.mailboxes,
+        .auth = server->layers.auth,
+        .hostname = root->hostname,
+        .plaintext_networks = server->plaintext_networks.list,
+        .plaintext_network_count = server->plaintext_networks.count,
+        .login_delays = server->login_delays,
+        .expire_days = root->pop3.expire_days,
+        .errors_max = root->limits.errors,
+        .timeout_ms = root->pop3.idle_seconds * 1000U,
+        .login_timeout_ms = root->pop3.login_seconds * 1000U,
+    };
+    server->imap = (struct ph_imap_context){
+        .mailboxes = server->layers.mailboxes,
+        .blobs = server->layers.blobs,
+        .auth = server->layers.auth,
+        .hostname = root->hostname,
+        .plaintext_networks = server->plaintext_networks.list,
+        .plaintext_network_count = server->plaintext_networks.count,
+        .jmap_url = jmap_url(root),
+        .append_max_bytes = root->limits.message_bytes,
+        .metadata = {.entries_max = root->imap.metadata_entries,
+                     .value_max_bytes = (unsigned)root->imap.metadata_value_bytes,
+                     .server_comment = root->imap.server_comment,
+                     .server_admin = root->imap.server_admin},
+        .spool_dir = server->layers.spool_directory,
+        .errors_max = root->limits.errors,
+        .timeout_ms = root->imap.idle_seconds * 1000U,
+        .login_timeout_ms = root->imap.login_seconds * 1000U,
+        .progress_ms = root->imap.progress_ms,
+    };
+    server->smtp = (struct ph_smtp_context){
+        .deliveries = server->layers.deliveries,
+        .accounts = server->layers.accounts,
+        .auth = server->layers.auth,
+        .hostname = root->hostname,
+        .message_max_bytes = root->limits.message_bytes,
+        .recipients_max = root->limits.recipients,
+        .errors_max = root->limits.errors,
+        .unknown_max = root->smtp.unknown_commands,
+        .useless_max = root->smtp.useless_commands,
+        .command_timeout_ms = root->smtp.command_seconds * 1000U,
+        .data_timeout_ms = root->smtp.data_seconds * 1000U,
+        .message_timeout_ms = root->smtp.message_seconds * 1000U,
+        .plaintext_networks = server->plaintext_networks.list,
+        .plaintext_network_count = server->plaintext_networks.count,
+        .bare_newline = root->smtp.bare_newline == PH_CONFIG_BARE_NEWLINE_ACCEPT
+                            ? PH_SMTP_BARE_NEWLINE_ACCEPT
+                            : PH_SMTP_BARE_NEWLINE_REJECT,
+        .refuses_full_for_good = root->quota.reply == PH_CONFIG_QUOTA_PERMANENT,
+        .may_talk_early = root->smtp.early_talkers,
+        .may_send_as_others = root->smtp.send_as_others,
+        .subaddress_separator = root->smtp.subaddress_separator[0],
+    };
+    server->admin = ph_layers_admin(&server->layers);
+    server->admin.started_us = server->started_us;
+    server->admin.pool = server->pool;
+    server->admin_context = (struct ph_admin_context){
+        .admin = &server->admin,
+        .spool_directory = server->layers.spool_directory,
+        .request_bytes_max = root->limits.message_bytes + (UINT64_C(1) << 20),
+    };
+    server->http.api = (struct ph_api){
+        .admin = &server->admin,
+        .spool_directory = server->layers.spool_directory,
+        .reload = reload_by_request,
+        .check_schema = check_schema,
+        .server = server,
+    };
+    server->http.jmap = (struct ph_jmap){
+        .mailboxes = server->layers.mailboxes,
+        .blobs = server->layers.blobs,
+        .accounts = server->layers.accounts,
+        .auth = server->layers.auth,
+        .deliveries = server->layers.deliveries,
+        .clock = &ph_clock_system,
+        .log = &server->log,
+        .metrics = ph_pool_metrics(server->pool),
+        .spool_directory = server->layers.spool_directory,
+        .url = root->jmap.url,
+        .message_max_bytes = root->limits.message_bytes,
+        .recipients_max = root->limits.recipients,
+        .subaddress_separator = root->smtp.subaddress_separator[0],
+        .may_send_as_others = root->smtp.send_as_others,
+    };
+}

@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/server/http_services.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "jmap/push/pusher.h"
+#include "jmap/state/snapshots.h"
+
+enum { ADMINISTRATORS_MAX = 64, USERS_MAX = 1024, TIMEOUT_SECONDS = 30 };
+
+static struct ph_http_certificate_files *certificate_files(const struct ph_config_tls *tls)
+{
+    struct ph_http_certificate_files *files = ph_zalloc((tls->certificates_count + 1U) * sizeof *files);
+    for (unsigned i = 0; i < tls->certificates_count; i++) {
+        files[i] =
+            (struct ph_http_certificate_files){tls->certificates[i].certificate, tls->certificates[i].key};
+    }
+    return files;
+}
+
+static int open_certificates(struct ph_http_services *services, const struct ph_config *config,
+                             struct ph_error *err)
+{
+    const struct ph_config_tls *tls = &config->root->tls;
+    struct ph_http_certificate_files *files = certificate_files(tls);
+    int result =
+        services->certificates == NULL
+            ? ph_http_certificates_new(files, tls->certificates_count, &services->certificates, err)
+            : ph_http_certificates_replace(services->certificates, files, tls->certificates_count, err);
+    free(files);
+    return result;
+}
+
+int ph_http_services_listen(struct ph_http_services *services, const struct ph_config *config,
+                            const struct ph_config_listener *listener, const struct ph_log *log,
+                            char *out_bound, struct ph_error *err)
+{
+    bool has_tls = listener->tls == PH_CONFIG_TLS_IMPLICIT;
+    bool is_jmap = listener->protocol == PH_CONFIG_PROTOCOL_JMAP;
+    int result = has_tls && services->certificates == NULL ? open_certificates(services, config, err) : PH_OK;
+    if (result != PH_OK) {
+        return result;
+    }
+    const struct ph_http_options options = {
+        .address = listener->address,
+        .unix_mode = (unsigned)strtoul(listener->mode, NULL, 8),
+        .certificates = has_tls ? services->certificates : NULL,
+        .spool_directory = services->spool_directory,
+        .connections_max = is_jmap ? USERS_MAX : ADMINISTRATORS_MAX,
+        .is_behind_proxy = is_jmap && !has_tls,
+        .timeout_seconds = TIMEOUT_SECONDS,
+        .admit = is_jmap ? ph_jmap_admit : ph_api_admit,
+        .answer = is_jmap ? ph_jmap_answer : ph_api_answer,
+        .ctx = is_jmap ? (void *)&services->jmap : &services->api,
+        .pool = services->pool,
+        .protocol = is_jmap ? "jmap" : "admin",
+        .is_for_operators = !is_jmap,
+        .log = log,
+        .clock = &ph_clock_system,
+    };
+    services->servers =
+        ph_realloc(services->servers, (services->server_count + 1U) * sizeof(struct ph_http_server *));
+    result = ph_http_server_new(&options, &services->servers[services->server_count], out_bound, err);
+    services->server_count += result == PH_OK ? 1 : 0;
+    return result;
+}
+
+static int start_pusher(struct ph_http_services *services, const struct ph_config_jmap *config,
+                        struct ph_error *err)
+{
+    services->push_rules =
+        (struct ph_web_push_rules){config->push_ca_file, config->push == PH_CONFIG_PUSH_ANY};
+    return config->push == PH_CONFIG_PUSH_OFF
+               ? PH_OK
+               : ph_jmap_pusher_new(&services->jmap, &services->push_rules, &services->jmap.pusher, err);
+}
+
+int ph_http_services_start(struct ph_http_services *services, const struct ph_config *config,
+                           struct ph_error *err)
+{
+    services->jmap.visitors = ph_jmap_visitors_new();
+    services->jmap.snapshots = ph_jmap_snapshots_new();
+    int result = start_pusher(services, &config->root->jmap, err);
+    for (unsigned i = 0; result == PH_OK && i < services->server_count; i++) {
+        result = ph_http_server_start(services->servers[i], err);
+    }
+    return result;
+}
+
+int ph_http_services_reload(struct ph_http_services *services, const struct ph_config *config,
+                            struct ph_error *err)
+{
+    return services->certificates == NULL ? PH_OK : open_certificates(services, config, err);
+}
+
+void ph_http_services_hold(struct ph_http_services *services)
+{
+    for (unsigned i = 0; i < services->server_count; i++) {
+        ph_http_server_stop(services->servers[i]);
+    }
+    ph_jmap_pusher_free(&services->jmap.pusher);
+    ph_jmap_snapshots_free(&services->jmap.snapshots);
+    ph_jmap_visitors_free(&services->jmap.visitors);
+}
+
+void ph_http_services_stop(struct ph_http_services *services)
+{
+    for (unsigned i = 0; i < services->server_count; i++) {
+        ph_http_server_free(&services->servers[i]);
+    }
+    free(services->servers);
+    services->servers = NULL;
+    services->server_count = 0;
+    ph_http_services_hold(services);
+    ph_http_certificates_free(&services->certificates);
+    free(services->spool_directory);
+    services->spool_directory = NULL;
+}

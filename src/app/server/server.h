@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `posthouse serve`: from a configuration to a running server, and back.
+ *
+ * Start: log, limits, the layers of the store, certificates, the pool, its listeners, the admin socket; then one
+ * event=listening for each listener, event=ready, and READY=1. Stop: sessions end, then the layers in reverse. A
+ * failed start logs event=start-failed and undoes what was done; the exit code tells why.
+ */
+#ifndef PH_APP_SERVER_H
+#define PH_APP_SERVER_H
+
+#include <pthread.h>
+
+#include "admin/health.h"
+#include "admin/schedule.h"
+#include "admin/service.h"
+#include "admin/tasks.h"
+#include "app/cli/cli.h"
+#include "app/config/config.h"
+#include "app/server/http_services.h"
+#include "app/server/sandbox.h"
+#include "app/server/signals.h"
+#include "app/storage/layers.h"
+#include "imap/imap.h"
+#include "pop3/pop3.h"
+#include "smtp/smtp.h"
+
+struct ph_networks {
+    struct ph_network *list;
+    size_t count;
+};
+
+struct ph_server {
+    const struct ph_cli_call *call;                        /* to load the configuration again */
+    const struct ph_config *config;                        /* what runs: */
+    struct ph_config running;                              /* the one of the start, borrowed, */
+    struct ph_config_root root;                            /* but for the profile */
+    _Atomic enum ph_config_cassandra_profile next_profile; /* what the last reload found */
+    bool is_stopping;                                      /* of the thread of the signals */
+    uint64_t started_us;
+    struct ph_log log;
+    struct ph_privileges privileges;
+    int landlock_version;
+    int lock_fd; /* of the data directory, where the store has no lock; -1: none */
+    struct ph_layers layers;
+    struct ph_networks plaintext_networks;
+    struct ph_networks proxy_networks;
+    struct ph_login_delays *login_delays;
+    struct ph_pop3_context pop3;
+    struct ph_imap_context imap;
+    struct ph_smtp_context smtp;
+    struct ph_admin admin;
+    struct ph_admin_context admin_context;
+    struct ph_health *health;
+    struct ph_http_services http;
+    struct ph_tasks *tasks;
+    struct ph_schedule *schedule;
+    struct ph_pool *pool;
+    struct ph_signals signals;
+    pthread_mutex_t reload_lock; /* one at a time */
+};
+
+/* Until it is stopped by a signal. The result is an exit code. */
+int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, const struct ph_config *config);
+
+/* SIGHUP, or by the admin API: takes over what may change while running, and logs what would need a restart (reload.c). After
+ * a failure, which is logged, everything is as it was. Any thread. */
+int ph_server_reload(struct ph_server *server, struct ph_error *err);
+
+/* ---- Between the server's own files ---- */
+
+/* Once (contexts.c). */
+int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err) PH_MUST_USE;
+/* Each time that the layers were opened, before the first session. */
+void ph_server_fill_contexts(struct ph_server *server);
+
+/* What stands on the layers and is not the pool's: contexts, health, tasks, HTTP. To be ended after a failure too. */
+int ph_server_begin_work(struct ph_server *server, struct ph_error *err) PH_MUST_USE;
+void ph_server_end_work(struct ph_server *server);
+
+/* At a reload: whether it could follow to PROFILE. */
+int ph_server_check_profile(const struct ph_server *server, enum ph_config_cassandra_profile profile,
+                            struct ph_error *err) PH_MUST_USE;
+/* Every second (profile_change.c). Where a stop is waiting it may return with the layers closed. */
+void ph_server_follow_profile(struct ph_server *server);
+
+#endif

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Certificates as those see them who connect: name, time, who signs them; and whether the server can read them. */
+#include <stdlib.h>
+#include <time.h>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include "app/config/check_config.h"
+#include "app/setup/doctor.h"
+
+enum { DAYS_FEW = 14 };
+
+static X509 *read_leaf(const char *path, STACK_OF(X509) * behind)
+{
+    BIO *file = BIO_new_file(path, "r");
+    X509 *leaf = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
+    for (X509 *next = leaf; next != NULL;) {
+        next = PEM_read_bio_X509(file, NULL, NULL, NULL);
+        if (next != NULL) {
+            sk_X509_push(behind, next);
+        }
+    }
+    BIO_free(file);
+    ERR_clear_error();
+    return leaf;
+}
+
+static void check_time(struct ph_doctor *doctor, const char *path, const X509 *leaf)
+{
+    static const char remedy[] = "renew it with your ACME client, then systemctl reload posthouse";
+    int days = 0;
+    int seconds = 0;
+    if (X509_cmp_current_time(X509_get0_notBefore(leaf)) > 0) {
+        ph_doctor_wrong(doctor, "Mail programs refuse it.", "look at this machine's clock: date",
+                        "%.300s is valid in the future only", path);
+    } else if (X509_cmp_current_time(X509_get0_notAfter(leaf)) < 0) {
+        ph_doctor_wrong(doctor, "Mail programs refuse it.", remedy, "%.300s has expired", path);
+    } else if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(leaf)) == 1 && days < DAYS_FEW) {
+        ph_doctor_wrong(doctor, "Mail programs refuse it from then on.", remedy, "%.300s expires in %d days",
+                        path, days);
+    }
+}
+
+static void check_chain(struct ph_doctor *doctor, const char *path, X509 *leaf, STACK_OF(X509) * behind)
+{
+    if (X509_self_signed(leaf, 0) == 1) {
+        ph_doctor_wrong(doctor, "Mail programs warn their users, or refuse it; other servers take it.",
+                        "get one of an authority by ACME, and name its files in tls.certificates",
+                        "%.300s is signed by itself", path);
+        return;
+    }
+    X509_STORE *store = X509_STORE_new();
+    X509_STORE_CTX *context = X509_STORE_CTX_new();
+    if (store == NULL || context == NULL) {
+        abort(); /* out of memory, as in base/mem.c */
+    }
+    X509_STORE_set_default_paths(store);
+    int error = X509_STORE_CTX_init(context, store, leaf, behind) == 1 && X509_verify_cert(context) == 1
+                    ? X509_V_OK
+                    : X509_STORE_CTX_get_error(context);
+    bool is_time = error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID;
+    if (error != X509_V_OK && !is_time) {
+        ph_doctor_wrong(
+            doctor, "Programs that do not know who signed it refuse it.",
+            sk_X509_num(behind) == 0
+                ? "use the file with the whole chain: ACME clients call it fullchain.pem"
+                : "put the certificates that sign it behind it, in order; or is the authority your own?",
+            "%.300s does not lead to an authority that this machine knows: %s", path,
+            X509_verify_cert_error_string(error));
+    }
+    X509_STORE_CTX_free(context);
+    X509_STORE_free(store);
+    ERR_clear_error();
+}
+
+static void check_readable(struct ph_doctor *doctor, const struct ph_doctor_user *user, const char *path)
+{
+    if (!ph_doctor_can_read(user, path)) {
+        char remedy[512];
+        snprintf(remedy, sizeof remedy, "install -m 0640 -g %s, in the deploy hook of your ACME client",
+                 user->name[0] == '\0' ? "GROUP" : user->name);
+        ph_doctor_wrong(doctor, "It cannot start with it, or not take over a new one at a reload.", remedy,
+                        "the server's user %s (%u) cannot read %.300s", user->name, (unsigned)user->uid,
+                        path);
+    }
+}
+
+void ph_doctor_certificates(struct ph_doctor *doctor)
+{
+    const struct ph_config_root *root = doctor->config->root;
+    struct ph_tls_context *tls = NULL;
+    struct ph_error err = {0};
+    struct ph_doctor_user user;
+    bool has_name = false;
+    ph_doctor_find_user(doctor, &user);
+    if (ph_config_tls(doctor->config, &tls, &err) != PH_OK) {
+        ph_doctor_wrong(doctor, "The server does not start with it.",
+                        "compare the files that tls.certificates names with those of your ACME client", "%s",
+                        err.text);
+    }
+    ph_tls_context_unref(&tls);
+    for (unsigned i = 0; i < root->tls.certificates_count; i++) {
+        const char *path = root->tls.certificates[i].certificate;
+        STACK_OF(X509) *behind = sk_X509_new_null();
+        X509 *leaf = read_leaf(path, behind);
+        check_readable(doctor, &user, path);
+        check_readable(doctor, &user, root->tls.certificates[i].key);
+        if (leaf != NULL) {
+            has_name = has_name || X509_check_host(leaf, root->hostname, 0, 0, NULL) == 1;
+            check_time(doctor, path, leaf);
+            check_chain(doctor, path, leaf, behind);
+        }
+        X509_free(leaf);
+        sk_X509_pop_free(behind, X509_free);
+    }
+    if (root->tls.certificates_count > 0 && !has_name) {
+        ph_doctor_wrong(doctor, "Mail programs that connect to that name refuse the server.",
+                        "get a certificate for it, or correct hostname", "no certificate names %s",
+                        root->hostname);
+    }
+}

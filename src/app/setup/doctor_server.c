@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The server that runs: what it says of itself, and what answers at its ports. */
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+
+#include "app/cli/ask.h"
+#include "app/setup/doctor.h"
+
+enum { PATIENCE_SECONDS = 5, OTHER_DESCRIPTORS = 1024 };
+
+/* ---- What it says ---- */
+
+static int ignore_item(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)ctx;
+    (void)item;
+    (void)err;
+    return PH_OK;
+}
+
+static int take_health(void *ctx, json_t *item, struct ph_error *err)
+{
+    struct ph_doctor *doctor = ctx;
+    const char *status = json_string_value(json_object_get(item, "status"));
+    const char *cause = json_string_value(json_object_get(item, "cause"));
+    (void)err;
+    if (status != NULL && strcmp(status, "healthy") != 0) {
+        ph_doctor_wrong(
+            doctor, strcmp(status, "unhealthy") == 0 ? "Mail is refused for now." : "It serves all the same.",
+            "docs/operating.md says what each part means; the log says more: journalctl -u posthouse",
+            "%s is %s: %s", json_string_value(json_object_get(item, "componentName")), status,
+            cause == NULL ? "" : cause);
+    }
+    return PH_OK;
+}
+
+static void check_descriptors(struct ph_doctor *doctor, long pid)
+{
+    char path[64];
+    char line[256];
+    unsigned long soft = 0;
+    snprintf(path, sizeof path, "/proc/%ld/limits", pid);
+    FILE *limits = fopen(path, "re");
+    while (limits != NULL && fgets(line, sizeof line, limits) != NULL) {
+        if (strncmp(line, "Max open files", 14) == 0) {
+            soft = strtoul(line + 14, NULL, 10); /* "unlimited" is 0 */
+        }
+    }
+    if (limits != NULL) {
+        fclose(limits);
+    }
+    unsigned long wanted = doctor->config->root->limits.connections + (unsigned long)OTHER_DESCRIPTORS;
+    if (soft != 0 && soft < wanted) {
+        ph_doctor_wrong(doctor, "When they are used up, clients wait before they are greeted.",
+                        "raise LimitNOFILE in the unit, or lower limits.connections",
+                        "the server may open %lu files, and limits.connections wants %lu", soft, wanted);
+    }
+}
+
+void ph_doctor_server(struct ph_doctor *doctor)
+{
+    json_t *arguments = json_object();
+    json_t *status = NULL;
+    json_t *health = NULL;
+    struct ph_error err = {0};
+    struct ph_admin_request request = {.operation = "status", .arguments = arguments};
+    struct ph_admin_sink sink = {.ctx = doctor, .item = ignore_item};
+    int result = ph_ask(doctor->config, &request, &sink, true, &status, &err);
+    doctor->is_served = result == PH_OK && json_is_true(json_object_get(status, "running"));
+    if (result != PH_OK) {
+        ph_doctor_note(doctor, "the server cannot be asked: %s", err.text);
+    } else if (!doctor->is_served) {
+        ph_doctor_wrong(doctor, "Nobody gets mail.",
+                        "systemctl start posthouse; why it ended says journalctl -u posthouse -n 50",
+                        "no server runs with this configuration");
+    } else {
+        const json_t *process = json_object_get(json_object_get(status, "server"), "pid");
+        check_descriptors(doctor, (long)json_integer_value(process));
+        request.operation = "health";
+        sink.item = take_health;
+        if (ph_ask(doctor->config, &request, &sink, true, &health, &err) != PH_OK) {
+            ph_doctor_note(doctor, "the server does not say how it is: %s", err.text);
+        }
+    }
+    json_decref(health);
+    json_decref(status);
+    json_decref(arguments);
+}
+
+/* ---- Its ports ---- */
+
+/* Of a listener on all addresses, the loopback one. */
+static int connect_tcp(const char *address)
+{
+    char host[64] = "";
+    const char *colon = strrchr(address, ':');
+    struct addrinfo *found = NULL;
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV};
+    bool is_v6 = address[0] == '[';
+    snprintf(host, sizeof host, "%.*s", (int)(colon - address) - (is_v6 ? 2 : 0), address + (is_v6 ? 1 : 0));
+    const char *reached = strcmp(host, "0.0.0.0") == 0 ? "127.0.0.1" : strcmp(host, "::") == 0 ? "::1" : host;
+    if (getaddrinfo(reached, colon + 1, &hints, &found) != 0) {
+        errno = EINVAL;
+        return -1;
+    }
+    const struct timeval patience = {.tv_sec = PATIENCE_SECONDS};
+    int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0) {
+        (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+        (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+        if (connect(fd, found->ai_addr, found->ai_addrlen) != 0) {
+            int errnum = errno;
+            close(fd);
+            errno = errnum;
+            fd = -1;
+        }
+    }
+    freeaddrinfo(found);
+    return fd;
+}
+
+static int connect_unix(const char *path)
+{
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    snprintf(name.sun_path, sizeof name.sun_path, "%s", path);
+    const struct timeval patience = {.tv_sec = PATIENCE_SECONDS};
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    if (fd >= 0 && connect(fd, (const struct sockaddr *)(const void *)&name, sizeof name) != 0) {
+        int errnum = errno;
+        close(fd);
+        errno = errnum;
+        return -1;
+    }
+    return fd;
+}
+
+/* Whether what the server shows is one of the files as they are now. */
+static bool is_on_disk(const struct ph_config_root *root, const X509 *shown)
+{
+    bool is_there = false;
+    for (unsigned i = 0; i < root->tls.certificates_count && !is_there; i++) {
+        BIO *file = BIO_new_file(root->tls.certificates[i].certificate, "r");
+        X509 *leaf = file == NULL ? NULL : PEM_read_bio_X509_AUX(file, NULL, NULL, NULL);
+        is_there = leaf == NULL || X509_cmp(leaf, shown) == 0; /* one that cannot be read is told elsewhere */
+        X509_free(leaf);
+        BIO_free(file);
+    }
+    return is_there;
+}
+
+/* What it says first, or in answer to QUESTION (""), behind a handshake or without one. False: TLS failed. */
+static bool read_greeting(struct ph_doctor *doctor, int fd, bool has_tls, const char *question, char *out,
+                          size_t size)
+{
+    if (!has_tls) {
+        (void)send(fd, question, strlen(question), 0); /* one that has hung up says nothing */
+        ssize_t got = recv(fd, out, size - 1, 0);
+        out[got > 0 ? got : 0] = '\0';
+        return true;
+    }
+    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
+    SSL *ssl = context == NULL ? NULL : SSL_new(context);
+    if (ssl == NULL || SSL_set_fd(ssl, fd) != 1) {
+        abort(); /* out of memory, as in base/mem.c */
+    }
+    SSL_set_tlsext_host_name(ssl, doctor->config->root->hostname);
+    bool is_secure = SSL_connect(ssl) == 1;
+    if (is_secure) {
+        if (question[0] != '\0') {
+            (void)SSL_write(ssl, question, (int)strlen(question));
+        }
+        int got = SSL_read(ssl, out, (int)size - 1);
+        out[got > 0 ? got : 0] = '\0';
+        X509 *shown = SSL_get1_peer_certificate(ssl);
+        if (shown != NULL && !is_on_disk(doctor->config->root, shown)) {
+            ph_doctor_wrong(doctor, "It goes on with the old one until that expires.",
+                            "systemctl reload posthouse; then look for reload-failed in the log",
+                            "the server shows another certificate than tls.certificates has now");
+        }
+        X509_free(shown);
+    }
+    SSL_free(ssl);
+    SSL_CTX_free(context);
+    ERR_clear_error();
+    return is_secure;
+}
+
+static void check_port(struct ph_doctor *doctor, const struct ph_config_listener *listener)
+{
+    static const char *const greetings[] = {
+        [PH_CONFIG_PROTOCOL_SMTP] = "220 ",    [PH_CONFIG_PROTOCOL_SUBMISSION] = "220 ",
+        [PH_CONFIG_PROTOCOL_LMTP] = "220 ",    [PH_CONFIG_PROTOCOL_POP3] = "+OK",
+        [PH_CONFIG_PROTOCOL_IMAP] = "* OK",    [PH_CONFIG_PROTOCOL_JMAP] = "HTTP/1.",
+        [PH_CONFIG_PROTOCOL_ADMIN] = "HTTP/1."};
+    const char *address = listener->address;
+    const char *wanted = greetings[listener->protocol];
+    const char *question = strncmp(wanted, "HTTP", 4) == 0 ? "GET / HTTP/1.0\r\n\r\n" : "";
+    bool is_unix = strncmp(address, "unix:", 5) == 0;
+    char greeting[512] = "";
+    int fd = is_unix ? connect_unix(address + 5) : connect_tcp(address);
+    if (fd < 0) {
+        ph_doctor_wrong(
+            doctor, "Nobody can connect there.",
+            "restart the server if the configuration has changed; or is a firewall on this machine? "
+            "nft list ruleset",
+            "%s: %s", address, strerrordesc_np(errno));
+        return;
+    }
+    if (!read_greeting(doctor, fd, listener->tls == PH_CONFIG_TLS_IMPLICIT, question, greeting,
+                       sizeof greeting)) {
+        ph_doctor_wrong(doctor, "Mail programs that expect TLS there fail.",
+                        "look for tls-failed in the log; or is it another program's port? ss -ltnp",
+                        "%s: no TLS", address);
+    } else if (strncmp(greeting, wanted, strlen(wanted)) != 0) {
+        greeting[strcspn(greeting, "\r\n")] = '\0';
+        ph_doctor_wrong(doctor, "Who connects there is not served.",
+                        "look for refused in the log; or is it another program's port? ss -ltnp",
+                        "%s: expected %s, found \"%.100s\"", address, wanted, greeting);
+    }
+    close(fd);
+}
+
+void ph_doctor_ports(struct ph_doctor *doctor)
+{
+    const struct ph_config_root *root = doctor->config->root;
+    if (!doctor->is_served) {
+        ph_doctor_note(doctor, "no server answers");
+        return;
+    }
+    for (unsigned i = 0; i < root->listeners_count; i++) {
+        const char *address = root->listeners[i].address;
+        size_t len = strlen(address);
+        bool is_chosen = len > 2 && strcmp(address + len - 2, ":0") == 0; /* by the system: the log has it */
+        if (!is_chosen && !root->listeners[i].proxy_protocol) {
+            check_port(doctor, &root->listeners[i]);
+        }
+    }
+}

@@ -1,0 +1,408 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/storage/cassandra.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "base/mem.h"
+#include "db/cassandra/cassandra.h"
+#include "db/cassandra/presence.h"
+
+enum { PASSWORD_MAX = 1024, NODES_MAX = 256, SCHEMA_CHANGE_MS = 120000 };
+
+/* ---- Files ---- */
+
+/* The first line of the file, the caller's to wipe and free. */
+static int read_password(const char *path, char **out_password, struct ph_error *err)
+{
+    *out_password = NULL;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "cassandra.password_file: %.160s",
+                             path);
+    }
+    char *line = ph_zalloc(PASSWORD_MAX + 1);
+    ssize_t len = read(fd, line, PASSWORD_MAX);
+    int number = errno;
+    close(fd);
+    if (len < 0) {
+        free(line);
+        return ph_fail_errno(err, PH_EUNAVAILABLE, number, "cassandra.password_file: %.160s", path);
+    }
+    line[strcspn(line, "\r\n")] = '\0';
+    if (line[0] == '\0') {
+        ph_wipe_free(&line);
+        return ph_fail(err, PH_EINVALID, "cassandra.password_file: %.160s: the first line is empty", path);
+    }
+    *out_password = line;
+    return PH_OK;
+}
+
+static int check_readable(const char *key, const char *path, struct ph_error *err)
+{
+    if (path[0] != '\0' && access(path, R_OK) != 0) {
+        return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "cassandra.%s: %.160s", key, path);
+    }
+    return PH_OK;
+}
+
+int ph_app_cassandra_check(const struct ph_config *config, struct ph_error *err)
+{
+    const struct ph_config_cassandra *section = &config->root->cassandra;
+    const struct {
+        const char *key;
+        const char *path;
+    } files[] = {
+        {"tls_ca_file", section->tls_ca_file},
+        {"tls_certificate_file", section->tls_certificate_file},
+        {"tls_key_file", section->tls_key_file},
+    };
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < sizeof files / sizeof files[0]; i++) {
+        result = check_readable(files[i].key, files[i].path, err);
+    }
+    char *password = NULL;
+    if (result == PH_OK && section->password_file[0] != '\0') {
+        result = read_password(section->password_file, &password, err);
+    }
+    ph_wipe_free(&password);
+    return result;
+}
+
+/* ---- Connecting ---- */
+
+static const char *or_null(const char *text)
+{
+    return text[0] == '\0' ? NULL : text;
+}
+
+/* Borrows from CONFIG; *OUT_PASSWORD, which the options borrow too, is the caller's to wipe and free. */
+static int driver_options(const struct ph_config *config, struct ph_cql_options *out, char **out_password,
+                          struct ph_error *err)
+{
+    const struct ph_config_cassandra *section = &config->root->cassandra;
+    *out_password = NULL;
+    int result = ph_app_cassandra_check(config, err);
+    if (result == PH_OK && section->password_file[0] != '\0') {
+        result = read_password(section->password_file, out_password, err);
+    }
+    *out = (struct ph_cql_options){
+        .contact_points = (const char *const *)section->contact_points,
+        .contact_point_count = section->contact_points_count,
+        .local_datacenter = section->local_datacenter,
+        .username = or_null(section->username),
+        .password = *out_password,
+        .tls_ca_file = or_null(section->tls_ca_file),
+        .tls_certificate_file = or_null(section->tls_certificate_file),
+        .tls_key_file = or_null(section->tls_key_file),
+        .tls_verify_host = section->tls_verify_host,
+        .request_timeout_ms = section->request_timeout_ms,
+        .connect_timeout_ms = section->connect_timeout_ms,
+        .connections_per_node = section->connections_per_node,
+        .threads = section->threads,
+    };
+    if (result == PH_OK && (section->contact_points_count == 0 || section->local_datacenter[0] == '\0')) {
+        result =
+            ph_fail(err, PH_EINVALID, "cassandra.contact_points and cassandra.local_datacenter say nothing");
+    }
+    return result;
+}
+
+/* Whom was asked, behind which what they said stands. */
+static int explain(const struct ph_config_cassandra *section, int result, struct ph_error *err)
+{
+    if (result == PH_EUNAVAILABLE && err != NULL) {
+        struct ph_error said = *err;
+        return ph_fail(err, result,
+                       "no node of datacenter %.40s answers (cassandra.contact_points: %.60s%s): %.100s",
+                       section->local_datacenter, section->contact_points[0],
+                       section->contact_points_count > 1 ? ", ..." : "", said.text);
+    }
+    return result;
+}
+
+static int open_keyspace(const struct ph_config *config, const struct ph_cassandra_keyspace *keyspace,
+                         const struct ph_log *log, bool is_brief, struct ph_db **out_db, struct ph_error *err)
+{
+    const struct ph_config_cassandra *section = &config->root->cassandra;
+    struct ph_cassandra_options options = {
+        .keyspace = *keyspace,
+        .requests_max = section->requests_max,
+        .queue_max = section->requests_waiting_max,
+        .prepares_when_used = is_brief,
+        .clock = &ph_clock_system,
+        .log = log,
+    };
+    char *password = NULL;
+    *out_db = NULL;
+    int result = driver_options(config, &options.driver, &password, err);
+    if (result == PH_OK) {
+        result = explain(section, ph_cassandra_open(&options, out_db, err), err);
+    }
+    ph_wipe_free(&password);
+    return result;
+}
+
+int ph_app_cassandra_open(const struct ph_config *config, const struct ph_log *log, bool is_brief,
+                          struct ph_db **out_db, struct ph_error *err)
+{
+    const struct ph_cassandra_keyspace keyspace = ph_app_cassandra_keyspace(config);
+    return open_keyspace(config, &keyspace, log, is_brief, out_db, err);
+}
+
+int ph_app_cassandra_open_as(const struct ph_config *config, const struct ph_cassandra_keyspace *keyspace,
+                             const struct ph_log *log, struct ph_db **out_db, struct ph_error *err)
+{
+    return open_keyspace(config, keyspace, log, true, out_db, err);
+}
+
+/* A session without a database on it. */
+static int connect_to(const struct ph_config *config, unsigned timeout_ms,
+                      struct ph_cql_session **out_session, struct ph_error *err)
+{
+    struct ph_cql_options options;
+    char *password = NULL;
+    char error[PH_CQL_ERROR_MAX];
+    int result = driver_options(config, &options, &password, err);
+    if (options.request_timeout_ms < timeout_ms) {
+        options.request_timeout_ms = timeout_ms;
+    }
+    if (result == PH_OK) {
+        enum ph_cql_status status = ph_cql_connect(&options, out_session, error);
+        result = status == PH_CQL_OK ? PH_OK : ph_cassandra_fail(err, status, false, "Cassandra", error);
+        result = explain(&config->root->cassandra, result, err);
+    }
+    ph_wipe_free(&password);
+    return result;
+}
+
+/* ---- Following to another profile ---- */
+
+bool ph_app_cassandra_offer(struct ph_db *db, enum ph_cassandra_profile profile)
+{
+    return ph_cassandra_presence_offer(ph_cassandra_presence_of(db), profile);
+}
+
+int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassandra_profile *out_profile,
+                                 struct ph_error *err)
+{
+    struct ph_cql_session *session = NULL;
+    struct ph_cassandra_remembered now = {0};
+    int result = connect_to(config, 0, &session, err);
+    if (result == PH_OK) {
+        result = ph_cassandra_remembered_read(session, config->root->cassandra.keyspace, &now, err);
+        ph_cql_close(session);
+    }
+    *out_profile = now.profile;
+    return result == PH_OK && now.is_changing
+               ? ph_fail(
+                     err, PH_EBUSY,
+                     "`posthouse schema upgrade --profile` has not come to its end: give it again if it does not run")
+               : result;
+}
+
+/* ---- Schema ---- */
+
+static int take_up(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
+                   void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
+                   struct ph_error *err)
+{
+    size_t mailboxes;
+    int result =
+        ph_cassandra_schema_restored(session, keyspace, ph_real_us(&ph_clock_system), &mailboxes, err);
+    if (result == PH_OK) {
+        char text[128];
+        snprintf(text, sizeof text,
+                 keyspace->profile == PH_CASSANDRA_LWT_FREE
+                     ? "profile lwt-free counts nothing: %zu mailboxes"
+                     : "%zu mailboxes count on above what was given since",
+                 mailboxes);
+        each(text, NULL, ctx);
+    }
+    return result;
+}
+
+int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_schema_request *request,
+                            void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
+                            struct ph_error *err)
+{
+    struct ph_cql_session *session = NULL;
+    struct ph_schema_findings findings = {0};
+    int result = connect_to(config, SCHEMA_CHANGE_MS, &session, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    switch (request->work) {
+    case PH_APP_SCHEMA_CREATE:
+        result = ph_cassandra_schema_create(session, &request->keyspace, request->replication,
+                                            request->replication_count, &findings, err);
+        break;
+    case PH_APP_SCHEMA_CHECK:
+        result = ph_cassandra_schema_check(session, &request->keyspace, &findings, err);
+        break;
+    case PH_APP_SCHEMA_UPGRADE:
+        result = request->is_change
+                     ? ph_app_cassandra_profile(config, session, request, each, ctx, err)
+                     : ph_cassandra_schema_upgrade(session, &request->keyspace, &findings, err);
+        break;
+    case PH_APP_SCHEMA_RESTORED: result = take_up(session, &request->keyspace, each, ctx, err); break;
+    }
+    for (size_t i = 0; i < findings.count; i++) {
+        each(findings.list[i].text, findings.list[i].statement, ctx);
+    }
+    if (result == PH_OK && request->work == PH_APP_SCHEMA_CHECK && findings.count == 0) {
+        struct ph_cassandra_keyspace keyspace = request->keyspace;
+        result = ph_cassandra_schema_verify(session, &keyspace, &findings, err);
+    }
+    ph_schema_findings_free(&findings);
+    ph_cql_close(session);
+    return result;
+}
+
+/* ---- Topology ---- */
+
+/* The one cell of the one row that TEXT asks for. */
+static int ask_cell(struct ph_cql_session *session, const char *text, struct ph_cql_result **out_result,
+                    struct ph_bytes *out_cell, struct ph_error *err)
+{
+    char error[PH_CQL_ERROR_MAX];
+    const uint8_t *ptr = NULL;
+    size_t len = 0;
+    enum ph_cql_status status = ph_cql_run(session, text, out_result, error);
+    if (status != PH_CQL_OK) {
+        return ph_cassandra_fail(err, status, false, "topology", error);
+    }
+    bool is_there =
+        ph_cql_result_row_count(*out_result) == 1 && ph_cql_result_cell(*out_result, 0, 0, &ptr, &len);
+    *out_cell = ph_bytes_of(ptr, len);
+    return is_there ? PH_OK : ph_fail(err, PH_ENOTFOUND, "there is no such keyspace");
+}
+
+static int read_replication(struct ph_cql_session *session, const struct ph_config_cassandra *section,
+                            struct ph_app_topology *out, struct ph_error *err)
+{
+    char text[192];
+    struct ph_cql_result *answer = NULL;
+    struct ph_bytes cell;
+    snprintf(text, sizeof text,
+             "SELECT JSON replication FROM system_schema.keyspaces WHERE keyspace_name = '%.48s'",
+             section->keyspace);
+    int result = ask_cell(session, text, &answer, &cell, err);
+    json_t *row = result == PH_OK ? json_loadb((const char *)cell.ptr, cell.len, 0, NULL) : NULL;
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(json_object_get(row, "replication"), key, value)
+    {
+        const char *word = json_string_value(value);
+        if (word == NULL || out->count == PH_APP_DATACENTERS_MAX) {
+            continue;
+        }
+        if (strcmp(key, "class") == 0) {
+            out->is_simple = strstr(word, "SimpleStrategy") != NULL;
+            continue;
+        }
+        struct ph_app_datacenter *one = &out->list[out->count++];
+        bool is_plain = strcmp(key, "replication_factor") == 0;
+        snprintf(one->name, sizeof one->name, "%s", is_plain ? section->local_datacenter : key);
+        one->copies = (unsigned)strtoul(word, NULL, 10);
+    }
+    json_decref(row);
+    ph_cql_result_free(answer);
+    return result;
+}
+
+static void count_nodes(struct ph_cql_session *session, struct ph_app_topology *out)
+{
+    struct ph_cql_node *list = ph_alloc(NODES_MAX * sizeof *list);
+    size_t count = ph_cql_nodes(session, list, NODES_MAX);
+    for (size_t i = 0; i < count && i < NODES_MAX; i++) {
+        for (size_t k = 0; k < out->count; k++) {
+            if (strcmp(out->list[k].name, list[i].datacenter) == 0) {
+                out->list[k].nodes++;
+                out->list[k].down += list[i].is_asked && !list[i].is_up;
+            }
+        }
+    }
+    free(list);
+}
+
+static int compare_clocks(struct ph_cql_session *session, struct ph_app_topology *out, struct ph_error *err)
+{
+    struct ph_cql_result *answer = NULL;
+    struct ph_bytes cell;
+    uint64_t before_us = ph_real_us(&ph_clock_system);
+    int result = ask_cell(session, "SELECT toUnixTimestamp(now()) FROM system.local", &answer, &cell, err);
+    uint64_t after_us = ph_real_us(&ph_clock_system);
+    int64_t theirs_ms = 0;
+    for (size_t i = 0; result == PH_OK && i < cell.len; i++) {
+        theirs_ms = theirs_ms << 8 | cell.ptr[i];
+    }
+    if (result == PH_OK) {
+        /* Within the time that the question took nothing can be told. */
+        int64_t earliest = (int64_t)(before_us / 1000U) - theirs_ms;
+        int64_t latest = (int64_t)(after_us / 1000U) - theirs_ms;
+        out->ahead_ms = earliest > 0 ? earliest : latest < 0 ? latest : 0;
+    }
+    ph_cql_result_free(answer);
+    return result;
+}
+
+int ph_app_cassandra_topology(const struct ph_config *config, struct ph_app_topology *out_topology,
+                              struct ph_error *err)
+{
+    struct ph_cql_session *session = NULL;
+    *out_topology = (struct ph_app_topology){0};
+    int result = connect_to(config, 0, &session, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    result = read_replication(session, &config->root->cassandra, out_topology, err);
+    if (result == PH_OK) {
+        count_nodes(session, out_topology);
+        result = compare_clocks(session, out_topology, err);
+    }
+    ph_cql_close(session);
+    return result;
+}
+
+/* ---- Figures ---- */
+
+static json_t *nodes(struct ph_db *db)
+{
+    struct ph_cql_session *session = ph_cassandra_session(db);
+    struct ph_cql_node *list = ph_alloc(NODES_MAX * sizeof *list);
+    size_t count = ph_cql_nodes(session, list, NODES_MAX);
+    json_t *all = json_array();
+    for (size_t i = 0; i < count && i < NODES_MAX; i++) {
+        uint64_t octets;
+        json_array_append_new(
+            all,
+            json_pack("{s:s, s:s, s:o, s:I, s:I, s:I, s:I}", "address", list[i].address, "datacenter",
+                      list[i].datacenter, "up", list[i].is_asked ? json_boolean(list[i].is_up) : json_null(),
+                      "requests", (json_int_t)list[i].requests, "errors", (json_int_t)list[i].errors,
+                      "total_us", (json_int_t)list[i].total_us, "mean_us",
+                      (json_int_t)(list[i].requests == 0 ? 0 : list[i].total_us / list[i].requests)));
+        if (ph_cassandra_disk_octets(db, list[i].address, &octets)) {
+            json_object_set_new(json_array_get(all, i), "disk_octets", json_integer((json_int_t)octets));
+        }
+    }
+    free(list);
+    return all;
+}
+
+json_t *ph_app_cassandra_figures(struct ph_db *db)
+{
+    const struct ph_cassandra_keyspace *keyspace = ph_cassandra_keyspace_of(db);
+    struct ph_db_remote_stats stats;
+    ph_db_remote_stats(db, &stats);
+    return json_pack("{s:s, s:s, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "keyspace",
+                     keyspace->name, "profile", ph_cassandra_profile_name(keyspace->profile),
+                     "shared_with_james", (int)keyspace->is_shared, "requests", (json_int_t)stats.requests,
+                     "under_way", (json_int_t)stats.under_way, "queued", (json_int_t)stats.queued, "put_off",
+                     (json_int_t)stats.put_off, "refused", (json_int_t)stats.refused, "retries",
+                     (json_int_t)stats.retries, "timeouts", (json_int_t)stats.timeouts, "serial_timeouts",
+                     (json_int_t)stats.serial_timeouts, "connections", (json_int_t)stats.connections, "nodes",
+                     nodes(db));
+}

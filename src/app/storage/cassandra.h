@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Cassandra as the configuration says it: the database of the layers, and the work on its schema. A build without
+ * Cassandra has these functions too (cassandra_absent.c), and they say that.
+ *
+ * All block. PH_EUNAVAILABLE: no node of the local datacenter answers. PH_EDENIED: the login at Cassandra.
+ */
+#ifndef PH_APP_CASSANDRA_H
+#define PH_APP_CASSANDRA_H
+
+#include <jansson.h>
+
+#include "app/config/config.h"
+#include "base/log.h"
+#include "db/cassandra/schema.h"
+#include "db/db.h"
+
+/* IS_BRIEF: for one command, that prepares only what it uses. */
+int ph_app_cassandra_open(const struct ph_config *config, const struct ph_log *log, bool is_brief,
+                          struct ph_db **out_db, struct ph_error *err) PH_MUST_USE;
+/* For one command, of a keyspace that is not as the configuration says, or may not be. */
+int ph_app_cassandra_open_as(const struct ph_config *config, const struct ph_cassandra_keyspace *keyspace,
+                             const struct ph_log *log, struct ph_db **out_db,
+                             struct ph_error *err) PH_MUST_USE;
+
+/* Keyspace, profile and nodes, for `status`. */
+json_t *ph_app_cassandra_figures(struct ph_db *db);
+
+enum ph_app_schema_work {
+    PH_APP_SCHEMA_CREATE,
+    PH_APP_SCHEMA_CHECK,
+    PH_APP_SCHEMA_UPGRADE,
+    PH_APP_SCHEMA_RESTORED, /* the tables came back from a copy */
+};
+
+struct ph_app_schema_request {
+    enum ph_app_schema_work work;
+    struct ph_cassandra_keyspace keyspace;
+    bool is_change;  /* an upgrade gives the keyspace the profile that `keyspace` says */
+    bool is_dry_run; /* of such a change */
+    const struct ph_replication *replication;
+    size_t replication_count;
+};
+
+/* Calls EACH for everything that is missing (CHECK) or was (else); STATEMENT is NULL where none adds it. */
+int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_schema_request *request,
+                            void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
+                            struct ph_error *err) PH_MUST_USE;
+
+/* Its part about profiles; SESSION is one without a database. */
+int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_session *session,
+                             const struct ph_app_schema_request *request,
+                             void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
+                             struct ph_error *err) PH_MUST_USE;
+
+/* For a server that follows: as ph_cassandra_presence_offer. */
+bool ph_app_cassandra_offer(struct ph_db *db, enum ph_cassandra_profile profile);
+/* Without opening the keyspace. PH_EBUSY: it is being changed. */
+int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassandra_profile *out_profile,
+                                 struct ph_error *err) PH_MUST_USE;
+
+/* Where the keyspace's copies are, for `doctor`. */
+enum { PH_APP_DATACENTERS_MAX = 16 };
+struct ph_app_datacenter {
+    char name[64];
+    unsigned copies;
+    unsigned nodes; /* that there are */
+    unsigned down;  /* of them; of another datacenter than ours that is not known */
+};
+struct ph_app_topology {
+    bool is_simple; /* SimpleStrategy: it knows no datacenters, and the one in the list is the local one */
+    struct ph_app_datacenter list[PH_APP_DATACENTERS_MAX];
+    size_t count;
+    int64_t ahead_ms; /* our clock, before that of the node that answered */
+};
+int ph_app_cassandra_topology(const struct ph_config *config, struct ph_app_topology *out_topology,
+                              struct ph_error *err) PH_MUST_USE;
+
+/* Whether the files that the section names can be read. */
+int ph_app_cassandra_check(const struct ph_config *config, struct ph_error *err) PH_MUST_USE;
+
+static inline enum ph_cassandra_profile ph_app_cassandra_profile_of(enum ph_config_cassandra_profile profile)
+{
+    static const enum ph_cassandra_profile profiles[] = {
+        [PH_CONFIG_PROFILE_LWT] = PH_CASSANDRA_LWT,
+        [PH_CONFIG_PROFILE_LWT_FREE] = PH_CASSANDRA_LWT_FREE,
+        [PH_CONFIG_PROFILE_DEFERRED] = PH_CASSANDRA_DEFERRED,
+    };
+    return profiles[profile];
+}
+
+static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struct ph_config *config)
+{
+    const struct ph_config_cassandra *section = &config->root->cassandra;
+    return (struct ph_cassandra_keyspace){
+        .name = section->keyspace,
+        .profile = ph_app_cassandra_profile_of(section->profile),
+        .is_shared = section->shared_with_james,
+    };
+}
+
+#endif

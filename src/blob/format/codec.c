@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Frames carry as little of zstd's own header as its interface allows: lengths, checks and the dictionary's number
+ * stand in the record already.
+ *
+ * Level 1 for both (measured on headers of 3 KB with the dictionary and bodies of 5 KB, level 1 against 3: 13 and
+ * 21 us for 0.387 and 0.380 of the size; 19 and 23 us for 0.314 and 0.308). Without the dictionary a header shrinks to
+ * 0.60, with it to 0.39.
+ *
+ * What is small stays as it is. Many messages are, but they hold hardly any of a store's octets; and to compress a small
+ * one takes as long as all else that a delivery does outside of the database.
+ */
+#include "blob/format/codec.h"
+
+#include <pthread.h>
+#include <zstd.h>
+
+#include "base/mem.h"
+#include "blob/blob.h"
+#include "blob/format/dictionary.h"
+
+enum {
+    LEVEL = 1,
+    IDLE_MAX = 16,
+    SMALL_BYTES = 2048,   /* less is not compressed; of a message, twice as much */
+    SAVING_MIN_SHIFT = 5, /* less than a 32nd saved is not worth decompressing at each read */
+};
+
+struct ph_codec {
+    struct ph_codec_options options;
+    ZSTD_CDict *compress_dictionary;
+    ZSTD_DDict *dictionaries[PH_DICTIONARY_COUNT];
+    pthread_mutex_t lock;
+    struct ph_workspace *idle; /* last used first */
+    unsigned idle_count;
+};
+
+int ph_codec_new(const struct ph_codec_options *options, struct ph_codec **out_codec, struct ph_error *err)
+{
+    struct ph_codec *codec = ph_zalloc(sizeof *codec);
+    codec->options = *options;
+    pthread_mutex_init(&codec->lock, NULL);
+    struct ph_bytes newest = ph_dictionary(PH_DICTIONARY_COUNT);
+    codec->compress_dictionary = ZSTD_createCDict(newest.ptr, newest.len, LEVEL);
+    bool is_complete = codec->compress_dictionary != NULL;
+    for (uint32_t i = 0; i < PH_DICTIONARY_COUNT; i++) {
+        struct ph_bytes dictionary = ph_dictionary(i + 1);
+        codec->dictionaries[i] = ZSTD_createDDict(dictionary.ptr, dictionary.len);
+        is_complete = is_complete && codec->dictionaries[i] != NULL;
+    }
+    if (!is_complete) {
+        ph_codec_free(&codec);
+        return ph_fail(err, PH_EUNAVAILABLE, "no memory for dictionaries");
+    }
+    *out_codec = codec;
+    return PH_OK;
+}
+
+static void free_workspace(struct ph_workspace *workspace)
+{
+    for (unsigned kind = 0; kind <= PH_BLOB_MESSAGE; kind++) {
+        ZSTD_freeCCtx(workspace->compressors[kind]);
+    }
+    ZSTD_freeDCtx(workspace->decompressor);
+    free(workspace->frame);
+    free(workspace->stored);
+    free(workspace);
+}
+
+void ph_codec_free(struct ph_codec **codec)
+{
+    if (*codec == NULL) {
+        return;
+    }
+    struct ph_codec *c = *codec;
+    while (c->idle != NULL) {
+        struct ph_workspace *workspace = c->idle;
+        c->idle = workspace->next;
+        free_workspace(workspace);
+    }
+    ZSTD_freeCDict(c->compress_dictionary);
+    for (uint32_t i = 0; i < PH_DICTIONARY_COUNT; i++) {
+        ZSTD_freeDDict(c->dictionaries[i]);
+    }
+    pthread_mutex_destroy(&c->lock);
+    free(c);
+    *codec = NULL;
+}
+
+/* ---- Workspaces ---- */
+
+static struct ph_workspace *take_idle(struct ph_codec *codec, const struct ph_uuid *id, uint32_t index)
+{
+    struct ph_workspace **at = &codec->idle;
+    for (struct ph_workspace **look = at; id != NULL && *look != NULL; look = &(*look)->next) {
+        if ((*look)->has_frame && (*look)->frame_index == index && ph_uuid_eq(&(*look)->frame_id, id)) {
+            at = look;
+            break;
+        }
+    }
+    struct ph_workspace *workspace = *at;
+    if (workspace != NULL) {
+        *at = workspace->next;
+        codec->idle_count--;
+    }
+    return workspace;
+}
+
+struct ph_workspace *ph_codec_take(struct ph_codec *codec, const struct ph_uuid *id, uint32_t index)
+{
+    pthread_mutex_lock(&codec->lock);
+    struct ph_workspace *workspace = take_idle(codec, id, index);
+    pthread_mutex_unlock(&codec->lock);
+    if (workspace == NULL) {
+        workspace = ph_zalloc(sizeof *workspace);
+        workspace->frame = ph_alloc(PH_FRAME_BYTES);
+        workspace->stored = ph_alloc(PH_WORKSPACE_STORED_BYTES);
+    }
+    return workspace;
+}
+
+void ph_codec_give(struct ph_codec *codec, struct ph_workspace *workspace)
+{
+    pthread_mutex_lock(&codec->lock);
+    bool is_kept = codec->idle_count < IDLE_MAX;
+    if (is_kept) {
+        workspace->next = codec->idle;
+        codec->idle = workspace;
+        codec->idle_count++;
+    }
+    pthread_mutex_unlock(&codec->lock);
+    if (!is_kept) {
+        free_workspace(workspace);
+    }
+}
+
+/* ---- Frames ---- */
+
+uint32_t ph_codec_dictionary(const struct ph_codec *codec, uint8_t kind)
+{
+    return kind != PH_BLOB_BODY && codec->options.compress_headers ? PH_DICTIONARY_COUNT : 0;
+}
+
+static bool set_up_compressor(const struct ph_codec *codec, ZSTD_CCtx *context, uint8_t kind)
+{
+    bool has_dictionary = ph_codec_dictionary(codec, kind) != 0;
+    return !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_compressionLevel, LEVEL)) &&
+           !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_contentSizeFlag, 0)) &&
+           !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_checksumFlag, 0)) &&
+           !ZSTD_isError(ZSTD_CCtx_setParameter(context, ZSTD_c_dictIDFlag, 0)) &&
+           (!has_dictionary || !ZSTD_isError(ZSTD_CCtx_refCDict(context, codec->compress_dictionary)));
+}
+
+static ZSTD_CCtx *compressor_of(const struct ph_codec *codec, struct ph_workspace *workspace, uint8_t kind)
+{
+    ZSTD_CCtx *context = workspace->compressors[kind];
+    if (context == NULL) {
+        context = ZSTD_createCCtx();
+        if (context != NULL && !set_up_compressor(codec, context, kind)) {
+            ZSTD_freeCCtx(context);
+            context = NULL;
+        }
+        workspace->compressors[kind] = context;
+    }
+    return context;
+}
+
+size_t ph_codec_compress(const struct ph_codec *codec, struct ph_workspace *workspace, uint8_t kind,
+                         struct ph_bytes frame, uint8_t *out)
+{
+    bool is_wanted =
+        kind == PH_BLOB_HEADER ? codec->options.compress_headers : codec->options.compress_bodies;
+    size_t small = kind == PH_BLOB_MESSAGE ? (size_t)2 * SMALL_BYTES : SMALL_BYTES;
+    if (!is_wanted || frame.len < small) {
+        return frame.len;
+    }
+    /* Without memory for a context content is stored as it is. */
+    ZSTD_CCtx *context = compressor_of(codec, workspace, kind);
+    if (context == NULL) {
+        return frame.len;
+    }
+    size_t room = frame.len - 1 - (frame.len >> SAVING_MIN_SHIFT);
+    size_t len = ZSTD_compress2(context, out, room, frame.ptr, frame.len);
+    return ZSTD_isError(len) ? frame.len : len;
+}
+
+int ph_codec_decompress(const struct ph_codec *codec, struct ph_workspace *workspace, uint32_t dictionary,
+                        struct ph_bytes stored, uint8_t *out, uint32_t raw_length)
+{
+    if (dictionary > PH_DICTIONARY_COUNT) {
+        return PH_ECORRUPT;
+    }
+    if (workspace->decompressor == NULL) {
+        workspace->decompressor = ZSTD_createDCtx();
+        if (workspace->decompressor == NULL) {
+            return PH_EUNAVAILABLE;
+        }
+    }
+    size_t len = dictionary == 0
+                     ? ZSTD_decompressDCtx(workspace->decompressor, out, raw_length, stored.ptr, stored.len)
+                     : ZSTD_decompress_usingDDict(workspace->decompressor, out, raw_length, stored.ptr,
+                                                  stored.len, codec->dictionaries[dictionary - 1]);
+    return ZSTD_isError(len) || len != raw_length ? PH_ECORRUPT : PH_OK;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Detects a database that has lost its newest commits: a write-ahead log that was removed or not checkpointed, or a database file that
+ * was replaced by an older copy. Such a database is consistent in itself, but the segments hold records after its last row.
+ *
+ * A crash, a refused delivery and a restored backup also leave such records, so the records alone prove nothing. A rollback is
+ * assumed only on one of two kinds of evidence:
+ *  - The witness. DATA_DIRECTORY/segment-mark holds a copy of the newest verified mark, as read back from the database. A mark never
+ *    decreases, so a database with a lower one has gone back in time. The witness may lag or be missing, and backups do not contain it.
+ *  - The history. It names a message as stored that has no row and is newer than a record beyond the segment's recorded size. The
+ *    commit of that message would have recorded a size that covers the record. This needs no witness, so it also covers stores of earlier
+ *    versions. The history is written only after a commit, and backups do not contain it either.
+ *
+ * For the segment store's own files.
+ */
+#ifndef PH_BLOB_SEGMENT_ROLLBACK_H
+#define PH_BLOB_SEGMENT_ROLLBACK_H
+
+#include "blob/segment/rows.h"
+
+struct ph_segment_store;
+
+/* Where the rows of an active segment end. */
+struct ph_segment_end {
+    uint32_t number;
+    uint64_t size; /* as its row records it */
+    uint64_t *end;
+};
+
+/* Runs while the store opens, before anything is truncated. After a rollback it saves the records after each of ENDS
+ * (blob/segment/unnamed.h), advances the end past them, and flags the segment files that are newer than all of LIST. */
+int ph_segment_rollback_recover(struct ph_segment_store *store, const struct ph_segment_list *list,
+                                const struct ph_segment_end *ends, size_t count,
+                                struct ph_error *err) PH_MUST_USE;
+
+/* Updates the witness. A failure only weakens detection, and is ignored. One thread at a time. */
+void ph_segment_rollback_note(struct ph_segment_store *store);
+
+#endif

@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Records are saved as plain files so that `posthouse import` and `posthouse deliver` can read them. A segment may hold a hundred
+ * thousand, so the file system is synced once at the end instead of once per file.
+ */
+#include "blob/segment/unnamed.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sys/stat.h>
+
+#include "base/mem.h"
+#include "blob/segment/scan.h"
+#include "blob/segment/store-private.h"
+
+struct search {
+    struct ph_segment_store *store;
+    struct ph_segment_file *file;
+    bool is_saving;
+    struct ph_segment_unnamed *found;
+};
+
+/* ---- The directories ---- */
+
+/* Formats the path of NAME in the directory for segment NUMBER. With number 0, formats the path of the parent directory. */
+static const char *path_of(const struct ph_segment_store *store, uint32_t number, const char *name,
+                           char out[PATH_MAX])
+{
+    if (number == 0) {
+        snprintf(out, PATH_MAX, "%s/lost", store->options.data_directory);
+    } else {
+        snprintf(out, PATH_MAX, "%s/lost/%08u/%s", store->options.data_directory, number, name);
+    }
+    return out;
+}
+
+static int fail_saving(const char *path, struct ph_error *err)
+{
+    int errnum = errno;
+    return ph_fail_errno(err, ph_error_class_of_errno(errnum), errnum,
+                         "the database has lost commits, and their mail cannot be saved to %.120s", path);
+}
+
+static int make_directories(const struct ph_segment_store *store, uint32_t number, struct ph_error *err)
+{
+    char path[PATH_MAX];
+    bool is_made = (mkdir(path_of(store, 0, "", path), 0700) == 0 || errno == EEXIST) &&
+                   (mkdir(path_of(store, number, "", path), 0700) == 0 || errno == EEXIST);
+    return is_made ? PH_OK : fail_saving(path, err);
+}
+
+static int sync_saved(const struct ph_segment_store *store, struct ph_error *err)
+{
+    char path[PATH_MAX];
+    int fd = open(path_of(store, 0, "", path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int result = fd >= 0 && syncfs(fd) == 0 ? PH_OK : fail_saving(path, err);
+    if (fd >= 0) {
+        close(fd);
+    }
+    return result;
+}
+
+int ph_segment_unnamed_flag(struct ph_blob_store *store, uint32_t number, struct ph_error *err)
+{
+    int result = make_directories((struct ph_segment_store *)store, number, err);
+    return result == PH_OK ? sync_saved((struct ph_segment_store *)store, err) : result;
+}
+
+static int is_visible(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.';
+}
+
+int ph_segment_unnamed_list(struct ph_blob_store *base, uint32_t **out_numbers, size_t *out_count,
+                            struct ph_error *err)
+{
+    const struct ph_segment_store *store = (struct ph_segment_store *)base;
+    char path[PATH_MAX];
+    struct dirent **entries = NULL;
+    *out_numbers = NULL;
+    *out_count = 0;
+    if (store->options.data_directory == NULL) {
+        return PH_OK;
+    }
+    int count = scandir(path_of(store, 0, "", path), &entries, is_visible, alphasort);
+    if (count < 0) {
+        return errno == ENOENT ? PH_OK
+                               : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot list %.180s", path);
+    }
+    *out_numbers = ph_alloc(((size_t)count + 1) * sizeof **out_numbers);
+    for (int i = 0; i < count; i++) {
+        uint64_t number = 0;
+        if (ph_bytes_to_u64(ph_bytes_str(entries[i]->d_name), &number) && number > 0 &&
+            number <= UINT32_MAX) {
+            (*out_numbers)[(*out_count)++] = (uint32_t)number;
+        }
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return PH_OK;
+}
+
+uint64_t ph_segment_unnamed_saved(struct ph_blob_store *store, uint32_t number)
+{
+    char path[PATH_MAX];
+    struct dirent **entries = NULL;
+    int count =
+        scandir(path_of((struct ph_segment_store *)store, number, "", path), &entries, is_visible, NULL);
+    for (int i = 0; i < count; i++) {
+        free(entries[i]);
+    }
+    free((void *)entries);
+    return count < 0 ? 0 : (uint64_t)count;
+}
+
+/* ---- The records ---- */
+
+static int write_content(struct ph_segment_store *store, const struct ph_blob_note *note, const char *path,
+                         struct ph_error *err)
+{
+    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return fail_saving(path, err);
+    }
+    struct ph_blob_reader reader;
+    struct ph_buf piece = PH_BUF(SIZE_MAX);
+    int result = PH_OK;
+    ph_blob_reader_init_noted(&reader, note);
+    while (result == PH_OK && (reader.offset < reader.size || piece.len > 0)) {
+        if (piece.len == 0) {
+            result = ph_blob_read(&store->base, &reader, PH_FRAME_BYTES, &piece, err);
+            continue;
+        }
+        ssize_t written = write(fd, piece.ptr, piece.len);
+        if (written >= 0) {
+            ph_buf_consume(&piece, (size_t)written);
+        } else if (errno != EINTR) {
+            result = fail_saving(path, err);
+        }
+    }
+    if (close(fd) != 0 && result == PH_OK) {
+        result = fail_saving(path, err);
+    }
+    if (result != PH_OK) {
+        (void)unlink(path);
+    }
+    ph_blob_close(&reader);
+    ph_buf_fini(&piece);
+    return result;
+}
+
+static int save(struct search *s, const struct ph_record *record, const struct ph_blob_place *place,
+                struct ph_error *err)
+{
+    const char *extension = record->kind == PH_BLOB_MESSAGE  ? "eml"
+                            : record->kind == PH_BLOB_HEADER ? "header"
+                                                             : "body";
+    char id[PH_UUID_TEXT_LEN + 1];
+    char name[PH_UUID_TEXT_LEN + 32];
+    char path[PATH_MAX];
+    struct ph_blob_note note;
+    ph_uuid_format(&record->id, id);
+    snprintf(name, sizeof name, "%010llu-%s.%s", (unsigned long long)place->offset, id, extension);
+    ph_segment_note(&record->id, place, &note);
+    int result = s->found->records == 1 ? make_directories(s->store, place->segment, err) : PH_OK;
+    return result == PH_OK
+               ? write_content(s->store, &note, path_of(s->store, place->segment, name, path), err)
+               : result;
+}
+
+static int visit(const struct ph_record *record, const struct ph_blob_place *place, void *ctx,
+                 struct ph_error *err)
+{
+    struct search *s = ctx;
+    struct ph_blob_place named;
+    int result = ph_blob_place_get(s->store->db, &record->id, &named, err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    result = ph_segment_verify(s->store, s->file, &record->id, place, err);
+    if (result != PH_OK) {
+        return result == PH_ECORRUPT ? PH_OK : result;
+    }
+    struct ph_segment_unnamed *found = s->found;
+    uint64_t written_us = ph_uuid_unix_us(&record->id);
+    found->first_us = found->records == 0 ? written_us : found->first_us;
+    found->records++;
+    found->bytes += place->length;
+    found->shortest =
+        found->shortest == 0 || place->length < found->shortest ? place->length : found->shortest;
+    found->end = place->offset + place->length;
+    found->newest_us = written_us > found->newest_us ? written_us : found->newest_us;
+    return s->is_saving ? save(s, record, place, err) : PH_OK;
+}
+
+int ph_segment_unnamed_scan(struct ph_blob_store *store, uint32_t number, uint64_t from, bool is_saving,
+                            struct ph_segment_unnamed *out_unnamed, struct ph_error *err)
+{
+    struct search s = {
+        .store = (struct ph_segment_store *)store, .is_saving = is_saving, .found = out_unnamed};
+    *out_unnamed = (struct ph_segment_unnamed){0};
+    int result = ph_segment_hold(s.store->files, number, &s.file, err);
+    if (result != PH_OK) {
+        return result == PH_ENOTFOUND ? PH_OK : result;
+    }
+    result = ph_segment_scan(s.file, from, visit, &s, err);
+    ph_segment_release(s.store->files, &s.file);
+    return result == PH_OK && is_saving && out_unnamed->records > 0 ? sync_saved(s.store, err) : result;
+}

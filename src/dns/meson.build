@@ -1,0 +1,9 @@
+# SPDX-License-Identifier: Apache-2.0
+
+sources = files(
+  'dns.c',
+)
+needs = [resolv]
+fuzzers = files(
+  'fuzz_dns.c',
+)

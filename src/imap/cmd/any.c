@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Commands of every state, and what the server can do: CAPABILITY, NOOP, LOGOUT, ID (RFC 2971), ENABLE (RFC 5161),
+ * NAMESPACE (RFC 2342), COMPRESS (RFC 4978), GETJMAPACCESS (RFC 9698).
+ */
+#include "db/db.h"
+#include "imap/parse/parse.h"
+#include "mailbox/acl/other_users.h"
+#include "mailbox/name.h"
+
+/* ---- CAPABILITY ---- */
+
+enum when {
+    ALWAYS,
+    LOGGED_IN, /* announced once somebody is */
+};
+
+static const struct {
+    const char *word;
+    enum when when;
+} capabilities[] = {
+    {"IMAP4rev1", ALWAYS},
+    {"IMAP4rev2", ALWAYS},
+    {"LITERAL+", ALWAYS},
+    {"SASL-IR", ALWAYS},
+    {"ID", ALWAYS},
+    {"ENABLE", ALWAYS},
+    {"NAMESPACE", LOGGED_IN},
+    {"IDLE", LOGGED_IN},
+    {"CHILDREN", LOGGED_IN},
+    {"LIST-EXTENDED", LOGGED_IN},
+    {"LIST-STATUS", LOGGED_IN},
+    {"LIST-MYRIGHTS", LOGGED_IN},
+    {"ACL", LOGGED_IN},
+    {"RIGHTS=kxte", LOGGED_IN},
+    {"SPECIAL-USE", LOGGED_IN},
+    {"CREATE-SPECIAL-USE", LOGGED_IN},
+    {"METADATA", LOGGED_IN},
+    {"STATUS=SIZE", LOGGED_IN},
+    {"UNSELECT", LOGGED_IN},
+    {"UIDPLUS", LOGGED_IN},
+    {"MOVE", LOGGED_IN},
+    {"MULTIAPPEND", LOGGED_IN},
+    {"REPLACE", LOGGED_IN},
+    {"CONDSTORE", LOGGED_IN},
+    {"QRESYNC", LOGGED_IN},
+    {"ESEARCH", LOGGED_IN},
+    {"SEARCHRES", LOGGED_IN},
+    {"WITHIN", LOGGED_IN},
+    {"SORT", LOGGED_IN},
+    {"SORT=DISPLAY", LOGGED_IN},
+    {"THREAD=ORDEREDSUBJECT", LOGGED_IN},
+    {"THREAD=REFERENCES", LOGGED_IN},
+    {"PARTIAL", LOGGED_IN},
+    {"BINARY", LOGGED_IN},
+    {"SAVEDATE", LOGGED_IN},
+    {"OBJECTID", LOGGED_IN},
+    {"PREVIEW", LOGGED_IN},
+    {"UTF8=ACCEPT", LOGGED_IN},
+    {"UIDONLY", LOGGED_IN},
+    {"INPROGRESS", LOGGED_IN},
+    {"QUOTA", LOGGED_IN},
+    {"QUOTA=RES-STORAGE", LOGGED_IN},
+    {"QUOTA=RES-MESSAGE", LOGGED_IN},
+};
+
+void ph_imap_put_capabilities(struct ph_conn *conn, const struct ph_imap_session *session)
+{
+    struct ph_buf *out = ph_conn_out(conn);
+    bool is_logged_in = session->state != PH_IMAP_NOT_AUTHENTICATED;
+    ph_buf_str(out, "CAPABILITY");
+    for (size_t i = 0; i < sizeof capabilities / sizeof capabilities[0]; i++) {
+        if (capabilities[i].when == ALWAYS || is_logged_in) {
+            ph_buf_printf(out, " %s", capabilities[i].word);
+        }
+    }
+    if (is_logged_in) {
+        ph_buf_printf(out, " APPENDLIMIT=%llu",
+                      (unsigned long long)ph_imap_context_of(conn)->append_max_bytes);
+        /* What other nodes do to other mailboxes is not heard of here. */
+        bool is_alone = ph_db_traits(ph_mailboxes_db(ph_imap_context_of(conn)->mailboxes))->is_local;
+        ph_buf_str(out, is_alone ? " NOTIFY" : "");
+        ph_buf_str(out, ph_imap_context_of(conn)->jmap_url == NULL ? "" : " JMAPACCESS");
+        ph_buf_str(out, ph_conn_is_compressed(conn) ? "" : " COMPRESS=DEFLATE");
+        return;
+    }
+    bool may_plaintext = ph_imap_may_plaintext(conn);
+    struct ph_bytes rest = ph_bytes_str(ph_auth_mechanisms(ph_imap_context_of(conn)->auth, may_plaintext));
+    for (struct ph_bytes word; (word = ph_bytes_next_word(&rest)).len > 0;) {
+        ph_buf_str(out, " AUTH=");
+        ph_buf_bytes(out, word);
+    }
+    if (!may_plaintext) {
+        ph_buf_str(out, " LOGINDISABLED");
+    }
+    if (ph_conn_can_start_tls(conn)) {
+        ph_buf_str(out, " STARTTLS");
+    }
+}
+
+enum ph_step ph_imap_capability(struct ph_conn *conn, struct ph_imap_session *session,
+                                const struct ph_imap_command *command)
+{
+    (void)command;
+    ph_buf_str(ph_conn_out(conn), "* ");
+    ph_imap_put_capabilities(conn, session);
+    ph_buf_str(ph_conn_out(conn), "\r\n");
+    return ph_imap_ok(conn, session, "That is all");
+}
+
+/* ---- GETJMAPACCESS ---- */
+
+enum ph_step ph_imap_getjmapaccess(struct ph_conn *conn, struct ph_imap_session *session,
+                                   const struct ph_imap_command *command)
+{
+    (void)command;
+    const char *url = ph_imap_context_of(conn)->jmap_url;
+    if (url == NULL) {
+        return ph_imap_bad(conn, session, "This mail is not to be had by JMAP");
+    }
+    size_t len = strlen(url);
+    ph_buf_printf(ph_conn_out(conn), "* JMAPACCESS \"%.*s/.well-known/jmap\"\r\n",
+                  (int)(len > 0 && url[len - 1] == '/' ? len - 1 : len), url);
+    return ph_imap_ok(conn, session, "That is the address");
+}
+
+/* ---- NOOP, CHECK, LOGOUT ---- */
+
+enum ph_step ph_imap_noop(struct ph_conn *conn, struct ph_imap_session *session,
+                          const struct ph_imap_command *command)
+{
+    (void)command;
+    return ph_imap_ok(conn, session, "Done");
+}
+
+enum ph_step ph_imap_logout(struct ph_conn *conn, struct ph_imap_session *session,
+                            const struct ph_imap_command *command)
+{
+    (void)command;
+    ph_buf_str(ph_conn_out(conn), "* BYE Good bye\r\n");
+    session->state = PH_IMAP_LOGOUT;
+    session->hangs_up = true;
+    session->end = "logout";
+    return ph_imap_ok(conn, session, "Logged out");
+}
+
+/* ---- ID ---- */
+
+static void log_id(struct ph_conn *conn, const struct ph_imap_words *words)
+{
+    struct ph_log_line line;
+    if (!ph_log_is_on(ph_conn_logger(conn), PH_LOG_DEBUG)) {
+        return;
+    }
+    ph_conn_log(conn, &line, PH_LOG_DEBUG, "client");
+    for (size_t i = 0; i + 1 < words->count; i += 2) {
+        if (ph_bytes_ieq(words->words[i], PH_BYTES("name"))) {
+            ph_log_bytes(&line, "name", words->words[i + 1]);
+        } else if (ph_bytes_ieq(words->words[i], PH_BYTES("version"))) {
+            ph_log_bytes(&line, "version", words->words[i + 1]);
+        }
+    }
+    ph_log_end(&line);
+}
+
+/* Nobody learns a version from it who has not logged in. */
+enum ph_step ph_imap_id(struct ph_conn *conn, struct ph_imap_session *session,
+                        const struct ph_imap_command *command)
+{
+    log_id(conn, &command->words);
+    struct ph_buf *out = ph_conn_out(conn);
+    ph_buf_str(out, "* ID (\"name\" \"Posthouse\"");
+    if (session->state != PH_IMAP_NOT_AUTHENTICATED) {
+        ph_buf_str(out, " \"version\" \"" PH_VERSION "\"");
+    }
+    ph_buf_str(out, ")\r\n");
+    return ph_imap_ok(conn, session, "That is us");
+}
+
+/* ---- ENABLE ---- */
+
+void ph_imap_enable_condstore(struct ph_imap_session *session)
+{
+    session->enabled |= PH_IMAP_ENABLED_CONDSTORE;
+}
+
+enum ph_step ph_imap_enable(struct ph_conn *conn, struct ph_imap_session *session,
+                            const struct ph_imap_command *command)
+{
+    static const struct {
+        const char *word;
+        unsigned bits;
+    } all[] = {
+        {"IMAP4rev2", PH_IMAP_ENABLED_REV2},
+        {"UTF8=ACCEPT", PH_IMAP_ENABLED_UTF8},
+        {"CONDSTORE", PH_IMAP_ENABLED_CONDSTORE},
+        {"QRESYNC", PH_IMAP_ENABLED_QRESYNC | PH_IMAP_ENABLED_CONDSTORE},
+        {"UIDONLY", PH_IMAP_ENABLED_UIDONLY},
+    };
+    struct ph_buf *out = ph_conn_out(conn);
+    ph_buf_str(out, "* ENABLED");
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        for (size_t at = 0; at < command->words.count; at++) {
+            if (ph_bytes_ieq(command->words.words[at], ph_bytes_str(all[i].word))) {
+                session->enabled |= all[i].bits;
+                ph_buf_printf(out, " %s", all[i].word);
+                break;
+            }
+        }
+    }
+    ph_buf_str(out, "\r\n");
+    return ph_imap_ok(conn, session, "Enabled");
+}
+
+/* ---- NAMESPACE ---- */
+
+enum ph_step ph_imap_namespace(struct ph_conn *conn, struct ph_imap_session *session,
+                               const struct ph_imap_command *command)
+{
+    (void)command;
+    ph_buf_printf(ph_conn_out(conn),
+                  "* NAMESPACE ((\"\" \"%c\")) ((\"" PH_OTHER_USERS "%c\" \"%c\")) NIL\r\n",
+                  PH_MAILBOX_DELIMITER, PH_MAILBOX_DELIMITER, PH_MAILBOX_DELIMITER);
+    return ph_imap_ok(conn, session, "Your own mailboxes, and what others share with you");
+}
+
+/* ---- COMPRESS ---- */
+
+/* Only for who is logged in: so no password is ever deflated beside what somebody else has written. */
+enum ph_step ph_imap_compress(struct ph_conn *conn, struct ph_imap_session *session,
+                              const struct ph_imap_command *command)
+{
+    (void)command;
+    if (ph_conn_is_compressed(conn)) {
+        return ph_imap_no(conn, session, "[COMPRESSIONACTIVE] DEFLATE is active already");
+    }
+    (void)ph_imap_ok(conn, session, "DEFLATE begins");
+    return PH_STEP_COMPRESS;
+}

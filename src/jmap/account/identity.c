@@ -1,0 +1,423 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "jmap/account/identity.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "delivery/sender.h"
+#include "jmap/methods.h"
+#include "mailbox/tree/metadata.h"
+
+#define OWN "self"
+#define FOLDER "/private/vendor/posthouse/identities"
+
+enum { IDENTITIES_MAX = 100, VALUE_MAX = 64 * 1024 };
+
+static const struct ph_metadata_rules rules = {.entries_max = 1000, .value_max_bytes = VALUE_MAX};
+
+/* ---- Properties ---- */
+
+enum kind { TEXT, ADDRESSES };
+static const struct {
+    const char *name;
+    enum kind kind;
+} changeable[] = {
+    {"name", TEXT},          {"replyTo", ADDRESSES},  {"bcc", ADDRESSES},
+    {"textSignature", TEXT}, {"htmlSignature", TEXT},
+};
+enum { CHANGEABLE_COUNT = sizeof changeable / sizeof changeable[0] };
+
+static json_t *fresh(const char *id, json_t *email)
+{
+    return json_pack("{s:s, s:s, s:o, s:n, s:n, s:s, s:s, s:b}", "id", id, "name", "", "email", email,
+                     "replyTo", "bcc", "textSignature", "", "htmlSignature", "", "mayDelete",
+                     strcmp(id, OWN) != 0);
+}
+
+static bool are_addresses(const json_t *value)
+{
+    size_t index;
+    json_t *address;
+    json_array_foreach(value, index, address)
+    {
+        const json_t *name = json_object_get(address, "name");
+        bool has_name = name == NULL || json_is_null(name) || json_is_string(name);
+        if (!json_is_string(json_object_get(address, "email")) || !has_name) {
+            return false;
+        }
+    }
+    return json_is_null(value) || json_is_array(value);
+}
+
+/* Puts what GIVEN has into IDENTITY; the name of what is wrong, or NULL. */
+static const char *put_given(json_t *identity, const json_t *given, bool is_new)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach((json_t *)(uintptr_t)given, name, value)
+    {
+        unsigned i = 0;
+        while (i < CHANGEABLE_COUNT && strcmp(changeable[i].name, name) != 0) {
+            i++;
+        }
+        if (i < CHANGEABLE_COUNT && changeable[i].kind == TEXT && json_is_null(value)) {
+            json_object_set_new(identity, name, json_string("")); /* the default (RFC 8620 section 5.3) */
+            continue;
+        }
+        bool is_right = i < CHANGEABLE_COUNT && changeable[i].kind == TEXT ? json_is_string(value)
+                        : i < CHANGEABLE_COUNT
+                            ? are_addresses(value)
+                            : is_new && strcmp(name, "email") == 0 && json_is_string(value);
+        /* What is said as it is anyway is no change. */
+        if (!is_right && !json_equal(json_object_get(identity, name), value)) {
+            return name;
+        }
+        json_object_set(identity, name, value);
+    }
+    return NULL;
+}
+
+/* ---- The store ---- */
+
+/* Of somebody who may have sent it by IMAP: it is looked at as if it came from elsewhere. */
+static json_t *take_entry(const struct ph_jmap_call *call, const struct ph_metadata_entry *entry)
+{
+    size_t skip = sizeof FOLDER; /* and the slash */
+    const char *id = entry->name.len <= skip ? NULL
+                                             : ph_arena_strdup((struct ph_arena *)(uintptr_t)&call->arena,
+                                                               ph_bytes_from(entry->name, skip));
+    json_t *given = json_loadb((const char *)entry->value.ptr, entry->value.len, 0, NULL);
+    if (id == NULL || !json_is_object(given)) {
+        json_decref(given);
+        return NULL;
+    }
+    bool is_own = strcmp(id, OWN) == 0;
+    json_t *identity = fresh(id, is_own ? ph_jmap_text(call->request->access.user) : json_string(""));
+    const char *wrong = put_given(identity, given, !is_own);
+    json_decref(given);
+    if (wrong != NULL || json_string_length(json_object_get(identity, "email")) == 0) {
+        json_decref(identity);
+        return NULL;
+    }
+    return identity;
+}
+
+/* His own first. The caller releases *OUT_ALL. */
+static int read_all(struct ph_jmap_call *call, json_t **out_all)
+{
+    const struct ph_bytes folder = PH_BYTES(FOLDER);
+    const struct ph_metadata_names names = {&folder, 1, 1};
+    struct ph_metadata_entry *entries;
+    size_t count;
+    int result = ph_metadata_get(call->request->jmap->mailboxes, &call->request->access, NULL, &names, &rules,
+                                 &call->arena, &entries, &count, call->err);
+    if (result != PH_OK) {
+        return result;
+    }
+    json_t *all = json_pack("[o]", fresh(OWN, ph_jmap_text(call->request->access.user)));
+    for (size_t i = 0; i < count; i++) {
+        json_t *identity = take_entry(call, &entries[i]);
+        if (identity != NULL && strcmp(json_string_value(json_object_get(identity, "id")), OWN) == 0) {
+            json_array_set_new(all, 0, identity);
+        } else if (identity != NULL) {
+            json_array_append_new(all, identity);
+        }
+    }
+    *out_all = all;
+    return PH_OK;
+}
+
+/* IDENTITY NULL: it goes. */
+static int store(struct ph_jmap_call *call, const char *id, const json_t *identity)
+{
+    json_t *kept = json_object();
+    const char *name;
+    json_t *value;
+    json_object_foreach((json_t *)(uintptr_t)identity, name, value)
+    {
+        bool is_given = strcmp(name, "id") != 0 && strcmp(name, "mayDelete") != 0 &&
+                        (strcmp(name, "email") != 0 || strcmp(id, OWN) != 0);
+        if (is_given) {
+            json_object_set(kept, name, value);
+        }
+    }
+    char *text = json_dumps(kept, JSON_COMPACT);
+    const struct ph_metadata_entry entry = {
+        .name = ph_bytes_str(ph_arena_printf(&call->arena, FOLDER "/%s", id)),
+        .value = ph_bytes_str(text),
+        .has_value = identity != NULL,
+    };
+    enum ph_metadata_refusal refusal;
+    int result = ph_metadata_set(call->request->jmap->mailboxes, &call->request->access, NULL, &entry, 1,
+                                 &rules, &refusal, call->err);
+    free(text);
+    json_decref(kept);
+    return result;
+}
+
+/* ---- States: "id:hash" of each, separated by commas ---- */
+
+static uint64_t hash_of(const json_t *identity)
+{
+    char *text = json_dumps(identity, JSON_COMPACT | JSON_SORT_KEYS);
+    uint64_t hash = XXH3_64bits(text, strlen(text));
+    free(text);
+    return hash;
+}
+
+static const char *id_of(const json_t *identity)
+{
+    return json_string_value(json_object_get(identity, "id"));
+}
+
+static const char *state_of(struct ph_jmap_call *call, const json_t *all)
+{
+    struct ph_buf text = PH_BUF((size_t)(IDENTITIES_MAX + 1) * 128);
+    size_t index;
+    json_t *identity;
+    json_array_foreach(all, index, identity)
+    {
+        ph_buf_printf(&text, "%s%s:%016llx", index == 0 ? "" : ",", id_of(identity),
+                      (unsigned long long)hash_of(identity));
+    }
+    const char *state = ph_arena_strdup(&call->arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return state;
+}
+
+/* {id: "hash"}; NULL for what is no state. */
+static json_t *parse_state(struct ph_jmap_call *call, const char *state)
+{
+    json_t *found = json_object();
+    char *text = ph_arena_strdup(&call->arena, ph_bytes_str(state));
+    char *rest = text;
+    for (char *one; (one = strsep(&rest, ",")) != NULL;) {
+        char *colon = strchr(one, ':');
+        if (colon == NULL || strlen(colon + 1) != 16) {
+            json_decref(found);
+            return NULL;
+        }
+        *colon = '\0';
+        json_object_set_new(found, one, json_string(colon + 1));
+    }
+    return found;
+}
+
+/* ---- Methods ---- */
+
+int ph_jmap_identity_get(struct ph_jmap_call *call)
+{
+    json_t *all;
+    int result = read_all(call, &all);
+    return result == PH_OK ? ph_jmap_answer_get(call, state_of(call, all), all) : result;
+}
+
+int ph_jmap_identity_changes(struct ph_jmap_call *call)
+{
+    const char *since;
+    json_int_t max;
+    json_t *all;
+    int result = ph_jmap_string(call, "sinceState", &since);
+    if (result == PH_OK) {
+        result = ph_jmap_int(call, "maxChanges", 1, 2 * IDENTITIES_MAX + 2, &max);
+    }
+    if (result == PH_OK) {
+        result = read_all(call, &all);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    json_t *then = since == NULL ? NULL : parse_state(call, since);
+    json_t *created = json_array();
+    json_t *updated = json_array();
+    json_t *destroyed = json_array();
+    size_t index;
+    json_t *identity;
+    json_array_foreach(all, index, identity)
+    {
+        const char *before = json_string_value(json_object_get(then, id_of(identity)));
+        char now[17];
+        snprintf(now, sizeof now, "%016llx", (unsigned long long)hash_of(identity));
+        if (before == NULL) {
+            json_array_append(created, json_object_get(identity, "id"));
+        } else if (strcmp(before, now) != 0) {
+            json_array_append(updated, json_object_get(identity, "id"));
+        }
+        json_object_del(then, id_of(identity));
+    }
+    const char *gone;
+    json_object_foreach(then, gone, identity)
+    {
+        json_array_append_new(destroyed, json_string(gone));
+    }
+    size_t count = json_array_size(created) + json_array_size(updated) + json_array_size(destroyed);
+    json_object_set_new(call->answer, "oldState", json_string(since));
+    json_object_set_new(call->answer, "newState", json_string(state_of(call, all)));
+    json_object_set_new(call->answer, "hasMoreChanges", json_false());
+    json_object_set_new(call->answer, "created", created);
+    json_object_set_new(call->answer, "updated", updated);
+    json_object_set_new(call->answer, "destroyed", destroyed);
+    json_decref(all);
+    result =
+        then == NULL ? ph_jmap_refuse(call, "cannotCalculateChanges", "sinceState is no state of identities")
+        : count > (size_t)max ? ph_jmap_refuse(call, "cannotCalculateChanges", "more changed than maxChanges")
+                              : PH_OK;
+    json_decref(then);
+    return result;
+}
+
+int ph_jmap_check_sender(struct ph_jmap_call *call, const char *email)
+{
+    const struct ph_jmap *jmap = call->request->jmap;
+    struct ph_bytes user = call->request->access.user;
+    struct ph_bytes canonical;
+    /* It goes into fields of the message: nothing but an address may. */
+    if (strpbrk(email, "<>\r\n\t\"") != NULL ||
+        ph_address_canonical(ph_bytes_str(email), &call->arena, &canonical, call->err) != PH_OK) {
+        return ph_fail(call->err, PH_EDENIED, "not an address");
+    }
+    if (jmap->may_send_as_others || ph_bytes_ieq(ph_bytes_str(email), user)) {
+        return PH_OK;
+    }
+    return ph_sender_check(jmap->accounts, jmap->subaddress_separator, user, ph_bytes_str(email),
+                           &call->arena, call->err);
+}
+
+static json_t *find(const json_t *all, const char *id, size_t *out_index)
+{
+    size_t index;
+    json_t *identity;
+    json_array_foreach(all, index, identity)
+    {
+        if (strcmp(id_of(identity), id) == 0) {
+            *out_index = index;
+            return identity;
+        }
+    }
+    return NULL;
+}
+
+int ph_jmap_identity_address(struct ph_jmap_call *call, const char *id, const char **out_email)
+{
+    json_t *all;
+    size_t index;
+    int result = read_all(call, &all);
+    if (result != PH_OK) {
+        return result;
+    }
+    const json_t *identity = find(all, id, &index);
+    if (identity != NULL) {
+        *out_email = ph_arena_strdup(&call->arena,
+                                     ph_bytes_str(json_string_value(json_object_get(identity, "email"))));
+    }
+    json_decref(all);
+    return identity == NULL ? PH_ENOTFOUND : PH_OK;
+}
+
+static void refuse(struct ph_jmap_call *call, const char *where, const char *id, int result)
+{
+    ph_jmap_set_error(call, where, id, ph_jmap_set_error_type(call, result), NULL, "it cannot be kept");
+    *call->err = (struct ph_error){0};
+}
+
+static void create(struct ph_jmap_call *call, const char *creation_id, const json_t *given, json_t *all)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    struct ph_uuid uuid = ph_uuid_gen_next(ph_mailboxes_ids(call->request->jmap->mailboxes));
+    ph_jmap_uuid(&uuid, id);
+    json_t *identity = fresh(id, json_string(""));
+    const char *wrong = put_given(identity, given, true);
+    const char *email = json_string_value(json_object_get(identity, "email"));
+    int result;
+    if (wrong != NULL || email == NULL || email[0] == '\0') {
+        ph_jmap_set_error(call, "notCreated", creation_id, "invalidProperties",
+                          wrong == NULL ? "email" : wrong, "an identity cannot have this");
+    } else if (json_array_size(all) > IDENTITIES_MAX) {
+        ph_jmap_set_error(call, "notCreated", creation_id, "overQuota", NULL, "there are enough");
+    } else if ((result = ph_jmap_check_sender(call, email)) == PH_EDENIED) {
+        *call->err = (struct ph_error){0};
+        ph_jmap_set_error(call, "notCreated", creation_id, "forbiddenFrom", "email",
+                          "mail can be sent under one's own addresses");
+    } else if (result != PH_OK || (result = store(call, id, identity)) != PH_OK) {
+        refuse(call, "notCreated", creation_id, result);
+    } else {
+        ph_jmap_created(call, creation_id, id);
+        ph_jmap_set_done(call, "created", creation_id, json_incref(identity));
+        json_array_append(all, identity);
+    }
+    json_decref(identity);
+}
+
+static void update(struct ph_jmap_call *call, const char *given_id, const json_t *patch, json_t *all)
+{
+    size_t index;
+    const char *id = ph_jmap_real_id(call, given_id);
+    json_t *identity = id == NULL ? NULL : find(all, id, &index);
+    if (identity == NULL) {
+        ph_jmap_set_error(call, "notUpdated", given_id, "notFound", NULL, "there is no such identity");
+        return;
+    }
+    json_t *changed = json_deep_copy(identity);
+    const char *wrong = put_given(changed, patch, false);
+    int result = PH_OK;
+    if (wrong != NULL) {
+        ph_jmap_set_error(call, "notUpdated", given_id, "invalidProperties", wrong,
+                          "an identity cannot be given this");
+    } else if ((result = store(call, id, changed)) != PH_OK) {
+        refuse(call, "notUpdated", given_id, result);
+    } else {
+        ph_jmap_set_done(call, "updated", given_id, json_null());
+        json_array_set(all, index, changed);
+    }
+    json_decref(changed);
+}
+
+static void destroy(struct ph_jmap_call *call, const char *given_id, json_t *all)
+{
+    size_t index;
+    const char *id = ph_jmap_real_id(call, given_id);
+    const json_t *identity = id == NULL ? NULL : find(all, id, &index);
+    int result;
+    if (identity == NULL) {
+        ph_jmap_set_error(call, "notDestroyed", given_id, "notFound", NULL, "there is no such identity");
+    } else if (strcmp(id, OWN) == 0) {
+        ph_jmap_set_error(call, "notDestroyed", given_id, "forbidden", NULL, "one's own address stays");
+    } else if ((result = store(call, id, NULL)) != PH_OK) {
+        refuse(call, "notDestroyed", given_id, result);
+    } else {
+        ph_jmap_destroyed(call, id);
+        json_array_remove(all, index);
+    }
+}
+
+int ph_jmap_identity_set(struct ph_jmap_call *call)
+{
+    json_t *all;
+    const char *id;
+    json_t *one;
+    size_t index;
+    int result = read_all(call, &all);
+    if (result == PH_OK) {
+        result = ph_jmap_set_begin(call, state_of(call, all));
+    } else {
+        return result;
+    }
+    if (result == PH_OK) {
+        json_object_foreach(json_object_get(call->arguments, "create"), id, one)
+        {
+            create(call, id, one, all);
+        }
+        json_object_foreach(json_object_get(call->arguments, "update"), id, one)
+        {
+            update(call, id, one, all);
+        }
+        json_array_foreach(json_object_get(call->arguments, "destroy"), index, one)
+        {
+            destroy(call, json_is_string(one) ? json_string_value(one) : "", all);
+        }
+        json_object_set_new(call->answer, "newState", json_string(state_of(call, all)));
+    }
+    json_decref(all);
+    return result;
+}

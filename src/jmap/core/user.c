@@ -1,0 +1,201 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Who asks: Basic authentication (RFC 7617) through the logins of all protocols, with their limits on failures; or a token of his
+ * (RFC 6750), which nobody guesses.
+ */
+#include <sodium.h>
+
+#include "auth/tokens.h"
+#include "base/wait.h"
+#include "jmap/jmap-private.h"
+#include "store/account/user.h"
+
+enum { CREDENTIALS_MAX = 4096 };
+
+int ph_jmap_authorization_parse(const char *field, struct ph_jmap_authorization *out, struct ph_error *err)
+{
+    struct ph_bytes text = ph_bytes_str(field);
+    *out = (struct ph_jmap_authorization){.decoded = PH_BUF(CREDENTIALS_MAX)};
+    if (ph_bytes_istarts(text, PH_BYTES("bearer "))) {
+        out->is_token = true;
+        out->secret = ph_bytes_trim(ph_bytes_from(text, 7));
+        return PH_OK;
+    }
+    if (!ph_bytes_istarts(text, PH_BYTES("basic "))) {
+        return ph_fail(err, PH_EDENIED, "no credentials");
+    }
+    (void)ph_buf_reserve(&out->decoded, CREDENTIALS_MAX); /* growing would leave copies of the password */
+    int result = ph_base64_decode(ph_bytes_trim(ph_bytes_from(text, 6)), &out->decoded);
+    struct ph_bytes all = ph_buf_view(&out->decoded);
+    size_t colon = ph_bytes_find(all, ':');
+    if (result != PH_OK || colon == all.len) {
+        ph_buf_wipe(&out->decoded);
+        return ph_fail(err, PH_EINVALID, "credentials that are none");
+    }
+    out->user = ph_bytes_first(all, colon);
+    out->secret = ph_bytes_from(all, colon + 1);
+    return PH_OK;
+}
+
+static void wake(void *ctx)
+{
+    ph_wait_done(ctx, PH_OK);
+}
+
+/* This thread is the connection's own: it may wait. */
+static void check(struct ph_login *login, struct ph_bytes user, struct ph_bytes password)
+{
+    struct ph_wait wait;
+    ph_wait_init(&wait);
+    ph_login_password(login, user, password, wake, &wait);
+    (void)ph_wait_end(&wait);
+}
+
+/* Logins that succeed come with every request, and are not worth a line each; admit counts them. */
+static void tell_failure(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
+                         struct ph_bytes user, int result)
+{
+    struct ph_log_line line;
+    char peer[PH_ADDRESS_TEXT_MAX];
+    ph_address_format(&given->peer, peer);
+    ph_log_begin(&line, jmap->log, PH_LOG_INFO, "login");
+    ph_log_str(&line, "protocol", "jmap");
+    ph_log_str(&line, "remote", peer);
+    ph_log_bytes(&line, "user", user);
+    ph_log_str(&line, "result", ph_error_name(result));
+    ph_log_end(&line);
+    ph_metrics_count(jmap->metrics, "jmap", ph_login_count(result), 1);
+}
+
+static int find_owner(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
+                      struct ph_bytes token, struct ph_arena *arena, struct ph_bytes *out_user,
+                      struct ph_error *err)
+{
+    int result =
+        ph_token_check_user(ph_mailboxes_db(jmap->mailboxes), jmap->clock, token, arena, out_user, err);
+    if (result == PH_OK) {
+        result = ph_user_check(jmap->accounts, *out_user, err);
+    }
+    if (result == PH_EDENIED || result == PH_ENOTFOUND) {
+        tell_failure(jmap, given, *out_user, PH_EDENIED);
+        err->code = PH_EDENIED;
+    }
+    return result == PH_ENOTFOUND ? PH_EDENIED : result;
+}
+
+/* ---- Credentials by name ---- */
+
+enum { MARK = 2 * PH_TOKEN_HASH + 3 };
+
+static void format_mark(char kind, const uint8_t hash[PH_TOKEN_HASH], char out_mark[MARK])
+{
+    out_mark[0] = kind;
+    out_mark[1] = ':';
+    (void)sodium_bin2hex(out_mark + 2, MARK - 2, hash, PH_TOKEN_HASH);
+}
+
+/* Of what the store keeps of the password: it is another whenever the password is. */
+static int mark_password(const struct ph_jmap *jmap, struct ph_bytes user, char out_mark[MARK],
+                         struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_user_row row;
+    uint8_t hash[PH_TOKEN_HASH];
+    ph_arena_init(&arena, 0);
+    int result = ph_store_user_get(ph_mailboxes_db(jmap->mailboxes), user, &arena, &row, err);
+    if (result == PH_OK) {
+        ph_token_hash(row.password, hash);
+        format_mark('p', hash, out_mark);
+    }
+    ph_arena_fini(&arena);
+    return result == PH_ENOTFOUND ? PH_EDENIED : result;
+}
+
+int ph_jmap_mark(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials,
+                 struct ph_bytes user, struct ph_arena *arena, const char **out_mark, struct ph_error *err)
+{
+    char mark[MARK] = "";
+    uint8_t hash[PH_TOKEN_HASH];
+    struct ph_bytes text = ph_bytes_str(credentials->authorization);
+    int result = PH_OK;
+    if (ph_bytes_istarts(text, PH_BYTES("bearer "))) {
+        ph_token_hash(ph_bytes_trim(ph_bytes_from(text, 7)), hash);
+        format_mark('t', hash, mark);
+    } else {
+        result = mark_password(jmap, user, mark, err);
+    }
+    *out_mark = ph_arena_strdup(arena, ph_bytes_str(mark));
+    return result;
+}
+
+int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const char *mark,
+                       struct ph_error *err)
+{
+    char now[MARK];
+    uint8_t hash[PH_TOKEN_HASH];
+    size_t len;
+    if (mark == NULL || strlen(mark) != MARK - 1) {
+        return ph_fail(err, PH_EDENIED, "no credentials");
+    }
+    if (mark[0] == 't') {
+        return sodium_hex2bin(hash, sizeof hash, mark + 2, MARK - 3, NULL, &len, NULL) == 0
+                   ? ph_token_check_hash(ph_mailboxes_db(jmap->mailboxes), jmap->clock, hash, user, err)
+                   : ph_fail(err, PH_EDENIED, "no credentials");
+    }
+    int result = mark_password(jmap, user, now, err);
+    return result == PH_OK && strcmp(now, mark) != 0 ? ph_fail(err, PH_EDENIED, "the password was changed")
+                                                     : result;
+}
+
+/* ---- Who asks ---- */
+
+struct ph_jmap_credentials ph_jmap_credentials_of(const struct ph_http_request *request)
+{
+    return (struct ph_jmap_credentials){ph_http_header(request, "Authorization"), request->peer,
+                                        request->has_tls};
+}
+
+int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
+                      struct ph_arena *arena, struct ph_bytes *out_user, struct ph_error *err)
+{
+    struct ph_jmap_authorization said;
+    *out_user = PH_BYTES("");
+    int result = ph_jmap_authorization_parse(given->authorization, &said, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (said.is_token) {
+        return find_owner(jmap, given, said.secret, arena, out_user, err);
+    }
+    /* The web server in front that does not say who asks: his failures must not be everybody's. */
+    const struct ph_address nobody = {.family = PH_ADDRESS_UNIX};
+    bool is_hidden = !given->has_tls && ph_address_is_here(&given->peer);
+    struct ph_login *login = ph_login_new(jmap->auth, is_hidden ? &nobody : &given->peer, "jmap");
+    check(login, said.user, said.secret);
+    if (ph_login_state(login) == PH_LOGIN_OK) {
+        *out_user = ph_arena_bytes(arena, ph_login_user(login));
+    } else {
+        result = ph_fail(err, ph_login_error(login)->code, "%s", ph_login_error(login)->text);
+        tell_failure(jmap, given, ph_login_user(login), result);
+    }
+    ph_login_free(&login);
+    ph_buf_wipe(&said.decoded);
+    return result;
+}
+
+/* The name itself, as an id may be written (RFC 8620 section 1.2): so it is the same on every node. */
+const char *ph_jmap_account_id(struct ph_bytes user, struct ph_arena *arena)
+{
+    struct ph_buf text = PH_BUF(user.len * 2 + 8);
+    ph_buf_byte(&text, 'u');
+    ph_base64_encode(user, &text);
+    for (size_t i = 0; i < text.len; i++) {
+        text.ptr[i] = text.ptr[i] == '+' ? '-' : text.ptr[i] == '/' ? '_' : text.ptr[i];
+    }
+    while (text.ptr[text.len - 1] == '=') {
+        text.len--;
+    }
+    const char *id = ph_arena_strdup(arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return id;
+}

@@ -1,0 +1,109 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Which messages came, changed and went since a state (RFC 8620 section 5.2). */
+#include "jmap/state/changes.h"
+#include "jmap/methods.h"
+
+int ph_jmap_email_changes(struct ph_jmap_call *call)
+{
+    struct ph_jmap_changes changes;
+    const char *since;
+    int result = ph_jmap_changes_begin(call, &changes, &since);
+    if (result == PH_OK) {
+        result = ph_jmap_changes_find(&changes, since);
+    }
+    if (result == PH_OK) {
+        json_t *created = json_array();
+        json_t *updated = json_array();
+        json_t *destroyed = json_array();
+        for (size_t i = 0; i < changes.count; i++) {
+            const struct ph_jmap_change *change = &changes.list[i];
+            char id[PH_UUID_TEXT_LEN + 1];
+            ph_jmap_uuid(&change->id, id);
+            if (!change->is_later && (change->exists || change->existed)) {
+                json_array_append_new(!change->exists          ? destroyed
+                                      : change->surely_existed ? updated
+                                                               : created,
+                                      json_string(id));
+            }
+        }
+        ph_jmap_changes_answer(&changes, since, created, updated, destroyed);
+    }
+    ph_jmap_changes_fini(&changes);
+    return result;
+}
+
+int ph_jmap_find_changed(struct ph_jmap_call *call, const char *since, const struct ph_uuid **out_ids,
+                         size_t *out_count)
+{
+    struct ph_jmap_changes changes = {.call = call, .max = PH_JMAP_CHANGES_MAX};
+    int result = ph_jmap_changes_find(&changes, since);
+    if (result == PH_OK && changes.has_more) {
+        result = ph_jmap_refuse(call, "tooManyChanges", "ask the query again");
+    }
+    struct ph_uuid *ids = ph_arena_alloc(&call->arena, (changes.count + 1) * sizeof *ids);
+    for (size_t i = 0; i < changes.count; i++) {
+        ids[i] = changes.list[i].id;
+    }
+    *out_ids = ids;
+    *out_count = changes.count;
+    ph_jmap_changes_fini(&changes);
+    return result;
+}
+
+/* Those of this call. */
+static json_t *own_changes(const struct ph_jmap_call *call)
+{
+    json_t *own = json_object();
+    const char *name;
+    json_t *value;
+    size_t index;
+    json_object_foreach(json_object_get(call->answer, "created"), name, value)
+    {
+        json_object_set_new(own, json_string_value(json_object_get(value, "id")), json_true());
+    }
+    json_object_foreach(json_object_get(call->answer, "updated"), name, value)
+    {
+        const char *id = ph_jmap_real_id(call, name);
+        json_object_set_new(own, id == NULL ? name : id, json_true());
+    }
+    json_array_foreach(json_object_get(call->answer, "destroyed"), index, value)
+    {
+        const char *id = ph_jmap_real_id(call, json_string_value(value));
+        json_object_set_new(own, id == NULL ? json_string_value(value) : id, json_true());
+    }
+    return own;
+}
+
+int ph_jmap_end_email_state(struct ph_jmap_call *call)
+{
+    const char *before = json_string_value(json_object_get(call->answer, "oldState"));
+    const char *state;
+    const struct ph_uuid *ids;
+    size_t count;
+    int result = ph_jmap_email_state(call, &state);
+    if (result != PH_OK) {
+        return result;
+    }
+    json_object_set_new(call->answer, "newState", json_string(state));
+    if (before == NULL || strcmp(before, state) == 0) {
+        return PH_OK;
+    }
+    if (ph_jmap_find_changed(call, before, &ids, &count) != PH_OK) {
+        /* A mailbox went, and took its log along. */
+        json_object_set_new(call->answer, "oldState", json_null());
+        call->refusal = NULL;
+        *call->err = (struct ph_error){0};
+        return PH_OK;
+    }
+    json_t *own = own_changes(call);
+    for (size_t i = 0; i < count; i++) {
+        char id[PH_UUID_TEXT_LEN + 1];
+        ph_jmap_uuid(&ids[i], id);
+        if (json_object_get(own, id) == NULL) {
+            json_object_set_new(call->answer, "oldState", json_null());
+            break;
+        }
+    }
+    json_decref(own);
+    return PH_OK;
+}

@@ -1,0 +1,447 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "jmap/email/compose.h"
+
+#include <stdio.h>
+
+#include "base/utf8.h"
+#include "delivery/newline.h"
+#include "jmap/blob/blobs.h"
+#include "jmap/email/header.h"
+#include "mime/date.h"
+
+enum { HEADER_MAX = 1024 * 1024, LINE_MAX = 76, LINE_BYTES = 57, DEPTH_MAX = 20, TEXT_LINE_MAX = 900 };
+
+struct composing {
+    struct ph_jmap_call *call;
+    const struct ph_jmap_supply *supply;
+    const json_t *record;
+    struct ph_spool *out;
+    struct ph_jmap_refusal *refusal;
+    unsigned boundary_count;
+};
+
+static int refuse(struct composing *composing, const char *property, const char *text)
+{
+    composing->refusal->type = "invalidProperties";
+    composing->refusal->property = property;
+    composing->refusal->text = text;
+    return PH_EINVALID;
+}
+
+int ph_jmap_refuse_late(struct ph_jmap_refusal *refusal)
+{
+    *refusal = (struct ph_jmap_refusal){.type = "rateLimit", .text = "those before took too long"};
+    return PH_EINVALID;
+}
+
+static int put(struct composing *composing, const struct ph_buf *text)
+{
+    return text->has_overflowed ? refuse(composing, NULL, "a header that is too large")
+                                : ph_spool_write(composing->out, ph_buf_view(text), composing->call->err);
+}
+
+/* ---- Content ---- */
+
+/* Seven bits, and lines as short as SMTP wants them. */
+static bool is_simple(struct ph_bytes text)
+{
+    size_t column = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        column = text.ptr[i] == '\n' ? 0 : column + 1;
+        if (text.ptr[i] > '~' || text.ptr[i] == '\0' || text.ptr[i] == '\r' || column > TEXT_LINE_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* RFC 2045 section 6.7. */
+static void put_quoted(struct ph_buf *out, struct ph_bytes text)
+{
+    size_t column = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t c = text.ptr[i];
+        bool is_last = i + 1 == text.len || text.ptr[i + 1] == '\n';
+        if (c == '\n') {
+            ph_buf_str(out, "\r\n");
+            column = 0;
+            continue;
+        }
+        bool is_literal = c >= ' ' && c <= '~' && c != '=' && !(c == ' ' && is_last);
+        if (column + (is_literal ? 1U : 3U) > LINE_MAX - 1) {
+            ph_buf_str(out, "=\r\n");
+            column = 0;
+        }
+        if (is_literal) {
+            ph_buf_byte(out, c);
+        } else {
+            ph_buf_printf(out, "=%02X", c);
+        }
+        column += is_literal ? 1 : 3;
+    }
+}
+
+static int put_text(struct composing *composing, struct ph_bytes text)
+{
+    struct ph_buf out = PH_BUF(text.len * 4 + 256);
+    if (is_simple(text)) {
+        ph_buf_str(&out, "\r\n");
+        for (size_t i = 0; i < text.len; i++) {
+            ph_buf_str(&out, text.ptr[i] == '\n' ? "\r" : "");
+            ph_buf_byte(&out, text.ptr[i]);
+        }
+    } else {
+        ph_buf_str(&out, "Content-Transfer-Encoding: quoted-printable\r\n\r\n");
+        put_quoted(&out, text);
+    }
+    int result = put(composing, &out);
+    ph_buf_fini(&out);
+    return result;
+}
+
+static int put_content(struct composing *composing, struct ph_spool *content, bool is_message)
+{
+    struct ph_buf out = PH_BUF(64 * 1024);
+    struct ph_newline newline = {0};
+    uint8_t piece[LINE_BYTES * 300];
+    int result = PH_OK;
+    /* A message inside of a message is never encoded (RFC 2046 section 5.2.1). */
+    ph_buf_str(&out, is_message ? "\r\n" : "Content-Transfer-Encoding: base64\r\n\r\n");
+    for (uint64_t at = 0; result == PH_OK && at < content->size;) {
+        size_t len = content->size - at < sizeof piece ? (size_t)(content->size - at) : sizeof piece;
+        result = ph_spool_read(content, at, piece, len, composing->call->err);
+        for (size_t i = 0; !is_message && i < len; i += LINE_BYTES) {
+            ph_base64_encode(ph_bytes_of(piece + i, len - i < LINE_BYTES ? len - i : LINE_BYTES), &out);
+            ph_buf_str(&out, "\r\n");
+        }
+        if (is_message) {
+            ph_newline_convert(&newline, ph_bytes_of(piece, len), &out);
+        }
+        if (result == PH_OK && is_message && ph_bytes_find(ph_bytes_of(piece, len), '\0') < len) {
+            result = refuse(composing, "blobId", "a message with a NUL in it");
+        }
+        result = result == PH_OK ? put(composing, &out) : result;
+        ph_buf_clear(&out);
+        at += len;
+    }
+    if (result == PH_OK && out.len > 0) {
+        result = put(composing, &out);
+    }
+    ph_buf_fini(&out);
+    return result;
+}
+
+static int put_blob(struct composing *composing, const char *id, bool is_message)
+{
+    struct ph_jmap_call *call = composing->call;
+    struct ph_spool content;
+    ph_jmap_spool_init(call->request->jmap, &content);
+    int result = composing->supply->read_blob(call, id, &content);
+    if (result == PH_ENOTFOUND) {
+        *composing->refusal =
+            (struct ph_jmap_refusal){"blobNotFound", NULL, "there is no such blob", json_pack("[s]", id)};
+        result = PH_EINVALID;
+    } else if (result == PH_OK) {
+        result = put_content(composing, &content, is_message);
+    }
+    ph_spool_fini(&content);
+    return result;
+}
+
+/* ---- Parts ---- */
+
+static bool is_word(const char *text, const char *more)
+{
+    for (const char *c = text; *c != '\0'; c++) {
+        bool is_letter = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') || (*c >= '0' && *c <= '9');
+        if (!is_letter && strchr(more, *c) == NULL) {
+            return false;
+        }
+    }
+    return text[0] != '\0' && strlen(text) < 200;
+}
+
+static const char *text_of(const json_t *part, const char *name)
+{
+    return json_string_value(json_object_get(part, name));
+}
+
+/* Of a part no other fields mean anything, those of the outermost would be the message's; and none may be there twice. */
+static bool may_have(const json_t *part, const char *property, bool has_disposition)
+{
+    struct ph_jmap_header_property header;
+    return ph_jmap_header_parse(property, &header) == PH_OK &&
+           ph_bytes_istarts(header.name, PH_BYTES("Content-")) &&
+           !ph_bytes_ieq(header.name, PH_BYTES("Content-Type")) &&
+           !ph_bytes_ieq(header.name, PH_BYTES("Content-Transfer-Encoding")) &&
+           !(has_disposition && ph_bytes_ieq(header.name, PH_BYTES("Content-Disposition"))) &&
+           !(text_of(part, "cid") != NULL && ph_bytes_ieq(header.name, PH_BYTES("Content-ID"))) &&
+           !(text_of(part, "location") != NULL && ph_bytes_ieq(header.name, PH_BYTES("Content-Location")));
+}
+
+/* Everything of the part's header but its encoding. TYPE: where the part says none. */
+static int put_part_header(struct composing *composing, const json_t *part, const char *type,
+                           const char *boundary, const char *disposition)
+{
+    struct ph_buf out = PH_BUF(HEADER_MAX);
+    const char *given = text_of(part, "type");
+    const char *name = text_of(part, "name");
+    const char *cid = text_of(part, "cid");
+    const char *location = text_of(part, "location");
+    const char *property;
+    json_t *value;
+    int result = PH_OK;
+    type = given == NULL ? type : given;
+    disposition = text_of(part, "disposition") == NULL ? disposition : text_of(part, "disposition");
+    if (!is_word(type, "/.+-_") || strchr(type, '/') == NULL ||
+        (disposition != NULL && !is_word(disposition, "-"))) {
+        return refuse(composing, "type", "a part with a type or disposition that is none");
+    }
+    ph_buf_printf(&out, "Content-Type: %s", type);
+    if (boundary != NULL) {
+        ph_jmap_put_parameter(&out, "boundary", ph_bytes_str(boundary));
+    } else if (text_of(part, "partId") != NULL && strncmp(type, "text/", 5) == 0) {
+        ph_buf_str(&out, "; charset=utf-8");
+    } else if (text_of(part, "charset") != NULL) {
+        ph_jmap_put_parameter(&out, "charset", ph_bytes_str(text_of(part, "charset")));
+    }
+    ph_buf_str(&out, "\r\n");
+    if (disposition != NULL || name != NULL) {
+        ph_buf_printf(&out, "Content-Disposition: %s", disposition == NULL ? "attachment" : disposition);
+        if (name != NULL) {
+            ph_jmap_put_parameter(&out, "filename", ph_bytes_str(name));
+        }
+        ph_buf_str(&out, "\r\n");
+    }
+    if (cid != NULL) {
+        json_t *ids = json_pack("[s]", cid);
+        result = ph_jmap_put_field(&out, "header:Content-ID:asMessageIds", ids)
+                     ? PH_OK
+                     : refuse(composing, "cid", "a part with an id that is none");
+        json_decref(ids);
+    }
+    if (location != NULL) {
+        ph_jmap_put_text_field(&out, "Content-Location", ph_bytes_str(location));
+    }
+    json_object_foreach((json_t *)(uintptr_t)part, property, value)
+    {
+        if (strncmp(property, "header:", 7) == 0 &&
+            (!may_have(part, property, disposition != NULL || name != NULL) ||
+             !ph_jmap_put_field(&out, property, value))) {
+            /* PART may be a copy, which is gone before the refusal is told. */
+            const char *kept = ph_arena_strdup(&composing->call->arena, ph_bytes_str(property));
+            result = refuse(composing, kept, "a header field that cannot be so");
+        }
+    }
+    result = result == PH_OK ? put(composing, &out) : result;
+    ph_buf_fini(&out);
+    return result;
+}
+
+static int put_part(struct composing *composing, const json_t *part, const char *type,
+                    const char *disposition, unsigned depth);
+
+static int put_multipart(struct composing *composing, const json_t *part, const json_t *children,
+                         const char *type, const char *child_disposition, unsigned depth)
+{
+    char boundary[64];
+    struct ph_buf line = PH_BUF(256);
+    struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
+    boundary[0] = '=';
+    boundary[1] = '_';
+    ph_jmap_uuid(&id, boundary + 2);
+    int result = put_part_header(composing, part, type, boundary, NULL);
+    size_t index;
+    json_t *child;
+    ph_buf_str(&line, "\r\n");
+    json_array_foreach(children, index, child)
+    {
+        ph_buf_printf(&line, "--%s\r\n", boundary);
+        result = result == PH_OK ? put(composing, &line) : result;
+        ph_buf_clear(&line);
+        ph_buf_str(&line, "\r\n");
+        result = result == PH_OK ? put_part(composing, child, NULL, child_disposition, depth + 1) : result;
+    }
+    ph_buf_printf(&line, "--%s--\r\n", boundary);
+    result = result == PH_OK ? put(composing, &line) : result;
+    ph_buf_fini(&line);
+    return result;
+}
+
+/* TYPE and DISPOSITION: where the part says none. */
+static int put_part(struct composing *composing, const json_t *part, const char *type,
+                    const char *disposition, unsigned depth)
+{
+    const json_t *children = json_object_get(part, "subParts");
+    const char *part_id = text_of(part, "partId");
+    const char *blob_id = text_of(part, "blobId");
+    const char *given = text_of(part, "type");
+    if (!json_is_object(part) || depth == DEPTH_MAX) {
+        return refuse(composing, "bodyStructure", "parts that are none, or lie too deep");
+    }
+    if (json_is_array(children)) {
+        return put_multipart(composing, part, children, type == NULL ? "multipart/mixed" : type, NULL, depth);
+    }
+    if ((part_id == NULL) == (blob_id == NULL)) {
+        return refuse(composing, "bodyStructure", "a part has a partId or a blobId");
+    }
+    type = type != NULL ? type : blob_id != NULL ? "application/octet-stream" : "text/plain";
+    int result = put_part_header(composing, part, type, NULL, disposition);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (blob_id != NULL) {
+        return put_blob(composing, blob_id, given != NULL && strncmp(given, "message/", 8) == 0);
+    }
+    const json_t *body = json_object_get(json_object_get(composing->record, "bodyValues"), part_id);
+    const json_t *value = json_object_get(body, "value");
+    if (!json_is_string(value) || json_is_true(json_object_get(body, "isTruncated")) ||
+        json_is_true(json_object_get(body, "isEncodingProblem"))) {
+        return refuse(composing, "bodyValues", "there is no whole text for a partId");
+    }
+    return put_text(composing, ph_bytes_of(json_string_value(value), json_string_length(value)));
+}
+
+/* ---- The whole ---- */
+
+/* Alternatives, with what is attached around them. */
+static json_t *structure_of(const json_t *text, const json_t *html, const json_t *attachments)
+{
+    json_t *body = text != NULL && html != NULL
+                       ? json_pack("{s:s, s:[O, O]}", "type", "multipart/alternative", "subParts", text, html)
+                   : text != NULL ? json_incref((json_t *)(uintptr_t)text)
+                   : html != NULL ? json_incref((json_t *)(uintptr_t)html)
+                                  : NULL;
+    if (json_array_size(attachments) == 0) {
+        return body;
+    }
+    json_t *parts = json_array();
+    size_t index;
+    json_t *attachment;
+    if (body != NULL) {
+        json_array_append_new(parts, body);
+    }
+    json_array_foreach(attachments, index, attachment)
+    {
+        json_t *one = json_copy(attachment);
+        if (json_object_get(one, "disposition") == NULL) {
+            json_object_set_new(one, "disposition", json_string("attachment"));
+        }
+        json_array_append_new(parts, one);
+    }
+    return json_pack("{s:s, s:o}", "type", "multipart/mixed", "subParts", parts);
+}
+
+/* One part of that type. */
+static int take_single(struct composing *composing, const char *name, const char *type, json_t **out_part)
+{
+    const json_t *list = json_object_get(composing->record, name);
+    json_t *part = json_array_get(list, 0);
+    const char *given = text_of(part, "type");
+    *out_part = NULL;
+    if (list == NULL || json_is_null(list)) {
+        return PH_OK;
+    }
+    if (json_array_size(list) != 1 || !json_is_object(part) || (given != NULL && strcmp(given, type) != 0)) {
+        return refuse(composing, name, "one part of text, of its type");
+    }
+    *out_part = json_copy(part);
+    json_object_set_new(*out_part, "type", json_string(type));
+    return PH_OK;
+}
+
+static int put_body(struct composing *composing)
+{
+    json_t *structure = json_object_get(composing->record, "bodyStructure");
+    json_t *text = NULL;
+    json_t *html = NULL;
+    const json_t *attachments = json_object_get(composing->record, "attachments");
+    int result = take_single(composing, "textBody", "text/plain", &text);
+    if (result == PH_OK) {
+        result = take_single(composing, "htmlBody", "text/html", &html);
+    }
+    if (result == PH_OK && structure != NULL && (text != NULL || html != NULL || attachments != NULL)) {
+        result = refuse(composing, "bodyStructure", "either a structure or lists of parts");
+    }
+    json_t *parts = structure != NULL ? json_incref(structure) : structure_of(text, html, attachments);
+    if (result == PH_OK && parts != NULL) {
+        result = put_part(composing, parts, NULL, NULL, 0);
+    } else if (result == PH_OK) {
+        result = ph_spool_write(composing->out, PH_BYTES("\r\n"), composing->call->err);
+    }
+    json_decref(parts);
+    json_decref(text);
+    json_decref(html);
+    return result;
+}
+
+static bool is_body_property(const char *name)
+{
+    static const char *const names[] = {"bodyStructure", "bodyValues", "textBody", "htmlBody",
+                                        "attachments",   "mailboxIds", "keywords", "receivedAt"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (strcmp(names[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int put_header(struct composing *composing)
+{
+    const struct ph_jmap *jmap = composing->call->request->jmap;
+    struct ph_buf out = PH_BUF(HEADER_MAX);
+    json_t *seen = json_object();
+    const char *name;
+    json_t *value;
+    int result = PH_OK;
+    json_object_foreach((json_t *)(uintptr_t)composing->record, name, value)
+    {
+        struct ph_jmap_header_property header;
+        char field[128];
+        if (is_body_property(name) || result != PH_OK) {
+            continue;
+        }
+        if (ph_jmap_header_parse(name, &header) != PH_OK || header.name.len >= sizeof field ||
+            ph_bytes_istarts(header.name, PH_BYTES("Content-")) || !ph_jmap_put_field(&out, name, value)) {
+            result = refuse(composing, name, "no message can have this");
+            break;
+        }
+        size_t len = 0;
+        for (; len < header.name.len && len < sizeof field - 1; len++) {
+            field[len] = ph_ascii_lower((char)header.name.ptr[len]);
+        }
+        field[len] = '\0';
+        if (json_object_get(seen, field) != NULL) {
+            result = refuse(composing, name, "a header field that is given twice");
+        }
+        json_object_set_new(seen, field, json_true());
+    }
+    if (json_object_get(seen, "date") == NULL) {
+        ph_buf_str(&out, "Date: ");
+        ph_date_put(&out, ph_real_us(jmap->clock));
+        ph_buf_str(&out, "\r\n");
+    }
+    if (json_object_get(seen, "message-id") == NULL) {
+        struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
+        struct ph_bytes user = composing->call->request->access.user;
+        char text[PH_UUID_TEXT_LEN + 1];
+        ph_jmap_uuid(&id, text);
+        struct ph_bytes domain = ph_bytes_from(user, ph_bytes_find(user, '@'));
+        ph_buf_printf(&out, "Message-ID: <%s%.*s>\r\n", text, (int)domain.len, (const char *)domain.ptr);
+    }
+    ph_buf_str(&out, json_object_get(seen, "mime-version") == NULL ? "MIME-Version: 1.0\r\n" : "");
+    result = result == PH_OK ? put(composing, &out) : result;
+    ph_buf_fini(&out);
+    json_decref(seen);
+    return result;
+}
+
+int ph_jmap_compose(struct ph_jmap_call *call, const struct ph_jmap_supply *supply, const json_t *record,
+                    struct ph_spool *out, struct ph_jmap_refusal *out_refusal)
+{
+    struct composing composing = {
+        .call = call, .supply = supply, .record = record, .out = out, .refusal = out_refusal};
+    int result = put_header(&composing);
+    return result == PH_OK ? put_body(&composing) : result;
+}

@@ -1,0 +1,263 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "base/date_split.h"
+#include "base/rfc3339.h"
+#include "base/utf8.h"
+#include "delivery/header_text.h"
+#include "http/uri.h"
+#include "jmap/email/compose.h"
+#include "jmap/email/header.h"
+#include "mime/date.h"
+
+enum {
+    LINE_BYTES_MAX = 998, /* RFC 5322 section 2.1.1 */
+    ITEM_MAX = 900,       /* what is not cut: an address, an id, a URL */
+    SECTION_BYTES = 60,   /* of a parameter */
+};
+
+void ph_jmap_put_text_field(struct ph_buf *out, const char *name, struct ph_bytes text)
+{
+    ph_buf_printf(out, "%s: ", name);
+    ph_header_put_text(out, text, strlen(name) + 2);
+    ph_buf_str(out, "\r\n");
+}
+
+/* In sections where it is long (RFC 2231 section 3). */
+static void put_extended(struct ph_buf *out, const char *name, struct ph_bytes value)
+{
+    struct ph_buf encoded = PH_BUF(3 * value.len);
+    ph_uri_encode(value, &encoded);
+    struct ph_bytes rest = ph_buf_view(&encoded);
+    bool is_long = rest.len > SECTION_BYTES;
+    for (unsigned section = 0; section == 0 || rest.len > 0; section++) {
+        size_t len = rest.len < SECTION_BYTES ? rest.len : SECTION_BYTES;
+        /* Not within "%XX". */
+        len -= len < rest.len && rest.ptr[len - 1] == '%' ? 1 : 0;
+        len -= len < rest.len && rest.ptr[len - 2] == '%' ? 2 : 0;
+        ph_buf_printf(out, section == 0 ? "%s*" : ";\r\n %s*", name);
+        if (is_long) {
+            ph_buf_printf(out, "%u*", section);
+        }
+        ph_buf_str(out, section == 0 ? "=UTF-8''" : "=");
+        ph_buf_bytes(out, ph_bytes_first(rest, len));
+        rest = ph_bytes_from(rest, len);
+    }
+    ph_buf_fini(&encoded);
+}
+
+void ph_jmap_put_parameter(struct ph_buf *out, const char *name, struct ph_bytes value)
+{
+    ph_buf_str(out, ";\r\n ");
+    if (ph_header_text_is_plain(value) && value.len <= PH_HEADER_PLAIN_MAX) {
+        ph_buf_printf(out, "%s=\"", name);
+        for (size_t i = 0; i < value.len; i++) {
+            if (value.ptr[i] == '"' || value.ptr[i] == '\\') {
+                ph_buf_byte(out, '\\');
+            }
+            ph_buf_byte(out, value.ptr[i]);
+        }
+        ph_buf_byte(out, '"');
+    } else {
+        put_extended(out, name, value);
+    }
+}
+
+/* ---- Forms ---- */
+
+static struct ph_bytes bytes_of(const json_t *text)
+{
+    return ph_bytes_of(json_string_value(text), json_string_length(text));
+}
+
+/* A line may end in it only to go on with a blank. */
+static bool put_raw(struct ph_buf *out, struct ph_bytes value)
+{
+    size_t column = LINE_BYTES_MAX - ITEM_MAX; /* the name */
+    for (size_t i = 0; i < value.len; i++) {
+        column = value.ptr[i] == '\n' ? 0 : column + 1;
+        if (column > LINE_BYTES_MAX) {
+            return false;
+        }
+        uint8_t next = i + 1 < value.len ? value.ptr[i + 1] : 0;
+        uint8_t before = i > 0 ? value.ptr[i - 1] : 0;
+        bool is_fold = (value.ptr[i] == '\r' && next == '\n') ||
+                       (value.ptr[i] == '\n' && before == '\r' && (next == ' ' || next == '\t'));
+        if (value.ptr[i] == 0 || ((value.ptr[i] == '\r' || value.ptr[i] == '\n') && !is_fold)) {
+            return false;
+        }
+    }
+    ph_buf_bytes(out, value);
+    return true;
+}
+
+static bool is_in_one_line(struct ph_bytes text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] < ' ' || text.ptr[i] == 0x7F) {
+            return false;
+        }
+    }
+    return text.len <= ITEM_MAX;
+}
+
+static void put_phrase(struct ph_buf *out, struct ph_bytes name)
+{
+    if (!ph_header_text_is_plain(name) || name.len > PH_HEADER_PLAIN_MAX) {
+        ph_header_put_encoded(out, name);
+        return;
+    }
+    ph_buf_byte(out, '"');
+    for (size_t i = 0; i < name.len; i++) {
+        if (name.ptr[i] == '"' || name.ptr[i] == '\\') {
+            ph_buf_byte(out, '\\');
+        }
+        ph_buf_byte(out, name.ptr[i]);
+    }
+    ph_buf_byte(out, '"');
+}
+
+static bool put_address(struct ph_buf *out, const json_t *address)
+{
+    const json_t *name = json_object_get(address, "name");
+    const json_t *email = json_object_get(address, "email");
+    if (!json_is_string(email) || !is_in_one_line(bytes_of(email)) ||
+        strpbrk(json_string_value(email), "<>") != NULL ||
+        !(name == NULL || json_is_null(name) || json_is_string(name))) {
+        return false;
+    }
+    if (json_string_length(name) > 0) {
+        put_phrase(out, bytes_of(name));
+        ph_buf_str(out, " <");
+        ph_buf_bytes(out, bytes_of(email));
+        ph_buf_byte(out, '>');
+    } else {
+        ph_buf_bytes(out, bytes_of(email));
+    }
+    return true;
+}
+
+static bool put_addresses(struct ph_buf *out, const json_t *list, const char *separator)
+{
+    size_t index;
+    json_t *address;
+    json_array_foreach(list, index, address)
+    {
+        ph_buf_str(out, index == 0 ? "" : separator);
+        if (!put_address(out, address)) {
+            return false;
+        }
+    }
+    return json_is_array(list);
+}
+
+static bool put_groups(struct ph_buf *out, const json_t *list)
+{
+    size_t index;
+    json_t *group;
+    json_array_foreach(list, index, group)
+    {
+        const json_t *name = json_object_get(group, "name");
+        ph_buf_str(out, index == 0 ? "" : ",\r\n ");
+        if (json_is_string(name)) {
+            put_phrase(out, bytes_of(name));
+            ph_buf_str(out, ": ");
+        }
+        if (!put_addresses(out, json_object_get(group, "addresses"), ",\r\n ")) {
+            return false;
+        }
+        ph_buf_str(out, json_is_string(name) ? ";" : "");
+    }
+    return json_is_array(list);
+}
+
+static bool put_bracketed(struct ph_buf *out, const json_t *list, const char *separator)
+{
+    size_t index;
+    json_t *item;
+    json_array_foreach(list, index, item)
+    {
+        if (!json_is_string(item) || !is_in_one_line(bytes_of(item)) ||
+            strpbrk(json_string_value(item), "<>") != NULL) {
+            return false;
+        }
+        ph_buf_str(out, index == 0 ? "<" : separator);
+        ph_buf_bytes(out, bytes_of(item));
+        ph_buf_byte(out, '>');
+    }
+    return json_array_size(list) > 0;
+}
+
+static bool put_value(struct ph_buf *out, const struct ph_jmap_header_property *property, const json_t *value)
+{
+    int64_t unix_ms;
+    int zone;
+    ph_buf_bytes(out, property->name);
+    ph_buf_byte(out, ':');
+    if (property->form == PH_JMAP_RAW) {
+        return json_is_string(value) && put_raw(out, bytes_of(value));
+    }
+    ph_buf_byte(out, ' ');
+    switch (property->form) {
+    case PH_JMAP_TEXT:
+        if (!json_is_string(value)) {
+            return false;
+        }
+        ph_header_put_text(out, bytes_of(value), property->name.len + 2);
+        return true;
+    case PH_JMAP_ADDRESSES: return put_addresses(out, value, ",\r\n ");
+    case PH_JMAP_GROUPED_ADDRESSES: return put_groups(out, value);
+    case PH_JMAP_MESSAGE_IDS: return put_bracketed(out, value, "\r\n <");
+    case PH_JMAP_URLS: return put_bracketed(out, value, ",\r\n <");
+    case PH_JMAP_DATE:
+        if (!json_is_string(value) || !ph_rfc3339_parse(json_string_value(value), &unix_ms, &zone)) {
+            return false;
+        }
+        ph_date_put_zone(out, ph_date_seconds(unix_ms), zone);
+        return true;
+    case PH_JMAP_RAW: break;
+    }
+    return false;
+}
+
+static bool has_long_line(struct ph_bytes text)
+{
+    while (text.len > LINE_BYTES_MAX) {
+        size_t len = ph_bytes_find_crlf(text);
+        if (len > LINE_BYTES_MAX) {
+            return true;
+        }
+        text = ph_bytes_from(text, len + 2);
+    }
+    return false;
+}
+
+/* What is not cut may fit a line, and not behind its name. */
+static bool put_whole(struct ph_buf *out, const struct ph_jmap_header_property *property, const json_t *value)
+{
+    size_t before = out->len;
+    bool is_good = put_value(out, property, value);
+    ph_buf_str(out, "\r\n");
+    return is_good && (out->has_overflowed || !has_long_line(ph_bytes_from(ph_buf_view(out), before)));
+}
+
+bool ph_jmap_put_field(struct ph_buf *out, const char *property, const json_t *value)
+{
+    struct ph_jmap_header_property header;
+    if (ph_jmap_header_parse(property, &header) != PH_OK) {
+        return false;
+    }
+    if (json_is_null(value) || (!header.is_all && json_is_array(value) && json_array_size(value) == 0)) {
+        return true; /* no field */
+    }
+    size_t index;
+    json_t *one;
+    if (!header.is_all) {
+        return put_whole(out, &header, value);
+    }
+    json_array_foreach(value, index, one)
+    {
+        if (!put_whole(out, &header, one)) {
+            return false;
+        }
+    }
+    return json_is_array(value);
+}

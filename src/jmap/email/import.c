@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Email/import (RFC 8621 section 4.8): uploaded messages. Lines that end in LF alone are made CRLF, as everywhere where mail comes in. */
+#include "delivery/newline.h"
+#include "jmap/blob/blobs.h"
+#include "jmap/core/budget.h"
+#include "jmap/email/email.h"
+#include "jmap/email/write.h"
+#include "jmap/methods.h"
+#include "jmap/state/state.h"
+
+static int convert(struct ph_spool *from, struct ph_spool *to, struct ph_error *err)
+{
+    struct ph_newline newline = {0};
+    uint8_t piece[16 * 1024];
+    struct ph_buf lines = PH_BUF(3 * sizeof piece);
+    int result = PH_OK;
+    for (uint64_t at = 0; result == PH_OK && at < from->size;) {
+        size_t len = from->size - at < sizeof piece ? (size_t)(from->size - at) : sizeof piece;
+        result = ph_spool_read(from, at, piece, len, err);
+        if (result == PH_OK && ph_bytes_find(ph_bytes_of(piece, len), '\0') < len) {
+            result = ph_fail(err, PH_EINVALID, "a NUL in a message");
+        }
+        ph_buf_clear(&lines);
+        ph_newline_convert(&newline, ph_bytes_of(piece, len), &lines);
+        result = result == PH_OK ? ph_spool_write(to, ph_buf_view(&lines), err) : result;
+        at += len;
+    }
+    ph_buf_fini(&lines);
+    return result;
+}
+
+static int import(struct ph_jmap_call *call, const json_t *record, struct ph_uuid *out_id,
+                  struct ph_jmap_refusal *refusal)
+{
+    const char *blob = json_string_value(json_object_get(record, "blobId"));
+    struct ph_jmap_placing placing;
+    struct ph_spool content;
+    struct ph_spool lines;
+    int result = ph_jmap_is_late(call->request) ? ph_jmap_refuse_late(refusal)
+                                                : ph_jmap_take_placing(call, record, &placing, refusal);
+    if (result == PH_OK && blob == NULL) {
+        *refusal = (struct ph_jmap_refusal){"invalidProperties", "blobId", "a blob is needed", NULL};
+        result = PH_EINVALID;
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    ph_jmap_spool_init(call->request->jmap, &content);
+    ph_jmap_spool_init_message(call->request->jmap, &lines);
+    result = ph_jmap_read_blob(call, blob, &content);
+    if (result == PH_ENOTFOUND) {
+        *refusal = (struct ph_jmap_refusal){"invalidProperties", "blobId", "there is no such blob", NULL};
+    }
+    if (result == PH_OK) {
+        result = convert(&content, &lines, call->err);
+        if (result == PH_EINVALID || (result == PH_OK && lines.size == 0)) {
+            *refusal = (struct ph_jmap_refusal){"invalidEmail", "blobId", "the blob is no message", NULL};
+            result = PH_EINVALID;
+        }
+    }
+    if (result == PH_OK) {
+        result = ph_jmap_place(call, &placing, &lines, out_id);
+    }
+    ph_spool_fini(&content);
+    ph_spool_fini(&lines);
+    return result;
+}
+
+int ph_jmap_email_import(struct ph_jmap_call *call)
+{
+    const char *expected;
+    const char *state;
+    json_t *emails;
+    int result = ph_jmap_string(call, "ifInState", &expected);
+    if (result == PH_OK) {
+        result = ph_jmap_object(call, "emails", &emails);
+    }
+    if (result == PH_OK && json_object_size(emails) > PH_JMAP_SET_MAX) {
+        result = ph_jmap_refuse(call, "requestTooLarge", "more than %d messages", PH_JMAP_SET_MAX);
+    }
+    if (result == PH_OK) {
+        result = ph_jmap_email_state(call, &state);
+    }
+    if (result == PH_OK && expected != NULL && strcmp(expected, state) != 0) {
+        result = ph_jmap_refuse(call, "stateMismatch", "the state is another by now");
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    json_object_set_new(call->answer, "oldState", json_string(state));
+    json_object_set_new(call->answer, "created", json_null());
+    json_object_set_new(call->answer, "notCreated", json_null());
+    const char *id;
+    json_t *record;
+    json_object_foreach(emails, id, record)
+    {
+        struct ph_jmap_refusal refusal = {0};
+        struct ph_uuid made;
+        json_t *object = NULL;
+        result = import(call, record, &made, &refusal);
+        result = result == PH_OK ? ph_jmap_created_email(call, &made, &object) : result;
+        if (result == PH_OK) {
+            ph_jmap_created(call, id, json_string_value(json_object_get(object, "id")));
+            ph_jmap_set_done(call, "created", id, object);
+        } else {
+            ph_jmap_set_error(call, "notCreated", id,
+                              refusal.type != NULL ? refusal.type : ph_jmap_set_error_type(call, result),
+                              refusal.property, refusal.type != NULL ? refusal.text : "it cannot be stored");
+            *call->err = (struct ph_error){0};
+        }
+    }
+    return ph_jmap_end_email_state(call);
+}

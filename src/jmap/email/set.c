@@ -1,0 +1,277 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Email/set (RFC 8621 section 4.6). Messages that get the same patch are changed together: "mark all as read" is a plan a mailbox, not one a
+ * message.
+ */
+#include "jmap/blob/blobs.h"
+#include "jmap/core/budget.h"
+#include "jmap/email/compose.h"
+#include "jmap/email/email.h"
+#include "jmap/email/mail.h"
+#include "jmap/email/write.h"
+#include "jmap/methods.h"
+#include "jmap/state/state.h"
+
+/* ---- Creating ---- */
+
+static void refuse_creation(struct ph_jmap_call *call, const char *id, int result,
+                            const struct ph_jmap_refusal *refusal)
+{
+    bool is_known = refusal->type != NULL;
+    ph_jmap_set_error(call, "notCreated", id, is_known ? refusal->type : ph_jmap_set_error_type(call, result),
+                      refusal->property, is_known ? refusal->text : "it cannot be stored");
+    if (refusal->missing_blobs != NULL) {
+        json_object_set_new(json_object_get(json_object_get(call->answer, "notCreated"), id), "notFound",
+                            refusal->missing_blobs);
+    }
+    *call->err = (struct ph_error){0};
+}
+
+static void create(struct ph_jmap_call *call, const char *id, const json_t *record)
+{
+    struct ph_jmap_refusal refusal = {0};
+    struct ph_jmap_placing placing;
+    struct ph_spool content;
+    struct ph_uuid made;
+    json_t *object = NULL;
+    ph_jmap_spool_init_message(call->request->jmap, &content);
+    int result = ph_jmap_is_late(call->request) ? ph_jmap_refuse_late(&refusal)
+                                                : ph_jmap_take_placing(call, record, &placing, &refusal);
+    if (result == PH_OK) {
+        const struct ph_jmap_supply supply = {ph_mailboxes_ids(call->request->jmap->mailboxes),
+                                              ph_jmap_read_blob};
+        result = ph_jmap_compose(call, &supply, record, &content, &refusal);
+    }
+    if (result == PH_OK) {
+        result = ph_jmap_place(call, &placing, &content, &made);
+    }
+    if (result == PH_OK) {
+        result = ph_jmap_created_email(call, &made, &object);
+    }
+    ph_spool_fini(&content);
+    if (result != PH_OK) {
+        refuse_creation(call, id, result, &refusal);
+        return;
+    }
+    ph_jmap_created(call, id, json_string_value(json_object_get(object, "id")));
+    ph_jmap_set_done(call, "created", id, object);
+}
+
+/* ---- Updating ---- */
+
+/* Those with one patch. */
+struct group {
+    const json_t *patch;
+    json_t *ids; /* as they were given */
+};
+
+static void refuse_all(struct ph_jmap_call *call, const json_t *ids, const char *where, int result,
+                       const struct ph_jmap_refusal *refusal)
+{
+    size_t index;
+    json_t *id;
+    json_array_foreach(ids, index, id)
+    {
+        ph_jmap_set_error(call, where, json_string_value(id),
+                          refusal->type != NULL ? refusal->type : ph_jmap_set_error_type(call, result),
+                          refusal->property, refusal->type != NULL ? refusal->text : "it cannot be done");
+    }
+    *call->err = (struct ph_error){0};
+}
+
+/* The messages that are there; *OUT_IDS has their ids as they were given. Others are told as missing in WHERE. */
+static int find_all(struct ph_jmap_call *call, const json_t *given, const char *where,
+                    struct ph_email **out_emails, size_t *out_count, json_t **out_ids)
+{
+    struct ph_uuid *ids = ph_arena_alloc(&call->arena, (json_array_size(given) + 1) * sizeof *ids);
+    json_t *known = json_array();
+    json_t *there = json_array();
+    size_t count = 0;
+    size_t kept = 0;
+    size_t index;
+    json_t *id;
+    const char *missing = "there is no such message";
+    json_array_foreach(given, index, id)
+    {
+        const char *real = ph_jmap_real_id(call, json_string_value(id));
+        bool is_id = real != NULL && ph_jmap_uuid_parse(real, &ids[count]);
+        size_t same = 0;
+        while (is_id && same < count && !ph_uuid_eq(&ids[same], &ids[count])) {
+            same++;
+        }
+        if (is_id && same < count && json_equal(json_array_get(known, same), id)) {
+            continue;
+        }
+        if (is_id && same == count) { /* one message is not planned twice, however it is spelled */
+            json_array_append(known, id);
+            count++;
+        } else {
+            ph_jmap_set_error(call, where, json_string_value(id), "notFound", NULL, missing);
+        }
+    }
+    int result = ph_jmap_read_emails(call, ids, count, out_emails);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        id = json_array_get(known, i);
+        if ((*out_emails)[i].mailbox_count == 0) {
+            ph_jmap_set_error(call, where, json_string_value(id), "notFound", NULL, missing);
+        } else {
+            (*out_emails)[kept++] = (*out_emails)[i];
+            json_array_append(there, id);
+        }
+    }
+    if (result != PH_OK) {
+        json_array_extend(there, known); /* the caller refuses them */
+    }
+    json_decref(known);
+    *out_count = kept;
+    *out_ids = there;
+    return result;
+}
+
+/* Leaves those that may be changed so (NULL: destroyed); the others are told as forbidden in WHERE. */
+static int drop_forbidden(struct ph_jmap_call *call, const struct ph_jmap_change *change, const char *where,
+                          struct ph_email *emails, size_t *count, json_t *ids)
+{
+    const struct ph_jmap_folders *folders;
+    size_t kept = 0;
+    int result = ph_jmap_read_folders(call, &folders);
+    for (size_t i = 0; result == PH_OK && i < *count; i++) {
+        if (ph_jmap_may_change(folders, change, &emails[i])) {
+            emails[kept++] = emails[i];
+        } else {
+            ph_jmap_set_error(call, where, json_string_value(json_array_get(ids, kept)), "forbidden", NULL,
+                              "the rights to its mailboxes do not allow it");
+            json_array_remove(ids, kept);
+        }
+    }
+    *count = result == PH_OK ? kept : *count;
+    return result;
+}
+
+static void update(struct ph_jmap_call *call, const struct group *group);
+
+/* One of them has no room for it; the others have. */
+static void update_each(struct ph_jmap_call *call, const json_t *patch, const json_t *ids)
+{
+    size_t index;
+    json_t *id;
+    json_array_foreach(ids, index, id)
+    {
+        const struct group one = {patch, json_pack("[O]", id)};
+        update(call, &one);
+        json_decref(one.ids);
+    }
+}
+
+static void update(struct ph_jmap_call *call, const struct group *group)
+{
+    struct ph_jmap_refusal refusal = {0};
+    struct ph_jmap_change change;
+    struct ph_email *emails = NULL;
+    json_t *ids = NULL;
+    size_t count = 0;
+    int result = find_all(call, group->ids, "notUpdated", &emails, &count, &ids);
+    if (result == PH_OK && ph_jmap_is_late(call->request)) {
+        result = ph_jmap_refuse_late(&refusal);
+    }
+    if (result == PH_OK && count > 0) {
+        result = ph_jmap_take_change(call, group->patch, emails, count, &change, &refusal);
+    }
+    if (result == PH_OK && count > 0) {
+        result = drop_forbidden(call, &change, "notUpdated", emails, &count, ids);
+    }
+    if (result == PH_OK && count > 0) {
+        result = ph_jmap_change(call, &change, emails, count, &refusal);
+    }
+    if (count > 1 && refusal.type != NULL && strcmp(refusal.type, "tooManyKeywords") == 0) {
+        ph_jmap_forget_mail(call->request);
+        update_each(call, group->patch, ids);
+    } else if (result != PH_OK) {
+        refuse_all(call, ids, "notUpdated", result, &refusal);
+    }
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        ph_jmap_set_done(call, "updated", json_string_value(json_array_get(ids, i)), json_null());
+    }
+    json_decref(ids);
+    ph_jmap_forget_mail(call->request);
+}
+
+static void update_all(struct ph_jmap_call *call, json_t *updates)
+{
+    struct group *groups = ph_arena_alloc(&call->arena, (json_object_size(updates) + 1) * sizeof *groups);
+    size_t count = 0;
+    const char *id;
+    json_t *patch;
+    json_object_foreach(updates, id, patch)
+    {
+        size_t i = 0;
+        while (i < count && !json_equal(groups[i].patch, patch)) {
+            i++;
+        }
+        if (i == count) {
+            groups[count++] = (struct group){patch, json_array()};
+        }
+        json_array_append_new(groups[i].ids, json_string(id));
+    }
+    for (size_t i = 0; i < count; i++) {
+        update(call, &groups[i]);
+        json_decref(groups[i].ids);
+    }
+}
+
+/* ---- Destroying ---- */
+
+static void destroy_all(struct ph_jmap_call *call, const json_t *given)
+{
+    struct ph_jmap_refusal refusal = {0};
+    struct ph_email *emails = NULL;
+    json_t *strings = json_array();
+    json_t *ids = NULL;
+    size_t count = 0;
+    size_t index;
+    json_t *id;
+    json_array_foreach(given, index, id)
+    {
+        if (json_is_string(id)) {
+            json_array_append(strings, id);
+        }
+    }
+    int result = find_all(call, strings, "notDestroyed", &emails, &count, &ids);
+    if (result == PH_OK) {
+        result = drop_forbidden(call, NULL, "notDestroyed", emails, &count, ids);
+    }
+    if (result == PH_OK) {
+        result = ph_jmap_destroy(call, emails, count);
+    }
+    if (result != PH_OK) {
+        refuse_all(call, ids, "notDestroyed", result, &refusal);
+    } else if (count > 0) {
+        json_object_set(call->answer, "destroyed", ids);
+    }
+    json_decref(strings);
+    json_decref(ids);
+}
+
+int ph_jmap_email_set(struct ph_jmap_call *call)
+{
+    const char *state;
+    const char *id;
+    json_t *record;
+    int result = ph_jmap_email_state(call, &state);
+    if (result == PH_OK) {
+        result = ph_jmap_set_begin(call, state);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    json_object_foreach(json_object_get(call->arguments, "create"), id, record)
+    {
+        create(call, id, record);
+    }
+    update_all(call, json_object_get(call->arguments, "update"));
+    if (json_array_size(json_object_get(call->arguments, "destroy")) > 0) {
+        destroy_all(call, json_object_get(call->arguments, "destroy"));
+    }
+    ph_jmap_forget_mail(call->request);
+    return ph_jmap_end_email_state(call);
+}

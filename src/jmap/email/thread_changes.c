@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Which threads came, changed and went since a state, which is one of the messages: a thread changes when messages join or leave it (RFC 8621
+ * section 3.2). Those that are there say themselves which thread they are of. Of those that are gone this server knows it if it told anybody
+ * of their threads (mailbox/email/threads.h); if not, the client gets his threads anew.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "jmap/methods.h"
+#include "jmap/state/changes.h"
+#include "mailbox/email/threads.h"
+
+struct touched {
+    struct ph_uuid thread;
+    bool existed;
+    bool exists;
+};
+
+struct touching {
+    const struct ph_jmap_changes *changes;
+    struct touched *list; /* by thread; the heap's */
+    size_t count;
+};
+
+static int by_thread(const void *a, const void *b)
+{
+    return memcmp(((const struct touched *)a)->thread.b, ((const struct touched *)b)->thread.b,
+                  PH_UUID_BYTES);
+}
+
+/* Calls EACH for every message that is there, with its thread. */
+static void walk(struct touching *touching, void (*each)(struct touching *touching, size_t folder, size_t at))
+{
+    const struct ph_jmap_mail *mail = touching->changes->mail;
+    for (size_t i = 0; i < mail->folders->count; i++) {
+        for (size_t at = 0; at < mail->rolls[i].count; at++) {
+            if (ph_jmap_is_visible(&mail->rolls[i].list[at])) {
+                each(touching, i, at);
+            }
+        }
+    }
+}
+
+static void add_joined(struct touching *touching, size_t folder, size_t at)
+{
+    const struct ph_jmap_mail *mail = touching->changes->mail;
+    const struct ph_jmap_change *change =
+        ph_jmap_changes_of(touching->changes, &mail->rolls[folder].list[at].id);
+    /* One that was in another mailbox is in its thread still. */
+    if (change != NULL && !change->is_later && !change->surely_existed) {
+        touching->list[touching->count++] = (struct touched){.thread = mail->threads[folder][at]};
+    }
+}
+
+static int add_left(struct touching *touching)
+{
+    struct ph_jmap_call *call = touching->changes->call;
+    for (size_t i = 0; i < touching->changes->count; i++) {
+        const struct ph_jmap_change *change = &touching->changes->list[i];
+        struct touched *left = &touching->list[touching->count];
+        *left = (struct touched){.existed = change->surely_existed};
+        if (change->exists || !change->existed) {
+            continue;
+        }
+        if (!ph_thread_recall(call->request->jmap->mailboxes, call->request->owner, &change->id,
+                              &left->thread)) {
+            return ph_jmap_refuse(call, "cannotCalculateChanges",
+                                  "which thread a message was of is not known any more");
+        }
+        touching->count++;
+    }
+    return PH_OK;
+}
+
+/* Each thread once. */
+static void join(struct touching *touching)
+{
+    size_t kept = 0;
+    if (touching->count > 0) {
+        qsort(touching->list, touching->count, sizeof *touching->list, by_thread);
+    }
+    for (size_t i = 0; i < touching->count; i++) {
+        if (kept > 0 && by_thread(&touching->list[kept - 1], &touching->list[i]) == 0) {
+            touching->list[kept - 1].existed |= touching->list[i].existed;
+        } else {
+            touching->list[kept++] = touching->list[i];
+        }
+    }
+    touching->count = kept;
+}
+
+static void judge(struct touching *touching, size_t folder, size_t at)
+{
+    const struct touched key = {.thread = touching->changes->mail->threads[folder][at]};
+    struct touched *thread = touching->count == 0 ? NULL
+                                                  : bsearch(&key, touching->list, touching->count,
+                                                            sizeof *touching->list, by_thread);
+    if (thread != NULL) {
+        thread->exists = true;
+        thread->existed = thread->existed || ph_jmap_changes_knew(touching->changes, folder, at);
+    }
+}
+
+static int find_touched(struct touching *touching)
+{
+    const struct ph_jmap_mail *mail = touching->changes->mail;
+    size_t room = touching->changes->count + 1;
+    for (size_t i = 0; i < mail->folders->count; i++) {
+        room += mail->rolls[i].count;
+    }
+    touching->list = ph_alloc(room * sizeof *touching->list);
+    walk(touching, add_joined);
+    int result = add_left(touching);
+    if (result == PH_OK) {
+        join(touching);
+        walk(touching, judge);
+    }
+    return result;
+}
+
+static void answer(const struct touching *touching, const char *since)
+{
+    json_t *created = json_array();
+    json_t *updated = json_array();
+    json_t *destroyed = json_array();
+    for (size_t i = 0; i < touching->count; i++) {
+        const struct touched *thread = &touching->list[i];
+        char id[PH_UUID_TEXT_LEN + 1];
+        ph_jmap_uuid(&thread->thread, id);
+        json_array_append_new(!thread->exists   ? destroyed
+                              : thread->existed ? updated
+                                                : created,
+                              json_string(id));
+    }
+    ph_jmap_changes_answer(touching->changes, since, created, updated, destroyed);
+}
+
+int ph_jmap_thread_changes(struct ph_jmap_call *call)
+{
+    struct ph_jmap_changes changes;
+    struct touching touching = {.changes = &changes};
+    const char *since;
+    int result = ph_jmap_changes_begin(call, &changes, &since);
+    if (result == PH_OK) {
+        result = ph_jmap_changes_find(&changes, since);
+    }
+    /* Of all, even if nothing changed: once one is gone nobody else knows its thread. */
+    if (result == PH_OK) {
+        result = ph_jmap_read_threads(call, changes.mail);
+    }
+    if (result == PH_OK) {
+        result = find_touched(&touching);
+    }
+    if (result == PH_OK) {
+        answer(&touching, since);
+    }
+    free(touching.list);
+    ph_jmap_changes_fini(&changes);
+    return result;
+}

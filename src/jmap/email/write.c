@@ -1,0 +1,524 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "jmap/email/write.h"
+
+#include <stdlib.h>
+
+#include "base/rfc3339.h"
+#include "jmap/blob/blobs.h"
+#include "jmap/core/budget.h"
+#include "jmap/email/append.h"
+#include "jmap/email/email.h"
+#include "jmap/email/mail.h"
+#include "mailbox/acl/rights.h"
+#include "mailbox/message/copy.h"
+#include "mailbox/message/flag_words.h"
+
+static int refuse(struct ph_jmap_refusal *refusal, const char *type, const char *property, const char *text)
+{
+    *refusal = (struct ph_jmap_refusal){.type = type, .property = property, .text = text};
+    return PH_EINVALID;
+}
+
+static int refuse_keywords(struct ph_jmap_refusal *refusal, int result)
+{
+    return result == PH_ELIMIT
+               ? refuse(refusal, "tooManyKeywords", "keywords", "more keywords than a message may have")
+               : refuse(refusal, "invalidProperties", "keywords", "something that is no keyword");
+}
+
+static bool is_among(const struct ph_mailbox *mailbox, const struct ph_mailbox *const *list, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ph_uuid_eq(&list[i]->id, &mailbox->id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* NULL: there is none. */
+static const struct ph_mailbox *find_mailbox(struct ph_jmap_call *call, const struct ph_jmap_folders *folders,
+                                             const char *id)
+{
+    const char *real = ph_jmap_real_id(call, id);
+    const struct ph_jmap_folder *folder = real == NULL ? NULL : ph_jmap_find_folder(folders, real);
+    return folder == NULL ? NULL : folder->mailbox;
+}
+
+static bool has_rights(const struct ph_jmap_folders *folders, const struct ph_mailbox *mailbox,
+                       unsigned rights)
+{
+    return (ph_jmap_folder_of(folders, mailbox)->rights & rights) == rights;
+}
+
+/* ---- New messages ---- */
+
+int ph_jmap_take_placing(struct ph_jmap_call *call, const json_t *record, struct ph_jmap_placing *out_placing,
+                         struct ph_jmap_refusal *out_refusal)
+{
+    const struct ph_jmap_folders *folders;
+    json_t *ids = json_object_get(record, "mailboxIds");
+    const json_t *received = json_object_get(record, "receivedAt");
+    const char *id;
+    json_t *is_set;
+    *out_placing = (struct ph_jmap_placing){0};
+    int result = ph_jmap_read_folders(call, &folders);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (json_object_size(ids) == 0) {
+        return refuse(out_refusal, "invalidProperties", "mailboxIds", "a message is in a mailbox");
+    }
+    out_placing->names = ph_arena_alloc(&call->arena, json_object_size(ids) * sizeof *out_placing->names);
+    json_object_foreach(ids, id, is_set)
+    {
+        const struct ph_mailbox *mailbox = find_mailbox(call, folders, id);
+        if (mailbox == NULL || !json_is_true(is_set)) {
+            return refuse(out_refusal, "invalidProperties", "mailboxIds", "there is no such mailbox");
+        }
+        if (!has_rights(folders, mailbox, PH_RIGHT_INSERT)) {
+            return refuse(out_refusal, "forbidden", "mailboxIds", "nothing may be put into one of them");
+        }
+        /* "#id" and the id that it stands for may both be there. */
+        size_t i = 0;
+        while (i < out_placing->name_count && !ph_bytes_eq(out_placing->names[i], mailbox->name)) {
+            i++;
+        }
+        if (i == out_placing->name_count) {
+            out_placing->names[out_placing->name_count++] = ph_arena_bytes(&call->arena, mailbox->name);
+        }
+    }
+    result = ph_jmap_take_keywords(json_object_get(record, "keywords"), &call->arena, &out_placing->flags,
+                                   &out_placing->keywords);
+    if (result != PH_OK) {
+        return refuse_keywords(out_refusal, result);
+    }
+    out_placing->has_received = received != NULL && !json_is_null(received);
+    if (out_placing->has_received &&
+        (!json_is_string(received) ||
+         !ph_rfc3339_parse(json_string_value(received), &out_placing->received_ms, NULL))) {
+        return refuse(out_refusal, "invalidProperties", "receivedAt", "something that is no date");
+    }
+    return PH_OK;
+}
+
+int ph_jmap_place(struct ph_jmap_call *call, const struct ph_jmap_placing *placing, struct ph_spool *content,
+                  struct ph_uuid *out_id)
+{
+    const struct ph_jmap_append append = {
+        .content = content,
+        .user = call->request->owner,
+        .names = placing->names,
+        .name_count = placing->name_count,
+        .flags = placing->flags,
+        .keywords = placing->keywords,
+        .has_received = placing->has_received,
+        .received_ms = placing->received_ms,
+    };
+    int result = ph_jmap_append(call, &append, out_id);
+    ph_jmap_forget_mail(call->request);
+    return result;
+}
+
+/* ---- Patches ---- */
+
+/* Of "keywords/$seen": true, or null; some programs say false. */
+static bool is_given(const json_t *value)
+{
+    return json_is_boolean(value) || json_is_null(value);
+}
+
+struct keyword_patch {
+    struct ph_buf added; /* separated by blanks */
+    struct ph_buf removed;
+};
+
+static int take_keyword(const char *keyword, const json_t *value, struct ph_jmap_change *change,
+                        struct keyword_patch *patch, struct ph_jmap_refusal *refusal)
+{
+    unsigned flag = ph_jmap_keyword_flag(keyword);
+    bool is_added = json_is_true(value);
+    struct ph_buf *words = is_added ? &patch->added : &patch->removed;
+    if (!ph_jmap_is_keyword(keyword) || !is_given(value)) {
+        return refuse_keywords(refusal, PH_EINVALID);
+    }
+    if (flag != 0) {
+        change->added_flags |= is_added ? flag : 0;
+        change->removed_flags |= is_added ? 0 : flag;
+    } else {
+        ph_buf_str(words, words->len == 0 ? "" : " ");
+        ph_buf_str(words, keyword);
+    }
+    return words->has_overflowed ? refuse_keywords(refusal, PH_ELIMIT) : PH_OK;
+}
+
+static int take_mailbox(struct ph_jmap_call *call, const struct ph_jmap_folders *folders, const char *id,
+                        const json_t *value, struct ph_jmap_change *change, struct ph_jmap_refusal *refusal)
+{
+    const struct ph_mailbox *mailbox = find_mailbox(call, folders, id);
+    if (mailbox == NULL || !is_given(value)) {
+        return refuse(refusal, "invalidProperties", "mailboxIds", "there is no such mailbox");
+    }
+    if (json_is_true(value)) {
+        /* "#id" and the id that it stands for may both be there. */
+        change->added[change->added_count] = mailbox;
+        change->added_count += is_among(mailbox, change->added, change->added_count) ? 0 : 1;
+    } else {
+        change->removed[change->removed_count++] = mailbox;
+    }
+    return PH_OK;
+}
+
+/* What cannot be changed may stand there as it is. */
+static int check_same(struct ph_jmap_call *call, const char *name, const json_t *value,
+                      struct ph_email *emails, size_t count, struct ph_jmap_refusal *refusal)
+{
+    const struct ph_jmap_body_request request = {0};
+    json_t *names = json_pack("[s]", name);
+    bool is_same = strchr(name, '/') == NULL;
+    json_object_set(call->arguments, "properties", names);
+    json_t *checked = NULL;
+    is_same = is_same && ph_jmap_email_properties(call, "", &checked) == PH_OK;
+    json_object_del(call->arguments, "properties");
+    for (size_t i = 0; is_same && i < count; i++) {
+        struct ph_jmap_message message;
+        char blob[PH_JMAP_BLOB_ID_BYTES];
+        json_t *object = NULL;
+        ph_jmap_message_blob_id(&emails[i].id, blob);
+        ph_jmap_message_init(&message, call, &emails[i], NULL);
+        is_same = ph_jmap_email_object(&message, blob, names, &request, &object) == PH_OK &&
+                  json_equal(json_object_get(object, name), value);
+        ph_jmap_message_fini(&message);
+        json_decref(object);
+    }
+    json_decref(checked);
+    json_decref(names);
+    call->refusal = NULL;
+    *call->err = (struct ph_error){0};
+    return is_same ? PH_OK : refuse(refusal, "invalidProperties", name, "this of a message never changes");
+}
+
+static int take_set(struct ph_jmap_call *call, const struct ph_jmap_folders *folders, const json_t *ids,
+                    struct ph_jmap_change *change, struct ph_jmap_refusal *refusal)
+{
+    const char *id;
+    json_t *is_set;
+    int result = json_is_object(ids)
+                     ? PH_OK
+                     : refuse(refusal, "invalidProperties", "mailboxIds", "expected an object");
+    change->replaces_mailboxes = true;
+    json_object_foreach((json_t *)(uintptr_t)ids, id, is_set)
+    {
+        if (result == PH_OK) {
+            result = json_is_true(is_set)
+                         ? take_mailbox(call, folders, id, is_set, change, refusal)
+                         : refuse(refusal, "invalidProperties", "mailboxIds", "expected true");
+        }
+    }
+    return result;
+}
+
+int ph_jmap_take_change(struct ph_jmap_call *call, const json_t *patch, struct ph_email *emails, size_t count,
+                        struct ph_jmap_change *out_change, struct ph_jmap_refusal *out_refusal)
+{
+    const struct ph_jmap_folders *folders;
+    const char *name;
+    json_t *value;
+    struct ph_jmap_change *change = out_change;
+    enum { WORDS_BYTES = PH_JMAP_KEYWORDS_MAX * (PH_JMAP_KEYWORD_BYTES_MAX + 1) };
+    struct keyword_patch keywords = {PH_BUF(WORDS_BYTES), PH_BUF(WORDS_BYTES)};
+    *change = (struct ph_jmap_change){0};
+    int result = ph_jmap_read_folders(call, &folders);
+    size_t room = json_object_size(patch) + json_object_size(json_object_get(patch, "mailboxIds")) + 1;
+    change->added = ph_arena_alloc(&call->arena, room * sizeof *change->added);
+    change->removed = ph_arena_alloc(&call->arena, room * sizeof *change->removed);
+    if (result == PH_OK && !json_is_object(patch)) {
+        result = refuse(out_refusal, "invalidPatch", NULL, "expected an object");
+    }
+    json_object_foreach((json_t *)(uintptr_t)patch, name, value)
+    {
+        if (result != PH_OK) {
+            break;
+        }
+        const char *slash = strchr(name, '/');
+        char *key = ph_jmap_unescape(ph_bytes_str(slash == NULL ? "" : slash + 1));
+        if (ph_jmap_is_late(call->request)) {
+            result = ph_jmap_refuse_late(out_refusal);
+        } else if (slash != NULL && strchr(slash + 1, '/') != NULL) {
+            result = refuse(out_refusal, "invalidPatch", name, "there is nothing so deep");
+        } else if (strcmp(name, "keywords") == 0) {
+            change->replaces_keywords = true;
+            result = ph_jmap_take_keywords(json_is_null(value) ? NULL : value, &call->arena,
+                                           &change->added_flags, &change->added_keywords);
+            result = result == PH_OK ? PH_OK : refuse_keywords(out_refusal, result);
+        } else if (strcmp(name, "mailboxIds") == 0) {
+            result = take_set(call, folders, value, change, out_refusal);
+        } else if (strncmp(name, "keywords/", 9) == 0) {
+            result = take_keyword(key, value, change, &keywords, out_refusal);
+        } else if (strncmp(name, "mailboxIds/", 11) == 0) {
+            result = take_mailbox(call, folders, key, value, change, out_refusal);
+        } else {
+            result = check_same(call, name, value, emails, count, out_refusal);
+        }
+        free(key);
+    }
+    bool is_mixed = (change->replaces_keywords &&
+                     (change->removed_flags != 0 || keywords.added.len > 0 || keywords.removed.len > 0)) ||
+                    (change->replaces_mailboxes && change->removed_count > 0);
+    if (!change->replaces_keywords) {
+        change->added_keywords = ph_arena_bytes(&call->arena, ph_buf_view(&keywords.added));
+        change->removed_keywords = ph_arena_bytes(&call->arena, ph_buf_view(&keywords.removed));
+    }
+    ph_buf_fini(&keywords.added);
+    ph_buf_fini(&keywords.removed);
+    return result == PH_OK && is_mixed
+               ? refuse(out_refusal, "invalidPatch", NULL, "one patch is inside of another")
+               : result;
+}
+
+/* ---- Doing it ---- */
+
+static bool is_in(const struct ph_email *email, const struct ph_mailbox *mailbox)
+{
+    return is_among(mailbox, email->mailboxes, email->mailbox_count);
+}
+
+/* Whether the message is to be in MAILBOX afterwards. */
+static bool stays_in(const struct ph_jmap_change *change, const struct ph_mailbox *mailbox)
+{
+    return change->replaces_mailboxes ? is_among(mailbox, change->added, change->added_count)
+                                      : !is_among(mailbox, change->removed, change->removed_count);
+}
+
+static unsigned rights_for_keywords(const struct ph_jmap_change *change)
+{
+    unsigned flags = change->added_flags | change->removed_flags;
+    bool has_others = (flags & ~(unsigned)PH_FLAG_SEEN) != 0 || change->added_keywords.len > 0 ||
+                      change->removed_keywords.len > 0;
+    return change->replaces_keywords
+               ? PH_RIGHT_SEEN | PH_RIGHT_WRITE
+               : ((flags & PH_FLAG_SEEN) != 0 ? PH_RIGHT_SEEN : 0U) | (has_others ? PH_RIGHT_WRITE : 0U);
+}
+
+bool ph_jmap_may_change(const struct ph_jmap_folders *folders, const struct ph_jmap_change *change,
+                        const struct ph_email *email)
+{
+    unsigned for_keywords = change == NULL ? 0 : rights_for_keywords(change);
+    bool may = true;
+    for (unsigned i = 0; i < email->mailbox_count; i++) {
+        bool stays = change != NULL && stays_in(change, email->mailboxes[i]);
+        may &=
+            has_rights(folders, email->mailboxes[i], for_keywords | (stays ? 0 : PH_JMAP_RIGHTS_TO_REMOVE));
+    }
+    for (size_t i = 0; change != NULL && i < change->added_count; i++) {
+        may &= is_in(email, change->added[i]) || has_rights(folders, change->added[i], PH_RIGHT_INSERT);
+    }
+    return may;
+}
+
+static int set_keywords(struct ph_jmap_call *call, const struct ph_jmap_change *change,
+                        const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count)
+{
+    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
+    const struct ph_access *access = &call->request->access;
+    size_t found;
+    int result = PH_OK;
+    if (change->replaces_keywords) {
+        return ph_message_set_flags(mailboxes, access, mailbox, ids, count, PH_FLAGS_REPLACE,
+                                    change->added_flags, change->added_keywords, &found, call->err);
+    }
+    if (change->removed_flags != 0 || change->removed_keywords.len > 0) {
+        result = ph_message_set_flags(mailboxes, access, mailbox, ids, count, PH_FLAGS_REMOVE,
+                                      change->removed_flags, change->removed_keywords, &found, call->err);
+    }
+    if (result == PH_OK && (change->added_flags != 0 || change->added_keywords.len > 0)) {
+        result = ph_message_set_flags(mailboxes, access, mailbox, ids, count, PH_FLAGS_ADD,
+                                      change->added_flags, change->added_keywords, &found, call->err);
+    }
+    return result;
+}
+
+static int expunge(struct ph_jmap_call *call, const struct ph_mailbox *mailbox, const struct ph_uuid *ids,
+                   size_t count)
+{
+    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
+    struct ph_plan plan;
+    size_t found;
+    ph_plan_init(&plan, &call->arena);
+    int result =
+        ph_message_expunge(mailboxes, &call->request->access, mailbox, ids, count, &plan, &found, call->err);
+    return result == PH_OK && plan.count > 0 ? ph_db_apply(ph_mailboxes_db(mailboxes), &plan, call->err)
+                                             : result;
+}
+
+/* Those of EMAILS that are in MAILBOX and that TAKES wants. */
+static size_t pick(const struct ph_email *emails, size_t count, const struct ph_mailbox *mailbox,
+                   bool (*takes)(const struct ph_email *email, const void *ctx), const void *ctx,
+                   struct ph_uuid *out_ids)
+{
+    size_t picked = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (is_in(&emails[i], mailbox) && (takes == NULL || takes(&emails[i], ctx))) {
+            out_ids[picked++] = emails[i].id;
+        }
+    }
+    return picked;
+}
+
+/* It comes from the first of its mailboxes, and is to be in another that it is not in. */
+struct way {
+    const struct ph_mailbox *from;
+    const struct ph_mailbox *to;
+};
+
+struct leaving {
+    const struct ph_jmap_change *change;
+    struct way way;
+};
+
+static bool goes(const struct ph_email *email, const void *ctx)
+{
+    const struct way *way = ctx;
+    return email->mailboxes[0] == way->from && !is_in(email, way->to);
+}
+
+/* Where it is to be afterwards and was before. NULL: it only comes there. */
+static const struct ph_mailbox *staying(const struct ph_jmap_change *change, const struct ph_email *email)
+{
+    for (unsigned i = 0; i < email->mailbox_count; i++) {
+        if (stays_in(change, email->mailboxes[i])) {
+            return email->mailboxes[i];
+        }
+    }
+    return change->added_count > 0 ? change->added[change->added_count - 1] : NULL;
+}
+
+/* By change_mailboxes, which moves from the first. */
+static bool has_left(const struct ph_jmap_change *change, const struct ph_email *email,
+                     const struct ph_mailbox *from)
+{
+    return change->added_count > 0 && from == email->mailboxes[0] &&
+           !is_in(email, change->added[change->added_count - 1]);
+}
+
+static bool leaves(const struct ph_email *email, const void *ctx)
+{
+    const struct leaving *leaving = ctx;
+    return staying(leaving->change, email) == leaving->way.to &&
+           !has_left(leaving->change, email, leaving->way.from);
+}
+
+/* By moves to where it is: whoever takes it from there at this moment must not make this the last place that it had. */
+static int leave_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_change *change,
+                           const struct ph_email *emails, size_t count, const struct ph_jmap_folders *folders,
+                           struct ph_uuid *ids)
+{
+    int result = PH_OK;
+    for (size_t from = 0; from < folders->count; from++) {
+        const struct ph_mailbox *mailbox = &folders->mailboxes[from];
+        bool has_some = !stays_in(change, mailbox) && pick(emails, count, mailbox, NULL, NULL, ids) > 0;
+        for (size_t to = 0; has_some && result == PH_OK && to < folders->count; to++) {
+            const struct leaving leaving = {change, {mailbox, &folders->mailboxes[to]}};
+            size_t going = pick(emails, count, mailbox, leaves, &leaving, ids);
+            size_t moved;
+            if (going > 0) {
+                /* Whoever may put nothing there takes it out here. */
+                result = has_rights(folders, leaving.way.to, PH_RIGHT_INSERT)
+                             ? ph_message_move(call->request->jmap->mailboxes, &call->request->access,
+                                               mailbox, ids, going, leaving.way.to, &moved, call->err)
+                             : expunge(call, mailbox, ids, going);
+            }
+        }
+    }
+    return result;
+}
+
+static int change_mailboxes(struct ph_jmap_call *call, const struct ph_jmap_change *change,
+                            const struct ph_email *emails, size_t count,
+                            const struct ph_jmap_folders *folders, struct ph_uuid *ids)
+{
+    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
+    const struct ph_access *access = &call->request->access;
+    int result = PH_OK;
+    for (size_t from = 0; from < folders->count; from++) {
+        bool has_some = pick(emails, count, &folders->mailboxes[from], NULL, NULL, ids) > 0;
+        for (size_t to = 0; has_some && result == PH_OK && to < change->added_count; to++) {
+            const struct way way = {&folders->mailboxes[from], change->added[to]};
+            size_t going = pick(emails, count, way.from, goes, &way, ids);
+            size_t copied;
+            /* A move of the last keeps the message in one place at every moment that others see. */
+            bool is_move = to + 1 == change->added_count && !stays_in(change, way.from);
+            if (going > 0) {
+                result = is_move ? ph_message_move(mailboxes, access, way.from, ids, going, way.to, &copied,
+                                                   call->err)
+                                 : ph_message_copy(mailboxes, access, way.from, ids, going, way.to, &copied,
+                                                   call->err);
+            }
+        }
+    }
+    return result == PH_OK ? leave_mailboxes(call, change, emails, count, folders, ids) : result;
+}
+
+static bool has_a_place(const struct ph_jmap_change *change, const struct ph_email *email)
+{
+    bool stays = change->added_count > 0;
+    for (unsigned i = 0; i < email->mailbox_count; i++) {
+        stays |= stays_in(change, email->mailboxes[i]);
+    }
+    return stays;
+}
+
+/* Before anything is done. */
+static bool has_room_for(struct ph_jmap_call *call, const struct ph_jmap_change *change,
+                         const struct ph_email *email)
+{
+    struct ph_flag_change without;
+    struct ph_flag_change with;
+    ph_flag_change_find(&call->arena, PH_FLAGS_REMOVE, 0, change->removed_keywords, PH_RIGHTS_ALL, 0,
+                        email->keywords, &without);
+    ph_flag_change_find(&call->arena, PH_FLAGS_ADD, 0, change->added_keywords, PH_RIGHTS_ALL, 0,
+                        without.keywords, &with);
+    return !ph_keywords_are_too_many(&with);
+}
+
+int ph_jmap_change(struct ph_jmap_call *call, const struct ph_jmap_change *change,
+                   const struct ph_email *emails, size_t count, struct ph_jmap_refusal *out_refusal)
+{
+    const struct ph_jmap_folders *folders;
+    struct ph_uuid *ids = ph_arena_alloc(&call->arena, (count + 1) * sizeof *ids);
+    int result = ph_jmap_read_folders(call, &folders);
+    for (size_t i = 0; i < count; i++) {
+        if (!has_a_place(change, &emails[i])) {
+            return refuse(out_refusal, "invalidProperties", "mailboxIds", "a message is in a mailbox");
+        }
+        if (!change->replaces_keywords && change->added_keywords.len > 0 &&
+            !has_room_for(call, change, &emails[i])) {
+            return refuse_keywords(out_refusal, PH_ELIMIT);
+        }
+    }
+    for (size_t i = 0; result == PH_OK && i < folders->count; i++) {
+        size_t there = pick(emails, count, &folders->mailboxes[i], NULL, NULL, ids);
+        if (there > 0) {
+            result = set_keywords(call, change, &folders->mailboxes[i], ids, there);
+            if (result == PH_EINVALID) {
+                *call->err = (struct ph_error){0};
+                return refuse_keywords(out_refusal, PH_ELIMIT);
+            }
+        }
+    }
+    return result == PH_OK ? change_mailboxes(call, change, emails, count, folders, ids) : result;
+}
+
+int ph_jmap_destroy(struct ph_jmap_call *call, const struct ph_email *emails, size_t count)
+{
+    const struct ph_jmap_folders *folders;
+    struct ph_uuid *ids = ph_arena_alloc(&call->arena, (count + 1) * sizeof *ids);
+    int result = ph_jmap_read_folders(call, &folders);
+    for (size_t i = 0; result == PH_OK && i < folders->count; i++) {
+        size_t there = pick(emails, count, &folders->mailboxes[i], NULL, NULL, ids);
+        if (there > 0) {
+            result = expunge(call, &folders->mailboxes[i], ids, there);
+        }
+    }
+    return result;
+}

@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A state of the mailboxes is a record of each: its id, a hash of what people gave it (name, place, role, subscription), and one of how
+ * far its messages have come.
+ */
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "jmap/mailbox/mailbox.h"
+#include "jmap/methods.h"
+#include "jmap/state/state.h"
+
+enum { HASH_BYTES = 4, RECORD_BYTES = PH_UUID_BYTES + 2 * HASH_BYTES, FOLDERS_MAX = 1000 };
+
+struct record {
+    uint8_t octets[RECORD_BYTES]; /* id, what was given, messages */
+};
+
+static void put_hash(uint8_t *out, uint64_t hash)
+{
+    for (unsigned i = 0; i < HASH_BYTES; i++) {
+        out[i] = (uint8_t)(hash >> (8 * i));
+    }
+}
+
+static int read_records(struct ph_jmap_call *call, bool with_messages, struct record **out_records,
+                        size_t *out_count)
+{
+    const struct ph_jmap_folders *folders;
+    struct ph_jmap_marks marks = {0};
+    int result = ph_jmap_read_folders(call, &folders);
+    if (result == PH_OK && with_messages) {
+        result = ph_jmap_read_marks(call, &marks);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    struct record *records = ph_arena_zalloc(&call->arena, (folders->count + 1) * sizeof *records);
+    for (size_t i = 0; i < folders->count; i++) {
+        const struct ph_jmap_folder *folder = &folders->list[i];
+        struct ph_buf given = PH_BUF(1024);
+        ph_buf_bytes(&given, folder->mailbox->name);
+        ph_buf_printf(&given, "%c%s%c%d%x.%lld%s", 0, folder->role == NULL ? "" : folder->role, 0,
+                      folder->is_subscribed, folder->rights, (long long)ph_jmap_sort_order(folder),
+                      folder->parent == NULL ? "" : folder->parent->id);
+        memcpy(records[i].octets, folder->mailbox->id.b, PH_UUID_BYTES);
+        put_hash(records[i].octets + PH_UUID_BYTES, XXH3_64bits(given.ptr, given.len));
+        if (with_messages) {
+            put_hash(records[i].octets + PH_UUID_BYTES + HASH_BYTES,
+                     marks.list[i].modseq * UINT64_C(0x9E3779B97F4A7C15) + marks.list[i].uid_next);
+        }
+        ph_buf_fini(&given);
+    }
+    *out_records = records;
+    *out_count = folders->count;
+    return PH_OK;
+}
+
+/* "m" and the records; of very many "h" and their hash. */
+static const char *format(const struct record *records, size_t count, struct ph_arena *arena)
+{
+    struct ph_buf text = PH_BUF((count + 1) * RECORD_BYTES * 2 + 32);
+    struct ph_bytes octets = ph_bytes_of(records, count * sizeof *records);
+    if (count <= FOLDERS_MAX) {
+        ph_buf_byte(&text, 'm');
+        ph_jmap_put_base64(octets, &text);
+    } else {
+        ph_buf_printf(&text, "h%016llx", (unsigned long long)XXH3_64bits(octets.ptr, octets.len));
+    }
+    const char *state = ph_arena_strdup(arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return state;
+}
+
+int ph_jmap_mailbox_state(struct ph_jmap_call *call, const char **out_state)
+{
+    struct record *records;
+    size_t count;
+    int result = read_records(call, true, &records, &count);
+    if (result == PH_OK) {
+        *out_state = format(records, count, &call->arena);
+    }
+    return result;
+}
+
+/* ---- Comparing ---- */
+
+static const struct record *find(const struct record *records, size_t count, const struct record *record)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (memcmp(records[i].octets, record->octets, PH_UUID_BYTES) == 0) {
+            return &records[i];
+        }
+    }
+    return NULL;
+}
+
+static void append(json_t *list, const struct record *record)
+{
+    struct ph_uuid id;
+    char text[PH_UUID_TEXT_LEN + 1];
+    memcpy(id.b, record->octets, PH_UUID_BYTES);
+    ph_jmap_uuid(&id, text);
+    json_array_append_new(list, json_string(text));
+}
+
+/* No more than MAX of what changed. OUT_TOLD, room for all of both, is what the client has then: between two states, where more is left. */
+static size_t put_changes(json_t *answer, const struct ph_bytes then, const struct record *now,
+                          size_t now_count, size_t max, struct record *out_told)
+{
+    const struct record *old = (const struct record *)then.ptr;
+    size_t old_count = then.len / RECORD_BYTES;
+    json_t *created = json_array();
+    json_t *updated = json_array();
+    json_t *destroyed = json_array();
+    bool are_counts = true; /* and nothing else */
+    size_t changed = 0;
+    size_t told = 0;
+    for (size_t i = 0; i < now_count; i++) {
+        const struct record *before = find(old, old_count, &now[i]);
+        bool is_same = before != NULL && memcmp(before, &now[i], sizeof *before) == 0;
+        bool is_told = is_same || changed++ < max;
+        if (is_told || before != NULL) {
+            out_told[told++] = is_told ? now[i] : *before;
+        }
+        if (is_told && !is_same) {
+            append(before == NULL ? created : updated, &now[i]);
+            are_counts &= before == NULL || memcmp(before, &now[i], PH_UUID_BYTES + HASH_BYTES) == 0;
+        }
+    }
+    for (size_t i = 0; i < old_count; i++) {
+        if (find(now, now_count, &old[i]) == NULL) {
+            if (changed++ < max) {
+                append(destroyed, &old[i]);
+            } else {
+                out_told[told++] = old[i];
+            }
+        }
+    }
+    json_object_set_new(
+        answer, "updatedProperties",
+        are_counts && json_array_size(updated) > 0
+            ? json_pack("[s, s, s, s]", "totalEmails", "unreadEmails", "totalThreads", "unreadThreads")
+            : json_null());
+    json_object_set_new(answer, "created", created);
+    json_object_set_new(answer, "updated", updated);
+    json_object_set_new(answer, "destroyed", destroyed);
+    json_object_set_new(answer, "hasMoreChanges", json_boolean(changed > max));
+    return told;
+}
+
+static bool parse(const char *since, struct ph_buf *out_records)
+{
+    return since[0] == 'm' && ph_jmap_take_base64(ph_bytes_str(since + 1), out_records) &&
+           out_records->len % RECORD_BYTES == 0 && out_records->len / RECORD_BYTES <= FOLDERS_MAX;
+}
+
+int ph_jmap_mailbox_changes(struct ph_jmap_call *call)
+{
+    const char *since;
+    json_int_t max;
+    struct record *now = NULL;
+    size_t count = 0;
+    int result = ph_jmap_string(call, "sinceState", &since);
+    if (result == PH_OK) {
+        result = ph_jmap_int(call, "maxChanges", 1, PH_JMAP_SET_MAX * 100, &max);
+    }
+    if (result == PH_OK && since == NULL) {
+        result = ph_jmap_refuse(call, "invalidArguments", "sinceState is missing");
+    }
+    if (result == PH_OK) {
+        result = read_records(call, true, &now, &count);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_buf then = PH_BUF(strlen(since) + 4);
+    if (!parse(since, &then)) {
+        result = ph_jmap_refuse(call, "cannotCalculateChanges", "sinceState is no state of mailboxes");
+    } else {
+        struct record *told =
+            ph_arena_alloc(&call->arena, (count + then.len / RECORD_BYTES + 1) * sizeof *told);
+        size_t told_count = put_changes(call->answer, ph_buf_view(&then), now, count, (size_t)max, told);
+        json_object_set_new(call->answer, "oldState", json_string(since));
+        json_object_set_new(call->answer, "newState", json_string(format(told, told_count, &call->arena)));
+        if (told_count > FOLDERS_MAX && json_is_true(json_object_get(call->answer, "hasMoreChanges"))) {
+            result = ph_jmap_refuse(call, "cannotCalculateChanges", "too many mailboxes changed");
+        }
+    }
+    ph_buf_fini(&then);
+    return result;
+}
+
+/* ---- Queries ---- */
+
+int ph_jmap_mailbox_query_state(struct ph_jmap_call *call, const char **out_state)
+{
+    struct record *records;
+    size_t count;
+    int result = read_records(call, false, &records, &count);
+    *out_state = result == PH_OK && count <= FOLDERS_MAX ? format(records, count, &call->arena) : NULL;
+    return result;
+}
+
+static int compare_records(const void *a, const void *b)
+{
+    return memcmp(a, b, PH_UUID_BYTES);
+}
+
+static bool are_alike(const struct record *then, size_t then_count, const struct record *now, size_t count)
+{
+    bool is_alike = then_count == count;
+    for (size_t i = 0; is_alike && i < count; i++) {
+        const struct record *before = find(then, then_count, &now[i]);
+        is_alike = before != NULL && memcmp(before, &now[i], sizeof *before) == 0;
+    }
+    return is_alike;
+}
+
+int ph_jmap_find_changed_mailboxes(struct ph_jmap_call *call, const struct ph_uuid **out_ids,
+                                   size_t *out_count)
+{
+    const char *since;
+    struct record *now = NULL;
+    size_t count = 0;
+    int result = ph_jmap_string(call, "sinceQueryState", &since);
+    if (result == PH_OK && since == NULL) {
+        result = ph_jmap_refuse(call, "invalidArguments", "sinceQueryState is missing");
+    }
+    if (result == PH_OK) {
+        result = read_records(call, false, &now, &count);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_buf then = PH_BUF(strlen(since) + 4);
+    bool is_state = parse(since, &then) && count <= FOLDERS_MAX;
+    const struct record *before = (const struct record *)then.ptr;
+    size_t before_count = is_state ? then.len / RECORD_BYTES : 0;
+    *out_count = 0;
+    if (is_state && !are_alike(before, before_count, now, count)) {
+        struct record *all = ph_arena_alloc(&call->arena, (before_count + count + 1) * sizeof *all);
+        struct ph_uuid *ids = ph_arena_alloc(&call->arena, (before_count + count + 1) * sizeof *ids);
+        if (before_count > 0) {
+            memcpy(all, before, before_count * sizeof *all);
+        }
+        memcpy(all + before_count, now, count * sizeof *all);
+        qsort(all, before_count + count, sizeof *all, compare_records);
+        for (size_t i = 0; i < before_count + count; i++) {
+            if (i == 0 || compare_records(&all[i - 1], &all[i]) != 0) {
+                memcpy(ids[(*out_count)++].b, all[i].octets, PH_UUID_BYTES);
+            }
+        }
+        *out_ids = ids;
+    }
+    ph_buf_fini(&then);
+    return is_state
+               ? PH_OK
+               : ph_jmap_refuse(call, "cannotCalculateChanges", "sinceQueryState is no state of a query");
+}

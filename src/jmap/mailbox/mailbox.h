@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Mailboxes as JMAP tells them (RFC 8621 section 2), and their state: what each was then, so that changes are told by comparing.
+ */
+#ifndef PH_JMAP_MAILBOX_H
+#define PH_JMAP_MAILBOX_H
+
+#include "jmap/email/mail.h"
+
+/* The state, in the call's arena. */
+int ph_jmap_mailbox_state(struct ph_jmap_call *call, const char **out_state) PH_MUST_USE;
+/* That of queries, which go by what people gave mailboxes and not by their messages. NULL: there are too many to tell changes. */
+int ph_jmap_mailbox_query_state(struct ph_jmap_call *call, const char **out_state) PH_MUST_USE;
+/* All mailboxes if what was given to any changed since the call's sinceQueryState, for each may stand elsewhere then; else none. Ascending, in
+ * the arena. Other errors are refusals of the call. */
+int ph_jmap_find_changed_mailboxes(struct ph_jmap_call *call, const struct ph_uuid **out_ids,
+                                   size_t *out_count) PH_MUST_USE;
+/* One of the properties; NULL: there is no such. MAIL is needed for those that count. A new reference. */
+json_t *ph_jmap_mailbox_property(struct ph_jmap_mail *mail, const struct ph_jmap_folder *folder,
+                                 const char *name);
+json_t *ph_jmap_mailbox_rights(const struct ph_jmap_folder *folder);
+/* 10 for the inbox, then by role, then all others. */
+json_int_t ph_jmap_sort_order(const struct ph_jmap_folder *folder);
+
+#endif

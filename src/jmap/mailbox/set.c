@@ -1,0 +1,440 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Mailbox/set (RFC 8621 section 2.5). Records of one call may refer to each other in any order, so those that have to wait for another are
+ * tried again for as long as something comes of it.
+ */
+#include <stdio.h>
+
+#include "jmap/core/accounts.h"
+#include "jmap/core/budget.h"
+#include "jmap/mailbox/mailbox.h"
+#include "jmap/methods.h"
+#include "mailbox/name.h"
+#include "mailbox/tree/manage.h"
+#include "mailbox/tree/uses.h"
+
+/* What a record is to be; what is not given stays. */
+struct wish {
+    const char *name;
+    const struct ph_jmap_folder *parent;
+    bool has_parent; /* given; parent NULL: the top */
+    unsigned use;
+    bool has_use;
+    bool is_subscribed;
+    bool has_subscribed;
+    uint32_t order;
+    bool has_order;
+};
+
+struct refusal {
+    const char *type;
+    const char *property;
+    const char *text;
+};
+
+enum outcome { DONE, REFUSED, WAITS };
+
+static enum outcome refuse(struct refusal *refusal, const char *type, const char *property, const char *text)
+{
+    *refusal = (struct refusal){type, property, text};
+    return REFUSED;
+}
+
+/* ---- Reading a record ---- */
+
+static enum outcome take_parent(struct ph_jmap_call *call, const struct ph_jmap_folders *folders,
+                                const json_t *value, struct wish *wish, struct refusal *refusal)
+{
+    const char *given = json_string_value(value);
+    wish->has_parent = true;
+    if (json_is_null(value)) {
+        return DONE;
+    }
+    const char *id = given == NULL ? NULL : ph_jmap_real_id(call, given);
+    wish->parent = id == NULL ? NULL : ph_jmap_find_folder(folders, id);
+    if (wish->parent != NULL) {
+        return DONE;
+    }
+    (void)refuse(refusal, "invalidProperties", "parentId", "there is no such mailbox");
+    return given != NULL && given[0] == '#' ? WAITS : REFUSED;
+}
+
+static enum outcome take_role(const json_t *value, struct wish *wish, struct refusal *refusal)
+{
+    const char *role = json_string_value(value);
+    wish->has_use = true;
+    wish->use = role == NULL ? 0 : ph_use_find(ph_bytes_str(role));
+    bool is_possible = json_is_null(value) || (wish->use != 0 && ph_uses_are_possible(wish->use));
+    return is_possible ? DONE
+                       : refuse(refusal, "invalidProperties", "role", "no mailbox here can have this role");
+}
+
+static bool is_name(const char *name)
+{
+    return name != NULL && name[0] != '\0' && strchr(name, PH_MAILBOX_DELIMITER) == NULL;
+}
+
+/* FOLDER: of an update; what the server sets may be given as it is. */
+static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_folders *folders,
+                                const struct ph_jmap_folder *folder, const json_t *record, struct wish *wish,
+                                struct refusal *refusal)
+{
+    const char *name;
+    json_t *value;
+    enum outcome outcome = DONE;
+    bool is_own = ph_jmap_is_own_account(call->request);
+    json_object_foreach((json_t *)(uintptr_t)record, name, value)
+    {
+        enum outcome one = DONE;
+        if (strcmp(name, "name") == 0) {
+            wish->name = json_string_value(value);
+            bool is_kept =
+                folder != NULL && wish->name != NULL && ph_bytes_eq(folder->name, ph_bytes_str(wish->name));
+            one = is_kept || is_name(wish->name) ? DONE
+                                                 : refuse(refusal, "invalidProperties", "name",
+                                                          "a name has a character, and no full stop");
+        } else if (strcmp(name, "parentId") == 0) {
+            one = take_parent(call, folders, value, wish, refusal);
+        } else if (strcmp(name, "role") == 0 && (is_own || (folder == NULL && json_is_null(value)))) {
+            one = take_role(value, wish, refusal);
+        } else if (strcmp(name, "isSubscribed") == 0) {
+            wish->is_subscribed = json_is_true(value);
+            wish->has_subscribed = true;
+            bool is_inbox = is_own && folder != NULL && ph_mailbox_name_is_inbox(folder->mailbox->name);
+            one = json_is_true(value) || (json_is_false(value) && !is_inbox)
+                      ? DONE
+                      : refuse(refusal, "invalidProperties", name, "expected true, or false but for INBOX");
+        } else if (strcmp(name, "sortOrder") == 0 && is_own) {
+            json_int_t order = json_integer_value(value);
+            wish->order = (uint32_t)order;
+            wish->has_order = json_is_integer(value) && order >= 0 && order <= INT32_MAX;
+            one = wish->has_order ? DONE
+                                  : refuse(refusal, "invalidProperties", name, "expected a number from 0 on");
+        } else {
+            json_t *now = folder == NULL || call->request->mail == NULL || strstr(name, "Threads") != NULL
+                              ? NULL
+                              : ph_jmap_mailbox_property(call->request->mail, folder, name);
+            one = now != NULL && json_equal(now, value)
+                      ? DONE
+                      : refuse(refusal, "invalidProperties", name, "it cannot be set");
+            json_decref(now);
+        }
+        outcome = one == DONE ? outcome : one;
+        if (one == REFUSED) {
+            return REFUSED;
+        }
+    }
+    return outcome;
+}
+
+/* ---- Doing it ---- */
+
+static struct ph_bytes full_name(struct ph_jmap_call *call, const struct ph_jmap_folder *parent,
+                                 struct ph_bytes name)
+{
+    struct ph_bytes above = parent == NULL ? PH_BYTES("") : parent->mailbox->name;
+    char *text = ph_arena_printf(&call->arena, "%.*s%s%.*s", (int)above.len, (const char *)above.ptr,
+                                 above.len == 0 ? "" : ".", (int)name.len, (const char *)name.ptr);
+    return ph_bytes_str(text);
+}
+
+static enum outcome refuse_failure(struct ph_jmap_call *call, int result, struct refusal *refusal)
+{
+    const char *text = result == PH_ECONFLICT  ? "there is a mailbox of this name"
+                       : result == PH_EINVALID ? "this is no name for a mailbox"
+                                               : "it cannot be done";
+    const char *property = result == PH_ECONFLICT || result == PH_EINVALID ? "name" : NULL;
+    return refuse(refusal, ph_jmap_set_error_type(call, result), property, text);
+}
+
+static int set_use(struct ph_jmap_call *call, const struct ph_mailbox *mailbox, unsigned use)
+{
+    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
+    struct ph_plan plan;
+    ph_plan_init(&plan, &call->arena);
+    int result = ph_uses_set(mailboxes, &call->request->access, mailbox, use, &plan, call->err);
+    return result == PH_OK ? ph_db_apply(ph_mailboxes_db(mailboxes), &plan, call->err) : result;
+}
+
+static enum outcome create(struct ph_jmap_call *call, const char *creation_id, const json_t *record,
+                           struct refusal *refusal)
+{
+    struct ph_jmap_request *request = call->request;
+    struct ph_mailboxes *mailboxes = request->jmap->mailboxes;
+    struct ph_bytes user = request->owner;
+    const struct ph_jmap_folders *folders;
+    struct wish wish = {.is_subscribed = true};
+    if (ph_jmap_read_folders(call, &folders) != PH_OK) {
+        return refuse(refusal, "serverFail", NULL, "the mailboxes cannot be read");
+    }
+    enum outcome outcome = take_record(call, folders, NULL, record, &wish, refusal);
+    if (outcome != DONE) {
+        return outcome;
+    }
+    if (wish.name == NULL) {
+        return refuse(refusal, "invalidProperties", "name", "a mailbox needs a name");
+    }
+    struct ph_bytes name = full_name(call, wish.parent, ph_bytes_str(wish.name));
+    struct ph_mailbox mailbox;
+    int result = ph_mailbox_create_for(mailboxes, &request->access, user, name, wish.use, call->err);
+    if (result == PH_OK && wish.is_subscribed) {
+        result = ph_jmap_subscribe(call, name, true);
+    }
+    if (result == PH_OK) {
+        result = ph_mailbox_open(mailboxes, &request->access, user, name, &call->arena, &mailbox, call->err);
+    }
+    if (result == PH_OK && wish.has_order) {
+        result = ph_uses_set_order(mailboxes, &request->access, &mailbox, wish.order, call->err);
+    }
+    ph_jmap_forget_folders(request);
+    if (result != PH_OK) {
+        return refuse_failure(call, result, refusal);
+    }
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_jmap_uuid(&mailbox.id, id);
+    ph_jmap_created(call, creation_id, id);
+    json_t *made = json_pack("{s:s, s:i, s:i, s:i, s:i}", "id", id, "totalEmails", 0, "unreadEmails", 0,
+                             "totalThreads", 0, "unreadThreads", 0);
+    if (ph_jmap_read_folders(call, &folders) == PH_OK) {
+        const struct ph_jmap_folder *folder = ph_jmap_find_folder(folders, id);
+        json_object_set_new(made, "sortOrder", json_integer(folder == NULL ? 0 : ph_jmap_sort_order(folder)));
+        json_object_set_new(made, "myRights", folder == NULL ? json_null() : ph_jmap_mailbox_rights(folder));
+    }
+    json_object_set_new(made, "isSubscribed", json_boolean(wish.is_subscribed));
+    ph_jmap_set_done(call, "created", creation_id, made);
+    return DONE;
+}
+
+static bool is_below(const struct ph_jmap_folder *folder, const struct ph_jmap_folder *above)
+{
+    for (const struct ph_jmap_folder *at = folder; at != NULL; at = at->parent) {
+        if (at == above) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What was subscribed stays so under its new name: here a subscription is the mailbox's, in IMAP the name's. */
+static int move_subscriptions(struct ph_jmap_call *call, const struct ph_jmap_folders *folders,
+                              struct ph_bytes from, struct ph_bytes to)
+{
+    int result = PH_OK;
+    for (size_t i = 0; i < folders->count && result == PH_OK; i++) {
+        struct ph_bytes name = folders->list[i].mailbox->name;
+        struct ph_bytes tail = ph_bytes_from(name, from.len);
+        if (!folders->list[i].is_subscribed || !ph_bytes_starts(name, from) ||
+            (tail.len > 0 && tail.ptr[0] != PH_MAILBOX_DELIMITER)) {
+            continue;
+        }
+        const char *renamed = ph_arena_printf(&call->arena, "%.*s%.*s", (int)to.len, (const char *)to.ptr,
+                                              (int)tail.len, (const char *)tail.ptr);
+        result = ph_jmap_subscribe(call, ph_bytes_str(renamed), true);
+        if (result == PH_OK) {
+            result = ph_jmap_subscribe(call, name, false);
+        }
+    }
+    return result;
+}
+
+static enum outcome update(struct ph_jmap_call *call, const char *id, const json_t *record,
+                           struct refusal *refusal)
+{
+    struct ph_jmap_request *request = call->request;
+    struct ph_mailboxes *mailboxes = request->jmap->mailboxes;
+    struct ph_jmap_mail *mail;
+    struct wish wish = {0};
+    if (ph_jmap_read_mail(call, &mail) != PH_OK) {
+        return refuse(refusal, "serverFail", NULL, "the mailboxes cannot be read");
+    }
+    const char *real = ph_jmap_real_id(call, id);
+    const struct ph_jmap_folder *folder = real == NULL ? NULL : ph_jmap_find_folder(mail->folders, real);
+    if (folder == NULL) {
+        return refuse(refusal, "notFound", NULL, "there is no such mailbox");
+    }
+    enum outcome outcome = take_record(call, mail->folders, folder, record, &wish, refusal);
+    if (outcome != DONE) {
+        return outcome;
+    }
+    const struct ph_jmap_folder *parent = wish.has_parent ? wish.parent : folder->parent;
+    if (is_below(parent, folder)) {
+        return refuse(refusal, "invalidProperties", "parentId", "a mailbox cannot be in itself");
+    }
+    /* The folders are forgotten on the way. */
+    const struct ph_mailbox mailbox = {.id = folder->mailbox->id,
+                                       .user = request->owner,
+                                       .name = ph_arena_bytes(&call->arena, folder->mailbox->name),
+                                       .uid_validity = folder->mailbox->uid_validity};
+    struct ph_bytes name =
+        full_name(call, parent, wish.name == NULL ? folder->name : ph_bytes_str(wish.name));
+    int result = PH_OK;
+    if (!ph_bytes_eq(name, mailbox.name)) {
+        result =
+            ph_mailbox_name_is_inbox(mailbox.name)
+                ? PH_EDENIED /* a RENAME of INBOX moves its messages */
+                : ph_mailbox_rename(mailboxes, &request->access, mailbox.user, mailbox.name, name, call->err);
+        result = result == PH_OK ? move_subscriptions(call, mail->folders, mailbox.name, name) : result;
+    }
+    if (result == PH_OK && wish.has_use) {
+        result = set_use(call, &mailbox, wish.use);
+    }
+    if (result == PH_OK && wish.has_subscribed) {
+        result = ph_jmap_subscribe(call, name, wish.is_subscribed);
+    }
+    if (result == PH_OK && wish.has_order) {
+        result = ph_uses_set_order(mailboxes, &request->access, &mailbox, wish.order, call->err);
+    }
+    ph_jmap_forget_folders(request);
+    if (result != PH_OK) {
+        return refuse_failure(call, result, refusal);
+    }
+    ph_jmap_set_done(call, "updated", id, json_null());
+    return DONE;
+}
+
+static bool has_child(const struct ph_jmap_folders *folders, const struct ph_jmap_folder *folder)
+{
+    for (size_t i = 0; i < folders->count; i++) {
+        if (folders->list[i].parent == folder) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static enum outcome destroy(struct ph_jmap_call *call, const char *id, bool with_emails,
+                            struct refusal *refusal)
+{
+    struct ph_jmap_request *request = call->request;
+    struct ph_mailboxes *mailboxes = request->jmap->mailboxes;
+    struct ph_jmap_mail *mail;
+    if (ph_jmap_read_mail(call, &mail) != PH_OK) {
+        return refuse(refusal, "serverFail", NULL, "the mailboxes cannot be read");
+    }
+    const char *real = ph_jmap_real_id(call, id);
+    const struct ph_jmap_folder *folder = real == NULL ? NULL : ph_jmap_find_folder(mail->folders, real);
+    if (folder == NULL) {
+        return refuse(refusal, "notFound", NULL, "there is no such mailbox");
+    }
+    if (ph_mailbox_name_is_inbox(folder->mailbox->name)) {
+        return refuse(refusal, "forbidden", NULL, "INBOX stays");
+    }
+    if (has_child(mail->folders, folder)) {
+        (void)refuse(refusal, "mailboxHasChild", NULL, "other mailboxes are in it");
+        return WAITS;
+    }
+    if (!with_emails && mail->rolls[folder - mail->folders->list].count > 0) {
+        return refuse(refusal, "mailboxHasEmail", NULL, "messages are in it");
+    }
+    struct ph_bytes name = ph_arena_bytes(&call->arena, folder->mailbox->name);
+    int result = with_emails
+                     ? ph_mailbox_delete(mailboxes, &request->access, request->owner, name, call->err)
+                     : ph_mailbox_delete_empty(mailboxes, &request->access, request->owner, name, call->err);
+    if (!with_emails && result == PH_ECONFLICT) {
+        ph_jmap_forget_mail(request);
+        return refuse(refusal, "mailboxHasEmail", NULL, "messages came into it");
+    }
+    if (result == PH_OK) {
+        result = ph_jmap_subscribe(call, name, false);
+    }
+    ph_jmap_forget_folders(request);
+    if (result != PH_OK) {
+        return refuse_failure(call, result, refusal);
+    }
+    ph_jmap_destroyed(call, id);
+    return DONE;
+}
+
+/* ---- All of them ---- */
+
+enum what { CREATE, UPDATE, DESTROY };
+
+static enum outcome do_one(struct ph_jmap_call *call, enum what what, const char *id, const json_t *record,
+                           bool with_emails, struct refusal *refusal)
+{
+    if (ph_jmap_is_late(call->request)) {
+        return refuse(refusal, "rateLimit", NULL, "those before took too long");
+    }
+    if (what != DESTROY && !json_is_object(record)) {
+        return refuse(refusal, what == CREATE ? "invalidProperties" : "invalidPatch", NULL,
+                      "expected an object");
+    }
+    return what == CREATE   ? create(call, id, record, refusal)
+           : what == UPDATE ? update(call, id, record, refusal)
+                            : destroy(call, id, with_emails, refusal);
+}
+
+static void do_all(struct ph_jmap_call *call, enum what what, json_t *records, bool with_emails)
+{
+    static const char *const places[] = {"notCreated", "notUpdated", "notDestroyed"};
+    json_t *left = json_copy(records);
+    for (bool has_moved = true; has_moved;) {
+        has_moved = false;
+        void *next;
+        const char *id;
+        json_t *record;
+        json_object_foreach_safe(left, next, id, record)
+        {
+            struct refusal refusal = {0};
+            enum outcome outcome = do_one(call, what, id, record, with_emails, &refusal);
+            if (outcome == REFUSED) {
+                ph_jmap_set_error(call, places[what], id, refusal.type, refusal.property, refusal.text);
+            }
+            if (outcome != WAITS) {
+                has_moved |= outcome == DONE;
+                json_object_del(left, id);
+            }
+        }
+    }
+    const char *id;
+    json_t *record;
+    json_object_foreach(left, id, record)
+    {
+        struct refusal refusal = {0};
+        (void)do_one(call, what, id, record, with_emails, &refusal);
+        ph_jmap_set_error(call, places[what], id, refusal.type, refusal.property, refusal.text);
+    }
+    json_decref(left);
+}
+
+/* Ids as the names of an object, as the others come. */
+static json_t *as_object(const json_t *ids)
+{
+    json_t *object = json_object();
+    size_t index;
+    json_t *id;
+    json_array_foreach(ids, index, id)
+    {
+        if (json_is_string(id)) {
+            json_object_set_new(object, json_string_value(id), json_null());
+        }
+    }
+    return object;
+}
+
+int ph_jmap_mailbox_set(struct ph_jmap_call *call)
+{
+    const char *state;
+    bool with_emails = false;
+    int result = ph_jmap_mailbox_state(call, &state);
+    if (result == PH_OK) {
+        result = ph_jmap_bool(call, "onDestroyRemoveEmails", &with_emails);
+    }
+    if (result == PH_OK) {
+        result = ph_jmap_set_begin(call, state);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    json_t *destroyed = as_object(json_object_get(call->arguments, "destroy"));
+    do_all(call, CREATE, json_object_get(call->arguments, "create"), with_emails);
+    do_all(call, UPDATE, json_object_get(call->arguments, "update"), with_emails);
+    do_all(call, DESTROY, destroyed, with_emails);
+    json_decref(destroyed);
+    *call->err = (struct ph_error){0};
+    result = ph_jmap_mailbox_state(call, &state);
+    if (result == PH_OK) {
+        json_object_set_new(call->answer, "newState", json_string(state));
+    }
+    return result;
+}

@@ -1,0 +1,223 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "jmap/push/push.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "http/uri.h"
+#include "jmap/push/watch.h"
+
+enum { PING_MIN = 5, PING_MAX = 3600, SILENCE_MAX = 300, EVENT_MAX = 1024 * 1024 };
+
+struct push {
+    const struct ph_jmap *jmap;
+    const struct ph_http_request *request;
+    unsigned generation;   /* of the login */
+    struct ph_arena arena; /* as long as the stream */
+    struct ph_bytes user;
+    const char *mark; /* of his credentials */
+    unsigned types;
+    bool ends_after_state;
+    unsigned ping; /* seconds; 0: none */
+    void (*leave)(const struct ph_jmap *jmap, struct ph_bytes user);
+
+    struct ph_jmap_watch *watch;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    bool has_news;
+
+    uint64_t spoken_us; /* monotonic: when something was sent */
+    struct ph_buf out;
+    size_t sent;
+    bool is_over;
+};
+
+static void wake(void *ctx)
+{
+    struct push *push = ctx;
+    pthread_mutex_lock(&push->lock);
+    push->has_news = true;
+    pthread_cond_signal(&push->changed);
+    pthread_mutex_unlock(&push->lock);
+}
+
+/* ---- Events ---- */
+
+static void put_event(struct push *push, const json_t *change)
+{
+    char *text = json_dumps(change, JSON_COMPACT);
+    ph_buf_printf(&push->out,
+                  "event: state\nid: %016llx\ndata: ", (unsigned long long)ph_jmap_watch_id(push->watch));
+    ph_buf_str(&push->out, text);
+    ph_buf_str(&push->out, "\n\n");
+    free(text);
+    push->is_over = push->ends_after_state;
+}
+
+static void ping(struct push *push)
+{
+    if (push->ping > 0) {
+        ph_buf_printf(&push->out, "event: ping\ndata: {\"interval\":%u}\n\n", push->ping);
+    } else {
+        ph_buf_str(&push->out, ":\n\n"); /* a comment: a peer that is gone is found out */
+    }
+}
+
+/* Until something happens, at most a second: the server may be stopping. */
+static bool wait_a_while(struct push *push)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec++;
+    pthread_mutex_lock(&push->lock);
+    if (!push->has_news) {
+        (void)pthread_cond_timedwait(&push->changed, &push->lock, &until);
+    }
+    bool has_news = push->has_news;
+    push->has_news = false;
+    pthread_mutex_unlock(&push->lock);
+    return has_news;
+}
+
+static int look(struct push *push)
+{
+    struct ph_error err = {0};
+    json_t *change = NULL;
+    int result = ph_jmap_mark_check(push->jmap, push->user, push->mark, &err);
+    result = result == PH_OK ? ph_jmap_watch_look(push->watch, &change, &err) : result;
+    if (change != NULL) {
+        put_event(push, change);
+        json_decref(change);
+    }
+    return result;
+}
+
+/* Fills `out` with the next event; false where the stream is to end. */
+static bool find_event(struct push *push, bool (*is_ending)(void *server), void *server)
+{
+    uint64_t silence_us = (push->ping > 0 ? push->ping : SILENCE_MAX) * UINT64_C(1000000);
+    while (push->out.len == 0) {
+        bool has_news = wait_a_while(push);
+        uint64_t now_us = ph_mono_us(push->jmap->clock);
+        if (is_ending(server) || push->is_over || ph_http_is_gone(push->request) ||
+            ph_auth_generation(push->jmap->auth, push->user) != push->generation) {
+            return false;
+        }
+        if ((has_news || ph_jmap_watch_is_due(push->watch, PH_JMAP_LOOK_SECONDS)) && look(push) != PH_OK) {
+            return false; /* the client comes again */
+        }
+        if (push->out.len == 0 && now_us - push->spoken_us >= silence_us) {
+            ping(push);
+        }
+    }
+    return true;
+}
+
+static size_t read_stream(void *ctx, char *out, size_t max, bool (*is_ending)(void *server), void *server)
+{
+    struct push *push = ctx;
+    if (push->sent == push->out.len) {
+        ph_buf_clear(&push->out);
+        push->sent = 0;
+        if (push->is_over || !find_event(push, is_ending, server)) {
+            return 0;
+        }
+    }
+    size_t len = push->out.len - push->sent < max ? push->out.len - push->sent : max;
+    memcpy(out, push->out.ptr + push->sent, len);
+    push->sent += len;
+    push->spoken_us = ph_mono_us(push->jmap->clock);
+    return len;
+}
+
+/* ---- Life ---- */
+
+static void end_stream(void *ctx)
+{
+    struct push *push = ctx;
+    ph_jmap_watch_free(&push->watch);
+    if (push->leave != NULL) {
+        push->leave(push->jmap, push->user);
+    }
+    pthread_cond_destroy(&push->changed);
+    pthread_mutex_destroy(&push->lock);
+    ph_buf_fini(&push->out);
+    ph_arena_fini(&push->arena);
+    free(push);
+}
+
+unsigned ph_jmap_push_types(struct ph_bytes list)
+{
+    unsigned types = 0;
+    while (list.len > 0) {
+        struct ph_bytes name = ph_bytes_first(list, ph_bytes_find(list, ','));
+        list = ph_bytes_from(list, name.len + 1);
+        types |= ph_jmap_find_watched(name);
+    }
+    return types;
+}
+
+static bool take_parameter(void *ctx, const char *name, const char *value)
+{
+    struct push *push = ctx;
+    struct ph_bytes decoded;
+    struct ph_error ignored = {0};
+    uint64_t seconds;
+    if (ph_uri_decode(ph_bytes_str(value), true, &push->arena, &decoded, &ignored) != PH_OK) {
+        return false;
+    }
+    if (strcmp(name, "types") == 0) {
+        push->types |= ph_jmap_push_types(decoded);
+    } else if (strcmp(name, "closeafter") == 0) {
+        push->ends_after_state = ph_bytes_eq(decoded, PH_BYTES("state"));
+    } else if (strcmp(name, "ping") == 0 && ph_bytes_to_u64(decoded, &seconds) && seconds > 0) {
+        push->ping = seconds < PING_MIN ? PING_MIN : seconds > PING_MAX ? PING_MAX : (unsigned)seconds;
+    }
+    return true;
+}
+
+/* What the client has seen already: what changed since is told at once. */
+static void take_last_id(struct push *push, const char *last_id)
+{
+    char now[24];
+    snprintf(now, sizeof now, "%016llx", (unsigned long long)ph_jmap_watch_id(push->watch));
+    if (last_id != NULL && strcmp(now, last_id) != 0) {
+        ph_jmap_watch_forget(push->watch);
+        push->has_news = true;
+    }
+}
+
+int ph_jmap_push(struct ph_jmap_request *request, const struct ph_http_request *http,
+                 void (*leave)(const struct ph_jmap *jmap, struct ph_bytes user),
+                 struct ph_http_response *response, struct ph_error *err)
+{
+    const struct ph_jmap *jmap = request->jmap;
+    struct push *push = ph_zalloc(sizeof *push);
+    push->jmap = jmap;
+    push->request = http;
+    ph_arena_init(&push->arena, 0);
+    ph_buf_init(&push->out, EVENT_MAX);
+    pthread_mutex_init(&push->lock, NULL);
+    pthread_cond_init(&push->changed, NULL);
+    push->user = ph_arena_bytes(&push->arena, request->access.user);
+    push->generation = ph_auth_generation(jmap->auth, push->user);
+    push->spoken_us = ph_mono_us(jmap->clock);
+    ph_http_parameters(http, take_parameter, push);
+    int result = ph_jmap_mark(jmap, &request->credentials, push->user, &push->arena, &push->mark, err);
+    result = result == PH_OK ? ph_jmap_watch_new(jmap, push->user, push->types, wake, push, &push->watch, err)
+                             : result;
+    if (result != PH_OK) {
+        end_stream(push);
+        return result;
+    }
+    take_last_id(push, ph_http_header(http, "Last-Event-ID"));
+    push->leave = leave;
+    response->status = 200;
+    response->type = "text/event-stream";
+    response->stream = (struct ph_http_stream){read_stream, end_stream, push};
+    ph_http_response_add(response, "Cache-Control", "no-cache");
+    return PH_OK;
+}

@@ -1,0 +1,558 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "jmap/push/pusher.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <xxhash.h>
+
+#include "base/jobs.h"
+#include "base/mem.h"
+#include "jmap/push/subscription.h"
+#include "jmap/push/watch.h"
+#include "mailbox/cluster/duty.h"
+#include "mailbox/user/devices.h"
+
+enum {
+    SENDERS = 4,
+    QUEUE_MAX = 10000,
+    LOOK_SECONDS = 60,       /* for what other nodes were told, and for what they did */
+    GAP_SECONDS = 1,         /* between two to one device */
+    OTHERS_GAP_SECONDS = 30, /* more, behind what others did in shared accounts */
+    STATE_MAX = 500,         /* octets of one in a message */
+    PAUSE_MIN_SECONDS = 10,
+    PAUSE_MAX_SECONDS = 3600,
+    BUCKETS = 1024,
+    GONE = 404,
+    GONE_FOR_GOOD = 410,
+};
+
+/* One subscription. The pusher's thread makes and frees it; while it is busy its sender has it. */
+struct device {
+    struct ph_job job;
+    struct device *next;
+    struct ph_jmap_pusher *pusher;
+    char *user;
+    char *id;
+    char *text; /* as it is kept */
+    json_t *subscription;
+    bool wants_code;             /* to be sent to it, and nothing else before */
+    struct ph_jmap_watch *watch; /* NULL: it did not show the code yet */
+    atomic_bool has_news;
+    atomic_bool is_busy;
+    atomic_bool is_gone; /* something else is kept by now */
+    bool is_seen;        /* in the reading at hand */
+    bool is_wanted;      /* it is to get its code, once nobody is busy with it */
+    bool is_over;        /* it goes, and from the store too */
+    unsigned failures;
+    uint64_t next_us; /* not before */
+};
+
+struct wish {
+    struct wish *next;
+    char *new_id; /* or NULL */
+    char user[];
+};
+
+struct ph_jmap_pusher {
+    const struct ph_jmap *jmap;
+    struct ph_web_push_rules rules;
+    struct ph_jobs *senders;
+    pthread_t thread;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    bool has_news;
+    atomic_bool is_ending;
+    struct wish *wishes;
+    struct device *devices[BUCKETS]; /* the thread's own, by user */
+    uint64_t looked_us;
+    struct ph_duty duty; /* to look at what others did */
+};
+
+static void wake_up(struct ph_jmap_pusher *pusher)
+{
+    pthread_mutex_lock(&pusher->lock);
+    pusher->has_news = true;
+    pthread_cond_signal(&pusher->changed);
+    pthread_mutex_unlock(&pusher->lock);
+}
+
+/* ---- Sending, on a sender's thread ---- */
+
+static void log_trouble(const struct device *device, const struct ph_error *err, bool is_over)
+{
+    struct ph_log_line line;
+    ph_log_begin(&line, device->pusher->jmap->log, PH_LOG_INFO, "push-failed");
+    ph_log_str(&line, "user", device->user);
+    ph_log_str(&line, "subscription", device->id);
+    ph_log_str(&line, "ends", is_over ? "yes" : "no");
+    ph_log_error(&line, err);
+    ph_log_end(&line);
+}
+
+static void shorten(json_t *accounts, size_t longest)
+{
+    const char *account;
+    json_t *states;
+    json_object_foreach(accounts, account, states)
+    {
+        const char *type;
+        json_t *state;
+        void *next;
+        json_object_foreach_safe(states, next, type, state)
+        {
+            if (json_string_length(state) > longest) {
+                json_object_set_new(states, type, json_string("changed"));
+            }
+        }
+    }
+}
+
+/* States of many mailboxes are long; any other text says as well that they are others. Of very many accounts the first are told. */
+static void fit(json_t *change)
+{
+    json_t *accounts = json_object_get(change, "changed");
+    shorten(accounts, STATE_MAX);
+    if (json_dumpb(change, NULL, 0, JSON_COMPACT) > PH_WEB_PUSH_TEXT_MAX) {
+        shorten(accounts, 0);
+    }
+    while (json_dumpb(change, NULL, 0, JSON_COMPACT) > PH_WEB_PUSH_TEXT_MAX &&
+           json_object_size(accounts) > 1) {
+        const char *last = NULL;
+        for (void *at = json_object_iter(accounts); at != NULL; at = json_object_iter_next(accounts, at)) {
+            last = json_object_iter_key(at);
+        }
+        json_object_del(accounts, last);
+    }
+}
+
+/* Others may do much in mailboxes that they share, which is no reason to wake somebody up all the time. */
+static bool is_of_others(const struct device *device, const json_t *change)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 256);
+    const char *own = ph_jmap_account_id(ph_bytes_str(device->user), &arena);
+    bool is_others = json_object_get(json_object_get(change, "changed"), own) == NULL;
+    ph_arena_fini(&arena);
+    return is_others;
+}
+
+/* False: the device did not get it. */
+static bool send_text(struct device *device, const json_t *message)
+{
+    struct ph_web_push_keys keys;
+    struct ph_error err = {0};
+    unsigned status;
+    const char *url = json_string_value(json_object_get(device->subscription, "url"));
+    bool has_keys = ph_jmap_subscription_keys(device->subscription, &keys);
+    char *text = json_dumps(message, JSON_COMPACT);
+    int result = ph_web_push_send(&device->pusher->rules, url, has_keys ? &keys : NULL, ph_bytes_str(text),
+                                  &status, &err);
+    free(text);
+    uint64_t pause_s = GAP_SECONDS;
+    if (result == PH_OK) {
+        device->failures = 0;
+    } else {
+        device->is_over = status == GONE || status == GONE_FOR_GOOD || device->watch == NULL;
+        log_trouble(device, &err, device->is_over);
+        pause_s = (uint64_t)PAUSE_MIN_SECONDS << (device->failures < 10 ? device->failures : 10);
+        pause_s = pause_s > PAUSE_MAX_SECONDS ? PAUSE_MAX_SECONDS : pause_s;
+        device->failures++;
+        if (device->watch != NULL) {
+            ph_jmap_watch_forget(device->watch); /* it did not hear of them */
+            atomic_store(&device->has_news, true);
+        }
+    }
+    device->next_us = ph_mono_us(device->pusher->jmap->clock) + pause_s * 1000000;
+    return result == PH_OK;
+}
+
+/* Every server that has the store would tell it, so what was told is written down. Where that fails it is told twice. */
+static void send_change(struct device *device, json_t *change)
+{
+    struct ph_mailboxes *mailboxes = device->pusher->jmap->mailboxes;
+    struct ph_bytes user = ph_bytes_str(device->user);
+    struct ph_bytes id = ph_bytes_str(device->id);
+    struct ph_error ignored = {0};
+    uint64_t now = ph_jmap_watch_id(device->watch);
+    uint64_t told;
+    if (ph_device_get_told(mailboxes, user, id, &told, &ignored) == PH_OK && told == now) {
+        return;
+    }
+    fit(change);
+    if (send_text(device, change)) {
+        device->next_us += is_of_others(device, change) ? OTHERS_GAP_SECONDS * UINT64_C(1000000) : 0;
+        (void)!ph_device_put_told(mailboxes, user, id, now, &ignored);
+    }
+}
+
+static void send_states(struct device *device)
+{
+    const struct ph_jmap *jmap = device->pusher->jmap;
+    const char *mark = json_string_value(json_object_get(device->subscription, "by"));
+    struct ph_error err = {0};
+    json_t *change = NULL;
+    int result = ph_jmap_mark_check(jmap, ph_bytes_str(device->user), mark, &err);
+    device->is_over = result == PH_EDENIED;
+    atomic_store(&device->has_news, false);
+    result = result == PH_OK ? ph_jmap_watch_look(device->watch, &change, &err) : result;
+    if (result != PH_OK) {
+        atomic_store(&device->has_news, true); /* once the store can */
+        device->next_us = ph_mono_us(jmap->clock) + PAUSE_MIN_SECONDS * UINT64_C(1000000);
+    } else if (change != NULL) {
+        send_change(device, change);
+    }
+    json_decref(change);
+}
+
+static void run_sender(struct ph_job *job)
+{
+    struct device *device = (struct device *)job;
+    struct ph_jmap_pusher *pusher = device->pusher;
+    if (atomic_load(&pusher->is_ending)) {
+        return; /* the next server tells */
+    }
+    if (atomic_load(&device->is_gone)) {
+        atomic_store(&device->is_busy, false);
+        return;
+    }
+    if (device->wants_code) {
+        json_t *message =
+            json_pack("{s:s, s:s, s:O}", "@type", "PushVerification", "pushSubscriptionId", device->id,
+                      "verificationCode", json_object_get(device->subscription, "code"));
+        (void)send_text(device, message);
+        device->wants_code = false;
+        json_decref(message);
+    } else {
+        send_states(device);
+    }
+    atomic_store(&device->is_busy, false);
+    wake_up(pusher);
+}
+
+/* ---- Who there is, on the pusher's thread ---- */
+
+static struct device **bucket_of(struct ph_jmap_pusher *pusher, const char *user)
+{
+    return &pusher->devices[XXH3_64bits(user, strlen(user)) % BUCKETS];
+}
+
+static void hear(void *ctx)
+{
+    struct device *device = ctx;
+    atomic_store(&device->has_news, true);
+    wake_up(device->pusher);
+}
+
+static void free_device(struct device *device)
+{
+    ph_jmap_watch_free(&device->watch);
+    json_decref(device->subscription);
+    free(device->user);
+    free(device->id);
+    free(device->text);
+    free(device);
+}
+
+struct reading {
+    struct ph_jmap_pusher *pusher;
+    const char *user;
+    const char *new_id;
+};
+
+static int take_device(const struct ph_device_entry *entry, void *ctx)
+{
+    const struct reading *reading = ctx;
+    struct ph_jmap_pusher *pusher = reading->pusher;
+    struct device **bucket = bucket_of(pusher, reading->user);
+    for (struct device *known = *bucket; known != NULL; known = known->next) {
+        if (ph_bytes_eq(entry->id, ph_bytes_str(known->id)) && strcmp(known->user, reading->user) == 0 &&
+            ph_bytes_eq(entry->text, ph_bytes_str(known->text))) {
+            known->is_seen = true;
+            known->is_wanted |= reading->new_id != NULL && strcmp(reading->new_id, known->id) == 0;
+            return 0;
+        }
+    }
+    struct device *device = ph_zalloc(sizeof *device);
+    device->job.run = run_sender;
+    device->pusher = pusher;
+    device->user = ph_strdup(reading->user);
+    device->id = strndup((const char *)entry->id.ptr, entry->id.len);
+    device->text = strndup((const char *)entry->text.ptr, entry->text.len);
+    device->subscription = json_loadb(device->text, entry->text.len, 0, NULL);
+    device->is_seen = true;
+    device->is_wanted = reading->new_id != NULL && strcmp(reading->new_id, device->id) == 0;
+    device->next = *bucket;
+    *bucket = device;
+    return 0;
+}
+
+/* Begins to watch for one that showed its code. Not in the reading: that has the store. What it knows nobody can say: it is told all. */
+static void begin_watch(struct device *device)
+{
+    struct ph_error err = {0};
+    if (device->watch == NULL && json_is_true(json_object_get(device->subscription, "isVerified")) &&
+        ph_jmap_watch_new(device->pusher->jmap, ph_bytes_str(device->user),
+                          ph_jmap_subscription_types(device->subscription), hear, device, &device->watch,
+                          &err) == PH_OK) {
+        ph_jmap_watch_forget(device->watch);
+        atomic_store(&device->has_news, true);
+    }
+}
+
+static void read_user(struct ph_jmap_pusher *pusher, const char *user, const char *new_id)
+{
+    struct reading reading = {pusher, user, new_id};
+    struct ph_error err = {0};
+    struct device **bucket = bucket_of(pusher, user);
+    for (struct device *device = *bucket; device != NULL; device = device->next) {
+        device->is_seen = strcmp(device->user, user) != 0;
+    }
+    bool is_read =
+        ph_devices_list(pusher->jmap->mailboxes, ph_bytes_str(user), take_device, &reading, &err) == PH_OK;
+    for (struct device *device = *bucket; device != NULL; device = device->next) {
+        if (is_read && !device->is_seen) {
+            atomic_store(&device->is_gone, true); /* nothing is to be removed from the store */
+        }
+    }
+}
+
+struct names {
+    char **list;
+    size_t count;
+};
+
+static int take_name(struct ph_bytes user, void *ctx)
+{
+    struct names *names = ctx;
+    names->list = ph_realloc(names->list, (names->count + 1) * sizeof *names->list);
+    names->list[names->count++] = strndup((const char *)user.ptr, user.len);
+    return 0;
+}
+
+static void read_all(struct ph_jmap_pusher *pusher)
+{
+    struct names names = {0};
+    struct ph_error err = {0};
+    if (ph_devices_list_users(pusher->jmap->mailboxes, take_name, &names, &err) != PH_OK) {
+        ph_log_event(pusher->jmap->log, PH_LOG_WARNING, "push-failed", "who is to be told: %s", err.text);
+    }
+    for (size_t i = 0; i < names.count; i++) {
+        read_user(pusher, names.list[i], NULL);
+        free(names.list[i]);
+    }
+    free(names.list);
+}
+
+struct keeping {
+    const struct device *device;
+    bool is_kept;
+};
+
+static int compare(const struct ph_device_entry *entry, void *ctx)
+{
+    struct keeping *keeping = ctx;
+    keeping->is_kept |= ph_bytes_eq(entry->id, ph_bytes_str(keeping->device->id)) &&
+                        ph_bytes_eq(entry->text, ph_bytes_str(keeping->device->text));
+    return 0;
+}
+
+/* From the store, unless it was renewed there. */
+static int remove_kept(const struct device *device)
+{
+    struct ph_mailboxes *mailboxes = device->pusher->jmap->mailboxes;
+    struct keeping keeping = {device, false};
+    struct ph_error err = {0};
+    int result = ph_devices_list(mailboxes, ph_bytes_str(device->user), compare, &keeping, &err);
+    return result == PH_OK && keeping.is_kept
+               ? ph_device_remove(mailboxes, ph_bytes_str(device->user), ph_bytes_str(device->id), &err)
+               : result;
+}
+
+/* By itself, or because something else is kept by now. */
+static bool remove_if_over(struct device *device)
+{
+    int64_t now_ms = (int64_t)(ph_real_us(device->pusher->jmap->clock) / 1000);
+    bool is_over =
+        device->is_over || json_integer_value(json_object_get(device->subscription, "expires")) <= now_ms;
+    bool is_gone = atomic_load(&device->is_gone);
+    if (!is_gone && (!is_over || remove_kept(device) != PH_OK)) {
+        return false;
+    }
+    free_device(device);
+    return true;
+}
+
+/* What this server did it hears of. What others did one server looks for. */
+static void look_if_due(struct device *device)
+{
+    struct ph_jmap_pusher *pusher = device->pusher;
+    if (device->watch != NULL && ph_duty_is_ours(pusher->jmap->mailboxes, &pusher->duty) &&
+        ph_jmap_watch_is_due(device->watch, LOOK_SECONDS)) {
+        atomic_store(&device->has_news, true);
+    }
+}
+
+/* One at a time of each user, so that nobody has all the senders. */
+static bool has_busy_one(struct ph_jmap_pusher *pusher, const char *user)
+{
+    for (const struct device *device = *bucket_of(pusher, user); device != NULL; device = device->next) {
+        if (atomic_load(&device->is_busy) && strcmp(device->user, user) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void send_if_due(struct device *device)
+{
+    struct ph_jmap_pusher *pusher = device->pusher;
+    device->wants_code |= device->is_wanted;
+    device->is_wanted = false;
+    bool has_something = device->wants_code || (device->watch != NULL && atomic_load(&device->has_news));
+    if (has_something && device->next_us <= ph_mono_us(pusher->jmap->clock) &&
+        !has_busy_one(pusher, device->user)) {
+        atomic_store(&device->is_busy, true);
+        if (ph_jobs_submit(pusher->senders, &device->job) != PH_OK) {
+            atomic_store(&device->is_busy, false);
+        }
+    }
+}
+
+static void look_after_all(struct ph_jmap_pusher *pusher)
+{
+    for (unsigned i = 0; i < BUCKETS; i++) {
+        for (struct device **at = &pusher->devices[i]; *at != NULL;) {
+            struct device *device = *at;
+            struct device *next = device->next;
+            if (atomic_load(&device->is_busy)) {
+                at = &device->next;
+            } else if (remove_if_over(device)) {
+                *at = next;
+            } else {
+                begin_watch(device);
+                look_if_due(device);
+                send_if_due(device);
+                at = &device->next;
+            }
+        }
+    }
+}
+
+/* ---- The thread ---- */
+
+static struct wish *wait_for_something(struct ph_jmap_pusher *pusher, bool *out_is_ending)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec++;
+    pthread_mutex_lock(&pusher->lock);
+    if (!pusher->has_news && !atomic_load(&pusher->is_ending)) {
+        (void)pthread_cond_timedwait(&pusher->changed, &pusher->lock, &until);
+    }
+    struct wish *wishes = pusher->wishes;
+    pusher->wishes = NULL;
+    pusher->has_news = false;
+    *out_is_ending = atomic_load(&pusher->is_ending);
+    pthread_mutex_unlock(&pusher->lock);
+    return wishes;
+}
+
+static void *run(void *ctx)
+{
+    struct ph_jmap_pusher *pusher = ctx;
+    bool has_nodes = !ph_db_traits(ph_mailboxes_db(pusher->jmap->mailboxes))->is_local;
+    bool is_ending = false;
+    read_all(pusher);
+    pusher->looked_us = ph_mono_us(pusher->jmap->clock);
+    while (!is_ending) {
+        look_after_all(pusher);
+        struct wish *wish = wait_for_something(pusher, &is_ending);
+        while (wish != NULL) {
+            struct wish *next = wish->next;
+            read_user(pusher, wish->user, wish->new_id);
+            free(wish->new_id);
+            free(wish);
+            wish = next;
+        }
+        uint64_t now_us = ph_mono_us(pusher->jmap->clock);
+        if (has_nodes && now_us - pusher->looked_us > LOOK_SECONDS * UINT64_C(1000000)) {
+            read_all(pusher);
+            pusher->looked_us = now_us;
+        }
+    }
+    return NULL;
+}
+
+void ph_jmap_pusher_tell(struct ph_jmap_pusher *pusher, struct ph_bytes user, const char *new_id)
+{
+    struct wish *wish = ph_zalloc(sizeof *wish + user.len + 1);
+    memcpy(wish->user, user.ptr, user.len);
+    wish->new_id = new_id == NULL ? NULL : ph_strdup(new_id);
+    pthread_mutex_lock(&pusher->lock);
+    struct wish **last = &pusher->wishes;
+    while (*last != NULL) {
+        last = &(*last)->next;
+    }
+    *last = wish;
+    pusher->has_news = true;
+    pthread_cond_signal(&pusher->changed);
+    pthread_mutex_unlock(&pusher->lock);
+}
+
+int ph_jmap_pusher_new(const struct ph_jmap *jmap, const struct ph_web_push_rules *rules,
+                       struct ph_jmap_pusher **out_pusher, struct ph_error *err)
+{
+    struct ph_jmap_pusher *pusher = ph_zalloc(sizeof *pusher);
+    pusher->jmap = jmap;
+    pusher->rules = *rules;
+    pusher->duty.name = "push";
+    pthread_mutex_init(&pusher->lock, NULL);
+    pthread_cond_init(&pusher->changed, NULL);
+    int result = ph_jobs_new(SENDERS, QUEUE_MAX, "ph-push", &pusher->senders, err);
+    int rc = result == PH_OK ? pthread_create(&pusher->thread, NULL, run, pusher) : 0;
+    if (rc != 0) {
+        result = ph_fail_errno(err, PH_EUNAVAILABLE, rc, "starting a thread");
+        ph_jobs_free(&pusher->senders);
+    }
+    if (result != PH_OK) {
+        free(pusher);
+        return result;
+    }
+    *out_pusher = pusher;
+    return PH_OK;
+}
+
+void ph_jmap_pusher_free(struct ph_jmap_pusher **pusher_ptr)
+{
+    struct ph_jmap_pusher *pusher = *pusher_ptr;
+    *pusher_ptr = NULL;
+    if (pusher == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&pusher->lock);
+    atomic_store(&pusher->is_ending, true);
+    pthread_cond_signal(&pusher->changed);
+    pthread_mutex_unlock(&pusher->lock);
+    pthread_join(pusher->thread, NULL);
+    ph_duty_end(&pusher->duty);
+    ph_jobs_free(&pusher->senders);
+    for (unsigned i = 0; i < BUCKETS; i++) {
+        while (pusher->devices[i] != NULL) {
+            struct device *device = pusher->devices[i];
+            pusher->devices[i] = device->next;
+            free_device(device);
+        }
+    }
+    for (struct wish *wish = pusher->wishes; wish != NULL;) {
+        struct wish *next = wish->next;
+        free(wish->new_id);
+        free(wish);
+        wish = next;
+    }
+    pthread_cond_destroy(&pusher->changed);
+    pthread_mutex_destroy(&pusher->lock);
+    free(pusher);
+}

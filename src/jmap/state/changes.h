@@ -1,0 +1,55 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What happened to an account's messages since a state of them (RFC 8620 section 5.2): for /changes of them, and of the threads that they make up. */
+#ifndef PH_JMAP_CHANGES_H
+#define PH_JMAP_CHANGES_H
+
+#include "jmap/email/mail.h"
+#include "jmap/state/state.h"
+
+enum { PH_JMAP_CHANGES_MAX = 50000 };
+
+struct ph_jmap_change {
+    struct ph_uuid id;
+    uint64_t modseq;
+    uint32_t uid;  /* 0: it left the mailbox */
+    uint32_t rank; /* among those with its MODSEQ: the UID; of what left, the place in the log */
+    bool existed;  /* perhaps: what is gone is told once too often rather than never */
+    bool surely_existed;
+    bool exists;
+    bool came_back; /* it was marked \Deleted meanwhile, so the client may have been told that it is gone */
+    /* Of one that left a mailbox, or came back there: its UID was one of these. */
+    size_t folder;
+    uint32_t first_uid;
+    uint32_t last_uid;
+    bool is_later; /* it comes with the next changes, and is no change yet */
+};
+
+struct ph_jmap_changes {
+    struct ph_jmap_call *call;
+    size_t max;
+    struct ph_jmap_mail *mail;
+    struct ph_jmap_marks since;
+    struct ph_jmap_marks now;
+    struct ph_jmap_change *list; /* by id, each message once; the heap's */
+    size_t count;
+    size_t room;
+    bool has_more;
+    const char *state; /* that the client comes to */
+};
+
+/* The arguments of a /changes: *OUT_SINCE, and CHANGES->max. */
+int ph_jmap_changes_begin(struct ph_jmap_call *call, struct ph_jmap_changes *out_changes,
+                          const char **out_since) PH_MUST_USE;
+/* CHANGES->max of them at most. Other errors are refusals of the call. */
+int ph_jmap_changes_find(struct ph_jmap_changes *changes, const char *since) PH_MUST_USE;
+/* Answers with the states; takes the references of the lists. */
+void ph_jmap_changes_answer(const struct ph_jmap_changes *changes, const char *since, json_t *created,
+                            json_t *updated, json_t *destroyed);
+void ph_jmap_changes_fini(struct ph_jmap_changes *changes);
+
+/* Whether the client knew the message at AT in the roll of FOLDER. */
+bool ph_jmap_changes_knew(const struct ph_jmap_changes *changes, size_t folder, size_t at);
+/* NULL: ID is as it was. */
+struct ph_jmap_change *ph_jmap_changes_of(const struct ph_jmap_changes *changes, const struct ph_uuid *id);
+
+#endif

@@ -1,0 +1,333 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mailbox/acl/acl.h"
+
+#include <stdlib.h>
+
+#include "auth/accounts.h"
+#include "base/mem.h"
+#include "mailbox/acl/shares.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/name.h"
+#include "mailbox/tree/manage.h"
+#include "mailbox/view/views.h"
+#include "store/account/user.h"
+#include "store/mailbox/acl.h"
+
+enum { TRIES_MAX = 16, REMOVED_AT_ONCE = 500 };
+
+/* ---- Identifiers ---- */
+
+static const struct ph_bytes anyone = {(const uint8_t *)"anyone", 6};
+
+static bool is_negative(struct ph_bytes identifier)
+{
+    return ph_bytes_starts(identifier, PH_BYTES("-"));
+}
+
+static struct ph_bytes whom(struct ph_bytes identifier)
+{
+    return is_negative(identifier) ? ph_bytes_from(identifier, 1) : identifier;
+}
+
+int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner, struct ph_arena *arena,
+                      struct ph_bytes *out_identifier, struct ph_error *err)
+{
+    struct ph_bytes who = whom(identifier);
+    const char *sign = is_negative(identifier) ? "-" : "";
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    if (ph_bytes_ieq(who, anyone)) {
+        *out_identifier = ph_bytes_str(ph_arena_printf(arena, "%sanyone", sign));
+        return PH_OK;
+    }
+    if (who.len > 0 && ph_bytes_find(who, '@') == who.len && ph_address_split(owner, &local, &domain)) {
+        who = ph_bytes_str(ph_arena_printf(arena, "%.*s@%.*s", (int)who.len, (const char *)who.ptr,
+                                           (int)domain.len, (const char *)domain.ptr));
+    }
+    struct ph_bytes canonical;
+    int result = ph_address_canonical(who, arena, &canonical, err);
+    if (result == PH_OK) {
+        *out_identifier = ph_bytes_str(
+            ph_arena_printf(arena, "%s%.*s", sign, (int)canonical.len, (const char *)canonical.ptr));
+    }
+    return result;
+}
+
+/* ---- Reading ---- */
+
+struct reading {
+    struct ph_arena *arena;
+    struct ph_acl_row *rows; /* by malloc */
+    size_t count;
+    size_t room;
+};
+
+static int add_row(const struct ph_acl_row *row, void *ctx)
+{
+    struct reading *reading = ctx;
+    if (reading->count == reading->room) {
+        reading->room = reading->room == 0 ? 16 : reading->room * 2;
+        reading->rows = ph_realloc(reading->rows, reading->room * sizeof reading->rows[0]);
+    }
+    struct ph_bytes rights =
+        row->rights.ptr == NULL ? row->rights : ph_arena_bytes(reading->arena, row->rights);
+    reading->rows[reading->count++] =
+        (struct ph_acl_row){ph_arena_bytes(reading->arena, row->identifier), rights};
+    return 0;
+}
+
+static int find(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                struct ph_bytes name, unsigned rights, struct ph_arena *arena, struct ph_mailbox_row *out_row,
+                struct ph_error *err)
+{
+    struct ph_bytes canonical;
+    bool exists;
+    int result = ph_mailbox_name_canonical(name, arena, &canonical, err);
+    return result == PH_OK ? ph_rights_find(mailboxes, access, user, canonical, rights, out_row, &exists, err)
+                           : result;
+}
+
+int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+               struct ph_bytes name, struct ph_arena *arena, struct ph_acl_entry **out_entries,
+               size_t *out_count, struct ph_error *err)
+{
+    struct ph_mailbox_row row;
+    struct reading reading = {.arena = arena};
+    int result = find(mailboxes, access, user, name, PH_RIGHT_ADMINISTER, arena, &row, err);
+    if (result == PH_OK) {
+        result = ph_store_acl_list(mailboxes->db, &row.id, add_row, &reading, err);
+    }
+    if (result == PH_OK) {
+        struct ph_acl_entry *entries = ph_arena_alloc(arena, (reading.count + 1) * sizeof *entries);
+        size_t count = 0;
+        entries[count++] = (struct ph_acl_entry){ph_arena_bytes(arena, user), PH_RIGHTS_ALL};
+        for (size_t i = 0; i < reading.count; i++) {
+            unsigned rights = ph_rights_of_row(reading.rows[i].rights);
+            if (rights != 0 && !ph_bytes_eq(reading.rows[i].identifier, user)) {
+                entries[count++] = (struct ph_acl_entry){reading.rows[i].identifier, rights};
+            }
+        }
+        *out_entries = entries;
+        *out_count = count;
+    }
+    free(reading.rows);
+    return result;
+}
+
+/* ---- Changing ---- */
+
+/* Sessions that have the mailbox selected look at their rights again. */
+static void tell(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox)
+{
+    const struct ph_view_event event = {.kind = PH_VIEW_RIGHTS};
+    ph_shares_forget(mailboxes);
+    ph_views_tell(mailboxes->views, mailbox, &event);
+}
+
+/* As James has them: a set of letters. */
+static struct ph_bytes write_rights(unsigned rights, struct ph_arena *arena)
+{
+    char letters[PH_RIGHTS_TEXT_MAX];
+    ph_rights_format(rights, false, letters);
+    size_t count = strlen(letters);
+    char *text = ph_arena_zalloc(arena, 2 * count + 1);
+    for (size_t i = 0; i < count; i++) {
+        text[2 * i] = letters[i];
+        text[2 * i + 1] = i + 1 < count ? ' ' : '\0';
+    }
+    return ph_bytes_str(text);
+}
+
+struct setting {
+    struct ph_mailboxes *mailboxes;
+    struct ph_mailbox_row row;
+    struct ph_bytes identifier;
+    enum ph_acl_how how;
+    unsigned rights;
+    bool may_be_coming; /* what is withdrawn: another datacenter may have given it */
+};
+
+static int set_once(const struct setting *setting, struct ph_error *err)
+{
+    struct ph_db *db = setting->mailboxes->db;
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct reading reading = {.arena = &arena};
+    struct ph_bytes was = {NULL, 0};
+    int result = ph_store_acl_list(db, &setting->row.id, add_row, &reading, err);
+    bool has_entry = false;
+    for (size_t i = 0; result == PH_OK && i < reading.count; i++) {
+        if (ph_bytes_eq(reading.rows[i].identifier, setting->identifier)) {
+            has_entry = true;
+            was = reading.rows[i].rights;
+        }
+    }
+    unsigned had = ph_rights_of_row(was);
+    unsigned rights = setting->how == PH_ACL_ADD      ? had | setting->rights
+                      : setting->how == PH_ACL_REMOVE ? had & ~setting->rights
+                                                      : setting->rights;
+    if (result == PH_OK && !has_entry && rights != 0 && reading.count >= PH_ACL_ENTRIES_MAX) {
+        result = ph_fail(err, PH_ELIMIT, "a mailbox can be shared by %d entries", PH_ACL_ENTRIES_MAX);
+    }
+    if (result == PH_OK && (has_entry || rights != 0 || setting->may_be_coming)) {
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        if (rights == 0) {
+            ph_store_acl_remove(&plan, &setting->row.id, setting->identifier);
+        } else {
+            const struct ph_acl_row row = {setting->identifier, write_rights(rights, &arena)};
+            ph_store_acl_put(&plan, &setting->row.id, &row, was);
+        }
+        result = ph_db_apply(db, &plan, err);
+    }
+    free(reading.rows);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* Who is given something is somebody: a name with a slip in it would be given what its next owner gets. */
+static int check_identifier(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            struct ph_bytes identifier, struct ph_bytes owner, bool gives,
+                            struct ph_error *err)
+{
+    struct ph_bytes who = whom(identifier);
+    if (ph_bytes_eq(who, owner)) {
+        return ph_fail(err, PH_EINVALID, "the owner has all rights, always");
+    }
+    if (!gives) {
+        return PH_OK;
+    }
+    if (ph_bytes_eq(who, anyone)) {
+        bool may = is_negative(identifier) || mailboxes->shares_with_anyone || access->is_administrator;
+        return may ? PH_OK
+                   : ph_fail(err, PH_EDENIED, "users share nothing with anyone here: imap.share_with_anyone");
+    }
+    int result = ph_store_user_check(mailboxes->db, who, err);
+    return result == PH_ENOTFOUND
+               ? ph_fail(err, PH_EINVALID, "there is no user %.*s", (int)who.len, (const char *)who.ptr)
+               : result;
+}
+
+int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+               struct ph_bytes name, struct ph_bytes identifier, enum ph_acl_how how, unsigned rights,
+               struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct setting setting = {.mailboxes = mailboxes, .how = how, .rights = rights};
+    ph_arena_init(&arena, 0);
+    int result = find(mailboxes, access, user, name, PH_RIGHT_ADMINISTER, &arena, &setting.row, err);
+    if (result == PH_OK && ph_db_traits(mailboxes->db)->is_shared) {
+        result =
+            ph_fail(err, PH_EINVALID, "rights are changed through James where it works on the keyspace too");
+    }
+    if (result == PH_OK) {
+        result = ph_acl_identifier(identifier, user, &arena, &setting.identifier, err);
+    }
+    if (result == PH_OK) {
+        bool gives = how != PH_ACL_REMOVE && rights != 0;
+        result = check_identifier(mailboxes, access, setting.identifier, user, gives, err);
+        if (result == PH_OK && !gives && how != PH_ACL_ADD && mailboxes->has_nodes) {
+            /* Only what could have been given: a withdrawal leaves tombstones, some of them where every user reads. */
+            struct ph_error refusal = {0};
+            int refused = check_identifier(mailboxes, access, setting.identifier, user, true, &refusal);
+            setting.may_be_coming = refused != PH_EINVALID && refused != PH_EDENIED;
+        }
+    }
+    if (result == PH_OK && ph_rights_are_owners(access, user)) {
+        struct ph_mailbox made; /* an INBOX that is found as if it existed */
+        result = ph_mailbox_open_made(mailboxes, access, user, setting.row.name, &arena, &made, err);
+        setting.row.id = result == PH_OK ? made.id : setting.row.id;
+    }
+    unsigned tries = 0;
+    while (result == PH_OK && (result = set_once(&setting, err)) == PH_ECONFLICT && ++tries < TRIES_MAX) {
+        result = PH_OK;
+    }
+    if (result == PH_ECONFLICT) {
+        result = ph_fail(err, PH_EBUSY, "the mailbox is gone, or others change its rights all the time");
+    }
+    if (result == PH_OK) {
+        tell(mailboxes, &setting.row.id);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
+                   const struct ph_uuid *mailbox, struct ph_error *err)
+{
+    if (ph_db_traits(mailboxes->db)->is_shared) {
+        return PH_OK; /* James takes back only what its events have given */
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct reading reading = {.arena = &arena};
+    int result = ph_store_acl_list(mailboxes->db, parent, add_row, &reading, err);
+    if (result == PH_OK && reading.count > 0) {
+        struct ph_plan plan;
+        ph_plan_init(&plan, &arena);
+        for (size_t i = 0; i < reading.count; i++) {
+            ph_store_acl_put(&plan, mailbox, &reading.rows[i], (struct ph_bytes){NULL, 0});
+        }
+        result = ph_db_apply(mailboxes->db, &plan, err);
+        ph_shares_forget(mailboxes);
+    }
+    free(reading.rows);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- A user who goes ---- */
+
+struct forgetting {
+    struct ph_bytes identifier;
+    struct ph_plan *plan;
+};
+
+static int forget_one(const struct ph_uuid *mailbox, void *ctx)
+{
+    struct forgetting *forgetting = ctx;
+    ph_store_acl_remove(forgetting->plan, mailbox, forgetting->identifier);
+    return forgetting->plan->count >= REMOVED_AT_ONCE ? 1 : 0;
+}
+
+static int forget_some(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    (void)index;
+    int result = ph_store_acl_mailboxes_take(rows, forget_one, ctx, err);
+    return result == 1 ? PH_OK : result;
+}
+
+static int forget(struct ph_mailboxes *mailboxes, struct ph_bytes identifier, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct ph_value params[1];
+    const struct ph_db_read read = ph_store_acl_mailboxes_read(identifier, params);
+    int result;
+    ph_arena_init(&arena, 0);
+    do {
+        ph_arena_reset(&arena);
+        ph_plan_init(&plan, &arena);
+        struct forgetting forgetting = {identifier, &plan};
+        result = ph_db_query_each(mailboxes->db, &read, 1, NULL, forget_some, &forgetting, err);
+        if (result == PH_OK && plan.count > 0) {
+            result = ph_db_apply(mailboxes->db, &plan, err);
+        }
+    } while (result == PH_OK && plan.count > 0);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_acl_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+{
+    char *negative = ph_alloc(user.len + 1);
+    negative[0] = '-';
+    memcpy(negative + 1, user.ptr, user.len);
+    int result = forget(mailboxes, user, err);
+    if (result == PH_OK) {
+        result = forget(mailboxes, ph_bytes_of(negative, user.len + 1), err);
+    }
+    free(negative);
+    ph_shares_forget(mailboxes);
+    return result;
+}

@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The access control list of a mailbox (RFC 4314): who was given which rights to it. What follows from it is decided in
+ * mailbox/acl/rights.h.
+ *
+ * An identifier is a user of this server or "anyone", which is every user; behind "-" stand rights that are taken away. The
+ * owner has no entry: he has all rights, always. A list goes with its mailbox: kept when that is renamed, deleted when it is
+ * deleted, and what was given to a user when the user is removed.
+ *
+ * Changes take effect at once in this process, for mailboxes that are selected too; on other nodes within PH_SHARES_KEPT_MS.
+ * In a keyspace that an Apache James works on lists are read and not changed (PH_EINVALID): there they follow from its events.
+ * Threads: any. Blocking: yes. Errors, of each: as ph_rights_check says.
+ */
+#ifndef PH_MAILBOX_ACL_H
+#define PH_MAILBOX_ACL_H
+
+#include "mailbox/acl/rights.h"
+
+enum { PH_ACL_ENTRIES_MAX = 1000 }; /* of one mailbox */
+
+/* As it is stored. A name without domain is of the domain of OWNER. PH_EINVALID: nobody can have such a name. */
+int ph_acl_identifier(struct ph_bytes identifier, struct ph_bytes owner, struct ph_arena *arena,
+                      struct ph_bytes *out_identifier, struct ph_error *err) PH_MUST_USE;
+
+/* The list of USER's mailbox NAME, ARENA's; its first entry says what the owner has. */
+int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+               struct ph_bytes name, struct ph_arena *arena, struct ph_acl_entry **out_entries,
+               size_t *out_count, struct ph_error *err) PH_MUST_USE;
+
+enum ph_acl_how { PH_ACL_REPLACE, PH_ACL_ADD, PH_ACL_REMOVE };
+
+/* An entry without rights is removed. PH_EINVALID: an identifier as above, or of no user of this server, or the owner, to whom
+ * nothing can be given or taken; PH_EDENIED also: only an administrator may give something to anyone here; PH_ELIMIT; PH_EBUSY: others change it all the time. */
+int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+               struct ph_bytes name, struct ph_bytes identifier, enum ph_acl_how how, unsigned rights,
+               struct ph_error *err) PH_MUST_USE;
+
+/* ---- For the mailbox layer ---- */
+
+/* MAILBOX, which is new, gets the list of PARENT; none where James has the lists. */
+int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
+                   const struct ph_uuid *mailbox, struct ph_error *err) PH_MUST_USE;
+/* Whatever was given to USER, or taken from him: the account is removed. */
+int ph_acl_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                       struct ph_error *err) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,385 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Two rounds: which mailboxes have an entry for the user or for anyone (UserMailboxACL), then the whole list and the name of
+ * each. The first is a projection, and may say too much; the lists decide.
+ */
+#include "mailbox/acl/shares.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/mailbox-private.h"
+#include "store/mailbox/acl.h"
+
+enum { SLOTS = 4096, CHUNK = 128 /* mailboxes that are read side by side */, ENOUGH = 1 };
+
+struct ph_shares {
+    atomic_uint users;
+    char *user;
+    uint64_t generation;
+    uint64_t read_us;
+    struct ph_arena arena;
+    struct ph_share *list; /* by owner and name */
+    const struct ph_share **by_id;
+    size_t count;
+};
+
+struct ph_shares_cache {
+    pthread_mutex_t lock;
+    uint64_t generation;
+    struct ph_shares *slots[SLOTS];
+};
+
+/* ---- The cache ---- */
+
+struct ph_shares_cache *ph_shares_cache_new(void)
+{
+    struct ph_shares_cache *cache = ph_zalloc(sizeof *cache);
+    pthread_mutex_init(&cache->lock, NULL);
+    return cache;
+}
+
+void ph_shares_cache_free(struct ph_shares_cache **cache)
+{
+    if (*cache == NULL) {
+        return;
+    }
+    for (unsigned i = 0; i < SLOTS; i++) {
+        ph_shares_unref(&(*cache)->slots[i]);
+    }
+    pthread_mutex_destroy(&(*cache)->lock);
+    free(*cache);
+    *cache = NULL;
+}
+
+void ph_shares_forget(struct ph_mailboxes *mailboxes)
+{
+    pthread_mutex_lock(&mailboxes->shares->lock);
+    mailboxes->shares->generation++;
+    pthread_mutex_unlock(&mailboxes->shares->lock);
+}
+
+void ph_shares_unref(struct ph_shares **shares)
+{
+    struct ph_shares *one = *shares;
+    *shares = NULL;
+    if (one != NULL && atomic_fetch_sub(&one->users, 1) == 1) {
+        ph_arena_fini(&one->arena);
+        free(one->by_id);
+        free(one->list);
+        free(one->user);
+        free(one);
+    }
+}
+
+static struct ph_shares **slot_of(struct ph_shares_cache *cache, struct ph_bytes user)
+{
+    uint64_t hash = 0xCBF29CE484222325U;
+    for (size_t i = 0; i < user.len; i++) {
+        hash = (hash ^ user.ptr[i]) * 0x100000001B3U; /* FNV-1a */
+    }
+    return &cache->slots[(hash ^ (hash >> 32)) % SLOTS];
+}
+
+static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                                 uint64_t *out_generation)
+{
+    struct ph_shares_cache *cache = mailboxes->shares;
+    uint64_t now_us = mailboxes->has_nodes ? ph_mono_us(mailboxes->clock) : 0;
+    pthread_mutex_lock(&cache->lock);
+    struct ph_shares *found = *slot_of(cache, user);
+    bool is_good = found != NULL && found->generation == cache->generation &&
+                   now_us <= found->read_us + (uint64_t)PH_SHARES_KEPT_MS * 1000 &&
+                   ph_bytes_eq(ph_bytes_str(found->user), user);
+    if (is_good) {
+        atomic_fetch_add(&found->users, 1);
+    }
+    *out_generation = cache->generation;
+    pthread_mutex_unlock(&cache->lock);
+    return is_good ? found : NULL;
+}
+
+static void keep(struct ph_shares_cache *cache, struct ph_shares *shares)
+{
+    atomic_fetch_add(&shares->users, 1);
+    pthread_mutex_lock(&cache->lock);
+    struct ph_shares **slot = slot_of(cache, ph_bytes_str(shares->user));
+    struct ph_shares *old = *slot;
+    *slot = shares;
+    pthread_mutex_unlock(&cache->lock);
+    ph_shares_unref(&old);
+}
+
+/* ---- Reading ---- */
+
+struct ph_shares_reading {
+    struct ph_mailboxes *mailboxes;
+    struct ph_shares *shares;
+    struct ph_value params[PH_SHARES_READS][1];
+    struct ph_uuid *ids;
+    size_t id_count;
+    size_t id_max;
+    /* Of the mailbox whose list and name are read. */
+    struct ph_mailbox_row row;
+    struct ph_acl_entry *entries;
+    size_t entry_count;
+    size_t entry_room;
+    struct ph_arena arena; /* of the entries */
+    const struct ph_uuid *chunk;
+};
+
+static int add_id(const struct ph_uuid *mailbox, void *ctx)
+{
+    struct ph_shares_reading *reading = ctx;
+    if (reading->id_count == reading->id_max) {
+        return ENOUGH;
+    }
+    if ((reading->id_count & (reading->id_count - 1)) == 0) {
+        size_t room = reading->id_count == 0 ? 1 : reading->id_count * 2;
+        reading->ids = ph_realloc(reading->ids, room * sizeof reading->ids[0]);
+    }
+    reading->ids[reading->id_count++] = *mailbox;
+    return 0;
+}
+
+/* The user's own come first: nobody takes their room by sharing a great many with anyone. */
+int ph_shares_take(struct ph_shares_reading *reading, struct ph_rows *rows, size_t index,
+                   struct ph_error *err)
+{
+    reading->id_max = index == 0 ? (size_t)PH_SHARES_MAX : reading->id_count + PH_SHARES_ANYONE_MAX;
+    int result = ph_store_acl_mailboxes_take(rows, add_id, reading, err);
+    return result == ENOUGH ? PH_OK : result;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(((const struct ph_uuid *)a)->b, ((const struct ph_uuid *)b)->b, PH_UUID_BYTES);
+}
+
+static void sort_ids(struct ph_shares_reading *reading)
+{
+    if (reading->id_count == 0) {
+        return;
+    }
+    qsort(reading->ids, reading->id_count, sizeof reading->ids[0], compare_ids);
+    size_t count = 1;
+    for (size_t i = 1; i < reading->id_count; i++) {
+        if (compare_ids(&reading->ids[i], &reading->ids[count - 1]) != 0) {
+            reading->ids[count++] = reading->ids[i];
+        }
+    }
+    reading->id_count = count;
+}
+
+static int add_entry(const struct ph_acl_row *row, void *ctx)
+{
+    struct ph_shares_reading *reading = ctx;
+    if (reading->entry_count == reading->entry_room) {
+        reading->entry_room = reading->entry_room == 0 ? 16 : reading->entry_room * 2;
+        reading->entries = ph_realloc(reading->entries, reading->entry_room * sizeof reading->entries[0]);
+    }
+    reading->entries[reading->entry_count++] = (struct ph_acl_entry){
+        ph_arena_bytes(&reading->arena, row->identifier), ph_rights_of_row(row->rights)};
+    return 0;
+}
+
+/* The name of a mailbox, then its list. */
+static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    struct ph_shares_reading *reading = ctx;
+    struct ph_shares *shares = reading->shares;
+    struct ph_bytes user = ph_bytes_str(shares->user);
+    if (index % 2 == 0) {
+        reading->row = (struct ph_mailbox_row){.id = reading->chunk[index / 2]};
+        int result = ph_store_mailbox_by_id_take(rows, &shares->arena, &reading->row, err);
+        return result == PH_ENOTFOUND ? PH_OK : result; /* deleted since */
+    }
+    reading->entry_count = 0;
+    ph_arena_reset(&reading->arena);
+    int result = ph_store_acl_take(rows, add_entry, reading, err);
+    unsigned rights = ph_rights_by_acl(reading->entries, reading->entry_count, user);
+    const struct ph_mailbox_row *row = &reading->row;
+    if (result == PH_OK && row->name.len > 0 && (rights & PH_RIGHTS_TO_KNOW) != 0 &&
+        !ph_bytes_eq(row->user, user)) {
+        shares->list[shares->count++] =
+            (struct ph_share){{row->id, row->user, row->name, row->uid_validity}, rights};
+    }
+    return result;
+}
+
+static int read_each(struct ph_shares_reading *reading, struct ph_error *err)
+{
+    struct ph_value params[2 * CHUNK][1];
+    struct ph_db_read reads[2 * CHUNK];
+    int result = PH_OK;
+    reading->shares->list = ph_alloc((reading->id_count + 1) * sizeof reading->shares->list[0]);
+    for (size_t at = 0; result == PH_OK && at < reading->id_count; at += CHUNK) {
+        size_t count = reading->id_count - at < CHUNK ? reading->id_count - at : CHUNK;
+        reading->chunk = reading->ids + at;
+        for (size_t i = 0; i < count; i++) {
+            reads[2 * i] = ph_store_mailbox_by_id_read(&reading->chunk[i], params[2 * i]);
+            reads[2 * i + 1] = ph_store_acl_read(&reading->chunk[i], params[2 * i + 1]);
+        }
+        result = ph_db_query_each(reading->mailboxes->db, reads, 2 * count, NULL, take_one, reading, err);
+    }
+    return result;
+}
+
+/* ---- Finding ---- */
+
+static int compare_texts(struct ph_bytes a, struct ph_bytes b)
+{
+    size_t len = a.len < b.len ? a.len : b.len;
+    int order = len == 0 ? 0 : memcmp(a.ptr, b.ptr, len);
+    return order != 0 ? order : a.len < b.len ? -1 : a.len > b.len;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct ph_mailbox *left = &((const struct ph_share *)a)->mailbox;
+    const struct ph_mailbox *right = &((const struct ph_share *)b)->mailbox;
+    int order = compare_texts(left->user, right->user);
+    return order != 0 ? order : compare_texts(left->name, right->name);
+}
+
+static int by_id(const void *a, const void *b)
+{
+    return compare_ids(&(*(const struct ph_share *const *)a)->mailbox.id,
+                       &(*(const struct ph_share *const *)b)->mailbox.id);
+}
+
+static void sort(struct ph_shares *shares)
+{
+    qsort(shares->list, shares->count, sizeof shares->list[0], by_name);
+    shares->by_id = ph_alloc((shares->count + 1) * sizeof shares->by_id[0]);
+    for (size_t i = 0; i < shares->count; i++) {
+        shares->by_id[i] = &shares->list[i];
+    }
+    qsort(shares->by_id, shares->count, sizeof shares->by_id[0], by_id);
+}
+
+const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struct ph_bytes owner,
+                                           struct ph_bytes name)
+{
+    const struct ph_share wanted = {.mailbox = {.user = owner, .name = name}};
+    return shares->count == 0
+               ? NULL
+               : bsearch(&wanted, shares->list, shares->count, sizeof shares->list[0], by_name);
+}
+
+const struct ph_share *ph_shares_find_id(const struct ph_shares *shares, const struct ph_uuid *mailbox)
+{
+    const struct ph_share wanted = {.mailbox = {.id = *mailbox}};
+    const struct ph_share *key = &wanted;
+    const struct ph_share **found =
+        shares->count == 0 ? NULL
+                           : bsearch(&key, shares->by_id, shares->count, sizeof shares->by_id[0], by_id);
+    return found == NULL ? NULL : *found;
+}
+
+/* USER's; GENERATION is from before anything is read. */
+static struct ph_shares_reading *new_reading(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                                             uint64_t generation,
+                                             struct ph_db_read out_reads[PH_SHARES_READS])
+{
+    struct ph_shares *shares = ph_zalloc(sizeof *shares);
+    struct ph_shares_reading *reading = ph_zalloc(sizeof *reading);
+    atomic_init(&shares->users, 1);
+    shares->user = ph_bytes_dup(user);
+    shares->generation = generation;
+    shares->read_us = mailboxes->has_nodes ? ph_mono_us(mailboxes->clock) : 0;
+    ph_arena_init(&shares->arena, 1024);
+    reading->mailboxes = mailboxes;
+    reading->shares = shares;
+    ph_arena_init(&reading->arena, 0);
+    out_reads[0] = ph_store_acl_mailboxes_read(ph_bytes_str(shares->user), reading->params[0]);
+    out_reads[1] = ph_store_acl_mailboxes_read(PH_BYTES("anyone"), reading->params[1]);
+    return reading;
+}
+
+/* RESULT is that of the first round. */
+static int end_reading(struct ph_shares_reading *reading, int result, struct ph_shares **out_shares,
+                       struct ph_error *err)
+{
+    struct ph_shares *shares = reading->shares;
+    if (result == PH_OK && reading->id_count > 0) {
+        sort_ids(reading);
+        result = read_each(reading, err);
+    }
+    if (result != PH_OK) {
+        ph_shares_unref(&shares);
+    } else {
+        if (shares->count > 0) {
+            sort(shares);
+        }
+        keep(reading->mailboxes->shares, shares);
+    }
+    *out_shares = shares;
+    ph_arena_fini(&reading->arena);
+    free(reading->entries);
+    free(reading->ids);
+    free(reading);
+    return result;
+}
+
+struct ph_shares_reading *ph_shares_begin(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                                          struct ph_db_read out_reads[PH_SHARES_READS])
+{
+    uint64_t generation;
+    struct ph_shares *known = look_up(mailboxes, user, &generation);
+    if (known != NULL || user.len == 0) {
+        ph_shares_unref(&known);
+        return NULL;
+    }
+    return new_reading(mailboxes, user, generation, out_reads);
+}
+
+int ph_shares_end(struct ph_shares_reading **reading, int result, struct ph_error *err)
+{
+    struct ph_shares *shares = NULL;
+    if (*reading != NULL) {
+        result = end_reading(*reading, result, &shares, err);
+        *reading = NULL;
+    }
+    ph_shares_unref(&shares);
+    return result;
+}
+
+static int take_ids(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    return ph_shares_take(ctx, rows, index, err);
+}
+
+int ph_shares_get(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_shares **out_shares,
+                  struct ph_error *err)
+{
+    uint64_t generation;
+    struct ph_db_read reads[PH_SHARES_READS];
+    *out_shares = look_up(mailboxes, user, &generation);
+    if (*out_shares != NULL) {
+        return PH_OK;
+    }
+    struct ph_shares_reading *reading = new_reading(mailboxes, user, generation, reads);
+    int result = user.len == 0
+                     ? PH_OK
+                     : ph_db_query_each(mailboxes->db, reads, PH_SHARES_READS, NULL, take_ids, reading, err);
+    return end_reading(reading, result, out_shares, err);
+}
+
+int ph_mailbox_list_shared(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                           int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
+                           struct ph_error *err)
+{
+    struct ph_shares *shares;
+    int result = ph_shares_get(mailboxes, access->user, &shares, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    for (size_t i = 0; result == PH_OK && i < shares->count; i++) {
+        if ((shares->list[i].rights & PH_RIGHT_LOOKUP) != 0) {
+            result = each(&shares->list[i].mailbox, ctx);
+        }
+    }
+    ph_shares_unref(&shares);
+    return result;
+}

@@ -1,0 +1,46 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * All messages of a mailbox by their ids, for who knows no UIDs: JMAP. Where the store has UIDs for IMAP it comes from the mailbox's view,
+ * which stays in memory; elsewhere the mailbox is read, in profile `deferred` from its floor on (mailbox/deferred/list_floor.h).
+ * Threads: any. Blocking: yes. Memory: 64 octets a message, ARENA's.
+ */
+#ifndef PH_MAILBOX_ROLL_H
+#define PH_MAILBOX_ROLL_H
+
+#include "mailbox/mailbox.h"
+
+struct ph_roll_message {
+    struct ph_uuid id;
+    uint64_t uid; /* in this mailbox */
+    uint64_t modseq;
+    uint64_t size;
+    int64_t internal_date_ms;
+    unsigned flags; /* of enum ph_flag */
+    struct ph_bytes keywords;
+};
+
+/* How far a mailbox has come. Where the store has numbers for IMAP: what was added since has a UID from uid_next on, what was changed a higher
+ * MODSEQ, and what went is in the log (mailbox/message/expunge_log.h). Elsewhere it is another whenever the mailbox is. */
+struct ph_roll_mark {
+    bool has_numbers;
+    uint32_t uid_next;
+    uint64_t modseq;
+};
+
+struct ph_roll {
+    struct ph_roll_message *list; /* by UID */
+    size_t count;
+    struct ph_roll_mark mark;
+};
+
+/* Of COUNT mailboxes, side by side. PH_EDENIED without the right to read one. */
+int ph_rolls_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                  const struct ph_mailbox *list, size_t count, struct ph_arena *arena,
+                  struct ph_roll *out_rolls, struct ph_error *err) PH_MUST_USE;
+
+/* The marks alone, which cost little where there are numbers. */
+int ph_rolls_look(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                  const struct ph_mailbox *list, size_t count, struct ph_roll_mark *out_marks,
+                  struct ph_error *err) PH_MUST_USE;
+
+#endif

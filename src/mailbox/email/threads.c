@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mailbox/email/threads.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "base/mem.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/message/summary.h"
+#include "mime/base_subject.h"
+#include "mime/fold.h"
+#include "mime/message_ids.h"
+#include "store/message/listing.h"
+
+enum { SUBJECT_MAX = 64 * 1024, GAP_MAX = 8, RUNS_MAX = 64, NAMES_MAX = 512 };
+
+/* What programs of other languages write for "Re:" and "Fwd:". RFC 5256 knows only those two, and IMAP keeps to it. */
+static struct ph_bytes without_prefixes(struct ph_bytes folded)
+{
+    static const char *const prefixes[] = {"re:", "fwd:", "fw:",  "aw:", "antw:", "wg:",  "sv:",  "vs:",
+                                           "vl:", "tr:",  "rif:", "r:",  "i:",    "res:", "enc:", "odp:"};
+    for (bool is_done = false; !is_done;) {
+        is_done = true;
+        for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+            if (ph_bytes_starts(folded, ph_bytes_str(prefixes[i]))) {
+                folded = ph_bytes_trim(ph_bytes_from(folded, strlen(prefixes[i])));
+                is_done = false;
+            }
+        }
+    }
+    return folded;
+}
+
+struct ph_uuid ph_thread_id(struct ph_bytes fields, const struct ph_uuid *message)
+{
+    static const char *const names[] = {"References", "In-Reply-To", "Message-ID"};
+    struct ph_arena arena;
+    struct ph_bytes ancestor = {0};
+    struct ph_bytes value;
+    ph_arena_init(&arena, 0);
+    for (size_t i = 0; ancestor.len == 0 && i < sizeof names / sizeof names[0]; i++) {
+        if (ph_header_find(fields, ph_bytes_str(names[i]), &value)) {
+            (void)ph_message_ids(value, &arena, &ancestor, 1);
+        }
+    }
+    struct ph_buf subject = PH_BUF(SUBJECT_MAX);
+    struct ph_buf folded = PH_BUF(SUBJECT_MAX);
+    if (ph_header_find(fields, PH_BYTES("Subject"), &value)) {
+        (void)ph_base_subject(value, &subject);
+        ph_fold(ph_buf_view(&subject), &folded);
+    }
+    if (ancestor.len == 0) {
+        ancestor = ph_bytes_of(message->b, sizeof message->b); /* nobody can refer to it */
+    }
+    struct ph_uuid thread =
+        ph_uuid_from_name(PH_BYTES("thread"), ancestor, without_prefixes(ph_buf_view(&folded)));
+    ph_buf_fini(&subject);
+    ph_buf_fini(&folded);
+    ph_arena_fini(&arena);
+    return thread;
+}
+
+/* ---- What is known: by owner and message id. Half of the room is emptied at once, of what nobody asked for since the other began ---- */
+
+struct known {
+    struct ph_uuid message; /* as key_of; all 0: free */
+    struct ph_uuid thread;
+};
+
+struct table {
+    struct known *places;
+    size_t place_count; /* a power of two, at least half of them free */
+    size_t count;
+};
+
+struct ph_threads {
+    pthread_mutex_t lock;
+    struct table latest;
+    struct table before;
+};
+
+struct ph_threads *ph_threads_new(void)
+{
+    struct ph_threads *threads = ph_zalloc(sizeof *threads);
+    pthread_mutex_init(&threads->lock, NULL);
+    return threads;
+}
+
+void ph_threads_free(struct ph_threads **threads)
+{
+    if (*threads != NULL) {
+        pthread_mutex_destroy(&(*threads)->lock);
+        free((*threads)->latest.places);
+        free((*threads)->before.places);
+        free(*threads);
+        *threads = NULL;
+    }
+}
+
+static bool is_free(const struct known *place)
+{
+    static const struct ph_uuid none = {{0}};
+    return ph_uuid_eq(&place->message, &none);
+}
+
+/* Where MESSAGE is, or is to be. Ids are random enough in their time, whose low bits come first. */
+static struct known *place_of(const struct table *table, const struct ph_uuid *message)
+{
+    uint64_t hash;
+    memcpy(&hash, message->b, sizeof hash);
+    hash *= UINT64_C(0x9E3779B97F4A7C15);
+    size_t at = (size_t)(hash >> 20) & (table->place_count - 1);
+    while (!is_free(&table->places[at]) && !ph_uuid_eq(&table->places[at].message, message)) {
+        at = (at + 1) & (table->place_count - 1);
+    }
+    return &table->places[at];
+}
+
+static void grow(struct table *table)
+{
+    struct known *old = table->places;
+    size_t old_count = table->place_count;
+    table->place_count = old_count == 0 ? 1024 : old_count * 2;
+    table->places = ph_zalloc(table->place_count * sizeof *table->places);
+    for (size_t i = 0; i < old_count; i++) {
+        if (!is_free(&old[i])) {
+            *place_of(table, &old[i].message) = old[i];
+        }
+    }
+    free(old);
+}
+
+/* With the lock. */
+static void put(struct ph_threads *threads, const struct known *known)
+{
+    if (threads->latest.count == PH_THREADS_MAX / 2) {
+        free(threads->before.places);
+        threads->before = threads->latest;
+        threads->latest = (struct table){0};
+    }
+    if (threads->latest.count * 2 >= threads->latest.place_count) {
+        grow(&threads->latest);
+    }
+    struct known *place = place_of(&threads->latest, &known->message);
+    threads->latest.count += is_free(place) ? 1 : 0;
+    *place = *known;
+}
+
+static bool look_up(struct ph_threads *threads, const struct ph_uuid *message, struct ph_uuid *out_thread)
+{
+    const struct table *tables[] = {&threads->latest, &threads->before};
+    for (unsigned i = 0; i < 2; i++) {
+        const struct known *place = tables[i]->place_count == 0 ? NULL : place_of(tables[i], message);
+        if (place != NULL && !is_free(place)) {
+            const struct known found = *place;
+            *out_thread = found.thread;
+            if (i > 0) {
+                put(threads, &found);
+            }
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The time in front stays, the rest is the same for all ids of a process. */
+static struct ph_uuid key_of(uint64_t owner_hash, const struct ph_uuid *message)
+{
+    struct ph_uuid key = *message;
+    uint64_t rest;
+    memcpy(&rest, key.b + sizeof rest, sizeof rest);
+    rest ^= owner_hash;
+    memcpy(key.b + sizeof rest, &rest, sizeof rest);
+    return key;
+}
+
+static uint64_t hash_of(struct ph_bytes owner)
+{
+    return XXH3_64bits(owner.ptr, owner.len);
+}
+
+void ph_thread_learn(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const struct ph_uuid *message,
+                     const struct ph_uuid *thread)
+{
+    pthread_mutex_lock(&mailboxes->threads->lock);
+    put(mailboxes->threads, &(struct known){key_of(hash_of(owner), message), *thread});
+    pthread_mutex_unlock(&mailboxes->threads->lock);
+}
+
+bool ph_thread_recall(struct ph_mailboxes *mailboxes, struct ph_bytes owner, const struct ph_uuid *message,
+                      struct ph_uuid *out_thread)
+{
+    const struct ph_uuid key = key_of(hash_of(owner), message);
+    pthread_mutex_lock(&mailboxes->threads->lock);
+    bool is_known = look_up(mailboxes->threads, &key, out_thread);
+    pthread_mutex_unlock(&mailboxes->threads->lock);
+    return is_known;
+}
+
+/* ---- What is not ---- */
+
+struct finding {
+    struct ph_mailboxes *mailboxes;
+    const struct ph_mailbox *mailbox;
+    const struct ph_roll *roll;
+    struct ph_uuid *threads;
+    bool *is_known;
+    size_t at; /* the first message of the roll that the next row may be of */
+};
+
+static int take_row(const struct ph_message_row *row, void *ctx, struct ph_error *err)
+{
+    struct finding *finding = ctx;
+    const struct ph_roll *roll = finding->roll;
+    (void)err;
+    while (finding->at < roll->count && roll->list[finding->at].uid < row->uid) {
+        finding->at++;
+    }
+    size_t at = finding->at;
+    struct ph_bytes fields;
+    if (at < roll->count && !finding->is_known[at] && ph_uuid_eq(&roll->list[at].id, &row->message_id) &&
+        ph_summary_fields(row->envelope, &fields)) {
+        finding->threads[at] = ph_thread_id(fields, &row->message_id);
+        finding->is_known[at] = true;
+        ph_thread_learn(finding->mailboxes, finding->mailbox->user, &row->message_id, &finding->threads[at]);
+    }
+    return PH_OK;
+}
+
+/* Rows that lie together are read together, gaps and all, or by name (store/message/listing.h). */
+static int read_rows(struct finding *finding, struct ph_error *err)
+{
+    const struct ph_roll *roll = finding->roll;
+    const bool has_names = finding->mailboxes->is_deferred;
+    const size_t gap_max = has_names ? 0 : GAP_MAX;
+    const size_t runs_max = has_names ? NAMES_MAX : RUNS_MAX;
+    int result = PH_OK;
+    for (size_t at = 0; result == PH_OK && at < roll->count;) {
+        struct ph_listing_run runs[NAMES_MAX];
+        size_t count = 0;
+        size_t last = 0;
+        for (; at < roll->count; at++) {
+            if (finding->is_known[at]) {
+                continue;
+            }
+            if (count > 0 && at - last <= gap_max) {
+                runs[count - 1].last = roll->list[at].uid;
+            } else if (count == runs_max) {
+                break;
+            } else {
+                runs[count++] = (struct ph_listing_run){roll->list[at].uid, roll->list[at].uid};
+            }
+            last = at;
+        }
+        if (count > 0) {
+            result = ph_store_message_listing(finding->mailboxes->db, &finding->mailbox->id, runs, count,
+                                              PH_LISTING_ENVELOPE, take_row, finding, err);
+        }
+    }
+    return result;
+}
+
+/* A row without the column, or a header that is too large for it. */
+static void read_header(struct finding *finding, size_t at, struct ph_summary *summary)
+{
+    const struct ph_uuid *id = &finding->roll->list[at].id;
+    struct ph_message_row row;
+    struct ph_error ignored = {0};
+    struct ph_bytes envelope = {NULL, 0};
+    struct ph_bytes structure;
+    struct ph_bytes fields = {NULL, 0};
+    int result = ph_store_imap_uid_get(finding->mailboxes->db, id, &finding->mailbox->id, &row, &ignored);
+    if (result == PH_OK && !ph_message_row_has_header(&row)) {
+        result = ph_message_row_complete(finding->mailboxes, &row, &ignored);
+    }
+    if (result == PH_OK) {
+        result =
+            ph_message_summary(finding->mailboxes, &row, false, summary, &envelope, &structure, &ignored);
+    }
+    if (!ph_summary_fields(envelope, &fields)) {
+        fields = (struct ph_bytes){NULL, 0}; /* an enormous header: a thread of its own */
+    }
+    finding->threads[at] = ph_thread_id(fields, id);
+    if (result == PH_OK) {
+        ph_thread_learn(finding->mailboxes, finding->mailbox->user, id, &finding->threads[at]);
+    }
+}
+
+int ph_threads_find(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                    const struct ph_roll *roll, struct ph_uuid *out_threads, struct ph_error *err)
+{
+    struct ph_threads *threads = mailboxes->threads;
+    struct finding finding = {mailboxes, mailbox, roll, out_threads, ph_zalloc(roll->count + 1), 0};
+    size_t known = 0;
+    uint64_t owner_hash = hash_of(mailbox->user);
+    pthread_mutex_lock(&threads->lock);
+    for (size_t i = 0; i < roll->count; i++) {
+        const struct ph_uuid key = key_of(owner_hash, &roll->list[i].id);
+        finding.is_known[i] = look_up(threads, &key, &out_threads[i]);
+        known += finding.is_known[i] ? 1 : 0;
+    }
+    pthread_mutex_unlock(&threads->lock);
+    int result = known == roll->count ? PH_OK : read_rows(&finding, err);
+    struct ph_summary summary;
+    ph_summary_init(&summary);
+    for (size_t i = 0; result == PH_OK && i < roll->count; i++) {
+        if (!finding.is_known[i]) {
+            read_header(&finding, i, &summary);
+        }
+    }
+    ph_summary_fini(&summary);
+    free(finding.is_known);
+    return result;
+}

@@ -1,0 +1,547 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The mailboxes that the index has, those of them that wait, and the thread that looks at one after the other.
+ *
+ * A mailbox to which mail came is looked at behind its last UID; one from which mail went, from its beginning, and then not again before
+ * RESTS times as long as that took, but for entries that are made once. Everything is looked at once after the start: nobody knows what a crash, or a command without a
+ * server, has left.
+ */
+#include "mailbox/fts/text_index.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "base/mem.h"
+#include "mailbox/fts/kept_texts.h"
+#include "mailbox/fts/text_index-private.h"
+
+enum {
+    BUCKETS = 4096,
+    DELAY_MS = 1000,       /* deliveries come together */
+    START_DELAY_MS = 3000, /* a command is gone by then, and a server has more to do */
+    RETRY_MS = 60 * 1000,
+    SETTLE_MS = 100, /* between tries, while somebody reads */
+    RESTS = 50,
+    KEPT_BYTES = 32 << 20,
+    SLICE_US = 5000, /* of CPU, before a pause */
+};
+
+struct indexed {
+    struct indexed *next;     /* in the bucket */
+    struct indexed *next_due; /* in the list of those that wait */
+    struct ph_uuid mailbox;
+    bool is_waiting;
+    bool is_whole;     /* from the beginning */
+    uint64_t due_us;   /* while it waits */
+    uint64_t rests_us; /* until then not from the beginning again */
+    uint32_t last;     /* behind it, entries are missing */
+};
+
+struct ph_text_index {
+    struct ph_mailboxes *mailboxes;
+    struct ph_text_entries *entries;
+    struct ph_run_cache *kept;
+    unsigned percent;
+    const struct ph_clock *clock;
+    pthread_t thread;
+    bool has_thread;
+    atomic_uint known; /* mailboxes; 0: nothing is noted */
+    atomic_uint_fast64_t made;
+    atomic_uint_fast64_t cpu_us;
+    uint64_t slice_us; /* the thread's: of its CPU time when the last pause ended */
+
+    pthread_mutex_t lock; /* for all below; held for moments */
+    pthread_cond_t changed;
+    pthread_cond_t is_idle;
+    bool is_stopping;
+    bool is_hurried; /* no pauses, no delays */
+    bool is_renewed; /* to be made anew */
+    bool is_working;
+    bool is_unsettled; /* what was removed is still in the log of the file */
+    bool has_complained;
+    unsigned waiting;
+    struct indexed *due;
+    struct indexed *buckets[BUCKETS];
+};
+
+/* ---- The mailboxes, under the lock ---- */
+
+static struct indexed **find(struct ph_text_index *index, const struct ph_uuid *mailbox)
+{
+    uint32_t hash; /* ids of mailboxes are hashes of names */
+    memcpy(&hash, mailbox->b, sizeof hash);
+    struct indexed **place = &index->buckets[hash % BUCKETS];
+    while (*place != NULL && !ph_uuid_eq(&(*place)->mailbox, mailbox)) {
+        place = &(*place)->next;
+    }
+    return place;
+}
+
+static void put_due(struct ph_text_index *index, struct indexed *one, bool is_whole, unsigned delay_ms)
+{
+    uint64_t due_us = ph_mono_us(index->clock) + (uint64_t)delay_ms * 1000;
+    one->is_whole |= is_whole;
+    if (one->is_whole && due_us < one->rests_us) {
+        due_us = one->rests_us;
+    }
+    if (one->is_waiting) {
+        one->due_us = one->is_whole && one->due_us < one->rests_us ? one->rests_us : one->due_us;
+        return;
+    }
+    one->is_waiting = true;
+    one->due_us = due_us;
+    one->next_due = index->due;
+    index->due = one;
+    index->waiting++;
+    pthread_cond_signal(&index->changed);
+}
+
+static struct indexed *add(struct ph_text_index *index, const struct ph_uuid *mailbox)
+{
+    struct indexed **place = find(index, mailbox);
+    if (*place == NULL) {
+        *place = ph_zalloc(sizeof **place);
+        (*place)->mailbox = *mailbox;
+        atomic_fetch_add(&index->known, 1);
+    }
+    return *place;
+}
+
+/* One whose time has come, off the list; NULL: *OUT_WAIT_US until the next. */
+static struct indexed *take_due(struct ph_text_index *index, uint64_t *out_wait_us)
+{
+    uint64_t now_us = ph_mono_us(index->clock);
+    *out_wait_us = UINT64_MAX;
+    for (struct indexed **place = &index->due; *place != NULL; place = &(*place)->next_due) {
+        struct indexed *one = *place;
+        if (one->due_us <= now_us || index->is_hurried) {
+            *place = one->next_due;
+            one->is_waiting = false;
+            index->waiting--;
+            return one;
+        }
+        uint64_t wait_us = one->due_us - now_us;
+        *out_wait_us = wait_us < *out_wait_us ? wait_us : *out_wait_us;
+    }
+    return NULL;
+}
+
+void ph_text_index_note(struct ph_text_index *index, const struct ph_uuid *mailbox, bool is_less)
+{
+    if (index == NULL || atomic_load_explicit(&index->known, memory_order_relaxed) == 0) {
+        return;
+    }
+    pthread_mutex_lock(&index->lock);
+    struct indexed *one = *find(index, mailbox);
+    if (one != NULL) {
+        put_due(index, one, is_less, DELAY_MS);
+    }
+    pthread_mutex_unlock(&index->lock);
+}
+
+void ph_text_index_want(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox)
+{
+    struct ph_text_index *index = mailboxes->texts;
+    if (index != NULL) {
+        pthread_mutex_lock(&index->lock);
+        put_due(index, add(index, mailbox), true, 0);
+        pthread_mutex_unlock(&index->lock);
+    }
+}
+
+/* ---- The thread ---- */
+
+/* With the lock. */
+static void wait_us(struct ph_text_index *index, uint64_t us)
+{
+    struct timespec until;
+    us = us < 3600U * 1000000U ? us : 3600U * 1000000U;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    uint64_t nanoseconds = (uint64_t)until.tv_nsec + us % 1000000 * 1000;
+    until.tv_sec += (time_t)(us / 1000000 + nanoseconds / 1000000000);
+    until.tv_nsec = (long)(nanoseconds % 1000000000);
+    (void)pthread_cond_timedwait(&index->changed, &index->lock, &until);
+}
+
+/* Rests as long as the work done since the last rest asks, so that PERCENT of one processor is not passed. */
+static bool went_on(void *ctx, unsigned made)
+{
+    struct ph_text_index *index = ctx;
+    uint64_t now_us = ph_text_cpu_us();
+    uint64_t spent_us = now_us - index->slice_us;
+    atomic_fetch_add(&index->made, made);
+    pthread_mutex_lock(&index->lock);
+    if (spent_us >= SLICE_US) {
+        atomic_store(&index->cpu_us, now_us);
+        uint64_t until_us = ph_mono_us(&ph_clock_system) + spent_us * (100 - index->percent) / index->percent;
+        for (uint64_t at_us; !index->is_stopping && !index->is_hurried &&
+                             (at_us = ph_mono_us(&ph_clock_system)) < until_us;) {
+            wait_us(index, until_us - at_us);
+        }
+        index->slice_us = now_us;
+    }
+    bool goes_on = !index->is_stopping;
+    pthread_mutex_unlock(&index->lock);
+    return goes_on;
+}
+
+/* Once until all is well again: what hinders one mailbox mostly hinders all. */
+static void complain(struct ph_text_index *index, const struct ph_error *err)
+{
+    pthread_mutex_lock(&index->lock);
+    bool is_first = !index->has_complained;
+    index->has_complained = true;
+    pthread_mutex_unlock(&index->lock);
+    if (is_first) {
+        struct ph_log_line line;
+        ph_log_begin(&line, index->mailboxes->log, PH_LOG_WARNING, "text-index-trouble");
+        ph_log_error(&line, err);
+        ph_log_str(&line, "meanwhile", "searches read the messages");
+        ph_log_end(&line);
+    }
+}
+
+/* So that a server that is stopped before it has come to them goes on with them. */
+static void write_mailboxes(struct ph_text_index *index)
+{
+    struct ph_error ignored = {0};
+    size_t count = 0;
+    pthread_mutex_lock(&index->lock);
+    struct ph_uuid *mailboxes = ph_alloc((atomic_load(&index->known) + (size_t)1) * sizeof *mailboxes);
+    for (unsigned i = 0; i < BUCKETS; i++) {
+        for (const struct indexed *one = index->buckets[i]; one != NULL; one = one->next) {
+            mailboxes[count++] = one->mailbox;
+        }
+    }
+    pthread_mutex_unlock(&index->lock);
+    for (size_t i = 0; i < count; i++) {
+        int result = ph_text_entries_begin(index->entries, &mailboxes[i], &ignored);
+        if (ph_text_entries_commit(index->entries, result, &ignored) != PH_OK) {
+            break; /* whoever searches them brings them back */
+        }
+    }
+    free(mailboxes);
+}
+
+static void renew(struct ph_text_index *index, bool is_damaged)
+{
+    struct ph_error err = {0};
+    int result = ph_text_entries_renew(index->entries, &err);
+    if (result != PH_OK) {
+        complain(index, &err);
+        return;
+    }
+    ph_log_event(index->mailboxes->log, is_damaged ? PH_LOG_WARNING : PH_LOG_INFO, "text-index-anew", "%s",
+                 is_damaged ? "its file was damaged; searches read the messages until it is made again"
+                            : "as it was asked for");
+    write_mailboxes(index);
+    pthread_mutex_lock(&index->lock);
+    for (unsigned i = 0; i < BUCKETS; i++) {
+        for (struct indexed *one = index->buckets[i]; one != NULL; one = one->next) {
+            one->rests_us = 0;
+            put_due(index, one, true, 0);
+        }
+    }
+    pthread_mutex_unlock(&index->lock);
+}
+
+/* With the lock; ONE may be gone afterwards. */
+static void take_result(struct ph_text_index *index, struct indexed *one, int result, bool was_whole,
+                        bool is_empty, uint64_t spent_us)
+{
+    if (result == PH_OK && is_empty && !one->is_waiting) {
+        struct indexed **place = find(index, &one->mailbox);
+        *place = one->next;
+        free(one);
+        atomic_fetch_sub(&index->known, 1);
+        return;
+    }
+    if (result == PH_OK) {
+        index->has_complained = false;
+    }
+    if (was_whole) {
+        one->rests_us = ph_mono_us(index->clock) + spent_us * RESTS;
+    }
+    if (result != PH_OK && !index->is_stopping && !index->is_hurried) {
+        put_due(index, one, true, RETRY_MS);
+    }
+}
+
+static void look_at(struct ph_text_index *index, struct ph_text_walk *walk, struct indexed *one)
+{
+    struct ph_error err = {0};
+    struct ph_uuid mailbox = one->mailbox;
+    bool is_whole = one->is_whole;
+    bool is_empty = false;
+    uint32_t last = is_whole ? 0 : one->last;
+    one->is_whole = false;
+    pthread_mutex_unlock(&index->lock);
+    uint64_t before_us = ph_text_cpu_us();
+    int result = ph_text_walk(walk, &mailbox, last, &last, &is_empty, &err);
+    if (result != PH_OK && result != PH_EBUSY && result != PH_ECORRUPT) {
+        complain(index, &err);
+    }
+    if (is_whole) {
+        ph_run_cache_forget(index->kept, &mailbox); /* entries went, or came between others */
+    }
+    bool is_unsettled = is_whole && !ph_text_entries_settle(index->entries);
+    uint64_t now_us = ph_text_cpu_us();
+    atomic_store(&index->cpu_us, now_us);
+    pthread_mutex_lock(&index->lock);
+    one->last = last;
+    index->is_unsettled |= is_unsettled;
+    take_result(index, one, result, is_whole, is_empty, now_us - before_us - walk->making_us);
+}
+
+/* Tries again what look_at could not do. */
+static void settle(struct ph_text_index *index)
+{
+    pthread_mutex_unlock(&index->lock);
+    bool is_settled = ph_text_entries_settle(index->entries);
+    pthread_mutex_lock(&index->lock);
+    index->is_unsettled = !is_settled;
+    if (!is_settled && !index->is_stopping) {
+        wait_us(index, (uint64_t)SETTLE_MS * 1000);
+    }
+}
+
+static void *thread_main(void *arg)
+{
+    struct ph_text_index *index = arg;
+    struct ph_text_walk *walk = ph_zalloc(sizeof *walk);
+    walk->mailboxes = index->mailboxes;
+    walk->entries = index->entries;
+    walk->ctx = index;
+    walk->went_on = went_on;
+    ph_text_entry_maker_init(&walk->maker, index->mailboxes);
+    pthread_mutex_lock(&index->lock);
+    while (!index->is_stopping) {
+        bool is_damaged = ph_text_entries_is_damaged(index->entries);
+        if (index->is_renewed || is_damaged) {
+            index->is_renewed = false;
+            index->is_working = true;
+            pthread_mutex_unlock(&index->lock);
+            renew(index, is_damaged);
+            pthread_mutex_lock(&index->lock);
+            if (ph_text_entries_is_damaged(index->entries) && !index->is_stopping) {
+                wait_us(index, (uint64_t)RETRY_MS * 1000);
+                continue;
+            }
+        }
+        uint64_t pause_us;
+        struct indexed *one = take_due(index, &pause_us);
+        index->is_working = one != NULL || index->is_unsettled;
+        if (one != NULL) {
+            look_at(index, walk, one);
+            continue;
+        }
+        if (index->is_unsettled) {
+            settle(index);
+            continue;
+        }
+        pthread_cond_broadcast(&index->is_idle);
+        wait_us(index, pause_us);
+    }
+    index->is_working = false;
+    pthread_cond_broadcast(&index->is_idle);
+    pthread_mutex_unlock(&index->lock);
+    ph_text_entry_maker_fini(&walk->maker);
+    free(walk);
+    return NULL;
+}
+
+/* ---- Life ---- */
+
+static int add_at_start(const struct ph_uuid *mailbox, void *ctx)
+{
+    struct ph_text_index *index = ctx;
+    put_due(index, add(index, mailbox), true, START_DELAY_MS);
+    return PH_OK;
+}
+
+static int start(struct ph_text_index *index, const char *path, struct ph_error *err)
+{
+    bool was_damaged = false;
+    int result = ph_text_entries_open(path, &index->entries, &was_damaged, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (was_damaged) {
+        ph_log_event(
+            index->mailboxes->log, PH_LOG_WARNING, "text-index-anew",
+            "%s was damaged or of another version, and is begun anew: searches read the messages meanwhile",
+            path);
+    }
+    pthread_mutex_lock(&index->lock);
+    result = ph_text_entries_mailboxes(index->entries, add_at_start, index, err);
+    pthread_mutex_unlock(&index->lock);
+    if (result != PH_OK && result != PH_ECORRUPT) {
+        return result;
+    }
+    int errnum = pthread_create(&index->thread, NULL, thread_main, index);
+    if (errnum != 0) {
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "a thread for the index of texts");
+    }
+    index->has_thread = true;
+    pthread_setname_np(index->thread, "text-index");
+    return PH_OK;
+}
+
+struct ph_text_index *ph_text_index_new(struct ph_mailboxes *mailboxes, const char *path, unsigned percent)
+{
+    struct ph_text_index *index = ph_zalloc(sizeof *index);
+    struct ph_error err = {0};
+    index->mailboxes = mailboxes;
+    index->kept = ph_run_cache_new(KEPT_BYTES);
+    index->clock = &ph_clock_system;
+    index->percent = percent == 0 || percent > 100 ? 100 : percent;
+    pthread_mutex_init(&index->lock, NULL);
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init(&index->changed, &attributes);
+    pthread_cond_init(&index->is_idle, &attributes);
+    pthread_condattr_destroy(&attributes);
+    if (start(index, path, &err) != PH_OK) {
+        complain(index, &err);
+        ph_text_index_free(&index);
+    }
+    return index;
+}
+
+void ph_text_index_free(struct ph_text_index **index)
+{
+    if (*index == NULL) {
+        return;
+    }
+    if ((*index)->has_thread) {
+        pthread_mutex_lock(&(*index)->lock);
+        (*index)->is_stopping = true;
+        pthread_cond_signal(&(*index)->changed);
+        pthread_mutex_unlock(&(*index)->lock);
+        pthread_join((*index)->thread, NULL);
+    }
+    for (unsigned i = 0; i < BUCKETS; i++) {
+        while ((*index)->buckets[i] != NULL) {
+            struct indexed *one = (*index)->buckets[i];
+            (*index)->buckets[i] = one->next;
+            free(one);
+        }
+    }
+    ph_text_entries_close(&(*index)->entries);
+    ph_run_cache_free(&(*index)->kept);
+    pthread_cond_destroy(&(*index)->is_idle);
+    pthread_cond_destroy(&(*index)->changed);
+    pthread_mutex_destroy(&(*index)->lock);
+    free(*index);
+    *index = NULL;
+}
+
+/* ---- For SEARCH ---- */
+
+void ph_text_index_ask(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint32_t first,
+                       uint32_t last, void (*each)(const struct ph_text_known *known, void *ctx), void *ctx)
+{
+    struct ph_text_index *index = mailboxes->texts;
+    struct ph_error err = {0};
+    if (index == NULL) {
+        return;
+    }
+    int result = ph_kept_texts_each(index->kept, index->entries, mailbox, first, last, each, ctx, &err);
+    if (result == PH_ECORRUPT) {
+        pthread_mutex_lock(&index->lock);
+        pthread_cond_signal(&index->changed); /* the thread sees to it */
+        pthread_mutex_unlock(&index->lock);
+    } else if (result != PH_OK) {
+        complain(index, &err);
+    }
+}
+
+/* ---- For administrators ---- */
+
+int ph_text_index_stats(struct ph_mailboxes *mailboxes, struct ph_text_index_stats *out_stats,
+                        struct ph_error *err)
+{
+    struct ph_text_index *index = mailboxes->texts;
+    struct ph_text_entries_stats entries = {0};
+    *out_stats = (struct ph_text_index_stats){.is_on = index != NULL};
+    if (index == NULL) {
+        return PH_OK;
+    }
+    int result = ph_text_entries_stats(index->entries, &entries, err);
+    pthread_mutex_lock(&index->lock);
+    out_stats->waiting = index->waiting + (index->is_working ? 1U : 0U);
+    out_stats->waiting += index->is_renewed && out_stats->waiting == 0 ? 1U : 0U;
+    pthread_mutex_unlock(&index->lock);
+    out_stats->mailboxes = atomic_load(&index->known);
+    out_stats->messages = entries.entries;
+    out_stats->octets = entries.octets;
+    out_stats->made = atomic_load(&index->made);
+    out_stats->cpu_us = atomic_load(&index->cpu_us);
+    return result == PH_ECORRUPT ? PH_OK : result;
+}
+
+struct checking {
+    struct ph_text_entries *entries;
+    uint64_t damaged;
+};
+
+static int check_entry(const struct ph_text_entry *entry, void *ctx)
+{
+    struct checking *checking = ctx;
+    struct ph_text_known known;
+    checking->damaged += ph_text_entry_read(entry->uid, entry->octets, &known) ? 0 : 1;
+    return PH_OK;
+}
+
+static int check_mailbox(const struct ph_uuid *mailbox, void *ctx)
+{
+    struct checking *checking = ctx;
+    struct ph_error ignored = {0};
+    return ph_text_entries_each(checking->entries, mailbox, 0, UINT32_MAX, check_entry, checking, &ignored);
+}
+
+int ph_text_index_check(struct ph_mailboxes *mailboxes, uint64_t *out_damaged, struct ph_error *err)
+{
+    struct ph_text_index *index = mailboxes->texts;
+    *out_damaged = 0;
+    if (index == NULL) {
+        return PH_OK;
+    }
+    struct checking checking = {.entries = index->entries};
+    int result = ph_text_entries_mailboxes(index->entries, check_mailbox, &checking, err);
+    *out_damaged = checking.damaged + (result == PH_ECORRUPT ? 1U : 0U);
+    return result == PH_ECORRUPT ? PH_OK : result;
+}
+
+int ph_text_index_rebuild(struct ph_mailboxes *mailboxes, struct ph_error *err)
+{
+    struct ph_text_index *index = mailboxes->texts;
+    if (index == NULL) {
+        return ph_fail(err, PH_EINVALID,
+                       "there is no index of texts: `search.index` is off, or its file could not be made");
+    }
+    pthread_mutex_lock(&index->lock);
+    index->is_renewed = true;
+    pthread_cond_signal(&index->changed);
+    pthread_mutex_unlock(&index->lock);
+    return PH_OK;
+}
+
+void ph_text_index_settle(struct ph_mailboxes *mailboxes)
+{
+    struct ph_text_index *index = mailboxes->texts;
+    if (index == NULL) {
+        return;
+    }
+    pthread_mutex_lock(&index->lock);
+    index->is_hurried = true;
+    pthread_cond_signal(&index->changed);
+    while (index->waiting > 0 || index->is_working || index->is_renewed) {
+        pthread_cond_wait(&index->is_idle, &index->lock);
+    }
+    index->is_hurried = false;
+    pthread_mutex_unlock(&index->lock);
+}

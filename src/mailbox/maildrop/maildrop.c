@@ -1,0 +1,349 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mailbox/maildrop/maildrop.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "db/lists.h"
+#include "mailbox/cluster/stale_row.h"
+#include "mailbox/history.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/maildrop/list_cache.h"
+#include "mailbox/message/vault.h"
+#include "mailbox/user/quota.h"
+#include "net/pool.h"
+
+enum { COMING_MS = 60 * 1000, UNNUMBERED_CHUNK = 16 * PH_EXPUNGE_CHUNK };
+
+_Static_assert(sizeof(struct ph_maildrop_entry) == sizeof(struct ph_pop3_entry) &&
+                   offsetof(struct ph_maildrop_entry, size) == offsetof(struct ph_pop3_entry, size),
+               "the store's listing is the maildrop's, as it is");
+
+/* From memory, if it is there. */
+static int begin_list(struct ph_maildrop *drop, struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = drop->mailboxes;
+    struct ph_mailbox_row row;
+    bool exists;
+    struct ph_bytes user = ph_bytes_str(drop->user);
+    int result = ph_mailbox_find(mailboxes, user, PH_BYTES("INBOX"), &row, &exists, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    drop->mailbox = (struct ph_mailbox){row.id, user, row.name, row.uid_validity};
+    ph_ahead_begin(drop);
+    const struct ph_uuid *id = &drop->mailbox.id;
+    struct ph_pop3_entry *entries;
+    drop->list_version = mailboxes->lists == NULL ? 0 : ph_db_list_version(mailboxes->db, id);
+    if (mailboxes->lists != NULL &&
+        ph_list_cache_find(mailboxes->lists, id, drop->list_version, &entries, &drop->count)) {
+        drop->entries = (struct ph_maildrop_entry *)entries;
+    } else {
+        drop->listing =
+            ph_listing_begin(mailboxes, id, SIZE_MAX, mailboxes->has_nodes ? &drop->lock : NULL, true);
+    }
+    return PH_OK;
+}
+
+int ph_maildrop_begin(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                      struct ph_maildrop **out_drop, struct ph_error *err)
+{
+    struct ph_bytes user = access->user;
+    int result = ph_rights_check_owner(access, user, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (!ph_maildrop_lock(mailboxes->maildrop_locks, user)) {
+        return ph_fail(err, PH_EBUSY, "the maildrop of %.*s is open in another session", (int)user.len,
+                       (const char *)user.ptr);
+    }
+    struct ph_maildrop *drop = ph_zalloc(sizeof *drop);
+    drop->mailboxes = mailboxes;
+    drop->user = ph_bytes_dup(user);
+    drop->by = access->by == NULL ? (struct ph_by){.protocol = "pop3"} : *access->by;
+    result = begin_list(drop, err);
+    if (result != PH_OK) {
+        ph_maildrop_close(&drop);
+        return result;
+    }
+    *out_drop = drop;
+    return PH_OK;
+}
+
+int ph_maildrop_list(struct ph_maildrop **drop_ptr, void (*done)(void *ctx), void *ctx, struct ph_error *err)
+{
+    struct ph_maildrop *drop = *drop_ptr;
+    if (drop->listing == NULL) {
+        return PH_OK;
+    }
+    int result = ph_listing_next(drop->listing, done, ctx, err);
+    if (result == 1) {
+        return result;
+    }
+    struct ph_list_cache *lists = drop->mailboxes->lists;
+    struct ph_pop3_entry *entries;
+    ph_listing_end(&drop->listing, result, &entries, &drop->count, &drop->uidls, &drop->floor);
+    drop->entries = (struct ph_maildrop_entry *)entries;
+    if (result != PH_OK) {
+        ph_maildrop_close(drop_ptr);
+    } else if (lists != NULL && drop->uidls.count == 0) {
+        ph_list_cache_put(lists, &drop->mailbox.id, drop->list_version, entries, drop->count);
+    }
+    return result;
+}
+
+int ph_maildrop_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                     struct ph_maildrop **out_drop, struct ph_error *err)
+{
+    struct ph_maildrop *drop = NULL;
+    int result = ph_maildrop_begin(mailboxes, access, &drop, err);
+    result = result == PH_OK ? ph_maildrop_list(&drop, NULL, NULL, err) : result;
+    if (result == PH_OK) {
+        *out_drop = drop;
+    }
+    return result;
+}
+
+void ph_maildrop_close(struct ph_maildrop **drop)
+{
+    if (*drop != NULL) {
+        assert((*drop)->listing == NULL && (*drop)->asked == NULL);
+        ph_node_lock_release(&(*drop)->lock);
+        ph_maildrop_unlock((*drop)->mailboxes->maildrop_locks, ph_bytes_str((*drop)->user));
+        ph_ahead_forget(&(*drop)->ahead);
+        ph_history_same_fini(&(*drop)->told);
+        free((*drop)->entries);
+        ph_pop3_uidls_free(&(*drop)->uidls);
+        free((*drop)->user);
+        free(*drop);
+        *drop = NULL;
+    }
+}
+
+struct ph_bytes ph_maildrop_uidl(const struct ph_maildrop *drop, size_t at, char space[PH_UUID_TEXT_LEN + 1])
+{
+    const char *own = ph_pop3_uidls_find(&drop->uidls, at);
+    if (own != NULL) {
+        return ph_bytes_str(own);
+    }
+    ph_uuid_format(&drop->entries[at].id, space);
+    return ph_bytes_of(space, PH_UUID_TEXT_LEN);
+}
+
+static void tell(struct ph_maildrop *drop, const char *event, struct ph_history_ids ids, struct ph_plan *plan)
+{
+    const struct ph_access access = {.user = drop->mailbox.user, .by = &drop->by};
+    const struct ph_history_event told = {.name = event,
+                                          .user = drop->mailbox.user,
+                                          .mailbox = drop->mailbox.name,
+                                          .ids = ids,
+                                          .same = &drop->told};
+    ph_history_tell(drop->mailboxes, &access, &told, plan);
+}
+
+/* ---- Reading ---- */
+
+bool ph_maildrop_ask(struct ph_maildrop *drop, size_t at, enum ph_message_part part, void (*done)(void *ctx),
+                     void *ctx)
+{
+    if (!ph_ahead_is_far_and_alone(drop, at, part == PH_MESSAGE_WHOLE)) {
+        return false;
+    }
+    drop->asked = ph_alloc(sizeof *drop->asked);
+    ph_message_asking_init(drop->asked, drop->mailboxes, &drop->mailbox.id, &drop->entries[at].id);
+    return ph_db_ask(drop->mailboxes->db, &drop->asked->round, done, ctx);
+}
+
+static int open_message(struct ph_maildrop *drop, size_t at, enum ph_message_part part,
+                        struct ph_message_reader *out_reader, struct ph_error *err)
+{
+    *out_reader = (struct ph_message_reader){.size = 0};
+    int result = ph_ahead_open(drop, at, part == PH_MESSAGE_WHOLE, out_reader, err);
+    if (result != 0) {
+        assert(drop->asked == NULL);
+        return result < 0 ? result : PH_OK;
+    }
+    struct ph_message_asking own;
+    if (drop->asked == NULL) {
+        ph_message_asking_init(&own, drop->mailboxes, &drop->mailbox.id, &drop->entries[at].id);
+    }
+    result = ph_message_open_asked(drop->mailboxes, drop->asked != NULL ? drop->asked : &own, part,
+                                   out_reader, err);
+    free(drop->asked);
+    drop->asked = NULL;
+    return result;
+}
+
+/* From another datacenter the rows of a message come in any order. */
+static bool may_be_coming(const struct ph_maildrop *drop, const struct ph_uuid *id)
+{
+    return drop->mailboxes->has_nodes &&
+           ph_real_us(drop->mailboxes->clock) < ph_uuid_unix_us(id) + (uint64_t)COMING_MS * 1000;
+}
+
+int ph_maildrop_read(struct ph_maildrop *drop, size_t at, enum ph_message_part part,
+                     struct ph_message_reader *out_reader, struct ph_error *err)
+{
+    static const unsigned pauses_ms[] = {2, 10, 40, 150};
+    const struct ph_uuid *id = &drop->entries[at].id;
+    int result = open_message(drop, at, part, out_reader, err);
+    for (unsigned i = 0; i < sizeof pauses_ms / sizeof pauses_ms[0]; i++) {
+        if (result != PH_ENOTFOUND || !may_be_coming(drop, id)) {
+            break;
+        }
+        ph_pool_pause(pauses_ms[i] * 1000ULL);
+        result = open_message(drop, at, part, out_reader, err);
+    }
+    if (result == PH_ENOTFOUND) {
+        result = ph_stale_row_settle(drop->mailboxes, &drop->mailbox.id, id, drop->floor.has_late, err);
+    } else if (result == PH_OK && part == PH_MESSAGE_WHOLE) {
+        tell(drop, "read", (struct ph_history_ids){id, 0, 1}, NULL);
+    }
+    return result;
+}
+
+/* ---- Deleting ---- */
+
+struct deletion {
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct ph_maildrop *drop;
+    size_t count;        /* of the messages in the plan */
+    struct ph_uuid last; /* of them, by id */
+    void (*done)(void *ctx, int result);
+    void *ctx;
+};
+
+static void finish(struct deletion *deletion, int result)
+{
+    void (*done)(void *, int) = deletion->done;
+    void *ctx = deletion->ctx;
+    ph_arena_fini(&deletion->arena);
+    free(deletion);
+    done(ctx, result);
+}
+
+static void note_deleted(const struct deletion *deletion)
+{
+    const struct ph_maildrop *drop = deletion->drop;
+    if (drop->mailboxes->floors != NULL && deletion->count > 0) {
+        ph_floors_note_age(drop->mailboxes->floors, &drop->mailbox.id, &drop->floor.floor, &deletion->last);
+    }
+}
+
+static void deleted(struct ph_plan *plan, int result, void *ctx)
+{
+    (void)plan;
+    struct deletion *deletion = ctx;
+    if (result == PH_OK) {
+        note_deleted(deletion);
+        ph_node_lock_released(&deletion->drop->lock);
+    }
+    finish(deletion, result);
+}
+
+/* Where no deletion gets a number nobody waits for a plan, and no row names all that it takes: memory alone bounds it. */
+static size_t plan_max(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->uids->has_imap_numbers || mailboxes->is_deferred ? PH_EXPUNGE_CHUNK : UNNUMBERED_CHUNK;
+}
+
+/* The next ids that are marked, from *AT on, up to a plan's worth. */
+static size_t take_marked(const struct ph_maildrop *drop, const bool *is_deleted, size_t *at,
+                          struct ph_uuid *out_ids)
+{
+    size_t count = 0;
+    while (*at < drop->count && count < plan_max(drop->mailboxes)) {
+        if (is_deleted[*at]) {
+            out_ids[count++] = drop->entries[*at].id;
+        }
+        (*at)++;
+    }
+    return count;
+}
+
+/* In lines of usual length. */
+static void tell_deleted(struct deletion *deletion, const struct ph_uuid *ids)
+{
+    for (size_t at = 0; at < deletion->count; at += PH_EXPUNGE_CHUNK) {
+        const size_t left = deletion->count - at;
+        const struct ph_history_ids some = {ids + at, sizeof ids[0],
+                                            left < PH_EXPUNGE_CHUNK ? left : PH_EXPUNGE_CHUNK};
+        tell(deletion->drop, "deleted", some, &deletion->plan);
+    }
+}
+
+/* All plans but the last are waited for here. */
+static int plan_deletion(struct deletion *deletion, const bool *is_deleted, struct ph_error *err)
+{
+    struct ph_maildrop *drop = deletion->drop;
+    struct ph_mailboxes *mailboxes = drop->mailboxes;
+    struct ph_uuid *ids =
+        ph_alloc((drop->count < plan_max(mailboxes) ? drop->count : plan_max(mailboxes)) * sizeof *ids);
+    size_t at = 0;
+    int result = PH_OK;
+    for (;;) {
+        deletion->count = take_marked(drop, is_deleted, &at, ids);
+        if (deletion->count > 0) {
+            deletion->last = ids[deletion->count - 1];
+            result = ph_vault_keep(mailboxes, &drop->mailbox, ids, deletion->count, err);
+            if (result != PH_OK) {
+                break;
+            }
+            ph_quota_free_up(mailboxes, drop->mailbox.user, &deletion->plan);
+            result = ph_expunge(mailboxes, &drop->mailbox.id, ids, deletion->count, false, &deletion->plan,
+                                NULL, err);
+            if (result == PH_OK && drop->floor.has_late) {
+                result = ph_listing_expunge_late(mailboxes, &drop->mailbox.id, ids, deletion->count,
+                                                 &deletion->plan, err);
+            }
+            tell_deleted(deletion, ids);
+        }
+        if (result != PH_OK || at == drop->count) {
+            break;
+        }
+        result = ph_db_apply(mailboxes->db, &deletion->plan, err);
+        if (result != PH_OK) {
+            break;
+        }
+        note_deleted(deletion);
+        ph_arena_reset(&deletion->arena);
+        ph_plan_init(&deletion->plan, &deletion->arena);
+    }
+    free(ids);
+    return result;
+}
+
+void ph_maildrop_delete(struct ph_maildrop *drop, const bool *is_deleted, void (*done)(void *ctx, int result),
+                        void *ctx)
+{
+    struct deletion *deletion = ph_zalloc(sizeof *deletion);
+    deletion->drop = drop;
+    deletion->done = done;
+    deletion->ctx = ctx;
+    ph_arena_init(&deletion->arena, 16U << 10);
+    ph_plan_init(&deletion->plan, &deletion->arena);
+    struct ph_error err = {0};
+    int result = is_deleted == NULL ? PH_OK : plan_deletion(deletion, is_deleted, &err);
+    if (result == PH_OK) {
+        ph_node_lock_release_with(&drop->lock, &deletion->plan);
+    }
+    if (result != PH_OK || deletion->plan.count == 0) {
+        finish(deletion, result);
+        return;
+    }
+    ph_db_submit(drop->mailboxes->db, &deletion->plan, deleted, deletion);
+}
+
+/* ---- The lock across nodes ---- */
+
+void ph_maildrop_renew(struct ph_maildrop *drop)
+{
+    ph_node_lock_renew(&drop->lock);
+}
+
+bool ph_maildrop_has_end(const struct ph_maildrop *drop)
+{
+    return drop->lock.is_held;
+}

@@ -1,0 +1,484 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mailbox/message/copy.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/cluster/mend.h"
+#include "mailbox/history.h"
+#include "mailbox/lwt/copy_nodes.h"
+#include "mailbox/name.h"
+#include "mailbox/news.h"
+#include "mailbox/user/quota.h"
+#include "store/message/id.h"
+#include "store/message/state.h"
+
+/* One plan's worth of messages on their way. */
+enum { TRIES_MAX = 16 };
+
+struct copying {
+    struct ph_mailboxes *mailboxes;
+    const struct ph_mailbox *from;
+    const struct ph_mailbox *to;
+    const struct ph_uuid *ids;
+    const uint64_t *keys;     /* as in struct ph_transfer */
+    struct ph_uuid *copy_ids; /* the same */
+    size_t count;
+    struct ph_arena arena;
+    struct ph_message_state *sources;
+    struct ph_message_state *targets;
+    bool *makes_row;      /* of each of ids: also where the target has one, which it replaces */
+    struct ph_uuid *done; /* those that are in the target, in the order of ids */
+    size_t done_count;
+    struct ph_numbers *numbers; /* what each of ids has in the target */
+    struct ph_usage added;
+    unsigned to_rights;
+};
+
+/* TARGETS that lie deleted where a copy would not: the next EXPUNGE there would take what was put there a moment ago. */
+int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_message_state *sources,
+                       const struct ph_message_state *targets, bool *out_has_revived, struct ph_error *err)
+{
+    static const struct ph_access administrator = {.is_administrator = true};
+    struct ph_uuid *ids = ph_alloc((transfer->count + 1) * sizeof *ids);
+    size_t count = 0;
+    bool may_revive = transfer->copy_ids == NULL && !ph_uuid_eq(&transfer->from->id, &transfer->to->id);
+    for (size_t i = 0; may_revive && i < transfer->count; i++) {
+        bool is_deleted = targets[i].exists && (targets[i].kept.flags & PH_FLAG_DELETED) != 0;
+        if (is_deleted && sources[i].exists &&
+            (ph_rights_kept(transfer->to_rights, &sources[i].kept).flags & PH_FLAG_DELETED) == 0) {
+            ids[count++] = transfer->ids[i];
+        }
+    }
+    size_t found;
+    int result = count == 0 ? PH_OK
+                            : ph_message_set_flags(transfer->mailboxes, &administrator, transfer->to, ids,
+                                                   count, PH_FLAGS_REMOVE, PH_FLAG_DELETED,
+                                                   (struct ph_bytes){NULL, 0}, &found, err);
+    free(ids);
+    *out_has_revived = count > 0;
+    return result;
+}
+
+static int read_states(struct copying *c, struct ph_error *err)
+{
+    struct ph_db *db = c->mailboxes->db;
+    int result = ph_store_message_state_get_exact(db, &c->from->id, c->ids, c->keys, c->count, &c->arena,
+                                                  c->sources, err);
+    if (c->copy_ids != NULL && c->mailboxes->has_nodes) {
+        memset(c->targets, 0, c->count * sizeof *c->targets); /* the claim has found the target free */
+        return result;
+    }
+    if (result == PH_OK && ph_uuid_eq(&c->from->id, &c->to->id)) {
+        memcpy(c->targets, c->sources,
+               c->count * sizeof *c->targets); /* what went since is not to come back */
+        return PH_OK;
+    }
+    return result != PH_OK
+               ? result
+               : ph_store_message_state_get(db, &c->to->id, c->ids, c->count, &c->arena, c->targets, err);
+}
+
+static int read_both(struct copying *c, struct ph_error *err)
+{
+    const struct ph_transfer transfer = {.mailboxes = c->mailboxes,
+                                         .from = c->from,
+                                         .to = c->to,
+                                         .to_rights = c->to_rights,
+                                         .ids = c->ids,
+                                         .count = c->count,
+                                         .copy_ids = c->copy_ids};
+    bool has_revived = false;
+    int result = read_states(c, err);
+    if (result == PH_OK) {
+        result = ph_transfer_revive(&transfer, c->sources, c->targets, &has_revived, err);
+    }
+    return result == PH_OK && has_revived ? read_states(c, err) : result;
+}
+
+/* Whoever expunges the source at this moment takes the content along, and whoever moves the target away the only one that a move
+ * leaves: where one plan does all, it fails rather than that it counts on what is gone. Nothing of the message changes. */
+static void require(struct copying *c, const struct ph_message_state *there, struct ph_plan *plan)
+{
+    const struct ph_flag_change same = {.keywords = there->kept.keywords};
+    struct ph_number_slots slots[2];
+    ph_store_message_state_set_flags(plan, there, &same, ph_real_us(c->mailboxes->clock), slots);
+    for (unsigned i = 0; i < 2; i++) {
+        *slots[i].modseq = there->has_modseq ? ph_i64((int64_t)there->row.modseq) : ph_null();
+    }
+}
+
+/* Two who move a message to and fro at the same instant, on a store without transactions: each finds it in both mailboxes, and takes it
+ * out of one. So who moves makes a row of his own in the target, also where there is one, and takes away the rows that he
+ * saw, no others. Of two such rows that both go, each would have to be older than the other.
+ *
+ * Who copies does so where nothing lists the row that is there: a copy that broke off has left it. */
+static int choose_own_rows(struct copying *c, bool is_move, struct ph_error *err)
+{
+    const bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
+    c->makes_row = ph_arena_alloc(&c->arena, (c->count + 1) * sizeof *c->makes_row);
+    for (size_t i = 0; i < c->count; i++) {
+        c->makes_row[i] = is_move && !is_atomic;
+    }
+    return is_atomic || is_move || ph_uuid_eq(&c->from->id, &c->to->id)
+               ? PH_OK
+               : ph_mend_find_unlisted(c->mailboxes, c->targets, c->count, c->makes_row, err);
+}
+
+/* Add the message under a new id that shares the content. Local stores only. */
+static int add_duplicate(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_message_row row = c->sources[at].row;
+    const struct ph_message_kept kept = ph_rights_kept(c->to_rights, &c->sources[at].kept);
+    row.message_id = c->copy_ids[at] = ph_uuid_gen_next(c->mailboxes->ids);
+    c->added.messages++;
+    c->added.octets += row.full_content_octets;
+    ph_blob_add_reference(c->mailboxes->blobs, plan, &row.header_content, &row.body_content);
+    return ph_append_duplicate(c->mailboxes, &row, &kept, &c->to->id, &c->numbers[at], plan, err);
+}
+
+static int add_copy(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
+{
+    const struct ph_message_state *source = &c->sources[at];
+    const struct ph_message_state *target = &c->targets[at];
+    /* One that is there keeps its flags. */
+    const struct ph_message_kept kept =
+        target->exists ? target->kept : ph_rights_kept(c->to_rights, &source->kept);
+    c->added.messages += target->exists ? 0 : 1;
+    c->added.octets += target->exists ? 0 : source->row.full_content_octets;
+    return ph_append_copy(c->mailboxes, &source->row, target->exists ? &target->row : NULL, &kept, &c->to->id,
+                          &c->numbers[at], plan, err);
+}
+
+static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
+{
+    bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
+    int result = choose_own_rows(c, is_move, err);
+    for (size_t i = 0; result == PH_OK && i < c->count; i++) {
+        struct ph_message_state *source = &c->sources[i];
+        if (!source->exists) {
+            continue;
+        }
+        const bool needs_new_id = c->copy_ids != NULL && c->targets[i].exists;
+        if (!c->targets[i].exists || c->makes_row[i] || needs_new_id) {
+            result = ph_message_row_complete(c->mailboxes, &source->row, err);
+            if (result == PH_ENOTFOUND) {
+                result = PH_OK;
+                continue;
+            }
+            if (result == PH_OK && is_atomic) {
+                require(c, source, plan);
+            }
+            if (result == PH_OK) {
+                result = needs_new_id ? add_duplicate(c, i, plan, err) : add_copy(c, i, plan, err);
+            }
+        } else {
+            if (c->targets[i].row.has_uid) {
+                c->numbers[i] = (struct ph_numbers){c->targets[i].row.uid, c->targets[i].row.modseq};
+            }
+            if (is_move && is_atomic) {
+                require(c, &c->targets[i], plan);
+            }
+        }
+        c->done[c->done_count++] = c->ids[i];
+    }
+    return result;
+}
+
+/* Whoever deletes the target at this moment would have the messages lie where no name leads, and a MOVE would have lost them. */
+static void keep_target(struct copying *c, struct ph_plan *plan)
+{
+    if (c->added.messages > 0 && !ph_mailbox_name_is_inbox(c->to->name)) {
+        const struct ph_mailbox_row to = {
+            .id = c->to->id, .user = c->to->user, .name = c->to->name, .uid_validity = c->to->uid_validity};
+        ph_append_path(c->mailboxes, &to, plan);
+    }
+}
+
+/* What moves within an account needs no room. */
+static int take_room(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
+{
+    bool is_within = is_move && ph_bytes_eq(c->from->user, c->to->user);
+    return is_within || c->added.messages == 0
+               ? PH_OK
+               : ph_quota_take(c->mailboxes, c->to->user, &c->added, PH_QUOTA_KEEP, plan, err);
+}
+
+/* All plans of a move have one time: who moves the message back is behind its new row, and so behind the tombstone in its old maildrop. */
+static int apply_and_clear(struct copying *c, struct ph_plan *plan, struct ph_error *err)
+{
+    int result = plan->count == 0 ? PH_OK : ph_db_apply(c->mailboxes->db, plan, err);
+    const uint64_t time_us = plan->time_us;
+    ph_plan_init(plan, &c->arena);
+    plan->time_us = time_us;
+    return result;
+}
+
+/* Takes the rows of STATES out of MAILBOX, of those that are done, and no others. */
+static int expunge_seen(struct copying *c, const struct ph_mailbox *mailbox,
+                        const struct ph_message_state *states, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_news_item *items = ph_arena_zalloc(&c->arena, (c->count + 1) * sizeof *items);
+    size_t count = 0;
+    size_t next = 0;
+    for (size_t i = 0; i < c->count && next < c->done_count; i++) {
+        if (ph_uuid_eq(&c->done[next], &c->ids[i])) {
+            next++;
+            if (states[i].exists) {
+                items[count++] = (struct ph_news_item){.id = c->ids[i], .uid = states[i].row.uid};
+            }
+        }
+    }
+    size_t found;
+    const struct ph_value *modseq;
+    return count == 0 ? PH_OK
+                      : ph_expunge_listed(c->mailboxes, &mailbox->id, items, count, false, plan, &found,
+                                          &modseq, err);
+}
+
+/* Rows that were in the target before the one that was made now. */
+static void replace_targets(struct copying *c, struct ph_plan *plan)
+{
+    struct ph_news_item *items = ph_arena_zalloc(&c->arena, (c->count + 1) * sizeof *items);
+    size_t count = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct ph_message_row *row = &c->targets[i].row;
+        if (c->makes_row[i] && c->targets[i].exists && c->sources[i].exists && c->numbers[i].uid != 0) {
+            struct ph_plan_entry **first = plan->last;
+            ph_store_message_id_remove(plan, &c->to->id, row->uid, &row->message_id);
+            ph_store_imap_uid_remove_one(plan, &row->message_id, &c->to->id, row->uid);
+            ph_plan_date_behind(*first, row->written_us);
+            items[count++] = (struct ph_news_item){.id = row->message_id, .uid = row->uid};
+        }
+    }
+    if (count > 0) {
+        ph_news_expunged(c->mailboxes, plan, &c->to->id, items, count, NULL);
+    }
+}
+
+/* Whoever expunged the source meanwhile may have seen no copy, and have taken the content with it; whoever has not yet
+ * removed the source's row will see the copy. */
+static int take_back_orphans(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
+{
+    /* What was seen before stays what a move takes away. */
+    struct ph_message_state *now = ph_arena_alloc(&c->arena, (c->count + 1) * sizeof *now);
+    int result =
+        ph_store_message_state_get(c->mailboxes->db, &c->from->id, c->ids, c->count, &c->arena, now, err);
+    size_t kept = 0;
+    size_t next = 0;
+    for (size_t i = 0; result == PH_OK && i < c->count && next < c->done_count; i++) {
+        if (!ph_uuid_eq(&c->done[next], &c->ids[i])) {
+            continue;
+        }
+        next++;
+        /* A row that nothing listed may have been on its way out, and holds no content. */
+        if (now[i].exists || (c->targets[i].exists && (is_move || !c->makes_row[i]))) {
+            c->done[kept++] = c->ids[i];
+        } else {
+            struct ph_news_item *item = ph_arena_zalloc(&c->arena, sizeof *item);
+            const struct ph_value *modseq;
+            size_t found;
+            *item = (struct ph_news_item){.id = c->ids[i], .uid = c->numbers[i].uid};
+            c->numbers[i] = (struct ph_numbers){0, 0};
+            ph_quota_free_up(c->mailboxes, c->to->user, plan);
+            result = ph_expunge_listed(c->mailboxes, &c->to->id, item, 1, false, plan, &found, &modseq, err);
+        }
+    }
+    c->done_count = result == PH_OK ? kept : 0;
+    return result == PH_OK ? apply_and_clear(c, plan, err) : result;
+}
+
+/* Somebody else may be putting the same message there at this moment: then one of the two plans fails, rather than that the
+ * mailbox has the message under two UIDs. */
+static void require_new(struct ph_plan *plan)
+{
+    for (struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        if (entry->stmt == PH_STMT_IMAP_UID_INSERT_KEPT) {
+            entry->required = PH_ECONFLICT;
+            plan->has_requirements = true;
+        }
+    }
+}
+
+static int transfer(struct copying *c, bool is_move, struct ph_error *err)
+{
+    bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
+    struct ph_plan plan;
+    ph_plan_init(&plan, &c->arena);
+    c->done_count = 0;
+    c->added = (struct ph_usage){0, 0};
+    memset(c->numbers, 0, c->count * sizeof *c->numbers);
+    if (c->copy_ids != NULL) {
+        memcpy(c->copy_ids, c->ids, c->count * sizeof *c->ids);
+    }
+    int result = read_both(c, err);
+    if (result == PH_OK) {
+        result = add_copies(c, is_move, &plan, err);
+    }
+    if (result == PH_OK) {
+        result = take_room(c, is_move, &plan, err);
+    }
+    if (is_atomic) {
+        require_new(&plan);
+        keep_target(c, &plan);
+    }
+    if (result == PH_OK && !is_atomic) {
+        result = apply_and_clear(c, &plan, err);
+        if (result == PH_OK) {
+            result = take_back_orphans(c, is_move, &plan, err);
+        }
+        if (result == PH_OK && c->done_count > 0) {
+            result = ph_transfer_keep_target(c->mailboxes, c->to, &c->arena, err);
+            replace_targets(c, &plan);
+        }
+    }
+    if (result == PH_OK && is_move && c->done_count > 0) {
+        size_t found;
+        ph_quota_free_up(c->mailboxes, c->from->user, &plan);
+        if (!is_atomic) {
+            result = expunge_seen(c, c->from, c->sources, &plan, err);
+        } else {
+            result = ph_expunge(c->mailboxes, &c->from->id, c->done, c->done_count, true, &plan, &found, err);
+        }
+    }
+    if (result != PH_OK) {
+        ph_quota_give_back(&plan);
+        return result;
+    }
+    return apply_and_clear(c, &plan, err);
+}
+
+static int transfer_chunk(struct ph_transfer *some, struct ph_error *err)
+{
+    struct copying c = {.mailboxes = some->mailboxes,
+                        .from = some->from,
+                        .to = some->to,
+                        .ids = some->ids,
+                        .keys = some->keys,
+                        .copy_ids = some->copy_ids,
+                        .count = some->count,
+                        .sources = ph_alloc(some->count * sizeof *c.sources),
+                        .targets = ph_alloc(some->count * sizeof *c.targets),
+                        .done = ph_alloc(some->count * sizeof *c.done),
+                        .numbers = some->numbers,
+                        .to_rights = some->to_rights};
+    ph_arena_init(&c.arena, 16U << 10);
+    unsigned tries = 0;
+    int result;
+    do {
+        result = transfer(&c, some->is_move, err);
+    } while (result == PH_ECONFLICT && ++tries < TRIES_MAX);
+    if (result == PH_ECONFLICT) {
+        result = ph_fail(err, PH_EBUSY, "others put the same messages there all the time");
+    }
+    some->done_count = result == PH_OK ? c.done_count : 0;
+    ph_arena_fini(&c.arena);
+    free(c.done);
+    free(c.targets);
+    free(c.sources);
+    return result;
+}
+
+struct ph_transfer ph_transfer_slice(const struct ph_transfer *all, size_t at, size_t max)
+{
+    struct ph_transfer some = *all;
+    some.ids += at;
+    some.numbers += at;
+    some.keys = all->keys == NULL ? NULL : all->keys + at;
+    some.copy_ids = all->copy_ids == NULL ? NULL : all->copy_ids + at;
+    some.count = all->count - at < max ? all->count - at : max;
+    some.done_count = 0;
+    return some;
+}
+
+int ph_transfer_run(struct ph_transfer *transfer, struct ph_error *err)
+{
+    const bool has_conditions = transfer->mailboxes->has_nodes && transfer->mailboxes->uids->has_imap_numbers;
+    int result = PH_OK;
+    for (size_t at = 0; result == PH_OK && at < transfer->count; at += PH_EXPUNGE_CHUNK) {
+        struct ph_transfer some = ph_transfer_slice(transfer, at, PH_EXPUNGE_CHUNK);
+        result = has_conditions ? ph_transfer_between_nodes(&some, err) : transfer_chunk(&some, err);
+        transfer->done_count += some.done_count;
+    }
+    return result;
+}
+
+int ph_message_transfer(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
+                        const struct ph_uuid *ids, size_t count, const struct ph_mailbox *to,
+                        unsigned to_rights, bool is_move, struct ph_numbers *out_numbers, size_t *out_count,
+                        struct ph_error *err)
+{
+    struct ph_transfer all = {.mailboxes = mailboxes,
+                              .from = from,
+                              .to = to,
+                              .to_rights = to_rights,
+                              .is_move = is_move && !ph_uuid_eq(&from->id, &to->id),
+                              .ids = ids,
+                              .count = count,
+                              .numbers = out_numbers};
+    int result = ph_transfer_run(&all, err);
+    *out_count = all.done_count;
+    return result;
+}
+
+int ph_message_check_transfer(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                              const struct ph_mailbox *from, const struct ph_mailbox *to, bool is_move,
+                              unsigned *out_to_rights, struct ph_error *err)
+{
+    unsigned needed = PH_RIGHT_READ;
+    needed |= is_move ? PH_RIGHT_DELETE_MESSAGES | PH_RIGHT_EXPUNGE : 0; /* RFC 6851 section 4.2 */
+    int result = ph_rights_check(mailboxes, access, from, needed, err);
+    if (result == PH_OK) {
+        result = ph_rights_check(mailboxes, access, to, PH_RIGHT_INSERT, err);
+    }
+    return result == PH_OK ? ph_rights_of(mailboxes, access, to, out_to_rights, err) : result;
+}
+
+void ph_message_tell_transfer(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                              const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
+                              const struct ph_mailbox *to, bool is_move)
+{
+    for (size_t at = 0; at < count; at += PH_EXPUNGE_CHUNK) { /* in lines of usual length */
+        const struct ph_history_event event = {
+            .name = is_move ? "moved" : "copied",
+            .user = from->user,
+            .mailbox = from->name,
+            .to = to,
+            .ids = {ids + at, sizeof ids[0], count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK},
+        };
+        ph_history_tell(mailboxes, access, &event, NULL);
+    }
+}
+
+static int transfer_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                        const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
+                        const struct ph_mailbox *to, bool is_move, size_t *out_count, struct ph_error *err)
+{
+    unsigned to_rights = 0;
+    int result = ph_message_check_transfer(mailboxes, access, from, to, is_move, &to_rights, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_numbers *numbers = ph_zalloc((count + 1) * sizeof *numbers);
+    result =
+        ph_message_transfer(mailboxes, from, ids, count, to, to_rights, is_move, numbers, out_count, err);
+    free(numbers);
+    if (result == PH_OK && *out_count > 0) {
+        ph_message_tell_transfer(mailboxes, access, from, ids, count, to, is_move);
+    }
+    return result;
+}
+
+int ph_message_copy(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                    const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
+                    const struct ph_mailbox *to, size_t *out_count, struct ph_error *err)
+{
+    return transfer_all(mailboxes, access, from, ids, count, to, false, out_count, err);
+}
+
+int ph_message_move(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                    const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
+                    const struct ph_mailbox *to, size_t *out_count, struct ph_error *err)
+{
+    return transfer_all(mailboxes, access, from, ids, count, to, true, out_count, err);
+}

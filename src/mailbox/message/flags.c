@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Changing flags. What is there is read, and the columns that change are written, truth before projection: on condition that
+ * nobody else was quicker where the store can tell (SQLite; profile lwt), by columns where it cannot.
+ *
+ * There the trap is a change that comes to a row which is being deleted: an UPDATE makes a row. So it is given a timestamp
+ * that is a little above that of the change before (MARGIN_US, for what lies between truth and projection), not the
+ * time that it is: a deletion, which has the time that it is, hides it whichever comes first. Of what the margin leaves
+ * open, a row with nothing but a flag, readers take no notice.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/deferred/allot.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/message/flag_words.h"
+#include "mailbox/news.h"
+#include "net/pool.h"
+
+enum { TRIES_MAX = 64, PAUSE_MAX_US = 4000 };
+
+static const uint64_t MARGIN_US = 10 * 1000 * 1000;
+
+struct flagging {
+    bool is_limited; /* how many keywords it may have */
+    struct ph_mailboxes *mailboxes;
+    const struct ph_uuid *mailbox;
+    enum ph_flags_how how;
+    unsigned flags;
+    struct ph_bytes keywords;
+    unsigned rights;
+    struct ph_arena arena;
+    size_t found;
+    size_t changed;
+};
+
+/* ---- One message ---- */
+
+/* False: nothing changes. */
+static bool find_change(struct flagging *f, const struct ph_message_state *seen,
+                        struct ph_flag_change *out_change)
+{
+    ph_flag_change_find(&f->arena, f->how, f->flags, f->keywords, f->rights, seen->kept.flags,
+                        seen->kept.keywords, out_change);
+    return out_change->set != 0 || out_change->cleared != 0 || out_change->added_keywords.len > 0 ||
+           out_change->removed_keywords.len > 0;
+}
+
+static uint64_t timestamp_for(const struct flagging *f, const struct ph_message_state *seen)
+{
+    uint64_t now_us = ph_real_us(f->mailboxes->clock);
+    uint64_t next_us = seen->row.written_us + MARGIN_US;
+    return next_us < now_us ? next_us : now_us > seen->row.written_us ? now_us : seen->row.written_us + 1;
+}
+
+/* All that change in one plan have one MODSEQ. */
+struct batch {
+    struct ph_number_slots *slots; /* two a message */
+    struct ph_news_item *items;
+    size_t count;
+};
+
+static int change_one(struct flagging *f, const struct ph_message_state *seen, struct ph_plan *plan,
+                      struct batch *batch, struct ph_error *err)
+{
+    struct ph_flag_change change;
+    if (!find_change(f, seen, &change)) {
+        return PH_OK;
+    }
+    if (f->is_limited && ph_keywords_are_too_many(&change)) {
+        return ph_fail(err, PH_EINVALID, "a message has up to %d keywords", PH_KEYWORDS_MAX);
+    }
+    ph_store_message_state_set_flags(plan, seen, &change, timestamp_for(f, seen),
+                                     batch->slots + 2 * batch->count);
+    batch->items[batch->count++] = (struct ph_news_item){
+        .id = seen->row.message_id,
+        .uid = seen->row.has_uid ? seen->row.uid : 0,
+        .flags = (seen->kept.flags & ~change.cleared) | change.set,
+        .keywords = change.keywords,
+    };
+    return PH_OK;
+}
+
+static int finish_batch(struct flagging *f, struct batch *batch, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_uid_policy *uids = f->mailboxes->uids;
+    int result = uids->number(uids, plan, f->mailbox, NULL, batch->slots, 2 * (unsigned)batch->count, err);
+    ph_news_flagged(f->mailboxes, plan, f->mailbox, batch->items, batch->count, batch->slots[0].modseq);
+    return result;
+}
+
+/* ---- What broke off ---- */
+
+static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    (void)index;
+    return ph_store_allotment_list_take(rows, ph_allot_rows_add, ctx, err);
+}
+
+/* Who died between truth and projection left a change that nobody is shown, and his client asks for it again. So where the truth
+ * is as it is wanted, what is to be done goes by the projection. */
+static int go_by_listed(struct flagging *f, struct ph_message_state *states, size_t count,
+                        struct ph_error *err)
+{
+    uint64_t *keys = ph_arena_alloc(&f->arena, count * sizeof *keys);
+    size_t key_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct ph_flag_change change;
+        if (states[i].exists && states[i].row.has_uid && !find_change(f, &states[i], &change)) {
+            keys[key_count++] = states[i].row.uid;
+        }
+    }
+    if (key_count == 0) {
+        return PH_OK;
+    }
+    struct ph_allot_rows rows = {.arena = &f->arena};
+    const struct ph_db_read read = ph_store_allotment_list_of(f->mailbox, keys, key_count, false, &f->arena);
+    int result = ph_db_query_each(f->mailboxes->db, &read, 1, NULL, take_listed, &rows, err);
+    ph_allot_rows_sort(&rows);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        const struct ph_allotment_row *listed =
+            states[i].exists ? ph_allot_rows_find(&rows, states[i].row.uid) : NULL;
+        if (listed != NULL && !listed->is_mark) {
+            states[i].kept.flags = listed->message.flags;
+            states[i].kept.keywords = listed->message.keywords;
+        }
+    }
+    return result;
+}
+
+/* ---- A plan's worth ---- */
+
+static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint64_t *keys, size_t count,
+                       struct ph_error *err)
+{
+    struct ph_message_state *states = ph_alloc(count * sizeof *states);
+    int result = PH_ECONFLICT;
+    for (unsigned attempt = 0; attempt < TRIES_MAX && result == PH_ECONFLICT; attempt++) {
+        struct ph_plan plan;
+        if (attempt > 0) {
+            ph_pool_pause_below(&ph_rand_system, PAUSE_MAX_US);
+        }
+        ph_arena_reset(&f->arena);
+        ph_plan_init(&plan, &f->arena);
+        result = ph_store_message_state_get_exact(f->mailboxes->db, f->mailbox, ids, keys, count, &f->arena,
+                                                  states, err);
+        if (result == PH_OK && f->mailboxes->is_deferred) {
+            result = go_by_listed(f, states, count, err);
+        }
+        struct batch batch = {
+            .slots = ph_arena_alloc(&f->arena, 2 * count * sizeof *batch.slots),
+            .items = ph_arena_alloc(&f->arena, count * sizeof *batch.items),
+        };
+        size_t found = 0;
+        for (size_t i = 0; result == PH_OK && i < count; i++) {
+            if (states[i].exists) {
+                found++;
+                result = change_one(f, &states[i], &plan, &batch, err);
+            }
+        }
+        if (result == PH_OK && batch.count > 0) {
+            result = finish_batch(f, &batch, &plan, err);
+        }
+        if (result == PH_OK && plan.count > 0) {
+            result = ph_db_apply(f->mailboxes->db, &plan, err);
+        }
+        f->found += result == PH_OK ? found : 0;
+        f->changed += result == PH_OK ? batch.count : 0;
+    }
+    free(states);
+    return result == PH_ECONFLICT ? ph_fail(err, PH_EBUSY, "flags that others change all the time") : result;
+}
+
+int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            const struct ph_mailbox *mailbox, const struct ph_uuid *ids, const uint64_t *keys,
+                            size_t count, enum ph_flags_how how, unsigned flags, struct ph_bytes keywords,
+                            size_t *out_found, size_t *out_changed, struct ph_error *err)
+{
+    *out_found = 0;
+    *out_changed = 0;
+    unsigned rights = 0;
+    int result = ph_rights_check_store(mailboxes, access, mailbox, flags, keywords, &rights, err);
+    struct flagging f = {.mailboxes = mailboxes,
+                         .mailbox = &mailbox->id,
+                         .how = how,
+                         .flags = flags,
+                         .keywords = keywords,
+                         .rights = rights,
+                         /* What comes from another server keeps what it had there. */
+                         .is_limited = !access->is_administrator};
+    ph_arena_init(&f.arena, 16U << 10);
+    /* Where each message has a condition of its own, a plan of several may be applied in part. */
+    const struct ph_db_traits *traits = ph_db_traits(mailboxes->db);
+    size_t chunk = traits->has_conditions && !traits->is_all_or_nothing ? 1 : PH_EXPUNGE_CHUNK;
+    for (size_t at = 0; result == PH_OK && at < count; at += chunk) {
+        size_t size = count - at < chunk ? count - at : chunk;
+        result = change_some(&f, ids + at, keys == NULL ? NULL : keys + at, size, err);
+    }
+    ph_arena_fini(&f.arena);
+    *out_found = f.found;
+    *out_changed = f.changed;
+    return result;
+}
+
+int ph_message_set_flags(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                         const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count,
+                         enum ph_flags_how how, unsigned flags, struct ph_bytes keywords, size_t *out_count,
+                         struct ph_error *err)
+{
+    size_t changed;
+    return ph_message_change_flags(mailboxes, access, mailbox, ids, NULL, count, how, flags, keywords,
+                                   out_count, &changed, err);
+}

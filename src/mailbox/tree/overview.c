@@ -1,0 +1,82 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mailbox/tree/overview.h"
+
+#include "mailbox/acl/shares.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/name.h"
+#include "store/mailbox/annotation.h"
+#include "store/mailbox/subscription.h"
+
+enum { USES, MAILBOXES, SUBSCRIPTIONS, READS };
+
+struct reading {
+    const struct ph_overview_reader *reader;
+    struct ph_uses *uses;
+    struct ph_bytes user;
+    const struct ph_mailbox_row *inbox;
+    struct ph_shares_reading *shares; /* NULL: they are known */
+};
+
+static int take_use(const struct ph_annotation *entry, void *ctx)
+{
+    const struct reading *reading = ctx;
+    struct ph_uuid mailbox;
+    uint32_t order;
+    if (ph_uses_take_order(entry, &mailbox, &order)) {
+        reading->reader->order(reading->reader->ctx, &mailbox, order);
+    } else {
+        ph_uses_take(entry, reading->uses);
+    }
+    return 0;
+}
+
+static int take_mailbox(const struct ph_mailbox_row *row, void *ctx)
+{
+    const struct reading *reading = ctx;
+    const struct ph_mailbox mailbox = {row->id, row->user, row->name, row->uid_validity};
+    return ph_mailbox_name_is_inbox(row->name) ? 0 : reading->reader->mailbox(&mailbox, reading->reader->ctx);
+}
+
+static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    struct reading *reading = ctx;
+    const struct ph_overview_reader *reader = reading->reader;
+    int result = PH_OK;
+    switch (index) {
+    case USES: return ph_store_annotation_take(rows, PH_BYTES("/"), take_use, reading, err);
+    case MAILBOXES: {
+        const struct ph_mailbox inbox = {reading->inbox->id, reading->user, reading->inbox->name,
+                                         reading->inbox->uid_validity};
+        result = reader->mailbox(&inbox, reader->ctx);
+        return result == PH_OK ? ph_store_mailbox_list_take(rows, reading->user, take_mailbox, reading, err)
+                               : result;
+    }
+    case SUBSCRIPTIONS: return ph_store_subscription_take(rows, reader->subscription, reader->ctx, err);
+    default: return ph_shares_take(reading->shares, rows, index - READS, err);
+    }
+}
+
+int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                     const struct ph_overview_reader *reader, struct ph_uses *out_uses, struct ph_error *err)
+{
+    struct ph_mailbox_row inbox;
+    bool exists = false;
+    struct reading reading = {reader, out_uses, access->user, &inbox, NULL};
+    struct ph_uuid uses = ph_uses_id(access->user);
+    const struct ph_value of_uses[] = {ph_uuid_value(&uses), ph_text(PH_BYTES("/"))};
+    const struct ph_value of_user[] = {ph_text(access->user)};
+    struct ph_db_read reads[READS + PH_SHARES_READS] = {
+        [USES] = {PH_STMT_ANNOTATION_LIST, 2, of_uses},
+        [MAILBOXES] = {PH_STMT_MAILBOX_PATH_LIST, 1, of_user},
+        [SUBSCRIPTIONS] = {PH_STMT_SUBSCRIPTION_LIST, 1, of_user},
+    };
+    *out_uses = (struct ph_uses){0};
+    int result = ph_mailbox_find(mailboxes, access->user, PH_BYTES("INBOX"), &inbox, &exists, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    reading.shares = ph_shares_begin(mailboxes, access->user, reads + READS);
+    result = ph_db_query_each(mailboxes->db, reads, READS + (reading.shares == NULL ? 0 : PH_SHARES_READS),
+                              NULL, take, &reading, err);
+    return ph_shares_end(&reading.shares, result, err);
+}

@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A user's own mailboxes with all that programs show of them beside their messages: what they are for, their order, what is subscribed. One round of reads
+ * where the engine can.
+ * Threads: any. Blocking: yes.
+ */
+#ifndef PH_MAILBOX_OVERVIEW_H
+#define PH_MAILBOX_OVERVIEW_H
+
+#include "mailbox/tree/uses.h"
+
+/* Called in this order, each as often as there is something; views live during the call. */
+struct ph_overview_reader {
+    /* Where somebody said where a mailbox stands among the others. */
+    void (*order)(void *ctx, const struct ph_uuid *mailbox, uint32_t order);
+    int (*mailbox)(const struct ph_mailbox *mailbox, void *ctx); /* INBOX first */
+    int (*subscription)(struct ph_bytes name, void *ctx);
+    void *ctx;
+};
+
+/* OUT_USES: as ph_uses_read. */
+int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                     const struct ph_overview_reader *reader, struct ph_uses *out_uses,
+                     struct ph_error *err) PH_MUST_USE;
+
+#endif

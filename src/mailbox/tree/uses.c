@@ -1,0 +1,298 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A user's uses are entries of the table annotation under an id that is made of his name: the use -> the mailbox's id, or nothing where
+ * nobody is to have it. So no use can be two mailboxes', whoever writes at the same time, and LIST reads one partition for all of them.
+ */
+#include "mailbox/tree/uses.h"
+
+#include "mailbox/mailbox-private.h"
+#include "mailbox/name.h"
+#include "store/mailbox/annotation.h"
+
+static const struct {
+    const char *name;
+    const char *key;
+    unsigned use;
+    bool is_possible;
+} uses_known[PH_USE_COUNT] = {
+    {"All", "/all", PH_USE_ALL, false},
+    {"Archive", "/archive", PH_USE_ARCHIVE, true},
+    {"Drafts", "/drafts", PH_USE_DRAFTS, true},
+    {"Flagged", "/flagged", PH_USE_FLAGGED, false},
+    {"Important", "/important", PH_USE_IMPORTANT, true},
+    {"Junk", "/junk", PH_USE_JUNK, true},
+    {"Sent", "/sent", PH_USE_SENT, true},
+    {"Trash", "/trash", PH_USE_TRASH, true},
+};
+
+/* Of two names for one use the first counts. */
+static const struct {
+    const char *name;
+    unsigned use;
+} names_known[PH_USE_NAMES] = {
+    {"Archive", PH_USE_ARCHIVE}, {"Drafts", PH_USE_DRAFTS}, {"Junk", PH_USE_JUNK},
+    {"Spam", PH_USE_JUNK},       {"Sent", PH_USE_SENT},     {"Trash", PH_USE_TRASH},
+};
+
+const char *ph_use_name(unsigned use)
+{
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        if (uses_known[i].use == use) {
+            return uses_known[i].name;
+        }
+    }
+    return NULL;
+}
+
+unsigned ph_use_find(struct ph_bytes name)
+{
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        if (ph_bytes_ieq(name, ph_bytes_str(uses_known[i].name))) {
+            return uses_known[i].use;
+        }
+    }
+    return 0;
+}
+
+bool ph_uses_are_possible(unsigned uses)
+{
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        if (!uses_known[i].is_possible && (uses & uses_known[i].use) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- Reading ---- */
+
+struct ph_uuid ph_uses_id(struct ph_bytes user)
+{
+    return ph_uuid_from_name(PH_BYTES("#uses"), user, PH_BYTES(""));
+}
+
+void ph_uses_take(const struct ph_annotation *entry, struct ph_uses *uses)
+{
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        if (ph_bytes_eq(entry->key, ph_bytes_str(uses_known[i].key))) {
+            struct ph_uuid id;
+            bool is_somebody = ph_uuid_parse(entry->value, &id) == PH_OK;
+            uses->given[i].is_given = true;
+            uses->given[i].id = is_somebody ? id : (struct ph_uuid){{0}};
+        }
+    }
+}
+
+static int take_given(const struct ph_annotation *entry, void *ctx)
+{
+    ph_uses_take(entry, ctx);
+    return 0;
+}
+
+static int read_given(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_uses *out_uses,
+                      struct ph_error *err)
+{
+    struct ph_uuid id = ph_uses_id(user);
+    *out_uses = (struct ph_uses){0};
+    return ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_given, out_uses, err);
+}
+
+int ph_uses_read(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_uses *out_uses,
+                 struct ph_error *err)
+{
+    return read_given(mailboxes, access->user, out_uses, err);
+}
+
+void ph_uses_see(struct ph_uses *uses, const struct ph_mailbox *mailbox)
+{
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        uses->given[i].exists |= uses->given[i].is_given && ph_uuid_eq(&uses->given[i].id, &mailbox->id);
+    }
+    for (unsigned i = 0; i < PH_USE_NAMES; i++) {
+        if (ph_bytes_eq(mailbox->name, ph_bytes_str(names_known[i].name))) {
+            uses->named[i].exists = true;
+            uses->named[i].id = mailbox->id;
+        }
+    }
+}
+
+static unsigned given_to(const struct ph_uses *uses, const struct ph_uuid *mailbox)
+{
+    unsigned found = 0;
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        bool has = uses->given[i].exists && ph_uuid_eq(&uses->given[i].id, mailbox);
+        found |= has ? uses_known[i].use : 0;
+    }
+    return found;
+}
+
+/* A mailbox that is gone has no use any more. */
+static bool is_settled(const struct ph_uses *uses, unsigned use)
+{
+    static const struct ph_uuid nobody = {{0}};
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        if (uses_known[i].use == use) {
+            return uses->given[i].exists ||
+                   (uses->given[i].is_given && ph_uuid_eq(&uses->given[i].id, &nobody));
+        }
+    }
+    return false;
+}
+
+unsigned ph_uses_of(const struct ph_uses *uses, const struct ph_uuid *mailbox)
+{
+    unsigned found = given_to(uses, mailbox);
+    unsigned guessed = 0; /* for the names before */
+    for (unsigned i = 0; found == 0 && i < PH_USE_NAMES; i++) {
+        unsigned use = names_known[i].use;
+        if (!uses->named[i].exists || (guessed & use) != 0 || is_settled(uses, use) ||
+            given_to(uses, &uses->named[i].id) != 0) {
+            continue;
+        }
+        guessed |= use;
+        found = ph_uuid_eq(&uses->named[i].id, mailbox) ? use : 0;
+    }
+    return found;
+}
+
+static int see(const struct ph_mailbox *mailbox, void *ctx)
+{
+    ph_uses_see(ctx, mailbox);
+    return 0;
+}
+
+static int read_all(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                    struct ph_uses *out_uses, struct ph_error *err)
+{
+    int result = read_given(mailboxes, user, out_uses, err);
+    return result == PH_OK ? ph_mailbox_list(mailboxes, access, user, see, out_uses, err) : result;
+}
+
+int ph_uses_get(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                const struct ph_mailbox *mailbox, unsigned *out_uses, struct ph_error *err)
+{
+    struct ph_uses uses;
+    *out_uses = 0;
+    if (!ph_bytes_eq(access->user, mailbox->user)) {
+        return PH_OK;
+    }
+    int result = read_all(mailboxes, access, access->user, &uses, err);
+    if (result == PH_OK) {
+        *out_uses = ph_uses_of(&uses, &mailbox->id);
+    }
+    return result;
+}
+
+/* ---- Giving ---- */
+
+int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                const struct ph_mailbox *mailbox, unsigned uses, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_uses before;
+    if (!access->is_administrator && !ph_bytes_eq(access->user, mailbox->user)) {
+        return ph_fail(err, PH_EDENIED, "uses are given to one's own mailboxes only");
+    }
+    if (!ph_uses_are_possible(uses) || (uses != 0 && ph_mailbox_name_is_inbox(mailbox->name))) {
+        return ph_fail(err, PH_EINVALID, "a use that this mailbox cannot have");
+    }
+    int result = read_all(mailboxes, access, mailbox->user, &before, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    ph_uses_see(&before, mailbox);
+    unsigned had = ph_uses_of(&before, &mailbox->id);
+    struct ph_uuid id = ph_uses_id(mailbox->user);
+    char text[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&mailbox->id, text);
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        bool is_to_have = (uses & uses_known[i].use) != 0;
+        if (is_to_have || (had & uses_known[i].use) != 0) {
+            const struct ph_annotation given = {
+                .key = ph_bytes_str(uses_known[i].key),
+                .value = is_to_have ? ph_bytes_str(text) : PH_BYTES(""),
+            };
+            ph_store_annotation_put(plan, &id, &given);
+        }
+    }
+    return PH_OK;
+}
+
+/* ---- Order: "/order/" and the mailbox's id -> a number ---- */
+
+static const char ORDER[] = "/order/";
+
+static struct ph_bytes key_of_order(const struct ph_uuid *mailbox, struct ph_arena *arena)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(mailbox, id);
+    return ph_bytes_str(ph_arena_printf(arena, "%s%s", ORDER, id));
+}
+
+bool ph_uses_take_order(const struct ph_annotation *entry, struct ph_uuid *out_mailbox, uint32_t *out_order)
+{
+    uint64_t order;
+    if (!ph_bytes_starts(entry->key, ph_bytes_str(ORDER)) ||
+        ph_uuid_parse(ph_bytes_from(entry->key, sizeof ORDER - 1), out_mailbox) != PH_OK ||
+        !ph_bytes_to_u64(entry->value, &order) || order > UINT32_MAX) {
+        return false;
+    }
+    *out_order = (uint32_t)order;
+    return true;
+}
+
+int ph_uses_set_order(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                      const struct ph_mailbox *mailbox, uint32_t order, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct ph_uuid id = ph_uses_id(mailbox->user);
+    int result = ph_rights_check_owner(access, mailbox->user, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    const struct ph_annotation entry = {key_of_order(&mailbox->id, &arena),
+                                        ph_bytes_str(ph_arena_printf(&arena, "%u", order))};
+    ph_store_annotation_put(&plan, &id, &entry);
+    result = ph_db_apply(mailboxes->db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- Forgetting ---- */
+
+/* What was nobody's because of this name is guessed again, should the name come back. */
+static bool is_by_name(struct ph_bytes name, unsigned use)
+{
+    for (unsigned i = 0; i < PH_USE_NAMES; i++) {
+        if (names_known[i].use == use && ph_bytes_eq(name, ph_bytes_str(names_known[i].name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                           struct ph_plan *plan, struct ph_error *err)
+{
+    static const struct ph_uuid nobody = {{0}};
+    struct ph_uses uses;
+    struct ph_uuid id = ph_uses_id(row->user);
+    int result = read_given(mailboxes, row->user, &uses, err);
+    for (unsigned i = 0; result == PH_OK && i < PH_USE_COUNT; i++) {
+        bool was_its = ph_uuid_eq(&uses.given[i].id, &row->id);
+        bool was_nobodys = ph_uuid_eq(&uses.given[i].id, &nobody) && is_by_name(row->name, uses_known[i].use);
+        if (uses.given[i].is_given && (was_its || was_nobodys)) {
+            ph_store_annotation_remove(plan, &id, ph_bytes_str(uses_known[i].key));
+        }
+    }
+    ph_store_annotation_remove(plan, &id, key_of_order(&row->id, plan->arena));
+    return result;
+}
+
+void ph_uses_forget_user(struct ph_bytes user, struct ph_plan *plan)
+{
+    struct ph_uuid id = ph_uses_id(user);
+    ph_store_annotation_remove_all(plan, &id);
+}

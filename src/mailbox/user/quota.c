@@ -1,0 +1,359 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Usage is stored nowhere: a counter beside the messages would be one more write for each of them, and wrong one day. It is
+ * summed when it is first needed, and what is added since is known. So a delivery to an account with room costs a look into memory, and only one
+ * that would be refused reads again, lest it be refused for what was deleted.
+ */
+#include "mailbox/user/quota.h"
+
+#include "mailbox/acl/rights.h"
+#include "mailbox/hidden.h"
+#include "mailbox/user/quotas.h"
+#include "net/pool.h"
+
+/* Plans under way make a sum uncertain until they are done, which takes as long as a disk's sync. */
+enum { TRIES_MAX = 6, PAUSE_US = 1000 };
+/* How long other nodes may take to see that there is a first limit. */
+enum { LOOK_MS = 300 * 1000 };
+
+/* ---- Numbers ---- */
+
+static void add(struct ph_usage *usage, const struct ph_usage *more)
+{
+    usage->messages += more->messages;
+    usage->octets += more->octets;
+}
+
+static void subtract(struct ph_usage *usage, const struct ph_usage *less)
+{
+    usage->messages -= less->messages < usage->messages ? less->messages : usage->messages;
+    usage->octets -= less->octets < usage->octets ? less->octets : usage->octets;
+}
+
+static unsigned percent_of(uint64_t used, uint64_t max)
+{
+    if (max == PH_QUOTA_UNLIMITED) {
+        return 0;
+    }
+    if (used >= max) {
+        return 100;
+    }
+    return (unsigned)(max > UINT64_MAX / 100 ? used / (max / 100) : used * 100 / max);
+}
+
+unsigned ph_quota_percent(const struct ph_quota *quota)
+{
+    unsigned messages = percent_of(quota->usage.messages, quota->max[PH_QUOTA_MESSAGES]);
+    unsigned octets = percent_of(quota->usage.octets, quota->max[PH_QUOTA_OCTETS]);
+    return messages > octets ? messages : octets;
+}
+
+unsigned ph_quota_warning(const struct ph_mailboxes *mailboxes, const struct ph_quota *quota)
+{
+    const struct ph_quota_options *options = &mailboxes->quotas->options;
+    unsigned percent = ph_quota_percent(quota);
+    unsigned passed = 0;
+    for (unsigned i = 0; i < options->warning_count; i++) {
+        passed = percent >= options->warnings[i] ? options->warnings[i] : passed;
+    }
+    return passed;
+}
+
+bool ph_quota_has_warnings(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->quotas->options.warning_count > 0;
+}
+
+static bool fits(const struct ph_quota *quota, const struct ph_usage *more, enum ph_quota_how how)
+{
+    const uint64_t used[PH_QUOTA_TYPE_COUNT] = {quota->usage.messages, quota->usage.octets};
+    const uint64_t added[PH_QUOTA_TYPE_COUNT] = {more->messages, more->octets};
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
+        uint64_t max = quota->max[type];
+        bool is_full =
+            how == PH_QUOTA_LAST ? used[type] >= max : added[type] > max || used[type] > max - added[type];
+        if (max != PH_QUOTA_UNLIMITED && is_full) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_unlimited(const struct ph_quota *quota)
+{
+    return quota->max[PH_QUOTA_MESSAGES] == PH_QUOTA_UNLIMITED &&
+           quota->max[PH_QUOTA_OCTETS] == PH_QUOTA_UNLIMITED;
+}
+
+/* ---- Is there room ---- */
+
+bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
+{
+    struct ph_quotas *quotas = mailboxes->quotas;
+    if (quotas->options.messages_max != 0 || quotas->options.octets_max != 0) {
+        return true;
+    }
+    uint64_t now_us = ph_mono_us(mailboxes->clock);
+    pthread_mutex_lock(&quotas->lock);
+    bool has_rows = quotas->has_rows;
+    bool is_known =
+        has_rows || (quotas->has_looked &&
+                     (!mailboxes->has_nodes || now_us - quotas->looked_us < (uint64_t)LOOK_MS * 1000));
+    pthread_mutex_unlock(&quotas->lock);
+    struct ph_error ignored;
+    /* Where the store does not say, whoever asks for the limits will be told. */
+    if (is_known || ph_store_quota_limits_any(mailboxes->db, &has_rows, &ignored) != PH_OK) {
+        return !is_known || has_rows;
+    }
+    pthread_mutex_lock(&quotas->lock);
+    quotas->has_rows = quotas->has_rows || has_rows;
+    quotas->has_looked = true;
+    quotas->looked_us = now_us;
+    has_rows = quotas->has_rows;
+    pthread_mutex_unlock(&quotas->lock);
+    return has_rows;
+}
+
+static int refuse(const struct ph_quota_account *account, struct ph_error *err)
+{
+    const struct ph_quota *quota = &account->quota;
+    return ph_fail(err, PH_EOVERQUOTA, "%s has no room: %llu messages of %lld, %llu octets of %lld",
+                   account->user, (unsigned long long)quota->usage.messages,
+                   (long long)quota->max[PH_QUOTA_MESSAGES], (unsigned long long)quota->usage.octets,
+                   (long long)quota->max[PH_QUOTA_OCTETS]);
+}
+
+static void pause_without_lock(struct ph_quotas *quotas, unsigned tries)
+{
+    pthread_mutex_unlock(&quotas->lock);
+    ph_pool_pause((uint64_t)PAUSE_US << tries);
+    pthread_mutex_lock(&quotas->lock);
+}
+
+/* With the lock. Nobody is refused on account of a number that may be too high. */
+static int check(struct ph_quotas *quotas, struct ph_quota_account *account, const struct ph_usage *more,
+                 enum ph_quota_how how, struct ph_error *err)
+{
+    int result = ph_quota_account_limits(quotas, account, err);
+    if (result != PH_OK || is_unlimited(&account->quota)) {
+        return result;
+    }
+    for (unsigned tries = 0; result == PH_OK; tries++) {
+        bool is_old = ph_quota_account_is_old(quotas, account);
+        if (!is_old && fits(&account->quota, more, how)) {
+            return PH_OK;
+        }
+        if (!is_old && ph_quota_account_is_true(quotas, account)) {
+            return refuse(account, err);
+        }
+        if (tries == TRIES_MAX) {
+            ph_quota_account_doubt(quotas, account);
+            return refuse(account, err);
+        }
+        if (tries > 0) {
+            pause_without_lock(quotas, tries);
+        }
+        result = ph_quota_account_usage(quotas, account, err);
+    }
+    return result;
+}
+
+int ph_quota_look(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *more,
+                  struct ph_error *err)
+{
+    if (!ph_quota_is_in_use(mailboxes) || ph_hidden_is(user)) {
+        return PH_OK;
+    }
+    struct ph_quotas *quotas = mailboxes->quotas;
+    pthread_mutex_lock(&quotas->lock);
+    struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+    int result = check(quotas, account, more, PH_QUOTA_KEEP, err);
+    ph_quota_account_release(account);
+    pthread_mutex_unlock(&quotas->lock);
+    return result;
+}
+
+/* ---- Taking it ---- */
+
+/* Lives in the plan's arena. */
+struct taking {
+    struct ph_plan_hook hook;
+    struct ph_quotas *quotas; /* NULL: it is over */
+    struct ph_quota_account *account;
+    struct ph_usage usage;
+};
+
+static void tell_crossed(struct ph_quotas *quotas, const struct ph_quota_account *account, unsigned percent)
+{
+    pthread_mutex_lock(&quotas->watch_lock);
+    if (quotas->crossed != NULL) {
+        quotas->crossed(quotas->crossed_ctx, ph_bytes_of(account->user, account->user_len), percent);
+    }
+    pthread_mutex_unlock(&quotas->watch_lock);
+}
+
+static void settle(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
+{
+    (void)plan;
+    struct taking *taking = (struct taking *)hook;
+    struct ph_quotas *quotas = taking->quotas;
+    struct ph_quota_account *account = taking->account;
+    if (quotas == NULL) {
+        return;
+    }
+    taking->quotas = NULL;
+    unsigned crossed = 0;
+    pthread_mutex_lock(&quotas->lock);
+    subtract(&account->pending, &taking->usage);
+    account->doubted_us = account->pending.messages == 0 ? 0 : account->doubted_us;
+    if (result != PH_OK && result != PH_EUNKNOWN_OUTCOME) {
+        subtract(&account->quota.usage, &taking->usage);
+    } else if (account->has_usage && account->has_limits) {
+        unsigned warning = ph_quota_warning(quotas->mailboxes, &account->quota);
+        crossed = warning > account->warned ? warning : 0;
+        account->warned = crossed > 0 ? crossed : account->warned;
+    }
+    pthread_mutex_unlock(&quotas->lock);
+    if (crossed > 0) {
+        tell_crossed(quotas, account, crossed);
+    }
+    pthread_mutex_lock(&quotas->lock);
+    ph_quota_account_release(account);
+    pthread_mutex_unlock(&quotas->lock);
+}
+
+int ph_quota_take(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *more,
+                  enum ph_quota_how how, struct ph_plan *plan, struct ph_error *err)
+{
+    if (how == PH_QUOTA_TAKEN || !ph_quota_is_in_use(mailboxes) || ph_hidden_is(user)) {
+        return PH_OK;
+    }
+    struct ph_quotas *quotas = mailboxes->quotas;
+    struct taking *taking = ph_arena_zalloc(plan->arena, sizeof *taking);
+    pthread_mutex_lock(&quotas->lock);
+    struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+    int result = how == PH_QUOTA_PASS ? PH_OK : check(quotas, account, more, how, err);
+    if (result == PH_OK) {
+        add(&account->pending, more);
+        add(&account->added, more);
+        add(&account->quota.usage, more);
+        *taking = (struct taking){{.done = settle}, quotas, account, *more};
+        ph_plan_hook_add(plan, &taking->hook);
+    } else {
+        ph_quota_account_release(account);
+    }
+    pthread_mutex_unlock(&quotas->lock);
+    return result;
+}
+
+void ph_quota_give_back(struct ph_plan *plan)
+{
+    for (struct ph_plan_hook *hook = plan->hooks; hook != NULL; hook = hook->next) {
+        if (hook->done == settle) {
+            settle(plan, hook, PH_EUNAVAILABLE);
+        }
+    }
+}
+
+/* ---- Giving it back ---- */
+
+struct freeing {
+    struct ph_plan_hook hook;
+    struct ph_quotas *quotas;
+    struct ph_bytes user;
+};
+
+static void freed(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
+{
+    (void)plan;
+    (void)result; /* some of it may be gone all the same */
+    const struct freeing *freeing = (const struct freeing *)hook;
+    pthread_mutex_lock(&freeing->quotas->lock);
+    struct ph_quota_account *account = ph_quota_account_find(freeing->quotas, freeing->user);
+    if (account != NULL) {
+        account->is_stale = true;
+    }
+    pthread_mutex_unlock(&freeing->quotas->lock);
+}
+
+void ph_quota_free_up(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan)
+{
+    if (!ph_quota_is_in_use(mailboxes)) {
+        return;
+    }
+    struct freeing *freeing = ph_arena_zalloc(plan->arena, sizeof *freeing);
+    *freeing = (struct freeing){{.done = freed}, mailboxes->quotas, ph_arena_bytes(plan->arena, user)};
+    ph_plan_hook_add(plan, &freeing->hook);
+}
+
+/* ---- Asking, setting ---- */
+
+int ph_quota_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                 struct ph_quota *out_quota, struct ph_error *err)
+{
+    struct ph_quotas *quotas = mailboxes->quotas;
+    int result = ph_rights_check_owner(access, user, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    bool is_counted = ph_quota_is_in_use(mailboxes);
+    pthread_mutex_lock(&quotas->lock);
+    struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+    result = ph_quota_account_limits(quotas, account, err);
+    /* Mail programs ask at every SELECT, and are told nothing of what has no limit. */
+    bool is_wanted = access->is_administrator || !is_unlimited(&account->quota);
+    for (unsigned tries = 0; is_wanted && result == PH_OK; tries++) {
+        if (!ph_quota_account_is_old(quotas, account) && ph_quota_account_is_true(quotas, account)) {
+            break;
+        }
+        if (tries == TRIES_MAX) {
+            ph_quota_account_doubt(quotas, account);
+            break;
+        }
+        if (tries > 0) {
+            pause_without_lock(quotas, tries);
+        }
+        result = ph_quota_account_usage(quotas, account, err);
+    }
+    *out_quota = account->quota;
+    account->has_usage = account->has_usage && is_counted;
+    ph_quota_account_release(account);
+    pthread_mutex_unlock(&quotas->lock);
+    return result;
+}
+
+void ph_quota_watch(struct ph_mailboxes *mailboxes,
+                    void (*crossed)(void *ctx, struct ph_bytes user, unsigned percent), void *ctx)
+{
+    struct ph_quotas *quotas = mailboxes->quotas;
+    pthread_mutex_lock(&quotas->watch_lock);
+    quotas->crossed = crossed;
+    quotas->crossed_ctx = ctx;
+    pthread_mutex_unlock(&quotas->watch_lock);
+}
+
+int ph_quota_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, enum ph_quota_scope scope,
+                 struct ph_bytes name, enum ph_quota_type type, const uint64_t *max, struct ph_error *err)
+{
+    if (!access->is_administrator) {
+        return ph_fail(err, PH_EDENIED, "only administrators set limits");
+    }
+    struct ph_quotas *quotas = mailboxes->quotas;
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    if (max == NULL) {
+        ph_store_quota_limit_remove(&plan, scope, name, type);
+    } else {
+        const struct ph_quota_limit_row row = {scope, name, type, *max};
+        ph_store_quota_limit_put(&plan, &row);
+    }
+    int result = ph_db_apply(mailboxes->db, &plan, err);
+    ph_arena_fini(&arena);
+    pthread_mutex_lock(&quotas->lock);
+    quotas->generation++;
+    quotas->has_rows = quotas->has_rows || max != NULL;
+    pthread_mutex_unlock(&quotas->lock);
+    return result;
+}

@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One account as this process knows it, and the list of those. An entry that nobody uses makes room for another where there are too
+ * many: what it knew is read again.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/user/quotas.h"
+
+/* What may have come in by other ways than those that count it (a repair) is found within LOCAL_MS. */
+enum { LOCAL_MS = 600 * 1000, FRESH_MS = 1000 };
+
+static uint64_t now_us(const struct ph_quotas *quotas)
+{
+    return ph_mono_us(quotas->mailboxes->clock);
+}
+
+/* ---- The list ---- */
+
+static size_t bucket_of(struct ph_bytes user)
+{
+    uint64_t hash = 0xCBF29CE484222325U;
+    for (size_t i = 0; i < user.len; i++) {
+        hash = (hash ^ user.ptr[i]) * 0x100000001B3U; /* FNV-1a */
+    }
+    return (size_t)((hash ^ (hash >> 32)) % PH_QUOTA_BUCKETS);
+}
+
+static void drop_unused(struct ph_quotas *quotas)
+{
+    size_t before = quotas->count;
+    for (size_t i = 0; i < PH_QUOTA_BUCKETS && quotas->count == before; i++) {
+        quotas->hand = (quotas->hand + 1) % PH_QUOTA_BUCKETS;
+        struct ph_quota_account **at = &quotas->buckets[quotas->hand];
+        while (*at != NULL) {
+            struct ph_quota_account *account = *at;
+            if (account->users > 0) {
+                at = &account->next;
+                continue;
+            }
+            *at = account->next;
+            free(account);
+            quotas->count--;
+        }
+    }
+}
+
+struct ph_quota_account *ph_quota_account_find(struct ph_quotas *quotas, struct ph_bytes user)
+{
+    struct ph_quota_account *account = quotas->buckets[bucket_of(user)];
+    while (account != NULL && !ph_bytes_eq(ph_bytes_of(account->user, account->user_len), user)) {
+        account = account->next;
+    }
+    return account;
+}
+
+struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct ph_bytes user)
+{
+    struct ph_quota_account *account = ph_quota_account_find(quotas, user);
+    if (account == NULL) {
+        if (quotas->count >= PH_QUOTA_ACCOUNTS_MAX) {
+            drop_unused(quotas);
+        }
+        account = ph_zalloc(sizeof *account + user.len + 1);
+        memcpy(account->user, user.ptr, user.len);
+        account->user_len = user.len;
+        account->next = quotas->buckets[bucket_of(user)];
+        quotas->buckets[bucket_of(user)] = account;
+        quotas->count++;
+    }
+    account->users++;
+    return account;
+}
+
+void ph_quota_account_release(struct ph_quota_account *account)
+{
+    account->users--;
+}
+
+/* ---- What is known of one ---- */
+
+int ph_quota_account_limits(struct ph_quotas *quotas, struct ph_quota_account *account, struct ph_error *err)
+{
+    bool is_old = quotas->mailboxes->has_nodes &&
+                  now_us(quotas) - account->limits_us >= (uint64_t)PH_QUOTA_KNOWN_MS * 1000;
+    if (account->has_limits && account->generation == quotas->generation && !is_old) {
+        return PH_OK;
+    }
+    struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT];
+    uint64_t generation = quotas->generation;
+    pthread_mutex_unlock(&quotas->lock);
+    int result = ph_store_quota_limits_get(quotas->mailboxes->db,
+                                           ph_bytes_of(account->user, account->user_len), limits, err);
+    pthread_mutex_lock(&quotas->lock);
+    if (result != PH_OK) {
+        return result;
+    }
+    const uint64_t defaults[PH_QUOTA_TYPE_COUNT] = {quotas->options.messages_max, quotas->options.octets_max};
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
+        account->quota.max[type] = defaults[type] == 0 ? PH_QUOTA_UNLIMITED : defaults[type];
+        account->quota.sources[type] = PH_QUOTA_FROM_CONFIG;
+        for (unsigned scope = PH_QUOTA_SCOPE_COUNT; scope-- > 0;) {
+            if (limits[scope].is_set[type]) {
+                account->quota.max[type] = limits[scope].max[type];
+                account->quota.sources[type] = scope;
+            }
+        }
+    }
+    /* While nobody had a limit nothing was counted. */
+    account->has_usage = account->has_usage && account->generation == generation;
+    account->has_limits = true;
+    account->generation = generation;
+    account->limits_us = now_us(quotas);
+    return PH_OK;
+}
+
+/* What was under way when the reading began may be in it or not, and so may what came since: it is counted, and the usage is
+ * exact only where there was nothing of it. */
+int ph_quota_account_usage(struct ph_quotas *quotas, struct ph_quota_account *account, struct ph_error *err)
+{
+    struct ph_usage pending = account->pending;
+    struct ph_usage added = account->added;
+    struct ph_usage found;
+    account->is_stale = false;
+    pthread_mutex_unlock(&quotas->lock);
+    int result =
+        ph_quota_read_usage(quotas->mailboxes, ph_bytes_of(account->user, account->user_len), &found, err);
+    pthread_mutex_lock(&quotas->lock);
+    if (result != PH_OK) {
+        account->is_stale = true;
+        return result;
+    }
+    account->quota.usage = found;
+    unsigned warning = ph_quota_warning(quotas->mailboxes, &account->quota);
+    if (!account->has_usage || warning < account->warned) {
+        account->warned = warning;
+    }
+    uint64_t more = pending.messages + account->added.messages - added.messages;
+    account->quota.usage.messages += more;
+    account->quota.usage.octets += pending.octets + account->added.octets - added.octets;
+    account->has_usage = true;
+    account->is_exact = more == 0;
+    account->usage_us = now_us(quotas);
+    return PH_OK;
+}
+
+bool ph_quota_account_is_old(const struct ph_quotas *quotas, const struct ph_quota_account *account)
+{
+    uint64_t max_ms = quotas->mailboxes->has_nodes ? PH_QUOTA_KNOWN_MS : LOCAL_MS;
+    return !account->has_usage || now_us(quotas) - account->usage_us >= max_ms * 1000 ||
+           (account->is_stale && account->warned > 0);
+}
+
+bool ph_quota_account_is_true(const struct ph_quotas *quotas, const struct ph_quota_account *account)
+{
+    uint64_t now = now_us(quotas);
+    return !account->is_stale &&
+           (now < account->doubted_us ||
+            (account->is_exact &&
+             (!quotas->mailboxes->has_nodes || now - account->usage_us < (uint64_t)FRESH_MS * 1000)));
+}
+
+/* A client may keep a plan under way for as long as it sends: whoever asks meanwhile is not to pay for that each time. */
+void ph_quota_account_doubt(const struct ph_quotas *quotas, struct ph_quota_account *account)
+{
+    account->doubted_us = now_us(quotas) + (uint64_t)FRESH_MS * 1000;
+}
+
+/* ---- Life ---- */
+
+struct ph_quotas *ph_quotas_new(struct ph_mailboxes *mailboxes, const struct ph_quota_options *options)
+{
+    struct ph_quotas *quotas = ph_zalloc(sizeof *quotas);
+    quotas->mailboxes = mailboxes;
+    quotas->options = *options;
+    pthread_mutex_init(&quotas->lock, NULL);
+    pthread_mutex_init(&quotas->watch_lock, NULL);
+    return quotas;
+}
+
+void ph_quotas_free(struct ph_quotas **quotas)
+{
+    if (*quotas == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < PH_QUOTA_BUCKETS; i++) {
+        while ((*quotas)->buckets[i] != NULL) {
+            struct ph_quota_account *account = (*quotas)->buckets[i];
+            (*quotas)->buckets[i] = account->next;
+            free(account);
+        }
+    }
+    pthread_mutex_destroy(&(*quotas)->watch_lock);
+    pthread_mutex_destroy(&(*quotas)->lock);
+    free(*quotas);
+    *quotas = NULL;
+}

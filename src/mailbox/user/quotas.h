@@ -1,0 +1,79 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a process knows of accounts and their quotas: an entry for each that lately got mail and may have a limit.
+ *
+ * `used` is at least what there is, as far as this process knows: read once, then raised by what is added. What is deleted only makes
+ * it stale, and it is read again when that matters: before a refusal, a warning, an answer.
+ */
+#ifndef PH_MAILBOX_QUOTAS_H
+#define PH_MAILBOX_QUOTAS_H
+
+#include <pthread.h>
+
+#include "mailbox/mailbox-private.h"
+#include "mailbox/user/quota.h"
+
+enum { PH_QUOTA_BUCKETS = 4096, PH_QUOTA_ACCOUNTS_MAX = 65536 };
+
+struct ph_quota_account {
+    struct ph_quota_account *next;
+    unsigned users;          /* who may touch it without the lock of the list; plans under way are some */
+    struct ph_usage pending; /* of plans under way */
+    struct ph_usage added;   /* all that was ever taken: by it a reader sees what came meanwhile */
+    struct ph_quota quota;   /* usage: `used`, as above */
+    bool has_limits;
+    bool has_usage;
+    bool is_exact;       /* nothing was under way when the usage was read */
+    bool is_stale;       /* something was deleted since */
+    uint64_t generation; /* of the limits */
+    uint64_t limits_us;  /* when they were read */
+    uint64_t usage_us;
+    uint64_t doubted_us; /* until then nobody waits for plans under way */
+    unsigned warned;     /* the percentage that was passed last, and not left since */
+    size_t user_len;
+    char user[];
+};
+
+struct ph_quotas {
+    struct ph_mailboxes *mailboxes;
+    struct ph_quota_options options;
+    pthread_mutex_t lock; /* for all below; held for moments */
+    bool has_rows;        /* somebody has a limit of his own */
+    bool has_looked;
+    uint64_t looked_us;
+    uint64_t generation; /* one more with every limit that is set here */
+    size_t count;
+    size_t hand; /* where room for new entries is looked for next */
+    struct ph_quota_account *buckets[PH_QUOTA_BUCKETS];
+    /* Held while it is called. */
+    pthread_mutex_t watch_lock;
+    void (*crossed)(void *ctx, struct ph_bytes user, unsigned percent);
+    void *crossed_ctx;
+};
+
+struct ph_quotas *ph_quotas_new(struct ph_mailboxes *mailboxes, const struct ph_quota_options *options);
+void ph_quotas_free(struct ph_quotas **quotas);
+
+/* quota_usage.c: what is in all mailboxes of USER now. */
+int ph_quota_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+                        struct ph_error *err) PH_MUST_USE;
+
+/* quota_account.c. All with the lock, which those that read the store give up meanwhile. */
+/* NULL: nothing is known of him. */
+struct ph_quota_account *ph_quota_account_find(struct ph_quotas *quotas, struct ph_bytes user);
+struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct ph_bytes user);
+void ph_quota_account_release(struct ph_quota_account *account);
+/* Reads them where they are not known, or not any more. */
+int ph_quota_account_limits(struct ph_quotas *quotas, struct ph_quota_account *account,
+                            struct ph_error *err) PH_MUST_USE;
+/* Reads it, whatever is known. */
+int ph_quota_account_usage(struct ph_quotas *quotas, struct ph_quota_account *account,
+                           struct ph_error *err) PH_MUST_USE;
+/* Whether its usage is to be read before it is counted with. */
+bool ph_quota_account_is_old(const struct ph_quotas *quotas, const struct ph_quota_account *account);
+/* False: reading again could say something else. */
+bool ph_quota_account_is_true(const struct ph_quotas *quotas, const struct ph_quota_account *account);
+/* It was read again and again, and plans were under way each time: for a moment what is known counts as true. */
+void ph_quota_account_doubt(const struct ph_quotas *quotas, struct ph_quota_account *account);
+
+#endif

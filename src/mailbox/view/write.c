@@ -1,0 +1,634 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a session changes. The view says what is there, so nothing is read before flags are written or messages expunged:
+ * a plan says what it saw, and where somebody was quicker it fails, and is made again from what the view says then.
+ *
+ * On a store that is local the last plan is submitted and its completion is the caller's; elsewhere, where numbers are
+ * read before a plan is built, all are waited for.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/acl/rights.h"
+#include "mailbox/cluster/mend.h"
+#include "mailbox/deferred/allot.h"
+#include "mailbox/history.h"
+#include "mailbox/message/expunge_log.h"
+#include "mailbox/message/flag_words.h"
+#include "mailbox/message/vault.h"
+#include "mailbox/news.h"
+#include "mailbox/user/quota.h"
+#include "mailbox/view/session.h"
+#include "net/pool.h"
+#include "store/message/state.h"
+
+enum { TRIES_MAX = 64, CHUNK = 1000, MEND_FROM = 5, PAUSE_DOUBLINGS = 5 };
+
+struct change {
+    struct ph_view_session *session;
+    struct ph_view_write *write;
+    struct ph_arena arena; /* of the plan */
+    struct ph_plan plan;
+    struct ph_view_flag_change flags; /* of a store; its keywords are memory's */
+    struct ph_allot_rows marked;      /* changed since, whatever MODSEQ the view has; the arena's */
+    unsigned rights;
+    bool only_deleted;
+    uint32_t *uids; /* all that are to be changed, by UID */
+    size_t uid_count;
+    size_t at;      /* of them: where the next plan begins */
+    size_t planned; /* by the plan under way */
+    size_t in_plan; /* messages that it changes */
+    unsigned tries;
+    uint64_t tried
+        [TRIES_MAX]; /* the MODSEQs of attempts: where each message is a statement of its own, some have them */
+    const struct ph_value *modseq;
+    char *memory;
+    bool (*build)(struct change *change, struct ph_error *err, int *out_result);
+};
+
+void ph_view_write_refuse(struct ph_view_write *write, int result)
+{
+    write->error.code = result;
+    write->done(write, result);
+}
+
+void ph_view_write_begin(struct ph_view_write *write)
+{
+    write->error = (struct ph_error){0};
+    write->modseq = 0;
+    write->first_modseq = 0;
+    write->count = 0;
+    write->modified = NULL;
+    write->modified_count = 0;
+    write->pairs = NULL;
+    write->pair_count = 0;
+}
+
+int ph_view_write_check(const struct ph_view_session *session, unsigned right, struct ph_error *err)
+{
+    return session->is_examine
+               ? ph_fail(err, PH_EDENIED, "the mailbox is selected read-only")
+               : ph_rights_check(session->mailboxes, &session->access, &session->mailbox, right, err);
+}
+
+/* ---- Plans, one behind the other ---- */
+
+/* The view's list as it is. */
+static struct ph_view_list *list_now(struct ph_view *view)
+{
+    pthread_mutex_lock(&view->lock);
+    struct ph_view_list *list = ph_view_list_ref(view->list);
+    pthread_mutex_unlock(&view->lock);
+    return list;
+}
+
+static void change_free(struct change *change)
+{
+    ph_arena_fini(&change->arena);
+    free(change->uids);
+    free(change->memory);
+    free(change);
+}
+
+static void end(struct change *change, int result)
+{
+    struct ph_view_write *write = change->write;
+    write->own = NULL;
+    change_free(change);
+    write->error.code = result;
+    write->done(write, result);
+}
+
+static void note_applied(struct change *change)
+{
+    struct ph_view_write *write = change->write;
+    write->count += change->in_plan;
+    if (change->modseq != NULL && change->modseq->type == PH_VALUE_I64) {
+        write->modseq = (uint64_t)change->modseq->i64;
+        write->first_modseq = write->first_modseq == 0 ? write->modseq : write->first_modseq;
+    }
+    change->at += change->planned;
+    change->tries = 0;
+}
+
+/* The next plan, or PH_OK with an empty one. */
+static int build(struct change *change)
+{
+    struct ph_error *err = &change->write->error;
+    int result = PH_OK;
+    do {
+        ph_arena_reset(&change->arena);
+        ph_plan_init(&change->plan, &change->arena);
+        change->in_plan = 0;
+        change->modseq = NULL;
+        change->planned = change->uid_count - change->at < CHUNK ? change->uid_count - change->at : CHUNK;
+        if (!change->build(change, err, &result) && result == PH_OK) {
+            change->at += change->planned; /* nothing to do for these */
+        }
+    } while (result == PH_OK && change->plan.count == 0 && change->at < change->uid_count);
+    return result;
+}
+
+static bool is_quicker(struct change *change, int result)
+{
+    if (result != PH_ECONFLICT || change->tries + 1 == TRIES_MAX) {
+        return false;
+    }
+    bool has_modseq = change->modseq != NULL && change->modseq->type == PH_VALUE_I64;
+    change->tried[change->tries++] = has_modseq ? (uint64_t)change->modseq->i64 : 0;
+    return true;
+}
+
+static bool is_own(const struct change *change, uint64_t modseq)
+{
+    for (unsigned i = 0; i < change->tries; i++) {
+        if (change->tried[i] == modseq) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void applied(struct ph_plan *plan, int result, void *ctx);
+
+static void submit(struct change *change)
+{
+    ph_db_submit(change->session->mailboxes->db, &change->plan, applied, change);
+}
+
+/* On the store's thread: building again reads nothing. */
+static void applied(struct ph_plan *plan, int result, void *ctx)
+{
+    struct change *change = ctx;
+    if (result == PH_OK) {
+        note_applied(change);
+    } else if (is_quicker(change, result)) {
+        result = build(change);
+        if (result == PH_OK && change->plan.count > 0) {
+            submit(change);
+            return;
+        }
+    } else {
+        change->write->error = plan->error;
+        if (result == PH_ECONFLICT) {
+            result = ph_fail(&change->write->error, PH_EBUSY, "messages that others change all the time");
+        }
+    }
+    end(change, result);
+}
+
+/* Who was quicker has most often told all by the next look. Where the listing stays behind, the truth is asked. */
+static int look_again(struct change *change, struct ph_error *err)
+{
+    struct ph_view_session *session = change->session;
+    int result = PH_OK;
+    if (change->tries >= MEND_FROM) {
+        result =
+            ph_view_mend(session, change->uids + change->at, change->planned, change->tries - MEND_FROM, err);
+    }
+    unsigned doublings = change->tries < PAUSE_DOUBLINGS ? change->tries : PAUSE_DOUBLINGS;
+    ph_pool_pause(1000ULL << doublings);
+    return result == PH_OK ? ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, err)
+                           : result;
+}
+
+/* What was done is shown with its numbers, if anybody can give some now. */
+static void show(struct change *change, uint64_t counter)
+{
+    struct ph_view_session *session = change->session;
+    struct ph_view_write *write = change->write;
+    struct ph_error ignored = {0};
+    if (write->count == 0 ||
+        ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, &ignored) != PH_OK) {
+        return;
+    }
+    pthread_mutex_lock(&session->view->lock);
+    uint64_t modseq = session->view->highest_modseq;
+    pthread_mutex_unlock(&session->view->lock);
+    write->modseq = modseq > counter ? modseq : 0;
+    write->first_modseq = modseq > counter ? counter + 1 : 0;
+}
+
+static uint64_t counter_now(struct ph_view *view)
+{
+    pthread_mutex_lock(&view->lock);
+    uint64_t modseq = view->highest_modseq;
+    pthread_mutex_unlock(&view->lock);
+    return modseq;
+}
+
+static void run(struct change *change)
+{
+    struct ph_mailboxes *mailboxes = change->session->mailboxes;
+    struct ph_error *err = &change->write->error;
+    int result = PH_OK;
+    uint64_t counter = counter_now(change->session->view);
+    while (result == PH_OK && change->at < change->uid_count) {
+        result = build(change);
+        bool is_last = change->at + change->planned >= change->uid_count;
+        if (result != PH_OK || change->plan.count == 0) {
+            break;
+        }
+        if (is_last && !mailboxes->has_nodes) {
+            submit(change);
+            return;
+        }
+        result = ph_db_apply(mailboxes->db, &change->plan, err);
+        if (result == PH_OK) {
+            note_applied(change);
+        } else if (is_quicker(change, result)) {
+            result = mailboxes->has_nodes ? look_again(change, err) : PH_OK;
+        } else if (result == PH_ECONFLICT) {
+            result = ph_fail(err, PH_EBUSY, "messages that others change all the time");
+        }
+    }
+    if (mailboxes->is_deferred) {
+        show(change, counter);
+    }
+    end(change, result);
+}
+
+static struct change *change_new(struct ph_view_session *session, struct ph_view_write *write)
+{
+    struct change *change = ph_zalloc(sizeof *change);
+    change->session = session;
+    change->write = write;
+    ph_arena_init(&change->arena, 16U << 10);
+    ph_plan_init(&change->plan, &change->arena);
+    write->own = change;
+    return change;
+}
+
+static void keep_uid(struct change *change, uint32_t uid)
+{
+    if ((change->uid_count & (change->uid_count - 1)) == 0) {
+        size_t capacity = change->uid_count == 0 ? 1 : change->uid_count * 2;
+        change->uids = ph_realloc(change->uids, capacity * sizeof change->uids[0]);
+    }
+    change->uids[change->uid_count++] = uid;
+}
+
+/* Of those that are picked and still there; to be freed. OUT_KEYS, unless NULL, has room for the key of each. */
+static struct ph_uuid *ids_now(const struct change *change, uint64_t *out_keys, size_t *out_count)
+{
+    struct ph_view_list *list = list_now(change->session->view);
+    struct ph_uuid *ids = ph_alloc((change->uid_count + 1) * sizeof *ids);
+    *out_count = 0;
+    for (size_t i = 0; i < change->uid_count; i++) {
+        const struct ph_view_message *now = ph_view_list_get(list, change->uids[i]);
+        if (now != NULL && out_keys != NULL) {
+            out_keys[*out_count] = now->key;
+        }
+        if (now != NULL) {
+            ids[(*out_count)++] = now->id;
+        }
+    }
+    ph_view_list_unref(&list);
+    return ids;
+}
+
+/* ---- Where numbers are given later ---- */
+
+uint64_t ph_view_count_changes(struct ph_view_session *session)
+{
+    struct ph_mailboxes *mailboxes = session->mailboxes;
+    struct ph_error ignored = {0};
+    return mailboxes->is_deferred &&
+                   ph_views_refresh(mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, &ignored) == PH_OK
+               ? counter_now(session->view)
+               : 0;
+}
+
+/* For UNCHANGEDSINCE: a change that has no MODSEQ yet is a change. */
+static int find_changed(struct change *change, struct ph_error *err)
+{
+    struct ph_view_session *session = change->session;
+    change->marked.arena = &change->arena;
+    int result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, err);
+    return result == PH_OK ? ph_view_find_marked(session->mailboxes, session->view,
+                                                 change->flags.unchanged_since, &change->marked, err)
+                           : result;
+}
+
+/* By ids, as everybody does there. */
+static int store_by_ids(struct change *change, bool *out_has_all)
+{
+    struct ph_view_session *session = change->session;
+    size_t found = 0;
+    size_t changed = 0;
+    size_t count;
+    uint64_t *keys = ph_alloc((change->uid_count + 1) * sizeof *keys);
+    struct ph_uuid *ids = ids_now(change, keys, &count);
+    int result =
+        count == 0 ? PH_OK
+                   : ph_message_change_flags(session->mailboxes, &session->access, &session->mailbox, ids,
+                                             keys, count, change->flags.how, change->flags.flags,
+                                             change->flags.keywords, &found, &changed, &change->write->error);
+    free(ids);
+    free(keys);
+    change->write->count += changed;
+    *out_has_all = found == count;
+    return result;
+}
+
+/* What was not found is gone, or still to come, or has come this moment. */
+static void store_deferred(struct change *change, const struct ph_uid_range *uids, size_t count)
+{
+    uint64_t counter = counter_now(change->session->view);
+    bool has_all;
+    int result = store_by_ids(change, &has_all);
+    if (result == PH_OK && !has_all) {
+        result = ph_view_check_arrived(change->session, uids, count, &change->write->error);
+        result = result == PH_OK ? store_by_ids(change, &has_all) : result;
+    }
+    if (result == PH_OK) {
+        show(change, counter);
+    }
+    end(change, result);
+}
+
+/* ---- STORE ---- */
+
+static void add_modified(struct ph_view_write *write, uint32_t uid)
+{
+    struct ph_uid_range *list = (struct ph_uid_range *)(uintptr_t)write->modified;
+    size_t count = write->modified_count;
+    if (count > 0 && list[count - 1].last == uid - 1) {
+        list[count - 1].last = uid;
+        return;
+    }
+    if ((count & (count - 1)) == 0) {
+        struct ph_uid_range *more = ph_arena_alloc(write->arena, (count == 0 ? 1 : count * 2) * sizeof *more);
+        if (count > 0) {
+            memcpy(more, list, count * sizeof *more);
+        }
+        list = more;
+        write->modified = list;
+    }
+    list[count] = (struct ph_uid_range){uid, uid};
+    write->modified_count = count + 1;
+}
+
+static int pick_for_store(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
+{
+    struct change *change = ctx;
+    if (now == NULL) {
+        return PH_OK;
+    }
+    if (change->flags.has_unchanged_since && (now->modseq > change->flags.unchanged_since ||
+                                              ph_allot_rows_find(&change->marked, now->key) != NULL)) {
+        add_modified(change->write, seen->uid);
+    } else {
+        keep_uid(change, seen->uid);
+    }
+    return PH_OK;
+}
+
+/* Of one message: what it has, and what it is to have. False: the same. */
+static bool find_change(struct change *change, const struct ph_view_message *now, struct ph_bytes had,
+                        struct ph_flag_change *out_change, struct ph_news_item *out_item)
+{
+    const struct ph_view_flag_change *flags = &change->flags;
+    ph_flag_change_find(&change->arena, flags->how, flags->flags, flags->keywords, change->rights, now->flags,
+                        had, out_change);
+    *out_item = (struct ph_news_item){
+        .id = now->id,
+        .uid = now->uid,
+        .flags = (now->flags & ~out_change->cleared) | out_change->set,
+        .keywords = out_change->keywords,
+    };
+    return out_change->set != 0 || out_change->cleared != 0 || out_change->added_keywords.len > 0 ||
+           out_change->removed_keywords.len > 0;
+}
+
+static bool build_store(struct change *change, struct ph_error *err, int *out_result)
+{
+    struct ph_mailboxes *mailboxes = change->session->mailboxes;
+    struct ph_view *view = change->session->view;
+    struct ph_arena *arena = &change->arena;
+    struct ph_view_list *list = list_now(view);
+    struct ph_news_item *items = ph_arena_alloc(arena, change->planned * sizeof *items);
+    struct ph_number_slots *slots = ph_arena_alloc(arena, (2 * change->planned + 1) * sizeof *slots);
+    struct ph_news_item *back = ph_arena_alloc(arena, change->planned * sizeof *back);
+    size_t back_count = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < change->planned; i++) {
+        const struct ph_view_message *now = ph_view_list_get(list, change->uids[change->at + i]);
+        struct ph_flag_change flags;
+        if (now == NULL) {
+            continue;
+        }
+        /* Changed by somebody since it was picked: in a second attempt. */
+        if (change->tries > 0 && change->flags.has_unchanged_since &&
+            now->modseq > change->flags.unchanged_since && !is_own(change, now->modseq)) {
+            add_modified(change->write, now->uid);
+            continue;
+        }
+        if (now->keywords == PH_KEYWORDS_UNKNOWN) { /* they would be written over */
+            *out_result = ph_fail(err, PH_ELIMIT, "a mailbox has up to %d different sets of keywords",
+                                  PH_KEYWORD_SETS_MAX);
+            break;
+        }
+        struct ph_bytes had = ph_view_keywords(change->session, now);
+        if (!find_change(change, now, had, &flags, &items[count])) {
+            continue;
+        }
+        if (ph_keywords_are_too_many(&flags)) {
+            *out_result = ph_fail(err, PH_EINVALID, "a message has up to %d keywords", PH_KEYWORDS_MAX);
+            break;
+        }
+        const struct ph_message_state seen = {
+            .exists = true,
+            .row = {.message_id = now->id,
+                    .mailbox_id = view->mailbox,
+                    .uid = now->uid,
+                    .has_uid = true,
+                    .modseq = now->modseq},
+            .has_modseq = true,
+        };
+        ph_store_message_state_set_flags(&change->plan, &seen, &flags, ph_real_us(mailboxes->clock),
+                                         slots + 2 * count);
+        if ((now->flags & flags.cleared & PH_FLAG_DELETED) != 0) {
+            back[back_count++] = items[count];
+        }
+        count++;
+    }
+    if (count > 0 && *out_result == PH_OK) {
+        unsigned slot_count = 2 * (unsigned)count;
+        slot_count += ph_expunge_log_add_back(mailboxes, &view->mailbox, back, back_count, &change->plan,
+                                              &slots[slot_count])
+                          ? 1
+                          : 0;
+        *out_result = mailboxes->uids->number(mailboxes->uids, &change->plan, &view->mailbox, NULL, slots,
+                                              slot_count, err);
+        ph_news_flagged(mailboxes, &change->plan, &view->mailbox, items, count, slots[0].modseq);
+        change->modseq = slots[0].modseq;
+        change->in_plan = count;
+    }
+    ph_view_list_unref(&list);
+    return count > 0 || *out_result != PH_OK;
+}
+
+void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
+                   const struct ph_view_flag_change *flags, struct ph_view_write *write)
+{
+    ph_view_write_begin(write);
+    unsigned rights = 0;
+    int result = ph_view_write_check(session, PH_RIGHT_READ, &write->error);
+    if (result == PH_OK) {
+        result = ph_rights_check_store(session->mailboxes, &session->access, &session->mailbox, flags->flags,
+                                       flags->keywords, &rights, &write->error);
+    }
+    if (result != PH_OK) {
+        ph_view_write_refuse(write, result);
+        return;
+    }
+    struct change *change = change_new(session, write);
+    change->flags = *flags;
+    change->rights = rights;
+    change->flags.flags &= ~(unsigned)PH_FLAG_RECENT;
+    change->memory = ph_bytes_dup(flags->keywords);
+    change->flags.keywords = ph_bytes_of(change->memory, flags->keywords.len);
+    change->build = build_store;
+    bool is_deferred = session->mailboxes->is_deferred;
+    if (is_deferred && flags->has_unchanged_since) {
+        result = find_changed(change, &write->error);
+    }
+    (void)ph_view_pick(session, uids, count, pick_for_store, change);
+    if (result != PH_OK) {
+        end(change, result);
+    } else if (is_deferred) {
+        store_deferred(change, uids, count);
+    } else {
+        run(change);
+    }
+}
+
+/* ---- EXPUNGE ---- */
+
+static int pick_for_expunge(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
+{
+    struct change *change = ctx;
+    if (now != NULL && (!change->only_deleted || (now->flags & PH_FLAG_DELETED) != 0)) {
+        keep_uid(change, seen->uid);
+    }
+    return PH_OK;
+}
+
+static bool build_expunge(struct change *change, struct ph_error *err, int *out_result)
+{
+    struct ph_mailboxes *mailboxes = change->session->mailboxes;
+    struct ph_view *view = change->session->view;
+    struct ph_view_list *list = list_now(view);
+    struct ph_news_item *items = ph_arena_zalloc(&change->arena, change->planned * sizeof *items);
+    size_t count = 0;
+    for (size_t i = 0; i < change->planned; i++) {
+        const struct ph_view_message *now = ph_view_list_get(list, change->uids[change->at + i]);
+        if (now != NULL && (!change->only_deleted || (now->flags & PH_FLAG_DELETED) != 0)) {
+            items[count++] = (struct ph_news_item){.id = now->id, .uid = now->key, .imap_uid = now->uid};
+        }
+    }
+    ph_view_list_unref(&list);
+    ph_quota_free_up(mailboxes, change->session->mailbox.user, &change->plan);
+    size_t found = count;
+    if (count > 0 && mailboxes->has_nodes) {
+        *out_result = ph_expunge_listed(mailboxes, &view->mailbox, items, count, change->only_deleted,
+                                        &change->plan, &found, &change->modseq, err);
+        if (*out_result == PH_OK && found < count) {
+            *out_result = ph_mend_listed(mailboxes, &view->mailbox, items, count, err);
+        }
+    } else if (count > 0) {
+        *out_result = ph_expunge_known(mailboxes, &view->mailbox, items, count, change->only_deleted,
+                                       &change->plan, &change->modseq, err);
+    }
+    const struct ph_history_event deleted = {
+        .name = "deleted",
+        .user = change->session->mailbox.user,
+        .mailbox = change->session->mailbox.name,
+        .ids = {&items->id, sizeof *items, found == 0 ? 0 : count},
+    };
+    ph_history_tell(mailboxes, &change->session->access, &deleted, &change->plan);
+    change->in_plan = found;
+    return change->plan.count > 0;
+}
+
+/* Those that are picked, before any of them goes. */
+static int keep_in_vault(struct change *change)
+{
+    struct ph_view_session *session = change->session;
+    if (!session->mailboxes->has_vault) {
+        return PH_OK;
+    }
+    size_t count;
+    struct ph_uuid *ids = ids_now(change, NULL, &count);
+    int result = ph_vault_keep(session->mailboxes, &session->mailbox, ids, count, &change->write->error);
+    free(ids);
+    return result;
+}
+
+void ph_view_expunge(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
+                     bool only_deleted, struct ph_view_write *write)
+{
+    ph_view_write_begin(write);
+    int result = ph_view_write_check(session, PH_RIGHT_EXPUNGE, &write->error);
+    if (result == PH_OK && session->mailboxes->is_deferred) {
+        /* The look behind a STORE of \Deleted may have failed. */
+        result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_RECENT, &write->error);
+    }
+    if (result != PH_OK) {
+        ph_view_write_refuse(write, result);
+        return;
+    }
+    struct change *change = change_new(session, write);
+    change->only_deleted = only_deleted;
+    change->build = build_expunge;
+    (void)ph_view_pick(session, uids, count, pick_for_expunge, change);
+    result = keep_in_vault(change);
+    if (result != PH_OK) {
+        end(change, result);
+        return;
+    }
+    run(change);
+}
+
+/* ---- REPLACE ---- */
+
+/* Fail the plan unless the replaced UID still exists: another session may have replaced it, or moved the message out and back. */
+static void require_old(struct ph_plan *plan)
+{
+    for (struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        if (entry->stmt == PH_STMT_MESSAGE_ID_DELETE) {
+            entry->required = PH_ENOTFOUND;
+            plan->has_requirements = true;
+        }
+    }
+}
+
+int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_plan *plan,
+                    const struct ph_value **out_modseq, struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = session->mailboxes;
+    *out_modseq = NULL;
+    int result = ph_view_write_check(session, PH_RIGHT_DELETE_MESSAGES | PH_RIGHT_EXPUNGE,
+                                     err); /* RFC 8508 section 5 */
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_view_list *list = list_now(session->view);
+    const struct ph_view_message *now = ph_view_list_get(list, uid);
+    struct ph_news_item *item = ph_arena_zalloc(plan->arena, sizeof *item);
+    size_t found = now == NULL ? 0 : 1;
+    if (now != NULL) {
+        *item = (struct ph_news_item){.id = now->id, .uid = now->key, .imap_uid = now->uid};
+    }
+    ph_view_list_unref(&list);
+    if (found > 0 && mailboxes->has_nodes) {
+        result = ph_expunge_listed(mailboxes, &session->view->mailbox, item, 1, false, plan, &found,
+                                   out_modseq, err);
+    } else if (found > 0) {
+        result = ph_expunge_known(mailboxes, &session->view->mailbox, item, 1, false, plan, out_modseq, err);
+        require_old(plan);
+    }
+    ph_quota_free_up(mailboxes, session->mailbox.user, plan);
+    return result == PH_OK && found == 0 ? ph_fail(err, PH_ENOTFOUND, "a message that is gone") : result;
+}

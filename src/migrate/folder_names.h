@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Assigns a mailbox to each folder of an import's source, so that no two folders share one.
+ *
+ * Several folders can ask for the same name: "2024.01" and "2024_01" (a dot separates levels here), "INBOX" and ".Inbox", or
+ * a name in UTF-8 and in modified UTF-7. One of them gets it. Each of the others gets the name with a suffix, "-" and eight
+ * hex digits, that depends only on the folder's path in the source.
+ *
+ * The assignment survives folders that appear or vanish between two runs. A folder keeps its suffixed mailbox if that exists.
+ * The plain name goes to the folder whose messages are already there, else to one whose name needed no change, else to the
+ * first path in byte order.
+ *
+ * Life: zeroed; ph_folder_names_add for each folder; ph_folder_names_assign once; lookups; ph_folder_names_fini. Threads: one.
+ */
+#ifndef PH_TASK_FOLDER_NAMES_H
+#define PH_TASK_FOLDER_NAMES_H
+
+#include "base/buf.h"
+
+struct ph_folder_name {
+    char *path;      /* identifies the folder in its source */
+    char *wanted;    /* UTF-8, levels separated by '.' */
+    char *key;       /* the wanted mailbox in canonical form */
+    char *mailbox;   /* the assigned mailbox */
+    bool is_changed; /* a dot in the name was replaced */
+    bool has_suffix;
+    int64_t origin; /* migrate/source.h; only the upper half is used */
+};
+
+struct ph_folder_names {
+    struct ph_folder_name *list; /* sorted by key, once assigned */
+    size_t count;
+    size_t capacity;
+    struct ph_folder_name **by_path;
+};
+
+/* Reports whether MAILBOX exists and, for an ORIGIN other than 0, whether messages were imported into it from there. */
+struct ph_folder_probe {
+    int (*call)(void *ctx, struct ph_bytes mailbox, int64_t origin, bool *out_exists, bool *out_has_origin,
+                struct ph_error *err);
+    void *ctx;
+};
+
+void ph_folder_names_add(struct ph_folder_names *names, const char *path, struct ph_bytes wanted,
+                         bool is_changed, int64_t origin);
+void ph_folder_names_fini(struct ph_folder_names *names);
+
+/* PARENT is the mailbox for INBOX and the parent of all other folders; NULL: none. Errors are those of the probe. */
+int ph_folder_names_assign(struct ph_folder_names *names, const char *parent,
+                           const struct ph_folder_probe *probe, struct ph_error *err) PH_MUST_USE;
+
+/* Returns the folder with PATH, which was added. */
+const struct ph_folder_name *ph_folder_names_get(const struct ph_folder_names *names, const char *path);
+/* Returns the first of the *OUT_COUNT consecutive folders that asked for the mailbox KEY. */
+const struct ph_folder_name *ph_folder_names_with_key(const struct ph_folder_names *names, const char *key,
+                                                      size_t *out_count);
+/* Returns the canonical name of the mailbox that a folder named WANTED asks for. The caller frees it. */
+char *ph_folder_key(const char *parent, struct ph_bytes wanted);
+
+#endif

@@ -1,0 +1,416 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "migrate/import.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/arena.h"
+#include "base/mem.h"
+#include "migrate/import_wire.h"
+
+/* A batch is one plan: enough of them that the sync is shared, few enough that deliveries do not wait long. */
+enum { BATCH_MESSAGES = 128, BATCH_BYTES = 1 << 20, BATCH_MEMORY = 1 << 21, PIECE_BYTES = 65536 };
+/* Of those that are only looked for: what a server far away is then asked for at once. */
+enum { LOOK_MESSAGES = 512 };
+
+static const uint64_t UID_NEXT_MAX = 0xF0000000;
+
+struct sweep {
+    struct ph_import_folder folder;
+    uint64_t offset;
+    uint64_t length;
+};
+
+struct import {
+    struct ph_source *source;
+    const struct ph_import_options *options;
+    const struct ph_import_target *target;
+    const struct ph_import_listener *listener;
+    struct ph_import_counts *total;
+    struct ph_import_counts counts; /* of the folder */
+    struct ph_import_folder folder;
+    struct ph_spool batch;
+    unsigned batch_count;
+    uint64_t batch_octets;
+    struct ph_arena arena; /* of the batch */
+    const char *where[BATCH_MESSAGES];
+    struct ph_buf line;
+    struct ph_buf piece;
+    /* Where deletions are taken along: the keys of all messages, and which are of which folder. */
+    struct ph_spool keys;
+    uint64_t keys_before; /* the folder that stands */
+    struct sweep *sweeps;
+    size_t sweep_count;
+    bool has_left_out;
+};
+
+static void add_counts(struct ph_import_counts *sum, const struct ph_import_counts *part)
+{
+    sum->found += part->found;
+    sum->octets += part->octets;
+    sum->imported += part->imported;
+    sum->present += part->present;
+    sum->gone += part->gone;
+    sum->failed += part->failed;
+    sum->verified += part->verified;
+    sum->differing += part->differing;
+    sum->renumbered += part->renumbered;
+    sum->uidls_lost += part->uidls_lost;
+    sum->flagged += part->flagged;
+}
+
+static void trouble(void *ctx, unsigned index, const char *text)
+{
+    const struct import *import = ctx;
+    import->listener->problem(import->listener->ctx,
+                              index < import->batch_count ? import->where[index] : "?", text);
+}
+
+static int flush(struct import *import, struct ph_error *err)
+{
+    if (import->batch_count == 0) {
+        return PH_OK;
+    }
+    struct ph_import_counts counts = {.found = import->batch_count, .octets = import->batch_octets};
+    int result = import->target->put(import->target->ctx, &import->folder, &import->batch,
+                                     import->batch_count, &counts, trouble, import, err);
+    if (result == PH_OK) {
+        add_counts(&import->counts, &counts);
+        add_counts(import->total, &counts);
+        import->listener->progress(import->listener->ctx, import->total);
+    }
+    ph_spool_clear(&import->batch);
+    ph_arena_reset(&import->arena);
+    import->batch_count = 0;
+    import->batch_octets = 0;
+    return result;
+}
+
+static int copy_octets(struct import *import, struct ph_spool *content, struct ph_error *err)
+{
+    struct ph_bytes all = ph_spool_view(content);
+    if (all.ptr != NULL || content->size == 0) {
+        return ph_spool_write(&import->batch, all, err);
+    }
+    int result = PH_OK;
+    for (uint64_t at = 0; result == PH_OK && at < content->size;) {
+        uint64_t left = content->size - at;
+        size_t len = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
+        ph_buf_clear(&import->piece);
+        result = ph_spool_read(content, at, ph_buf_reserve(&import->piece, len), len, err);
+        if (result == PH_OK) {
+            import->piece.len = len;
+            result = ph_spool_write(&import->batch, ph_buf_view(&import->piece), err);
+        }
+        at += len;
+    }
+    return result;
+}
+
+static int keep_key(struct import *import, const struct ph_source_message *message, struct ph_error *err)
+{
+    return import->options->takes_deletions
+               ? ph_spool_write(&import->keys, ph_bytes_of(message->key, sizeof message->key), err)
+               : PH_OK;
+}
+
+static int add_message(struct import *import, const struct ph_source_message *message, struct ph_error *err)
+{
+    bool is_full = import->batch_count == BATCH_MESSAGES ||
+                   (import->batch_count > 0 && import->batch.size + message->content->size > BATCH_BYTES);
+    int result = is_full ? flush(import, err) : PH_OK;
+    if (result != PH_OK) {
+        return result;
+    }
+    ph_buf_clear(&import->line);
+    ph_import_record_put(&import->line, message, import->options->is_dry ? 0 : message->content->size);
+    result = ph_spool_write(&import->batch, ph_buf_view(&import->line), err);
+    if (result == PH_OK && !import->options->is_dry) {
+        result = copy_octets(import, message->content, err);
+    }
+    import->where[import->batch_count++] = ph_arena_strdup(&import->arena, ph_bytes_str(message->where));
+    import->batch_octets += message->content->size;
+    return result;
+}
+
+/* ---- Of a source that lists first ---- */
+
+struct missing {
+    struct import *import;
+    uint64_t octets[LOOK_MESSAGES];
+    uint64_t count;
+    uint64_t size;
+};
+
+static void want(void *ctx, unsigned index)
+{
+    struct missing *missing = ctx;
+    if (index < LOOK_MESSAGES) {
+        missing->count++;
+        missing->size += missing->octets[index];
+        if (!missing->import->options->is_dry) {
+            ph_source_want(missing->import->source, index);
+        }
+    }
+}
+
+/* Asks which of the next messages are new. *OUT_COUNT: how many there were. */
+static int look(struct import *import, unsigned *out_count, struct ph_error *err)
+{
+    struct missing missing = {.import = import};
+    struct ph_source_message message;
+    unsigned count = 0;
+    int more = 1;
+    int result = PH_OK;
+    while (result == PH_OK && count < LOOK_MESSAGES &&
+           (more = ph_source_next_listed(import->source, &message, err)) == 1) {
+        ph_buf_clear(&import->line);
+        ph_import_record_put(&import->line, &message, 0);
+        result = ph_spool_write(&import->batch, ph_buf_view(&import->line), err);
+        if (result == PH_OK) {
+            result = keep_key(import, &message, err);
+        }
+        missing.octets[count++] = message.octets;
+    }
+    result = result == PH_OK && more < 0 ? more : result;
+    if (result == PH_OK && count > 0) {
+        struct ph_import_counts counts = {0};
+        result = import->target->look(import->target->ctx, &import->folder, &import->batch, &counts, want,
+                                      &missing, err);
+        /* The others are counted when they have come. */
+        counts.found = import->options->is_dry ? count : count - missing.count;
+        counts.octets = import->options->is_dry ? missing.size : 0;
+        counts.imported = import->options->is_dry ? missing.count : 0;
+        if (result == PH_OK) {
+            add_counts(&import->counts, &counts);
+            add_counts(import->total, &counts);
+            import->listener->progress(import->listener->ctx, import->total);
+        }
+    }
+    ph_spool_clear(&import->batch);
+    *out_count = count;
+    return result;
+}
+
+/* Whatever stands now: all of a folder, or what is wanted of it. What was read goes in, also where no more can be read. */
+static int take_messages(struct import *import, struct ph_error *err)
+{
+    struct ph_source_message message;
+    int more = 0;
+    int result = PH_OK;
+    while (result == PH_OK && (more = ph_source_next_message(import->source, &message, err)) == 1) {
+        result = add_message(import, &message, err);
+        if (result == PH_OK && !ph_source_is_listed(import->source)) {
+            result = keep_key(import, &message, err);
+        }
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_error trouble = {0};
+    result = flush(import, &trouble);
+    if (result != PH_OK) {
+        *err = trouble;
+    }
+    return result == PH_OK ? more : result;
+}
+
+static int take_listed(struct import *import, struct ph_error *err)
+{
+    unsigned count = 1;
+    int result = PH_OK;
+    while (result == PH_OK && count > 0) {
+        result = look(import, &count, err);
+        if (result == PH_OK && !import->options->is_dry) {
+            result = take_messages(import, err);
+        }
+    }
+    return result;
+}
+
+/* ---- Folders ---- */
+
+/* Of a folder whose messages are all known: one that could not be read is not gone. Where there are none at all, it is rather the source
+ * that is lost. */
+static void note_sweep(struct import *import, const struct ph_source_folder *folder)
+{
+    uint64_t seen = (import->keys.size - import->keys_before) / PH_IMPORT_KEY_BYTES;
+    if (!import->options->takes_deletions || folder->origin == 0 || folder->ignores_deletions ||
+        folder->messages == 0) {
+        return;
+    }
+    if (seen != folder->messages) {
+        char where[512];
+        snprintf(where, sizeof where, "folder %.*s", (int)folder->name.len, (const char *)folder->name.ptr);
+        import->listener->problem(import->listener->ctx, where, "not all of it could be read");
+        import->has_left_out = true;
+        return;
+    }
+    if ((import->sweep_count & (import->sweep_count - 1)) == 0) {
+        size_t capacity = import->sweep_count == 0 ? 1 : import->sweep_count * 2;
+        import->sweeps = ph_realloc(import->sweeps, capacity * sizeof import->sweeps[0]);
+    }
+    struct sweep *sweep = &import->sweeps[import->sweep_count++];
+    *sweep = (struct sweep){import->folder, import->keys_before, seen * PH_IMPORT_KEY_BYTES};
+}
+
+/* At the very end: what was moved from one folder to another is in the other by now. */
+static int run_sweep(struct import *import, const struct sweep *sweep, struct ph_error *err)
+{
+    struct ph_spool keys;
+    uint64_t removed = 0;
+    int result = PH_OK;
+    ph_spool_init(&keys, import->options->spool_directory, BATCH_MEMORY, sweep->length);
+    for (uint64_t at = 0; result == PH_OK && at < sweep->length;) {
+        size_t len = sweep->length - at < PIECE_BYTES ? (size_t)(sweep->length - at) : PIECE_BYTES;
+        ph_buf_clear(&import->piece);
+        result =
+            ph_spool_read(&import->keys, sweep->offset + at, ph_buf_reserve(&import->piece, len), len, err);
+        import->piece.len = result == PH_OK ? len : 0;
+        if (result == PH_OK) {
+            result = ph_spool_write(&keys, ph_buf_view(&import->piece), err);
+        }
+        at += len;
+    }
+    if (result == PH_OK) {
+        result = import->target->sweep(import->target->ctx, &sweep->folder, &keys, &removed, err);
+        import->total->removed += removed;
+        import->listener->sweep(import->listener->ctx, &sweep->folder, removed);
+    }
+    ph_spool_fini(&keys);
+    return result;
+}
+
+static void report_suffix(const struct import *import, const struct ph_folder_name *name)
+{
+    char text[1024];
+    snprintf(text, sizeof text, "imported as \"%.400s\", because \"%.400s\" is the mailbox of another folder",
+             name->mailbox, name->key);
+    import->listener->problem(import->listener->ctx, name->path[0] == '\0' ? "INBOX" : name->path, text);
+}
+
+static int run_folder(struct import *import, const struct ph_source_folder *folder, struct ph_error *err)
+{
+    const struct ph_folder_name *name =
+        ph_folder_names_get(ph_source_folder_names(import->source), folder->path);
+    if (name->has_suffix) {
+        report_suffix(import, name);
+    }
+    import->counts = (struct ph_import_counts){0};
+    import->folder = (struct ph_import_folder){ph_bytes_str(name->mailbox), folder->uid_validity,
+                                               folder->uid_next, folder->origin};
+    import->keys_before = import->keys.size;
+    if (folder->uid_next > UID_NEXT_MAX) {
+        /* What is delivered later could have no UID that IMAP can say. */
+        import->listener->problem(import->listener->ctx, "UIDs",
+                                  "they are so high that there is no room for more: messages get new ones");
+        import->folder.uid_validity = 0;
+        import->folder.uid_next = 0;
+    }
+    bool keeps_uids = false;
+    struct ph_error trouble_of = {0};
+    int result = import->target->begin(import->target->ctx, &import->folder, &keeps_uids, &trouble_of);
+    if (result == PH_EINVALID) {
+        /* A name that is none here: the other folders are not to suffer. */
+        char where[512];
+        snprintf(where, sizeof where, "folder %.*s", (int)folder->name.len, (const char *)folder->name.ptr);
+        import->listener->problem(import->listener->ctx, where, trouble_of.text);
+        import->total->found += folder->messages;
+        import->total->failed += folder->messages;
+        return PH_OK;
+    }
+    if (result != PH_OK) {
+        *err = trouble_of;
+    }
+    if (result == PH_OK) {
+        result = ph_source_is_listed(import->source) ? take_listed(import, err) : take_messages(import, err);
+    }
+    if (result == PH_OK) {
+        note_sweep(import, folder);
+    }
+    import->listener->folder(import->listener->ctx, &import->folder, keeps_uids, &import->counts);
+    return result;
+}
+
+static int subscribe_to(struct import *import, const char *mailbox, struct ph_error *err)
+{
+    struct ph_error trouble = {0};
+    int result = import->target->subscribe(import->target->ctx, ph_bytes_str(mailbox), &trouble);
+    if (result == PH_EINVALID) {
+        char where[512];
+        snprintf(where, sizeof where, "subscription %s", mailbox);
+        import->listener->problem(import->listener->ctx, where, trouble.text);
+        return PH_OK;
+    }
+    if (result != PH_OK) {
+        *err = trouble;
+    }
+    return result;
+}
+
+static int subscribe(struct import *import, struct ph_error *err)
+{
+    struct ph_bytes name;
+    int more = 0;
+    int result = PH_OK;
+    while (result == PH_OK && (more = ph_source_next_subscription(import->source, &name, err)) == 1) {
+        /* The name can stand for several folders. All are subscribed to, so that none is hidden. */
+        char *key = ph_folder_key(import->options->mailbox, name);
+        size_t count = 0;
+        const struct ph_folder_name *folders =
+            ph_folder_names_with_key(ph_source_folder_names(import->source), key, &count);
+        result = count == 0 ? subscribe_to(import, key, err) : PH_OK;
+        for (size_t i = 0; result == PH_OK && i < count; i++) {
+            result = subscribe_to(import, folders[i].mailbox, err);
+        }
+        free(key);
+    }
+    return result == PH_OK ? more : result;
+}
+
+int ph_import_run(struct ph_source *source, const struct ph_import_options *options,
+                  const struct ph_import_target *target, const struct ph_import_listener *listener,
+                  struct ph_import_counts *out_counts, struct ph_error *err)
+{
+    struct import import = {
+        .source = source,
+        .options = options,
+        .target = target,
+        .listener = listener,
+        .total = out_counts,
+        .line = PH_BUF(PH_IMPORT_LINE_MAX),
+        .piece = PH_BUF(PIECE_BYTES),
+    };
+    *out_counts = (struct ph_import_counts){0};
+    ph_arena_init(&import.arena, 0);
+    ph_spool_init(&import.batch, options->spool_directory, BATCH_MEMORY,
+                  options->message_max_bytes + BATCH_MEMORY);
+    ph_spool_init(&import.keys, options->spool_directory, BATCH_MEMORY, (uint64_t)1 << 32);
+    struct ph_source_folder folder;
+    const struct ph_folder_probe probe = {target->probe, target->ctx};
+    int more = 1;
+    int result = ph_folder_names_assign(ph_source_folder_names(source), options->mailbox, &probe, err);
+    while (result == PH_OK && (more = ph_source_next_folder(source, &folder, err)) == 1) {
+        result = run_folder(&import, &folder, err);
+    }
+    if (options->takes_deletions &&
+        (import.has_left_out || out_counts->failed > 0 || ph_source_has_left_out(source))) {
+        listener->problem(
+            listener->ctx, "--delete",
+            "nothing is deleted here: what is missing may have been moved there from another folder");
+        import.sweep_count = 0;
+    }
+    for (size_t i = 0; result == PH_OK && more == 0 && i < import.sweep_count; i++) {
+        result = run_sweep(&import, &import.sweeps[i], err);
+    }
+    if (result == PH_OK && more == 0 && !options->is_dry) {
+        more = subscribe(&import, err);
+    }
+    ph_spool_fini(&import.batch);
+    ph_spool_fini(&import.keys);
+    free(import.sweeps);
+    ph_arena_fini(&import.arena);
+    ph_buf_fini(&import.line);
+    ph_buf_fini(&import.piece);
+    return result == PH_OK ? more : result;
+}

@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * An import: reads a source and hands its messages, in batches, to whoever has the store.
+ *
+ * Nothing of it is kept here: interrupted, it is simply run again, since the store knows what it has (import_store.h).
+ * Threads: one. Blocking: yes.
+ */
+#ifndef PH_TASK_IMPORT_H
+#define PH_TASK_IMPORT_H
+
+#include "migrate/source.h"
+
+/* What became of the messages; sums up. */
+struct ph_import_counts {
+    uint64_t found;
+    uint64_t octets;
+    uint64_t imported;
+    uint64_t present;    /* imported before */
+    uint64_t gone;       /* of those, deleted since; counted with verify alone */
+    uint64_t failed;     /* not imported */
+    uint64_t verified;   /* with verify */
+    uint64_t differing;  /* in the store with other octets */
+    uint64_t renumbered; /* imported with another UID than it had */
+    uint64_t uidls_lost; /* imported without its UIDL */
+    uint64_t removed;    /* here, since the source has them no more */
+    uint64_t flagged;    /* present, with flags that changed at the source since */
+};
+
+struct ph_import_folder {
+    struct ph_bytes mailbox;
+    uint32_t uid_validity; /* the source's; 0: none */
+    uint64_t uid_next;
+    int64_t origin; /* source.h */
+};
+
+/* Who has the store. All return an error class with which the import ends. */
+struct ph_import_target {
+    void *ctx;
+    /* Makes the mailbox. */
+    int (*begin)(void *ctx, const struct ph_import_folder *folder, bool *out_keeps_uids,
+                 struct ph_error *err);
+    /* Puts a batch of COUNT records (import_wire.h) and adds what became of them to COUNTS; says trouble with record
+     * INDEX by TROUBLE. */
+    int (*put)(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch, unsigned count,
+               struct ph_import_counts *counts,
+               void (*trouble)(void *trouble_ctx, unsigned index, const char *text), void *trouble_ctx,
+               struct ph_error *err);
+    /* The same of records that have no octets: calls MISSING with the index of each that is not there yet. */
+    int (*look)(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch,
+                struct ph_import_counts *counts, void (*missing)(void *missing_ctx, unsigned index),
+                void *missing_ctx, struct ph_error *err);
+    /* Deletes what came from the folder and is not in KEYS, PH_IMPORT_KEY_BYTES each. */
+    int (*sweep)(void *ctx, const struct ph_import_folder *folder, struct ph_spool *keys,
+                 uint64_t *out_removed, struct ph_error *err);
+    /* PH_EINVALID: a name that is none here. */
+    int (*subscribe)(void *ctx, struct ph_bytes mailbox, struct ph_error *err);
+    /* Implements struct ph_folder_probe. Changes nothing. */
+    int (*probe)(void *ctx, struct ph_bytes mailbox, int64_t origin, bool *out_exists, bool *out_has_origin,
+                 struct ph_error *err);
+};
+
+/* What whoever runs it hears. */
+struct ph_import_listener {
+    void *ctx;
+    void (*progress)(void *ctx, const struct ph_import_counts *so_far);
+    void (*folder)(void *ctx, const struct ph_import_folder *folder, bool keeps_uids,
+                   const struct ph_import_counts *counts);
+    void (*sweep)(void *ctx, const struct ph_import_folder *folder, uint64_t removed);
+    void (*problem)(void *ctx, const char *where, const char *text);
+};
+
+struct ph_import_options {
+    const char *
+        mailbox; /* where INBOX goes, and the folders below it; NULL: INBOX, and folders by their own names */
+    bool is_dry; /* records without octets */
+    bool takes_deletions; /* what the source has no more is deleted here */
+    const char *spool_directory;
+    uint64_t message_max_bytes;
+};
+
+/* SOURCE's own problems are its own (ph_source_options). *OUT_COUNTS is filled also where it fails. */
+int ph_import_run(struct ph_source *source, const struct ph_import_options *options,
+                  const struct ph_import_target *target, const struct ph_import_listener *listener,
+                  struct ph_import_counts *out_counts, struct ph_error *err) PH_MUST_USE;
+
+#endif

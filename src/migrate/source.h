@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Mail as it lies with another server: folders, and the messages in them, read one by one. An mbox file, a Maildir with
+ * its subfolders (Maildir++), a directory of .eml files, or an account at a live IMAP server.
+ *
+ * Whatever cannot be read is told to PROBLEM and passed over; the rest is read all the same.
+ *
+ * What names a message, so that a second import knows it again (key): its format, its octets, and in a Maildir the base
+ * name of its file, which stays when flags change; in a directory of .eml the file's name; in an mbox the name of the
+ * file and which of the equal messages in it it is, the first, the second. So a message that stands twice in the source
+ * stands twice in the store, however often the import is repeated. At an IMAP server a message is known by its mailbox, its
+ * UIDVALIDITY, its UID and its date, so that nothing has to be fetched to know it again.
+ *
+ * Threads: one at a time.
+ */
+#ifndef PH_TASK_SOURCE_H
+#define PH_TASK_SOURCE_H
+
+#include "migrate/folder_names.h"
+#include "migrate/message_sink.h"
+#include "store/mailbox/import_state.h"
+#include "store/message/row.h"
+
+enum ph_source_format { PH_SOURCE_AUTO, PH_SOURCE_MBOX, PH_SOURCE_MAILDIR, PH_SOURCE_EML };
+
+struct ph_remote_options;
+
+struct ph_source_options {
+    const char *path;
+    const struct ph_remote_options *remote; /* the account, instead of a path; NULL: none. It stays */
+    enum ph_source_format format;           /* AUTO: by what is there */
+    const char *
+        uidl_format; /* see migrate/format/uidl_format.h; NULL: that of Dovecot, where it has left a dovecot-uidlist; "none" */
+    const char *spool_directory;
+    uint64_t message_max_bytes;
+    void (*problem)(void *ctx, const char *where, const char *text);
+    void *ctx;
+};
+
+struct ph_source_folder {
+    const char *path;      /* its key in ph_source_folder_names */
+    struct ph_bytes name;  /* UTF-8, levels separated by '.'; INBOX for the main one */
+    uint32_t uid_validity; /* 0: the source knows no UIDs */
+    uint64_t uid_next;
+    uint64_t messages;
+    /* Names the folder among those of all sources (ph_import_origin); 0: it cannot say what is gone. Where the upper half alone is as
+     * before, it is the same folder, and all in it has new names. */
+    int64_t origin;
+    bool ignores_deletions; /* it has an origin, but a missing message is no reason to delete one here */
+};
+
+struct ph_source_message {
+    const char *where; /* for reports */
+    uint8_t key[PH_IMPORT_KEY_BYTES];
+    uint8_t digest[PH_DIGEST_BYTES];
+    struct ph_message_kept kept;
+    uint64_t uid; /* 0: none */
+    int64_t internal_date_ms;
+    int64_t save_date_ms;     /* 0: not known */
+    uint64_t octets;          /* only of one that is listed */
+    struct ph_spool *content; /* in CRLF form; NULL of one that is only listed */
+};
+
+struct ph_source;
+
+/* PH_ENOTFOUND, PH_EDENIED, PH_EINVALID (not of this format), PH_EBUSY (an mbox that another program has locked). */
+int ph_source_open(const struct ph_source_options *options, struct ph_source **out_source,
+                   struct ph_error *err) PH_MUST_USE;
+void ph_source_close(struct ph_source **source);
+
+const char *ph_source_format_name(const struct ph_source *source);
+/* How many messages there are, as far as one can tell beforehand. */
+uint64_t ph_source_count(const struct ph_source *source);
+/* Returns all folders that ph_source_next_folder can return, for the caller to assign mailboxes to. */
+struct ph_folder_names *ph_source_folder_names(struct ph_source *source);
+
+/* 1: *OUT_FOLDER, until the next call; 0: no more; negative: it cannot go on. */
+int ph_source_next_folder(struct ph_source *source, struct ph_source_folder *out_folder,
+                          struct ph_error *err) PH_MUST_USE;
+/* Likewise of the folder that stands. Views live until the next call. */
+int ph_source_next_message(struct ph_source *source, struct ph_source_message *out_message,
+                           struct ph_error *err) PH_MUST_USE;
+
+/* A source that is far away says first what there is, and then gives what is wanted of it, and nothing else:
+ * ph_source_next_listed some times, ph_source_want for some of these, ph_source_next_message until 0, and again. */
+bool ph_source_is_listed(const struct ph_source *source);
+/* Whether something could not be read that no folder has counted. */
+bool ph_source_has_left_out(const struct ph_source *source);
+int ph_source_next_listed(struct ph_source *source, struct ph_source_message *out_message,
+                          struct ph_error *err) PH_MUST_USE;
+/* INDEX of those that were listed since the last ph_source_next_message, from 0, ascending. */
+void ph_source_want(struct ph_source *source, size_t index);
+
+/* The next name that the user has subscribed to, as a folder's; 0: no more. */
+int ph_source_next_subscription(struct ph_source *source, struct ph_bytes *out_name,
+                                struct ph_error *err) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * annotation: mailboxId / key -> value. What people note about a mailbox, by the name of the entry. A value that is not UTF-8
+ * is in a column of its own, for James's is a text.
+ *
+ * Ids that are no mailbox's stand for other things that have entries: see mailbox/tree/metadata.h and mailbox/tree/uses.h.
+ */
+#ifndef PH_STORE_ANNOTATION_H
+#define PH_STORE_ANNOTATION_H
+
+#include "db/db.h"
+
+struct ph_annotation {
+    struct ph_bytes key;
+    struct ph_bytes value;
+};
+
+/* The entries whose key begins with PREFIX, by key (octets). EACH's first result that is not 0 ends it and is returned. Views
+ * live during the call. */
+int ph_store_annotation_list(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes prefix,
+                             int (*each)(const struct ph_annotation *annotation, void *ctx), void *ctx,
+                             struct ph_error *err) PH_MUST_USE;
+/* The same of ROWS that ANNOTATION_LIST gave. */
+int ph_store_annotation_take(struct ph_rows *rows, struct ph_bytes prefix,
+                             int (*each)(const struct ph_annotation *annotation, void *ctx), void *ctx,
+                             struct ph_error *err) PH_MUST_USE;
+/* In the place of the one that is there. */
+void ph_store_annotation_put(struct ph_plan *plan, const struct ph_uuid *id,
+                             const struct ph_annotation *annotation);
+void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key);
+void ph_store_annotation_remove_all(struct ph_plan *plan, const struct ph_uuid *id);
+
+#endif

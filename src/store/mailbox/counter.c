@@ -1,0 +1,179 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "store/mailbox/counter.h"
+
+static const struct {
+    enum ph_stmt get;
+    enum ph_stmt insert;
+    enum ph_stmt advance;
+} counters[] = {
+    [PH_COUNTER_UID] = {PH_STMT_MESSAGE_COUNTER_GET, PH_STMT_MESSAGE_COUNTER_INSERT,
+                        PH_STMT_MESSAGE_COUNTER_ADVANCE},
+    [PH_COUNTER_MODSEQ] = {PH_STMT_MODSEQ_GET, PH_STMT_MODSEQ_INSERT, PH_STMT_MODSEQ_ADVANCE},
+};
+
+int ph_store_counter_get(struct ph_db *db, enum ph_counter counter, const struct ph_uuid *mailbox,
+                         uint64_t *out_number, bool *out_exists, struct ph_error *err)
+{
+    enum ph_stmt stmt = counters[counter].get;
+    struct ph_rows *rows;
+    *out_number = 0;
+    *out_exists = false;
+    int result = ph_db_query(db, &rows, err, stmt, ph_uuid_value(mailbox));
+    if (result != PH_OK) {
+        return result;
+    }
+    int64_t number = 0;
+    result = ph_rows_next(rows, err);
+    if (result == 1) {
+        *out_exists = true;
+        result = ph_row_i64(rows, 0, &number) && number >= 0
+                     ? PH_OK
+                     : ph_fail(err, PH_ECORRUPT, "%s: not a number", ph_stmt_info(stmt)->name);
+    }
+    *out_number = (uint64_t)number;
+    ph_rows_end(&rows);
+    return result;
+}
+
+int ph_store_counters_get(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,
+                          uint64_t *out_modseq, struct ph_error *err)
+{
+    bool exists;
+    int result = ph_store_counter_get(db, PH_COUNTER_UID, mailbox, out_uid, &exists, err);
+    return result != PH_OK ? result
+                           : ph_store_counter_get(db, PH_COUNTER_MODSEQ, mailbox, out_modseq, &exists, err);
+}
+
+static int take_number(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    int64_t *numbers = ctx;
+    int result = ph_rows_next(rows, err);
+    if (result == 1) {
+        (void)ph_row_i64(rows, 0, &numbers[index]);
+    }
+    return result < 0 ? result : PH_OK;
+}
+
+int ph_store_counters_look(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_uid,
+                           uint64_t *out_modseq, struct ph_error *err)
+{
+    const struct ph_value key = ph_uuid_value(mailbox);
+    const struct ph_db_read reads[] = {{PH_STMT_MESSAGE_COUNTER_LOOK, 1, &key},
+                                       {PH_STMT_MODSEQ_LOOK, 1, &key}};
+    int64_t numbers[2] = {0};
+    int result = ph_db_query_each(db, reads, 2, NULL, take_number, numbers, err);
+    *out_uid = (uint64_t)numbers[0];
+    *out_modseq = (uint64_t)numbers[1];
+    return result;
+}
+
+struct ph_db_read ph_store_modseq_look_read(const struct ph_uuid *mailbox, struct ph_value out_params[1])
+{
+    out_params[0] = ph_uuid_value(mailbox);
+    return (struct ph_db_read){PH_STMT_MODSEQ_LOOK, 1, out_params};
+}
+
+int ph_store_modseq_look_take(struct ph_rows *rows, uint64_t *out_modseq, uint64_t *out_given_us,
+                              struct ph_error *err)
+{
+    int64_t modseq = 0;
+    int64_t given_us = 0;
+    int result = ph_rows_next(rows, err);
+    if (result == 1) {
+        (void)ph_row_i64(rows, 0, &modseq);
+        (void)ph_row_i64(rows, 1, &given_us);
+    }
+    *out_modseq = (uint64_t)modseq;
+    *out_given_us = (uint64_t)given_us;
+    return result < 0 ? result : PH_OK;
+}
+
+int ph_store_modseq_look(struct ph_db *db, const struct ph_uuid *mailbox, uint64_t *out_modseq,
+                         uint64_t *out_given_us, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, PH_STMT_MODSEQ_LOOK, ph_uuid_value(mailbox));
+    if (result == PH_OK) {
+        result = ph_store_modseq_look_take(rows, out_modseq, out_given_us, err);
+        ph_rows_end(&rows);
+    }
+    return result;
+}
+
+void ph_store_counter_advance(struct ph_plan *plan, enum ph_counter counter, const struct ph_uuid *mailbox,
+                              uint64_t from, uint64_t to)
+{
+    if (from == 0) {
+        ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, counters[counter].insert, ph_uuid_value(mailbox),
+                        ph_i64((int64_t)to));
+    } else {
+        ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, counters[counter].advance, ph_uuid_value(mailbox),
+                        ph_i64((int64_t)from), ph_i64((int64_t)to));
+    }
+}
+
+void ph_store_uid_raise(struct ph_plan *plan, const struct ph_uuid *mailbox, uint64_t uid)
+{
+    ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_MESSAGE_COUNTER_RAISE, ph_uuid_value(mailbox),
+                ph_i64((int64_t)uid));
+}
+
+void ph_store_modseq_raise(struct ph_plan *plan, const struct ph_uuid *mailbox, uint64_t modseq)
+{
+    ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_MODSEQ_RAISE, ph_uuid_value(mailbox),
+                ph_i64((int64_t)modseq));
+}
+
+void ph_store_counters_remove(struct ph_plan *plan, const struct ph_uuid *mailbox)
+{
+    ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_MESSAGE_COUNTER_DELETE, ph_uuid_value(mailbox));
+    ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_MODSEQ_DELETE, ph_uuid_value(mailbox));
+}
+
+int ph_store_uid_validity_get(struct ph_db *db, uint32_t *out_number, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    *out_number = 0;
+    int result = ph_db_query(db, &rows, err, PH_STMT_UID_VALIDITY_GET);
+    if (result != PH_OK) {
+        return result;
+    }
+    int64_t unix_ms = 0;
+    result = ph_rows_next(rows, err);
+    if (result == 1 && ph_row_i64(rows, 0, &unix_ms)) {
+        *out_number = (uint32_t)(unix_ms / 1000);
+    }
+    ph_rows_end(&rows);
+    return result < 0 ? result : PH_OK;
+}
+
+void ph_store_uid_validity_raise(struct ph_plan *plan, uint32_t number)
+{
+    ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_UID_VALIDITY_RAISE, ph_time_ms((int64_t)number * 1000),
+                ph_i64(number));
+}
+
+int ph_store_james_counters_get(struct ph_db *db, const struct ph_uuid *mailbox,
+                                struct ph_james_counters *out_counters, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    *out_counters = (struct ph_james_counters){0};
+    int result = ph_db_query(db, &rows, err, PH_STMT_JAMES_COUNTERS_GET, ph_uuid_value(mailbox));
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_rows_next(rows, err);
+    if (result == 1) {
+        (void)ph_row_i64(rows, 0, &out_counters->messages);
+        (void)ph_row_i64(rows, 1, &out_counters->unseen);
+    }
+    ph_rows_end(&rows);
+    return result < 0 ? result : PH_OK;
+}
+
+void ph_store_james_counters_add(struct ph_plan *plan, const struct ph_uuid *mailbox,
+                                 const struct ph_james_counters *difference)
+{
+    ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_JAMES_COUNTERS_ADD, ph_uuid_value(mailbox),
+                ph_i64(difference->messages), ph_i64(difference->unseen));
+}

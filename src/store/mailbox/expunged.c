@@ -1,0 +1,128 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * UIDs are written as IMAP writes them, "3:7,9": short for who deletes all that came, and to be read by people.
+ */
+#include "store/mailbox/expunged.h"
+
+#include <stdlib.h>
+
+int ph_imap_uid_compare(const void *a, const void *b)
+{
+    uint32_t left = *(const uint32_t *)a;
+    uint32_t right = *(const uint32_t *)b;
+    return left < right ? -1 : left > right;
+}
+
+static struct ph_bytes text_of(struct ph_arena *arena, uint32_t *uids, size_t count)
+{
+    enum { RANGE_MAX = sizeof "4294967295:4294967295," - 1 };
+    char *text = ph_arena_alloc(arena, count * RANGE_MAX + 1);
+    size_t len = 0;
+    qsort(uids, count, sizeof uids[0], ph_imap_uid_compare);
+    for (size_t i = 0; i < count;) {
+        uint32_t first = uids[i];
+        uint32_t last = first;
+        while (i < count && uids[i] - last <= 1) {
+            last = uids[i++];
+        }
+        const char *separator = len == 0 ? "" : ",";
+        len +=
+            (size_t)(first == last ? snprintf(text + len, RANGE_MAX + 1, "%s%u", separator, first)
+                                   : snprintf(text + len, RANGE_MAX + 1, "%s%u:%u", separator, first, last));
+    }
+    return ph_bytes_of(text, len);
+}
+
+/* As the columns have them: one that is a parameter of its own is turned by the engine. */
+static struct ph_value ids_value(struct ph_arena *arena, const struct ph_uuid *ids, size_t count)
+{
+    uint8_t *octets = ph_arena_alloc(arena, count * PH_UUID_BYTES + 1);
+    for (size_t i = 0; i < count; i++) {
+        ph_uuid_to_sortable(&ids[i], octets + i * PH_UUID_BYTES);
+    }
+    return ph_blob(ph_bytes_of(octets, count * PH_UUID_BYTES));
+}
+
+struct ph_value *ph_store_expunged_add(struct ph_plan *plan, const struct ph_uuid *mailbox_id, uint32_t *uids,
+                                       const struct ph_uuid *ids, size_t count)
+{
+    const struct ph_value values[] = {ph_uuid_value(mailbox_id), ph_null(),
+                                      ph_text(text_of(plan->arena, uids, count)),
+                                      ids_value(plan->arena, ids, ids == NULL ? 0 : count)};
+    return &ph_plan_add_values(plan, PH_STAGE_PROJECTION, PH_STMT_EXPUNGED_INSERT, 0, values, 4)->params[1];
+}
+
+struct ph_value *ph_store_expunged_add_of(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
+                                          const struct ph_uuid *message_ids, size_t count)
+{
+    const struct ph_value values[] = {ph_uuid_value(mailbox_id), ph_null(),
+                                      ids_value(plan->arena, message_ids, count)};
+    return &ph_plan_add_values(plan, PH_STAGE_PROJECTION, PH_STMT_EXPUNGED_INSERT_OF, 0, values, 3)
+                ->params[1];
+}
+
+void ph_store_expunged_remove_mailbox(struct ph_plan *plan, const struct ph_uuid *mailbox_id)
+{
+    ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_EXPUNGED_DELETE_MAILBOX, ph_uuid_value(mailbox_id));
+}
+
+int ph_store_expunged_list(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                           bool (*each)(const struct ph_expunged *row, void *ctx), void *ctx,
+                           struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, PH_STMT_EXPUNGED_LIST, ph_uuid_value(mailbox_id));
+    if (result != PH_OK) {
+        return result;
+    }
+    while ((result = ph_rows_next(rows, err)) == 1) {
+        int64_t modseq = 0;
+        int64_t written_us = 0;
+        struct ph_expunged row = {0};
+        if (!ph_row_i64(rows, 0, &modseq) || !ph_row_bytes(rows, 1, &row.uids)) {
+            result = ph_fail(err, PH_ECORRUPT, "expunged: a row that is not whole");
+            break;
+        }
+        (void)ph_row_i64(rows, 2, &written_us);
+        row.has_messages = ph_row_bytes(rows, 3, &row.messages);
+        row.modseq = (uint64_t)modseq;
+        row.written_us = (uint64_t)written_us;
+        if (!each(&row, ctx)) {
+            result = PH_OK;
+            break;
+        }
+    }
+    ph_rows_end(&rows);
+    return result;
+}
+
+static bool take_number(struct ph_bytes *text, uint32_t *out_number)
+{
+    uint64_t number = 0;
+    size_t len = 0;
+    while (len < text->len && text->ptr[len] >= '0' && text->ptr[len] <= '9' && number <= UINT32_MAX) {
+        number = number * 10 + (uint64_t)(text->ptr[len++] - '0');
+    }
+    *text = ph_bytes_from(*text, len);
+    *out_number = (uint32_t)number;
+    return number > 0 && number <= UINT32_MAX;
+}
+
+bool ph_expunged_next(struct ph_bytes *uids, uint32_t *out_first, uint32_t *out_last)
+{
+    if (!take_number(uids, out_first)) {
+        return false;
+    }
+    *out_last = *out_first;
+    if (uids->len > 0 && uids->ptr[0] == ':') {
+        *uids = ph_bytes_from(*uids, 1);
+        if (!take_number(uids, out_last) || *out_last < *out_first) {
+            return false;
+        }
+    }
+    if (uids->len > 0 && uids->ptr[0] == ',') {
+        *uids = ph_bytes_from(*uids, 1);
+        return true;
+    }
+    return uids->len == 0;
+}

@@ -1,0 +1,230 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "store/message/state.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+
+enum { FLAGS = 6, SET_PARAMS = 15 };
+
+/* In the order of the columns. */
+static const enum ph_flag flags[FLAGS] = {PH_FLAG_ANSWERED, PH_FLAG_DELETED, PH_FLAG_DRAFT,
+                                          PH_FLAG_FLAGGED,  PH_FLAG_RECENT,  PH_FLAG_SEEN};
+
+struct reading {
+    const struct ph_uuid *mailbox_id;
+    const struct ph_uuid *ids;
+    const uint64_t *uids; /* NULL: the first row */
+    struct ph_arena *arena;
+    struct ph_message_state *states;
+};
+
+static void take_flags(const struct ph_rows *rows, struct ph_arena *arena, struct ph_message_state *state)
+{
+    for (unsigned i = 0; i < FLAGS; i++) {
+        bool is_set = false;
+        if (ph_row_bool(rows, 8 + i, &is_set) && is_set) {
+            state->kept.flags |= flags[i];
+        }
+    }
+    struct ph_bytes keywords;
+    if (ph_row_bytes(rows, 14, &keywords)) {
+        state->kept.keywords = ph_arena_bytes(arena, keywords);
+    }
+}
+
+/* An empty one is there too. */
+static void take_blob(const struct ph_rows *rows, unsigned column, struct ph_arena *arena,
+                      struct ph_bytes *out_blob)
+{
+    struct ph_bytes octets;
+    if (ph_row_bytes(rows, column, &octets)) {
+        *out_blob = ph_bytes_of(ph_arena_copy(arena, octets.ptr, octets.len), octets.len);
+    }
+}
+
+static void take_row(const struct ph_rows *rows, struct ph_arena *arena, struct ph_message_state *state)
+{
+    int64_t number;
+    state->exists = true;
+    state->row.has_uid = ph_row_i64(rows, 0, &number);
+    state->row.uid = state->row.has_uid ? (uint64_t)number : 0;
+    ph_message_row_fill(&state->row, rows, 1);
+    state->row.has_save_date = ph_row_i64(rows, 6, &state->row.save_date_ms);
+    state->has_modseq = ph_row_i64(rows, 7, &number);
+    state->row.modseq = state->has_modseq ? (uint64_t)number : 0;
+    take_flags(rows, arena, state);
+    state->row.written_us = ph_row_i64(rows, 15, &number) ? (uint64_t)number : 0;
+    take_blob(rows, 16, arena, &state->row.envelope);
+    take_blob(rows, 17, arena, &state->row.bodystructure);
+    take_blob(rows, 18, arena, &state->row.preview);
+}
+
+static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    const struct reading *reading = ctx;
+    struct ph_message_state *state = &reading->states[index];
+    *state = (struct ph_message_state){.row.message_id = reading->ids[index],
+                                       .row.mailbox_id = *reading->mailbox_id};
+    int64_t number;
+    int result;
+    do {
+        result = ph_rows_next(rows, err);
+    } while (result == 1 && reading->uids != NULL &&
+             !(ph_row_i64(rows, 0, &number) && (uint64_t)number == reading->uids[index]));
+    if (result == 1) {
+        take_row(rows, reading->arena, state);
+    }
+    return result < 0 ? result : PH_OK;
+}
+
+static int read_states(struct ph_db *db, enum ph_stmt stmt, struct reading reading, size_t count,
+                       struct ph_error *err)
+{
+    struct ph_value(*params)[2] = ph_alloc(count * sizeof *params);
+    struct ph_db_read *reads = ph_alloc(count * sizeof *reads);
+    for (size_t i = 0; i < count; i++) {
+        params[i][0] = ph_uuid_value(&reading.ids[i]);
+        params[i][1] = ph_uuid_value(reading.mailbox_id);
+        reads[i] = (struct ph_db_read){stmt, 2, params[i]};
+    }
+    int result = ph_db_query_each(db, reads, count, NULL, take, &reading, err);
+    free(reads);
+    free(params);
+    return result;
+}
+
+int ph_store_message_state_get_exact(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                     const struct ph_uuid *ids, const uint64_t *uids, size_t count,
+                                     struct ph_arena *arena, struct ph_message_state *out_states,
+                                     struct ph_error *err)
+{
+    return read_states(db, PH_STMT_IMAP_UID_STATE_GET,
+                       (struct reading){mailbox_id, ids, uids, arena, out_states}, count, err);
+}
+
+int ph_store_message_state_get_sure(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                    const struct ph_uuid *ids, const uint64_t *uids, size_t count,
+                                    struct ph_arena *arena, struct ph_message_state *out_states,
+                                    struct ph_error *err)
+{
+    return read_states(db, PH_STMT_IMAP_UID_STATE_GET_SURE,
+                       (struct reading){mailbox_id, ids, uids, arena, out_states}, count, err);
+}
+
+int ph_store_message_state_get(struct ph_db *db, const struct ph_uuid *mailbox_id, const struct ph_uuid *ids,
+                               size_t count, struct ph_arena *arena, struct ph_message_state *out_states,
+                               struct ph_error *err)
+{
+    return ph_store_message_state_get_exact(db, mailbox_id, ids, NULL, count, arena, out_states, err);
+}
+
+/* ---- Wherever messages are ---- */
+
+struct everywhere {
+    const struct ph_uuid *ids;
+    struct ph_arena *arena;
+    int (*each)(size_t index, const struct ph_message_state *state, void *ctx);
+    void *ctx;
+};
+
+static int take_everywhere(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    const struct everywhere *everywhere = ctx;
+    int result;
+    while ((result = ph_rows_next(rows, err)) == 1) {
+        struct ph_message_state state = {.row.message_id = everywhere->ids[index]};
+        if (!ph_row_uuid(rows, 19, &state.row.mailbox_id)) {
+            return ph_fail(err, PH_ECORRUPT, "imapUidTable: a row without mailboxId");
+        }
+        take_row(rows, everywhere->arena, &state);
+        result = everywhere->each(index, &state, everywhere->ctx);
+        if (result != PH_OK) {
+            return result;
+        }
+    }
+    return result;
+}
+
+int ph_store_message_state_everywhere(struct ph_db *db, const struct ph_uuid *ids, size_t count,
+                                      struct ph_arena *arena,
+                                      int (*each)(size_t index, const struct ph_message_state *state,
+                                                  void *ctx),
+                                      void *ctx, struct ph_error *err)
+{
+    struct everywhere everywhere = {ids, arena, each, ctx};
+    struct ph_value *params = ph_alloc((count + 1) * sizeof *params);
+    struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
+    for (size_t i = 0; i < count; i++) {
+        params[i] = ph_uuid_value(&ids[i]);
+        reads[i] = (struct ph_db_read){PH_STMT_IMAP_UID_STATE_LIST, 1, &params[i]};
+    }
+    int result = ph_db_query_each(db, reads, count, NULL, take_everywhere, &everywhere, err);
+    free(reads);
+    free(params);
+    return result;
+}
+
+static struct ph_value text_or_null(struct ph_bytes text)
+{
+    return text.len == 0 ? ph_null() : ph_text(text);
+}
+
+/* MODSEQ is left out. */
+static void fill_values(struct ph_value values[SET_PARAMS], const struct ph_message_state *seen,
+                        const struct ph_flag_change *change, uint64_t timestamp_us)
+{
+    values[0] = ph_uuid_value(&seen->row.message_id);
+    values[1] = ph_uuid_value(&seen->row.mailbox_id);
+    values[2] = ph_i64((int64_t)timestamp_us);
+    values[3] = ph_null();
+    for (unsigned i = 0; i < FLAGS; i++) {
+        values[4 + i] = (change->set & flags[i]) != 0       ? ph_bool(true)
+                        : (change->cleared & flags[i]) != 0 ? ph_bool(false)
+                                                            : ph_null();
+    }
+    values[10] = text_or_null(change->added_keywords);
+    values[11] = text_or_null(change->removed_keywords);
+    values[12] = seen->row.has_uid ? ph_i64((int64_t)seen->row.uid) : ph_null();
+    values[13] = seen->has_modseq ? ph_i64((int64_t)seen->row.modseq) : ph_null();
+    values[14] = text_or_null(change->keywords);
+}
+
+void ph_store_message_state_set_flags(struct ph_plan *plan, const struct ph_message_state *seen,
+                                      const struct ph_flag_change *change, uint64_t timestamp_us,
+                                      struct ph_number_slots out_slots[2])
+{
+    struct ph_value values[SET_PARAMS];
+    fill_values(values, seen, change, timestamp_us);
+    struct ph_plan_entry *truth = ph_plan_add_values(plan, PH_STAGE_TRUTH, PH_STMT_IMAP_UID_SET_FLAGS,
+                                                     PH_ECONFLICT, values, SET_PARAMS);
+    out_slots[0] = (struct ph_number_slots){.uid = NULL, .modseq = &truth->params[3]};
+    out_slots[1] = out_slots[0];
+    if (seen->row.has_uid) {
+        struct ph_plan_entry *projection = ph_plan_add_values(
+            plan, PH_STAGE_PROJECTION, PH_STMT_MESSAGE_ID_SET_FLAGS, 0, values, SET_PARAMS);
+        out_slots[1].modseq = &projection->params[3];
+        out_slots[1].is_listing = true;
+    }
+}
+
+void ph_store_message_state_project(struct ph_plan *plan, const struct ph_message_state *truth,
+                                    const struct ph_flag_change *change, uint64_t timestamp_us)
+{
+    struct ph_value values[SET_PARAMS];
+    fill_values(values, truth, change, timestamp_us);
+    values[3] = values[13];
+    ph_plan_add_values(plan, PH_STAGE_PROJECTION, PH_STMT_MESSAGE_ID_SET_FLAGS, 0, values, SET_PARAMS);
+}
+
+void ph_store_message_state_set_saved(struct ph_plan *plan, const struct ph_message_state *seen,
+                                      int64_t save_date_ms)
+{
+    const struct ph_message_row *row = &seen->row;
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_IMAP_UID_SET_SAVED, ph_uuid_value(&row->message_id),
+                ph_uuid_value(&row->mailbox_id), ph_time_ms(save_date_ms));
+    if (row->has_uid) {
+        ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_MESSAGE_ID_SET_SAVED, ph_uuid_value(&row->mailbox_id),
+                    ph_i64((int64_t)row->uid), ph_uuid_value(&row->message_id), ph_time_ms(save_date_ms));
+    }
+}
