@@ -12,7 +12,6 @@ import time
 
 import pytest
 from servers import WireServer
-
 from support import damage
 from support.account import retrieve
 from support.imap import Client, Refused, copied_pairs
@@ -204,6 +203,14 @@ class TestCopy:
         assert other.transfer(b"UID MOVE 1 INBOX") == [(1, 2)]
         stale.command(b"EXPUNGE")
         assert stale.messages() == {2: SMALL}
+
+    def test_an_undelete_on_another_node_keeps_the_message(self, user):
+        """The second node has not seen the flag yet, so its STORE changes nothing in its cached view."""
+        deleter, undeleter = user.open(), user.open(node=1)
+        deleter.command(b"UID STORE 1 +FLAGS (\\Deleted)")
+        undeleter.command(b"UID STORE 1 -FLAGS (\\Deleted)")
+        deleter.command(b"EXPUNGE")
+        assert deleter.messages() == {1: SMALL}
 
     @pytest.mark.parametrize("verb", [b"COPY", b"MOVE"])
     @pytest.mark.parametrize("stale_node", [0, 1])
