@@ -81,18 +81,31 @@ static int has_row(struct ph_db *db, enum ph_stmt stmt, struct ph_value one, str
     return result;
 }
 
+/* Return 1 if any datacenter has ITEM's row of imapUidTable, even an incomplete one; else 0 or an error. */
+static int has_key_anywhere(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_news_item *item,
+                            struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, PH_STMT_IMAP_UID_GET_ANYWHERE, ph_uuid_value(&item->id),
+                             ph_uuid_value(mailbox));
+    if (result != PH_OK) {
+        return result;
+    }
+    int64_t key;
+    do {
+        result = ph_rows_next(rows, err);
+    } while (result == 1 && !(ph_row_i64(rows, 0, &key) && (uint64_t)key == item->uid));
+    ph_rows_end(&rows);
+    return result;
+}
+
 /* Of one without a truth here. Who deletes begins with the row that lists it: then no other datacenter is asked. */
 static int check_gone(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_news_item *item,
                       struct ph_error *err)
 {
     int result = has_row(db, PH_STMT_MESSAGE_ID_GET, ph_uuid_value(mailbox), ph_i64((int64_t)item->uid), err);
     if (result == 1) {
-        struct ph_arena arena;
-        struct ph_message_state state;
-        ph_arena_init(&arena, 0);
-        result = ph_store_message_state_get_sure(db, mailbox, &item->id, &item->uid, 1, &arena, &state, err);
-        result = result == PH_OK && state.exists ? 1 : result;
-        ph_arena_fini(&arena);
+        result = has_key_anywhere(db, mailbox, item, err);
     }
     return result == 1 ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole") : result;
 }

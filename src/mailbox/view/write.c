@@ -469,6 +469,20 @@ static bool build_store(struct change *change, struct ph_error *err, int *out_re
     return count > 0 || *out_result != PH_OK;
 }
 
+/* For ph_view_pick: stop with 1 at a message that, according to the view, already has the requested flags. */
+static int stop_at_unchanged(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
+{
+    (void)seen;
+    struct change *change = ctx;
+    struct ph_flag_change flags;
+    struct ph_news_item item;
+    if (now == NULL) {
+        return 0;
+    }
+    ph_arena_reset(&change->arena);
+    return find_change(change, now, ph_view_keywords(change->session, now), &flags, &item) ? 0 : 1;
+}
+
 void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                    const struct ph_view_flag_change *flags, struct ph_view_write *write)
 {
@@ -493,6 +507,10 @@ void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *u
     bool is_deferred = session->mailboxes->is_deferred;
     if (is_deferred && flags->has_unchanged_since) {
         result = find_changed(change, &write->error);
+    } else if (!is_deferred && session->mailboxes->has_nodes &&
+               ph_view_pick(session, uids, count, stop_at_unchanged, change) != 0) {
+        /* A write fails on its condition if the view is stale. Skipping one has no such check. */
+        result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, &write->error);
     }
     (void)ph_view_pick(session, uids, count, pick_for_store, change);
     if (result != PH_OK) {
