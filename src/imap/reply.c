@@ -10,16 +10,17 @@
 const char *ph_imap_text_of(int class)
 {
     switch (class) {
-    case PH_ENOTFOUND: return "[NONEXISTENT] There is no such mailbox";
-    case PH_ECONFLICT: return "[ALREADYEXISTS] The mailbox exists already";
-    case PH_ELIMIT: return "[LIMIT] A limit of the server is reached";
-    case PH_EOVERQUOTA: return "[OVERQUOTA] The account is full: delete mail, or ask for more room";
-    case PH_EDENIED: return "[NOPERM] No right to do this";
-    case PH_EINVALID: return "[CANNOT] The server cannot do this";
-    case PH_EBUSY: return "[INUSE] Somebody else is at it, try again";
-    case PH_EUNAVAILABLE: return "[UNAVAILABLE] The store does not answer now, try again later";
-    case PH_EFULL: return "[UNAVAILABLE] The server has no room to store anything now, try again later";
-    case PH_EUNKNOWN_OUTCOME: return "[UNAVAILABLE] Whether it was done is not known: look, and try again";
+    case PH_ENOTFOUND: return "[NONEXISTENT] No such mailbox";
+    case PH_ECONFLICT: return "[ALREADYEXISTS] The mailbox already exists";
+    case PH_ELIMIT: return "[LIMIT] Server limit exceeded";
+    case PH_EOVERQUOTA: return "[OVERQUOTA] Quota exceeded: delete mail or ask for a larger quota";
+    case PH_EDENIED: return "[NOPERM] Permission denied";
+    case PH_EINVALID: return "[CANNOT] The operation is invalid or not supported";
+    case PH_EBUSY: return "[INUSE] In use by another session, try again";
+    case PH_EUNAVAILABLE: return "[UNAVAILABLE] The mail store is temporarily unavailable, try again later";
+    case PH_EFULL: return "[UNAVAILABLE] The server is out of storage space, try again later";
+    case PH_EUNKNOWN_OUTCOME:
+        return "[UNAVAILABLE] The command may or may not have taken effect, check before you retry";
     case PH_ECORRUPT: return "[CORRUPTION] Stored data is damaged";
     default: return "[SERVERBUG] Internal error";
     }
@@ -132,7 +133,7 @@ enum ph_step ph_imap_hang_up(struct ph_conn *conn, const char *text, const char 
 
 enum ph_step ph_imap_hang_up_withdrawn(struct ph_conn *conn)
 {
-    return ph_imap_hang_up(conn, "The selected mailbox is not shared any more", "mailbox not shared");
+    return ph_imap_hang_up(conn, "The selected mailbox is no longer shared with you", "mailbox not shared");
 }
 
 void ph_imap_resume(void *conn)

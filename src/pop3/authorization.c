@@ -14,7 +14,7 @@
 
 enum { AUTOLOGOUT_MS = 10 * 60 * 1000 };
 
-static const char needs_tls_text[] = "-ERR Passwords are taken over TLS only";
+static const char needs_tls_text[] = "-ERR Plaintext authentication requires TLS";
 
 unsigned ph_pop3_timeout_ms(const struct ph_pop3_context *context)
 {
@@ -102,7 +102,7 @@ static enum ph_step enter_transaction(struct ph_conn *conn, struct ph_pop3_sessi
     ph_conn_set_user(conn, name);
     session->state = PH_POP3_TRANSACTION;
     ph_conn_set_timeout(conn, ph_pop3_timeout_ms(context));
-    return ph_pop3_reply(conn, "+OK Logged in, the maildrop is yours");
+    return ph_pop3_reply(conn, "+OK Logged in");
 }
 
 static enum ph_step open_maildrop(struct ph_conn *conn, struct ph_pop3_session *session)
@@ -155,7 +155,7 @@ enum ph_step ph_pop3_pass(struct ph_conn *conn, struct ph_pop3_session *session,
                           const struct ph_pop3_command *command)
 {
     if (session->user == NULL) {
-        return ph_pop3_refuse(conn, "-ERR USER first");
+        return ph_pop3_refuse(conn, "-ERR Send USER first");
     }
     if (command->text.len == 0) {
         return ph_pop3_refuse(conn, session->row->usage);
@@ -200,7 +200,7 @@ enum ph_step ph_pop3_auth(struct ph_conn *conn, struct ph_pop3_session *session,
     session->resume = login_resumed;
     if (ph_conn_login_begin(conn, auth, "pop3", command->words[0], initial, may_plaintext, &session->login) !=
         PH_OK) {
-        return ph_pop3_refuse(conn, "-ERR The initial response is not base64");
+        return ph_pop3_refuse(conn, "-ERR Invalid base64 in the initial response");
     }
     return PH_STEP_PARK;
 }
@@ -215,7 +215,7 @@ enum ph_step ph_pop3_auth_line(struct ph_conn *conn, struct ph_pop3_session *ses
     }
     ph_pop3_forget_login(session);
     return ph_pop3_refuse(conn, answer == PH_LOGIN_ANSWER_CANCELLED ? "-ERR Authentication cancelled"
-                                                                    : "-ERR The response is not base64");
+                                                                    : "-ERR Invalid base64 in the response");
 }
 
 /* ---- STLS ---- */
@@ -225,13 +225,13 @@ enum ph_step ph_pop3_stls(struct ph_conn *conn, struct ph_pop3_session *session,
 {
     (void)command;
     if (ph_conn_is_tls(conn)) {
-        return ph_pop3_refuse(conn, "-ERR TLS is active already");
+        return ph_pop3_refuse(conn, "-ERR TLS is already active");
     }
     if (!ph_conn_can_start_tls(conn)) {
-        return ph_pop3_refuse(conn, "-ERR TLS is not offered here");
+        return ph_pop3_refuse(conn, "-ERR TLS is not available");
     }
     if (session->is_utf8) {
-        return ph_pop3_refuse(conn, "-ERR STLS comes before UTF8");
+        return ph_pop3_refuse(conn, "-ERR STLS is not allowed after UTF8");
     }
     ph_pop3_reply(conn, "+OK Begin TLS");
     return PH_STEP_TLS;

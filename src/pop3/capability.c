@@ -59,7 +59,7 @@ static const struct {
     const char *reply;
 } languages[] = {
     {"en", "English", "+OK en Language changed"},
-    {"i-default", "English for everybody", "+OK i-default Language changed"},
+    {"i-default", "Default language", "+OK i-default Language changed"},
 };
 
 /* RFC 4647 section 3.4: the range without its last subtag until something fits. */

@@ -23,7 +23,7 @@ static const struct {
     {
         .class = PH_ENOTFOUND,
         .login = "-ERR Unknown authentication mechanism",
-        .message = "-ERR Message is no longer there",
+        .message = "-ERR Message no longer exists",
     },
     {
         .class = PH_ELIMIT,

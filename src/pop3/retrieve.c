@@ -190,7 +190,7 @@ enum ph_step ph_pop3_top(struct ph_conn *conn, struct ph_pop3_session *session,
     }
     uint64_t lines = 0;
     if (!ph_bytes_to_u64(command->words[1], &lines)) {
-        return ph_pop3_reply(conn, "-ERR Not a number of lines");
+        return ph_pop3_reply(conn, "-ERR Invalid number of lines");
     }
     return retrieve(conn, session,
                     &(struct ph_pop3_retrieval){.at = at, .is_top = true, .lines_left = lines});

@@ -20,7 +20,7 @@ const char *ph_pop3_find_message(const struct ph_pop3_session *session, struct p
 {
     uint64_t number = 0;
     if (!ph_bytes_to_u64(word, &number)) {
-        return "-ERR Not a message number";
+        return "-ERR Invalid message number";
     }
     if (number == 0 || number > session->drop->count) {
         return "-ERR No such message";
@@ -168,5 +168,5 @@ enum ph_step ph_pop3_rset(struct ph_conn *conn, struct ph_pop3_session *session,
     free(session->is_deleted);
     session->is_deleted = NULL;
     session->deleted = 0;
-    return ph_pop3_reply(conn, "+OK Nothing is deleted");
+    return ph_pop3_reply(conn, "+OK Deletion marks cleared");
 }

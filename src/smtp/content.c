@@ -73,7 +73,7 @@ enum ph_step ph_smtp_data_input(struct ph_conn *conn, struct ph_smtp_session *se
         return ph_smtp_finish_message(conn, session);
     }
     if (is_too_slow(conn, session)) {
-        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "message takes too long");
+        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "message transfer too slow");
     }
     return PH_STEP_READ;
 }
@@ -164,7 +164,7 @@ enum ph_step ph_smtp_chunk_input(struct ph_conn *conn, struct ph_smtp_session *s
         return finish_chunk(conn, session);
     }
     if (is_too_slow(conn, session)) {
-        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "message takes too long");
+        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "message transfer too slow");
     }
     return PH_STEP_READ;
 }

@@ -122,7 +122,7 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *se
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_NOT_OFFERED);
     }
     if (row->ends_group && !is_last_input && !ph_smtp_context_of(conn)->may_talk_early) {
-        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TALKS_EARLY, "talks early");
+        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TALKS_EARLY, "improper pipelining");
     }
     if ((row->states & session->state) == 0) {
         return ph_smtp_refuse(conn, why_not_now(session, row));
@@ -229,7 +229,7 @@ static enum ph_step some_line_input(struct ph_conn *conn, struct ph_smtp_session
 {
     uint64_t now_us = ph_mono_us(ph_conn_clock(conn));
     if (is_useless(conn, session, now_us)) {
-        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "no message comes");
+        return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TIMEOUT, "no message sent in time");
     }
     if (session->mode == PH_SMTP_IN_COMMANDS) {
         session->command_us = now_us; /* its last octets may have come */

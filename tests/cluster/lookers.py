@@ -23,7 +23,7 @@ ROUTES = [("COPY", INBOX, INBOX), ("COPY", INBOX, ARCHIVE), ("COPY", ARCHIVE, IN
           ("MOVE", INBOX, INBOX), ("COPY", ARCHIVE, ARCHIVE)]  # fmt: skip
 # Others have the maildrop, or took what was asked for: no trouble.
 # The last: a message of another datacenter is listed as soon as its row has come, and its content may come behind it.
-EXPECTED = ("[IN-USE]", "[EXPUNGEISSUED]", "Message is no longer there", "[SYS/TEMP] Cannot read the message now")
+EXPECTED = ("[IN-USE]", "[EXPUNGEISSUED]", "Message no longer exists", "[SYS/TEMP] Cannot read the message now")
 # What a failure may bring about. A broken rule of the protocol, which support.imap asserts, is none of it.
 TROUBLE = (OSError, EOFError, Refused, smtplib.SMTPException, poplib.error_proto)
 

@@ -53,7 +53,7 @@ def assert_refused(account, code, text, *messages):
         assert refusal(account, message) == (code, text)
 
 
-FULL = (452, b"4.3.1 No room to store mail now, try again later")
+FULL = (452, b"4.3.1 Insufficient storage, try again later")
 TROUBLE = (451, b"4.3.0 Cannot store mail now, try again later")
 
 

@@ -185,7 +185,7 @@ def test_nothing_in_clear_is_heard_after_tls(server, listener, injected):
     client = Pop3(server) if listener == "pop3" else Smtp(server, listener)
     client.send(login_line(listener) + injected)
     answer = client.wire.read_line()
-    assert answer in (b"+OK Begin TLS", b"220 2.0.0 Start TLS")
+    assert answer in (b"+OK Begin TLS", b"220 2.0.0 Ready to start TLS")
     assert client.wire.received == b""
     client.wire.start_tls(tls_context(server), "mx.example.org")
     client.send(b"OP\r\nQUIT\r\n")

@@ -138,7 +138,7 @@ def test_a_row_without_its_message_is_told_once(own):
             db.execute(f"DELETE FROM {table} WHERE messageId = ?", (first,))
     with session(own, user, PASSWORD) as client:
         assert client.ok("STAT").startswith(b"+OK 2 ")
-        assert client.err("RETR 1") == b"-ERR Message is no longer there"
+        assert client.err("RETR 1") == b"-ERR Message no longer exists"
         assert client.retrieve(2).endswith(b"Second.\r\n")
     own.wait_for_event("stale-maildrop-row", {"level": "warning"})
     with session(own, user, PASSWORD) as client:

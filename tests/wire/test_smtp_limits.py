@@ -229,5 +229,5 @@ def test_a_line_octet_by_octet_has_its_time_as_a_whole(servers):
             break
         except TimeoutError:
             continue
-    assert data == b"421 4.4.2 Too slow, closing the connection\r\n"
+    assert data == b"421 4.4.2 Timeout exceeded, closing the connection\r\n"
     client.close()

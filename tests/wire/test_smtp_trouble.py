@@ -81,7 +81,7 @@ def test_a_message_for_which_there_is_no_room():
                 break
             stored += 1
         assert code == 452
-        assert text == "4.3.1 No room to store mail now, try again later"
+        assert text == "4.3.1 Insufficient storage, try again later"
         assert stored > 10
         server.wait_for_event("trouble", {"protocol": "smtp", "error": "full"})
         # What was stored is there, and can be deleted; then there is room again.
