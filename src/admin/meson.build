@@ -46,7 +46,7 @@ sources = files(
   'operations/vacation.c',
   'operations/vault.c',
 )
-needs = [curl, jansson]
+needs = [jansson]
 contract_tests = files(
   'tasks_contract_test.c',
 )

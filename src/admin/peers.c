@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/peers.h"
 
-#include <curl/curl.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "http/client.h"
 
 enum { CONNECT_SECONDS = 3, SECONDS = 30, TOKEN_MAX = 256 };
 static const size_t ANSWER_MAX = (size_t)64 << 20;
@@ -70,26 +70,20 @@ int ph_peer_ask(const struct ph_peers *peers, const char *url, const char *path,
     if (result != PH_OK) {
         return result;
     }
-    CURL *curl = curl_easy_init();
+    CURL *curl = ph_http_client_new();
     struct curl_slist *headers = curl_slist_append(NULL, authorization);
     struct ph_buf answer = PH_BUF(ANSWER_MAX);
     struct ph_buf whole = PH_BUF(1 << 16);
     ph_buf_printf(&whole, "%.*s%s", (int)(strlen(url) - (url[strlen(url) - 1] == '/' ? 1 : 0)), url, path);
-    if (curl == NULL || headers == NULL) {
+    const struct ph_http_target target = {.url = ph_buf_cstr(&whole), .ca_file = peers->ca_file};
+    if (curl == NULL || headers == NULL || !ph_http_client_prepare(curl, &target)) {
         result = ph_fail(err, PH_EUNAVAILABLE, "no memory for a request");
     } else {
-        curl_easy_setopt(curl, CURLOPT_URL, ph_buf_cstr(&whole));
-        curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
         curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
         curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
         curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)SECONDS);
-        curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-        curl_easy_setopt(curl, CURLOPT_PROXY, "");
         curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take);
         curl_easy_setopt(curl, CURLOPT_WRITEDATA, &answer);
-        if (peers->ca_file[0] != '\0') {
-            curl_easy_setopt(curl, CURLOPT_CAINFO, peers->ca_file);
-        }
         result = judge(curl, curl_easy_perform(curl), &answer, process, out_list, err);
     }
     if (result != PH_OK) {

@@ -61,7 +61,7 @@ sources = files(
   'state/snapshots.c',
   'state/state.c',
 )
-needs = [curl, jansson, openssl, sodium, unistring]
+needs = [jansson, openssl, sodium, unistring]
 unit_tests = files(
   'state/sketch_test.c',
 )

@@ -5,11 +5,11 @@
 #ifndef PH_BLOB_S3_CLIENT_PRIVATE_H
 #define PH_BLOB_S3_CLIENT_PRIVATE_H
 
-#include <curl/curl.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
 #include "blob/s3/client.h"
+#include "http/client.h"
 
 enum {
     PH_S3_KEY_MAX = 1024,

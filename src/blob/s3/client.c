@@ -26,13 +26,6 @@ struct ph_s3_lane {
     CURL *easy[PH_S3_GETS_MAX];
 };
 
-static pthread_once_t curl_once = PTHREAD_ONCE_INIT;
-
-static void init_curl(void)
-{
-    (void)curl_global_init(CURL_GLOBAL_DEFAULT);
-}
-
 /* ---- Life ---- */
 
 static char *join(const char *const *parts, size_t count)
@@ -49,7 +42,6 @@ static char *join(const char *const *parts, size_t count)
 int ph_s3_client_new(const struct ph_s3_options *options, struct ph_s3_client **out_client,
                      struct ph_error *err)
 {
-    pthread_once(&curl_once, init_curl);
     if (strncmp(options->endpoint, "http://", 7) != 0 && strncmp(options->endpoint, "https://", 8) != 0) {
         return ph_fail(err, PH_EINVALID, "%s: not an address that begins with https:// or http://",
                        options->endpoint);
@@ -136,12 +128,13 @@ const char *ph_s3_prefix(const struct ph_s3_client *client)
 static struct ph_s3_lane *make_lane(void)
 {
     struct ph_s3_lane *lane = ph_zalloc(sizeof *lane);
-    lane->multi = curl_multi_init();
-    bool is_made = lane->multi != NULL;
+    bool is_made = true;
     for (unsigned i = 0; i < PH_S3_GETS_MAX; i++) {
-        lane->easy[i] = curl_easy_init();
+        lane->easy[i] = ph_http_client_new();
         is_made = is_made && lane->easy[i] != NULL;
     }
+    lane->multi = curl_multi_init();
+    is_made = is_made && lane->multi != NULL;
     if (!is_made) {
         free_lane(lane);
         return NULL;

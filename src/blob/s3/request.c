@@ -167,15 +167,12 @@ bool ph_s3_request_begin(const struct ph_s3_client *client, struct ph_s3_request
         ph_s3_put_escaped(&url, request->key, "/");
     }
     bool is_set = add_header(request, "x-amz-content-sha256", request->digest) == PH_OK;
-    curl_easy_reset(easy);
-    SET(CURLOPT_URL, ph_buf_cstr(&url));
+    const struct ph_http_target target = {.url = ph_buf_cstr(&url), .ca_file = client->ca_file};
+    is_set = is_set && ph_http_client_prepare(easy, &target);
     ph_buf_fini(&url);
     SET(CURLOPT_AWS_SIGV4, client->signing);
     SET(CURLOPT_USERPWD, client->credentials);
     SET(CURLOPT_HTTPHEADER, request->headers);
-    SET(CURLOPT_PROTOCOLS_STR, "http,https");
-    SET(CURLOPT_NOSIGNAL, 1L);
-    SET(CURLOPT_NOPROXY, "*");
     SET(CURLOPT_EXPECT_100_TIMEOUT_MS, (long)EXPECT_MS);
     SET(CURLOPT_CONNECTTIMEOUT_MS, (long)left_ms);
     SET(CURLOPT_TIMEOUT_MS, (long)(left_ms + octets / SLOWEST_BYTES_PER_MS));
@@ -188,8 +185,7 @@ bool ph_s3_request_begin(const struct ph_s3_client *client, struct ph_s3_request
     SET(CURLOPT_ERRORBUFFER, request->curl_text);
     SET(CURLOPT_PRIVATE, request);
     if (client->ca_file != NULL) {
-        SET(CURLOPT_CAINFO, client->ca_file);
-        SET(CURLOPT_CAPATH, NULL); /* nor those that the system trusts */
+        SET(CURLOPT_CAPATH, NULL); /* trust only ca_file, not the system's authorities */
     }
     return is_set && set_method(request, easy);
 }

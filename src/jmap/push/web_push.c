@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "jmap/push/web_push.h"
 
-#include <curl/curl.h>
 #include <openssl/core_names.h>
 #include <openssl/ec.h>
 #include <openssl/evp.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "http/client.h"
 #include "net/address.h"
 
 enum { SALT = 16, HASH = 32, CONTENT_KEY = 16, NONCE = 12, TAG = 16, RECORD = 4096 };
@@ -193,29 +193,24 @@ static struct curl_slist *make_fields(bool is_encrypted)
 static CURLcode post(const struct ph_web_push_rules *rules, const char *url, struct ph_bytes body,
                      bool is_encrypted, unsigned *out_status)
 {
-    CURL *curl = curl_easy_init();
+    CURL *curl = ph_http_client_new();
     struct curl_slist *fields = make_fields(is_encrypted);
     size_t taken = 0;
     long status = 0;
-    if (curl == NULL) {
+    const struct ph_http_target target = {.url = url, .ca_file = rules->ca_file, .requires_tls = true};
+    if (curl == NULL || !ph_http_client_prepare(curl, &target)) {
+        curl_easy_cleanup(curl);
         curl_slist_free_all(fields);
         return CURLE_FAILED_INIT;
     }
-    curl_easy_setopt(curl, CURLOPT_URL, url);
-    curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "https");
     curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE, (long)body.len);
     curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body.ptr);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, fields);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)PH_WEB_PUSH_SECONDS);
-    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* it would connect in our place */
     curl_easy_setopt(curl, CURLOPT_OPENSOCKETFUNCTION, open_socket);
     curl_easy_setopt(curl, CURLOPT_OPENSOCKETDATA, rules);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, pass_over);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, &taken);
-    if (rules->ca_file[0] != '\0') {
-        curl_easy_setopt(curl, CURLOPT_CAINFO, rules->ca_file);
-    }
     CURLcode code = curl_easy_perform(curl);
     if (code == CURLE_OK) {
         curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);

@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "http/client.h"
+
+#include <pthread.h>
+
+static void init_library(void)
+{
+    (void)curl_global_init(CURL_GLOBAL_DEFAULT);
+}
+
+CURL *ph_http_client_new(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, init_library);
+    return curl_easy_init();
+}
+
+bool ph_http_client_prepare(CURL *curl, const struct ph_http_target *target)
+{
+    const char *protocols = target->requires_tls ? "https" : "http,https";
+    const bool has_ca_file = target->ca_file != NULL && target->ca_file[0] != '\0';
+    curl_easy_reset(curl);
+    /* A proxy would connect in our place, and bypass the caller's checks of the address. */
+    return curl_easy_setopt(curl, CURLOPT_URL, target->url) == CURLE_OK &&
+           curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, protocols) == CURLE_OK &&
+           curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
+           curl_easy_setopt(curl, CURLOPT_PROXY, "") == CURLE_OK &&
+           (!has_ca_file || curl_easy_setopt(curl, CURLOPT_CAINFO, target->ca_file) == CURLE_OK);
+}

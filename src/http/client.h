@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The libcurl set-up that every outgoing HTTP request shares. Callers add their own method, headers, timeouts and callbacks.
+ *
+ * Threads: any; a handle belongs to one thread at a time.
+ */
+#ifndef PH_HTTP_CLIENT_H
+#define PH_HTTP_CLIENT_H
+
+#include <stdbool.h>
+
+#include <curl/curl.h>
+
+struct ph_http_target {
+    const char *url;
+    const char *ca_file; /* NULL or empty: the system's trust store */
+    bool requires_tls;
+};
+
+/* Initialize libcurl once per process, and return a new handle for curl_easy_cleanup. NULL: out of memory. */
+CURL *ph_http_client_new(void);
+/* Reset CURL and direct it to TARGET: only HTTP and HTTPS, no proxy from the environment, no signals. Open connections are kept.
+ * False: libcurl refused an option, and the request must not be sent. */
+bool ph_http_client_prepare(CURL *curl, const struct ph_http_target *target);
+
+#endif
