@@ -6,6 +6,7 @@ sources = files(
   'leftovers.c',
   'sharing.c',
   'cassandra/get.c',
+  'cassandra/layout.c',
   'cassandra/put.c',
   'cassandra/store.c',
   'format/chunk.c',
@@ -14,6 +15,8 @@ sources = files(
   'format/header_dictionary.c',
   'format/pack.c',
   'format/record.c',
+  'james/objects.c',
+  'james/tables.c',
   's3/answer.c',
   's3/client.c',
   's3/get.c',
@@ -39,7 +42,7 @@ sources = files(
   'segment/suspects.c',
   'segment/unnamed.c',
 )
-needs = [zstd, xxhash, openssl, curl]
+needs = [zstd, xxhash, openssl]
 unit_tests = files(
   'blob_id_test.c',
   'leftovers_test.c',

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "blob/cassandra/store-private.h"
+#include "blob/cassandra/layout.h"
 #include "blob/format/chunk.h"
 
 enum { CHUNK_BYTES_MAX = 16 << 20, AT_ONCE_MAX = 16 };
@@ -20,55 +20,23 @@ struct held {
     uint8_t octets[];
 };
 
-/* Where the store keeps what it knows of a reader's blob. */
-enum { CHUNK_BYTES, HAS_SIZE, BLOB_BYTES /* of all of the blob, once its first chunk has come */ };
-
-static int fail_corrupt(struct ph_error *err, const struct ph_blob_reader *reader, uint32_t index,
-                        const char *what)
+int ph_chunk_fail(struct ph_error *err, const struct ph_blob_reader *reader, uint32_t index, const char *what)
 {
     char id[PH_BLOB_ID_TEXT_MAX + 1];
     ph_blob_id_format(&reader->id, id);
     return ph_fail(err, PH_ECORRUPT, "content %s, chunk %u: %s", id, index, what);
 }
 
-/* As the tables name the blob. SPACE is where the text is, with James. */
-static struct ph_value name_of(const struct ph_cassandra_store *store, const struct ph_blob_id *id,
-                               char space[PH_BLOB_ID_TEXT_MAX + 1])
-{
-    return store->options.is_shared ? ph_text(ph_blob_id_format(id, space)) : ph_uuid_value(&id->uuid);
-}
-
 /* ---- Chunks that have come ---- */
 
 static uint32_t chunk_bytes(const struct ph_blob_reader *reader)
 {
-    return (uint32_t)reader->place[CHUNK_BYTES];
+    return (uint32_t)reader->place[PH_CHUNK_BYTES];
 }
 
-/* The size of a blob whose size nobody knew. */
-static int learn_size(struct ph_blob_reader *reader, const struct ph_rows *rows, struct ph_error *err)
+uint32_t ph_chunk_length(const struct ph_blob_reader *reader, uint32_t index)
 {
-    int64_t size;
-    if (!ph_row_i64(rows, 1, &size) || size < 0) {
-        return fail_corrupt(err, reader, 0, "it has no size");
-    }
-    reader->place[BLOB_BYTES] = (uint64_t)size;
-    if (reader->is_part) {
-        return reader->start + reader->size <= (uint64_t)size
-                   ? PH_OK
-                   : fail_corrupt(err, reader, 0, "it is shorter than the message");
-    }
-    if (reader->place[HAS_SIZE] != 0 && reader->size != (uint64_t)size) {
-        return fail_corrupt(err, reader, 0, "its size is not that of the message");
-    }
-    reader->size = (uint64_t)size;
-    reader->place[HAS_SIZE] = 1;
-    return PH_OK;
-}
-
-static uint32_t length_of(const struct ph_blob_reader *reader, uint32_t index)
-{
-    uint64_t size = reader->is_part ? reader->place[BLOB_BYTES] : reader->size;
+    uint64_t size = reader->is_part ? reader->place[PH_CHUNK_BLOB_BYTES] : reader->size;
     uint64_t left = size - (uint64_t)index * chunk_bytes(reader);
     return left < chunk_bytes(reader) ? (uint32_t)left : chunk_bytes(reader);
 }
@@ -76,16 +44,9 @@ static uint32_t length_of(const struct ph_blob_reader *reader, uint32_t index)
 static int hold(struct ph_cassandra_store *store, struct ph_blob_reader *reader, uint32_t index,
                 struct ph_bytes stored, struct ph_error *err)
 {
-    bool is_shared = store->options.is_shared;
-    if (is_shared && index == 0 && stored.len > 0 && stored.len <= reader->size) {
-        reader->place[CHUNK_BYTES] = stored.len;
-    }
-    uint32_t len = length_of(reader, index);
+    uint32_t len = ph_chunk_length(reader, index);
     if (len > CHUNK_BYTES_MAX) {
-        return fail_corrupt(err, reader, index, "it is larger than a chunk may be");
-    }
-    if (is_shared && stored.len != len) {
-        return fail_corrupt(err, reader, index, "its length is not what the message says");
+        return ph_chunk_fail(err, reader, index, "it is larger than a chunk may be");
     }
     struct held *held = ph_alloc(sizeof *held + len);
     held->index = index;
@@ -95,7 +56,7 @@ static int hold(struct ph_cassandra_store *store, struct ph_blob_reader *reader,
     ph_codec_give(store->codec, workspace);
     if (result != PH_OK) {
         free(held);
-        return result == PH_ECORRUPT ? fail_corrupt(err, reader, index, "its octets are damaged")
+        return result == PH_ECORRUPT ? ph_chunk_fail(err, reader, index, "its octets are damaged")
                                      : ph_fail(err, result, "no memory for decompressing");
     }
     free(reader->held);
@@ -126,10 +87,7 @@ static int take(struct ph_rows *rows, size_t read, void *ctx, struct ph_error *e
     if (!ph_row_bytes(rows, 0, &stored)) {
         return PH_OK;
     }
-    result = PH_OK;
-    if (asking->indexes[i] == 0 && !asking->store->options.is_shared) {
-        result = learn_size(asking->readers[i], rows, err);
-    }
+    result = asking->store->layout->check_chunk(asking->readers[i], rows, asking->indexes[i], stored, err);
     if (result == PH_OK) {
         result = hold(asking->store, asking->readers[i], asking->indexes[i], stored, err);
     }
@@ -145,7 +103,7 @@ static int ask_once(struct asking *asking, unsigned count, enum ph_stmt stmt, st
     size_t read_count = 0;
     for (unsigned i = 0; i < count; i++) {
         if (!asking->has_come[i]) {
-            params[i][0] = name_of(asking->store, &asking->readers[i]->id, names[i]);
+            params[i][0] = asking->store->layout->key(&asking->readers[i]->id, names[i]);
             params[i][1] = ph_i64(asking->indexes[i]);
             asking->asked[read_count] = i;
             reads[read_count++] = (struct ph_db_read){.stmt = stmt, .param_count = 2, .params = params[i]};
@@ -168,14 +126,14 @@ static int ask(struct asking *asking, unsigned count, struct ph_error *err)
             ph_blob_id_format(&asking->readers[i]->id, id);
             result = asking->indexes[i] == 0
                          ? ph_fail(err, PH_ENOTFOUND, "content %s: no such blob", id)
-                         : fail_corrupt(err, asking->readers[i], asking->indexes[i], "it is missing");
+                         : ph_chunk_fail(err, asking->readers[i], asking->indexes[i], "it is missing");
         }
     }
     return result;
 }
 
-static int fetch(struct ph_cassandra_store *store, struct ph_blob_reader *reader, uint32_t index,
-                 struct ph_error *err)
+int ph_chunk_fetch(struct ph_cassandra_store *store, struct ph_blob_reader *reader, uint32_t index,
+                   struct ph_error *err)
 {
     struct asking asking = {.store = store, .readers = {reader}, .indexes = {index}};
     return ask(&asking, 1, err);
@@ -186,50 +144,7 @@ static int fetch(struct ph_cassandra_store *store, struct ph_blob_reader *reader
 static int check_name(const struct ph_cassandra_store *store, const struct ph_blob_id *id,
                       struct ph_error *err)
 {
-    return id->has_uuid || store->options.is_shared
-               ? PH_OK
-               : ph_fail(err, PH_ENOTFOUND, "content %.*s: no name of this store", id->text_len, id->text);
-}
-
-/* With James: how many chunks there are, then the first and the last. */
-static int open_unknown_shared(struct ph_cassandra_store *store, struct ph_blob_reader *reader,
-                               struct ph_error *err)
-{
-    char name[PH_BLOB_ID_TEXT_MAX + 1];
-    struct ph_rows *rows;
-    int result =
-        ph_db_query(store->db, &rows, err, PH_STMT_CONTENT_COUNT_GET, name_of(store, &reader->id, name));
-    if (result != PH_OK) {
-        return result;
-    }
-    int64_t chunks = -1;
-    result = ph_rows_next(rows, err);
-    if (result == 1 && (!ph_row_i64(rows, 0, &chunks) || chunks < 0 || chunks > INT32_MAX)) {
-        result = fail_corrupt(err, reader, 0, "the number of chunks makes no sense");
-    }
-    ph_rows_end(&rows);
-    if (result <= 0) {
-        return result < 0 ? result : ph_fail(err, PH_ENOTFOUND, "content %s: no such blob", name);
-    }
-    struct ph_bytes octets = {NULL, 0};
-    uint64_t size = 0;
-    for (int64_t i = 0; i < chunks; i += i + 1 < chunks ? chunks - 1 : 1) {
-        result = ph_db_query(store->db, &rows, err, PH_STMT_CONTENT_GET_SURE,
-                             name_of(store, &reader->id, name), ph_i64(i));
-        if (result != PH_OK) {
-            return result;
-        }
-        result = ph_rows_next(rows, err);
-        bool has_octets = result == 1 && ph_row_bytes(rows, 0, &octets);
-        size += has_octets ? octets.len * (uint64_t)(i == 0 && chunks > 1 ? chunks - 1 : 1) : 0;
-        ph_rows_end(&rows);
-        if (!has_octets) {
-            return result < 0 ? result : fail_corrupt(err, reader, (uint32_t)i, "it is missing");
-        }
-    }
-    reader->size = size;
-    reader->place[HAS_SIZE] = 1;
-    return PH_OK;
+    return store->layout->check_name == NULL ? PH_OK : store->layout->check_name(id, err);
 }
 
 int ph_cassandra_open_blob(struct ph_blob_store *base, struct ph_blob_reader *reader, struct ph_error *err)
@@ -239,14 +154,14 @@ int ph_cassandra_open_blob(struct ph_blob_store *base, struct ph_blob_reader *re
     if (result != PH_OK) {
         return result;
     }
-    reader->place[CHUNK_BYTES] = PH_CONTENT_CHUNK_BYTES;
-    return store->options.is_shared ? open_unknown_shared(store, reader, err) : fetch(store, reader, 0, err);
+    reader->place[PH_CHUNK_BYTES] = PH_CONTENT_CHUNK_BYTES;
+    return store->layout->open(store, reader, err);
 }
 
 static void believe_size(struct ph_blob_reader *reader)
 {
-    reader->place[CHUNK_BYTES] = PH_CONTENT_CHUNK_BYTES;
-    reader->place[HAS_SIZE] = 1;
+    reader->place[PH_CHUNK_BYTES] = PH_CONTENT_CHUNK_BYTES;
+    reader->place[PH_CHUNK_HAS_SIZE] = 1;
 }
 
 bool ph_cassandra_guess(const struct ph_blob_store *base, const struct ph_uuid *message,
@@ -255,7 +170,7 @@ bool ph_cassandra_guess(const struct ph_blob_store *base, const struct ph_uuid *
     params[0] = ph_uuid_value(message);
     params[1] = ph_i64(0);
     *out_read = (struct ph_db_read){PH_STMT_CONTENT_GET, 2, params};
-    return !((const struct ph_cassandra_store *)base)->options.is_shared;
+    return ((const struct ph_cassandra_store *)base)->layout->uses_message_id;
 }
 
 void ph_cassandra_take_guess(struct ph_blob_store *base, struct ph_rows *rows, struct ph_blob_reader *header)
@@ -276,7 +191,7 @@ static void share_held(const struct ph_blob_reader *first, struct ph_blob_reader
     struct held *copy = ph_alloc(sizeof *copy + held->len);
     memcpy(copy, held, sizeof *copy + held->len);
     second->held = copy;
-    second->place[BLOB_BYTES] = first->place[BLOB_BYTES];
+    second->place[PH_CHUNK_BLOB_BYTES] = first->place[PH_CHUNK_BLOB_BYTES];
 }
 
 int ph_cassandra_open_all(struct ph_blob_store *base, struct ph_blob_reader *const *readers, unsigned count,
@@ -316,7 +231,7 @@ int ph_cassandra_read_blob(struct ph_blob_store *base, struct ph_blob_reader *re
         struct held *held = reader->held;
         uint32_t index = (uint32_t)(offset / chunk_bytes(reader));
         if (held == NULL || held->index != index) {
-            int result = fetch(store, reader, index, err);
+            int result = ph_chunk_fetch(store, reader, index, err);
             if (result != PH_OK) {
                 out->len = before;
                 return result;

@@ -9,8 +9,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "blob/cassandra/store-private.h"
-#include "blob/format/chunk.h"
+#include "blob/cassandra/layout.h"
 
 enum { FLIGHT_CHUNKS = 8 };
 
@@ -26,6 +25,20 @@ struct putting {
     uint32_t chunks;
 };
 
+static void add_raw(const struct putting *p, enum ph_blob_kind kind, uint32_t index, struct ph_bytes raw,
+                    struct ph_plan *plan)
+{
+    const struct ph_blob_id id = ph_blob_id_of(&p->id);
+    const struct ph_chunk_write chunk = {.id = &id,
+                                         .kind = kind,
+                                         .blob_bytes = p->size,
+                                         .index = index,
+                                         .raw = raw,
+                                         .workspace = p->workspace,
+                                         .scratch = p->stored};
+    p->store->layout->add_chunk(p->store, &chunk, plan);
+}
+
 static int add_chunk(struct putting *p, uint32_t index, struct ph_plan *plan, struct ph_error *err)
 {
     uint64_t at = (uint64_t)index * PH_CONTENT_CHUNK_BYTES;
@@ -38,27 +51,8 @@ static int add_chunk(struct putting *p, uint32_t index, struct ph_plan *plan, st
             return result;
         }
     }
-    if (p->store->options.is_shared) {
-        char id[PH_UUID_TEXT_LEN + 1];
-        ph_uuid_format(&p->id, id);
-        ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_CONTENT_INSERT, ph_text_str(id), ph_i64(index), ph_null(),
-                    ph_blob(raw), ph_null());
-        return PH_OK;
-    }
-    struct ph_bytes stored =
-        ph_chunk_encode(p->store->codec, p->workspace, (uint8_t)p->item->kind, raw, p->stored);
-    ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_CONTENT_INSERT, ph_uuid_value(&p->id), ph_i64(index),
-                index == 0 ? ph_i64((int64_t)p->size) : ph_null(), ph_blob(stored),
-                ph_i64((int64_t)ph_uuid_unix_us(&p->id)));
+    add_raw(p, p->item->kind, index, raw, plan);
     return PH_OK;
-}
-
-/* What James wants to know of a blob. */
-static void add_count(const struct putting *p, struct ph_plan *plan)
-{
-    char id[PH_UUID_TEXT_LEN + 1];
-    ph_uuid_format(&p->id, id);
-    ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_CONTENT_COUNT_INSERT, ph_text_str(id), ph_i64(p->chunks));
 }
 
 static int put_large(struct putting *p, struct ph_error *err)
@@ -90,15 +84,16 @@ static int put_item(struct putting *p, struct ph_plan *plan, struct ph_error *er
         return ph_fail(err, PH_ELIMIT, "content of %llu octets", (unsigned long long)p->size);
     }
     p->chunks = (uint32_t)chunks;
-    bool is_shared = p->store->options.is_shared;
+    const struct ph_chunk_layout *layout = p->store->layout;
     int result = PH_OK;
     if (chunks > 1) {
         result = put_large(p, err);
-    } else if (chunks == 1 || !is_shared) {
+    } else if (chunks == 1 || layout->chunks_min == 1) {
         result = add_chunk(p, 0, plan, err);
     }
-    if (result == PH_OK && is_shared) {
-        add_count(p, plan);
+    if (result == PH_OK && layout->add_end != NULL) {
+        const struct ph_blob_id id = ph_blob_id_of(&p->id);
+        layout->add_end(&id, p->chunks, plan);
     }
     return result;
 }
@@ -111,10 +106,8 @@ static int put_together(struct putting *p, struct ph_blob_item *items, struct ph
     if (result != PH_OK) {
         return result;
     }
-    struct ph_bytes stored =
-        ph_chunk_encode(p->store->codec, p->workspace, PH_BLOB_MESSAGE, ph_bytes_of(p->raw, len), p->stored);
-    ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_CONTENT_INSERT, ph_uuid_value(&p->id), ph_i64(0),
-                ph_i64((int64_t)len), ph_blob(stored), ph_i64((int64_t)ph_uuid_unix_us(&p->id)));
+    p->size = len;
+    add_raw(p, PH_BLOB_MESSAGE, 0, ph_bytes_of(p->raw, len), plan);
     items[0].id = ph_blob_id_of(&p->id);
     items[1].id = items[0].id;
     return PH_OK;
@@ -123,7 +116,8 @@ static int put_together(struct putting *p, struct ph_blob_item *items, struct ph
 /* What begins with a message's header has its id: see ph_blob_guess. */
 static struct ph_uuid name_for(struct ph_cassandra_store *store, const struct ph_blob_item *item)
 {
-    const bool is_own = item->message != NULL && item->kind == PH_BLOB_HEADER && !store->options.is_shared;
+    const bool is_own =
+        item->message != NULL && item->kind == PH_BLOB_HEADER && store->layout->uses_message_id;
     return is_own ? *item->message : ph_uuid_gen_next(store->options.ids);
 }
 
@@ -139,7 +133,7 @@ int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph
         all += size;
     }
     bool is_together =
-        !store->options.is_shared && ph_blob_is_small_message(items, count, PH_CONTENT_CHUNK_BYTES);
+        store->layout->uses_message_id && ph_blob_is_small_message(items, count, PH_CONTENT_CHUNK_BYTES);
     longest = is_together ? all : longest;
     size_t space = longest < PH_CONTENT_CHUNK_BYTES ? (size_t)longest : PH_CONTENT_CHUNK_BYTES;
     struct putting p = {

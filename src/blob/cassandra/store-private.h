@@ -10,8 +10,11 @@
 #include "blob/format/codec.h"
 #include "blob/leftovers.h"
 
+struct ph_chunk_layout;
+
 struct ph_cassandra_store {
     struct ph_blob_store base;
+    const struct ph_chunk_layout *layout;
     struct ph_cassandra_store_options options;
     struct ph_db *db;
     struct ph_codec *codec;

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "blob/cassandra/store-private.h"
+#include "blob/cassandra/layout.h"
 #include "blob/sharing.h"
 
 /* A time that is behind the making of ID, for a removal, also where this clock is behind the one that made it. */
@@ -18,16 +18,6 @@ static int64_t behind(const struct ph_cassandra_store *store, const struct ph_uu
     uint64_t made = ph_uuid_unix_us(id);
     uint64_t now = ph_real_us(store->options.clock);
     return (int64_t)(now > made ? now : made + 1);
-}
-
-static struct ph_value name_of(const struct ph_cassandra_store *store, const struct ph_blob_id *id,
-                               char space[PH_UUID_TEXT_LEN + 1])
-{
-    if (!store->options.is_shared) {
-        return ph_uuid_value(&id->uuid);
-    }
-    ph_uuid_format(&id->uuid, space);
-    return ph_text_str(space);
 }
 
 /* Whether it is for this store to remove, with the plan. */
@@ -40,23 +30,23 @@ static void remove_blobs(struct ph_blob_store *base, struct ph_plan *plan, const
                          const struct ph_blob_id *header, const struct ph_blob_id *body)
 {
     struct ph_cassandra_store *store = (struct ph_cassandra_store *)base;
-    char names[2][PH_UUID_TEXT_LEN + 1];
+    char names[2][PH_BLOB_ID_TEXT_MAX + 1];
     bool is_one = header != NULL && body != NULL && ph_blob_id_eq(header, body);
     if (!is_one && is_removable(header) && is_removable(body)) {
         const struct ph_uuid *later =
             ph_uuid_compare(&header->uuid, &body->uuid) > 0 ? &header->uuid : &body->uuid;
         ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_CONTENT_DELETE_BOTH_UNREFERENCED,
-                    ph_uuid_value(message), name_of(store, header, names[0]), ph_i64(behind(store, later)),
-                    name_of(store, body, names[1]));
+                    ph_uuid_value(message), store->layout->key(header, names[0]),
+                    ph_i64(behind(store, later)), store->layout->key(body, names[1]));
         return;
     }
     const struct ph_blob_id *const blobs[] = {header, body};
     for (unsigned i = 0; i < (is_one ? 1 : 2); i++) {
         if (is_removable(blobs[i])) {
             ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_CONTENT_DELETE_UNREFERENCED,
-                        ph_uuid_value(message), name_of(store, blobs[i], names[i]),
+                        ph_uuid_value(message), store->layout->key(blobs[i], names[i]),
                         ph_i64(behind(store, &blobs[i]->uuid)));
-        } else if (blobs[i] != NULL && blobs[i]->copies > 1 && !store->options.is_shared) {
+        } else if (blobs[i] != NULL && blobs[i]->copies > 1 && store->layout->shares) {
             const struct ph_leftover leftover = {.message = *message, .count = 1, .blobs = {*blobs[i]}};
             ph_leftovers_after(store->leftovers, plan, &leftover);
         }
@@ -68,10 +58,10 @@ static int delete_blob(struct ph_cassandra_store *store, enum ph_stmt stmt, cons
 {
     struct ph_arena arena;
     struct ph_plan plan;
-    char name[PH_UUID_TEXT_LEN + 1];
+    char name[PH_BLOB_ID_TEXT_MAX + 1];
     ph_arena_init(&arena, 512);
     ph_plan_init(&plan, &arena);
-    ph_plan_add(&plan, PH_STAGE_REMOVE_CONTENT, stmt, name_of(store, id, name),
+    ph_plan_add(&plan, PH_STAGE_REMOVE_CONTENT, stmt, store->layout->key(id, name),
                 ph_i64(behind(store, &id->uuid)));
     int result = ph_db_apply(store->db, &plan, err);
     ph_arena_fini(&arena);
@@ -137,12 +127,13 @@ int ph_cassandra_store_open(const struct ph_cassandra_store_options *options, st
                             struct ph_blob_store **out_store, struct ph_error *err)
 {
     struct ph_cassandra_store *store = ph_zalloc(sizeof *store);
-    store->base = (struct ph_blob_store){.functions = &functions, .shares = !options->is_shared};
+    store->layout = options->is_shared ? &ph_chunk_layout_james : &ph_chunk_layout_own;
+    store->base = (struct ph_blob_store){.functions = &functions, .shares = store->layout->shares};
     store->options = *options;
     store->db = db;
     const struct ph_codec_options codec = {
-        .compress_headers = options->compress_headers && !options->is_shared,
-        .compress_bodies = options->compress_bodies && !options->is_shared,
+        .compress_headers = options->compress_headers,
+        .compress_bodies = options->compress_bodies,
     };
     const struct ph_leftovers_options leftovers = {.clear = clear, .ctx = store, .log = options->log};
     int result = ph_codec_new(&codec, &store->codec, err);

@@ -66,8 +66,8 @@ static int check_size(struct ph_blob_reader *reader, uint64_t size, struct ph_er
     return PH_OK;
 }
 
-static int begin_record(struct ph_blob_reader *reader, struct ph_bytes piece, uint64_t object_size,
-                        struct ph_error *err)
+int ph_s3_begin_record(struct ph_blob_reader *reader, struct ph_bytes piece, uint64_t object_size,
+                       struct ph_error *err)
 {
     struct held like = {.is_plain = false};
     if (ph_record_decode(piece, &like.record) != PH_OK || !ph_uuid_eq(&like.record.id, &reader->id.uuid) ||
@@ -90,14 +90,10 @@ static int begin_record(struct ph_blob_reader *reader, struct ph_bytes piece, ui
     return PH_OK;
 }
 
-static int begin(const struct ph_s3_store *store, struct ph_blob_reader *reader, const struct ph_s3_get *get,
-                 struct ph_error *err)
+int ph_s3_begin_plain(struct ph_blob_reader *reader, struct ph_bytes piece, uint64_t object_size,
+                      struct ph_error *err)
 {
-    struct ph_bytes piece = ph_buf_view(get->out);
-    if (!store->options.is_shared) {
-        return begin_record(reader, piece, get->size, err);
-    }
-    int result = check_size(reader, get->size, err);
+    int result = check_size(reader, object_size, err);
     if (result == PH_OK) {
         const struct held like = {.is_plain = true};
         hold(reader, make_held(&like, (struct ph_bytes){NULL, 0}, 0, piece));
@@ -135,7 +131,7 @@ static int open_readers(struct ph_s3_store *store, struct ph_blob_reader *const 
     result = ph_s3_passing(result, err);
     for (unsigned i = 0; i < count; i++) {
         if (result == PH_OK) {
-            result = begin(store, readers[i], &gets[i], err);
+            result = store->layout->begin(readers[i], ph_buf_view(gets[i].out), gets[i].size, err);
         }
         ph_buf_fini(&pieces[i]);
     }
@@ -144,7 +140,7 @@ static int open_readers(struct ph_s3_store *store, struct ph_blob_reader *const 
 
 static int check_name(const struct ph_s3_store *store, const struct ph_blob_id *id, struct ph_error *err)
 {
-    return id->has_uuid || store->options.is_shared
+    return id->has_uuid || store->layout->has_foreign_objects
                ? PH_OK
                : ph_fail(err, PH_ENOTFOUND, "content %.*s: no name of this store", id->text_len, id->text);
 }

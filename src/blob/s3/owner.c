@@ -136,7 +136,7 @@ static int mark(struct ph_s3_store *store, const char *identity, char out_owner[
                 struct ph_error *err)
 {
     int result = ph_s3_ask_bucket(store->client, err);
-    if (result == PH_OK && !store->options.is_shared) {
+    if (result == PH_OK && !store->layout->has_foreign_objects) {
         result = check_content(store, identity, err);
     }
     result = result == PH_OK ? write_marker(store, identity, err) : result;

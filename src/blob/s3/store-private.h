@@ -12,8 +12,27 @@
 #include "blob/leftovers.h"
 #include "blob/s3/store.h"
 
+struct ph_s3_store;
+
+/* How content is stored in objects: as our records (store.c), or as James does (blob/james/objects.c). */
+struct ph_s3_layout {
+    bool shares;              /* see ph_blob_shares */
+    bool has_foreign_objects; /* another program writes to the prefix too, under names of its own */
+    int (*put)(struct ph_s3_store *store, struct ph_blob_item *item, const char *key, struct ph_error *err);
+    /* Start READER with the first PIECE of an object. */
+    int (*begin)(struct ph_blob_reader *reader, struct ph_bytes piece, uint64_t object_size,
+                 struct ph_error *err);
+};
+
+extern const struct ph_s3_layout ph_s3_layout_james;
+int ph_s3_begin_record(struct ph_blob_reader *reader, struct ph_bytes piece, uint64_t object_size,
+                       struct ph_error *err) PH_MUST_USE;
+int ph_s3_begin_plain(struct ph_blob_reader *reader, struct ph_bytes piece, uint64_t object_size,
+                      struct ph_error *err) PH_MUST_USE;
+
 struct ph_s3_store {
     struct ph_blob_store base;
+    const struct ph_s3_layout *layout;
     struct ph_s3_store_options options;
     char *spool_directory;
     struct ph_db *db;

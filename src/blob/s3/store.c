@@ -51,18 +51,8 @@ static int read_record(void *ctx, uint64_t offset, uint8_t *out, size_t len, str
     return len == 0 ? PH_OK : ph_spool_read(&packed->frames, offset, out, len, err);
 }
 
-static int read_content(void *ctx, uint64_t offset, uint8_t *out, size_t len, struct ph_error *err)
-{
-    struct ph_bytes view;
-    int result = ph_blob_content_view(ctx, offset, len, out, &view, err);
-    if (result == PH_OK && view.ptr != out) {
-        memcpy(out, view.ptr, len);
-    }
-    return result;
-}
-
-static int put_record(struct ph_s3_store *store, const struct ph_blob_item *item, const struct ph_uuid *id,
-                      const char *key, struct ph_error *err)
+static int put_record(struct ph_s3_store *store, struct ph_blob_item *item, const char *key,
+                      struct ph_error *err)
 {
     struct ph_packed packed;
     ph_packed_init(&packed, store->spool_directory);
@@ -71,7 +61,7 @@ static int put_record(struct ph_s3_store *store, const struct ph_blob_item *item
     int result = ph_packed_fill(&packed, store->codec, workspace, item, err);
     ph_codec_give(store->codec, workspace);
     if (result == PH_OK) {
-        ph_packed_name(&packed, id);
+        ph_packed_name(&packed, &item->id.uuid);
         const struct ph_s3_source source = {
             .read = read_record,
             .ctx = &packed,
@@ -83,18 +73,15 @@ static int put_record(struct ph_s3_store *store, const struct ph_blob_item *item
     return result;
 }
 
+static const struct ph_s3_layout records = {.shares = true, .put = put_record, .begin = ph_s3_begin_record};
+
 static int put_item(struct ph_s3_store *store, struct ph_blob_item *item, struct ph_error *err)
 {
     struct ph_uuid id = ph_uuid_gen_next(store->options.ids);
     char key[PH_BLOB_ID_TEXT_MAX + 1];
     item->id = ph_blob_id_shared(&id, (uint16_t)item->references);
     ph_s3_key(&item->id, key);
-    if (!store->options.is_shared) {
-        return put_record(store, item, &id, key, err);
-    }
-    const struct ph_s3_source source = {
-        .read = read_content, .ctx = &item->content, .length = ph_blob_content_bytes(&item->content)};
-    return ph_s3_put(store->client, key, &source, err);
+    return store->layout->put(store, item, key, err);
 }
 
 static int put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_blob_item *items, unsigned count,
@@ -209,7 +196,8 @@ int ph_s3_store_open(const struct ph_s3_store_options *options, struct ph_db *db
 {
     struct ph_s3_store *store = ph_zalloc(sizeof *store);
     *out_store = &store->base;
-    store->base = (struct ph_blob_store){.functions = &functions, .shares = !options->is_shared};
+    store->layout = options->is_shared ? &ph_s3_layout_james : &records;
+    store->base = (struct ph_blob_store){.functions = &functions, .shares = store->layout->shares};
     store->options = *options;
     store->spool_directory = ph_strdup(options->spool_directory);
     store->db = db;
