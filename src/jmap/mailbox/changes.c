@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "jmap/mailbox/mailbox.h"
+#include "jmap/mailbox/state.h"
 #include "jmap/methods.h"
 #include "jmap/state/state.h"
 

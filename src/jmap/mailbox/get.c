@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "jmap/mailbox/mailbox.h"
+#include "jmap/mailbox/state.h"
 #include "jmap/methods.h"
 
 static const char *const properties[] = {

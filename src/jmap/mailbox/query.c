@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "jmap/core/query.h"
-#include "jmap/mailbox/mailbox.h"
+#include "jmap/mailbox/state.h"
 #include "jmap/methods.h"
 #include "mime/fold.h"
 

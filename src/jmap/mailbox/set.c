@@ -7,7 +7,7 @@
 
 #include "jmap/core/accounts.h"
 #include "jmap/core/budget.h"
-#include "jmap/mailbox/mailbox.h"
+#include "jmap/mailbox/state.h"
 #include "jmap/methods.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/manage.h"

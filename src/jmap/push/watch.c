@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "jmap/core/accounts.h"
 #include "jmap/mailbox/folders.h"
-#include "jmap/mailbox/mailbox.h"
+#include "jmap/mailbox/state.h"
 #include "jmap/state/state.h"
 #include "mailbox/feed.h"
 
