@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/smtp.md lists the replies as src/smtp/reply.h has them, and a transcript or a test meets each of them."""
+"""docs/reference/smtp-replies.md lists the replies of src/smtp/reply.h, and a transcript or a test covers each one."""
 
 import html
 import pathlib
@@ -17,7 +17,7 @@ def replies():
 
 
 def test_the_documentation_has_every_reply():
-    page = (ROOT / "docs/smtp.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/reference/smtp-replies.md").read_text(encoding="utf-8")
     rows = re.findall(r"^\| (\d\d\d(?: [0-9.]+)?) \| (.*) \|$", page, re.M)
     assert [(code, html.unescape(text)) for code, text in rows] == replies()
 
