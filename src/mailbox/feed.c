@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/map.h"
 #include "base/mem.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/mailbox-private.h"
@@ -15,8 +16,7 @@ enum { MAILBOX_BUCKETS = 4096, USER_BUCKETS = 1024 };
 
 /* One mailbox that one feed watches. */
 struct place {
-    struct place *next; /* in its bucket */
-    struct place **previous;
+    struct ph_map_node node;
     struct ph_feed *feed;
     struct ph_uuid mailbox;
     uint16_t wanted;
@@ -30,9 +30,8 @@ struct name {
 };
 
 struct ph_feed {
+    struct ph_map_node node;
     struct ph_feeds *feeds;
-    struct ph_feed *next; /* of users in the same bucket */
-    struct ph_feed **previous;
     void (*watch)(void *ctx);
     void *ctx;
     struct place *places;
@@ -50,14 +49,16 @@ struct ph_feed {
 struct ph_feeds {
     atomic_uint count; /* of feeds: read without the lock */
     pthread_mutex_t lock;
-    struct place *mailboxes[MAILBOX_BUCKETS];
-    struct ph_feed *users[USER_BUCKETS];
+    struct ph_map mailboxes; /* of struct place */
+    struct ph_map users;     /* of struct ph_feed */
 };
 
 struct ph_feeds *ph_feeds_new(void)
 {
     struct ph_feeds *feeds = ph_zalloc(sizeof *feeds);
     pthread_mutex_init(&feeds->lock, NULL);
+    ph_map_init(&feeds->mailboxes, MAILBOX_BUCKETS);
+    ph_map_init(&feeds->users, USER_BUCKETS);
     return feeds;
 }
 
@@ -65,6 +66,8 @@ void ph_feeds_free(struct ph_feeds **feeds)
 {
     if (*feeds != NULL) {
         pthread_mutex_destroy(&(*feeds)->lock);
+        ph_map_fini(&(*feeds)->mailboxes, NULL);
+        ph_map_fini(&(*feeds)->users, NULL);
         free(*feeds);
         *feeds = NULL;
     }
@@ -72,43 +75,16 @@ void ph_feeds_free(struct ph_feeds **feeds)
 
 /* ---- Tables ---- */
 
-/* Ids of mailboxes are made of hashes or of times; nobody chooses them. */
-static struct place **bucket_of(struct ph_feeds *feeds, const struct ph_uuid *mailbox)
+static bool has_mailbox(const void *item, const void *key)
 {
-    uint64_t a;
-    uint64_t b;
-    memcpy(&a, mailbox->b, sizeof a);
-    memcpy(&b, mailbox->b + sizeof a, sizeof b);
-    uint64_t hash = (a ^ (b * 0x9E3779B97F4A7C15U)) * 0xD6E8FEB86659FD93U;
-    return &feeds->mailboxes[(hash >> 32) % MAILBOX_BUCKETS];
+    const struct place *place = item;
+    return ph_uuid_eq(&place->mailbox, key);
 }
 
-static struct ph_feed **users_of(struct ph_feeds *feeds, struct ph_bytes user)
+static bool has_user(const void *item, const void *key)
 {
-    uint32_t hash = 2166136261U;
-    for (size_t i = 0; i < user.len; i++) {
-        hash = (hash ^ user.ptr[i]) * 16777619U;
-    }
-    return &feeds->users[hash % USER_BUCKETS];
-}
-
-static void link_place(struct place *place)
-{
-    struct place **bucket = bucket_of(place->feed->feeds, &place->mailbox);
-    place->next = *bucket;
-    place->previous = bucket;
-    if (place->next != NULL) {
-        place->next->previous = &place->next;
-    }
-    *bucket = place;
-}
-
-static void unlink_place(struct place *place)
-{
-    *place->previous = place->next;
-    if (place->next != NULL) {
-        place->next->previous = place->previous;
-    }
+    const struct ph_feed *feed = item;
+    return ph_bytes_eq(feed->user, *(const struct ph_bytes *)key);
 }
 
 /* ---- Opening ---- */
@@ -130,13 +106,7 @@ int ph_feed_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     feed->last_name = &feed->names;
     atomic_fetch_add(&feeds->count, 1);
     pthread_mutex_lock(&feeds->lock);
-    struct ph_feed **bucket = users_of(feeds, user);
-    feed->next = *bucket;
-    feed->previous = bucket;
-    if (feed->next != NULL) {
-        feed->next->previous = &feed->next;
-    }
-    *bucket = feed;
+    ph_map_add(&feeds->users, &feed->node, ph_hash_bytes(user));
     pthread_mutex_unlock(&feeds->lock);
     *out_feed = feed;
     return PH_OK;
@@ -161,12 +131,9 @@ void ph_feed_close(struct ph_feed **feed_ptr)
     struct ph_feeds *feeds = feed->feeds;
     pthread_mutex_lock(&feeds->lock);
     for (size_t i = 0; i < feed->place_count; i++) {
-        unlink_place(&feed->places[i]);
+        ph_map_remove(&feeds->mailboxes, &feed->places[i].node);
     }
-    *feed->previous = feed->next;
-    if (feed->next != NULL) {
-        feed->next->previous = feed->previous;
-    }
+    ph_map_remove(&feeds->users, &feed->node);
     pthread_mutex_unlock(&feeds->lock);
     atomic_fetch_sub(&feeds->count, 1);
     free_names(feed->names);
@@ -179,9 +146,9 @@ void ph_feed_close(struct ph_feed **feed_ptr)
 /* With the lock. */
 static struct place *find(struct ph_feed *feed, const struct ph_uuid *mailbox)
 {
-    struct place *place = *bucket_of(feed->feeds, mailbox);
-    while (place != NULL && !(place->feed == feed && ph_uuid_eq(&place->mailbox, mailbox))) {
-        place = place->next;
+    struct place *place = ph_map_find(&feed->feeds->mailboxes, ph_hash_uuid(mailbox), has_mailbox, mailbox);
+    while (place != NULL && place->feed != feed) {
+        place = ph_map_find_next(&place->node, has_mailbox, mailbox);
     }
     return place;
 }
@@ -213,10 +180,10 @@ int ph_feed_watch(struct ph_feed *feed, const struct ph_feed_mailbox *wanted, si
                                    .happened = (uint16_t)happened};
     }
     for (size_t i = 0; i < feed->place_count; i++) {
-        unlink_place(&old[i]);
+        ph_map_remove(&feed->feeds->mailboxes, &old[i].node);
     }
     for (size_t i = 0; i < count; i++) {
-        link_place(&places[i]);
+        ph_map_add(&feed->feeds->mailboxes, &places[i].node, ph_hash_uuid(&places[i].mailbox));
         if (places[i].happened != 0) {
             wake(feed);
         }
@@ -237,8 +204,9 @@ void ph_feeds_tell(struct ph_feeds *feeds, const struct ph_uuid *mailbox, enum p
         return;
     }
     pthread_mutex_lock(&feeds->lock);
-    for (struct place *place = *bucket_of(feeds, mailbox); place != NULL; place = place->next) {
-        if ((place->wanted & (unsigned)event) != 0 && ph_uuid_eq(&place->mailbox, mailbox)) {
+    for (struct place *place = ph_map_find(&feeds->mailboxes, ph_hash_uuid(mailbox), has_mailbox, mailbox);
+         place != NULL; place = ph_map_find_next(&place->node, has_mailbox, mailbox)) {
+        if ((place->wanted & (unsigned)event) != 0) {
             place->happened |= (uint16_t)event;
             wake(place->feed);
         }
@@ -267,10 +235,8 @@ void ph_feeds_tell_name(struct ph_feeds *feeds, struct ph_bytes user, const stru
         return;
     }
     pthread_mutex_lock(&feeds->lock);
-    for (struct ph_feed *feed = *users_of(feeds, user); feed != NULL; feed = feed->next) {
-        if (!ph_bytes_eq(feed->user, user)) {
-            continue;
-        }
+    for (struct ph_feed *feed = ph_map_find(&feeds->users, ph_hash_bytes(user), has_user, &user);
+         feed != NULL; feed = ph_map_find_next(&feed->node, has_user, &user)) {
         if (feed->name_count == PH_FEED_NAMES_MAX) {
             feed->has_overflowed = true;
         } else {

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "base/map.h"
 #include "base/mem.h"
 #include "mailbox/fts/kept_texts.h"
 #include "mailbox/fts/text_index-private.h"
@@ -29,7 +30,7 @@ enum {
 };
 
 struct indexed {
-    struct indexed *next;     /* in the bucket */
+    struct ph_map_node node;
     struct indexed *next_due; /* in the list of those that wait */
     struct ph_uuid mailbox;
     bool is_waiting;
@@ -63,20 +64,20 @@ struct ph_text_index {
     bool has_complained;
     unsigned waiting;
     struct indexed *due;
-    struct indexed *buckets[BUCKETS];
+    struct ph_map indexed;
 };
 
 /* ---- The mailboxes, under the lock ---- */
 
-static struct indexed **find(struct ph_text_index *index, const struct ph_uuid *mailbox)
+static bool has_mailbox(const void *item, const void *key)
 {
-    uint32_t hash; /* ids of mailboxes are hashes of names */
-    memcpy(&hash, mailbox->b, sizeof hash);
-    struct indexed **place = &index->buckets[hash % BUCKETS];
-    while (*place != NULL && !ph_uuid_eq(&(*place)->mailbox, mailbox)) {
-        place = &(*place)->next;
-    }
-    return place;
+    const struct indexed *one = item;
+    return ph_uuid_eq(&one->mailbox, key);
+}
+
+static struct indexed *find(const struct ph_text_index *index, const struct ph_uuid *mailbox)
+{
+    return ph_map_find(&index->indexed, ph_hash_uuid(mailbox), has_mailbox, mailbox);
 }
 
 static void put_due(struct ph_text_index *index, struct indexed *one, bool is_whole, unsigned delay_ms)
@@ -100,13 +101,14 @@ static void put_due(struct ph_text_index *index, struct indexed *one, bool is_wh
 
 static struct indexed *add(struct ph_text_index *index, const struct ph_uuid *mailbox)
 {
-    struct indexed **place = find(index, mailbox);
-    if (*place == NULL) {
-        *place = ph_zalloc(sizeof **place);
-        (*place)->mailbox = *mailbox;
+    struct indexed *one = find(index, mailbox);
+    if (one == NULL) {
+        one = ph_zalloc(sizeof *one);
+        one->mailbox = *mailbox;
+        ph_map_add(&index->indexed, &one->node, ph_hash_uuid(mailbox));
         atomic_fetch_add(&index->known, 1);
     }
-    return *place;
+    return one;
 }
 
 /* One whose time has come, off the list; NULL: *OUT_WAIT_US until the next. */
@@ -134,7 +136,7 @@ void ph_text_index_note(struct ph_text_index *index, const struct ph_uuid *mailb
         return;
     }
     pthread_mutex_lock(&index->lock);
-    struct indexed *one = *find(index, mailbox);
+    struct indexed *one = find(index, mailbox);
     if (one != NULL) {
         put_due(index, one, is_less, DELAY_MS);
     }
@@ -210,10 +212,9 @@ static void write_mailboxes(struct ph_text_index *index)
     size_t count = 0;
     pthread_mutex_lock(&index->lock);
     struct ph_uuid *mailboxes = ph_alloc((atomic_load(&index->known) + (size_t)1) * sizeof *mailboxes);
-    for (unsigned i = 0; i < BUCKETS; i++) {
-        for (const struct indexed *one = index->buckets[i]; one != NULL; one = one->next) {
-            mailboxes[count++] = one->mailbox;
-        }
+    for (const struct indexed *one = ph_map_first(&index->indexed); one != NULL;
+         one = ph_map_next(&index->indexed, &one->node)) {
+        mailboxes[count++] = one->mailbox;
     }
     pthread_mutex_unlock(&index->lock);
     for (size_t i = 0; i < count; i++) {
@@ -238,11 +239,10 @@ static void renew(struct ph_text_index *index, bool is_damaged)
                             : "as it was asked for");
     write_mailboxes(index);
     pthread_mutex_lock(&index->lock);
-    for (unsigned i = 0; i < BUCKETS; i++) {
-        for (struct indexed *one = index->buckets[i]; one != NULL; one = one->next) {
-            one->rests_us = 0;
-            put_due(index, one, true, 0);
-        }
+    for (struct indexed *one = ph_map_first(&index->indexed); one != NULL;
+         one = ph_map_next(&index->indexed, &one->node)) {
+        one->rests_us = 0;
+        put_due(index, one, true, 0);
     }
     pthread_mutex_unlock(&index->lock);
 }
@@ -252,8 +252,7 @@ static void take_result(struct ph_text_index *index, struct indexed *one, int re
                         bool is_empty, uint64_t spent_us)
 {
     if (result == PH_OK && is_empty && !one->is_waiting) {
-        struct indexed **place = find(index, &one->mailbox);
-        *place = one->next;
+        ph_map_remove(&index->indexed, &one->node);
         free(one);
         atomic_fetch_sub(&index->known, 1);
         return;
@@ -394,6 +393,7 @@ struct ph_text_index *ph_text_index_new(struct ph_mailboxes *mailboxes, const ch
     struct ph_text_index *index = ph_zalloc(sizeof *index);
     struct ph_error err = {0};
     index->mailboxes = mailboxes;
+    ph_map_init(&index->indexed, BUCKETS);
     index->kept = ph_run_cache_new(KEPT_BYTES);
     index->clock = &ph_clock_system;
     index->percent = percent == 0 || percent > 100 ? 100 : percent;
@@ -423,13 +423,7 @@ void ph_text_index_free(struct ph_text_index **index)
         pthread_mutex_unlock(&(*index)->lock);
         pthread_join((*index)->thread, NULL);
     }
-    for (unsigned i = 0; i < BUCKETS; i++) {
-        while ((*index)->buckets[i] != NULL) {
-            struct indexed *one = (*index)->buckets[i];
-            (*index)->buckets[i] = one->next;
-            free(one);
-        }
-    }
+    ph_map_fini(&(*index)->indexed, free);
     ph_text_entries_close(&(*index)->entries);
     ph_run_cache_free(&(*index)->kept);
     pthread_cond_destroy(&(*index)->is_idle);

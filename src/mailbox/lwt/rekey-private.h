@@ -6,6 +6,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/array.h"
+#include "base/hash_index.h"
 #include "base/window.h"
 #include "mailbox/lwt/rekey.h"
 #include "store/cluster/old_keys.h"
@@ -21,9 +23,8 @@ struct ph_rekey {
     pthread_mutex_t lock;
     char change[PH_REKEY_CHANGE_MAX]; /* which it is */
     bool is_over;                     /* there is none any more */
-    struct ph_rekey_known *known;     /* a hash table */
-    size_t room;
-    size_t count;
+    PH_ARRAY(struct ph_rekey_known) known;
+    struct ph_hash_index index; /* of `known`, by mailbox */
     struct ph_window window;
     atomic_uint passes; /* that share it */
     struct ph_rekey_headway headway;

@@ -32,7 +32,8 @@ void ph_rekey_free(struct ph_rekey **rekey)
 {
     if (*rekey != NULL) {
         pthread_mutex_destroy(&(*rekey)->lock);
-        free((*rekey)->known);
+        ph_array_fini(&(*rekey)->known);
+        ph_hash_index_fini(&(*rekey)->index);
         free(*rekey);
         *rekey = NULL;
     }
@@ -48,42 +49,33 @@ struct ph_rekey_headway ph_rekey_headway(struct ph_rekey *rekey)
 
 /* ---- What this process knows ---- */
 
-/* With the lock. The place of MAILBOX, or a free one. */
+/* Returns the entry of MAILBOX, or NULL. The caller holds the lock. */
 static struct ph_rekey_known *find(const struct ph_rekey *rekey, const struct ph_uuid *mailbox)
 {
-    uint64_t hash;
-    memcpy(&hash, mailbox->b, sizeof hash);
-    hash *= 0x9E3779B97F4A7C15U;
-    size_t at = (size_t)(hash >> 32) & (rekey->room - 1);
-    while (rekey->known[at].state != PH_REKEY_UNKNOWN && !ph_uuid_eq(&rekey->known[at].mailbox, mailbox)) {
-        at = (at + 1) & (rekey->room - 1);
-    }
-    return &rekey->known[at];
-}
-
-static void grow(struct ph_rekey *rekey)
-{
-    struct ph_rekey_known *before = rekey->known;
-    size_t room = rekey->room;
-    rekey->room = room == 0 ? 256 : room * 2;
-    rekey->known = ph_zalloc(rekey->room * sizeof *rekey->known);
-    for (size_t i = 0; i < room; i++) {
-        if (before[i].state != PH_REKEY_UNKNOWN) {
-            *find(rekey, &before[i].mailbox) = before[i];
+    struct ph_hash_probe probe = ph_hash_index_probe(&rekey->index, ph_hash_uuid(mailbox));
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (ph_uuid_eq(&rekey->known.items[*at].mailbox, mailbox)) {
+            return &rekey->known.items[*at];
         }
     }
-    free(before);
+    return NULL;
+}
+
+static struct ph_rekey_known *find_or_add(struct ph_rekey *rekey, const struct ph_uuid *mailbox)
+{
+    struct ph_rekey_known *known = find(rekey, mailbox);
+    if (known != NULL) {
+        return known;
+    }
+    ph_hash_index_add(&rekey->index, ph_hash_uuid(mailbox), (uint32_t)rekey->known.count);
+    ph_array_push(&rekey->known, (struct ph_rekey_known){.mailbox = *mailbox});
+    return &rekey->known.items[rekey->known.count - 1];
 }
 
 void ph_rekey_note(struct ph_rekey *rekey, const struct ph_uuid *mailbox, enum ph_rekey_state state)
 {
     pthread_mutex_lock(&rekey->lock);
-    if (2 * rekey->count >= rekey->room) {
-        grow(rekey);
-    }
-    struct ph_rekey_known *known = find(rekey, mailbox);
-    rekey->count += known->state == PH_REKEY_UNKNOWN ? 1 : 0;
-    known->mailbox = *mailbox;
+    struct ph_rekey_known *known = find_or_add(rekey, mailbox);
     known->state = known->state < state ? state : known->state;
     pthread_mutex_unlock(&rekey->lock);
 }
@@ -91,7 +83,7 @@ void ph_rekey_note(struct ph_rekey *rekey, const struct ph_uuid *mailbox, enum p
 uint32_t ph_rekey_check_up_to(struct ph_rekey *rekey, const struct ph_uuid *mailbox, uint32_t uid)
 {
     pthread_mutex_lock(&rekey->lock);
-    struct ph_rekey_known *known = find(rekey, mailbox);
+    struct ph_rekey_known *known = find_or_add(rekey, mailbox);
     if (uid > known->checked_uid) {
         rekey->headway.checked += uid - known->checked_uid;
         known->checked_uid = uid;
@@ -106,9 +98,8 @@ int ph_rekey_look_up(struct ph_rekey *rekey, const struct ph_uuid *mailbox, enum
 {
     pthread_mutex_lock(&rekey->lock);
     bool has_change = rekey->is_over || rekey->change[0] != '\0';
-    *out_state = rekey->is_over     ? PH_REKEY_IS_THROUGH
-                 : rekey->room == 0 ? PH_REKEY_UNKNOWN
-                                    : find(rekey, mailbox)->state;
+    const struct ph_rekey_known *known = rekey->is_over ? NULL : find(rekey, mailbox);
+    *out_state = rekey->is_over ? PH_REKEY_IS_THROUGH : known == NULL ? PH_REKEY_UNKNOWN : known->state;
     pthread_mutex_unlock(&rekey->lock);
     if (has_change) {
         return PH_OK;

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "base/cache.h"
 #include "base/mem.h"
 
 enum { PLACES = 8192, SHARE = 4 }; /* of all the memory, which one list may have */
@@ -20,18 +21,27 @@ struct kept_list {
     struct ph_pop3_entry entries[];
 };
 
+struct slot {
+    struct ph_cache_entry entry;
+    struct kept_list *list;
+};
+
 struct ph_list_cache {
     size_t bytes_max;
     pthread_mutex_t lock; /* for all below; held for moments */
     size_t bytes;
     size_t hand;
-    struct kept_list *places[PLACES];
+    struct ph_cache slots;
 };
 
 struct ph_list_cache *ph_list_cache_new(size_t bytes_max)
 {
     struct ph_list_cache *cache = ph_zalloc(sizeof *cache);
     cache->bytes_max = bytes_max;
+    ph_cache_init(&cache->slots, &(struct ph_cache_options){.entry_size = sizeof(struct slot),
+                                                            .entries_max = PLACES,
+                                                            .ways = 1,
+                                                            .ttl = PH_CACHE_FOREVER});
     pthread_mutex_init(&cache->lock, NULL);
     return cache;
 }
@@ -48,34 +58,33 @@ static void release(struct kept_list *list)
     }
 }
 
-static void empty(struct ph_list_cache *cache, struct kept_list **place)
+static void release_slot(void *slot)
 {
-    if (*place != NULL) {
-        cache->bytes -= bytes_of((*place)->count);
-        release(*place);
-        *place = NULL;
-    }
+    release(((struct slot *)slot)->list);
+}
+
+static void evict(struct ph_list_cache *cache, struct slot *slot)
+{
+    cache->bytes -= bytes_of(slot->list->count);
+    release(slot->list);
+    ph_cache_remove(&cache->slots, slot);
 }
 
 void ph_list_cache_free(struct ph_list_cache **cache)
 {
     if (*cache != NULL) {
-        for (size_t i = 0; i < PLACES; i++) {
-            empty(*cache, &(*cache)->places[i]);
-        }
+        ph_cache_clear(&(*cache)->slots, release_slot);
+        ph_cache_fini(&(*cache)->slots);
         pthread_mutex_destroy(&(*cache)->lock);
         free(*cache);
         *cache = NULL;
     }
 }
 
-static struct kept_list **place_of(struct ph_list_cache *cache, const struct ph_uuid *mailbox)
+static bool has_mailbox(const void *item, const void *key)
 {
-    uint64_t a;
-    uint64_t b;
-    memcpy(&a, mailbox->b, sizeof a);
-    memcpy(&b, mailbox->b + sizeof a, sizeof b);
-    return &cache->places[((a ^ (b * 0x9E3779B97F4A7C15U)) * 0xD6E8FEB86659FD93U >> 32) % PLACES];
+    const struct slot *slot = item;
+    return ph_uuid_eq(&slot->list->mailbox, key);
 }
 
 bool ph_list_cache_find(struct ph_list_cache *cache, const struct ph_uuid *mailbox, uint64_t version,
@@ -83,14 +92,12 @@ bool ph_list_cache_find(struct ph_list_cache *cache, const struct ph_uuid *mailb
 {
     struct kept_list *list = NULL;
     pthread_mutex_lock(&cache->lock);
-    struct kept_list **place = place_of(cache, mailbox);
-    if (*place != NULL && ph_uuid_eq(&(*place)->mailbox, mailbox)) {
-        if ((*place)->version == version) {
-            list = *place;
-            atomic_fetch_add_explicit(&list->refs, 1, memory_order_relaxed);
-        } else {
-            empty(cache, place);
-        }
+    struct slot *slot = ph_cache_get(&cache->slots, ph_hash_uuid(mailbox), has_mailbox, mailbox, 0);
+    if (slot != NULL && slot->list->version == version) {
+        list = slot->list;
+        atomic_fetch_add_explicit(&list->refs, 1, memory_order_relaxed);
+    } else if (slot != NULL) {
+        evict(cache, slot);
     }
     pthread_mutex_unlock(&cache->lock);
     if (list == NULL) {
@@ -123,12 +130,21 @@ void ph_list_cache_put(struct ph_list_cache *cache, const struct ph_uuid *mailbo
         memcpy(list->entries, entries, count * sizeof *entries);
     }
     pthread_mutex_lock(&cache->lock);
-    struct kept_list **place = place_of(cache, mailbox);
-    empty(cache, place);
-    while (cache->bytes + bytes > cache->bytes_max) {
-        empty(cache, &cache->places[cache->hand++ % PLACES]);
-    }
-    *place = list;
+    struct slot replaced;
+    ph_cache_put(&cache->slots, ph_hash_uuid(mailbox), has_mailbox, mailbox, 0, &(struct slot){.list = list},
+                 &replaced);
     cache->bytes += bytes;
+    if (replaced.list != NULL) {
+        cache->bytes -= bytes_of(replaced.list->count);
+        release(replaced.list);
+    }
+    while (cache->bytes > cache->bytes_max) {
+        struct slot *slot = ph_cache_next(&cache->slots, &cache->hand);
+        if (slot == NULL) {
+            cache->hand = 0;
+        } else if (slot->list != list) {
+            evict(cache, slot);
+        }
+    }
     pthread_mutex_unlock(&cache->lock);
 }

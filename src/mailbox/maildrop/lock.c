@@ -5,25 +5,27 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "base/map.h"
 #include "base/mem.h"
 
 enum { BUCKETS = 4096 };
 
 struct holder {
-    struct holder *next;
+    struct ph_map_node node;
     size_t len;
     uint8_t user[];
 };
 
 struct ph_maildrop_locks {
     pthread_mutex_t lock;
-    struct holder *buckets[BUCKETS];
+    struct ph_map holders;
 };
 
 struct ph_maildrop_locks *ph_maildrop_locks_new(void)
 {
     struct ph_maildrop_locks *locks = ph_zalloc(sizeof *locks);
     pthread_mutex_init(&locks->lock, NULL);
+    ph_map_init(&locks->holders, BUCKETS);
     return locks;
 }
 
@@ -32,39 +34,29 @@ void ph_maildrop_locks_free(struct ph_maildrop_locks **locks)
     if (*locks == NULL) {
         return;
     }
-    for (unsigned i = 0; i < BUCKETS; i++) {
-        assert((*locks)->buckets[i] == NULL);
-    }
+    assert((*locks)->holders.count == 0);
+    ph_map_fini(&(*locks)->holders, NULL);
     pthread_mutex_destroy(&(*locks)->lock);
     free(*locks);
     *locks = NULL;
 }
 
-/* Where the holder stands, or would. */
-static struct holder **place_of(struct ph_maildrop_locks *locks, struct ph_bytes user)
+static bool has_user(const void *item, const void *key)
 {
-    uint64_t hash = 0xCBF29CE484222325U;
-    for (size_t i = 0; i < user.len; i++) {
-        hash = (hash ^ user.ptr[i]) * 0x100000001B3U; /* FNV-1a */
-    }
-    struct holder **place = &locks->buckets[(hash ^ (hash >> 32)) % BUCKETS];
-    while (*place != NULL && !ph_bytes_eq(ph_bytes_of((*place)->user, (*place)->len), user)) {
-        place = &(*place)->next;
-    }
-    return place;
+    const struct holder *holder = item;
+    return ph_bytes_eq(ph_bytes_of(holder->user, holder->len), *(const struct ph_bytes *)key);
 }
 
 bool ph_maildrop_lock(struct ph_maildrop_locks *locks, struct ph_bytes user)
 {
+    const uint32_t hash = ph_hash_bytes(user);
     pthread_mutex_lock(&locks->lock);
-    struct holder **place = place_of(locks, user);
-    bool is_free = *place == NULL;
+    bool is_free = ph_map_find(&locks->holders, hash, has_user, &user) == NULL;
     if (is_free) {
         struct holder *holder = ph_alloc(sizeof *holder + user.len);
-        holder->next = NULL;
         holder->len = user.len;
         memcpy(holder->user, user.ptr, user.len);
-        *place = holder;
+        ph_map_add(&locks->holders, &holder->node, hash);
     }
     pthread_mutex_unlock(&locks->lock);
     return is_free;
@@ -72,11 +64,11 @@ bool ph_maildrop_lock(struct ph_maildrop_locks *locks, struct ph_bytes user)
 
 void ph_maildrop_unlock(struct ph_maildrop_locks *locks, struct ph_bytes user)
 {
+    const uint32_t hash = ph_hash_bytes(user);
     pthread_mutex_lock(&locks->lock);
-    struct holder **place = place_of(locks, user);
-    struct holder *holder = *place;
+    struct holder *holder = ph_map_find(&locks->holders, hash, has_user, &user);
     assert(holder != NULL);
-    *place = holder->next;
+    ph_map_remove(&locks->holders, &holder->node);
     pthread_mutex_unlock(&locks->lock);
     free(holder);
 }

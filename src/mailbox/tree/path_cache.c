@@ -3,15 +3,16 @@
 
 #include <stdlib.h>
 
+#include "base/cache.h"
 #include "base/mem.h"
 
 struct slot {
+    struct ph_cache_entry entry;
     struct ph_uuid id;
     uint32_t uid_validity;
     uint32_t user_len;
     uint32_t name_len;
-    uint64_t put_us; /* monotonic */
-    char *key;       /* user, then name; NULL: empty */
+    char *key; /* user, then name; NULL: empty */
 };
 
 struct ph_path_cache {
@@ -19,18 +20,26 @@ struct ph_path_cache {
     uint64_t drops;
     uint64_t max_age_us;
     const struct ph_clock *clock;
-    size_t slot_count;
-    struct slot slots[];
+    struct ph_cache slots; /* times in microseconds */
 };
 
 struct ph_path_cache *ph_path_cache_new(size_t slots, uint64_t max_age_us, const struct ph_clock *clock)
 {
-    struct ph_path_cache *cache = ph_zalloc(sizeof *cache + slots * sizeof cache->slots[0]);
+    struct ph_path_cache *cache = ph_zalloc(sizeof *cache);
     pthread_mutex_init(&cache->lock, NULL);
-    cache->slot_count = slots;
+    /* An entry of exactly max_age_us is still valid. */
+    const uint64_t ttl_us = max_age_us == 0 ? PH_CACHE_FOREVER : max_age_us + 1;
+    ph_cache_init(&cache->slots,
+                  &(struct ph_cache_options){
+                      .entry_size = sizeof(struct slot), .entries_max = slots, .ways = 1, .ttl = ttl_us});
     cache->max_age_us = max_age_us;
     cache->clock = clock;
     return cache;
+}
+
+static void release_slot(void *slot)
+{
+    free(((struct slot *)slot)->key);
 }
 
 void ph_path_cache_free(struct ph_path_cache **cache)
@@ -38,60 +47,50 @@ void ph_path_cache_free(struct ph_path_cache **cache)
     if (*cache == NULL) {
         return;
     }
-    for (size_t i = 0; i < (*cache)->slot_count; i++) {
-        free((*cache)->slots[i].key);
-    }
+    ph_cache_clear(&(*cache)->slots, release_slot);
+    ph_cache_fini(&(*cache)->slots);
     pthread_mutex_destroy(&(*cache)->lock);
     free(*cache);
     *cache = NULL;
 }
 
-static uint64_t hash_bytes(uint64_t hash, struct ph_bytes bytes)
+static bool has_path(const void *item, const void *key)
 {
-    for (size_t i = 0; i < bytes.len; i++) {
-        hash = (hash ^ bytes.ptr[i]) * 0x100000001B3U; /* FNV-1a */
-    }
-    return hash;
+    const struct slot *slot = item;
+    const struct ph_mailbox_row *row = key;
+    return ph_bytes_eq(ph_bytes_of(slot->key, slot->user_len), row->user) &&
+           ph_bytes_eq(ph_bytes_of(slot->key + slot->user_len, slot->name_len), row->name);
 }
 
-static struct slot *slot_of(struct ph_path_cache *cache, const struct ph_mailbox_row *row)
+static uint64_t read_clock_us(const struct ph_path_cache *cache)
 {
-    uint64_t hash = hash_bytes(hash_bytes(0xCBF29CE484222325U, row->user), row->name);
-    return &cache->slots[(hash ^ (hash >> 32)) % cache->slot_count];
+    return cache->max_age_us == 0 ? 0 : ph_mono_us(cache->clock);
 }
 
-static bool holds(const struct slot *slot, const struct ph_mailbox_row *row)
-{
-    return slot->key != NULL && slot->user_len == row->user.len && slot->name_len == row->name.len &&
-           memcmp(slot->key, row->user.ptr, row->user.len) == 0 &&
-           memcmp(slot->key + row->user.len, row->name.ptr, row->name.len) == 0;
-}
-
-static bool get(struct ph_path_cache *cache, uint64_t max_age_us, struct ph_mailbox_row *row,
+static bool get(struct ph_path_cache *cache, uint64_t now_us, struct ph_mailbox_row *row,
                 uint64_t *out_ticket)
 {
-    uint64_t now_us = cache->max_age_us == 0 ? 0 : ph_mono_us(cache->clock);
+    const uint32_t hash = ph_hash_pair(row->user, row->name);
     pthread_mutex_lock(&cache->lock);
-    const struct slot *slot = slot_of(cache, row);
-    bool is_hit = holds(slot, row) && now_us - slot->put_us <= max_age_us;
-    if (is_hit) {
+    const struct slot *slot = ph_cache_get(&cache->slots, hash, has_path, row, now_us);
+    if (slot != NULL) {
         row->id = slot->id;
         row->uid_validity = slot->uid_validity;
     }
     *out_ticket = cache->drops;
     pthread_mutex_unlock(&cache->lock);
-    return is_hit;
+    return slot != NULL;
 }
 
 bool ph_path_cache_get(struct ph_path_cache *cache, struct ph_mailbox_row *row, uint64_t *out_ticket)
 {
-    return get(cache, cache->max_age_us, row, out_ticket);
+    return get(cache, read_clock_us(cache), row, out_ticket);
 }
 
 bool ph_path_cache_guess(struct ph_path_cache *cache, struct ph_mailbox_row *row)
 {
     uint64_t ticket;
-    return get(cache, UINT64_MAX, row, &ticket);
+    return get(cache, 0, row, &ticket); /* no entry is expired at time 0 */
 }
 
 void ph_path_cache_put(struct ph_path_cache *cache, const struct ph_mailbox_row *row, uint64_t ticket)
@@ -99,14 +98,18 @@ void ph_path_cache_put(struct ph_path_cache *cache, const struct ph_mailbox_row 
     char *key = ph_alloc(row->user.len + row->name.len);
     memcpy(key, row->user.ptr, row->user.len);
     memcpy(key + row->user.len, row->name.ptr, row->name.len);
-    uint64_t now_us = cache->max_age_us == 0 ? 0 : ph_mono_us(cache->clock);
+    const struct slot slot = {.id = row->id,
+                              .uid_validity = row->uid_validity,
+                              .user_len = (uint32_t)row->user.len,
+                              .name_len = (uint32_t)row->name.len,
+                              .key = key};
+    const uint32_t hash = ph_hash_pair(row->user, row->name);
+    const uint64_t now_us = read_clock_us(cache);
     pthread_mutex_lock(&cache->lock);
     if (ticket == cache->drops) {
-        struct slot *slot = slot_of(cache, row);
-        char *old = slot->key;
-        *slot = (struct slot){
-            row->id, row->uid_validity, (uint32_t)row->user.len, (uint32_t)row->name.len, now_us, key};
-        key = old;
+        struct slot replaced;
+        ph_cache_put(&cache->slots, hash, has_path, row, now_us, &slot, &replaced);
+        key = replaced.key;
     }
     pthread_mutex_unlock(&cache->lock);
     free(key);
@@ -117,10 +120,10 @@ void ph_path_cache_drop(struct ph_path_cache *cache, const struct ph_mailbox_row
     char *key = NULL;
     pthread_mutex_lock(&cache->lock);
     cache->drops++;
-    struct slot *slot = slot_of(cache, row);
-    if (holds(slot, row)) {
+    struct slot *slot = ph_cache_peek(&cache->slots, ph_hash_pair(row->user, row->name), has_path, row);
+    if (slot != NULL) {
         key = slot->key;
-        *slot = (struct slot){0};
+        ph_cache_remove(&cache->slots, slot);
     }
     pthread_mutex_unlock(&cache->lock);
     free(key);

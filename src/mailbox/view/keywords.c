@@ -4,9 +4,9 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
+#include "base/array.h"
 
-enum { FIRST_PLACES = 16, WORDS_MAX = 1024 };
+enum { FIRST_SETS = 8, WORDS_MAX = 1024 };
 
 void ph_keywords_fini(struct ph_keywords *keywords)
 {
@@ -15,40 +15,20 @@ void ph_keywords_fini(struct ph_keywords *keywords)
     }
     free(keywords->sets);
     free(keywords->words);
-    free(keywords->places);
+    ph_hash_index_fini(&keywords->index);
     *keywords = (struct ph_keywords){0};
 }
 
-static uint32_t hash_of(struct ph_bytes text)
+/* Returns the number of the set with TEXT, or 0. */
+static uint16_t find_set(const struct ph_keywords *keywords, uint32_t hash, struct ph_bytes text)
 {
-    uint32_t hash = 2166136261U;
-    for (size_t i = 0; i < text.len; i++) {
-        hash = (hash ^ text.ptr[i]) * 16777619U;
-    }
-    return hash ^ hash >> 15;
-}
-
-/* Where TEXT's number stands, or where it would. */
-static uint16_t *place_of(const struct ph_keywords *keywords, struct ph_bytes text)
-{
-    unsigned mask = keywords->place_count - 1;
-    for (unsigned i = hash_of(text) & mask;; i = (i + 1) & mask) {
-        uint16_t set = keywords->places[i];
-        if (set == 0 || ph_bytes_eq(keywords->sets[set - 1], text)) {
-            return &keywords->places[i];
+    struct ph_hash_probe probe = ph_hash_index_probe(&keywords->index, hash);
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (ph_bytes_eq(keywords->sets[*at], text)) {
+            return (uint16_t)(*at + 1);
         }
     }
-}
-
-static void grow(struct ph_keywords *keywords)
-{
-    keywords->place_count = keywords->place_count == 0 ? FIRST_PLACES : keywords->place_count * 2;
-    free(keywords->places);
-    keywords->places = ph_zalloc(keywords->place_count * sizeof keywords->places[0]);
-    keywords->sets = ph_realloc(keywords->sets, (keywords->place_count / 2) * sizeof keywords->sets[0]);
-    for (unsigned i = 0; i < keywords->set_count; i++) {
-        *place_of(keywords, keywords->sets[i]) = (uint16_t)(i + 1);
-    }
+    return 0;
 }
 
 static void put_words(struct ph_keywords *keywords, struct ph_bytes text)
@@ -63,8 +43,8 @@ static void put_words(struct ph_keywords *keywords, struct ph_bytes text)
             is_known = ph_bytes_ieq(keywords->words[i], word);
         }
         if (!is_known) {
-            keywords->words =
-                ph_realloc(keywords->words, (keywords->word_count + 1) * sizeof keywords->words[0]);
+            keywords->words = ph_array_grow(keywords->words, &keywords->word_capacity,
+                                            keywords->word_count + 1, sizeof *keywords->words);
             keywords->words[keywords->word_count++] = word;
         }
     }
@@ -76,21 +56,23 @@ bool ph_keywords_put(struct ph_keywords *keywords, struct ph_bytes words, uint16
     if (words.len == 0) {
         return true;
     }
-    if (keywords->set_count >= keywords->place_count / 2) {
-        grow(keywords);
+    const uint32_t hash = ph_hash_bytes(words);
+    *out_set = find_set(keywords, hash, words);
+    if (*out_set != 0) {
+        return true;
     }
-    uint16_t *place = place_of(keywords, words);
-    if (*place == 0) {
-        if (keywords->set_count == PH_KEYWORD_SETS_MAX) {
-            *out_set = PH_KEYWORDS_UNKNOWN;
-            return false;
-        }
-        struct ph_bytes kept = ph_bytes_of(ph_bytes_dup(words), words.len);
-        keywords->sets[keywords->set_count++] = kept;
-        *place = (uint16_t)keywords->set_count;
-        put_words(keywords, kept);
+    if (keywords->set_count == PH_KEYWORD_SETS_MAX) {
+        *out_set = PH_KEYWORDS_UNKNOWN;
+        return false;
     }
-    *out_set = *place;
+    const size_t wanted = keywords->set_count == 0 ? FIRST_SETS : keywords->set_count + 1;
+    keywords->sets = ph_array_grow(keywords->sets, &keywords->set_capacity, wanted, sizeof *keywords->sets);
+    ph_hash_index_reserve(&keywords->index, wanted);
+    ph_hash_index_add(&keywords->index, hash, keywords->set_count);
+    struct ph_bytes kept = ph_bytes_of(ph_bytes_dup(words), words.len);
+    keywords->sets[keywords->set_count++] = kept;
+    put_words(keywords, kept);
+    *out_set = (uint16_t)keywords->set_count;
     return true;
 }
 

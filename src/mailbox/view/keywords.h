@@ -7,6 +7,7 @@
 #define PH_MAILBOX_KEYWORDS_H
 
 #include "base/bytes.h"
+#include "base/hash_index.h"
 
 enum {
     PH_KEYWORD_SETS_MAX = 65534,
@@ -16,10 +17,11 @@ enum {
 struct ph_keywords {
     struct ph_bytes *sets; /* set N is sets[N - 1] */
     unsigned set_count;
+    size_t set_capacity;
     struct ph_bytes *words; /* each once, in the order they came; the first thousand */
     unsigned word_count;
-    uint16_t *places; /* of sets, by hash; 0: free */
-    unsigned place_count;
+    size_t word_capacity;
+    struct ph_hash_index index; /* of sets */
 };
 
 void ph_keywords_fini(struct ph_keywords *keywords);

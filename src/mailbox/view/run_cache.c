@@ -3,21 +3,20 @@
 
 #include <pthread.h>
 #include <stdlib.h>
-#include <string.h>
 
+#include "base/array.h"
+#include "base/map.h"
 #include "base/mem.h"
 
 enum { BUCKETS = 1024, ASKED = 8192 };
 
 /* What is kept of a mailbox. */
 struct shelf {
-    struct shelf *next; /* in its bucket */
+    struct ph_map_node node;
     struct shelf *older;
     struct shelf *newer;
     struct ph_uuid mailbox;
-    struct ph_run **runs; /* by key; they do not overlap */
-    size_t count;
-    size_t capacity;
+    PH_ARRAY(struct ph_run *) runs; /* by key; they do not overlap */
 };
 
 struct ph_run_cache {
@@ -26,7 +25,7 @@ struct ph_run_cache {
     size_t bytes;
     struct shelf *oldest;
     struct shelf *newest;
-    struct shelf *buckets[BUCKETS];
+    struct ph_map shelves;
     uint32_t asked[ASKED]; /* marks of runs that were read, each where its hash says */
 };
 
@@ -49,22 +48,15 @@ void *ph_run_new(size_t bytes, unsigned has, uint64_t first, uint64_t last)
 
 /* ---- Shelves ---- */
 
-static uint64_t hash_of(const struct ph_uuid *mailbox)
+static bool has_mailbox(const void *item, const void *key)
 {
-    uint64_t a;
-    uint64_t b;
-    memcpy(&a, mailbox->b, sizeof a);
-    memcpy(&b, mailbox->b + sizeof a, sizeof b);
-    return (a ^ (b * 0x9E3779B97F4A7C15U)) * 0xD6E8FEB86659FD93U;
+    const struct shelf *shelf = item;
+    return ph_uuid_eq(&shelf->mailbox, key);
 }
 
-static struct shelf **place_of(struct ph_run_cache *cache, const struct ph_uuid *mailbox)
+static struct shelf *find_shelf(const struct ph_run_cache *cache, const struct ph_uuid *mailbox)
 {
-    struct shelf **place = &cache->buckets[(hash_of(mailbox) >> 32) % BUCKETS];
-    while (*place != NULL && !ph_uuid_eq(&(*place)->mailbox, mailbox)) {
-        place = &(*place)->next;
-    }
-    return place;
+    return ph_map_find(&cache->shelves, ph_hash_uuid(mailbox), has_mailbox, mailbox);
 }
 
 static void unlink_shelf(struct ph_run_cache *cache, struct shelf *shelf)
@@ -94,10 +86,10 @@ static struct shelf *use(struct ph_run_cache *cache, struct shelf *shelf)
 static size_t search(const struct shelf *shelf, uint64_t key)
 {
     size_t low = 0;
-    size_t high = shelf->count;
+    size_t high = shelf->runs.count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (shelf->runs[middle]->last < key) {
+        if (shelf->runs.items[middle]->last < key) {
             low = middle + 1;
         } else {
             high = middle;
@@ -108,35 +100,32 @@ static size_t search(const struct shelf *shelf, uint64_t key)
 
 static void remove_runs(struct ph_run_cache *cache, struct shelf *shelf, size_t from, size_t to)
 {
-    if (from == to) {
-        return; /* of a new shelf, which has no array yet */
-    }
     for (size_t i = from; i < to; i++) {
-        cache->bytes -= shelf->runs[i]->bytes;
-        ph_run_release(&shelf->runs[i]);
+        cache->bytes -= shelf->runs.items[i]->bytes;
+        ph_run_release(&shelf->runs.items[i]);
     }
-    memmove(shelf->runs + from, shelf->runs + to, (shelf->count - to) * sizeof shelf->runs[0]);
-    shelf->count -= to - from;
+    ph_array_remove(&shelf->runs, from, to);
 }
 
 static void remove_shelf(struct ph_run_cache *cache, struct shelf *shelf)
 {
-    remove_runs(cache, shelf, 0, shelf->count);
+    remove_runs(cache, shelf, 0, shelf->runs.count);
     unlink_shelf(cache, shelf);
-    *place_of(cache, &shelf->mailbox) = shelf->next;
-    free(shelf->runs);
+    ph_map_remove(&cache->shelves, &shelf->node);
+    ph_array_fini(&shelf->runs);
     free(shelf);
 }
 
 static struct shelf *shelf_for(struct ph_run_cache *cache, const struct ph_uuid *mailbox)
 {
-    struct shelf **place = place_of(cache, mailbox);
-    if (*place == NULL) {
-        *place = ph_zalloc(sizeof **place);
-        (*place)->mailbox = *mailbox;
-        link_newest(cache, *place);
+    struct shelf *shelf = find_shelf(cache, mailbox);
+    if (shelf == NULL) {
+        shelf = ph_zalloc(sizeof *shelf);
+        shelf->mailbox = *mailbox;
+        ph_map_add(&cache->shelves, &shelf->node, ph_hash_uuid(mailbox));
+        link_newest(cache, shelf);
     }
-    return use(cache, *place);
+    return use(cache, shelf);
 }
 
 /* ---- The cache ---- */
@@ -146,6 +135,7 @@ struct ph_run_cache *ph_run_cache_new(size_t bytes_max)
     struct ph_run_cache *cache = ph_zalloc(sizeof *cache);
     cache->bytes_max = bytes_max;
     pthread_mutex_init(&cache->lock, NULL);
+    ph_map_init(&cache->shelves, BUCKETS);
     return cache;
 }
 
@@ -157,6 +147,7 @@ void ph_run_cache_free(struct ph_run_cache **cache)
     while ((*cache)->oldest != NULL) {
         remove_shelf(*cache, (*cache)->oldest);
     }
+    ph_map_fini(&(*cache)->shelves, NULL);
     pthread_mutex_destroy(&(*cache)->lock);
     free(*cache);
     *cache = NULL;
@@ -168,14 +159,14 @@ struct ph_run *ph_run_cache_find(struct ph_run_cache *cache, const struct ph_uui
     struct ph_run *found = NULL;
     *out_next = UINT64_MAX;
     pthread_mutex_lock(&cache->lock);
-    const struct shelf *shelf = use(cache, *place_of(cache, mailbox));
+    const struct shelf *shelf = use(cache, find_shelf(cache, mailbox));
     size_t at = shelf == NULL ? 0 : search(shelf, key);
-    while (shelf != NULL && at < shelf->count && (shelf->runs[at]->has & wants) != wants) {
+    while (shelf != NULL && at < shelf->runs.count && (shelf->runs.items[at]->has & wants) != wants) {
         at++;
     }
-    if (shelf != NULL && at < shelf->count) {
-        *out_next = shelf->runs[at]->first;
-        found = *out_next <= key ? shelf->runs[at] : NULL;
+    if (shelf != NULL && at < shelf->runs.count) {
+        *out_next = shelf->runs.items[at]->first;
+        found = *out_next <= key ? shelf->runs.items[at] : NULL;
     }
     if (found != NULL) {
         atomic_fetch_add_explicit(&found->refs, 1, memory_order_relaxed);
@@ -187,7 +178,7 @@ struct ph_run *ph_run_cache_find(struct ph_run_cache *cache, const struct ph_uui
 bool ph_run_cache_is_due(struct ph_run_cache *cache, const struct ph_uuid *mailbox, uint64_t key,
                          unsigned wants)
 {
-    uint64_t hash = (hash_of(mailbox) ^ (key * 8 + wants)) * 0x9E3779B97F4A7C15U;
+    uint64_t hash = (ph_hash_uuid_wide(mailbox) ^ (key * 8 + wants)) * 0x9E3779B97F4A7C15U;
     uint32_t mark = (uint32_t)hash | 1U;
     uint32_t *asked = &cache->asked[(hash >> 32) % ASKED];
     pthread_mutex_lock(&cache->lock);
@@ -203,7 +194,7 @@ void ph_run_cache_put(struct ph_run_cache *cache, const struct ph_uuid *mailbox,
     struct shelf *shelf = shelf_for(cache, mailbox);
     size_t from = search(shelf, run->first);
     size_t to = from;
-    while (to < shelf->count && shelf->runs[to]->first <= run->last) {
+    while (to < shelf->runs.count && shelf->runs.items[to]->first <= run->last) {
         to++;
     }
     remove_runs(cache, shelf, from, to);
@@ -211,13 +202,7 @@ void ph_run_cache_put(struct ph_run_cache *cache, const struct ph_uuid *mailbox,
         remove_shelf(cache, cache->oldest);
     }
     if (cache->bytes + run->bytes <= cache->bytes_max) {
-        if (shelf->count == shelf->capacity) {
-            shelf->capacity = shelf->capacity == 0 ? 4 : shelf->capacity * 2;
-            shelf->runs = ph_realloc(shelf->runs, shelf->capacity * sizeof(struct ph_run *));
-        }
-        memmove(shelf->runs + from + 1, shelf->runs + from, (shelf->count - from) * sizeof shelf->runs[0]);
-        shelf->runs[from] = run;
-        shelf->count++;
+        ph_array_insert(&shelf->runs, from, run);
         cache->bytes += run->bytes;
         run = NULL;
     }
@@ -228,9 +213,9 @@ void ph_run_cache_put(struct ph_run_cache *cache, const struct ph_uuid *mailbox,
 void ph_run_cache_drop(struct ph_run_cache *cache, const struct ph_uuid *mailbox, const struct ph_run *run)
 {
     pthread_mutex_lock(&cache->lock);
-    struct shelf *shelf = *place_of(cache, mailbox);
+    struct shelf *shelf = find_shelf(cache, mailbox);
     size_t at = shelf == NULL ? 0 : search(shelf, run->first);
-    if (shelf != NULL && at < shelf->count && shelf->runs[at] == run) {
+    if (shelf != NULL && at < shelf->runs.count && shelf->runs.items[at] == run) {
         remove_runs(cache, shelf, at, at + 1);
     }
     pthread_mutex_unlock(&cache->lock);
@@ -239,7 +224,7 @@ void ph_run_cache_drop(struct ph_run_cache *cache, const struct ph_uuid *mailbox
 void ph_run_cache_forget(struct ph_run_cache *cache, const struct ph_uuid *mailbox)
 {
     pthread_mutex_lock(&cache->lock);
-    struct shelf *shelf = *place_of(cache, mailbox);
+    struct shelf *shelf = find_shelf(cache, mailbox);
     if (shelf != NULL) {
         remove_shelf(cache, shelf);
     }
