@@ -21,7 +21,7 @@ int ph_accounts_new(const struct ph_accounts_options *options, struct ph_account
                     struct ph_error *err)
 {
     if (sodium_init() < 0) {
-        return ph_fail(err, PH_EUNAVAILABLE, "libsodium cannot start");
+        return ph_fail(err, PH_EUNAVAILABLE, "cannot initialize libsodium");
     }
     struct ph_accounts *accounts = ph_zalloc(sizeof *accounts);
     accounts->db = options->db;
@@ -61,7 +61,8 @@ int ph_accounts_check_domain(struct ph_accounts *accounts, struct ph_bytes domai
         return result;
     }
     return is_there ? PH_OK
-                    : ph_fail(err, PH_ENOTFOUND, "no domain %.*s", (int)domain.len, (const char *)domain.ptr);
+                    : ph_fail(err, PH_ENOTFOUND, "domain %.*s does not exist", (int)domain.len,
+                              (const char *)domain.ptr);
 }
 
 int ph_domain_check(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
@@ -69,8 +70,9 @@ int ph_domain_check(struct ph_accounts *accounts, struct ph_bytes domain, struct
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     int result = ph_domain_canonical(domain, &arena, &domain, err);
-    result = result == PH_OK ? ph_accounts_check_domain(accounts, domain, err)
-                             : ph_fail(err, PH_ENOTFOUND, "no such domain: it breaks the rules of names");
+    result = result == PH_OK
+                 ? ph_accounts_check_domain(accounts, domain, err)
+                 : ph_fail(err, PH_ENOTFOUND, "no such domain: the name is not a valid domain name");
     ph_arena_fini(&arena);
     return result;
 }
@@ -88,7 +90,7 @@ int ph_domain_add(struct ph_accounts *accounts, struct ph_bytes domain, struct p
         ph_name_cache_drop(accounts->names, PH_NAME_DOMAIN, domain);
     }
     if (result == PH_ECONFLICT) {
-        ph_fail(err, result, "domain %.*s exists", (int)domain.len, (const char *)domain.ptr);
+        ph_fail(err, result, "domain %.*s already exists", (int)domain.len, (const char *)domain.ptr);
     }
     ph_arena_fini(&arena);
     return result;
@@ -111,7 +113,8 @@ int ph_domain_remove(struct ph_accounts *accounts, struct ph_bytes domain, struc
         ph_name_cache_clear(accounts->names);
     }
     if (result == PH_EBUSY) {
-        ph_fail(err, result, "domain %.*s has users", (int)domain.len, (const char *)domain.ptr);
+        ph_fail(err, result, "domain %.*s still has users: remove them first", (int)domain.len,
+                (const char *)domain.ptr);
     }
     ph_arena_fini(&arena);
     return result;

@@ -94,7 +94,7 @@ static int domain_by_labels(struct ph_bytes domain, struct ph_arena *arena, stru
     if (status != IDN2_OK) {
         result = ph_fail(err, PH_EINVALID, "domain: %s", idn2_strerror(status));
     } else if (!is_host_name(ph_bytes_str((const char *)ascii))) {
-        result = ph_fail(err, PH_EINVALID, "domain is not a host name");
+        result = ph_fail(err, PH_EINVALID, "domain is not a valid host name");
     } else if (strlen(unicode) > PH_ADDRESS_DOMAIN_MAX) {
         result = ph_fail(err, PH_EINVALID, "domain longer than %d octets", PH_ADDRESS_DOMAIN_MAX);
     } else {
@@ -115,14 +115,14 @@ int ph_domain_canonical(struct ph_bytes domain, struct ph_arena *arena, struct p
         return ph_fail(err, PH_EINVALID, "domain longer than %d octets", PH_ADDRESS_DOMAIN_MAX);
     }
     if (!ph_utf8_is_valid(domain) || ph_bytes_find(domain, 0) < domain.len) {
-        return ph_fail(err, PH_EINVALID, "domain is not UTF-8 or holds NUL");
+        return ph_fail(err, PH_EINVALID, "domain is not valid UTF-8 or contains NUL");
     }
     struct ph_bytes name = lower(domain, arena);
     if (!ph_utf8_is_ascii(name) || has_a_label(name)) {
         return domain_by_labels(name, arena, out_domain, err);
     }
     if (!is_host_name(name)) {
-        return ph_fail(err, PH_EINVALID, "domain is not a host name");
+        return ph_fail(err, PH_EINVALID, "domain is not a valid host name");
     }
     *out_domain = name;
     return PH_OK;
@@ -217,7 +217,7 @@ static int local_canonical(struct ph_bytes local, struct ph_arena *arena, struct
         return ph_fail(err, PH_EINVALID, "local part is empty");
     }
     if (ph_unicode_has_unsafe(local)) {
-        return ph_fail(err, PH_EINVALID, "local part holds a control character");
+        return ph_fail(err, PH_EINVALID, "local part contains a control character");
     }
     struct ph_bytes content = local;
     if (local.ptr[0] == '"' ? !unquote(local, arena, &content) : !is_dot_string(local)) {

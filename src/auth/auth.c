@@ -187,7 +187,7 @@ static int get_row(struct ph_auth *auth, struct ph_bytes user, struct ph_arena *
 static int read_row(struct ph_auth *auth, struct ph_bytes user, struct ph_arena *arena,
                     struct ph_user_row *out_row, struct ph_error *err)
 {
-    int result = user.len == 0 ? ph_fail(err, PH_ENOTFOUND, "no user can have this name")
+    int result = user.len == 0 ? ph_fail(err, PH_ENOTFOUND, "invalid user name")
                                : get_row(auth, user, arena, out_row, err);
     return result == PH_OK || result == PH_ENOTFOUND ? result : PH_EUNAVAILABLE;
 }
@@ -284,7 +284,7 @@ int ph_auth_scram_keys(struct ph_auth *auth, const char *protocol, struct ph_byt
     *out_is_known = result == PH_OK && take_keys(&row, out_keys);
     if (result == PH_OK && !*out_is_known) {
         struct ph_error reason = {0};
-        ph_fail(&reason, PH_ENOTFOUND, "no SCRAM keys: the password was not set here");
+        ph_fail(&reason, PH_ENOTFOUND, "no SCRAM keys: the password was not set through Posthouse");
         log_refusal(auth, protocol, user, &reason);
     }
     ph_arena_fini(&arena);

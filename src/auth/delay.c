@@ -105,7 +105,8 @@ int ph_delays_new(struct ph_delays **out_delays, struct ph_error *err)
         pthread_cond_destroy(&delays->has_news);
         pthread_mutex_destroy(&delays->lock);
         free(delays);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of the thread for late answers");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum,
+                             "cannot start the thread for delayed login replies");
     }
     pthread_setname_np(delays->thread, "ph-late");
     *out_delays = delays;

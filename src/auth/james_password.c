@@ -157,7 +157,7 @@ static int compute(const struct algorithm *algorithm, bool is_salted, struct ph_
     }
     ph_wipe(text, size);
     free(text);
-    return is_done ? PH_OK : ph_fail(err, PH_EUNAVAILABLE, "OpenSSL does not compute this digest");
+    return is_done ? PH_OK : ph_fail(err, PH_EUNAVAILABLE, "OpenSSL cannot compute the password digest");
 }
 
 /* ---- Verifying ---- */
@@ -185,7 +185,7 @@ int ph_james_password_verify(struct ph_bytes algorithm_text, struct ph_bytes has
     if (sodium_base642bin(stored, sizeof stored, (const char *)hash.ptr, hash.len, " \r\n", &len, NULL,
                           sodium_base64_VARIANT_ORIGINAL) != 0 ||
         len == 0 || !is_whole(len, &algorithm)) {
-        return ph_fail(err, PH_ECORRUPT, "stored password is no hash of %.*s", (int)algorithm_text.len,
+        return ph_fail(err, PH_ECORRUPT, "stored password is not a valid %.*s hash", (int)algorithm_text.len,
                        (const char *)algorithm_text.ptr);
     }
     int result = PH_OK;

@@ -210,7 +210,7 @@ static void hash(struct ph_job *job)
     struct ph_login *login = (struct ph_login *)((char *)job - offsetof(struct ph_login, job));
     struct ph_auth *auth = login->auth;
     if (atomic_load(&auth->is_hurried)) {
-        fail(login, PH_EBUSY, "the server stops");
+        fail(login, PH_EBUSY, "the server is shutting down");
         return;
     }
     if (ask_throttle(login) != PH_OK) {
@@ -219,7 +219,7 @@ static void hash(struct ph_job *job)
     }
     if (has_waited_in_vain(login)) {
         login->delay_ms = 0;
-        fail(login, PH_EUNAVAILABLE, "the store did not answer who came before");
+        fail(login, PH_EUNAVAILABLE, "login not attempted: the store was unavailable for an earlier login");
         return;
     }
     uint64_t mark = ph_credential_cache_mark(auth->credentials);
@@ -234,7 +234,7 @@ static void hash(struct ph_job *job)
     }
     if (result == PH_EDENIED) {
         if (!login->is_password) {
-            ph_fail(&login->error, result, "SASLprep refuses the password");
+            ph_fail(&login->error, result, "the password contains characters that SASLprep prohibits");
         }
         ph_throttle_failed(auth->throttle, &login->attempt);
     } else if (result == PH_EUNAVAILABLE || result == PH_EBUSY) {
@@ -249,7 +249,7 @@ static void submit(struct ph_login *login)
     login->submitted_us = ph_mono_us(login->auth->options.clock);
     if (ph_jobs_submit(login->auth->jobs, &login->job) != PH_OK) {
         login->delay_ms = 0;
-        fail(login, PH_EBUSY, "too many logins at once");
+        fail(login, PH_EBUSY, "too many concurrent logins");
     }
 }
 
@@ -318,7 +318,7 @@ static void proceed(struct ph_login *login, int result)
         return;
     case PH_SASL_DONE:
         if (login->generation != ph_auth_generation(login->auth, login->user)) {
-            fail(login, PH_EBUSY, "the user may have changed during the exchange");
+            fail(login, PH_EBUSY, "the account may have changed during authentication");
         } else {
             finish(login, PH_LOGIN_OK);
         }
@@ -339,7 +339,7 @@ void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_i
         return;
     }
     if (ph_sasl_shows_password(found) && !may_plaintext) {
-        fail(login, PH_ENOTFOUND, "the mechanism shows the password and needs TLS");
+        fail(login, PH_ENOTFOUND, "plaintext authentication requires TLS");
         return;
     }
     ph_sasl_init(&login->sasl, found);
@@ -350,7 +350,7 @@ void ph_login_sasl_step(struct ph_login *login, struct ph_bytes response, ph_log
 {
     begin_step(login, done, ctx);
     if (login->sasl.mechanism == NULL || login->state != PH_LOGIN_CONTINUE) {
-        fail(login, PH_EBUG, "no exchange is open");
+        fail(login, PH_EBUG, "no SASL exchange is in progress");
         return;
     }
     bool is_proof = ph_sasl_awaits_proof(&login->sasl);

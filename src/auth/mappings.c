@@ -303,10 +303,10 @@ static int check_source(struct ph_accounts *accounts, const struct ph_mapping *m
     struct ph_bytes domain;
     (void)ph_address_split(source, &local, &domain);
     if (ph_accounts_is_reserved(source)) {
-        return ph_fail(err, PH_EINVALID, "a catch-all is written @domain");
+        return ph_fail(err, PH_EINVALID, "write a catch-all address as @domain");
     }
     if (local.len == 0 && mapping->type != PH_MAPPING_ALIAS) {
-        return ph_fail(err, PH_EINVALID, "a catch-all is an alias");
+        return ph_fail(err, PH_EINVALID, "a catch-all address must be an alias");
     }
     int result = ph_accounts_check_domain(accounts, domain, err);
     if (result != PH_OK || local.len == 0) {
@@ -317,7 +317,7 @@ static int check_source(struct ph_accounts *accounts, const struct ph_mapping *m
         return result;
     }
     if (result == PH_OK) {
-        return ph_fail(err, PH_ECONFLICT, "%.*s is a user: a forward is what it can have", (int)source.len,
+        return ph_fail(err, PH_ECONFLICT, "%.*s is a user: use a forward instead", (int)source.len,
                        (const char *)source.ptr);
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
@@ -330,11 +330,11 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
     struct ph_bytes domain;
     (void)ph_address_split(mapping->target, &local, &domain);
     if (is_domain(mapping->target) && !is_domain(mapping->source)) {
-        return ph_fail(err, PH_EINVALID, "a domain is the target of a domain alone");
+        return ph_fail(err, PH_EINVALID, "only a domain can be mapped to a domain");
     }
     int result = ph_accounts_check_domain(accounts, domain, err);
     if (result == PH_ENOTFOUND) {
-        return ph_fail(err, PH_EDENIED, "%.*s is not local", (int)mapping->target.len,
+        return ph_fail(err, PH_EDENIED, "%.*s is not a local address or domain", (int)mapping->target.len,
                        (const char *)mapping->target.ptr);
     }
     if (result == PH_OK && ph_bytes_eq(mapping->source, mapping->target)) {
@@ -343,8 +343,8 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
             result = has_forward(accounts, mapping->source, arena, &keeps_a_copy, err);
         }
         if (result == PH_OK && !keeps_a_copy) {
-            result = ph_fail(err, PH_EINVALID, "%.*s onto itself alone", (int)mapping->source.len,
-                             (const char *)mapping->source.ptr);
+            result = ph_fail(err, PH_EINVALID, "%.*s cannot be mapped only to itself",
+                             (int)mapping->source.len, (const char *)mapping->source.ptr);
         }
     }
     return result;
@@ -414,7 +414,7 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
     if (result == PH_OK) {
         result = apply(accounts, &canonical, &arena, ph_store_mapping_add, err);
         if (result == PH_ECONFLICT) {
-            ph_fail(err, result, "the mapping exists");
+            ph_fail(err, result, "the mapping already exists");
         }
     }
     ph_arena_fini(&arena);

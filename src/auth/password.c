@@ -32,8 +32,8 @@ int ph_password_hash(struct ph_bytes prepared, const struct ph_password_cost *co
     unsigned passes = cost->passes == 0 ? DEFAULT_PASSES : cost->passes;
     if (crypto_pwhash_argon2id_str(out_hash, (const char *)prepared.ptr, prepared.len, passes,
                                    (size_t)memory_kib * 1024) != 0) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "Argon2id with %u KiB and %u passes", memory_kib,
-                             passes);
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "Argon2id hashing failed with %u KiB and %u passes",
+                             memory_kib, passes);
     }
     return PH_OK;
 }
@@ -92,7 +92,7 @@ static int verify_argon2id(struct ph_bytes hash, struct ph_bytes prepared, struc
 {
     struct argon2id stored;
     if (!parse_argon2id(hash, &stored)) {
-        return ph_fail(err, PH_ECORRUPT, "stored password is no Argon2id hash");
+        return ph_fail(err, PH_ECORRUPT, "stored password is not a valid Argon2id hash");
     }
     uint8_t computed[ARGON2_HASH_BYTES];
     const char *password = prepared.len == 0 ? "" : (const char *)prepared.ptr;
@@ -101,7 +101,8 @@ static int verify_argon2id(struct ph_bytes hash, struct ph_bytes prepared, struc
                                (size_t)stored.memory_kib * 1024,
                                crypto_pwhash_argon2id_ALG_ARGON2ID13) != 0) {
         return ph_fail_errno(err, errno == ENOMEM ? PH_EUNAVAILABLE : PH_ECORRUPT, errno,
-                             "Argon2id of %ju KiB", (uintmax_t)stored.memory_kib);
+                             "cannot compute an Argon2id hash with %ju KiB of memory",
+                             (uintmax_t)stored.memory_kib);
     }
     bool is_right = sodium_memcmp(computed, stored.hash, sizeof computed) == 0;
     ph_wipe(computed, sizeof computed);

@@ -26,7 +26,7 @@ struct ph_sasl_mechanism {
 static int plain_message(struct ph_sasl *sasl, struct ph_bytes message, struct ph_error *err)
 {
     if (sasl->step > 1) {
-        return ph_fail(err, PH_EINVALID, "PLAIN has one message");
+        return ph_fail(err, PH_EINVALID, "PLAIN: unexpected second message");
     }
     ph_buf_bytes(&sasl->secret, message);
     struct ph_bytes rest = ph_buf_view(&sasl->secret);
@@ -34,19 +34,19 @@ static int plain_message(struct ph_sasl *sasl, struct ph_bytes message, struct p
     rest = ph_bytes_from(rest, authzid.len + 1);
     struct ph_bytes user = ph_bytes_first(rest, ph_bytes_find(rest, 0));
     if (user.len == 0 || user.len == rest.len) {
-        return ph_fail(err, PH_EINVALID, "PLAIN: not three parts, or no user");
+        return ph_fail(err, PH_EINVALID, "PLAIN: expected three fields and a non-empty user name");
     }
     struct ph_bytes password = ph_bytes_from(rest, user.len + 1);
     if (password.len == 0 || ph_bytes_find(password, 0) < password.len) {
-        return ph_fail(err, PH_EINVALID, "PLAIN: no password, or NUL in it");
+        return ph_fail(err, PH_EINVALID, "PLAIN: the password is empty or contains NUL");
     }
     if (!ph_utf8_is_valid(message)) {
-        return ph_fail(err, PH_EINVALID, "PLAIN: not UTF-8");
+        return ph_fail(err, PH_EINVALID, "PLAIN: invalid UTF-8");
     }
     sasl->user = user;
     sasl->password = password;
     if (authzid.len > 0 && !ph_sasl_same_user(authzid, user)) {
-        return ph_fail(err, PH_EDENIED, "PLAIN: asks to act for another user");
+        return ph_fail(err, PH_EDENIED, "PLAIN: logging in as another user is not supported");
     }
     return PH_SASL_PASSWORD;
 }
@@ -58,7 +58,7 @@ static int plain_message(struct ph_sasl *sasl, struct ph_bytes message, struct p
 static int login_message(struct ph_sasl *sasl, struct ph_bytes message, struct ph_error *err)
 {
     if (message.len == 0 || ph_bytes_find(message, 0) < message.len) {
-        return ph_fail(err, PH_EINVALID, "LOGIN: an empty answer, or NUL in it");
+        return ph_fail(err, PH_EINVALID, "LOGIN: the response is empty or contains NUL");
     }
     switch (sasl->step) {
     case 1:
@@ -69,7 +69,7 @@ static int login_message(struct ph_sasl *sasl, struct ph_bytes message, struct p
         ph_buf_bytes(&sasl->secret, message);
         sasl->password = ph_buf_view(&sasl->secret);
         return PH_SASL_PASSWORD;
-    default: return ph_fail(err, PH_EINVALID, "LOGIN has two messages");
+    default: return ph_fail(err, PH_EINVALID, "LOGIN: unexpected third message");
     }
 }
 
@@ -85,17 +85,18 @@ static int scram_message(struct ph_sasl *sasl, struct ph_bytes message, struct p
         if (result == PH_OK) {
             sasl->user = scram->user;
             if (scram->authzid.len > 0 && !ph_sasl_same_user(scram->authzid, scram->user)) {
-                result = ph_fail(err, PH_EDENIED, "SCRAM: asks to act for another user");
+                result = ph_fail(err, PH_EDENIED, "SCRAM: logging in as another user is not supported");
             }
         }
         break;
     case 2:
-        result = scram->server_first.len == 0 ? ph_fail(err, PH_EBUG, "SCRAM: no keys were given")
-                                              : ph_scram_client_final(scram, message, &sasl->challenge, err);
+        result = scram->server_first.len == 0
+                     ? ph_fail(err, PH_EBUG, "SCRAM: the user's keys were not loaded")
+                     : ph_scram_client_final(scram, message, &sasl->challenge, err);
         break;
     default:
         return message.len == 0 ? PH_SASL_DONE
-                                : ph_fail(err, PH_EINVALID, "SCRAM: the last answer is not empty");
+                                : ph_fail(err, PH_EINVALID, "SCRAM: the final client response must be empty");
     }
     if (result != PH_OK) {
         sasl->challenge = ph_scram_error(scram);

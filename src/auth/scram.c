@@ -161,7 +161,7 @@ int ph_scram_client_first(struct ph_scram *scram, struct ph_bytes message, struc
     struct ph_bytes whole = ph_arena_bytes(scram->arena, message);
     struct ph_bytes rest = whole;
     if (ph_bytes_starts(rest, PH_BYTES("p="))) {
-        return refuse(scram, "channel-binding-not-supported", "channel binding is not offered", err);
+        return refuse(scram, "channel-binding-not-supported", "channel binding is not supported", err);
     }
     if (!take(&rest, PH_BYTES("n,")) && !take(&rest, PH_BYTES("y,"))) {
         return refuse(scram, "other-error", "channel binding flag is missing", err);
@@ -175,7 +175,7 @@ int ph_scram_client_first(struct ph_scram *scram, struct ph_bytes message, struc
     scram->gs2_header = ph_bytes_first(whole, whole.len - rest.len);
     scram->client_first_bare = rest;
     if (ph_bytes_starts(rest, PH_BYTES("m="))) {
-        return refuse(scram, "extensions-not-supported", "mandatory extension", err);
+        return refuse(scram, "extensions-not-supported", "mandatory extensions are not supported", err);
     }
     if (!take(&rest, PH_BYTES("n="))) {
         return refuse(scram, "other-error", "user name is missing", err);
@@ -278,10 +278,12 @@ int ph_scram_client_final(struct ph_scram *scram, struct ph_bytes message, struc
         return refuse(scram, "other-error", "final message is malformed", err);
     }
     if (!binding_fits(scram, final.binding)) {
-        return refuse(scram, "channel-bindings-dont-match", "final message repeats another GS2 header", err);
+        return refuse(scram, "channel-bindings-dont-match",
+                      "GS2 header in the final message does not match the first message", err);
     }
     if (!ph_bytes_eq(final.nonce, scram->nonce)) {
-        return refuse(scram, "other-error", "final message repeats another nonce", err);
+        return refuse(scram, "other-error", "nonce in the final message does not match the server's nonce",
+                      err);
     }
     struct ph_buf proof = PH_BUF(PH_SCRAM_KEY_BYTES);
     if (ph_base64_decode(final.proof, &proof) != PH_OK || proof.len != PH_SCRAM_KEY_BYTES) {

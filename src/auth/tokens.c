@@ -94,9 +94,9 @@ static int check_name(struct ph_db *db, struct ph_bytes name, struct ph_error *e
     }
     struct search search = {.name = name};
     int result = ph_store_admin_token_list(db, compare_name, &search, err);
-    return result == PH_OK && search.is_found
-               ? ph_fail(err, PH_ECONFLICT, "there is a token %.*s", (int)name.len, (const char *)name.ptr)
-               : result;
+    return result == PH_OK && search.is_found ? ph_fail(err, PH_ECONFLICT, "token %.*s already exists",
+                                                        (int)name.len, (const char *)name.ptr)
+                                              : result;
 }
 
 static void make_text(char out_text[PH_TOKEN_TEXT_MAX])
@@ -159,7 +159,7 @@ int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err
     int result = ph_store_admin_token_list(db, compare_name, &search, err);
     if (result == PH_OK) {
         result = search.is_found ? ph_db_apply(db, &plan, err)
-                                 : ph_fail(err, PH_ENOTFOUND, "no token %.*s",
+                                 : ph_fail(err, PH_ENOTFOUND, "token %.*s does not exist",
                                            (int)(name.len > 60 ? 60 : name.len), (const char *)name.ptr);
     }
     ph_arena_fini(&arena);
@@ -173,7 +173,7 @@ static int find_hash(struct ph_db *db, const struct ph_clock *clock, struct ph_b
 {
     int result = ph_store_admin_token_get(db, hash, arena, out_row, err);
     if (result == PH_ENOTFOUND) {
-        return ph_fail(err, PH_EDENIED, "there is no such token");
+        return ph_fail(err, PH_EDENIED, "unknown token");
     }
     if (result == PH_OK && out_row->expires_ms != 0 &&
         out_row->expires_ms <= (int64_t)(ph_real_us(clock) / 1000)) {
@@ -188,7 +188,7 @@ static int find_token(struct ph_db *db, const struct ph_clock *clock, struct ph_
 {
     return ph_bytes_starts(text, ph_bytes_str(PREFIX))
                ? find_hash(db, clock, hash_token(text, arena), arena, out_row, err)
-               : ph_fail(err, PH_EDENIED, "that is no token");
+               : ph_fail(err, PH_EDENIED, "malformed token");
 }
 
 int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
@@ -202,7 +202,7 @@ int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_byt
         return result;
     }
     if (ph_bytes_starts(row.scopes, ph_bytes_str(OF_USER))) {
-        return ph_fail(err, PH_EDENIED, "that token is a user's, for JMAP");
+        return ph_fail(err, PH_EDENIED, "this is a user's JMAP token, not an admin API token");
     }
     *out_name = row.name;
     return ph_token_scopes_parse(row.scopes, out_scopes, err);
@@ -214,7 +214,7 @@ int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct p
     struct ph_admin_token_row row;
     int result = find_token(db, clock, text, arena, &row, err);
     if (result == PH_OK && !ph_bytes_starts(row.scopes, ph_bytes_str(OF_USER))) {
-        result = ph_fail(err, PH_EDENIED, "that token is of the admin API");
+        result = ph_fail(err, PH_EDENIED, "this is an admin API token, not a JMAP token");
     }
     if (result == PH_OK) {
         *out_user = ph_bytes_from(row.scopes, sizeof OF_USER - 1);
@@ -231,7 +231,7 @@ int ph_token_check_hash(struct ph_db *db, const struct ph_clock *clock, const ui
     int result = find_hash(db, clock, ph_bytes_of(hash, PH_TOKEN_HASH), &arena, &row, err);
     if (result == PH_OK && (!ph_bytes_starts(row.scopes, ph_bytes_str(OF_USER)) ||
                             !ph_bytes_eq(ph_bytes_from(row.scopes, sizeof OF_USER - 1), user))) {
-        result = ph_fail(err, PH_EDENIED, "that token is somebody else's");
+        result = ph_fail(err, PH_EDENIED, "the token belongs to another user");
     }
     ph_arena_fini(&arena);
     return result;

@@ -11,12 +11,12 @@
 #include "store/account/admin_token.h"
 
 /* X(NAME, "name", "what it allows") */
-#define PH_TOKEN_SCOPES(X)                                                                                \
-    X(METRICS, "metrics", "figures: /metrics and /healthcheck")                                           \
-    X(READ, "read", "look at everything but messages")                                                    \
-    X(ACCOUNTS, "accounts", "domains, users with their passwords, addresses and quotas: look and change") \
-    X(MAIL, "mail", "mailboxes and messages of all users: look, read and change")                         \
-    X(SERVER, "server", "tasks, connections, certificates: look and change")
+#define PH_TOKEN_SCOPES(X)                                                                     \
+    X(METRICS, "metrics", "read /metrics and /healthcheck")                                    \
+    X(READ, "read", "read everything except messages")                                         \
+    X(ACCOUNTS, "accounts", "read and change domains, users, passwords, addresses and quotas") \
+    X(MAIL, "mail", "read and change the mailboxes and messages of all users")                 \
+    X(SERVER, "server", "read and change tasks, connections and certificates")
 
 enum ph_token_scope {
 #define PH_TOKEN_SCOPE_INDEX(name, text, doc) PH_TOKEN_SCOPE_INDEX_##name,

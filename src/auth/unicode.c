@@ -73,7 +73,7 @@ int ph_unicode_saslprep(struct ph_bytes text, enum ph_saslprep use, struct ph_bu
         return out->has_overflowed ? ph_fail(err, PH_ELIMIT, "text longer than %zu octets", out->max) : PH_OK;
     }
     if (!ph_utf8_is_valid(text) || ph_bytes_find(text, 0) < text.len) {
-        return ph_fail(err, PH_EINVALID, "text is not UTF-8 or holds NUL");
+        return ph_fail(err, PH_EINVALID, "text is not valid UTF-8 or contains NUL");
     }
     char *copy = ph_bytes_dup(text);
     char *prepared = NULL;
@@ -82,10 +82,10 @@ int ph_unicode_saslprep(struct ph_bytes text, enum ph_saslprep use, struct ph_bu
     ph_wipe_free(&copy);
     int result = PH_OK;
     if (status != STRINGPREP_OK) {
-        result = ph_fail(err, PH_EINVALID, "SASLprep refuses the text: %s",
+        result = ph_fail(err, PH_EINVALID, "SASLprep rejected the text: %s",
                          stringprep_strerror((Stringprep_rc)status));
     } else if (prepared[0] == '\0') {
-        result = ph_fail(err, PH_EINVALID, "SASLprep leaves nothing of the text");
+        result = ph_fail(err, PH_EINVALID, "the text is empty after SASLprep normalization");
     } else {
         ph_buf_str(out, prepared);
         if (out->has_overflowed) {

@@ -31,7 +31,8 @@ int ph_accounts_check_user(struct ph_accounts *accounts, struct ph_bytes user, s
         return result;
     }
     return is_there ? PH_OK
-                    : ph_fail(err, PH_ENOTFOUND, "no user %.*s", (int)user.len, (const char *)user.ptr);
+                    : ph_fail(err, PH_ENOTFOUND, "user %.*s does not exist", (int)user.len,
+                              (const char *)user.ptr);
 }
 
 int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
@@ -40,7 +41,7 @@ int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_
     ph_arena_init(&arena, 0);
     int result = ph_address_canonical(user, &arena, &user, err);
     result = result == PH_OK ? ph_accounts_check_user(accounts, user, err)
-                             : ph_fail(err, PH_ENOTFOUND, "no such user: it breaks the rules of names");
+                             : ph_fail(err, PH_ENOTFOUND, "no such user: the name is not a valid address");
     ph_arena_fini(&arena);
     return result;
 }
@@ -117,10 +118,11 @@ static int check_name(struct ph_bytes user, struct ph_error *err)
     struct ph_buf prepared = PH_BUF(PREPARED_NAME_MAX);
     int result = ph_unicode_saslprep(user, PH_SASLPREP_STORED, &prepared, err);
     if (result == PH_OK && !ph_bytes_eq(ph_buf_view(&prepared), user)) {
-        result = ph_fail(err, PH_EINVALID, "SASLprep changes the name, so nobody could log in with it");
+        result = ph_fail(err, PH_EINVALID,
+                         "SASLprep normalization changes this name, so it could not be used to log in");
     }
     if (result == PH_OK && ph_accounts_is_reserved(user)) {
-        result = ph_fail(err, PH_EINVALID, "* is no user's name");
+        result = ph_fail(err, PH_EINVALID, "* is reserved and cannot be a user name");
     }
     ph_buf_fini(&prepared);
     return result;
@@ -137,16 +139,18 @@ static int may_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph
     }
     if (result == PH_OK) {
         result = ph_store_user_check(accounts->db, user, NULL);
-        result = result == PH_OK
-                     ? ph_fail(err, PH_ECONFLICT, "user %.*s exists", (int)user.len, (const char *)user.ptr)
-                 : result == PH_ENOTFOUND ? PH_OK
-                                          : ph_fail(err, result, "store: is there such a user");
+        result = result == PH_OK ? ph_fail(err, PH_ECONFLICT, "user %.*s already exists", (int)user.len,
+                                           (const char *)user.ptr)
+                 : result == PH_ENOTFOUND
+                     ? PH_OK
+                     : ph_fail(err, result, "cannot check in the store whether the user exists");
     }
     if (result == PH_OK) {
         result = ph_accounts_has_alias(accounts, user, &has_alias, err);
     }
     if (result == PH_OK && has_alias) {
-        result = ph_fail(err, PH_ECONFLICT, "%.*s is an alias", (int)user.len, (const char *)user.ptr);
+        result =
+            ph_fail(err, PH_ECONFLICT, "%.*s is already an alias", (int)user.len, (const char *)user.ptr);
     }
     return result;
 }
@@ -219,7 +223,7 @@ int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph
         ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, user);
     }
     if (result == PH_ENOTFOUND) {
-        ph_fail(err, result, "no user %.*s", (int)user.len, (const char *)user.ptr);
+        ph_fail(err, result, "user %.*s does not exist", (int)user.len, (const char *)user.ptr);
     }
     ph_arena_fini(&arena);
     return result;

@@ -110,7 +110,7 @@ static bool write_all(int fd, struct ph_bytes text)
 
 static void complain(const struct ph_day_files *files, uint64_t lost)
 {
-    ph_log_event(files->log, PH_LOG_WARNING, "history-incomplete", "%.160s: %llu lines found no room",
+    ph_log_event(files->log, PH_LOG_WARNING, "history-incomplete", "%.160s: %llu lines were dropped",
                  files->directory, (unsigned long long)lost);
 }
 
@@ -180,7 +180,8 @@ int ph_day_files_new(const struct ph_day_files_options *options, struct ph_day_f
     if (errnum != 0) {
         files->days = 0; /* no thread to wait for */
         ph_day_files_free(&files);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "a thread for %.160s", options->directory);
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the writer thread for %.160s",
+                             options->directory);
     }
     pthread_setname_np(files->thread, "day-files");
     *out_files = files;

@@ -62,7 +62,7 @@ int ph_jobs_new(unsigned threads, unsigned queue_max, const char *thread_name, s
         int errnum = pthread_create(&jobs->threads[i], NULL, thread_main, jobs);
         if (errnum != 0) {
             ph_jobs_free(&jobs);
-            return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of a %s thread", thread_name);
+            return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start a %s thread", thread_name);
         }
         jobs->thread_count++;
     }

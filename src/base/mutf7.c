@@ -91,11 +91,11 @@ static bool has_octet(struct ph_bytes name, uint8_t from, uint8_t to)
 int ph_mutf7_decode(struct ph_bytes name, struct ph_buf *out, struct ph_error *err)
 {
     if (has_octet(name, 0, 0x1F) || has_octet(name, 0x7F, 0x7F)) {
-        return ph_fail(err, PH_EINVALID, "a control character");
+        return ph_fail(err, PH_EINVALID, "the name contains a control character");
     }
     if (has_octet(name, 0x80, 0xFF)) {
         if (!ph_utf8_is_valid(name)) {
-            return ph_fail(err, PH_EINVALID, "neither modified UTF-7 nor UTF-8");
+            return ph_fail(err, PH_EINVALID, "the name is neither modified UTF-7 nor UTF-8");
         }
         ph_buf_bytes(out, name);
         return PH_OK;
@@ -108,7 +108,7 @@ int ph_mutf7_decode(struct ph_bytes name, struct ph_buf *out, struct ph_error *e
         struct ph_bytes rest = ph_bytes_from(name, i + 1);
         size_t len = ph_bytes_find(rest, '-');
         if (len == rest.len || (len > 0 && !decode_run(ph_bytes_first(rest, len), out))) {
-            return ph_fail(err, PH_EINVALID, "not modified UTF-7");
+            return ph_fail(err, PH_EINVALID, "the name is not valid modified UTF-7");
         }
         if (len == 0) {
             ph_buf_byte(out, '&');

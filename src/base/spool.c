@@ -68,7 +68,7 @@ static int open_file(const char *directory, struct ph_error *err)
         }
         ph_buf_fini(&path);
     }
-    return fd >= 0 ? fd : fail_file(err, errno, "cannot make", directory);
+    return fd >= 0 ? fd : fail_file(err, errno, "cannot create", directory);
 }
 
 static int write_at(const struct ph_spool *spool, int fd, struct ph_bytes bytes, uint64_t offset,
@@ -108,7 +108,8 @@ static int move_to_file(struct ph_spool *spool, struct ph_error *err)
 int ph_spool_write(struct ph_spool *spool, struct ph_bytes bytes, struct ph_error *err)
 {
     if (bytes.len > spool->size_max - spool->size) {
-        return ph_fail(err, PH_ELIMIT, "more than %llu octets", (unsigned long long)spool->size_max);
+        return ph_fail(err, PH_ELIMIT, "the data exceeds the limit of %llu bytes",
+                       (unsigned long long)spool->size_max);
     }
     if (spool->fd < 0) {
         if (bytes.len <= spool->memory_max - spool->memory.len) {
@@ -132,7 +133,7 @@ int ph_spool_write(struct ph_spool *spool, struct ph_bytes bytes, struct ph_erro
 int ph_spool_read(struct ph_spool *spool, uint64_t offset, void *out, size_t len, struct ph_error *err)
 {
     if (offset > spool->size || len > spool->size - offset) {
-        return ph_fail(err, PH_EBUG, "asked for octets %llu to %llu of a spool of %llu",
+        return ph_fail(err, PH_EBUG, "read of bytes %llu to %llu is outside a spool of %llu bytes",
                        (unsigned long long)offset, (unsigned long long)offset + len,
                        (unsigned long long)spool->size);
     }

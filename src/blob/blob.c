@@ -108,7 +108,7 @@ int ph_blob_read(struct ph_blob_store *store, struct ph_blob_reader *reader, siz
         }
     }
     if (reader->offset > reader->size) {
-        return ph_fail(err, PH_EBUG, "a reader stands at %llu of %llu octets",
+        return ph_fail(err, PH_EBUG, "read offset %llu is past the content size of %llu bytes",
                        (unsigned long long)reader->offset, (unsigned long long)reader->size);
     }
     uint64_t left = reader->size - reader->offset;
@@ -117,7 +117,7 @@ int ph_blob_read(struct ph_blob_store *store, struct ph_blob_reader *reader, siz
         return PH_OK;
     }
     if (len > out->max - out->len) {
-        return ph_fail(err, PH_EBUG, "no room for %zu octets of content", len);
+        return ph_fail(err, PH_EBUG, "the buffer is too small for %zu bytes of content", len);
     }
     int result = store->functions->read(store, reader, len, out, err);
     if (result == PH_OK) {

@@ -73,7 +73,7 @@ static void run(struct ph_job *job)
     struct clearing *clearing = (struct clearing *)job;
     struct ph_leftovers *owner = clearing->owner;
     struct ph_error err = {0};
-    int result = ph_fail(&err, PH_EUNAVAILABLE, "the process ends");
+    int result = ph_fail(&err, PH_EUNAVAILABLE, "the server is shutting down");
     for (unsigned i = 0; i < TRIES && is_passing(result); i++) {
         bool is_closing = is_set(&owner->is_closing);
         if (is_closing && (i > 0 || is_set(&owner->is_hopeless))) {
@@ -122,7 +122,7 @@ void ph_leftovers_now(struct ph_leftovers *leftovers, const struct ph_leftover *
     *clearing = (struct clearing){.job.run = run, .owner = leftovers, .leftover = *leftover};
     if (ph_jobs_submit(leftovers->jobs, &clearing->job) != PH_OK) {
         struct ph_error err = {0};
-        (void)ph_fail(&err, PH_EBUSY, "too much waits");
+        (void)ph_fail(&err, PH_EBUSY, "the garbage collection queue is full");
         log_left(leftovers, leftover, &err);
         free(clearing);
     }

@@ -104,7 +104,7 @@ int ph_sharing_walk(struct ph_db *db, enum ph_stmt stmt, char mark, struct ph_by
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_blob_seen seen = {.position = ph_bytes_of(position, sizeof position)};
         if (!ph_row_i64(rows, 0, &token) || !ph_row_uuid(rows, 1, &seen.id)) {
-            result = ph_fail(err, PH_ECORRUPT, "%s: a row without its key", ph_stmt_info(stmt)->name);
+            result = ph_fail(err, PH_ECORRUPT, "%s: a row has no key", ph_stmt_info(stmt)->name);
             break;
         }
         memcpy(position + 1, &token, sizeof token);

@@ -32,7 +32,7 @@ int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_del
     int rc = pthread_mutex_init(&deliveries->lock, NULL);
     if (rc != 0) {
         free(deliveries);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, rc, "making a lock");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, rc, "cannot create a mutex");
     }
     *out_deliveries = deliveries;
     rc = ph_letters_start(deliveries, err);
@@ -290,7 +290,7 @@ int ph_delivery_write(struct ph_delivery *delivery, struct ph_bytes bytes, struc
         return give_up(delivery, delivery->failure, err);
     }
     if (bytes.len > options->message_max_bytes - delivery->spool.size) {
-        ph_fail(&delivery->error, PH_ELIMIT, "the message is larger than %llu octets",
+        ph_fail(&delivery->error, PH_ELIMIT, "the message is larger than %llu bytes",
                 (unsigned long long)options->message_max_bytes);
         return give_up(delivery, PH_ELIMIT, err);
     }
@@ -303,7 +303,7 @@ int ph_delivery_write(struct ph_delivery *delivery, struct ph_bytes bytes, struc
         ph_header_end_feed(&delivery->header_end, bytes);
         if (delivery->header_end.offset > options->header_max_bytes) {
             if (starts_with_a_field(delivery)) {
-                ph_fail(&delivery->error, PH_ELIMIT, "the header is larger than %llu octets",
+                ph_fail(&delivery->error, PH_ELIMIT, "the header is larger than %llu bytes",
                         (unsigned long long)options->header_max_bytes);
                 return give_up(delivery, PH_ELIMIT, err);
             }

@@ -25,8 +25,8 @@ int ph_letters_submit(struct ph_deliveries *deliveries, struct ph_job *job, bool
                      : ph_jobs_submit(deliveries->letters, job);
     if (result != PH_OK) {
         ph_log_event(deliveries->options.log, PH_LOG_INFO, "letter-dropped",
-                     "%s: too many wait to be written",
-                     is_answer ? "an answer for somebody who is away" : "a warning");
+                     "%s was dropped: too many server-generated messages are queued",
+                     is_answer ? "a vacation reply" : "a quota warning");
     }
     return result;
 }

@@ -25,7 +25,7 @@ struct warning {
 /* "1.5 GB": as many as a person wants to read. */
 static void put_octets(struct ph_buf *out, uint64_t octets)
 {
-    static const char *const units[] = {"octets", "kB", "MB", "GB", "TB"};
+    static const char *const units[] = {"bytes", "kB", "MB", "GB", "TB"};
     unsigned unit = 0;
     uint64_t tenths = octets * 10;
     while (tenths >= 10000 && unit + 1 < sizeof units / sizeof units[0]) {
@@ -48,25 +48,25 @@ static void put_text(struct ph_buf *out, const struct ph_deliveries_options *opt
     ph_buf_bytes(out, user);
     ph_buf_printf(out, ">\r\nSubject: Your mailbox is %u%% full\r\nDate: ", percent);
     ph_date_put(out, ph_real_us(options->clock));
-    ph_buf_str(out, "\r\nMIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\n"
+    ph_buf_str(out, "\r\nMIME-Version: 1.0\r\n"
+                    "Content-Type: text/plain; charset=utf-8\r\n"
                     "Auto-Submitted: auto-generated\r\n\r\n"
-                    "There is room for so much mail in your account:\r\n\r\n");
+                    "Current quota usage of your account:\r\n\r\n");
     if (quota->max[PH_QUOTA_OCTETS] != PH_QUOTA_UNLIMITED) {
         ph_buf_str(out, "    ");
         put_octets(out, quota->usage.octets);
         ph_buf_str(out, " of ");
         put_octets(out, quota->max[PH_QUOTA_OCTETS]);
-        ph_buf_str(out, " are used\r\n");
+        ph_buf_str(out, " used\r\n");
     }
     if (quota->max[PH_QUOTA_MESSAGES] != PH_QUOTA_UNLIMITED) {
-        ph_buf_printf(out, "    %llu of %llu messages are there\r\n",
-                      (unsigned long long)quota->usage.messages,
+        ph_buf_printf(out, "    %llu of %llu messages stored\r\n", (unsigned long long)quota->usage.messages,
                       (unsigned long long)quota->max[PH_QUOTA_MESSAGES]);
     }
-    ph_buf_str(out,
-               "\r\nOnce it is full, new mail is refused, and you cannot save messages or drafts. "
-               "Reading\r\nand deleting always work. Delete what you do not need any more, and empty the "
-               "trash: what\r\nlies there counts too.\r\n");
+    ph_buf_str(out, "\r\nWhen the account is full, new mail is rejected and you cannot save messages "
+                    "or\r\ndrafts. You can still read and delete mail. To free space, delete "
+                    "messages you\r\nno longer need and empty the trash, which also counts towards "
+                    "the quota.\r\n");
 }
 
 /* ---- Its way ---- */

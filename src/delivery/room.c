@@ -24,7 +24,7 @@ static void tell_refused(const struct ph_delivery *delivery, const struct ph_tar
         .mailbox = target->mailbox,
         .has_sender = true,
         .sender = delivery->sender,
-        .reason = "the account is full",
+        .reason = "the account is over quota",
     };
     ph_history_tell(delivery->shared->options.mailboxes, &access, &refused, NULL);
 }

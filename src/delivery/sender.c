@@ -25,7 +25,7 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     struct ph_bytes canonical;
     struct ph_targets targets;
     if (ph_address_canonical(sender, arena, &canonical, err) != PH_OK) {
-        return ph_fail(err, PH_EDENIED, "not an address of a user");
+        return ph_fail(err, PH_EDENIED, "the sender address is invalid");
     }
     struct ph_bytes base = without_subaddress(canonical, subaddress_separator, arena);
     if (ph_bytes_eq(canonical, user) || ph_bytes_eq(base, user)) {
@@ -36,7 +36,7 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
         rc = ph_user_check(accounts, base, err);
     }
     if (rc == PH_OK) {
-        return ph_fail(err, PH_EDENIED, "the address of another user");
+        return ph_fail(err, PH_EDENIED, "the sender address belongs to another user");
     }
     if (rc == PH_ENOTFOUND) {
         rc = ph_recipient_expand(accounts, subaddress_separator, canonical, arena, &targets, err);
@@ -46,5 +46,5 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     }
     bool is_answer =
         rc == PH_OK || rc == PH_ENOTFOUND || rc == PH_EDENIED || rc == PH_EINVALID || rc == PH_ELIMIT;
-    return is_answer ? ph_fail(err, PH_EDENIED, "not an address of this user") : rc;
+    return is_answer ? ph_fail(err, PH_EDENIED, "the sender address does not belong to this user") : rc;
 }

@@ -127,7 +127,7 @@ static void put_letter(struct ph_buf *out, const struct ph_vacation_answer *answ
         subject = ph_buf_view(&automatic);
     }
     if (text.len == 0 && vacation->html.len == 0) {
-        text = PH_BYTES("I am away, and will read your message when I am back.\r\n");
+        text = PH_BYTES("I am out of the office and will read your message when I return.\r\n");
     }
     ph_buf_str(out, "From: <");
     ph_buf_bytes(out, answer->address);
@@ -180,7 +180,7 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
     struct ph_delivery *delivery = ph_delivery_new(answer->deliveries, (struct ph_bytes){NULL, 0});
     result = result == PH_OK ? ph_delivery_add_recipient(delivery, answer->sender, &index, err) : result;
     if (result == PH_OK && !find_reader(answer, delivery, &reader)) {
-        result = ph_fail(err, PH_EDENIED, "the sender is not one other person");
+        result = ph_fail(err, PH_EDENIED, "the sender does not resolve to exactly one other user");
     }
     if (result == PH_OK) {
         reader = ph_arena_bytes(&answer->arena, reader);
@@ -193,7 +193,7 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
     struct ph_buf text = PH_BUF(LETTER_MAX);
     const char *boundary = ph_arena_printf(&answer->arena, "=_%s", ph_delivery_id(delivery));
     put_letter(&text, answer, vacation, boundary);
-    result = text.has_overflowed ? ph_fail(err, PH_ELIMIT, "the answer is too long")
+    result = text.has_overflowed ? ph_fail(err, PH_ELIMIT, "the vacation reply is too long")
                                  : ph_letter_send(&delivery, ph_buf_view(&text), err);
     ph_delivery_free(&delivery);
     ph_buf_fini(&text);

@@ -14,7 +14,7 @@ int ph_dns_open(struct ph_dns *dns, struct ph_error *err)
 {
     *dns = (struct ph_dns){0};
     if (res_ninit(&dns->state) != 0) {
-        return ph_fail(err, PH_EUNAVAILABLE, "no resolver: /etc/resolv.conf");
+        return ph_fail(err, PH_EUNAVAILABLE, "cannot initialize the DNS resolver: check /etc/resolv.conf");
     }
     dns->state.retrans = PATIENCE_SECONDS;
     dns->state.retry = TRIES;
@@ -71,7 +71,7 @@ int ph_dns_read(const uint8_t *answer, size_t len, enum ph_dns_type type, struct
     ns_msg message;
     out_records->count = 0;
     if (len > PH_DNS_ANSWER_MAX || ns_initparse(answer, (int)len, &message) != 0) {
-        return ph_fail(err, PH_EUNAVAILABLE, "an answer that makes no sense");
+        return ph_fail(err, PH_EUNAVAILABLE, "malformed DNS response");
     }
     for (int i = 0; i < ns_msg_count(message, ns_s_an) && out_records->count < PH_DNS_RECORDS_MAX; i++) {
         ns_rr record;
@@ -92,7 +92,7 @@ int ph_dns_find(struct ph_dns *dns, const char *name, enum ph_dns_type type,
         int why = dns->state.res_h_errno;
         return why == HOST_NOT_FOUND || why == NO_DATA
                    ? PH_OK
-                   : ph_fail(err, PH_EUNAVAILABLE, "no resolver answers for %.160s", name);
+                   : ph_fail(err, PH_EUNAVAILABLE, "no DNS server answered the query for %.160s", name);
     }
     struct ph_error reason;
     int result = ph_dns_read(dns->answer, (size_t)len, type, out_records, &reason);

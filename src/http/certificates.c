@@ -87,7 +87,7 @@ static int read_certificate(const struct ph_http_certificate_files *files, struc
     }
     int result = read_key(files->key, &out->key, err);
     if (result == PH_OK && !is_same_key(out->key, out->chain[0].pubkey)) {
-        result = ph_fail(err, PH_EINVALID, "%.120s: does not belong to the certificate", files->key);
+        result = ph_fail(err, PH_EINVALID, "%.120s: the key does not match the certificate", files->key);
     }
     return result;
 }

@@ -67,7 +67,7 @@ int ph_http_dawdlers_new(const struct ph_clock *clock, unsigned seconds,
         pthread_cond_destroy(&dawdlers->ends);
         pthread_mutex_destroy(&dawdlers->lock);
         free(dawdlers);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, rc, "starting a thread");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, rc, "cannot start a thread");
     }
     *out_dawdlers = dawdlers;
     return PH_OK;

@@ -210,7 +210,7 @@ int ph_http_server_start(struct ph_http_server *server, struct ph_error *err)
         MHD_OPTION_NOTIFY_CONNECTION, begin_connection, server, MHD_OPTION_UNESCAPE_CALLBACK, leave_escapes,
         server, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
     if (server->daemon == NULL) {
-        return ph_fail(err, PH_EUNAVAILABLE, "%.120s: the HTTP server does not start", options->address);
+        return ph_fail(err, PH_EUNAVAILABLE, "%.120s: cannot start the HTTP server", options->address);
     }
     return PH_OK;
 }

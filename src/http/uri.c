@@ -23,7 +23,7 @@ int ph_uri_decode(struct ph_bytes text, bool is_form, struct ph_arena *arena, st
             int high = i + 2 < text.len ? hex_value(text.ptr[i + 1]) : -1;
             int low = i + 2 < text.len ? hex_value(text.ptr[i + 2]) : -1;
             if (high < 0 || low < 0) {
-                return ph_fail(err, PH_EINVALID, "a %% without two hexadecimal digits behind it");
+                return ph_fail(err, PH_EINVALID, "%% must be followed by two hexadecimal digits");
             }
             octet = (uint8_t)(high * 16 + low);
             i += 2;
@@ -38,7 +38,7 @@ int ph_uri_decode(struct ph_bytes text, bool is_form, struct ph_arena *arena, st
     out[len] = 0;
     *out_text = ph_bytes_of(out, len);
     return ph_utf8_is_valid(*out_text) ? PH_OK
-                                       : ph_fail(err, PH_EINVALID, "expected UTF-8, found other octets");
+                                       : ph_fail(err, PH_EINVALID, "the decoded text is not valid UTF-8");
 }
 
 void ph_uri_encode(struct ph_bytes text, struct ph_buf *out)

@@ -32,7 +32,7 @@ enum ph_step ph_imap_change_failed(struct ph_conn *conn, struct ph_imap_session 
 {
     struct ph_error err = change->write.error;
     if (err.code == PH_OK) {
-        ph_fail(&err, change->result, "a change of the selected mailbox failed");
+        ph_fail(&err, change->result, "cannot update the selected mailbox");
     }
     return ph_imap_fail(conn, session, &err);
 }

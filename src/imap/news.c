@@ -41,7 +41,7 @@ static void put_permanent_flags(struct ph_buf *out, const struct ph_imap_session
         ph_view_keywords_each(session->view, put_keyword, out);
         ph_buf_str(out, " \\*");
     }
-    ph_buf_str(out, ")] Flags that stay\r\n");
+    ph_buf_str(out, ")] Permanent flags\r\n");
 }
 
 void ph_imap_put_flag_lines(struct ph_conn *conn, const struct ph_imap_session *session)

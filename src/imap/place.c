@@ -18,7 +18,7 @@ struct ph_imap_place ph_imap_place_of(struct ph_imap_session *session, struct ph
 
 static int no_mailbox(struct ph_error *err)
 {
-    return ph_fail(err, PH_ENOTFOUND, "a user's name is no mailbox");
+    return ph_fail(err, PH_ENOTFOUND, "the name refers to a user, not to a mailbox");
 }
 
 int ph_imap_open(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes name,

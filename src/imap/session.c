@@ -168,7 +168,7 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_imap_session *se
         return step;
     }
     if ((row->flags & PH_IMAP_ROW_WRITES) != 0 && session->is_read_only) {
-        return ph_imap_no(conn, session, "[READ-ONLY] The mailbox is open for reading only");
+        return ph_imap_no(conn, session, "[READ-ONLY] The mailbox is read-only");
     }
     return row->run(conn, session, command);
 }
@@ -240,7 +240,7 @@ static bool take_literal(struct ph_conn *conn, struct ph_imap_session *session, 
         return false;
     }
     if (literal->is_sync) {
-        ph_buf_str(ph_conn_out(conn), "+ Go on\r\n");
+        ph_buf_str(ph_conn_out(conn), "+ Ready for literal data\r\n");
     }
     session->scanned = literal->at + (size_t)literal->len;
     return true;
@@ -262,7 +262,7 @@ static enum ph_step command_input(struct ph_conn *conn, struct ph_imap_session *
         case PH_IMAP_FRAME_BAD_LINE:
             *out_consumed = len;
             begin_next(session);
-            return ph_imap_bad(conn, session, "A line ends with CR and LF, and has no NUL");
+            return ph_imap_bad(conn, session, "A line must end with CRLF and must not contain NUL");
         case PH_IMAP_FRAME_LITERAL:
             if (take_literal(conn, session, ph_bytes_first(input, len), max, &literal, &step)) {
                 break;

@@ -198,7 +198,7 @@ static inline bool ph_imap_is_enabled(const struct ph_imap_session *session, enu
 }
 
 /* The text of the BAD that sequence numbers get where UIDONLY is enabled. */
-#define PH_IMAP_UIDREQUIRED "[UIDREQUIRED] UIDONLY is enabled: name messages by their UIDs"
+#define PH_IMAP_UIDREQUIRED "[UIDREQUIRED] UIDONLY is enabled: use UIDs instead of sequence numbers"
 
 /* From now on FETCH answers carry MODSEQ. To be called by each command that RFC 7162 section 3.1 says enables it. */
 void ph_imap_enable_condstore(struct ph_imap_session *session);

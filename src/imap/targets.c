@@ -26,7 +26,7 @@ const char *ph_imap_targets_find(struct ph_imap_session *session, const struct p
     }
     ph_imap_set_settle(&settled, count);
     if (settled.count == 0 || settled.ranges[settled.count - 1].last > count) {
-        return "No message has such a number";
+        return "Invalid message sequence number";
     }
     for (size_t i = 0; i < settled.count; i++) {
         struct ph_uid_range *range = &settled.ranges[i];

@@ -166,7 +166,7 @@ int ph_feed_watch(struct ph_feed *feed, const struct ph_feed_mailbox *wanted, si
                   struct ph_error *err)
 {
     if (count > PH_FEED_MAILBOXES_MAX) {
-        return ph_fail(err, PH_ELIMIT, "%zu mailboxes are too many to watch", count);
+        return ph_fail(err, PH_ELIMIT, "too many mailboxes to watch (%zu)", count);
     }
     struct place *places = count == 0 ? NULL : ph_zalloc(count * sizeof *places);
     struct place *old = feed->places;

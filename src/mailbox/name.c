@@ -34,20 +34,20 @@ int ph_mailbox_name_canonical(struct ph_bytes name, struct ph_arena *arena, stru
                               struct ph_error *err)
 {
     if (name.len == 0) {
-        return ph_fail(err, PH_EINVALID, "a mailbox name may not be empty");
+        return ph_fail(err, PH_EINVALID, "a mailbox name must not be empty");
     }
     if (name.len > PH_MAILBOX_NAME_MAX) {
-        return ph_fail(err, PH_EINVALID, "a mailbox name may have %d octets, this has %zu",
+        return ph_fail(err, PH_EINVALID, "a mailbox name can have at most %d bytes, but this one has %zu",
                        PH_MAILBOX_NAME_MAX, name.len);
     }
     if (!ph_utf8_is_valid(name)) {
         return ph_fail(err, PH_EINVALID, "a mailbox name must be UTF-8");
     }
     if (has_control(name)) {
-        return ph_fail(err, PH_EINVALID, "a mailbox name may not have control characters");
+        return ph_fail(err, PH_EINVALID, "a mailbox name must not contain control characters");
     }
     if (has_empty_level(name)) {
-        return ph_fail(err, PH_EINVALID, "a level of a mailbox name may not be empty");
+        return ph_fail(err, PH_EINVALID, "a mailbox name must not have an empty hierarchy level");
     }
     static const struct ph_bytes inbox = {(const uint8_t *)"INBOX", 5};
     bool is_level =
@@ -65,7 +65,7 @@ int ph_mailbox_name_check_new(struct ph_bytes canonical, struct ph_error *err)
     for (size_t i = 0; i + 2 < canonical.len; i++) {
         if (canonical.ptr[i] == 0xE2 && canonical.ptr[i + 1] == 0x80 &&
             (canonical.ptr[i + 2] & 0xFE) == 0xA8) {
-            return ph_fail(err, PH_EINVALID, "a mailbox name may not have a line or paragraph separator");
+            return ph_fail(err, PH_EINVALID, "a mailbox name must not contain a line or paragraph separator");
         }
     }
     return PH_OK;

@@ -60,7 +60,7 @@ static int flush(struct ph_exporter *exporter, struct ph_error *err)
     while (rest.len > 0) {
         ssize_t written = write(exporter->file, rest.ptr, rest.len);
         if (written < 0 && errno != EINTR) {
-            return trouble("writing", err);
+            return trouble("cannot write the export", err);
         }
         rest = ph_bytes_from(rest, written < 0 ? 0 : (size_t)written);
     }
@@ -79,7 +79,7 @@ static int close_file(struct ph_exporter *exporter, struct ph_error *err)
     int result = flush(exporter, err);
     int closed = close(exporter->file);
     exporter->file = -1;
-    return result == PH_OK && closed != 0 ? trouble("writing", err) : result;
+    return result == PH_OK && closed != 0 ? trouble("cannot write the export", err) : result;
 }
 
 static int write_file(struct ph_exporter *exporter, int directory, const char *name, struct ph_bytes text,
@@ -159,7 +159,7 @@ int ph_export_end(struct ph_exporter **exporter_ptr, bool has_failed, struct ph_
             write_file(exporter, exporter->fd, "subscriptions", ph_buf_view(&exporter->subscriptions), err);
     }
     if (!has_failed && result == PH_OK && syncfs(exporter->fd) != 0) {
-        result = trouble("to disk", err);
+        result = trouble("cannot sync the export to disk", err);
     }
     if (exporter->file >= 0) {
         close(exporter->file);
@@ -189,7 +189,7 @@ static int make_maildir(struct ph_exporter *exporter, const char *name, struct p
     int result = PH_OK;
     if (name[0] == '\0') {
         exporter->folder = dup(exporter->fd);
-        result = exporter->folder < 0 ? trouble("a file descriptor", err) : PH_OK;
+        result = exporter->folder < 0 ? trouble("cannot duplicate a file descriptor", err) : PH_OK;
     } else {
         result = make_directory(exporter->fd, name, &exporter->folder, err);
     }
@@ -217,7 +217,7 @@ int ph_export_mailbox(struct ph_exporter *exporter, struct ph_bytes name, uint32
     }
     int result = PH_OK;
     if (coded.has_overflowed) {
-        result = ph_fail(err, PH_EINVALID, "its name is longer than that of a file may be");
+        result = ph_fail(err, PH_EINVALID, "the mailbox name is too long for a file name");
     } else {
         exporter->uid_validity = uid_validity;
         exporter->uid_next = uid_next;
@@ -248,7 +248,7 @@ int ph_export_mailbox_end(struct ph_exporter *exporter, struct ph_error *err)
     }
     int result =
         exporter->uidlist.has_overflowed
-            ? ph_fail(err, PH_ELIMIT, "more messages than a dovecot-uidlist of 2 GiB has room for")
+            ? ph_fail(err, PH_ELIMIT, "too many messages: dovecot-uidlist would exceed 2 GiB")
             : write_file(exporter, exporter->folder, "dovecot-uidlist", ph_buf_view(&exporter->uidlist), err);
     if (result == PH_OK && exporter->keywords.names[0].len > 0) {
         struct ph_buf text = PH_BUF(PH_KEYWORDS_BYTES_MAX + 256);
@@ -353,7 +353,7 @@ static int end_entry(struct ph_exporter *exporter, bool is_whole, struct ph_erro
     if (result == PH_OK && !is_whole) {
         if (ftruncate(exporter->file, exporter->message_start) != 0 ||
             lseek(exporter->file, exporter->message_start, SEEK_SET) < 0) {
-            result = trouble("taking back half a message", err);
+            result = trouble("cannot remove a partly written message", err);
         }
     } else {
         exporter->is_first = false;

@@ -160,7 +160,7 @@ static int append(struct ph_remote_export *export, const struct item *items, uns
         more = ph_remote_next(export->remote, err);
         result = more < 0 ? more : PH_OK;
     }
-    return result == PH_OK ? ph_remote_result(export->remote, "it", err) : result;
+    return result == PH_OK ? ph_remote_result(export->remote, "the message", err) : result;
 }
 
 static int flush(struct ph_remote_export *export, struct ph_error *err)

@@ -15,7 +15,7 @@ enum {
 static int fail_open(const char *name, int errnum, struct ph_error *err)
 {
     if (errnum == ELOOP) {
-        return ph_fail(err, PH_EDENIED, "%.180s: a symbolic link, which is not followed", name);
+        return ph_fail(err, PH_EDENIED, "%.180s: symbolic links are not followed", name);
     }
     /* A socket, a bad block, a name that cannot be: one file's trouble, and not ours. */
     bool is_its_own = errnum == ENXIO || errnum == ENODEV || errnum == EIO || errnum == ENAMETOOLONG;
@@ -27,7 +27,7 @@ static int check_name(const char *name, struct ph_error *err)
 {
     bool is_part =
         name[0] != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && strchr(name, '/') == NULL;
-    return is_part ? PH_OK : ph_fail(err, PH_EDENIED, "%.180s: not the name of a file", name);
+    return is_part ? PH_OK : ph_fail(err, PH_EDENIED, "%.180s: invalid file name", name);
 }
 
 int ph_files_open(int directory, const char *name, int *out_fd, struct stat *out_info, struct ph_error *err)
@@ -44,7 +44,7 @@ int ph_files_open(int directory, const char *name, int *out_fd, struct stat *out
     if (fstat(fd, out_info) != 0) {
         result = fail_open(name, errno, err);
     } else if (!S_ISREG(out_info->st_mode)) {
-        result = ph_fail(err, PH_EDENIED, "%.180s: not a plain file", name);
+        result = ph_fail(err, PH_EDENIED, "%.180s: not a regular file", name);
     }
     if (result != PH_OK) {
         close(fd);
@@ -97,7 +97,7 @@ int ph_files_read(int directory, const char *name, struct ph_buf *out, struct ph
         }
         ph_buf_append(out, piece, (size_t)got);
         if (out->has_overflowed) {
-            result = ph_fail(err, PH_ELIMIT, "%.180s: larger than %zu octets", name, out->max);
+            result = ph_fail(err, PH_ELIMIT, "%.180s: larger than %zu bytes", name, out->max);
             break;
         }
     }
@@ -117,7 +117,7 @@ int ph_files_read_at(int fd, uint64_t offset, uint8_t *out, size_t size, size_t 
         if (got > 0) {
             *out_len += (size_t)got;
         } else if (errno != EINTR) {
-            return ph_fail_errno(err, PH_ECORRUPT, errno, "it cannot be read");
+            return ph_fail_errno(err, PH_ECORRUPT, errno, "cannot read the file");
         }
     }
     return PH_OK;
@@ -132,14 +132,14 @@ int ph_files_list(int directory, int (*each)(void *ctx, const char *name), void 
         if (fd >= 0) {
             close(fd);
         }
-        return fail_open("the directory", errnum, err);
+        return fail_open("cannot read the directory", errnum, err);
     }
     int result = PH_OK;
     while (result == PH_OK) {
         errno = 0;
         const struct dirent *entry = readdir(stream);
         if (entry == NULL) {
-            result = errno == 0 ? PH_OK : fail_open("the directory", errno, err);
+            result = errno == 0 ? PH_OK : fail_open("cannot read the directory", errno, err);
             break;
         }
         if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0) {

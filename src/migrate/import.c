@@ -242,7 +242,7 @@ static void note_sweep(struct import *import, const struct ph_source_folder *fol
     if (seen != folder->messages) {
         char where[512];
         snprintf(where, sizeof where, "folder %.*s", (int)folder->name.len, (const char *)folder->name.ptr);
-        import->listener->problem(import->listener->ctx, where, "not all of it could be read");
+        import->listener->problem(import->listener->ctx, where, "the folder could not be read completely");
         import->has_left_out = true;
         return;
     }
@@ -302,8 +302,9 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
     import->keys_before = import->keys.size;
     if (folder->uid_next > UID_NEXT_MAX) {
         /* What is delivered later could have no UID that IMAP can say. */
-        import->listener->problem(import->listener->ctx, "UIDs",
-                                  "they are so high that there is no room for more: messages get new ones");
+        import->listener->problem(
+            import->listener->ctx, "UIDs",
+            "too close to the maximum to allow new messages: the messages get new UIDs");
         import->folder.uid_validity = 0;
         import->folder.uid_next = 0;
     }
@@ -397,7 +398,7 @@ int ph_import_run(struct ph_source *source, const struct ph_import_options *opti
         (import.has_left_out || out_counts->failed > 0 || ph_source_has_left_out(source))) {
         listener->problem(
             listener->ctx, "--delete",
-            "nothing is deleted here: what is missing may have been moved there from another folder");
+            "nothing was deleted here: the missing messages may have been moved here from another folder");
         import.sweep_count = 0;
     }
     for (size_t i = 0; result == PH_OK && more == 0 && i < import.sweep_count; i++) {

@@ -56,7 +56,8 @@ static int read_line(struct putting *p, uint64_t *at, struct ph_bytes *out_line,
     }
     *out_line = ph_bytes_first(ph_bytes_of(start, len), ph_bytes_find(ph_bytes_of(start, len), '\n'));
     *at += out_line->len + 1;
-    return out_line->len < len ? PH_OK : ph_fail(err, PH_EINVALID, "a batch with a line that does not end");
+    return out_line->len < len ? PH_OK
+                               : ph_fail(err, PH_EINVALID, "the import batch has an unterminated line");
 }
 
 static int read_batch(struct putting *p, struct ph_error *err)
@@ -77,7 +78,7 @@ static int read_batch(struct putting *p, struct ph_error *err)
         }
         item->offset = at;
         if (item->record.octets > p->batch->size - at) {
-            return ph_fail(err, PH_EINVALID, "a batch that ends too early");
+            return ph_fail(err, PH_EINVALID, "the import batch is truncated");
         }
         at += item->record.octets;
         p->count++;
@@ -376,7 +377,7 @@ static int take_flags(struct putting *p, struct ph_error *err)
         items[i]->outcome.has_new_flags = list[i].has_changed && result == PH_OK;
         if (result == PH_EINVALID && list[i].has_changed) {
             items[i]->outcome.why =
-                ph_arena_printf(p->arena, "its flags are not taken along: %s", trouble.text);
+                ph_arena_printf(p->arena, "its flags were not imported: %s", trouble.text);
         }
     }
     if (result != PH_OK && result != PH_EINVALID) {
@@ -423,12 +424,13 @@ static int verify(struct putting *p, struct item *item, struct ph_error *err)
     int result = read_back(p, item, digest, &trouble);
     if (result == PH_OK) {
         item->outcome.is_verified = memcmp(digest, item->record.digest, sizeof digest) == 0;
-        item->outcome.why = item->outcome.is_verified ? NULL : "the store has other octets than the source";
+        item->outcome.why = item->outcome.is_verified ? NULL : "the stored message differs from the source";
     } else if (result == PH_ENOTFOUND && item->outcome.fate == PH_IMPORT_PRESENT) {
         item->outcome.is_gone = true;
         result = PH_OK;
     } else if (result == PH_ENOTFOUND || result == PH_ECORRUPT) {
-        item->outcome.why = ph_arena_printf(p->arena, "reading it back: %s", trouble.text);
+        item->outcome.why =
+            ph_arena_printf(p->arena, "cannot read it back for verification: %s", trouble.text);
         result = PH_OK;
     } else {
         *err = trouble;

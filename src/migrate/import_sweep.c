@@ -25,7 +25,7 @@ static int by_key(const void *a, const void *b)
 static int read_keys(struct sweep *sweep, struct ph_spool *keys, struct ph_error *err)
 {
     if (keys->size == 0 || keys->size % PH_IMPORT_KEY_BYTES != 0) {
-        return ph_fail(err, PH_EINVALID, "expected what the source has");
+        return ph_fail(err, PH_EINVALID, "the list of source messages is missing or malformed");
     }
     sweep->key_count = (size_t)(keys->size / PH_IMPORT_KEY_BYTES);
     sweep->keys = ph_alloc((size_t)keys->size);
@@ -75,10 +75,10 @@ int ph_import_check_names(struct ph_mailboxes *mailboxes, const struct ph_mailbo
     struct comparing comparing = {.origin = origin};
     int result = ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, compare, &comparing, err);
     return result == PH_OK && comparing.has_earlier && !comparing.has_these
-               ? ph_fail(
-                     err, PH_EINVALID,
-                     "its UIDVALIDITY is another than at the last import, so all of it would come a second "
-                     "time: delete the mailbox here first, or import into another with --mailbox")
+               ? ph_fail(err, PH_EINVALID,
+                         "its UIDVALIDITY changed since the last import, so every message would be "
+                         "duplicated: delete the destination mailbox first, or import into another one "
+                         "with --mailbox")
                : result;
 }
 
@@ -131,7 +131,7 @@ int ph_import_sweep(struct ph_mailboxes *mailboxes, const struct ph_by *by, cons
 {
     struct sweep sweep = {.origin = origin};
     *out_removed = 0;
-    int result = origin == 0 ? ph_fail(err, PH_EINVALID, "a source that does not say which it is")
+    int result = origin == 0 ? ph_fail(err, PH_EINVALID, "the request does not identify its source")
                              : read_keys(&sweep, keys, err);
     if (result == PH_OK) {
         result = ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, each, &sweep, err);

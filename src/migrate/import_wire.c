@@ -97,5 +97,5 @@ int ph_import_record_parse(struct ph_bytes line, struct ph_import_record *out, s
         take_number(&line, ALL_FLAGS, &flags) && take_uidl(&line, &out->kept.uidl) && are_keywords(line);
     out->kept.flags = (unsigned)flags;
     out->kept.keywords = line;
-    return is_right ? PH_OK : ph_fail(err, PH_EINVALID, "a line about a message that makes no sense");
+    return is_right ? PH_OK : ph_fail(err, PH_EINVALID, "the import batch has a malformed message line");
 }

@@ -35,8 +35,9 @@ void ph_source_leave_out(struct ph_source *source, const char *where, const char
 
 void ph_source_report_dot(const struct ph_source *source, const char *where)
 {
-    source->options.problem(source->options.ctx, where,
-                            "its name has a dot, which separates levels here; it becomes _");
+    source->options.problem(
+        source->options.ctx, where,
+        "its name contains a dot, which is the hierarchy separator; it is replaced with _");
 }
 
 void ph_source_report_keywords(const struct ph_source *source, const char *where)

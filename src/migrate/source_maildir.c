@@ -243,7 +243,7 @@ static int find_file(struct maildir *maildir, const char *place, struct ph_bytes
     struct search search = {.base = base};
     result = ph_files_list(directory, compare_name, &search, err) == 1
                  ? ph_files_open(directory, search.found, out_fd, out_info, err)
-                 : ph_fail(err, PH_ENOTFOUND, "it is gone");
+                 : ph_fail(err, PH_ENOTFOUND, "the file no longer exists");
     close(directory);
     return result;
 }
@@ -290,7 +290,7 @@ static void find_uidl(struct maildir *maildir, const struct ph_maildir_file *fil
             ph_buf_bytes(&maildir->uidl, file->uidl);
         } else {
             maildir->source.options.problem(maildir->source.options.ctx, maildir->where,
-                                            "its UIDL is none that POP3 could show, and is not kept");
+                                            "its UIDL is not valid in POP3 and is not preserved");
         }
         return;
     }
@@ -307,7 +307,7 @@ static void find_keywords(struct maildir *maildir, const struct ph_maildir_file 
     ph_buf_clear(&maildir->keywords);
     if (!ph_dovecot_keywords_put(&maildir->scan.keywords, file->parts.keywords, &maildir->keywords)) {
         maildir->source.options.problem(maildir->source.options.ctx, maildir->where,
-                                        "it has a keyword that dovecot-keywords does not name");
+                                        "it has a keyword that is not listed in dovecot-keywords");
     }
     struct ph_bytes words = file->words;
     while (words.len > 0) {

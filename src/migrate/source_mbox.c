@@ -66,7 +66,7 @@ static int lock_file(const char *path, int fd, struct ph_error *err)
 {
     for (int tries = 0; !try_lock(path, fd); tries++) {
         if (tries == LOCK_TRIES) {
-            return ph_fail(err, PH_EBUSY, "%.180s: another program has it locked", path);
+            return ph_fail(err, PH_EBUSY, "%.180s: locked by another program", path);
         }
         usleep(LOCK_PAUSE_US);
     }
@@ -192,8 +192,9 @@ static void check_unchanged(struct mbox *mbox)
                    now.st_mtim.tv_sec == mbox->info.st_mtim.tv_sec &&
                    now.st_mtim.tv_nsec == mbox->info.st_mtim.tv_nsec;
     if (!is_same) {
-        mbox->source.options.problem(mbox->source.options.ctx, mbox->source.options.path,
-                                     "it changed while it was read: import it again to get the rest");
+        mbox->source.options.problem(
+            mbox->source.options.ctx, mbox->source.options.path,
+            "the file changed while it was read: import it again to get the remaining messages");
     }
 }
 

@@ -82,7 +82,7 @@ static int begin_body(void *ctx, uint64_t octets, struct ph_error *err)
     account->is_too_large = false;
     return octets <= account->source.options.message_max_bytes
                ? PH_OK
-               : ph_fail(err, PH_EINVALID, "content of %llu octets, where it had said fewer",
+               : ph_fail(err, PH_EINVALID, "the server sent %llu bytes of content, more than it announced",
                          (unsigned long long)octets);
 }
 
@@ -321,8 +321,9 @@ static int next_folder(struct ph_source *source, struct ph_source_folder *out_fo
         int result = ph_remote_listing_read(account->remote, ph_bytes_str(folder->wire), false,
                                             &account->listing, &trouble);
         if (result == PH_OK && account->listing.uid_validity == 0) {
-            result = ph_fail(&trouble, PH_EDENIED,
-                             "the server gives it no UIDVALIDITY, so nothing in it has a name");
+            result =
+                ph_fail(&trouble, PH_EDENIED,
+                        "the server reports no UIDVALIDITY for it, so its messages cannot be identified");
         }
         if (result == PH_OK) {
             if (account->listing.unlisted > 0) {
@@ -493,7 +494,7 @@ static int look_for_rest(struct account *account, struct ph_error *err)
 {
     char text[200];
     const struct ph_remote_answer *answer = &account->remote->answer;
-    snprintf(text, sizeof text, "the server does not give it: %.*s",
+    snprintf(text, sizeof text, "the server did not return the message: %.*s",
              (int)(answer->text.len < 150 ? answer->text.len : 150), (const char *)answer->text.ptr);
     size_t missing = 0;
     for (size_t i = 0; i < account->wanted_count; i++) {
@@ -511,7 +512,7 @@ static int look_for_rest(struct account *account, struct ph_error *err)
         struct wanted *one = &account->wanted[i];
         if (result == PH_OK && one->is_asked && !one->is_done && !one->is_there) {
             say(account, where_is(account, account->listing.list[one->index].uid),
-                "not imported: it was deleted or moved at the server during the import; import again");
+                "not imported: it was deleted or moved on the server during the import; import again");
             one->is_done = true;
         }
         missing += one->is_asked && !one->is_done ? 1 : 0;
@@ -576,7 +577,7 @@ static int take_message(struct account *account, struct ph_source_message *out, 
     account->failures = 0;
     if (account->is_too_large) {
         say(account, where_is(account, listed->uid),
-            "larger than limits.message_bytes, or than the disk has room for");
+            "larger than limits.message_bytes or the free disk space");
         return 0;
     }
     describe(account, listed, out);
@@ -676,8 +677,8 @@ static int check_format(const char *format, struct ph_error *err)
     ph_buf_fini(&uidl);
     return can_be ? PH_OK
                   : ph_fail(err, PH_EINVALID,
-                            "--uidl-format: an IMAP server tells %%u and %%v alone; import from its "
-                            "files, if UIDLs are made of others");
+                            "--uidl-format: only %%u and %%v are available over IMAP; for other variables, "
+                            "import from the server's files");
 }
 
 int ph_source_remote_new(const struct ph_source_options *options, struct ph_source **out_source,

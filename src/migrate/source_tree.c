@@ -76,7 +76,7 @@ static int visit_entry(void *ctx, const char *name)
     const struct ph_tree_entry entry = {level->fd, name, path, info.st_mode};
     enum ph_tree_step step = level->visit(level->source, &entry);
     if (step != PH_TREE_SKIP && S_ISLNK(info.st_mode)) {
-        ph_source_leave_out(level->source, path, "not imported: a symbolic link, which is not followed");
+        ph_source_leave_out(level->source, path, "not imported: symbolic links are not followed");
     }
     return step != PH_TREE_SKIP && S_ISDIR(info.st_mode) ? descend(level, &entry, step == PH_TREE_FOLDER)
                                                          : PH_OK;
@@ -115,7 +115,7 @@ void ph_tree_fini(struct ph_tree *tree)
 int ph_tree_open(const struct ph_tree *tree, const char *path, int *out_fd, struct ph_error *err)
 {
     int fd = fcntl(tree->root, F_DUPFD_CLOEXEC, 0);
-    int result = fd < 0 ? ph_fail(err, PH_EUNAVAILABLE, "no file descriptor is left") : PH_OK;
+    int result = fd < 0 ? ph_fail(err, PH_EUNAVAILABLE, "out of file descriptors") : PH_OK;
     for (struct ph_bytes rest = ph_bytes_str(path); result == PH_OK && rest.len > 0;) {
         size_t len = ph_bytes_find(rest, '/');
         char *part = ph_bytes_dup(ph_bytes_first(rest, len));

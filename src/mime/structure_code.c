@@ -299,12 +299,14 @@ int ph_structure_decode(struct ph_bytes octets, struct ph_arena *arena, struct p
     struct reader reader = {.rest = octets, .arena = arena};
     uint8_t version = 0;
     if (!take_byte(&reader, &version) || version != VERSION) {
-        return ph_fail(err, PH_ECORRUPT, "a message's structure has version %u, not %d", version, VERSION);
+        return ph_fail(err, PH_ECORRUPT, "the stored MIME structure has version %u, expected %d", version,
+                       VERSION);
     }
     struct ph_part *root = take_part(&reader, NULL, 0, 0);
     if (root == NULL || reader.rest.len > 0) {
-        return ph_fail(err, PH_ECORRUPT, "a message's structure cannot be read: %zu octets, %zu of them left",
-                       octets.len, reader.rest.len);
+        return ph_fail(err, PH_ECORRUPT,
+                       "cannot decode the stored MIME structure: %zu bytes, %zu left undecoded", octets.len,
+                       reader.rest.len);
     }
     *out_root = root;
     return PH_OK;

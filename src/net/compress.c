@@ -207,7 +207,7 @@ static enum ph_io log_broken(struct ph_conn *conn)
     struct ph_log_line line;
     const char *reason = conn->compress->inflater.msg;
     ph_conn_log(conn, &line, PH_LOG_INFO, "compression-failed");
-    ph_log_str(&line, "reason", reason == NULL ? "the input is not deflated" : reason);
+    ph_log_str(&line, "reason", reason == NULL ? "the input is not valid DEFLATE data" : reason);
     ph_log_end(&line);
     return PH_IO_END;
 }

@@ -205,7 +205,7 @@ static bool watch(struct ph_conn *conn, uint32_t events)
 static bool arm(struct ph_conn *conn, uint32_t events)
 {
     if (!watch(conn, events)) {
-        ph_conn_log_refused(conn, "no more descriptors can be watched: fs.epoll.max_user_watches");
+        ph_conn_log_refused(conn, "cannot watch more file descriptors: raise fs.epoll.max_user_watches");
         return false;
     }
     note_rest(conn);

@@ -67,7 +67,7 @@ enum ph_io ph_io_handshake(struct ph_conn *conn)
     if (io == PH_IO_OK) {
         ph_tls_session_forget_exchange(conn->ssl);
     } else if (io == PH_IO_END) {
-        log_tls_failure(conn, "the peer hung up");
+        log_tls_failure(conn, "the peer closed the connection");
     }
     return io;
 }

@@ -23,7 +23,7 @@ static int fail_bind(const char *address, int errnum, struct ph_error *err)
     int class = errnum == EADDRINUSE                  ? PH_EBUSY
                 : errnum == EACCES || errnum == EPERM ? PH_EDENIED
                                                       : PH_EUNAVAILABLE;
-    return ph_fail_errno(err, class, errnum, "listen on %.120s", address);
+    return ph_fail_errno(err, class, errnum, "cannot listen on %.120s", address);
 }
 
 /* A socket that a dead server left behind is removed; one that answers is not. */
@@ -53,7 +53,7 @@ static int listen_unix(const char *path, unsigned mode, struct ph_listen_socket 
     struct sockaddr_un addr = {.sun_family = AF_UNIX};
     if (strlen(path) >= sizeof addr.sun_path || path[0] != '/') {
         return ph_fail(err, PH_EINVALID,
-                       "unix socket path \"%.120s\": must be absolute and shorter than %zu octets", path,
+                       "unix socket path \"%.120s\": must be absolute and shorter than %zu bytes", path,
                        sizeof addr.sun_path);
     }
     memcpy(addr.sun_path, path, strlen(path));

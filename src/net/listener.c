@@ -66,7 +66,7 @@ static void complain(struct ph_listener *listener, int errnum)
     }
     atomic_store_explicit(&listener->complained_ms, now_ms, memory_order_relaxed);
     bool is_descriptors = errnum == EMFILE || errnum == ENFILE;
-    ph_log_event(options->log, PH_LOG_ERROR, "accept-failed", "out of %s: connections to %s wait",
+    ph_log_event(options->log, PH_LOG_ERROR, "accept-failed", "out of %s: new connections to %s must wait",
                  is_descriptors ? "file descriptors" : "memory", listener->options.address);
 }
 
@@ -126,7 +126,8 @@ static bool is_any(const struct ph_address *address)
 static int begin_listening(struct ph_listener *listener, struct ph_error *err)
 {
     if (!read_local_address(listener->pollable.fd, &listener->local) || !ph_listener_arm(listener)) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "listen on %.120s", listener->options.address);
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot listen on %.120s",
+                             listener->options.address);
     }
     listener->is_wildcard = is_any(&listener->local);
     return PH_OK;

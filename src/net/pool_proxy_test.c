@@ -151,7 +151,7 @@ static void test_only_trusted_peers_send_headers(void **state)
     struct fixture *f = *state;
     ph_test_connect(&f->client, f->bound[CLEAR], "127.0.0.9");
     (void)ph_test_send_what_goes(&f->client, V1, strlen(V1));
-    expect_refused(f, "reason=\"this address may not connect");
+    expect_refused(f, "reason=\"this address is not a trusted proxy");
 }
 
 static void test_without_a_header_nobody_is_served(void **state)

@@ -51,7 +51,7 @@ static int wait_for(struct ph_remote_link *link, int fd, short events, struct ph
 {
     uint64_t allowed_us = (uint64_t)link->timeout_ms * 1000;
     if (link->waited_us >= allowed_us) {
-        return ph_fail(err, PH_EUNAVAILABLE, "%.160s: no answer, or too slow a one", link->host);
+        return ph_fail(err, PH_EUNAVAILABLE, "%.160s: timed out waiting for the server", link->host);
     }
     uint64_t left_ms = (allowed_us - link->waited_us + 999) / 1000;
     struct pollfd poller = {.fd = fd, .events = events};
@@ -69,7 +69,7 @@ static int connect_to(struct ph_remote_link *link, const struct addrinfo *addres
 {
     int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "a socket");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot create a socket");
     }
     int errnum = connect(fd, address->ai_addr, address->ai_addrlen) == 0 ? 0 : errno;
     int result = PH_OK;
@@ -161,11 +161,11 @@ static int fail_tls(const struct ph_remote_link *link, const char *what, struct 
     long verified = link->ssl == NULL ? X509_V_OK : SSL_get_verify_result(link->ssl);
     ERR_clear_error();
     if (verified != X509_V_OK) {
-        return ph_fail(err, PH_EDENIED, "%.120s: its certificate is not to be trusted: %s", link->host,
+        return ph_fail(err, PH_EDENIED, "%.120s: certificate verification failed: %s", link->host,
                        X509_verify_cert_error_string(verified));
     }
     return ph_fail(err, PH_EUNAVAILABLE, "%.120s: %s: %s", link->host, what,
-                   reason == NULL ? "the connection ended" : reason);
+                   reason == NULL ? "the connection was closed" : reason);
 }
 
 /* After a call of OpenSSL that returned GOT: PH_OK to call again. */
@@ -190,12 +190,13 @@ static bool expect_host(SSL *ssl, const char *host)
 int ph_remote_link_start_tls(struct ph_remote_link *link, struct ph_error *err)
 {
     if (link->from < link->to) {
-        return ph_fail(err, PH_EDENIED, "%.160s: octets in clear where TLS was to begin", link->host);
+        return ph_fail(err, PH_EDENIED, "%.160s: received unencrypted data before the TLS handshake",
+                       link->host);
     }
     ERR_clear_error();
     link->context = SSL_CTX_new(TLS_client_method());
     if (link->context == NULL) {
-        return fail_tls(link, "TLS set-up", err);
+        return fail_tls(link, "TLS setup failed", err);
     }
     SSL_CTX_set_min_proto_version(link->context, TLS1_2_VERSION);
     SSL_CTX_set_options(link->context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
@@ -206,12 +207,12 @@ int ph_remote_link_start_tls(struct ph_remote_link *link, struct ph_error *err)
                               : SSL_CTX_load_verify_locations(link->context, link->authorities, NULL);
     if (has_authorities != 1) {
         ERR_clear_error();
-        return ph_fail(err, PH_EINVALID, "%.160s: no usable certificates of authorities",
-                       link->authorities == NULL ? "the system" : link->authorities);
+        return ph_fail(err, PH_EINVALID, "%.160s: no usable CA certificates",
+                       link->authorities == NULL ? "system trust store" : link->authorities);
     }
     link->ssl = SSL_new(link->context);
     if (link->ssl == NULL || !expect_host(link->ssl, link->host) || SSL_set_fd(link->ssl, link->fd) != 1) {
-        return fail_tls(link, "TLS set-up", err);
+        return fail_tls(link, "TLS setup failed", err);
     }
     int result = PH_OK;
     int got = 0;
@@ -265,7 +266,7 @@ static int fill(struct ph_remote_link *link, struct ph_error *err)
         } else if (link->ssl != NULL) {
             result = wait_for_tls(link, (int)got, "reading", err);
         } else if (got == 0) {
-            result = ph_fail(err, PH_EUNAVAILABLE, "%.160s: it ended the connection", link->host);
+            result = ph_fail(err, PH_EUNAVAILABLE, "%.160s: the server closed the connection", link->host);
         } else if (errno == EAGAIN || errno == EINTR) {
             result = wait_for(link, link->fd, POLLIN, err);
         } else {
@@ -300,7 +301,7 @@ int ph_remote_link_line(struct ph_remote_link *link, struct ph_buf *out, struct 
         ph_buf_bytes(out, ph_bytes_first(there, end));
         link->from += end < there.len ? end + 1 : end;
         if (out->has_overflowed) {
-            return ph_fail(err, PH_ELIMIT, "%.160s: a response of more than %zu octets", link->host,
+            return ph_fail(err, PH_ELIMIT, "%.160s: the response is larger than %zu bytes", link->host,
                            out->max);
         }
         if (end < there.len) {

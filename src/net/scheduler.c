@@ -351,7 +351,7 @@ int ph_scheduler_new(const struct ph_scheduler_options *options, struct ph_sched
     if (s->epoll_fd < 0 || s->bell_fd < 0 || epoll_ctl(s->epoll_fd, EPOLL_CTL_ADD, s->bell_fd, &event) != 0) {
         const int errnum = errno;
         ph_scheduler_free(&s);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "set-up of the worker pool");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot set up the worker pool");
     }
     *out_scheduler = s;
     return PH_OK;
@@ -366,7 +366,7 @@ int ph_scheduler_start(struct ph_scheduler *s, struct ph_error *err)
     }
     s->awake = s->thread_count;
     pthread_mutex_unlock(&s->lock);
-    return errnum == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of a worker thread");
+    return errnum == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start a worker thread");
 }
 
 void ph_scheduler_stop(struct ph_scheduler *s)

@@ -68,7 +68,7 @@ static int context_new(struct ph_tls_context *tls, const struct ph_tls_certifica
 {
     SSL_CTX *context = SSL_CTX_new(TLS_server_method());
     if (context == NULL) {
-        return fail_openssl(err, files->certificate_path, "TLS set-up");
+        return fail_openssl(err, files->certificate_path, "TLS setup failed");
     }
     *out_context = context;
     SSL_CTX_set_min_proto_version(context, only_tls13 ? TLS1_3_VERSION : TLS1_2_VERSION);
@@ -93,7 +93,7 @@ static int context_new(struct ph_tls_context *tls, const struct ph_tls_certifica
         return fail_openssl(err, files->key_path, "not a usable key for this certificate");
     }
     if (SSL_CTX_check_private_key(context) != 1) {
-        return fail_openssl(err, files->key_path, "does not belong to the certificate");
+        return fail_openssl(err, files->key_path, "the key does not match the certificate");
     }
     return PH_OK;
 }

@@ -73,7 +73,7 @@ static enum ph_turn turn_proxy(struct ph_conn *conn)
     struct ph_pool *pool = conn->listener->pool;
     if (conn->peer.family == PH_ADDRESS_IP &&
         !ph_networks_have(pool->options.proxy_networks, pool->options.proxy_network_count, &conn->peer)) {
-        return refuse(conn, "this address may not connect: a listener with proxy_protocol");
+        return refuse(conn, "this address is not a trusted proxy, and the listener has proxy_protocol set");
     }
     /* Looked at first and taken only as far as the header goes: what follows may be a TLS record. */
     size_t had = worker->in_len;

@@ -9,7 +9,7 @@ int ph_store_names_take(struct ph_rows **rows, struct ph_arena *arena, const cha
     while (out_names->count < PH_STORE_PAGE_ROWS && (result = ph_rows_next(*rows, err)) == 1) {
         struct ph_bytes name;
         if (!ph_row_bytes(*rows, 0, &name)) {
-            result = ph_fail(err, PH_ECORRUPT, "%s: a row without its name", table);
+            result = ph_fail(err, PH_ECORRUPT, "%s: a row has no name", table);
             break;
         }
         out_names->list[out_names->count++] = ph_arena_bytes(arena, name);

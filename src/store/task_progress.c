@@ -21,7 +21,7 @@ int ph_store_task_progress_get(struct ph_db *db, struct ph_bytes name, struct ph
         }
         result = PH_OK;
     } else if (result == 0) {
-        result = ph_fail(err, PH_ENOTFOUND, "%.*s has not begun", (int)name.len, (const char *)name.ptr);
+        result = ph_fail(err, PH_ENOTFOUND, "%.*s has not started", (int)name.len, (const char *)name.ptr);
     }
     ph_rows_end(&rows);
     return result;

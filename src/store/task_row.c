@@ -26,13 +26,13 @@ static int take_row(const struct ph_rows *rows, struct ph_arena *arena, struct p
     unsigned number = 0;
     *row = (struct ph_task_row){.state = PH_TASK_WAITING};
     if (!ph_row_uuid(rows, 0, &row->id) || !ph_row_bytes(rows, 3, &state)) {
-        return ph_fail(err, PH_ECORRUPT, "tasks: a row without its id or state");
+        return ph_fail(err, PH_ECORRUPT, "tasks: a row has no id or state");
     }
     while (number < STATE_COUNT && !ph_bytes_eq(state, ph_bytes_str(states[number]))) {
         number++;
     }
     if (number == STATE_COUNT) {
-        return ph_fail(err, PH_ECORRUPT, "tasks: a row with the state \"%.*s\"", (int)state.len,
+        return ph_fail(err, PH_ECORRUPT, "tasks: a row has the unknown state \"%.*s\"", (int)state.len,
                        (const char *)state.ptr);
     }
     row->state = (enum ph_task_state)number;

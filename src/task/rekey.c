@@ -85,7 +85,7 @@ static int run_group(struct running *running, struct ph_error *err)
     while (count < THREADS && count < running->group_count) {
         workers[count] = (struct worker){.running = running, .next = &next};
         if (pthread_create(&workers[count].thread, NULL, work, &workers[count]) != 0) {
-            result = count > 0 ? PH_OK : ph_fail(err, PH_EUNAVAILABLE, "no thread to be had");
+            result = count > 0 ? PH_OK : ph_fail(err, PH_EUNAVAILABLE, "cannot start a thread");
             break;
         }
         count++;

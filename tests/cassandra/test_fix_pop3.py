@@ -112,6 +112,6 @@ def test_retr_needs_no_repair_though_a_late_change_of_flags_has_left_something(v
     uid = session.execute(f"SELECT uid FROM {table} {where}").one().uid
     session.execute(f"DELETE FROM {table} {where}")
     session.execute(f"UPDATE {table} SET flagSeen = true {where} AND uid = {uid}")
-    with owner.pop3() as client, pytest.raises(poplib.error_proto, match="no longer there"):
+    with owner.pop3() as client, pytest.raises(poplib.error_proto, match="no longer exists"):
         client.retr(1)
     assert owner.count() == 0

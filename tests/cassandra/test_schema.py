@@ -194,8 +194,8 @@ def test_another_type_or_key_cannot_be_mended(new_server, session):
     found = findings(server)
     assert {one["text"] for one in found} == {
         "table domains: domain is of type blob, not text",
-        "table rrt: domain has another place in the key",
-        "table rrt: mapping has another place in the key",
+        "table rrt: domain has the wrong position in the primary key",
+        "table rrt: mapping has the wrong position in the primary key",
     }
     assert all(one["statement"] is None for one in found)
     result = server.cli("schema", "upgrade", check=False)
@@ -238,7 +238,7 @@ def test_lwt_becomes_lwt_free_where_that_is_asked_for(new_server, session):
     for words in (["schema", "check"], ["schema", "upgrade"], ["user", "list"]):
         result = server.cli(*words, check=False)
         assert result.returncode == 65, words
-        assert b"of profile lwt, this node is configured for lwt-free" in result.stderr
+        assert b"uses profile lwt, but this node is configured for lwt-free" in result.stderr
     assert settings(session, server.keyspace)["profile"] == "lwt"
     server.cli("schema", "upgrade", "--profile", "lwt-free")
     assert settings(session, server.keyspace)["profile"] == "lwt-free"
@@ -250,7 +250,7 @@ def test_beside_james_there_is_no_way_back_to_lwt(new_server, session):
     create(server)
     result = server.cli("schema", "upgrade", "--profile", "lwt", check=False)
     assert result.returncode == 65
-    assert b"no UIDs" in result.stderr
+    assert b"not UIDs" in result.stderr
     assert settings(session, server.keyspace)["profile"] == "lwt-free"
 
 

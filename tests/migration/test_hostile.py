@@ -117,8 +117,8 @@ def test_a_uid_twice_and_the_highest(store, tmp_path):
         "3 V5 N4294967295\n7 :1600000001.M1P1.host\n7 :1600000002.M2P1.host\n4294967295 :1600000003.M3P1.host\n")
     result = store.imports(USER, maildir, code=65)
     assert result["total"]["imported"] == 3 and result["total"]["failed"] == 0
-    assert any("two messages claim" in problem["text"] for problem in result["problems"])
-    assert any("no room for more" in problem["text"] for problem in result["problems"])
+    assert any("has duplicate UIDs" in problem["text"] for problem in result["problems"])
+    assert any("too close to the maximum" in problem["text"] for problem in result["problems"])
     # A client may have either of the two under 7: neither is there.
     store.start()
     with store.imap() as client:

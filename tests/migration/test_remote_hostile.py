@@ -126,7 +126,7 @@ def test_a_uidvalidity_that_changed_brings_nothing_twice(store, tmp_path):
     with FakeImap(MESSAGES, ("EXAMINE", other)) as fake:
         result = imports(store, fake, tmp_path, 65)
         assert (result["total"]["imported"], result["total"]["failed"]) == (0, 5)
-        assert "second time" in result["problems"][0]["text"]
+        assert "would be duplicated" in result["problems"][0]["text"]
         assert imports(store, fake, tmp_path, 0, "--mailbox", "Again")["total"]["imported"] == 5
     with FakeImap(MESSAGES) as fake:
         assert imports(store, fake, tmp_path, 0)["total"]["present"] == 5
@@ -152,5 +152,5 @@ def test_octets_in_clear_before_tls(store, tmp_path):
     greeting = b"* OK [CAPABILITY IMAP4rev1 STARTTLS] hello\r\n"
     with FakeImap(MESSAGES, ("greeting", greeting), ("STARTTLS", b"TAG OK begin\r\n* CAPABILITY IMAP4rev1\r\n")) as fake:
         result = store.imports("--password-file", secret_of(tmp_path), USER, f"imap://x@127.0.0.1:{fake.port}/", code=77)
-        assert "in clear" in result["error"]["text"]
+        assert "unencrypted data" in result["error"]["text"]
         assert not any("LOGIN" in command for command in fake.commands)

@@ -196,7 +196,7 @@ SECOND_FAILS = r"UID FETCH (1:3|2) .*BODY"
 @pytest.mark.parametrize(("answers", "where", "reason"), [
     ([(r"UID FETCH 1:\*", b"* 1 FETCH (UID 1)\r\n* 3 FETCH (UID 3)\r\n" + DONE), (r"UID FETCH 1:3 .*BODY", DONE)],
      "INBOX", "sequence numbers 2"),
-    ([(SECOND_FAILS, b"* 2 FETCH (UID 2 BODY[] NIL)\r\n" + DONE)], "INBOX: UID 2", "does not give it"),
+    ([(SECOND_FAILS, b"* 2 FETCH (UID 2 BODY[] NIL)\r\n" + DONE)], "INBOX: UID 2", "did not return the message"),
     ([(SECOND_FAILS, DONE), (r"UID FETCH 1:3 \(UID\)", b"* 1 FETCH (UID 1)\r\n* 3 FETCH (UID 3)\r\n" + DONE)],
      "INBOX: UID 2", "deleted or moved"),
 ], ids=["unlisted", "nil", "vanished"])  # fmt: skip

@@ -37,7 +37,7 @@ def test_made_of_pieces(jmap):
     second = upload(jmap, {"data:asBase64": "AP8="}, {"blobId": first["id"], "offset": 4, "length": 4}, {"data:asText": "two"})
     assert jmap.download(second["id"])[1] == b"\0\xfffor two" and second["type"] is None
     assert upload(jmap)["size"] == 0
-    assert upload(jmap, {"blobId": "none"}) == {"type": "blobNotFound", "notFound": ["none"], "description": "there is no such blob"}
+    assert upload(jmap, {"blobId": "none"}) == {"type": "blobNotFound", "notFound": ["none"], "description": "no such blob"}
     for wrong in ({"blobId": first["id"], "offset": 13}, {"blobId": first["id"], "length": 13}, {"data:asBase64": "?"}, {"blobId": first["id"], "offset": -1}, {}, 1):
         assert upload(jmap, wrong)["type"] == "invalidProperties", wrong
 

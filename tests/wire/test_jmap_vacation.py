@@ -89,7 +89,7 @@ def test_who_writes_is_answered_once(jmap, user, friend, servers):
     be_away(jmap, subject=None, textBody=None, htmlBody=None)  # who says something else is to be heard
     write(servers, friend, user)
     _, second = until(lambda: len(read(servers, friend)) > 1 and read(servers, friend))
-    assert second["Subject"] == "Auto: tea? ☕" and "away" in second.get_content()
+    assert second["Subject"] == "Auto: tea? ☕" and "out of the office" in second.get_content()
     assert len(read(servers, user)) == 3
 
 

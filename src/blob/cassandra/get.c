@@ -46,7 +46,7 @@ static int hold(struct ph_cassandra_store *store, struct ph_blob_reader *reader,
 {
     uint32_t len = ph_chunk_length(reader, index);
     if (len > CHUNK_BYTES_MAX) {
-        return ph_chunk_fail(err, reader, index, "it is larger than a chunk may be");
+        return ph_chunk_fail(err, reader, index, "it exceeds the maximum chunk size");
     }
     struct held *held = ph_alloc(sizeof *held + len);
     held->index = index;
@@ -56,8 +56,8 @@ static int hold(struct ph_cassandra_store *store, struct ph_blob_reader *reader,
     ph_codec_give(store->codec, workspace);
     if (result != PH_OK) {
         free(held);
-        return result == PH_ECORRUPT ? ph_chunk_fail(err, reader, index, "its octets are damaged")
-                                     : ph_fail(err, result, "no memory for decompressing");
+        return result == PH_ECORRUPT ? ph_chunk_fail(err, reader, index, "its data is damaged")
+                                     : ph_fail(err, result, "out of memory while decompressing");
     }
     free(reader->held);
     reader->held = held;

@@ -45,7 +45,7 @@ static int check_chunk(struct ph_blob_reader *reader, const struct ph_rows *rows
         return PH_OK;
     }
     if (!ph_row_i64(rows, 1, &size) || size < 0) {
-        return ph_chunk_fail(err, reader, 0, "it has no size");
+        return ph_chunk_fail(err, reader, 0, "its size is missing");
     }
     reader->place[PH_CHUNK_BLOB_BYTES] = (uint64_t)size;
     if (reader->is_part) {

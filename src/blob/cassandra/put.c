@@ -81,7 +81,8 @@ static int put_item(struct putting *p, struct ph_plan *plan, struct ph_error *er
     p->size = ph_blob_content_bytes(&p->item->content);
     uint64_t chunks = (p->size + PH_CONTENT_CHUNK_BYTES - 1) / PH_CONTENT_CHUNK_BYTES;
     if (chunks > INT32_MAX) {
-        return ph_fail(err, PH_ELIMIT, "content of %llu octets", (unsigned long long)p->size);
+        return ph_fail(err, PH_ELIMIT, "content of %llu bytes is too large to store",
+                       (unsigned long long)p->size);
     }
     p->chunks = (uint32_t)chunks;
     const struct ph_chunk_layout *layout = p->store->layout;
@@ -151,7 +152,8 @@ int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph
     }
     for (unsigned i = 0; i < count && result == PH_OK && !is_together; i++) {
         if (items[i].references > UINT16_MAX) {
-            result = ph_fail(err, PH_ELIMIT, "content that %u messages share", items[i].references);
+            result =
+                ph_fail(err, PH_ELIMIT, "too many messages (%u) share the same content", items[i].references);
             break;
         }
         p.item = &items[i];

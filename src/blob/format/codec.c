@@ -50,7 +50,7 @@ int ph_codec_new(const struct ph_codec_options *options, struct ph_codec **out_c
     }
     if (!is_complete) {
         ph_codec_free(&codec);
-        return ph_fail(err, PH_EUNAVAILABLE, "no memory for dictionaries");
+        return ph_fail(err, PH_EUNAVAILABLE, "out of memory while loading the compression dictionaries");
     }
     *out_codec = codec;
     return PH_OK;

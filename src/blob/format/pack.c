@@ -21,7 +21,8 @@ int ph_packed_fill(struct ph_packed *p, const struct ph_codec *codec, struct ph_
     const struct ph_blob_content *content = &item->content;
     uint64_t raw_length = content->prefix.len + content->length;
     if (raw_length > PH_RECORD_RAW_MAX) {
-        return ph_fail(err, PH_ELIMIT, "content of %llu octets", (unsigned long long)raw_length);
+        return ph_fail(err, PH_ELIMIT, "content of %llu bytes is too large to store",
+                       (unsigned long long)raw_length);
     }
     p->record = (struct ph_record){
         .kind = (uint8_t)item->kind,

@@ -43,7 +43,7 @@ int ph_s3_client_new(const struct ph_s3_options *options, struct ph_s3_client **
                      struct ph_error *err)
 {
     if (strncmp(options->endpoint, "http://", 7) != 0 && strncmp(options->endpoint, "https://", 8) != 0) {
-        return ph_fail(err, PH_EINVALID, "%s: not an address that begins with https:// or http://",
+        return ph_fail(err, PH_EINVALID, "%s: the S3 endpoint must begin with https:// or http://",
                        options->endpoint);
     }
     struct ph_s3_client *client = ph_zalloc(sizeof *client);
@@ -162,9 +162,10 @@ static int take_lane(struct ph_s3_client *client, struct ph_s3_lane **out_lane, 
     }
     pthread_mutex_unlock(&client->lock);
     *out_lane = lane;
-    return lane != NULL ? PH_OK
-                        : ph_fail(err, PH_EBUSY, "S3: %u requests run, and one more found no place in time",
-                                  client->connections_max);
+    return lane != NULL
+               ? PH_OK
+               : ph_fail(err, PH_EBUSY, "S3: timed out waiting for a free connection (all %u are in use)",
+                         client->connections_max);
 }
 
 static void give_lane(struct ph_s3_client *client, struct ph_s3_lane *lane)
@@ -296,7 +297,7 @@ int ph_s3_digest(const struct ph_s3_source *source, char out[PH_S3_DIGEST_TEXT +
     free(piece);
     EVP_MD_CTX_free(context);
     if (!is_made) {
-        return ph_fail(err, PH_EUNAVAILABLE, "S3: no memory for a digest");
+        return ph_fail(err, PH_EUNAVAILABLE, "S3: out of memory while computing a digest");
     }
     put_hex(digest, out);
     return result;
@@ -321,7 +322,7 @@ int ph_s3_get_all(struct ph_s3_client *client, struct ph_s3_get *gets, unsigned 
 {
     struct ph_s3_request requests[PH_S3_GETS_MAX];
     if (count == 0 || count > PH_S3_GETS_MAX) {
-        return ph_fail(err, PH_EBUG, "S3: %u objects at once", count);
+        return ph_fail(err, PH_EBUG, "S3: invalid number of objects in one read: %u", count);
     }
     for (unsigned i = 0; i < count; i++) {
         requests[i] = (struct ph_s3_request){

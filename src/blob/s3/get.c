@@ -59,7 +59,7 @@ static void hold(struct ph_blob_reader *reader, struct held *held)
 static int check_size(struct ph_blob_reader *reader, uint64_t size, struct ph_error *err)
 {
     if (reader->place[HAS_SIZE] != 0 && reader->size != size) {
-        return fail_corrupt(err, reader, "its size is not that of the message");
+        return fail_corrupt(err, reader, "its size does not match the message size");
     }
     reader->size = size;
     reader->place[HAS_SIZE] = 1;
@@ -72,7 +72,7 @@ int ph_s3_begin_record(struct ph_blob_reader *reader, struct ph_bytes piece, uin
     struct held like = {.is_plain = false};
     if (ph_record_decode(piece, &like.record) != PH_OK || !ph_uuid_eq(&like.record.id, &reader->id.uuid) ||
         object_size != PH_RECORD_HEADER_BYTES + (uint64_t)like.record.stored_length) {
-        return fail_corrupt(err, reader, "the object is none of ours, or damaged");
+        return fail_corrupt(err, reader, "the object is damaged or was not written by Posthouse");
     }
     int result = check_size(reader, like.record.raw_length, err);
     if (result != PH_OK) {
@@ -81,10 +81,10 @@ int ph_s3_begin_record(struct ph_blob_reader *reader, struct ph_bytes piece, uin
     size_t table_len = ph_frame_table_bytes(like.record.raw_length);
     struct ph_bytes table = ph_bytes_of(piece.ptr + PH_RECORD_HEADER_BYTES, table_len);
     if (piece.len < PH_RECORD_HEADER_BYTES + table_len) {
-        return fail_corrupt(err, reader, "its table of frames is too long");
+        return fail_corrupt(err, reader, "its frame table is too long");
     }
     if (ph_frame_table_check(&like.record, table) != PH_OK) {
-        return fail_corrupt(err, reader, "its table of frames is damaged");
+        return fail_corrupt(err, reader, "its frame table is damaged");
     }
     hold(reader, make_held(&like, table, 0, piece));
     return PH_OK;
@@ -142,7 +142,8 @@ static int check_name(const struct ph_s3_store *store, const struct ph_blob_id *
 {
     return id->has_uuid || store->layout->has_foreign_objects
                ? PH_OK
-               : ph_fail(err, PH_ENOTFOUND, "content %.*s: no name of this store", id->text_len, id->text);
+               : ph_fail(err, PH_ENOTFOUND, "content %.*s: not a valid blob id for this store", id->text_len,
+                         id->text);
 }
 
 int ph_s3_open_blob(struct ph_blob_store *base, struct ph_blob_reader *reader, struct ph_error *err)
@@ -194,7 +195,7 @@ static int reach(struct ph_s3_store *store, struct ph_blob_reader *reader, uint6
         .key = ph_s3_key(&reader->id, key), .from = at, .max = PH_S3_PIECE_BYTES, .out = &piece};
     int result = ph_s3_passing(ph_s3_get_all(store->client, &get, 1, err), err);
     if (result == PH_OK && piece.len < len) {
-        result = fail_corrupt(err, reader, "the object ends too early");
+        result = fail_corrupt(err, reader, "the object is truncated");
     }
     if (result == PH_OK) {
         hold(reader, make_held(held, ph_bytes_of(held->octets, held->table_len), at, ph_buf_view(&piece)));
@@ -210,7 +211,7 @@ static int decode_frame(struct ph_s3_store *store, struct ph_blob_reader *reader
     struct ph_frame frame;
     struct ph_record record = held->record;
     if (ph_frame_find(&record, ph_bytes_of(held->octets, held->table_len), index, &frame) != PH_OK) {
-        return fail_corrupt(err, reader, "its table of frames makes no sense");
+        return fail_corrupt(err, reader, "its frame table is invalid");
     }
     uint64_t at = PH_RECORD_HEADER_BYTES + (uint64_t)frame.offset;
     int result = reach(store, reader, at, frame.stored_length, err);
@@ -220,7 +221,7 @@ static int decode_frame(struct ph_s3_store *store, struct ph_blob_reader *reader
     held = reader->held;
     struct ph_bytes stored = ph_bytes_of(piece_of(held) + (at - held->from), frame.stored_length);
     if (ph_frame_check(&frame, stored) != PH_OK) {
-        return fail_corrupt(err, reader, "its octets are damaged");
+        return fail_corrupt(err, reader, "its data is damaged");
     }
     workspace->has_frame = false;
     if (!ph_frame_is_compressed(&frame)) {
@@ -230,8 +231,8 @@ static int decode_frame(struct ph_s3_store *store, struct ph_blob_reader *reader
                                      frame.raw_length);
     }
     if (result != PH_OK) {
-        return result == PH_ECORRUPT ? fail_corrupt(err, reader, "its octets do not decompress")
-                                     : ph_fail(err, result, "no memory for decompressing");
+        return result == PH_ECORRUPT ? fail_corrupt(err, reader, "its data cannot be decompressed")
+                                     : ph_fail(err, result, "out of memory while decompressing");
     }
     workspace->has_frame = true;
     workspace->frame_id = reader->id.uuid;

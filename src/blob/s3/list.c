@@ -57,7 +57,7 @@ static int take_page(struct listing *listing, struct ph_bytes page, bool *out_go
     }
     *out_goes_on = result == PH_OK && ph_s3_listing_goes_on(page, listing->next);
     if (*out_goes_on && (listing->next[0] == '\0' || strcmp(listing->next, listing->token) == 0)) {
-        return ph_fail(err, PH_ECORRUPT, "S3: a listing that is cut and does not say how it goes on");
+        return ph_fail(err, PH_ECORRUPT, "S3: a truncated listing has no new continuation token");
     }
     memcpy(listing->token, listing->next, sizeof listing->token);
     return result;

@@ -56,10 +56,9 @@ static int read_identity(struct ph_s3_store *store, char out_owner[OWNER_MAX + 1
         snprintf(out_owner, OWNER_MAX + 1, "%.*s", (int)value.len, (const char *)value.ptr);
         result = PH_OK;
     } else if (result >= 0) {
-        result =
-            ph_fail(err, PH_EINVALID,
-                    "the keyspace has no identity yet, by which its objects in S3 are known: run `posthouse "
-                    "schema upgrade` once");
+        result = ph_fail(err, PH_EINVALID,
+                         "the keyspace has no identity yet to mark its objects in S3: run `posthouse "
+                         "schema upgrade` once");
     }
     ph_rows_end(&rows);
     return result;
@@ -124,8 +123,8 @@ static int check_content(struct ph_s3_store *store, const char *identity, struct
     result = is_there ? find_ours(store, &is_ours, err) : PH_OK;
     if (result == PH_OK && is_there && !is_ours) {
         result = ph_fail(err, PH_EDENIED,
-                         "%.80s: s3.prefix \"%.40s\" has content of no message of keyspace %.66s: "
-                         "docs/cassandra.md, \"Whose a prefix is\"",
+                         "%.80s: s3.prefix \"%.40s\" has content unknown to keyspace %.66s: "
+                         "docs/cluster.md, \"S3 prefix ownership\"",
                          ph_s3_place(store->client), ph_s3_prefix(store->client), identity);
     }
     return result;
@@ -157,11 +156,10 @@ int ph_s3_claim(struct ph_s3_store *store, struct ph_error *err)
         result = mark(store, identity, owner, err);
     }
     if (result == PH_OK && strcmp(owner, identity) != 0) {
-        result =
-            ph_fail(err, PH_EDENIED,
-                    "%.80s: s3.prefix \"%.40s\" is of keyspace %.66s, which is another: docs/cassandra.md, "
-                    "\"Whose a prefix is\"",
-                    ph_s3_place(store->client), ph_s3_prefix(store->client), owner);
+        result = ph_fail(err, PH_EDENIED,
+                         "%.80s: s3.prefix \"%.40s\" belongs to another keyspace, %.66s: docs/cluster.md, "
+                         "\"S3 prefix ownership\"",
+                         ph_s3_place(store->client), ph_s3_prefix(store->client), owner);
     }
     if (result == PH_OK) {
         atomic_store(&store->is_claimed, true);

@@ -220,8 +220,8 @@ static int judge(struct ph_s3_request *request)
         return request->error.code;
     }
     if (request->has_too_much) {
-        return ph_fail(&request->error, PH_ECORRUPT, "S3: GET %s: more came than was asked for",
-                       request->key);
+        return ph_fail(&request->error, PH_ECORRUPT,
+                       "S3: GET %s: the response is larger than the requested range", request->key);
     }
     if (request->code != CURLE_OK) {
         bool is_refused = is_of_operator(request->code);

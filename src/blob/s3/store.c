@@ -97,7 +97,8 @@ static int put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_blob_
     }
     for (unsigned i = 0; i < count && result == PH_OK; i++) {
         if (items[i].references > UINT16_MAX) {
-            result = ph_fail(err, PH_ELIMIT, "content that %u messages share", items[i].references);
+            result =
+                ph_fail(err, PH_ELIMIT, "too many messages (%u) share the same content", items[i].references);
             break;
         }
         result = put_item(store, &items[i], err);
@@ -208,7 +209,8 @@ int ph_s3_store_open(const struct ph_s3_store_options *options, struct ph_db *db
     const struct ph_leftovers_options leftovers = {.clear = clear, .ctx = store, .log = options->log};
     int result = PH_OK;
     if (mkdir(store->spool_directory, 0700) != 0 && errno != EEXIST) {
-        result = ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "make %s", store->spool_directory);
+        result = ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "cannot create %s",
+                               store->spool_directory);
     }
     if (result == PH_OK) {
         result = ph_s3_client_new(&options->service, &store->client, err);

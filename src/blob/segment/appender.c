@@ -177,8 +177,9 @@ static int find_room(struct ph_appender *a, uint64_t length, struct ph_error *er
             return result;
         }
     }
-    return a->is_broken ? ph_fail(err, PH_EUNAVAILABLE, "a sync of content failed: %s", a->sync_error.text)
-                        : PH_OK;
+    return a->is_broken
+               ? ph_fail(err, PH_EUNAVAILABLE, "cannot sync message content to disk: %s", a->sync_error.text)
+               : PH_OK;
 }
 
 int ph_appender_reserve(struct ph_appender *a, uint64_t length, struct ph_uuid *out_ids, unsigned count,
@@ -289,7 +290,7 @@ static void log_broken(struct ph_appender *a)
     struct ph_log_line line;
     ph_log_begin(&line, a->options.log, PH_LOG_ERROR, "content-sync-failed");
     ph_log_error(&line, &a->sync_error);
-    ph_log_str(&line, "consequence", "nothing is written until the store is opened again");
+    ph_log_str(&line, "consequence", "writes are refused until the server is restarted");
     ph_log_end(&line);
 }
 
@@ -503,7 +504,7 @@ int ph_appender_new(const struct ph_appender_options *options, struct ph_appende
     a->has_thread = errnum == 0;
     if (errnum != 0) {
         ph_appender_free(&a);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "a thread for syncing content");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the content sync thread");
     }
     pthread_setname_np(a->thread, "content-sync");
     *out_appender = a;

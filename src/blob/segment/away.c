@@ -31,12 +31,12 @@ static int check_header(struct ph_segment_store *store, struct ph_segment_file *
     }
     result = ph_segment_header_check(ph_bytes_of(header, len), file->number);
     if (result == PH_ECORRUPT) {
-        *out_lack = "it does not begin as a segment does";
+        *out_lack = "its header is invalid";
         return PH_OK;
     }
     return result == PH_OK ? PH_OK
-                           : ph_fail(err, result, "segment %u in %s is not a segment that this program knows",
-                                     file->number, store->options.directory);
+                           : ph_fail(err, result, "segment %u in %s has an unknown format", file->number,
+                                     store->options.directory);
 }
 
 /* Octets that must be there, whatever the last run ended with. */
@@ -102,7 +102,7 @@ int ph_segment_look(struct ph_segment_store *store, const struct ph_segment_row 
         result = check_end(store, row, *out_file, &is_short, err);
     }
     if (result == PH_OK && *out_lack == NULL && is_short) {
-        *out_lack = "its end is missing";
+        *out_lack = "it is truncated";
     }
     return result;
 }
@@ -118,7 +118,7 @@ int ph_segment_put_away(struct ph_segment_store *store, const struct ph_segment_
     ph_log_u64(&line, "octets", row->live);
     ph_log_u64(&line, "found", size);
     ph_log_u64(&line, "wanted", least_size(row));
-    ph_log_str(&line, "consequence", "its content cannot be read until the whole file is there");
+    ph_log_str(&line, "consequence", "its content is unreadable until the complete file is restored");
     ph_log_end(&line);
     struct ph_value wanted = ph_i64((int64_t)least_size(row));
     int result =

@@ -50,12 +50,12 @@ static int check_header(struct source *source, struct ph_bytes octets, struct ph
     const struct ph_blob_place *place = source->place;
     if (ph_record_decode(octets, &source->record) != PH_OK) {
         source->is_cut_off = ph_record_is_unwritten(octets);
-        return fail_corrupt(err, source->id, place, "no record stands there");
+        return fail_corrupt(err, source->id, place, "no record at this offset");
     }
     const struct ph_record *record = &source->record;
     if (!ph_uuid_eq(&record->id, source->id) || record->raw_length != place->size ||
         record->check != place->check || ph_record_span(record->stored_length) != place->length) {
-        return fail_corrupt(err, source->id, place, "another record stands there");
+        return fail_corrupt(err, source->id, place, "a different record is at this offset");
     }
     return PH_OK;
 }
@@ -72,7 +72,7 @@ static int read_exactly(struct source *source, uint64_t at, void *out, size_t le
                      : ph_segment_read(source->file, source->place->offset + at, out, len, err);
     if (result == PH_ECORRUPT) {
         source->is_cut_off = true;
-        fail_corrupt(err, source->id, source->place, "the segment ends before it");
+        fail_corrupt(err, source->id, source->place, "the segment is truncated before this record");
     }
     return result;
 }
@@ -106,7 +106,7 @@ static int load_large(struct source *source, struct ph_error *err)
         memmove(octets, octets + PH_RECORD_HEADER_BYTES, table_bytes);
         source->table.len = table_bytes;
         if (ph_frame_table_check(&source->record, ph_buf_view(&source->table)) != PH_OK) {
-            result = fail_corrupt(err, source->id, source->place, "its table of frames is damaged");
+            result = fail_corrupt(err, source->id, source->place, "its frame table is damaged");
         }
     }
     return result;
@@ -115,7 +115,7 @@ static int load_large(struct source *source, struct ph_error *err)
 static int load(struct source *source, struct ph_workspace *workspace, struct ph_error *err)
 {
     if (source->place->length < PH_RECORD_HEADER_BYTES || source->place->size > PH_RECORD_RAW_MAX) {
-        return fail_corrupt(err, source->id, source->place, "its row makes no sense");
+        return fail_corrupt(err, source->id, source->place, "its row in table blobs is invalid");
     }
     return source->place->size <= PH_FRAME_BYTES ? load_small(source, workspace, err)
                                                  : load_large(source, err);
@@ -126,14 +126,14 @@ static int load_frame(struct source *source, uint32_t index, uint8_t *space, str
                       struct ph_bytes *out_octets, struct ph_error *err)
 {
     if (ph_frame_find(&source->record, ph_buf_view(&source->table), index, out_frame) != PH_OK) {
-        return fail_corrupt(err, source->id, source->place, "its table of frames makes no sense");
+        return fail_corrupt(err, source->id, source->place, "its frame table is invalid");
     }
     *out_octets = source->is_preloaded ? source->preloaded : ph_bytes_of(space, out_frame->stored_length);
     int result = source->is_preloaded ? PH_OK
                                       : read_exactly(source, PH_RECORD_HEADER_BYTES + out_frame->offset,
                                                      space, out_frame->stored_length, err);
     if (result == PH_OK && ph_frame_check(out_frame, *out_octets) != PH_OK) {
-        result = fail_corrupt(err, source->id, source->place, "its octets are damaged");
+        result = fail_corrupt(err, source->id, source->place, "its data is damaged");
     }
     return result;
 }
@@ -180,9 +180,9 @@ static int decode_frame(struct ph_segment_store *store, struct source *source, s
     result = ph_codec_decompress(store->codec, workspace, source->record.dictionary, octets, out,
                                  frame.raw_length);
     if (result == PH_ECORRUPT) {
-        return fail_corrupt(err, source->id, source->place, "its octets do not decompress");
+        return fail_corrupt(err, source->id, source->place, "its data cannot be decompressed");
     }
-    return result == PH_OK ? PH_OK : ph_fail(err, result, "no memory for decompressing");
+    return result == PH_OK ? PH_OK : ph_fail(err, result, "out of memory while decompressing");
 }
 
 static bool holds_frame(const struct ph_workspace *workspace, const struct ph_uuid *id, uint32_t index)
@@ -297,8 +297,8 @@ static int take_place(struct ph_blob_reader *reader, const struct ph_blob_place 
 static int check_name(const struct ph_blob_reader *reader, struct ph_error *err)
 {
     if (reader->id.text_len > 0) {
-        return ph_fail(err, PH_ENOTFOUND, "content %.*s: no name of this store", reader->id.text_len,
-                       reader->id.text);
+        return ph_fail(err, PH_ENOTFOUND, "content %.*s: not a valid blob id for this store",
+                       reader->id.text_len, reader->id.text);
     }
     return PH_OK;
 }
@@ -408,7 +408,7 @@ static int hold_place(struct ph_segment_store *store, struct ph_blob_reader *rea
         }
         set_place(reader->place, &now);
     }
-    return ph_fail(err, PH_EUNAVAILABLE, "content was moved all the time");
+    return ph_fail(err, PH_EUNAVAILABLE, "cannot read the content: compaction moved it during every attempt");
 }
 
 int ph_segment_read_blob(struct ph_blob_store *base, struct ph_blob_reader *reader, size_t len,
@@ -443,7 +443,7 @@ int ph_segment_read_blob(struct ph_blob_store *base, struct ph_blob_reader *read
     }
     /* What is damaged stays so; what is cut off may come back with its file. */
     return source.is_cut_off && result == PH_ECORRUPT
-               ? fail(err, PH_EUNAVAILABLE, source.id, &place, "the segment ends before it")
+               ? fail(err, PH_EUNAVAILABLE, source.id, &place, "the segment is truncated before this record")
                : result;
 }
 
@@ -457,7 +457,7 @@ static int verify_header(struct ph_segment_file *file, struct source *source, st
     int result = ph_segment_size(file, &size, err);
     if (result == PH_OK && (place->length > size || place->offset > size - place->length)) {
         source->is_cut_off = true;
-        return fail_corrupt(err, source->id, place, "the segment ends before it");
+        return fail_corrupt(err, source->id, place, "the segment is truncated before this record");
     }
     if (result == PH_OK) {
         result = read_exactly(source, 0, header, sizeof header, err);

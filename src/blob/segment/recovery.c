@@ -195,7 +195,8 @@ static void log_lost(const struct ph_log *log, const struct ph_uuid *blob, const
         ph_uuid_format(message, text);
         ph_log_str(&line, "message", text);
     }
-    ph_log_str(&line, "reason", "not on disk when the server ended; it was not acknowledged, and is removed");
+    ph_log_str(&line, "reason",
+               "not on disk when the server stopped; it was never acknowledged and has been removed");
     ph_log_end(&line);
 }
 

@@ -202,8 +202,7 @@ static int save_all(const struct inquiry *q, struct ph_error *err)
         }
         ph_segment_release(q->store->files, &file);
         if (result == PH_OK && size > PH_SEGMENT_HEADER_BYTES) {
-            log_loss(q->store, q->unknown[i],
-                     "the database does not know this segment; run `posthouse check`");
+            log_loss(q->store, q->unknown[i], "this segment is not in the database; run `posthouse check`");
             result = ph_segment_unnamed_flag(base, q->unknown[i], err);
         }
     }

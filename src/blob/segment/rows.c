@@ -18,7 +18,7 @@ static int read_segment(const struct ph_rows *rows, struct ph_segment_row *out_r
     if (!ph_row_i64(rows, 0, &number) || !ph_row_i64(rows, 1, &state) || !ph_row_i64(rows, 2, &size) ||
         !ph_row_i64(rows, 3, &verified) || !ph_row_i64(rows, 4, &live) || !is_u32(number) || state < 0 ||
         state > PH_SEGMENT_AWAY || size < 0 || verified < 0) {
-        return ph_fail(err, PH_ECORRUPT, "a row of table segments makes no sense");
+        return ph_fail(err, PH_ECORRUPT, "table segments has an invalid row");
     }
     *out_row = (struct ph_segment_row){
         .number = (uint32_t)number,
@@ -74,7 +74,7 @@ int ph_segment_get(struct ph_db *db, uint32_t number, struct ph_segment_row *out
     if (result == PH_OK) {
         int next = ph_rows_next(rows, err);
         result = next < 0    ? next
-                 : next == 0 ? ph_fail(err, PH_ENOTFOUND, "no segment %u", number)
+                 : next == 0 ? ph_fail(err, PH_ENOTFOUND, "segment %u not found", number)
                              : read_segment(rows, out_row, err);
     }
     ph_rows_end(&rows);
@@ -95,7 +95,7 @@ int ph_blob_place_of_row(const struct ph_rows *rows, unsigned column, struct ph_
         !ph_row_i64(rows, column + 2, &length) || !ph_row_i64(rows, column + 3, &size) ||
         !ph_row_i64(rows, column + 4, &check) || !is_u32(segment) || offset < 0 || length < 0 ||
         length > 2 * (int64_t)UINT32_MAX || !is_u32(size)) {
-        return ph_fail(err, PH_ECORRUPT, "a row of table blobs makes no sense");
+        return ph_fail(err, PH_ECORRUPT, "table blobs has an invalid row");
     }
     *out_place = (struct ph_blob_place){
         .segment = (uint32_t)segment,
@@ -111,7 +111,7 @@ static int fail_missing(struct ph_error *err, const struct ph_uuid *id)
 {
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(id, text);
-    return ph_fail(err, PH_ENOTFOUND, "no content %s", text);
+    return ph_fail(err, PH_ENOTFOUND, "content %s not found", text);
 }
 
 int ph_blob_place_get(struct ph_db *db, const struct ph_uuid *id, struct ph_blob_place *out_place,

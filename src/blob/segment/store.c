@@ -45,7 +45,8 @@ static int check(struct ph_blob_store *base, struct ph_error *err)
 {
     const struct ph_segment_store *store = (struct ph_segment_store *)base;
     return ph_appender_is_broken(store->appender)
-               ? ph_fail(err, PH_EUNAVAILABLE, "a sync of content failed: look at the disk, then restart")
+               ? ph_fail(err, PH_EUNAVAILABLE,
+                         "cannot sync message content to disk: check the disk, then restart the server")
                : PH_OK;
 }
 
@@ -184,7 +185,7 @@ static int start_thread(struct ph_segment_store *store, struct ph_error *err)
 {
     int errnum = pthread_create(&store->thread, NULL, thread_main, store);
     if (errnum != 0) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "a thread for compaction");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the compaction thread");
     }
     store->has_thread = true;
     pthread_setname_np(store->thread, "content-care");

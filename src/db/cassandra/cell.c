@@ -78,7 +78,7 @@ int ph_cassandra_encode(const struct ph_value *value, enum ph_cql_type type, str
                       type == PH_CQL_TYPE_TIMESTAMP;
     bool is_bytes = value->type == PH_VALUE_TEXT || value->type == PH_VALUE_BLOB;
     if (is_bytes && value->bytes.len > INT32_MAX / 8) {
-        return ph_fail(err, PH_EBUG, "a value of %zu octets", value->bytes.len);
+        return ph_fail(err, PH_EBUG, "a value of %zu bytes is too large", value->bytes.len);
     }
     switch (value->type) {
     case PH_VALUE_NULL: *out = (struct ph_cql_value){NULL, PH_CQL_NULL}; return PH_OK;
@@ -108,7 +108,7 @@ int ph_cassandra_encode(const struct ph_value *value, enum ph_cql_type type, str
         }
         break;
     }
-    return ph_fail(err, PH_EBUG, "a value of kind %d for a column of type 0x%02x", (int)value->type,
+    return ph_fail(err, PH_EBUG, "a value of kind %d does not match column type 0x%02x", (int)value->type,
                    (unsigned)type);
 }
 

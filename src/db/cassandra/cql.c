@@ -102,7 +102,7 @@ static int read_range(const char *text, size_t mark, struct ph_cql_ready *ready,
     if (ready->range_count == PH_CQL_RANGES_MAX || mark < 3 || strncmp(text + mark - 3, " > ", 3) != 0 ||
         upper == NULL || strncmp(upper - 4, " <= ", 4) != 0 ||
         upper[1 + strspn(upper + 1, "0123456789")] != 'h') {
-        return ph_fail(err, PH_EBUG, "no range, or too many: %s", text);
+        return ph_fail(err, PH_EBUG, "missing range or too many ranges in statement: %s", text);
     }
     ready->ranges[ready->range_count++] =
         (struct ph_cql_range){ready->param_count - 1, column_of(text, text + mark - 3)};
@@ -117,13 +117,13 @@ static int read_param(const char *text, size_t *at, struct ph_cql_ready *ready, 
         number = number * 10 + (unsigned)(text[(*at)++] - '0');
     }
     if (*at == from || number > PH_CQL_PARAMS_MAX || ready->param_count == PH_CQL_PARAMS_MAX) {
-        return ph_fail(err, PH_EBUG, "a parameter without number, or too many: %s", text);
+        return ph_fail(err, PH_EBUG, "unnumbered parameter or too many parameters in statement: %s", text);
     }
     char form = 0;
     if (isalpha((unsigned char)text[*at])) {
         form = text[(*at)++];
         if (strchr(number == 0 ? "teolh" : "pranudlfh", form) == NULL) {
-            return ph_fail(err, PH_EBUG, "no form %c of a parameter: %s", form, text);
+            return ph_fail(err, PH_EBUG, "unknown parameter form %c in statement: %s", form, text);
         }
     }
     ready->params[ready->param_count++] = (struct ph_cql_param){(uint8_t)number, form};
@@ -204,7 +204,7 @@ int ph_cql_make_ready(const char *text, const char *keyspace, struct ph_cql_read
         }
     }
     if (result == PH_OK && out.has_overflowed) {
-        result = ph_fail(err, PH_EBUG, "a statement that is too long: %.60s", text);
+        result = ph_fail(err, PH_EBUG, "statement is too long: %.60s", text);
     }
     if (result == PH_OK) {
         out_ready->text = ph_bytes_dup(ph_buf_view(&out));

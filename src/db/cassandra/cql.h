@@ -35,26 +35,25 @@
 #include "db/statement.h"
 
 /* X(NAME, what it does) */
-#define PH_CQL_ROLES(X)                                                                                      \
-    X(READ, "a read; of several, one after the other")                                                       \
-    X(READ_WHOLE,                                                                                            \
-      "a read that passes over rows whose last column is null: what a late update left of a row")            \
-    X(READ_PATIENT, "a read that no client waits for: its range is sliced after a timeout too")              \
-    X(READ_PAGE, "as READ_WHOLE, for a caller who takes some hundred of them")                               \
-    X(READ_AFTER, "a read that is left out where ?1 is empty")                                               \
-    X(READ_DOMAIN, "a read of names that passes over those that are not of the domain, the last parameter")  \
-    X(WRITE, "a write")                                                                                      \
-    X(CONDITIONAL, "a write that needs consensus; before the others where the plan requires it to apply")    \
-    X(ABSENT, "guards the plan: fails it where there is a row")                                              \
-    X(ABSENT_OTHER, "guards the plan: fails it where there is a row whose first column is not ?3")           \
-    X(ABSENT_DOMAIN, "as ABSENT, of rows as READ_DOMAIN takes them")                                         \
-    X(PRESENT, "guards the plan: fails it where there is no row")                                            \
-    X(UNLESS, "looks before the stage; where there is a row, and it is not of ?2, WRITE_UNLESS is left out") \
-    X(WRITE_UNLESS, "a write that UNLESS may leave out")                                                     \
-    X(EACH_READ, "looks before the stage")                                                                   \
-    X(EACH_WRITE, "a write for every row of EACH_READ, with its columns as parameters")                      \
-    X(EACH_LOOSE, "as EACH_WRITE, as LOOSE")                                                                 \
-    X(LOOSE, "a write that nobody waits for, whose failure fails nothing: counters")                         \
+#define PH_CQL_ROLES(X)                                                                                     \
+    X(READ, "a read; several reads run in sequence")                                                        \
+    X(READ_WHOLE, "a read that skips rows whose last column is null (remnants of a late update)")           \
+    X(READ_PATIENT, "a read that no client waits for: its range is sliced after a timeout too")             \
+    X(READ_PAGE, "like READ_WHOLE, for a caller that reads a few hundred rows")                             \
+    X(READ_AFTER, "a read that is skipped if ?1 is empty")                                                  \
+    X(READ_DOMAIN, "a read of names that skips those outside the domain given as the last parameter")       \
+    X(WRITE, "a write")                                                                                     \
+    X(CONDITIONAL, "a write that needs consensus; before the others where the plan requires it to apply")   \
+    X(ABSENT, "guards the plan: fails it where there is a row")                                             \
+    X(ABSENT_OTHER, "guards the plan: fails it where there is a row whose first column is not ?3")          \
+    X(ABSENT_DOMAIN, "as ABSENT, of rows as READ_DOMAIN takes them")                                        \
+    X(PRESENT, "guards the plan: fails it where there is no row")                                           \
+    X(UNLESS, "reads before the stage; if a row exists and does not belong to ?2, WRITE_UNLESS is skipped") \
+    X(WRITE_UNLESS, "a write that UNLESS may leave out")                                                    \
+    X(EACH_READ, "reads before the stage")                                                                  \
+    X(EACH_WRITE, "a write for every row of EACH_READ, with its columns as parameters")                     \
+    X(EACH_LOOSE, "as EACH_WRITE, as LOOSE")                                                                \
+    X(LOOSE, "an asynchronous write whose failure is ignored (counters)")                                   \
     X(NOTHING, "nothing is read, nothing is written")
 
 enum ph_cql_role {

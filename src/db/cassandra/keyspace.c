@@ -120,8 +120,8 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
                 profile++;
             }
             if (profile == PH_CASSANDRA_PROFILE_COUNT) {
-                result = ph_fail(err, PH_ECORRUPT, "keyspace %s: its profile is none that this version knows",
-                                 name);
+                result = ph_fail(err, PH_ECORRUPT,
+                                 "keyspace %s has a profile that this version does not support", name);
             } else {
                 out_remembered->profile = (enum ph_cassandra_profile)profile;
             }
@@ -238,25 +238,25 @@ int ph_cassandra_remembered_agree(const struct ph_cassandra_remembered *remember
 {
     if (!remembered->is_there) {
         return ph_fail(err, PH_EINVALID,
-                       "keyspace %s does not say yet what it is: run `posthouse schema upgrade` once",
+                       "keyspace %s has no recorded profile yet: run `posthouse schema upgrade` once",
                        keyspace->name);
     }
     if (remembered->is_changing) {
-        return ph_fail(
-            err, PH_EUNAVAILABLE,
-            "keyspace %s is being given another profile: `posthouse schema upgrade --profile` was begun "
-            "and has to come to its end",
-            keyspace->name);
+        return ph_fail(err, PH_EUNAVAILABLE,
+                       "keyspace %s has an unfinished profile change: let `posthouse schema upgrade "
+                       "--profile` finish, or run it again",
+                       keyspace->name);
     }
     if (remembered->profile != keyspace->profile) {
-        return ph_fail(err, PH_EINVALID,
-                       "keyspace %s is of profile %s, this node is configured for %s: set cassandra.profile",
-                       keyspace->name, ph_cassandra_profile_name(remembered->profile),
-                       ph_cassandra_profile_name(keyspace->profile));
+        return ph_fail(
+            err, PH_EINVALID,
+            "keyspace %s uses profile %s, but this node is configured for %s: set cassandra.profile",
+            keyspace->name, ph_cassandra_profile_name(remembered->profile),
+            ph_cassandra_profile_name(keyspace->profile));
     }
     if (remembered->is_shared != keyspace->is_shared) {
         return ph_fail(err, PH_EINVALID,
-                       "keyspace %s is %sshared with James, this node is configured otherwise: set "
+                       "keyspace %s is %sshared with James, but this node's configuration differs: set "
                        "cassandra.shared_with_james",
                        keyspace->name, remembered->is_shared ? "" : "not ");
     }

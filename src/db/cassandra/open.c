@@ -54,7 +54,7 @@ static int copy(struct ph_db *db, const char *path, uint64_t bytes_per_second, s
     (void)db;
     (void)path;
     (void)bytes_per_second;
-    return ph_fail(err, PH_EINVALID, "a keyspace is copied by Cassandra's own tools (nodetool snapshot)");
+    return ph_fail(err, PH_EINVALID, "back up a keyspace with Cassandra's own tools (nodetool snapshot)");
 }
 
 /* ---- Life ---- */

@@ -84,8 +84,8 @@ static int read_types(struct ph_cassandra_statement *statement, struct ph_error 
     size_t columns = ph_cql_column_count(statement->handle);
     statement->key_param = ph_cql_key_param(statement->handle);
     if (params != statement->ready.param_count || columns > PH_CQL_COLUMNS_MAX) {
-        return ph_fail(err, PH_EBUG, "%s: %zu parameters, %zu columns", statement->info->name, params,
-                       columns);
+        return ph_fail(err, PH_EBUG, "%s: unexpected statement shape: %zu parameters, %zu columns",
+                       statement->info->name, params, columns);
     }
     for (size_t i = 0; i < params; i++) {
         statement->types[i] = (uint8_t)ph_cql_param_type(statement->handle, i);
@@ -148,7 +148,7 @@ int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt st
 {
     const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
     if (texts->count == 0) {
-        return ph_fail(err, PH_EINVALID, "%s: not a statement of this kind of keyspace",
+        return ph_fail(err, PH_EINVALID, "%s: the statement is not available for this kind of keyspace",
                        ph_stmt_info(stmt)->name);
     }
     if (ph_cassandra_is_prepared(prepared, stmt)) {

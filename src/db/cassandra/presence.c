@@ -126,7 +126,7 @@ static void on_profile(void *ctx, struct ph_cql_result *result)
         !ph_bytes_eq(ph_bytes_of(ptr, len), ph_bytes_str(own)) &&
         !atomic_exchange(&presence->is_outdated, true)) {
         ph_log_event(presence->log, PH_LOG_ERROR, "profile-changed",
-                     "the keyspace is of profile %.*s now and not of %s: this process does no more with it",
+                     "the keyspace now uses profile %.*s instead of %s: this process has stopped using it",
                      (int)len, (const char *)ptr, own);
     }
     answered(presence, result);

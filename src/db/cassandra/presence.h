@@ -51,7 +51,9 @@ bool ph_cassandra_presence_offer(struct ph_cassandra_presence *presence, enum ph
 /* What an outdated process says then: PH_EUNAVAILABLE. */
 static inline int ph_cassandra_fail_outdated(struct ph_error *err)
 {
-    return ph_fail(err, PH_EUNAVAILABLE, "the keyspace was given another profile since this process began");
+    return ph_fail(err, PH_EUNAVAILABLE,
+                   "the keyspace's profile was changed after this process started: reload or "
+                   "restart it with the new profile");
 }
 void ph_cassandra_presence_end(struct ph_cassandra_presence *presence);
 

@@ -23,29 +23,28 @@ static int check_change(const struct ph_cassandra_keyspace *keyspace,
     const char *name = keyspace->name;
     if (!remembered->is_there) {
         return ph_fail(err, PH_EINVALID,
-                       "keyspace %s does not say yet what it is: run `posthouse schema upgrade` once", name);
+                       "keyspace %s has no recorded profile yet: run `posthouse schema upgrade` once", name);
     }
     /* Content lies in other tables, in another form. */
     if (remembered->is_shared != keyspace->is_shared) {
         return ph_fail(err, PH_EINVALID,
-                       "keyspace %s is %sshared with James, and that stays: its content lies accordingly",
+                       "keyspace %s is %sshared with James; this cannot be changed, because it "
+                       "determines the content format",
                        name, remembered->is_shared ? "" : "not ");
     }
     /* James would meet rows that it cannot read, and its lists and counters go by UIDs. */
     if (keyspace->is_shared && remembered->profile == PH_CASSANDRA_LWT_FREE &&
         keyspace->profile == PH_CASSANDRA_LWT) {
-        return ph_fail(
-            err, PH_EINVALID,
-            "keyspace %s is of profile lwt-free and shared with James: its rows have keys that are no "
-            "UIDs, and James cannot count on from them",
-            name);
+        return ph_fail(err, PH_EINVALID,
+                       "keyspace %s uses profile lwt-free and is shared with James: its row keys are "
+                       "not UIDs, so James cannot continue the UID sequence from them",
+                       name);
     }
     if (remembered->has_old_keys && keyspace->profile != PH_CASSANDRA_LWT) {
-        return ph_fail(
-            err, PH_EINVALID,
-            "keyspace %s is still on its way to profile lwt: `posthouse schema upgrade --profile lwt` "
-            "brings that to its end",
-            name);
+        return ph_fail(err, PH_EINVALID,
+                       "keyspace %s has an unfinished change to profile lwt: run `posthouse schema "
+                       "upgrade --profile lwt` to complete it",
+                       name);
     }
     return PH_OK;
 }
@@ -182,10 +181,10 @@ static int refuse_company(const struct ph_cassandra_presence *own, const char *k
                                             &count, err);
     return result != PH_OK || count == 0
                ? result
-               : ph_fail(
-                     err, PH_EBUSY,
-                     "%zu %s keyspace %s open, and must reload with that profile, or stop, first: %s. (Who was killed counts for two minutes.)",
-                     count, count == 1 ? "process has" : "processes have", keyspace, names);
+               : ph_fail(err, PH_EBUSY,
+                         "%zu %s keyspace %s open and must first stop or reload with the new profile: %s. "
+                         "(A killed process stays listed for two minutes.)",
+                         count, count == 1 ? "process has" : "processes have", keyspace, names);
 }
 
 /* Servers that follow close the keyspace when they read this. SECONDS 0: it stays. */
@@ -321,11 +320,11 @@ int ph_cassandra_profile_change(struct ph_cql_session *session, const struct ph_
     struct ph_cassandra_presence own; /* never renewed, so it has no log */
     result = ph_cassandra_presence_begin(&own, session, keyspace, false, NULL, err);
     if (result == PH_OK) {
-        result =
-            own.session != NULL
-                ? change_alone(&own, keyspace, out_done, err)
-                : ph_fail(err, PH_EINVALID, "keyspace %s lacks tables: run `posthouse schema upgrade` first",
-                          keyspace->name);
+        result = own.session != NULL
+                     ? change_alone(&own, keyspace, out_done, err)
+                     : ph_fail(err, PH_EINVALID,
+                               "keyspace %s is missing tables: run `posthouse schema upgrade` first",
+                               keyspace->name);
     }
     ph_cassandra_presence_end(&own);
     return result;

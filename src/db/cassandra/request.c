@@ -87,7 +87,7 @@ static int derive(const struct ph_cql_param *param, const struct ph_value *param
         return PH_OK;
     }
     if (param->number + (param->form == 'a' ? 1U : 0U) > param_count) {
-        return ph_fail(err, PH_EBUG, "no parameter %u", param->number);
+        return ph_fail(err, PH_EBUG, "parameter %u is missing", param->number);
     }
     const struct ph_value *value = &params[param->number - 1];
     *out = *value;
@@ -227,7 +227,8 @@ static void turn_away(struct ph_cassandra_request *request, int class)
 {
     struct ph_error err = {0};
     atomic_fetch_add_explicit(&request->engine->requests.refused, 1, memory_order_relaxed);
-    (void)ph_fail(&err, class, "%s: too much waits for Cassandra", request->statement->info->name);
+    (void)ph_fail(&err, class, "%s: too many requests are queued for Cassandra",
+                  request->statement->info->name);
     finish(request, class, NULL, &err);
 }
 

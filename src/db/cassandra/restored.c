@@ -134,7 +134,7 @@ static int raise_one(const struct restoring *r, struct counter *counter, struct 
         result = raise_once(r, counter, id, &is_applied);
     }
     return result == PH_OK && !is_applied
-               ? ph_fail(r->err, PH_EBUSY, "%s changes all the time: is a server running?", counter->table)
+               ? ph_fail(r->err, PH_EBUSY, "%s keeps changing: stop all servers first", counter->table)
                : result;
 }
 
@@ -205,7 +205,7 @@ static int raise_own(const struct restoring *r, struct ph_cql_value id)
     if (result == PH_OK) {
         result = number_of(answer, 0) != 0
                      ? PH_OK
-                     : ph_fail(r->err, PH_EBUSY, "a mailbox gives UIDs: is a server running?");
+                     : ph_fail(r->err, PH_EBUSY, "a mailbox is still assigning UIDs: stop all servers first");
         ph_cql_result_free(answer);
     }
     return result;

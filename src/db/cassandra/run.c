@@ -111,7 +111,8 @@ static int judge(struct ph_cassandra_run *run, const struct ph_cassandra_job *jo
         return PH_OK;
     }
     return ph_fail(err, job->entry->required, "%s: %s", ph_stmt_info(job->entry->stmt)->name,
-                   job->statement->info->role == PH_CQL_ROLE_PRESENT ? "there is none" : "it is there");
+                   job->statement->info->role == PH_CQL_ROLE_PRESENT ? "the row does not exist"
+                                                                     : "the row already exists");
 }
 
 static void send_page(struct ph_cassandra_run *run, unsigned index, const struct ph_cql_result *after);
@@ -371,7 +372,9 @@ static void pump(struct ph_cassandra_run *run)
         case STEP:
             if (is_expired(run)) {
                 struct ph_error err = {0};
-                fail(run, ph_fail(&err, PH_EUNAVAILABLE, "a plan that was not sent in time"), &err);
+                fail(run,
+                     ph_fail(&err, PH_EUNAVAILABLE, "the write timed out before it was sent to Cassandra"),
+                     &err);
                 break;
             }
             ph_cassandra_step_fill(run);

@@ -251,7 +251,8 @@ static int read_presence(struct ph_cql_session *session, const char *keyspace, s
     bool is_there = ph_cql_result_row_count(keyspaces) > 0;
     ph_cql_result_free(keyspaces);
     if (!is_there) {
-        return ph_fail(err, PH_EINVALID, "there is no keyspace %s: run `posthouse schema create`", keyspace);
+        return ph_fail(err, PH_EINVALID, "keyspace %s does not exist: run `posthouse schema create`",
+                       keyspace);
     }
     result = ask(session, "table_name, column_name, type, kind, position FROM system_schema.columns",
                  keyspace, &out_presence->columns, err);
@@ -368,7 +369,8 @@ static void compare(const char *keyspace, const struct presence *presence, const
                       (int)present->type.len, (const char *)present->type.ptr, part->type);
     } else if (!ph_bytes_eq(present->kind, ph_bytes_str(kind_name(part->kind))) ||
                (is_key && present->position != position)) {
-        ph_buf_printf(&text, "%s %s: %s has another place in the key", owner_kind, head->name, part->name);
+        ph_buf_printf(&text, "%s %s: %s has the wrong position in the primary key", owner_kind, head->name,
+                      part->name);
     } else {
         return;
     }
@@ -466,8 +468,9 @@ int ph_cassandra_schema_add(struct ph_cql_session *session, const struct ph_cass
 {
     int result = ph_cassandra_schema_check(session, keyspace, out_done, err);
     if (result == PH_OK && out_done->unmendable > 0) {
-        result = ph_fail(err, PH_EINVALID, "keyspace %s: %zu tables or columns are not what they should be",
-                         keyspace->name, out_done->unmendable);
+        result =
+            ph_fail(err, PH_EINVALID, "keyspace %s: %zu tables or columns do not match the expected schema",
+                    keyspace->name, out_done->unmendable);
     }
     return result == PH_OK ? add_missing(session, keyspace, out_done, err) : result;
 }
@@ -508,7 +511,7 @@ int ph_cassandra_schema_create(struct ph_cql_session *session, const struct ph_c
 {
     *out_done = (struct ph_schema_findings){0};
     if (!ph_cassandra_keyspace_name_is_valid(keyspace->name)) {
-        return ph_fail(err, PH_EINVALID, "%.60s is no name for a keyspace", keyspace->name);
+        return ph_fail(err, PH_EINVALID, "%.60s is not a valid keyspace name", keyspace->name);
     }
     struct ph_buf text = PH_BUF(STATEMENT_MAX);
     ph_buf_printf(&text,
@@ -547,11 +550,10 @@ int ph_cassandra_schema_verify(struct ph_cql_session *session, struct ph_cassand
         return result;
     }
     if (out_findings->count > 0) {
-        return ph_fail(
-            err, PH_EINVALID,
-            "keyspace %s lacks %zu of its tables and columns, first: %.60s; `posthouse schema check` lists "
-            "them, `posthouse schema upgrade` adds them",
-            keyspace->name, out_findings->count, out_findings->list[0].text);
+        return ph_fail(err, PH_EINVALID,
+                       "keyspace %s lacks %zu tables or columns (first: %.60s); list them with "
+                       "`posthouse schema check`, add them with `posthouse schema upgrade`",
+                       keyspace->name, out_findings->count, out_findings->list[0].text);
     }
     return known == PH_OK ? ph_cassandra_remembered_agree(&remembered, keyspace, err) : known;
 }

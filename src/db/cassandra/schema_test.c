@@ -62,7 +62,7 @@ static void a_node_agrees_with_its_keyspace(void **state)
                      PH_OK);
     assert_int_equal(agree(free_own, (struct ph_cassandra_keyspace){.profile = PH_CASSANDRA_LWT}),
                      PH_EINVALID);
-    assert_non_null(strstr(err.text, "profile lwt-free, this node is configured for lwt:"));
+    assert_non_null(strstr(err.text, "profile lwt-free, but this node is configured for lwt:"));
     assert_int_equal(
         agree(free_own, (struct ph_cassandra_keyspace){.profile = PH_CASSANDRA_LWT_FREE, .is_shared = true}),
         PH_EINVALID);

@@ -36,7 +36,7 @@ static int make_request(struct whole *whole, const struct ph_plan_entry *entry, 
     }
     const struct ph_cassandra_texts *texts = &prepared->texts[entry->stmt];
     if (texts->count != 1) {
-        return ph_fail(err, PH_EBUG, "%s: not one statement", ph_stmt_info(entry->stmt)->name);
+        return ph_fail(err, PH_EBUG, "%s: expected exactly one statement", ph_stmt_info(entry->stmt)->name);
     }
     return ph_cassandra_request_new(
         whole->engine, ph_cassandra_statement(prepared, (enum ph_cql_id)texts->ids[0]), entry->params,
@@ -89,7 +89,9 @@ static int run(struct whole *whole, const struct ph_plan *plan, struct ph_error 
     if (status != PH_CQL_OK) {
         return ph_cassandra_fail(err, status, true, name, ph_cql_result_error(whole->answer));
     }
-    return is_applied(whole->answer) ? PH_OK : ph_fail(err, PH_ECONFLICT, "%s: somebody was quicker", name);
+    return is_applied(whole->answer)
+               ? PH_OK
+               : ph_fail(err, PH_ECONFLICT, "%s: conflict with a concurrent write", name);
 }
 
 int ph_cassandra_apply_whole(struct ph_db *db, struct ph_plan *plan, struct ph_error *err)

@@ -135,7 +135,7 @@ int ph_sqlite_checkpointer_start(struct ph_sqlite_checkpointer *checkpointer, co
     int errnum = pthread_create(&checkpointer->thread, NULL, thread_main, checkpointer);
     if (errnum != 0) {
         ph_sqlite_disconnect(&checkpointer->connection);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "a thread for checkpoints");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the checkpoint thread");
     }
     checkpointer->has_thread = true;
     pthread_setname_np(checkpointer->thread, "store-care");

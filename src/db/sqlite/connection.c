@@ -143,7 +143,7 @@ static int prepare(struct ph_sqlite_connection *connection, enum ph_stmt stmt, s
 {
     const struct ph_stmt_info *info = ph_stmt_info(stmt);
     if (info->sql == NULL) {
-        return ph_fail(err, PH_EINVALID, "%s: not a statement of the embedded store", info->name);
+        return ph_fail(err, PH_EINVALID, "%s: the statement is not available on SQLite", info->name);
     }
     if (sqlite3_prepare_v3(connection->handle, info->sql, -1, SQLITE_PREPARE_PERSISTENT,
                            &connection->stmts[stmt], NULL) != SQLITE_OK) {
@@ -193,7 +193,7 @@ int ph_sqlite_bind(struct ph_sqlite_connection *connection, enum ph_stmt stmt, c
     assert(param_count <= PH_SQLITE_PARAMS_MAX);
     /* The last ones may be for another engine alone. */
     if (wanted > param_count) {
-        return ph_fail(err, PH_EBUG, "%s: %u parameters given, %u wanted", ph_stmt_info(stmt)->name,
+        return ph_fail(err, PH_EBUG, "%s: %u parameters given, %u expected", ph_stmt_info(stmt)->name,
                        param_count, wanted);
     }
     for (unsigned i = 0; i < wanted; i++) {

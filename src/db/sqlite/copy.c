@@ -134,7 +134,7 @@ int ph_sqlite_copy(struct ph_db *db, const char *path, uint64_t bytes_per_second
 {
     const struct ph_sqlite *engine = (struct ph_sqlite *)db;
     if (strlen(path) > 4000 || strpbrk(path, "?#%") != NULL) {
-        return ph_fail(err, PH_EINVALID, "%.100s: a path with ?, # or %%, or too long", path);
+        return ph_fail(err, PH_EINVALID, "%.100s: the path is too long or contains ?, # or %%", path);
     }
     struct ph_sqlite_connection source;
     int result = ph_sqlite_connect(&source, engine->path, PH_SQLITE_READER, err);

@@ -68,7 +68,7 @@ static void a_file_that_is_not_ours_is_refused(void **state)
         const char *words;
     } cases[] = {
         {"PRAGMA user_version = 1000", NULL, PH_EINVALID, "schema version 1000"},
-        {"PRAGMA application_id = 1", NULL, PH_EINVALID, "not one of Posthouse"},
+        {"PRAGMA application_id = 1", NULL, PH_EINVALID, "not a Posthouse database"},
         {NULL,
          "This is a letter, not a database. It is long enough to be looked at as one, though: more than a "
          "hundred octets long.\n",

@@ -219,12 +219,12 @@ static int read_version(struct ph_sqlite_connection *connection, bool *out_is_em
         return PH_OK;
     }
     if (application_id != APPLICATION_ID) {
-        return ph_fail(err, PH_EINVALID, "the database is not one of Posthouse");
+        return ph_fail(err, PH_EINVALID, "the file is not a Posthouse database");
     }
     return *out_version >= 1 && *out_version <= SCHEMA_VERSION
                ? PH_OK
                : ph_fail(err, PH_EINVALID,
-                         "the database has schema version %lld, this program knows version %d",
+                         "the database has schema version %lld, but this program supports version %d",
                          (long long)*out_version, SCHEMA_VERSION);
 }
 
@@ -273,8 +273,8 @@ static int check_complete(struct ph_sqlite_connection *connection, int64_t versi
     int result = look_for_lacking(connection, version, false, note_lacking, &first, err);
     if (result == PH_OK && first.count > 0) {
         result = ph_fail(err, PH_EINVALID,
-                         "the database is of an earlier version and needs %u changes (%s%s); "
-                         "`posthouse schema check` lists them, `posthouse schema upgrade` makes them",
+                         "the database has an older schema and needs %u changes (%s%s); list them with "
+                         "`posthouse schema check`, apply them with `posthouse schema upgrade`",
                          first.count, first.statement, first.count > 1 ? ", ..." : "");
     }
     return result;

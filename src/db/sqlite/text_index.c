@@ -61,7 +61,7 @@ static int fail(struct ph_text_entries *entries, struct ph_sqlite_connection *co
 
 static int fail_damaged(const struct ph_text_entries *entries, struct ph_error *err)
 {
-    return ph_fail(err, PH_ECORRUPT, "%s: it is damaged, and is made anew", entries->path);
+    return ph_fail(err, PH_ECORRUPT, "%s: the full-text index is damaged and will be rebuilt", entries->path);
 }
 
 bool ph_text_entries_is_damaged(const struct ph_text_entries *entries)
@@ -128,7 +128,8 @@ static int open_writer(struct ph_text_entries *entries, struct ph_error *err)
     }
     int version = result == PH_OK ? version_of(&entries->writer) : 0;
     if (result == PH_OK && version != 0 && version != SCHEMA) {
-        result = ph_fail(err, PH_ECORRUPT, "%s: it is of another version", entries->path);
+        result = ph_fail(err, PH_ECORRUPT, "%s: the full-text index has a different format version",
+                         entries->path);
     }
     if (result == PH_OK && sqlite3_exec(entries->writer.handle, schema, NULL, NULL, NULL) != SQLITE_OK) {
         result = fail(entries, &entries->writer, err);

@@ -122,8 +122,8 @@ static int run_plan(struct ph_sqlite_writer *writer, struct ph_plan *plan, enum 
     plan->error = (struct ph_error){0};
     *out_is_unmet = false;
     if (is_over_loan_limit(writer, plan)) {
-        *out_result =
-            ph_fail_errno(&plan->error, PH_EFULL, ENOSPC, "the rest of the reserve is for deleting mail");
+        *out_result = ph_fail_errno(&plan->error, PH_EFULL, ENOSPC,
+                                    "the remaining disk reserve is kept for deleting mail");
         return *out_result;
     }
     if (!plan->has_requirements || mode == WITHOUT_SAVEPOINTS) {
@@ -167,7 +167,7 @@ static int begin_companion(struct ph_sqlite_writer *writer, const struct ph_db_c
     ph_plan_init(&plan, &writer->companion_arena);
     int result = companion->begin(companion->ctx, &plan);
     if (result != PH_OK) {
-        return ph_fail(err, result, "content beside the database");
+        return ph_fail(err, result, "cannot write message content to the segment files");
     }
     bool is_unmet;
     result = run_entries(writer, &plan, &is_unmet);
@@ -249,7 +249,8 @@ static int run_transaction(struct ph_sqlite_writer *writer, unsigned from, unsig
         struct ph_error finish_error = {0};
         int finished = companion.finish(companion.ctx, &finish_error);
         if (finished != PH_OK && result == PH_OK) {
-            result = ph_fail(err, PH_EUNKNOWN_OUTCOME, "content beside the database: %s", finish_error.text);
+            result =
+                ph_fail(err, PH_EUNKNOWN_OUTCOME, "cannot sync the segment files: %s", finish_error.text);
         }
     }
     writer->run_us = ran_us - started_us;
@@ -497,7 +498,7 @@ int ph_sqlite_writer_start(struct ph_sqlite_writer *writer, struct ph_error *err
     sqlite3_wal_hook(writer->connection.handle, after_commit, writer);
     int errnum = pthread_create(&writer->thread, NULL, thread_main, writer);
     if (errnum != 0) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "a thread for writing");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the database writer thread");
     }
     writer->has_thread = true;
     return PH_OK;

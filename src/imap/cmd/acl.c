@@ -12,11 +12,11 @@ static enum ph_step refuse_identifier(struct ph_conn *conn, struct ph_imap_sessi
 {
     return err->code == PH_EINVALID
                ? ph_imap_no(conn, session,
-                            "[CANNOT] No user of this server, or the owner, who has all rights")
+                            "[CANNOT] Unknown user, or the owner, whose rights cannot be changed")
                : ph_imap_fail(conn, session, err);
 }
 
-static const char complaint[] = "Nobody can have such an identifier";
+static const char complaint[] = "Invalid identifier";
 
 /* Whose mailbox it is, and the identifier as it is stored; false: nobody can have that. */
 static bool find_names(struct ph_imap_session *session, const struct ph_imap_acl *acl,
@@ -74,7 +74,7 @@ enum ph_step ph_imap_getacl(struct ph_conn *conn, struct ph_imap_session *sessio
         ph_buf_printf(out, " %s", rights);
     }
     ph_buf_str(out, "\r\n");
-    return ph_imap_ok(conn, session, "That is all");
+    return ph_imap_ok(conn, session, "Completed");
 }
 
 enum ph_step ph_imap_listrights(struct ph_conn *conn, struct ph_imap_session *session,
@@ -110,7 +110,7 @@ enum ph_step ph_imap_listrights(struct ph_conn *conn, struct ph_imap_session *se
         }
         ph_buf_str(out, "\r\n");
     }
-    return ph_imap_ok(conn, session, "That is all");
+    return ph_imap_ok(conn, session, "Completed");
 }
 
 int ph_imap_put_myrights(struct ph_conn *conn, struct ph_imap_session *session,

@@ -179,7 +179,7 @@ bool ph_imap_append_is_at_message(struct ph_bytes head, bool is_utf8, struct ph_
 
 static const char *refusal_of(const struct ph_error *err)
 {
-    return err->code == PH_ENOTFOUND ? "[TRYCREATE] There is no such mailbox" : ph_imap_text_of(err->code);
+    return err->code == PH_ENOTFOUND ? "[TRYCREATE] No such mailbox" : ph_imap_text_of(err->code);
 }
 
 static enum ph_step end_append(struct ph_conn *conn, struct ph_imap_session *session, const char *refusal)
@@ -210,14 +210,14 @@ static void find_replaced(struct ph_imap_session *session, const struct beginnin
     } else if (beginning->is_uid) {
         number = ph_view_number(session->view, number);
     } else if (number > count) {
-        append->refusal = "No message has such a number";
+        append->refusal = "Invalid message sequence number";
         append->is_bad = true;
         return;
     }
     if (number == 0) {
-        append->refusal = "[NONEXISTENT] There is no such message";
+        append->refusal = "[NONEXISTENT] No such message";
     } else if (session->is_read_only) {
-        append->refusal = "[READ-ONLY] The mailbox is open for reading only";
+        append->refusal = "[READ-ONLY] The mailbox is read-only";
     } else {
         const struct ph_view_message *replaced = ph_view_at(session->view, number);
         append->replaced_uid = replaced->uid;
@@ -277,7 +277,7 @@ static enum ph_step begin_message(struct ph_conn *conn, struct ph_imap_session *
     if (append->refusal == NULL && literal->len > ph_imap_context_of(conn)->append_max_bytes) {
         append->refusal = "[TOOBIG] The message is larger than APPENDLIMIT";
     } else if (append->refusal == NULL && literal->len == 0) {
-        append->refusal = "[CANNOT] A message without octets";
+        append->refusal = "[CANNOT] The message is empty";
     } else if (append->refusal == NULL && append->count == MESSAGES_MAX) {
         append->refusal = "[LIMIT] Too many messages in one APPEND";
     }
@@ -286,7 +286,7 @@ static enum ph_step begin_message(struct ph_conn *conn, struct ph_imap_session *
         if (append->refusal != NULL) {
             return end_append(conn, session, append->refusal); /* nothing of it will come */
         }
-        ph_buf_str(ph_conn_out(conn), "+ Go on\r\n");
+        ph_buf_str(ph_conn_out(conn), "+ Ready for literal data\r\n");
     }
     session->mode = PH_IMAP_MODE_APPEND;
     return PH_STEP_AGAIN;
@@ -338,7 +338,7 @@ enum ph_step ph_imap_append_begin(struct ph_conn *conn, struct ph_imap_session *
 static int keep(struct ph_imap_append *append, struct ph_bytes octets, struct ph_error *err)
 {
     if (!append->is_binary && ph_bytes_find(octets, '\0') < octets.len) {
-        return ph_fail(err, PH_EINVALID, "a NUL in a message");
+        return ph_fail(err, PH_EINVALID, "the message contains a NUL byte");
     }
     int result = PH_OK;
     while (result == PH_OK && octets.len > 0) {
@@ -440,7 +440,7 @@ static int add_message(struct ph_conn *conn, struct ph_imap_session *session, st
 static void refuse_rest(struct ph_conn *conn, struct ph_imap_append *append, const struct ph_error *err)
 {
     ph_imap_log_trouble(conn, err);
-    append->refusal = err->code == PH_EINVALID ? "[CANNOT] The message has a NUL" : refusal_of(err);
+    append->refusal = err->code == PH_EINVALID ? "[CANNOT] The message contains a NUL byte" : refusal_of(err);
 }
 
 static void take_octets(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes input,
@@ -473,7 +473,7 @@ static void stored(struct ph_plan *plan, int result, void *conn)
 
 static const char *replace_refusal_of(const struct ph_error *err)
 {
-    return err->code == PH_ENOTFOUND ? "[EXPUNGEISSUED] The message that was to be replaced is gone"
+    return err->code == PH_ENOTFOUND ? "[EXPUNGEISSUED] The message to replace has been expunged"
                                      : ph_imap_text_of(err->code);
 }
 
@@ -595,14 +595,16 @@ static enum ph_step take_line(struct ph_conn *conn, struct ph_imap_session *sess
         return store(conn, session);
     }
     if (is_good && literal != NULL && ++append->begun > 2 * MESSAGES_MAX) {
-        return ph_imap_hang_up(conn, "[LIMIT] Too many messages in one APPEND", "messages without end");
+        return ph_imap_hang_up(conn, "[LIMIT] Too many messages in one APPEND",
+                               "too many messages in APPEND");
     }
     if (is_good && literal != NULL && append->replaced_uid == 0 && take_head(&reader, &head)) {
         return begin_message(conn, session, &head, literal);
     }
-    static const char complaint[] = "A message is followed by another, or by the end of the line";
+    static const char complaint[] = "Expected another message or the end of the line after the message";
     if (literal != NULL && !literal->is_sync) {
-        return ph_imap_hang_up(conn, complaint, "rubbish behind a message"); /* its octets are no commands */
+        return ph_imap_hang_up(conn, complaint,
+                               "unexpected data after message"); /* its octets are no commands */
     }
     ph_imap_forget_append(session);
     return ph_imap_bad(conn, session, complaint);
@@ -630,6 +632,6 @@ enum ph_step ph_imap_append_input(struct ph_conn *conn, struct ph_imap_session *
     case PH_IMAP_FRAME_BAD_LINE: break;
     }
     *out_consumed = input.len;
-    return ph_imap_hang_up(conn, "A message is followed by another, or by the end of the line",
-                           "rubbish behind a message");
+    return ph_imap_hang_up(conn, "Expected another message or the end of the line after the message",
+                           "unexpected data after message");
 }

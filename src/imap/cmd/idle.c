@@ -13,7 +13,7 @@
 enum ph_step ph_imap_idle(struct ph_conn *conn, struct ph_imap_session *session,
                           const struct ph_imap_command *command)
 {
-    ph_buf_str(ph_conn_out(conn), "+ Waiting for news\r\n");
+    ph_buf_str(ph_conn_out(conn), "+ Idling\r\n");
     session->mode = PH_IMAP_MODE_IDLE;
     session->idle_tag = ph_bytes_dup(command->tag);
     session->command = NULL;
@@ -40,5 +40,5 @@ enum ph_step ph_imap_idle_line(struct ph_conn *conn, struct ph_imap_session *ses
     ph_imap_forget_idle(session);
     ph_imap_listen(conn, session);
     return ph_bytes_ieq(line, PH_BYTES("DONE")) ? ph_imap_ok(conn, session, "Done")
-                                                : ph_imap_bad(conn, session, "DONE ends IDLE");
+                                                : ph_imap_bad(conn, session, "Expected DONE to end IDLE");
 }

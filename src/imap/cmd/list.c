@@ -314,7 +314,7 @@ static enum ph_step put_some(struct ph_conn *conn, struct ph_imap_session *sessi
         session->produce = put_some;
         return PH_STEP_MORE;
     }
-    return ph_imap_ok(conn, session, "That is all");
+    return ph_imap_ok(conn, session, "Completed");
 }
 
 /* Whether a name below Other Users, or that level, may match: what stands before the first wildcard says so. */
@@ -437,7 +437,7 @@ enum ph_step ph_imap_list(struct ph_conn *conn, struct ph_imap_session *session,
     bool asks_for_delimiter = !args->is_extended && args->patterns[0].len == 0;
     if (asks_for_delimiter) {
         ph_buf_printf(ph_conn_out(conn), "* LIST (\\Noselect) \"%c\" \"\"\r\n", PH_MAILBOX_DELIMITER);
-        return ph_imap_ok(conn, session, "That is all");
+        return ph_imap_ok(conn, session, "Completed");
     }
     return list(conn, session, args, false);
 }

@@ -13,7 +13,7 @@
 
 enum { AUTOLOGOUT_MS = 30 * 60 * 1000 };
 
-static const char needs_tls_text[] = "[PRIVACYREQUIRED] Passwords are taken over TLS only";
+static const char needs_tls_text[] = "[PRIVACYREQUIRED] Plaintext authentication requires TLS";
 
 unsigned ph_imap_timeout_ms(const struct ph_imap_context *context)
 {
@@ -65,7 +65,7 @@ static enum ph_step enter(struct ph_conn *conn, struct ph_imap_session *session)
 {
     const struct ph_imap_context *context = ph_imap_context_of(conn);
     if (context->refusal != NULL) {
-        end_login(conn, session, PH_EUNAVAILABLE, "no IMAP here");
+        end_login(conn, session, PH_EUNAVAILABLE, "IMAP is not available on this store");
         ph_imap_forget_login(session);
         return ph_imap_no(conn, session, ph_arena_printf(&session->arena, "[CANNOT] %s", context->refusal));
     }
@@ -134,7 +134,7 @@ enum ph_step ph_imap_authenticate(struct ph_conn *conn, struct ph_imap_session *
     if (ph_conn_login_begin(conn, auth, "imap", args->mechanism,
                             args->has_initial ? args->initial : (struct ph_bytes){0}, may_plaintext,
                             &session->login) != PH_OK) {
-        return ph_imap_bad(conn, session, "The initial response is not base64");
+        return ph_imap_bad(conn, session, "Invalid base64 in the initial response");
     }
     return PH_STEP_PARK;
 }
@@ -148,7 +148,7 @@ enum ph_step ph_imap_sasl_line(struct ph_conn *conn, struct ph_imap_session *ses
     case PH_LOGIN_ANSWER_CANCELLED: return ph_imap_bad(conn, session, "Authentication cancelled");
     case PH_LOGIN_ANSWER_MALFORMED: break;
     }
-    return ph_imap_bad(conn, session, "The response is not base64");
+    return ph_imap_bad(conn, session, "Invalid base64 in the response");
 }
 
 /* ---- STARTTLS ---- */
@@ -158,10 +158,10 @@ enum ph_step ph_imap_starttls(struct ph_conn *conn, struct ph_imap_session *sess
 {
     (void)command;
     if (ph_conn_is_tls(conn)) {
-        return ph_imap_bad(conn, session, "TLS is active already");
+        return ph_imap_bad(conn, session, "TLS is already active");
     }
     if (!ph_conn_can_start_tls(conn)) {
-        return ph_imap_bad(conn, session, "TLS is not offered here");
+        return ph_imap_bad(conn, session, "TLS is not available");
     }
     (void)ph_imap_ok(conn, session, "Begin TLS");
     return PH_STEP_TLS;

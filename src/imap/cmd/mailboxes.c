@@ -40,10 +40,10 @@ enum ph_step ph_imap_create(struct ph_conn *conn, struct ph_imap_session *sessio
     unsigned uses = command->mailbox.use;
     int result;
     if (command->mailbox.has_unknown_use || !ph_uses_are_possible(uses)) {
-        return ph_imap_no(conn, session, "[USEATTR] No mailbox here can have this use");
+        return ph_imap_no(conn, session, "[USEATTR] Unsupported special-use attribute");
     }
     if (ph_bytes_eq(place.user, access.user) && ph_mailbox_name_is_inbox(place.name)) {
-        result = ph_fail(&err, PH_ECONFLICT, "INBOX is always there");
+        result = ph_fail(&err, PH_ECONFLICT, "INBOX already exists");
     } else if (command->mailbox.has_use) {
         result = ph_mailbox_create_for(mailboxes_of(conn), &access, place.user, place.name, uses, &err);
     } else {
@@ -79,7 +79,7 @@ enum ph_step ph_imap_delete(struct ph_conn *conn, struct ph_imap_session *sessio
     }
     if (result == PH_OK && is_selected) {
         ph_imap_unselect(session);
-        ph_buf_str(ph_conn_out(conn), "* OK [CLOSED] The selected mailbox is gone\r\n");
+        ph_buf_str(ph_conn_out(conn), "* OK [CLOSED] The selected mailbox was deleted\r\n");
     }
     return answer(conn, session, result, &err, "Deleted");
 }
@@ -92,7 +92,7 @@ enum ph_step ph_imap_rename(struct ph_conn *conn, struct ph_imap_session *sessio
     struct ph_imap_place to = ph_imap_place_of(session, command->mailbox.to);
     struct ph_error err = {0};
     if (!ph_bytes_eq(from.user, to.user)) {
-        return ph_imap_no(conn, session, "[CANNOT] A mailbox stays its owner's");
+        return ph_imap_no(conn, session, "[CANNOT] Cannot move a mailbox to another user");
     }
     int result = ph_mailbox_rename(mailboxes_of(conn), &access, from.user, from.name, to.name, &err);
     if (result == PH_OK) {

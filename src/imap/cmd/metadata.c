@@ -73,9 +73,9 @@ static enum ph_step put_some(struct ph_conn *conn, struct ph_imap_session *sessi
     if (getting->longest > 0) {
         return ph_imap_ok(
             conn, session,
-            ph_arena_printf(&session->arena, "[METADATA LONGENTRIES %zu] That is all", getting->longest));
+            ph_arena_printf(&session->arena, "[METADATA LONGENTRIES %zu] Completed", getting->longest));
     }
-    return ph_imap_ok(conn, session, "That is all");
+    return ph_imap_ok(conn, session, "Completed");
 }
 
 enum ph_step ph_imap_getmetadata(struct ph_conn *conn, struct ph_imap_session *session,
@@ -116,8 +116,10 @@ static enum ph_step refuse(struct ph_conn *conn, struct ph_imap_session *session
     case PH_METADATA_TOO_LONG: return ph_imap_no(conn, session, ph_imap_metadata_too_long(conn, session));
     case PH_METADATA_TOO_MANY: return ph_imap_no(conn, session, "[METADATA TOOMANY] Too many entries");
     case PH_METADATA_NO_PRIVATE:
-        return ph_imap_no(conn, session, "[METADATA NOPRIVATE] No private entries for this mailbox");
-    case PH_METADATA_NO_USE: return ph_imap_no(conn, session, "[USEATTR] This mailbox cannot have this use");
+        return ph_imap_no(conn, session,
+                          "[METADATA NOPRIVATE] Private entries are not supported for this mailbox");
+    case PH_METADATA_NO_USE:
+        return ph_imap_no(conn, session, "[USEATTR] This mailbox cannot have this special-use attribute");
     case PH_METADATA_TAKEN: break;
     }
     return ph_imap_fail(conn, session, err);
@@ -153,5 +155,5 @@ enum ph_step ph_imap_setmetadata(struct ph_conn *conn, struct ph_imap_session *s
         return refuse(conn, session, refusal, &err);
     }
     disown(session, mailbox, args);
-    return ph_imap_ok(conn, session, "Noted");
+    return ph_imap_ok(conn, session, "SETMETADATA completed");
 }

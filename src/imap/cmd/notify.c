@@ -121,7 +121,7 @@ enum ph_step ph_imap_woken(struct ph_conn *conn, struct ph_imap_session *session
 
 static enum ph_step end_notify(struct ph_conn *conn, struct ph_imap_session *session)
 {
-    return ph_imap_ok(conn, session, "You will hear");
+    return ph_imap_ok(conn, session, "NOTIFY completed");
 }
 
 /* What the command says stands in its arena, which LISTENING takes over. */
@@ -180,14 +180,14 @@ enum ph_step ph_imap_notify(struct ph_conn *conn, struct ph_imap_session *sessio
     struct ph_error err = {0};
     if (notify->has_bad_event) {
         return ph_imap_no(conn, session,
-                          "[BADEVENT (MessageNew MessageExpunge FlagChange MailboxName "
-                          "SubscriptionChange MailboxMetadataChange ServerMetadataChange)] "
-                          "These events there are");
+                          "[BADEVENT (MessageNew MessageExpunge FlagChange MailboxName SubscriptionChange "
+                          "MailboxMetadataChange ServerMetadataChange)] Unsupported event");
     }
     int result = has_others(notify) ? open_feed(conn, session, notify, &feed, &err) : PH_OK;
     if (result != PH_OK) {
         return result == PH_ELIMIT
-                   ? ph_imap_no(conn, session, "[NOTIFICATIONOVERFLOW] Too many mailboxes: name some")
+                   ? ph_imap_no(conn, session,
+                                "[NOTIFICATIONOVERFLOW] Too many mailboxes to watch, specify fewer")
                    : ph_imap_fail(conn, session, &err);
     }
     struct ph_imap_listening *listening = listening_new(session, notify, feed);

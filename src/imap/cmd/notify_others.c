@@ -398,7 +398,8 @@ static int tell_names(struct ph_conn *conn, struct ph_imap_session *session, con
 /* RFC 5465 section 5.8. */
 static void give_up(struct ph_conn *conn, struct ph_imap_listening *listening)
 {
-    ph_buf_str(ph_conn_out(conn), "* OK [NOTIFICATIONOVERFLOW] Too much has changed: you hear no more\r\n");
+    ph_buf_str(ph_conn_out(conn),
+               "* OK [NOTIFICATIONOVERFLOW] Too many changes, notifications are disabled\r\n");
     ph_feed_close(&listening->feed);
     listening->selected = 0;
 }

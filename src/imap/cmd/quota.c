@@ -117,5 +117,5 @@ enum ph_step ph_imap_setquota(struct ph_conn *conn, struct ph_imap_session *sess
                               const struct ph_imap_command *command)
 {
     (void)command;
-    return ph_imap_no(conn, session, "[NOPERM] Limits are set by the administrator of this server");
+    return ph_imap_no(conn, session, "[NOPERM] Only the administrator can set quota limits");
 }

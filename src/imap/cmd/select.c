@@ -55,16 +55,16 @@ static void put_state(struct ph_conn *conn, struct ph_imap_session *session)
     if (!is_rev2) {
         ph_buf_printf(out, "* %u RECENT\r\n", status.recent);
         if (status.first_unseen > 0 && !ph_imap_is_enabled(session, PH_IMAP_ENABLED_UIDONLY)) {
-            ph_buf_printf(out, "* OK [UNSEEN %u] The first of them\r\n", status.first_unseen);
+            ph_buf_printf(out, "* OK [UNSEEN %u] First unseen message\r\n", status.first_unseen);
         }
     }
     ph_buf_printf(out, "* OK [UIDVALIDITY %u] UIDs are valid\r\n", status.uid_validity);
-    ph_buf_printf(out, "* OK [UIDNEXT %u] The next UID\r\n", status.uid_next);
-    ph_buf_printf(out, "* OK [HIGHESTMODSEQ %llu] The highest\r\n",
+    ph_buf_printf(out, "* OK [UIDNEXT %u] Predicted next UID\r\n", status.uid_next);
+    ph_buf_printf(out, "* OK [HIGHESTMODSEQ %llu] Highest mod-sequence\r\n",
                   (unsigned long long)status.highest_modseq);
     ph_buf_str(out, "* OK [");
     put_id(out, &session->mailbox.id);
-    ph_buf_str(out, "] Its id\r\n");
+    ph_buf_str(out, "] Mailbox ID\r\n");
     if (is_rev2) {
         ph_buf_printf(out, "* LIST () \"%c\" ", PH_MAILBOX_DELIMITER);
         ph_imap_put_name_of(out, session, &session->mailbox);
@@ -147,14 +147,14 @@ enum ph_step ph_imap_select(struct ph_conn *conn, struct ph_imap_session *sessio
     struct ph_error err = {0};
     bool is_examine = ph_bytes_ieq(ph_bytes_str(command->row->name), PH_BYTES("EXAMINE"));
     if (select->has_qresync && !ph_imap_is_enabled(session, PH_IMAP_ENABLED_QRESYNC)) {
-        return ph_imap_bad(conn, session, "ENABLE QRESYNC comes first");
+        return ph_imap_bad(conn, session, "Send ENABLE QRESYNC first");
     }
     if (select->has_match && ph_imap_is_enabled(session, PH_IMAP_ENABLED_UIDONLY)) {
         return ph_imap_bad(conn, session, PH_IMAP_UIDREQUIRED);
     }
     if (session->view != NULL) {
         ph_imap_unselect(session);
-        ph_buf_str(ph_conn_out(conn), "* OK [CLOSED] The mailbox before is closed\r\n");
+        ph_buf_str(ph_conn_out(conn), "* OK [CLOSED] Previous mailbox closed\r\n");
     }
     if (open_view(conn, session, select->mailbox, is_examine, &err) != PH_OK) {
         return ph_imap_fail(conn, session, &err);

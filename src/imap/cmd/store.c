@@ -75,8 +75,8 @@ static const char *modified_text(struct ph_imap_session *session, const struct p
                         session->command->is_uid ? ph_view_at(session->view, number)->uid : number);
     }
     ph_imap_put_run_end(&set, &run);
-    const char *text = ph_arena_printf(&session->arena, "[MODIFIED %s] Some messages were changed by others",
-                                       ph_buf_cstr(&set));
+    const char *text = ph_arena_printf(
+        &session->arena, "[MODIFIED %s] Some messages were modified by another session", ph_buf_cstr(&set));
     ph_buf_fini(&set);
     return text;
 }

@@ -39,7 +39,7 @@ static int read_at(struct ph_conn *conn, struct ph_imap_fetching *fetching, uint
     int result = ph_message_read(ph_imap_context_of(conn)->mailboxes, reader, (size_t)want, out, err);
     fetching->read_bytes += out->len - before;
     if (result == PH_OK && out->len == before) {
-        return ph_fail(err, PH_ECORRUPT, "message with UID %llu: its content ends early",
+        return ph_fail(err, PH_ECORRUPT, "message with UID %llu: its content is truncated",
                        (unsigned long long)fetching->row.message.uid);
     }
     if (result == PH_OK && out->len - before > want) {
@@ -118,7 +118,7 @@ int ph_imap_fetch_measure(struct ph_conn *conn, struct ph_imap_session *session,
 {
     struct ph_transfer transfer;
     if (!ph_transfer_init(&transfer, place->encoding)) {
-        return ph_fail(err, PH_EBUG, "BINARY: an encoding that was known before");
+        return ph_fail(err, PH_EBUG, "BINARY: unexpected unknown transfer encoding");
     }
     *out_size = 0;
     *out_has_nul = false;

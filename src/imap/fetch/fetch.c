@@ -102,7 +102,7 @@ static int write_message(struct ph_conn *conn, struct ph_imap_session *session,
             return 1;
         }
         if (result == PH_OK && out->has_overflowed) {
-            result = ph_fail(err, PH_ELIMIT, "an answer is larger than the output");
+            result = ph_fail(err, PH_ELIMIT, "the response is larger than the output buffer");
         }
         if (result != PH_OK) {
             return result;
@@ -185,10 +185,10 @@ static enum ph_step finish(struct ph_conn *conn, struct ph_imap_session *session
         return ph_imap_no(conn, session, ph_imap_text_of(fetching->failed));
     }
     if (fetching->has_unknown) {
-        return ph_imap_no(conn, session, "[UNKNOWN-CTE] A part has an encoding that is not known");
+        return ph_imap_no(conn, session, "[UNKNOWN-CTE] A part has an unknown Content-Transfer-Encoding");
     }
     if (fetching->has_gone) {
-        return ph_imap_no(conn, session, "[EXPUNGEISSUED] Some of the messages are gone");
+        return ph_imap_no(conn, session, "[EXPUNGEISSUED] Some of the messages no longer exist");
     }
     return ph_imap_ok(conn, session, "FETCH completed");
 }

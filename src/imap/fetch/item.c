@@ -258,5 +258,5 @@ int ph_imap_fetch_item(struct ph_conn *conn, struct ph_imap_session *session,
     case PH_IMAP_FETCH_BINARY:
     case PH_IMAP_FETCH_BINARY_SIZE: return ph_imap_fetch_section(conn, session, fetching, item, err);
     }
-    return ph_fail(err, PH_EBUG, "FETCH: an item that nobody answers");
+    return ph_fail(err, PH_EBUG, "FETCH: no handler for this item");
 }

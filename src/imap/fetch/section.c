@@ -257,7 +257,8 @@ int ph_imap_fetch_section(struct ph_conn *conn, struct ph_imap_session *session,
     }
     /* Rows that lie must not lead behind the end of the message. */
     if (place.offset > fetching->row.message.size || place.size > fetching->row.message.size - place.offset) {
-        return ph_fail(err, PH_ECORRUPT, "message with UID %llu: its structure goes beyond its end",
+        return ph_fail(err, PH_ECORRUPT,
+                       "message with UID %llu: its MIME structure extends past the end of the message",
                        (unsigned long long)fetching->row.message.uid);
     }
     if (is_binary) {

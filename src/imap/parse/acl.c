@@ -6,7 +6,7 @@
 #include "base/utf8.h"
 #include "imap/parse/parse.h"
 
-static const char bad_name[] = "Invalid name of a mailbox";
+static const char bad_name[] = "Invalid mailbox name";
 
 static const char *take_identifier(struct ph_imap_reader *reader, struct ph_imap_acl *acl)
 {
@@ -38,5 +38,6 @@ const char *ph_imap_parse_setacl(struct ph_imap_reader *reader, struct ph_imap_c
         acl->how = letters.ptr[0] == '+' ? PH_ACL_ADD : PH_ACL_REMOVE;
         letters = ph_bytes_from(letters, 1);
     }
-    return ph_rights_parse(letters, &acl->rights) ? NULL : "Rights are letters of lrswipkxteacd";
+    return ph_rights_parse(letters, &acl->rights) ? NULL
+                                                  : "Invalid rights, expected letters from lrswipkxteacd";
 }

@@ -11,8 +11,8 @@ enum {
     MACRO_ITEMS = 5,
 };
 
-static const char bad_set[] = "A set of messages comes first";
-static const char bad_items[] = "Invalid items to fetch";
+static const char bad_set[] = "Missing or invalid sequence set";
+static const char bad_items[] = "Invalid FETCH items";
 
 /* ---- Sections ---- */
 
@@ -280,13 +280,13 @@ const char *ph_imap_parse_fetch(struct ph_imap_reader *reader, struct ph_imap_co
         return bad_items;
     }
     if (ph_imap_take(reader, ' ') && !take_modifiers(reader, fetch)) {
-        return "Invalid modifiers of FETCH";
+        return "Invalid FETCH modifiers";
     }
     if (fetch->wants_vanished && !(out_command->is_uid && fetch->has_changed_since)) {
-        return "VANISHED belongs to UID FETCH with CHANGEDSINCE";
+        return "VANISHED requires UID FETCH with CHANGEDSINCE";
     }
     if (fetch->has_page && !out_command->is_uid) {
-        return "PARTIAL belongs to UID FETCH";
+        return "PARTIAL requires UID FETCH";
     }
     return NULL;
 }

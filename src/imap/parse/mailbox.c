@@ -7,7 +7,7 @@
 #include "mailbox/name.h"
 #include "mailbox/tree/uses.h"
 
-static const char bad_name[] = "Invalid name of a mailbox";
+static const char bad_name[] = "Invalid mailbox name";
 
 enum { PATTERNS_MAX = 64 };
 
@@ -77,7 +77,7 @@ const char *ph_imap_parse_create(struct ph_imap_reader *reader, struct ph_imap_c
         args->ends_in_delimiter = true;
     }
     if (ph_imap_take(reader, ' ') && !take_create_params(reader, args)) {
-        return "Invalid parameters of CREATE";
+        return "Invalid CREATE parameters";
     }
     return NULL;
 }
@@ -115,7 +115,7 @@ static bool take_qresync(struct ph_imap_reader *reader, struct ph_imap_select *s
 
 const char *ph_imap_parse_select(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
 {
-    static const char bad_params[] = "Invalid parameters of SELECT";
+    static const char bad_params[] = "Invalid SELECT parameters";
     struct ph_imap_select *select = &out_command->select;
     *select = (struct ph_imap_select){0};
     if (!ph_imap_take(reader, ' ') || !ph_imap_mailbox(reader, &select->mailbox)) {
@@ -181,7 +181,7 @@ const char *ph_imap_parse_status(struct ph_imap_reader *reader, struct ph_imap_c
         return bad_name;
     }
     bool is_good = ph_imap_take(reader, ' ') && take_status_items(reader, &status->items);
-    return is_good ? NULL : "Invalid items of STATUS";
+    return is_good ? NULL : "Invalid STATUS items";
 }
 
 /* ---- LIST, LSUB ---- */
@@ -212,7 +212,7 @@ static const char *take_selection(struct ph_imap_reader *reader, struct ph_imap_
         {"RECURSIVEMATCH", PH_IMAP_LIST_RECURSIVEMATCH},
         {"SPECIAL-USE", PH_IMAP_LIST_SPECIAL_USE},
     };
-    static const char complaint[] = "Invalid selection options of LIST";
+    static const char complaint[] = "Invalid LIST selection options";
     if (!ph_imap_take(reader, ')')) {
         do {
             unsigned option = 0;
@@ -299,7 +299,7 @@ const char *ph_imap_parse_list(struct ph_imap_reader *reader, struct ph_imap_com
     }
     if (ph_imap_take(reader, ' ')) {
         list->is_extended = true;
-        return take_return(reader, list) ? NULL : "Invalid return options of LIST";
+        return take_return(reader, list) ? NULL : "Invalid LIST return options";
     }
     return NULL;
 }

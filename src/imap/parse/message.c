@@ -36,7 +36,7 @@ const char *ph_imap_parse_store(struct ph_imap_reader *reader, struct ph_imap_co
     struct ph_imap_store *store = &out_command->store;
     *store = (struct ph_imap_store){0};
     if (!ph_imap_take(reader, ' ') || !ph_imap_set(reader, &store->set) || !ph_imap_take(reader, ' ')) {
-        return "A set of messages comes first";
+        return "Missing or invalid sequence set";
     }
     if (!take_store_modifiers(reader, store) || !take_store_action(reader, store)) {
         return "Usage: STORE set [(UNCHANGEDSINCE modseq)] [+|-]FLAGS[.SILENT] (flags)";
@@ -49,10 +49,10 @@ const char *ph_imap_parse_copy(struct ph_imap_reader *reader, struct ph_imap_com
 {
     struct ph_imap_copy *copy = &out_command->copy;
     if (!ph_imap_take(reader, ' ') || !ph_imap_set(reader, &copy->set)) {
-        return "A set of messages comes first";
+        return "Missing or invalid sequence set";
     }
     bool is_good = ph_imap_take(reader, ' ') && ph_imap_mailbox(reader, &copy->mailbox);
-    return is_good ? NULL : "Invalid name of a mailbox";
+    return is_good ? NULL : "Invalid mailbox name";
 }
 
 const char *ph_imap_parse_expunge(struct ph_imap_reader *reader, struct ph_imap_command *out_command)

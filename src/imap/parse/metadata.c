@@ -87,7 +87,7 @@ const char *ph_imap_parse_getmetadata(struct ph_imap_reader *reader, struct ph_i
     metadata->names = ph_arena_alloc(reader->arena, max * sizeof metadata->names[0]);
     do {
         if (metadata->count == max || !take_name(reader, &metadata->names[metadata->count])) {
-            return "Invalid name of an entry";
+            return "Invalid entry name";
         }
         metadata->count++;
     } while (ph_imap_take(reader, ' '));
@@ -119,7 +119,7 @@ const char *ph_imap_parse_setmetadata(struct ph_imap_reader *reader, struct ph_i
     metadata->entries = ph_arena_alloc(reader->arena, max * sizeof metadata->entries[0]);
     do {
         if (metadata->count == max || !take_entry(reader, &metadata->entries[metadata->count])) {
-            return "Invalid name or value of an entry";
+            return "Invalid entry name or value";
         }
         metadata->count++;
     } while (ph_imap_take(reader, ' '));

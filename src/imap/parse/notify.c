@@ -101,10 +101,10 @@ static const char *take_events(struct ph_imap_reader *reader, struct ph_imap_not
     } while (ph_imap_take(reader, ' '));
     bool has_new = (events & HALF_NEW) != 0;
     if (has_new != ((events & HALF_EXPUNGE) != 0) || (!has_new && (events & PH_IMAP_NOTIFY_FLAGS) != 0)) {
-        return "MessageNew and MessageExpunge come together, and with FlagChange";
+        return "MessageNew and MessageExpunge must be given together, and FlagChange requires both";
     }
     if (is_selected && (events & 0xFFU & ~(unsigned)PH_IMAP_NOTIFY_FLAGS) != 0) {
-        return "The selected mailbox has events of messages alone";
+        return "Only message events are allowed for the selected mailbox";
     }
     *out_events = (events & 0xFFU) | (has_new ? (unsigned)PH_IMAP_NOTIFY_MESSAGES : 0U);
     return ph_imap_take(reader, ')') ? NULL : usage;
@@ -119,11 +119,11 @@ static const char *take_group(struct ph_imap_reader *reader, struct ph_imap_noti
     }
     bool has_names = group->scope == PH_IMAP_NOTIFY_SUBTREE || group->scope == PH_IMAP_NOTIFY_MAILBOXES;
     if (has_names && (!take_names(reader, group) || !ph_imap_take(reader, ' '))) {
-        return "Invalid name of a mailbox";
+        return "Invalid mailbox name";
     }
     bool is_selected = ph_imap_notify_is_selected(group);
     if (is_selected && notify->has_selected) {
-        return "The selected mailbox is asked for once";
+        return "The selected mailbox may be specified only once";
     }
     notify->has_selected |= is_selected;
     const char *complaint = take_events(reader, notify, is_selected, &group->events);

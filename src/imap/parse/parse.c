@@ -28,15 +28,15 @@ const char *ph_imap_parse(struct ph_imap_reader *reader, struct ph_imap_command 
     *out_command = (struct ph_imap_command){.tag = PH_BYTES("*")};
     struct ph_bytes name;
     if (!take_tag(reader, &out_command->tag)) {
-        return "A tag and a blank come first";
+        return "Expected a tag followed by a space";
     }
     if (!ph_imap_atom(reader, &name)) {
-        return "A command's name comes behind the tag";
+        return "Missing command after tag";
     }
     if (ph_bytes_ieq(name, PH_BYTES("UID"))) {
         out_command->is_uid = true;
         if (!ph_imap_take(reader, ' ') || !ph_imap_atom(reader, &name)) {
-            return "A command's name comes behind UID";
+            return "Missing command after UID";
         }
     }
     out_command->row = ph_imap_row_find(name, out_command->is_uid);
@@ -48,7 +48,7 @@ const char *ph_imap_parse(struct ph_imap_reader *reader, struct ph_imap_command 
         complaint = out_command->row->parse(reader, out_command);
     }
     if (complaint == NULL && !ph_imap_at_end(reader)) {
-        complaint = "There is more than the command's arguments";
+        complaint = "Unexpected extra arguments";
     }
     return complaint;
 }

@@ -366,14 +366,14 @@ const char *ph_imap_parse_thread(struct ph_imap_reader *reader, struct ph_imap_c
     struct ph_imap_search *search = &out_command->search;
     *search = (struct ph_imap_search){0};
     if (!ph_imap_take(reader, ' ')) {
-        return "An algorithm comes first";
+        return "Missing threading algorithm";
     }
     if (ph_imap_word(reader, "REFERENCES")) {
         search->thread = PH_IMAP_THREAD_REFERENCES;
     } else if (ph_imap_word(reader, "ORDEREDSUBJECT")) {
         search->thread = PH_IMAP_THREAD_ORDEREDSUBJECT;
     } else {
-        return "Unknown algorithm";
+        return "Unknown threading algorithm";
     }
     return take_charset_and_keys(reader, search);
 }

@@ -55,7 +55,7 @@ const char *ph_imap_parse_enable(struct ph_imap_reader *reader, struct ph_imap_c
 
 const char *ph_imap_parse_id(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
 {
-    static const char usage[] = "Usage: ID NIL, or ID (field value ...), thirty fields at most";
+    static const char usage[] = "Usage: ID NIL, or ID (field value ...) with at most 30 fields";
     struct ph_imap_words *words = &out_command->words;
     size_t max = (size_t)2 * ID_FIELDS_MAX;
     *words = (struct ph_imap_words){ph_arena_alloc(reader->arena, max * sizeof(struct ph_bytes)), 0};

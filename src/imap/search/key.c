@@ -32,7 +32,7 @@ static const char *fold_text(struct ph_bytes *text, struct ph_bytes charset, str
     ph_charset_close(&converter);
     ph_fold(ph_buf_view(&utf8), &folded);
     const char *complaint =
-        utf8.has_overflowed || folded.has_overflowed ? "[LIMIT] A text is too long" : NULL;
+        utf8.has_overflowed || folded.has_overflowed ? "[LIMIT] A search string is too long" : NULL;
     *text = ph_arena_bytes(arena, ph_buf_view(&folded));
     ph_buf_fini(&utf8);
     ph_buf_fini(&folded);
@@ -74,7 +74,7 @@ static const char *prepare(struct ph_imap_search_key *key, struct ph_bytes chars
         needs->row = true;
         needs->header |= key->kind == PH_IMAP_KEY_TEXT;
         if (needs->text_count == PH_IMAP_TEXT_KEYS_MAX) {
-            return "[LIMIT] Too many texts to look for";
+            return "[LIMIT] Too many search strings";
         }
         key->look = needs->look_count++;
         key->number = needs->text_count;
@@ -101,7 +101,7 @@ const char *ph_imap_search_prepare(struct ph_imap_search_key *key, struct ph_byt
                                    struct ph_imap_search_needs *needs)
 {
     if (charset.len > 0 && !ph_charset_is_known(charset)) {
-        return "[BADCHARSET (US-ASCII UTF-8)] The charset is not known";
+        return "[BADCHARSET (US-ASCII UTF-8)] Unknown charset";
     }
     return prepare(key, charset, mailbox, arena, needs);
 }

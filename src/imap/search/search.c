@@ -100,7 +100,7 @@ static enum ph_step answer(struct ph_conn *conn, struct ph_imap_session *session
         free(numbers);
     }
     if (out->has_overflowed) {
-        return ph_imap_no(conn, session, "[LIMIT] The answer is too long");
+        return ph_imap_no(conn, session, "[LIMIT] The response is too long");
     }
     session->produce = pump_answer;
     return PH_STEP_MORE;
@@ -333,7 +333,7 @@ static enum ph_step run(struct ph_conn *conn, struct ph_imap_session *session,
     if (ordering == PH_IMAP_ORDER_NONE && ph_imap_is_enabled(session, PH_IMAP_ENABLED_UTF8) &&
         search->charset.len > 0 && !ph_bytes_ieq(search->charset, PH_BYTES("UTF-8")) &&
         !ph_bytes_ieq(search->charset, PH_BYTES("US-ASCII"))) {
-        return ph_imap_bad(conn, session, "No other charset after ENABLE UTF8=ACCEPT");
+        return ph_imap_bad(conn, session, "The charset must be UTF-8 after ENABLE UTF8=ACCEPT");
     }
     uint32_t count = ph_view_count(session->view);
     const struct ph_imap_search_mailbox mailbox = {

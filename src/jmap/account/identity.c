@@ -259,10 +259,11 @@ int ph_jmap_identity_changes(struct ph_jmap_call *call)
     json_object_set_new(call->answer, "updated", updated);
     json_object_set_new(call->answer, "destroyed", destroyed);
     json_decref(all);
-    result =
-        then == NULL ? ph_jmap_refuse(call, "cannotCalculateChanges", "sinceState is no state of identities")
-        : count > (size_t)max ? ph_jmap_refuse(call, "cannotCalculateChanges", "more changed than maxChanges")
-                              : PH_OK;
+    result = then == NULL
+                 ? ph_jmap_refuse(call, "cannotCalculateChanges", "sinceState is not a valid Identity state")
+             : count > (size_t)max
+                 ? ph_jmap_refuse(call, "cannotCalculateChanges", "there are more changes than maxChanges")
+                 : PH_OK;
     json_decref(then);
     return result;
 }
@@ -275,7 +276,7 @@ int ph_jmap_check_sender(struct ph_jmap_call *call, const char *email)
     /* It goes into fields of the message: nothing but an address may. */
     if (strpbrk(email, "<>\r\n\t\"") != NULL ||
         ph_address_canonical(ph_bytes_str(email), &call->arena, &canonical, call->err) != PH_OK) {
-        return ph_fail(call->err, PH_EDENIED, "not an address");
+        return ph_fail(call->err, PH_EDENIED, "invalid email address");
     }
     if (jmap->may_send_as_others || ph_bytes_ieq(ph_bytes_str(email), user)) {
         return PH_OK;
@@ -317,7 +318,7 @@ int ph_jmap_identity_address(struct ph_jmap_call *call, const char *id, const ch
 
 static void refuse(struct ph_jmap_call *call, const char *where, const char *id, int result)
 {
-    ph_jmap_set_error(call, where, id, ph_jmap_set_error_type(call, result), NULL, "it cannot be kept");
+    ph_jmap_set_error(call, where, id, ph_jmap_set_error_type(call, result), NULL, "cannot store the object");
     *call->err = (struct ph_error){0};
 }
 
@@ -332,13 +333,14 @@ static void create(struct ph_jmap_call *call, const char *creation_id, const jso
     int result;
     if (wrong != NULL || email == NULL || email[0] == '\0') {
         ph_jmap_set_error(call, "notCreated", creation_id, "invalidProperties",
-                          wrong == NULL ? "email" : wrong, "an identity cannot have this");
+                          wrong == NULL ? "email" : wrong, "invalid property or value for an identity");
     } else if (json_array_size(all) > IDENTITIES_MAX) {
-        ph_jmap_set_error(call, "notCreated", creation_id, "overQuota", NULL, "there are enough");
+        ph_jmap_set_error(call, "notCreated", creation_id, "overQuota", NULL,
+                          "the maximum number of objects of this type has been reached");
     } else if ((result = ph_jmap_check_sender(call, email)) == PH_EDENIED) {
         *call->err = (struct ph_error){0};
         ph_jmap_set_error(call, "notCreated", creation_id, "forbiddenFrom", "email",
-                          "mail can be sent under one's own addresses");
+                          "the sender address does not belong to this user");
     } else if (result != PH_OK || (result = store(call, id, identity)) != PH_OK) {
         refuse(call, "notCreated", creation_id, result);
     } else {
@@ -355,7 +357,7 @@ static void update(struct ph_jmap_call *call, const char *given_id, const json_t
     const char *id = ph_jmap_real_id(call, given_id);
     json_t *identity = id == NULL ? NULL : find(all, id, &index);
     if (identity == NULL) {
-        ph_jmap_set_error(call, "notUpdated", given_id, "notFound", NULL, "there is no such identity");
+        ph_jmap_set_error(call, "notUpdated", given_id, "notFound", NULL, "no such identity");
         return;
     }
     json_t *changed = json_deep_copy(identity);
@@ -363,7 +365,7 @@ static void update(struct ph_jmap_call *call, const char *given_id, const json_t
     int result = PH_OK;
     if (wrong != NULL) {
         ph_jmap_set_error(call, "notUpdated", given_id, "invalidProperties", wrong,
-                          "an identity cannot be given this");
+                          "this identity property cannot be set to this value");
     } else if ((result = store(call, id, changed)) != PH_OK) {
         refuse(call, "notUpdated", given_id, result);
     } else {
@@ -380,9 +382,10 @@ static void destroy(struct ph_jmap_call *call, const char *given_id, json_t *all
     const json_t *identity = id == NULL ? NULL : find(all, id, &index);
     int result;
     if (identity == NULL) {
-        ph_jmap_set_error(call, "notDestroyed", given_id, "notFound", NULL, "there is no such identity");
+        ph_jmap_set_error(call, "notDestroyed", given_id, "notFound", NULL, "no such identity");
     } else if (strcmp(id, OWN) == 0) {
-        ph_jmap_set_error(call, "notDestroyed", given_id, "forbidden", NULL, "one's own address stays");
+        ph_jmap_set_error(call, "notDestroyed", given_id, "forbidden", NULL,
+                          "the default identity cannot be destroyed");
     } else if ((result = store(call, id, NULL)) != PH_OK) {
         refuse(call, "notDestroyed", given_id, result);
     } else {

@@ -95,9 +95,9 @@ static int check_condition(struct ph_jmap_call *call, const char *name, const js
     (void)ctx;
     bool is_known = strcmp(name, "name") == 0 || strcmp(name, "scope") == 0 ||
                     strcmp(name, "resourceType") == 0 || strcmp(name, "type") == 0;
-    return !is_known ? ph_jmap_refuse(call, "unsupportedFilter", "filter: %.60s", name)
+    return !is_known ? ph_jmap_refuse(call, "unsupportedFilter", "filter: unsupported condition %.60s", name)
            : !json_is_string(value)
-               ? ph_jmap_refuse(call, "invalidArguments", "filter: %.60s is a text", name)
+               ? ph_jmap_refuse(call, "invalidArguments", "filter: %.60s must be a string", name)
                : PH_OK;
 }
 
@@ -170,5 +170,6 @@ int ph_jmap_quota_query(struct ph_jmap_call *call)
 
 int ph_jmap_quota_query_changes(struct ph_jmap_call *call)
 {
-    return ph_jmap_refuse(call, "cannotCalculateChanges", "ask the query again");
+    return ph_jmap_refuse(call, "cannotCalculateChanges",
+                          "cannot calculate the changes: run the query again");
 }

@@ -30,7 +30,8 @@ static int check_state(struct ph_jmap_call *call, const char *name)
     int result = ph_jmap_string(call, name, &since);
     return result != PH_OK || (since != NULL && strcmp(since, STATE) == 0)
                ? result
-               : ph_jmap_refuse(call, "cannotCalculateChanges", "%s is no state of submissions", name);
+               : ph_jmap_refuse(call, "cannotCalculateChanges", "%s is not a valid EmailSubmission state",
+                                name);
 }
 
 int ph_jmap_submission_changes(struct ph_jmap_call *call)
@@ -114,7 +115,7 @@ static int write_some(struct outgoing *outgoing, struct ph_bytes octets, struct 
 static int refuse_lines(struct ph_jmap_refusal *refusal, int result, const struct outgoing *outgoing)
 {
     return outgoing->has_bare || (result == PH_OK && outgoing->is_behind_cr)
-               ? refuse(refusal, "invalidEmail", NULL, "lines of it end otherwise than with CR and LF")
+               ? refuse(refusal, "invalidEmail", NULL, "the message contains a bare CR or LF")
                : result;
 }
 
@@ -130,7 +131,7 @@ static int write_message(struct ph_jmap_message *message, struct ph_delivery *de
     int result = ph_jmap_message_fields(message, PH_BYTES(""), &fields);
     if (result == PH_OK && fields.len < message->header_bytes) {
         return refuse(refusal, "invalidEmail", NULL,
-                      "its header is too long"); /* its body would go on with it, unchecked */
+                      "the message header is too long"); /* its body would go on with it, unchecked */
     }
     while (result == PH_OK && ph_header_next(&fields, &field)) {
         if (!ph_header_is(&field, PH_BYTES("Bcc"))) {
@@ -155,10 +156,10 @@ static int add_recipients(struct ph_jmap_call *call, struct ph_delivery *deliver
     const char *email;
     json_t *ignored;
     if (json_object_size(recipients) == 0) {
-        return refuse(refusal, "noRecipients", NULL, "nobody is to get it");
+        return refuse(refusal, "noRecipients", NULL, "the message has no recipients");
     }
     if (json_object_size(recipients) > call->request->jmap->recipients_max) {
-        return refuse(refusal, "tooManyRecipients", NULL, "more recipients than a message may have");
+        return refuse(refusal, "tooManyRecipients", NULL, "the message has too many recipients");
     }
     json_object_foreach((json_t *)(uintptr_t)recipients, email, ignored)
     {
@@ -166,8 +167,7 @@ static int add_recipients(struct ph_jmap_call *call, struct ph_delivery *deliver
         int result = ph_delivery_add_recipient(delivery, ph_bytes_str(email), &index, call->err);
         if (result == PH_EDENIED || result == PH_ENOTFOUND || result == PH_EINVALID) {
             (void)refuse(refusal, "invalidRecipients", NULL,
-                         result == PH_EDENIED ? "this server sends to its own users alone"
-                                              : "there is no such user");
+                         result == PH_EDENIED ? "this server delivers only to local users" : "no such user");
             refusal->missing_blobs = json_pack("[s]", email);
             return PH_EINVALID;
         }
@@ -247,7 +247,7 @@ static int refuse_sender(struct ph_jmap_call *call, int result, struct ph_jmap_r
         return result;
     }
     *call->err = (struct ph_error){0};
-    return refuse(refusal, type, NULL, "mail can be sent under one's own addresses");
+    return refuse(refusal, type, NULL, "the sender address does not belong to this user");
 }
 
 static int submit(struct ph_jmap_call *call, const json_t *record, struct ph_jmap_refusal *refusal)
@@ -263,18 +263,18 @@ static int submit(struct ph_jmap_call *call, const json_t *record, struct ph_jma
     identity = identity == NULL ? NULL : ph_jmap_real_id(call, identity);
     int result = identity == NULL ? PH_ENOTFOUND : ph_jmap_identity_address(call, identity, &own);
     if (result == PH_ENOTFOUND) {
-        return refuse(refusal, "invalidProperties", "identityId", "there is no such identity");
+        return refuse(refusal, "invalidProperties", "identityId", "no such identity");
     }
     if (result != PH_OK) {
         return result;
     }
     sender = sender == NULL ? own : sender;
     if (real == NULL || !ph_jmap_uuid_parse(real, &id)) {
-        return refuse(refusal, "invalidProperties", "emailId", "there is no such message");
+        return refuse(refusal, "invalidProperties", "emailId", "no such message");
     }
     result = ph_jmap_read_emails(call, &id, 1, &email);
     if (result == PH_OK && email->mailbox_count == 0) {
-        return refuse(refusal, "invalidProperties", "emailId", "there is no such message");
+        return refuse(refusal, "invalidProperties", "emailId", "no such message");
     }
     struct ph_jmap_message message;
     const struct ph_jmap_body_request request = {0};
@@ -347,7 +347,8 @@ static int create_all(struct ph_jmap_call *call, json_t *sent)
         if (result != PH_OK) {
             ph_jmap_set_error(call, "notCreated", id,
                               refusal.type != NULL ? refusal.type : ph_jmap_set_error_type(call, result),
-                              refusal.property, refusal.type != NULL ? refusal.text : "it cannot be sent");
+                              refusal.property,
+                              refusal.type != NULL ? refusal.text : "cannot send the message");
             if (refusal.missing_blobs != NULL) {
                 json_object_set_new(json_object_get(json_object_get(call->answer, "notCreated"), id),
                                     "invalidRecipients", refusal.missing_blobs);
@@ -384,13 +385,14 @@ int ph_jmap_submission_set(struct ph_jmap_call *call)
     }
     json_object_foreach(json_object_get(call->arguments, "update"), id, ignored)
     {
-        ph_jmap_set_error(call, "notUpdated", id, "notFound", NULL, "it is over");
+        ph_jmap_set_error(call, "notUpdated", id, "notFound", NULL,
+                          "no such submission: submissions are not kept after delivery");
     }
     json_array_foreach(json_object_get(call->arguments, "destroy"), index, ignored)
     {
         if (json_is_string(ignored)) {
             ph_jmap_set_error(call, "notDestroyed", json_string_value(ignored), "notFound", NULL,
-                              "it is over");
+                              "no such submission: submissions are not kept after delivery");
         }
     }
     json_object_set_new(call->answer, "newState", json_string(STATE));

@@ -103,13 +103,15 @@ static int update(struct ph_jmap_call *call, const char *id, const json_t *patch
     const char *name;
     json_t *value;
     if (strcmp(id, SINGLETON) != 0) {
-        ph_jmap_set_error(call, "notUpdated", id, "notFound", NULL, "there is one, and its id is singleton");
+        ph_jmap_set_error(call, "notUpdated", id, "notFound", NULL,
+                          "the only VacationResponse has the id singleton");
         return PH_OK;
     }
     json_object_foreach((json_t *)(uintptr_t)patch, name, value)
     {
         if (!take(vacation, name, value, before)) {
-            ph_jmap_set_error(call, "notUpdated", id, "invalidProperties", name, "it cannot be this");
+            ph_jmap_set_error(call, "notUpdated", id, "invalidProperties", name,
+                              "invalid value for this property");
             return PH_OK;
         }
     }
@@ -138,12 +140,13 @@ int ph_jmap_vacation_set(struct ph_jmap_call *call)
     result = ph_jmap_set_begin(call, state_of(call, object));
     json_object_foreach(json_object_get(call->arguments, "create"), id, one)
     {
-        ph_jmap_set_error(call, "notCreated", id, "singleton", NULL, "there is one, always");
+        ph_jmap_set_error(call, "notCreated", id, "singleton", NULL,
+                          "the VacationResponse cannot be created or destroyed");
     }
     json_array_foreach(json_object_get(call->arguments, "destroy"), index, one)
     {
         ph_jmap_set_error(call, "notDestroyed", json_is_string(one) ? json_string_value(one) : "",
-                          "singleton", NULL, "there is one, always");
+                          "singleton", NULL, "the VacationResponse cannot be created or destroyed");
     }
     json_object_foreach(json_object_get(call->arguments, "update"), id, one)
     {

@@ -127,7 +127,7 @@ int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id, struct ph_jmap_
     struct ph_email email = {0};
     const struct ph_jmap_folders *folders;
     if (!ph_jmap_blob_id_parse(id, &blob)) {
-        return ph_fail(call->err, PH_ENOTFOUND, "no blob has such an id");
+        return ph_fail(call->err, PH_ENOTFOUND, "no blob has this id");
     }
     const bool is_upload = blob.is_upload;
     int result = is_upload ? find_upload(call, &blob.message, &email) : ph_jmap_read_folders(call, &folders);
@@ -136,7 +136,7 @@ int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id, struct ph_jmap_
                                 &blob.message, 1, &call->arena, &email, call->err);
     }
     if (result == PH_OK && email.mailbox_count == 0) {
-        result = ph_fail(call->err, PH_ENOTFOUND, "there is no such message any more");
+        result = ph_fail(call->err, PH_ENOTFOUND, "the message no longer exists");
     }
     if (result == PH_OK && !is_upload) {
         ph_email_tell_read(jmap->mailboxes, &call->request->access, &email);
@@ -150,7 +150,7 @@ int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id, struct ph_jmap_
     for (unsigned hops = 0; result == PH_OK && blob.ways.len > 0; hops++) {
         struct ph_jmap_way way;
         if (hops == HOPS_MAX || !ph_jmap_way_next(&blob.ways, &way)) {
-            return ph_fail(call->err, PH_ENOTFOUND, "no blob has such an id");
+            return ph_fail(call->err, PH_ENOTFOUND, "no blob has this id");
         }
         bool is_row = hops == 0 && !is_upload;
         result = is_row ? PH_OK : gather(call, reader);
@@ -236,7 +236,7 @@ static int keep_upload(struct ph_jmap_call *call, struct ph_spool *content, stru
     uint64_t total;
     int result = tidy_uploads(call, user, &total);
     if (result == PH_OK && total + content->size > jmap->message_max_bytes * UPLOADS_FACTOR) {
-        return ph_fail(call->err, PH_EOVERQUOTA, "too much was uploaded today");
+        return ph_fail(call->err, PH_EOVERQUOTA, "the daily upload limit is exceeded");
     }
     ph_jmap_spool_init(jmap, &whole);
     result = result == PH_OK
@@ -291,10 +291,11 @@ void ph_jmap_upload(struct ph_jmap_request *request, const struct ph_http_reques
                       ph_jmap_text(ph_bytes_str(type == NULL ? "application/octet-stream" : type)), "size",
                       (json_int_t)http->content->size));
     } else if (result == PH_EOVERQUOTA || result == PH_ELIMIT) {
-        ph_jmap_problem(response, 413, "limit", "maxSizeUpload", "there is no room for it");
+        ph_jmap_problem(response, 413, "limit", "maxSizeUpload",
+                        "the upload exceeds the size limit or the quota");
     } else {
         ph_jmap_log_trouble(&call, "upload");
-        ph_jmap_problem(response, 503, NULL, NULL, "it cannot be kept now");
+        ph_jmap_problem(response, 503, NULL, NULL, "cannot store the upload now, try again later");
     }
     ph_arena_fini(&call.arena);
     ph_jmap_forget_folders(request);

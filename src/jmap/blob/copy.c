@@ -34,7 +34,7 @@ static void copy_or_say_why(struct ph_jmap_call *call, const char *id)
     }
     if (refusal.type == NULL) {
         refusal.type = result == PH_ELIMIT ? "tooLarge" : ph_jmap_set_error_type(call, result);
-        refusal.text = result == PH_ENOTFOUND ? "there is no such blob" : "it cannot be kept";
+        refusal.text = result == PH_ENOTFOUND ? "no such blob" : "cannot store the object";
     }
     ph_jmap_set_error(call, "notCopied", id, refusal.type, NULL, refusal.text);
     *call->err = (struct ph_error){0};
@@ -50,10 +50,11 @@ static int take_arguments(struct ph_jmap_call *call, const char **out_from, json
         return result;
     }
     if (*out_from == NULL || strcmp(*out_from, call->request->account) == 0) {
-        return ph_jmap_refuse(call, "invalidArguments", "fromAccountId has to be another account");
+        return ph_jmap_refuse(call, "invalidArguments",
+                              "fromAccountId must be given and differ from accountId");
     }
     if (*out_ids == NULL) {
-        return ph_jmap_refuse(call, "invalidArguments", "blobIds are missing");
+        return ph_jmap_refuse(call, "invalidArguments", "blobIds is missing");
     }
     if (json_array_size(*out_ids) > PH_JMAP_SET_MAX) {
         return ph_jmap_refuse(call, "requestTooLarge", "more than %d blobs", PH_JMAP_SET_MAX);
@@ -61,7 +62,7 @@ static int take_arguments(struct ph_jmap_call *call, const char **out_from, json
     json_array_foreach(*out_ids, index, id)
     {
         if (!json_is_string(id)) {
-            return ph_jmap_refuse(call, "invalidArguments", "blobIds are strings");
+            return ph_jmap_refuse(call, "invalidArguments", "blobIds must contain only strings");
         }
     }
     return PH_OK;

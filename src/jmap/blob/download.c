@@ -142,7 +142,8 @@ void ph_jmap_download(struct ph_jmap_request *request, const struct ph_http_requ
             ph_jmap_log_trouble(&call, "download");
         }
         ph_jmap_problem(response, result == PH_ENOTFOUND ? 404 : 503, NULL, NULL,
-                        result == PH_ENOTFOUND ? "there is no such blob" : "it cannot be read now");
+                        result == PH_ENOTFOUND ? "no such blob"
+                                               : "cannot read the blob now, try again later");
     }
     ph_arena_fini(&call.arena);
     ph_jmap_forget_folders(request);

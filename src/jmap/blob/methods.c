@@ -67,17 +67,18 @@ static int add_blob(struct ph_jmap_call *call, const json_t *source, struct ph_s
     struct ph_spool other;
     struct range range;
     if (given == NULL || !take_range(source, &range)) {
-        return refuse(refusal, "invalidProperties", "data", "a piece of a text, of base64 or of a blob");
+        return refuse(refusal, "invalidProperties", "data",
+                      "each data source must be text, base64 or a valid range of a blob");
     }
     ph_jmap_spool_init(call->request->jmap, &other);
     int result = id == NULL ? PH_ENOTFOUND : ph_jmap_read_blob(call, id, &other);
     if (result == PH_ENOTFOUND) {
-        (void)refuse(refusal, "blobNotFound", NULL, "there is no such blob");
+        (void)refuse(refusal, "blobNotFound", NULL, "no such blob");
         refusal->missing_blobs = json_pack("[s]", given);
         result = PH_EINVALID;
     } else if (result == PH_OK && (range.offset > other.size ||
                                    (range.has_length && range.length > other.size - range.offset))) {
-        result = refuse(refusal, "invalidProperties", "data", "the blob is shorter");
+        result = refuse(refusal, "invalidProperties", "data", "the range extends past the end of the blob");
     }
     result = result == PH_OK ? copy(call, &other, &range, out) : result;
     ph_spool_fini(&other);
@@ -102,7 +103,7 @@ static int add_source(struct ph_jmap_call *call, const json_t *source, struct ph
     int result =
         ph_base64_decode(ph_bytes_of(json_string_value(base64), json_string_length(base64)), &octets) == PH_OK
             ? ph_spool_write(out, ph_buf_view(&octets), call->err)
-            : refuse(refusal, "invalidProperties", "data:asBase64", "this is no base64");
+            : refuse(refusal, "invalidProperties", "data:asBase64", "invalid base64");
     ph_buf_fini(&octets);
     return result;
 }
@@ -120,7 +121,8 @@ static int upload(struct ph_jmap_call *call, const json_t *record, json_t **out_
         return ph_jmap_refuse_late(refusal);
     }
     if (!json_is_array(data) || json_array_size(data) > PH_JMAP_SOURCES_MAX) {
-        return refuse(refusal, "invalidProperties", "data", "an array of pieces, and not too many");
+        return refuse(refusal, "invalidProperties", "data",
+                      "data must be an array of at most maxDataSources items");
     }
     ph_jmap_spool_init_message(call->request->jmap, &content);
     json_array_foreach(data, index, source)
@@ -160,7 +162,7 @@ int ph_jmap_blob_upload(struct ph_jmap_call *call)
                           refusal.type != NULL  ? refusal.type
                           : result == PH_ELIMIT ? "tooLarge"
                                                 : ph_jmap_set_error_type(call, result),
-                          refusal.property, refusal.text != NULL ? refusal.text : "it cannot be kept");
+                          refusal.property, refusal.text != NULL ? refusal.text : "cannot store the object");
         if (refusal.missing_blobs != NULL) {
             json_object_set_new(json_object_get(json_object_get(call->answer, "notCreated"), id), "notFound",
                                 refusal.missing_blobs);
@@ -207,7 +209,7 @@ static int take_wanted(struct ph_jmap_call *call, struct wanted *out_wanted)
             }
         }
         if (!is_known) {
-            return ph_jmap_refuse(call, "invalidArguments", "a blob has no %.40s", text);
+            return ph_jmap_refuse(call, "invalidArguments", "unknown blob property %.40s", text);
         }
     }
     return result;
@@ -287,7 +289,8 @@ static int get(struct ph_jmap_call *call, const char *id, const struct range *ra
         json_object_set_new(object, "isTruncated", json_true());
     }
     if (has_data && len > DATA_MAX) {
-        result = ph_jmap_refuse(call, "requestTooLarge", "more than %d octets of one blob: ask for a piece",
+        result = ph_jmap_refuse(call, "requestTooLarge",
+                                "more than %d bytes of one blob: request a range with offset and length",
                                 DATA_MAX);
     } else if (has_data) {
         uint8_t *octets = ph_alloc((size_t)len + 1);
@@ -319,16 +322,17 @@ static int answer_each(struct ph_jmap_call *call, answer_blob *answer, const voi
     json_t *id;
     int result = ph_jmap_ids(call, &ids);
     if (result == PH_OK && ids == NULL) {
-        result = ph_jmap_refuse(call, "invalidArguments", "ids have to be named");
+        result = ph_jmap_refuse(call, "invalidArguments", "ids is required");
     }
     json_array_foreach(result == PH_OK ? ids : NULL, index, id)
     {
         json_t *object = NULL;
         const char *real = ph_jmap_real_id(call, json_string_value(id));
-        result = ph_jmap_is_late(call->request)
-                     ? ph_jmap_refuse(call, "serverUnavailable", "it takes too long: ask for less")
-                 : real == NULL ? PH_ENOTFOUND
-                                : answer(call, real, ctx, &object);
+        result =
+            ph_jmap_is_late(call->request)
+                ? ph_jmap_refuse(call, "serverUnavailable", "the request took too long: request less data")
+            : real == NULL ? PH_ENOTFOUND
+                           : answer(call, real, ctx, &object);
         if (result == PH_ENOTFOUND) {
             *call->err = (struct ph_error){0};
             json_array_append(missing, id);
@@ -362,7 +366,7 @@ int ph_jmap_blob_get(struct ph_jmap_call *call)
 {
     struct getting getting;
     if (!take_range(call->arguments, &getting.range)) {
-        return ph_jmap_refuse(call, "invalidArguments", "offset and length are numbers of octets");
+        return ph_jmap_refuse(call, "invalidArguments", "offset and length must be non-negative integers");
     }
     int result = take_wanted(call, &getting.wanted);
     return result == PH_OK ? answer_each(call, get_one, &getting) : result;
@@ -421,11 +425,11 @@ int ph_jmap_blob_lookup(struct ph_jmap_call *call)
     {
         const char *name = json_is_string(type) ? json_string_value(type) : "";
         if (strcmp(name, "Email") != 0 && strcmp(name, "Mailbox") != 0 && strcmp(name, "Thread") != 0) {
-            return ph_jmap_refuse(call, "unknownDataType", "%.40s has no blobs here", name);
+            return ph_jmap_refuse(call, "unknownDataType", "blob lookup is not supported for type %.40s",
+                                  name);
         }
     }
-    return result == PH_OK && types == NULL
-               ? ph_jmap_refuse(call, "invalidArguments", "typeNames are missing")
-           : result == PH_OK ? answer_each(call, look_up, types)
-                             : result;
+    return result == PH_OK && types == NULL ? ph_jmap_refuse(call, "invalidArguments", "typeNames is missing")
+           : result == PH_OK                ? answer_each(call, look_up, types)
+                                            : result;
 }

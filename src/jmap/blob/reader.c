@@ -46,7 +46,7 @@ int ph_jmap_blob_reader_choose(struct ph_jmap_blob_reader *reader, uint64_t offs
                                struct ph_bytes encoding, struct ph_error *err)
 {
     if (offset > reader->end || size > reader->end - offset) {
-        return ph_fail(err, PH_ECORRUPT, "a part that lies outside of its message");
+        return ph_fail(err, PH_ECORRUPT, "a MIME part extends past the end of its message");
     }
     reader->first = offset;
     reader->end = offset + size;
@@ -71,7 +71,7 @@ static int read_stored(struct ph_jmap_blob_reader *reader, struct ph_error *err)
         result = ph_message_read(reader->mailboxes, &reader->message, want, stored, err);
     }
     if (result == PH_OK && stored->len == 0) {
-        result = ph_fail(err, PH_ECORRUPT, "content that ends early");
+        result = ph_fail(err, PH_ECORRUPT, "the message content is truncated");
     }
     stored->len = stored->len > left ? (size_t)left : stored->len;
     reader->at += stored->len;

@@ -225,7 +225,7 @@ int ph_jmap_set_begin(struct ph_jmap_call *call, const char *state)
         return result;
     }
     if (expected != NULL && strcmp(expected, state) != 0) {
-        return ph_jmap_refuse(call, "stateMismatch", "the state is another by now");
+        return ph_jmap_refuse(call, "stateMismatch", "the given state does not match the current state");
     }
     if (count > PH_JMAP_SET_MAX) {
         return ph_jmap_refuse(call, "requestTooLarge", "more than %d records", PH_JMAP_SET_MAX);

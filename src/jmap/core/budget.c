@@ -68,7 +68,7 @@ static size_t weigh(const json_t *value, size_t max)
 
 static int refuse(struct ph_jmap_call *call)
 {
-    return ph_jmap_refuse(call, "requestTooLarge", "more than fits in one answer: ask for less at once");
+    return ph_jmap_refuse(call, "requestTooLarge", "the response is too large: request less data per call");
 }
 
 int ph_jmap_spend(struct ph_jmap_call *call, const json_t *value)

@@ -75,11 +75,11 @@ static enum ph_jmap_endpoint find_endpoint(const struct ph_http_request *request
         ph_http_response_add(response, "Access-Control-Allow-Headers", "Authorization, Content-Type, Range");
         ph_http_response_add(response, "Access-Control-Max-Age", "86400");
     } else if (allowed != NULL) {
-        ph_jmap_problem(response, 405, NULL, NULL, "this is asked by another method");
+        ph_jmap_problem(response, 405, NULL, NULL, "this HTTP method is not allowed for this URL");
         ph_http_response_add(response, "Allow", allowed);
     } else {
         ph_jmap_problem(response, 404, NULL, NULL,
-                        "there is nothing here; /.well-known/jmap says what there is");
+                        "not found: the JMAP session resource is at /.well-known/jmap");
     }
     return PH_JMAP_NOWHERE;
 }
@@ -97,12 +97,12 @@ static bool let_in(const struct ph_jmap *jmap, const struct ph_http_request *req
     allow_origins(response);
     if (result == PH_EDENIED || result == PH_EINVALID) {
         ph_jmap_problem(response, 401, NULL, NULL,
-                        "a user's name and password are needed, or a token of his");
+                        "authentication required: send a user name and password, or a token");
         ph_http_response_add(response, "WWW-Authenticate", "Basic realm=\"mail\", charset=\"UTF-8\"");
     } else if (result == PH_ELIMIT) {
-        ph_jmap_problem(response, 429, NULL, NULL, "too many failed logins; later it may go");
+        ph_jmap_problem(response, 429, NULL, NULL, "too many failed logins, try again later");
     } else {
-        ph_jmap_problem(response, 503, NULL, NULL, "logins cannot be checked now");
+        ph_jmap_problem(response, 503, NULL, NULL, "cannot check credentials now, try again later");
     }
     return false;
 }
@@ -137,7 +137,7 @@ bool ph_jmap_admit(void *ctx, const struct ph_http_request *request, uint64_t *o
     if (length != NULL && (!ph_bytes_to_u64(ph_bytes_str(length), &value) || value > *out_content_max)) {
         ph_jmap_problem(response, endpoint == PH_JMAP_API ? 400 : 413, "limit",
                         endpoint == PH_JMAP_API ? "maxSizeRequest" : "maxSizeUpload",
-                        "this is more than is taken here");
+                        "the request body is too large");
         allow_origins(response);
         return false;
     }
@@ -180,9 +180,9 @@ static void answer_file(struct ph_jmap_request *jmap_request, const struct ph_ht
             ? PH_ENOTFOUND
             : ph_jmap_choose_account(jmap_request, ph_arena_strdup(&jmap_request->arena, parts[0]), &err);
     if (result == PH_ENOTFOUND) {
-        ph_jmap_problem(response, 404, NULL, NULL, "there is no such account");
+        ph_jmap_problem(response, 404, NULL, NULL, "no such account");
     } else if (result != PH_OK) {
-        ph_jmap_problem(response, 503, NULL, NULL, "what others share cannot be read now");
+        ph_jmap_problem(response, 503, NULL, NULL, "cannot read the shared accounts now, try again later");
     } else if (is_upload) {
         ph_jmap_upload(jmap_request, request, response);
     } else {
@@ -240,7 +240,7 @@ static bool answer_events(struct ph_jmap_request *jmap_request, const struct ph_
     if (ph_jmap_push(jmap_request, request, leave_events, response, &err) == PH_OK) {
         return true;
     }
-    ph_jmap_problem(response, 503, NULL, NULL, "the mail cannot be watched now");
+    ph_jmap_problem(response, 503, NULL, NULL, "cannot watch for changes now, try again later");
     return false;
 }
 
@@ -251,13 +251,14 @@ static void answer(struct ph_jmap_request *jmap_request, const struct ph_http_re
     if (endpoint == PH_JMAP_SESSION) {
         json_t *session = ph_jmap_session(jmap, request, jmap_request->access.user, &jmap_request->arena);
         if (session == NULL) {
-            ph_jmap_problem(response, 503, NULL, NULL, "what others share cannot be read now");
+            ph_jmap_problem(response, 503, NULL, NULL,
+                            "cannot read the shared accounts now, try again later");
             return;
         }
         ph_jmap_put_json(response, 200, session);
         ph_http_response_add(response, "Cache-Control", "no-cache, no-store, must-revalidate");
     } else if (endpoint == PH_JMAP_API && !is_json(request)) {
-        ph_jmap_problem(response, 400, "notJSON", NULL, "the Content-Type has to be application/json");
+        ph_jmap_problem(response, 400, "notJSON", NULL, "Content-Type must be application/json");
     } else if (endpoint == PH_JMAP_API) {
         ph_jmap_run(jmap_request, request->content, response);
     } else {
@@ -293,8 +294,7 @@ void ph_jmap_answer(void *ctx, const struct ph_http_request *request, struct ph_
                 leave_when_sent(jmap, user, endpoint, response);
             }
         } else {
-            ph_jmap_problem(response, 400, "limit", limits[endpoint].limit,
-                            "there are too many requests at one time");
+            ph_jmap_problem(response, 400, "limit", limits[endpoint].limit, "too many concurrent requests");
         }
     }
     ph_arena_fini(&jmap_request.arena);

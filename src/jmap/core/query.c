@@ -29,7 +29,7 @@ static int check_one(struct checking *checking, const json_t *filter, unsigned d
         return ph_jmap_refuse(call, "invalidArguments", "filter: expected objects");
     }
     if (depth == DEPTH_MAX || ++checking->count > CONDITIONS_MAX) {
-        return ph_jmap_refuse(call, "unsupportedFilter", "filter: it is too deep, or too long");
+        return ph_jmap_refuse(call, "unsupportedFilter", "filter: nested too deeply, or too many conditions");
     }
     if (json_object_get(filter, "operator") == NULL) {
         json_object_foreach((json_t *)(uintptr_t)filter, name, value)
@@ -98,7 +98,7 @@ static int find_anchor(struct ph_jmap_call *call, const char *anchor, const stru
             return PH_OK;
         }
     }
-    return ph_jmap_refuse(call, "anchorNotFound", "anchor: it is not among the results");
+    return ph_jmap_refuse(call, "anchorNotFound", "anchor: not found in the results");
 }
 
 /* A hash of what was found where nothing better is known. */
@@ -199,5 +199,6 @@ int ph_jmap_answer_query_changes(struct ph_jmap_call *call, const struct ph_jmap
     if (wants_total) {
         json_object_set_new(call->answer, "total", json_integer((json_int_t)results->count));
     }
-    return is_too_much ? ph_jmap_refuse(call, "tooManyChanges", "more changed than maxChanges") : PH_OK;
+    return is_too_much ? ph_jmap_refuse(call, "tooManyChanges", "there are more changes than maxChanges")
+                       : PH_OK;
 }

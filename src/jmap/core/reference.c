@@ -113,11 +113,13 @@ int ph_jmap_resolve(struct ph_jmap_call *call, json_t *arguments)
             continue;
         }
         if (json_object_get(arguments, name + 1) != NULL) {
-            return ph_jmap_refuse(call, "invalidArguments", "%.60s is there twice", name + 1);
+            return ph_jmap_refuse(call, "invalidArguments",
+                                  "%.60s is given both as a value and as a result reference", name + 1);
         }
         json_t *value = count++ == REFERENCES_MAX ? NULL : resolve_one(call->request, reference);
         if (value == NULL) {
-            return ph_jmap_refuse(call, "invalidResultReference", "%.60s refers to nothing", name);
+            return ph_jmap_refuse(call, "invalidResultReference", "cannot resolve the result reference %.60s",
+                                  name);
         }
         if (ph_jmap_spend(call, value) != PH_OK) {
             json_decref(value);

@@ -180,12 +180,12 @@ static int check_arguments(struct ph_jmap_call *call, const struct ph_jmap_metho
     if (account != NULL && (method->capability & PH_JMAP_SHARED) == 0 &&
         !ph_jmap_is_own_account(call->request)) {
         return ph_jmap_refuse(call, "accountNotSupportedByMethod",
-                              "this is there for one's own account alone");
+                              "this method is available only for the user's own account");
     }
     json_object_foreach(call->arguments, name, value)
     {
         if (!is_allowed(method->arguments, name)) {
-            return ph_jmap_refuse(call, "invalidArguments", "no such argument: %.60s", name);
+            return ph_jmap_refuse(call, "invalidArguments", "unknown argument: %.60s", name);
         }
     }
     return PH_OK;
@@ -195,7 +195,8 @@ static int run_method(struct ph_jmap_call *call, const char *name)
 {
     const struct ph_jmap_method_info *method = ph_jmap_find_method(name);
     if (method == NULL || (method->capability & call->request->capabilities) == 0) {
-        return ph_jmap_refuse(call, "unknownMethod", "%.60s: no such method among those of `using`", name);
+        return ph_jmap_refuse(call, "unknownMethod",
+                              "%.60s: unknown method, or its capability is not listed in `using`", name);
     }
     int result = check_arguments(call, method);
     if (result == PH_OK && method->capability != PH_JMAP_CORE) {
@@ -214,7 +215,8 @@ static void run_call(struct ph_jmap_request *request, const char *name, json_t *
     ph_arena_init(&call.arena, 64U << 10);
     call.arguments = json_copy(arguments);
     int result = ph_jmap_is_late(request)
-                     ? ph_jmap_refuse(&call, "serverUnavailable", "the calls before took too long")
+                     ? ph_jmap_refuse(&call, "serverUnavailable",
+                                      "earlier method calls used up the time limit of the request")
                      : ph_jmap_resolve(&call, call.arguments);
     bool is_echo = strcmp(name, ECHO) == 0;
     if (result == PH_OK && is_echo) {
@@ -252,12 +254,12 @@ static json_t *parse(struct ph_spool *content, struct ph_http_response *response
     char *text = ph_alloc(len + 1);
     json_t *parsed = NULL;
     if (ph_spool_read(content, 0, text, len, &ignored) != PH_OK) {
-        ph_jmap_problem(response, 503, NULL, NULL, "the request cannot be read now");
+        ph_jmap_problem(response, 503, NULL, NULL, "cannot read the request now, try again later");
     } else if (!ph_jmap_is_parsable(ph_bytes_of(text, len))) {
         ph_jmap_problem(response, 400, "limit", "maxSizeRequest",
-                        "there are too many values, or too many in each other");
+                        "the JSON has too many values or is nested too deeply");
     } else if ((parsed = json_loadb(text, len, JSON_REJECT_DUPLICATES, NULL)) == NULL) {
-        ph_jmap_problem(response, 400, "notJSON", NULL, "the request is no I-JSON");
+        ph_jmap_problem(response, 400, "notJSON", NULL, "the request is not valid I-JSON");
     }
     free(text);
     return parsed;
@@ -274,7 +276,7 @@ static bool take_using(struct ph_jmap_request *request, const json_t *using,
         unsigned capability = json_is_string(uri) ? ph_jmap_find_capability(json_string_value(uri)) : 0;
         if (capability == 0) {
             ph_jmap_problem(response, 400, json_is_string(uri) ? "unknownCapability" : "notRequest", NULL,
-                            "`using` names a capability that the session does not have");
+                            "`using` contains an unsupported capability");
             return false;
         }
         request->capabilities |= capability;
@@ -340,7 +342,7 @@ void ph_jmap_run(struct ph_jmap_request *request, struct ph_spool *content, stru
         ph_jmap_problem(response, 400, "notRequest", NULL,
                         "expected {\"using\": [...], \"methodCalls\": [[name, arguments, id], ...]}");
     } else if (json_array_size(json_object_get(parsed, "methodCalls")) > PH_JMAP_CALLS_MAX) {
-        ph_jmap_problem(response, 400, "limit", "maxCallsInRequest", "there are too many method calls");
+        ph_jmap_problem(response, 400, "limit", "maxCallsInRequest", "too many method calls");
     } else if (take_using(request, json_object_get(parsed, "using"), response)) {
         run_calls(request, parsed, response);
     }

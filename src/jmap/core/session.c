@@ -149,7 +149,8 @@ json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request
     struct others others = {jmap, arena, accounts};
     struct ph_error err = {0};
     if (ph_jmap_list_accounts(jmap, user, add_other, &others, &err) != PH_OK) {
-        ph_log_event(jmap->log, PH_LOG_WARNING, "shares-unread", "what is shared by JMAP: %s", err.text);
+        ph_log_event(jmap->log, PH_LOG_WARNING, "shares-unread", "cannot list shared JMAP accounts: %s",
+                     err.text);
         json_decref(accounts);
         json_decref(general);
         json_decref(primary);

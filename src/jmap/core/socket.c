@@ -81,7 +81,7 @@ static void run(struct talk *talk, struct ph_bytes text, struct ph_http_response
     if (ph_spool_write(&content, text, &err) == PH_OK) {
         ph_jmap_run(&request, &content, response);
     } else {
-        ph_jmap_problem(response, 503, NULL, NULL, "the request cannot be kept now");
+        ph_jmap_problem(response, 503, NULL, NULL, "cannot buffer the request now, try again later");
     }
     ph_spool_fini(&content);
     ph_arena_fini(&request.arena);
@@ -106,10 +106,9 @@ static void answer(struct talk *talk, struct ph_bytes text, const json_t *id)
     response_begin(talk->jmap, &response);
     if (ph_websocket_waiting(talk->socket) > WAITING_MAX) {
         ph_jmap_problem(&response, 400, "limit", "maxConcurrentRequests",
-                        "take the answers before you ask for more");
+                        "too many unread responses: read them before sending more requests");
     } else if (!ph_jmap_enter(talk->jmap, talk->user, PH_JMAP_API)) {
-        ph_jmap_problem(&response, 400, "limit", "maxConcurrentRequests",
-                        "there are too many requests at one time");
+        ph_jmap_problem(&response, 400, "limit", "maxConcurrentRequests", "too many concurrent requests");
     } else {
         run(talk, text, &response);
         ph_jmap_visitors_leave(talk->jmap->visitors, talk->user, PH_JMAP_API);
@@ -200,9 +199,9 @@ static void take_text(void *ctx, struct ph_websocket *socket, struct ph_bytes te
     if (!is_let_in(talk)) {
         ph_websocket_close(socket, POLICY);
     } else if (message == NULL) {
-        refuse(talk, NULL, "notJSON", "the message is no I-JSON, or too much of it");
+        refuse(talk, NULL, "notJSON", "the message is not valid I-JSON, or is too large");
     } else if (type == NULL) {
-        refuse(talk, id, "notRequest", "the message does not say its @type");
+        refuse(talk, id, "notRequest", "the message has no @type");
     } else if (strcmp(type, "Request") == 0) {
         answer(talk, text, json_is_string(id) ? id : NULL);
     } else if (strcmp(type, "WebSocketPushEnable") == 0) {
@@ -210,7 +209,7 @@ static void take_text(void *ctx, struct ph_websocket *socket, struct ph_bytes te
     } else if (strcmp(type, "WebSocketPushDisable") == 0) {
         end_push(talk);
     } else {
-        refuse(talk, id, "notRequest", "nothing here has this @type");
+        refuse(talk, id, "notRequest", "unknown @type");
     }
     json_decref(message);
 }
@@ -257,7 +256,7 @@ void ph_jmap_open_socket(struct ph_jmap_request *request, const struct ph_http_r
                                                  .ctx = talk};
     struct ph_websocket *socket = NULL;
     if (is_other_page(request->jmap, http)) {
-        ph_jmap_problem(response, 403, NULL, NULL, "a page of another origin asks");
+        ph_jmap_problem(response, 403, NULL, NULL, "cross-origin WebSocket requests are not allowed");
         end(talk);
         return;
     }

@@ -30,7 +30,7 @@ int ph_jmap_authorization_parse(const char *field, struct ph_jmap_authorization 
     size_t colon = ph_bytes_find(all, ':');
     if (result != PH_OK || colon == all.len) {
         ph_buf_wipe(&out->decoded);
-        return ph_fail(err, PH_EINVALID, "credentials that are none");
+        return ph_fail(err, PH_EINVALID, "malformed credentials");
     }
     out->user = ph_bytes_first(all, colon);
     out->secret = ph_bytes_from(all, colon + 1);

@@ -73,7 +73,7 @@ int ph_jmap_take_body_request(struct ph_jmap_call *call, struct ph_jmap_body_req
         if (result == PH_OK && !is_known &&
             (text == NULL || strncmp(text, "header:", 7) != 0 ||
              ph_jmap_header_parse(text, &header) != PH_OK)) {
-            result = ph_jmap_refuse(call, "invalidArguments", "bodyProperties: a part has no such");
+            result = ph_jmap_refuse(call, "invalidArguments", "bodyProperties: unknown property");
         }
     }
     return result;

@@ -38,7 +38,7 @@ int ph_jmap_find_changed(struct ph_jmap_call *call, const char *since, const str
     struct ph_jmap_changes changes = {.call = call, .max = PH_JMAP_CHANGES_MAX};
     int result = ph_jmap_changes_find(&changes, since);
     if (result == PH_OK && changes.has_more) {
-        result = ph_jmap_refuse(call, "tooManyChanges", "ask the query again");
+        result = ph_jmap_refuse(call, "tooManyChanges", "cannot calculate the changes: run the query again");
     }
     struct ph_uuid *ids = ph_arena_alloc(&call->arena, (changes.count + 1) * sizeof *ids);
     for (size_t i = 0; i < changes.count; i++) {

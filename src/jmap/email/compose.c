@@ -30,13 +30,14 @@ static int refuse(struct composing *composing, const char *property, const char 
 
 int ph_jmap_refuse_late(struct ph_jmap_refusal *refusal)
 {
-    *refusal = (struct ph_jmap_refusal){.type = "rateLimit", .text = "those before took too long"};
+    *refusal = (struct ph_jmap_refusal){.type = "rateLimit",
+                                        .text = "earlier operations used up the time limit of the request"};
     return PH_EINVALID;
 }
 
 static int put(struct composing *composing, const struct ph_buf *text)
 {
-    return text->has_overflowed ? refuse(composing, NULL, "a header that is too large")
+    return text->has_overflowed ? refuse(composing, NULL, "the header is too large")
                                 : ph_spool_write(composing->out, ph_buf_view(text), composing->call->err);
 }
 
@@ -118,7 +119,7 @@ static int put_content(struct composing *composing, struct ph_spool *content, bo
             ph_newline_convert(&newline, ph_bytes_of(piece, len), &out);
         }
         if (result == PH_OK && is_message && ph_bytes_find(ph_bytes_of(piece, len), '\0') < len) {
-            result = refuse(composing, "blobId", "a message with a NUL in it");
+            result = refuse(composing, "blobId", "an attached message contains a NUL byte");
         }
         result = result == PH_OK ? put(composing, &out) : result;
         ph_buf_clear(&out);
@@ -139,7 +140,7 @@ static int put_blob(struct composing *composing, const char *id, bool is_message
     int result = composing->supply->read_blob(call, id, &content);
     if (result == PH_ENOTFOUND) {
         *composing->refusal =
-            (struct ph_jmap_refusal){"blobNotFound", NULL, "there is no such blob", json_pack("[s]", id)};
+            (struct ph_jmap_refusal){"blobNotFound", NULL, "no such blob", json_pack("[s]", id)};
         result = PH_EINVALID;
     } else if (result == PH_OK) {
         result = put_content(composing, &content, is_message);
@@ -195,7 +196,7 @@ static int put_part_header(struct composing *composing, const json_t *part, cons
     disposition = text_of(part, "disposition") == NULL ? disposition : text_of(part, "disposition");
     if (!is_word(type, "/.+-_") || strchr(type, '/') == NULL ||
         (disposition != NULL && !is_word(disposition, "-"))) {
-        return refuse(composing, "type", "a part with a type or disposition that is none");
+        return refuse(composing, "type", "a part has an invalid type or disposition");
     }
     ph_buf_printf(&out, "Content-Type: %s", type);
     if (boundary != NULL) {
@@ -217,7 +218,7 @@ static int put_part_header(struct composing *composing, const json_t *part, cons
         json_t *ids = json_pack("[s]", cid);
         result = ph_jmap_put_field(&out, "header:Content-ID:asMessageIds", ids)
                      ? PH_OK
-                     : refuse(composing, "cid", "a part with an id that is none");
+                     : refuse(composing, "cid", "a part has an invalid cid");
         json_decref(ids);
     }
     if (location != NULL) {
@@ -230,7 +231,7 @@ static int put_part_header(struct composing *composing, const json_t *part, cons
              !ph_jmap_put_field(&out, property, value))) {
             /* PART may be a copy, which is gone before the refusal is told. */
             const char *kept = ph_arena_strdup(&composing->call->arena, ph_bytes_str(property));
-            result = refuse(composing, kept, "a header field that cannot be so");
+            result = refuse(composing, kept, "a part has an invalid header field");
         }
     }
     result = result == PH_OK ? put(composing, &out) : result;
@@ -277,13 +278,13 @@ static int put_part(struct composing *composing, const json_t *part, const char 
     const char *blob_id = text_of(part, "blobId");
     const char *given = text_of(part, "type");
     if (!json_is_object(part) || depth == DEPTH_MAX) {
-        return refuse(composing, "bodyStructure", "parts that are none, or lie too deep");
+        return refuse(composing, "bodyStructure", "a part is not an object, or parts are nested too deeply");
     }
     if (json_is_array(children)) {
         return put_multipart(composing, part, children, type == NULL ? "multipart/mixed" : type, NULL, depth);
     }
     if ((part_id == NULL) == (blob_id == NULL)) {
-        return refuse(composing, "bodyStructure", "a part has a partId or a blobId");
+        return refuse(composing, "bodyStructure", "a part must have exactly one of partId and blobId");
     }
     type = type != NULL ? type : blob_id != NULL ? "application/octet-stream" : "text/plain";
     int result = put_part_header(composing, part, type, NULL, disposition);
@@ -297,7 +298,7 @@ static int put_part(struct composing *composing, const json_t *part, const char 
     const json_t *value = json_object_get(body, "value");
     if (!json_is_string(value) || json_is_true(json_object_get(body, "isTruncated")) ||
         json_is_true(json_object_get(body, "isEncodingProblem"))) {
-        return refuse(composing, "bodyValues", "there is no whole text for a partId");
+        return refuse(composing, "bodyValues", "bodyValues has no complete text for a partId");
     }
     return put_text(composing, ph_bytes_of(json_string_value(value), json_string_length(value)));
 }
@@ -343,7 +344,7 @@ static int take_single(struct composing *composing, const char *name, const char
         return PH_OK;
     }
     if (json_array_size(list) != 1 || !json_is_object(part) || (given != NULL && strcmp(given, type) != 0)) {
-        return refuse(composing, name, "one part of text, of its type");
+        return refuse(composing, name, "expected exactly one part of the matching text type");
     }
     *out_part = json_copy(part);
     json_object_set_new(*out_part, "type", json_string(type));
@@ -361,7 +362,8 @@ static int put_body(struct composing *composing)
         result = take_single(composing, "htmlBody", "text/html", &html);
     }
     if (result == PH_OK && structure != NULL && (text != NULL || html != NULL || attachments != NULL)) {
-        result = refuse(composing, "bodyStructure", "either a structure or lists of parts");
+        result = refuse(composing, "bodyStructure",
+                        "bodyStructure cannot be combined with textBody, htmlBody or attachments");
     }
     json_t *parts = structure != NULL ? json_incref(structure) : structure_of(text, html, attachments);
     if (result == PH_OK && parts != NULL) {
@@ -404,7 +406,7 @@ static int put_header(struct composing *composing)
         }
         if (ph_jmap_header_parse(name, &header) != PH_OK || header.name.len >= sizeof field ||
             ph_bytes_istarts(header.name, PH_BYTES("Content-")) || !ph_jmap_put_field(&out, name, value)) {
-            result = refuse(composing, name, "no message can have this");
+            result = refuse(composing, name, "invalid property or value for an Email");
             break;
         }
         size_t len = 0;
@@ -413,7 +415,7 @@ static int put_header(struct composing *composing)
         }
         field[len] = '\0';
         if (json_object_get(seen, field) != NULL) {
-            result = refuse(composing, name, "a header field that is given twice");
+            result = refuse(composing, name, "a header field is given twice");
         }
         json_object_set_new(seen, field, json_true());
     }

@@ -61,15 +61,15 @@ static int copy(struct ph_jmap_call *call, const char *from, const char *to, con
         return ph_jmap_refuse_late(refusal);
     }
     if (other != NULL) {
-        *refusal =
-            (struct ph_jmap_refusal){"invalidProperties", other, "a copy has this from its original", NULL};
+        *refusal = (struct ph_jmap_refusal){
+            "invalidProperties", other, "this property is copied from the original and cannot be set", NULL};
         return PH_EINVALID;
     }
     ph_jmap_spool_init_message(call->request->jmap, &content);
     int result = ph_jmap_choose_account(call->request, from, call->err);
     result = result == PH_OK ? read_original(call, original, record, &content) : result;
     if (result == PH_ENOTFOUND) {
-        *refusal = (struct ph_jmap_refusal){"notFound", "id", "there is no such message", NULL};
+        *refusal = (struct ph_jmap_refusal){"notFound", "id", "no such message", NULL};
     }
     result = result == PH_OK ? ph_jmap_choose_account(call->request, to, call->err) : result;
     result = result == PH_OK ? ph_jmap_take_placing(call, record, &placing, refusal) : result;
@@ -98,7 +98,7 @@ static void create(struct ph_jmap_call *call, const char *from, const char *to, 
     } else {
         ph_jmap_set_error(call, "notCreated", id,
                           refusal.type != NULL ? refusal.type : ph_jmap_set_error_type(call, result),
-                          refusal.property, refusal.type != NULL ? refusal.text : "it cannot be stored");
+                          refusal.property, refusal.type != NULL ? refusal.text : "cannot store the message");
         *call->err = (struct ph_error){0};
     }
     json_decref(original);
@@ -116,7 +116,7 @@ static int check_state(struct ph_jmap_call *call, const char *account, const cha
     }
     result = result == PH_OK ? ph_jmap_email_state(call, out_state) : result;
     return result == PH_OK && expected != NULL && strcmp(expected, *out_state) != 0
-               ? ph_jmap_refuse(call, "stateMismatch", "the state is another by now")
+               ? ph_jmap_refuse(call, "stateMismatch", "the given state does not match the current state")
                : result;
 }
 
@@ -133,7 +133,8 @@ int ph_jmap_email_copy(struct ph_jmap_call *call)
     result = result == PH_OK ? ph_jmap_object(call, "create", &records) : result;
     result = result == PH_OK ? ph_jmap_bool(call, "onSuccessDestroyOriginal", &destroys) : result;
     if (result == PH_OK && (from == NULL || strcmp(from, to) == 0)) {
-        result = ph_jmap_refuse(call, "invalidArguments", "fromAccountId has to be another account");
+        result =
+            ph_jmap_refuse(call, "invalidArguments", "fromAccountId must be given and differ from accountId");
     }
     if (result == PH_OK && json_object_size(records) > PH_JMAP_SET_MAX) {
         result = ph_jmap_refuse(call, "requestTooLarge", "more than %d messages", PH_JMAP_SET_MAX);

@@ -42,7 +42,7 @@ int ph_jmap_email_properties(struct ph_jmap_call *call, const char *usual, json_
             is_known |= strcmp(text, properties[i]) == 0;
         }
         if (!is_known && (text == NULL || ph_jmap_header_parse(text, &header) != PH_OK)) {
-            result = ph_jmap_refuse(call, "invalidArguments", "properties: a message has no %.60s",
+            result = ph_jmap_refuse(call, "invalidArguments", "properties: Email has no %.60s property",
                                     text == NULL ? "such" : text);
             break;
         }
@@ -231,7 +231,7 @@ int ph_jmap_created_email(struct ph_jmap_call *call, const struct ph_uuid *id, j
     int result = ph_jmap_read_emails(call, id, 1, &email);
     *out_object = NULL;
     if (result == PH_OK && email->mailbox_count == 0) {
-        result = ph_fail(call->err, PH_ENOTFOUND, "the new message is gone already");
+        result = ph_fail(call->err, PH_ENOTFOUND, "the new message has already been deleted");
     }
     if (result != PH_OK) {
         return result;

@@ -98,17 +98,17 @@ static int check(struct ph_jmap_call *call, const char *name, const json_t *valu
     struct ph_jmap_thread_keywords *keywords = ctx;
     const struct condition *condition = find_condition(name);
     if (condition == NULL) {
-        return ph_jmap_refuse(call, "unsupportedFilter", "filter: %.60s", name);
+        return ph_jmap_refuse(call, "unsupportedFilter", "filter: unsupported condition %.60s", name);
     }
     if (!is_value(condition->kind, value)) {
-        return ph_jmap_refuse(call, "invalidArguments", "filter: %.60s cannot be that", name);
+        return ph_jmap_refuse(call, "invalidArguments", "filter: invalid value for %.60s", name);
     }
     if (is_long(value)) {
         return ph_jmap_refuse(call, "unsupportedFilter", "filter: %.60s is too long", name);
     }
     if (condition->kind == THREAD_KEYWORD &&
         ph_jmap_add_thread_keyword(keywords, json_string_value(value)) == PH_JMAP_THREAD_KEYWORDS_MAX) {
-        return ph_jmap_refuse(call, "unsupportedFilter", "filter: too many keywords of threads");
+        return ph_jmap_refuse(call, "unsupportedFilter", "filter: too many thread keyword conditions");
     }
     return PH_OK;
 }

@@ -9,7 +9,7 @@
 
 static int refuse_late(struct ph_jmap_call *call)
 {
-    return ph_jmap_refuse(call, "requestTooLarge", "it takes too long: ask for less at once");
+    return ph_jmap_refuse(call, "requestTooLarge", "the request took too long: request less data per call");
 }
 
 struct getting {
@@ -93,7 +93,7 @@ int ph_jmap_email_get(struct ph_jmap_call *call)
         result = ph_jmap_ids(call, &ids);
     }
     if (result == PH_OK && ids == NULL) {
-        result = ph_jmap_refuse(call, "requestTooLarge", "ids: say which");
+        result = ph_jmap_refuse(call, "requestTooLarge", "ids must not be null: list the ids to fetch");
     }
     /* The state first: what changes meanwhile is told again. */
     if (result == PH_OK) {

@@ -18,7 +18,7 @@ static int convert(struct ph_spool *from, struct ph_spool *to, struct ph_error *
         size_t len = from->size - at < sizeof piece ? (size_t)(from->size - at) : sizeof piece;
         result = ph_spool_read(from, at, piece, len, err);
         if (result == PH_OK && ph_bytes_find(ph_bytes_of(piece, len), '\0') < len) {
-            result = ph_fail(err, PH_EINVALID, "a NUL in a message");
+            result = ph_fail(err, PH_EINVALID, "the message contains a NUL byte");
         }
         ph_buf_clear(&lines);
         ph_newline_convert(&newline, ph_bytes_of(piece, len), &lines);
@@ -39,7 +39,7 @@ static int import(struct ph_jmap_call *call, const json_t *record, struct ph_uui
     int result = ph_jmap_is_late(call->request) ? ph_jmap_refuse_late(refusal)
                                                 : ph_jmap_take_placing(call, record, &placing, refusal);
     if (result == PH_OK && blob == NULL) {
-        *refusal = (struct ph_jmap_refusal){"invalidProperties", "blobId", "a blob is needed", NULL};
+        *refusal = (struct ph_jmap_refusal){"invalidProperties", "blobId", "blobId is required", NULL};
         result = PH_EINVALID;
     }
     if (result != PH_OK) {
@@ -49,12 +49,13 @@ static int import(struct ph_jmap_call *call, const json_t *record, struct ph_uui
     ph_jmap_spool_init_message(call->request->jmap, &lines);
     result = ph_jmap_read_blob(call, blob, &content);
     if (result == PH_ENOTFOUND) {
-        *refusal = (struct ph_jmap_refusal){"invalidProperties", "blobId", "there is no such blob", NULL};
+        *refusal = (struct ph_jmap_refusal){"invalidProperties", "blobId", "no such blob", NULL};
     }
     if (result == PH_OK) {
         result = convert(&content, &lines, call->err);
         if (result == PH_EINVALID || (result == PH_OK && lines.size == 0)) {
-            *refusal = (struct ph_jmap_refusal){"invalidEmail", "blobId", "the blob is no message", NULL};
+            *refusal =
+                (struct ph_jmap_refusal){"invalidEmail", "blobId", "the blob is not a valid message", NULL};
             result = PH_EINVALID;
         }
     }
@@ -82,7 +83,7 @@ int ph_jmap_email_import(struct ph_jmap_call *call)
         result = ph_jmap_email_state(call, &state);
     }
     if (result == PH_OK && expected != NULL && strcmp(expected, state) != 0) {
-        result = ph_jmap_refuse(call, "stateMismatch", "the state is another by now");
+        result = ph_jmap_refuse(call, "stateMismatch", "the given state does not match the current state");
     }
     if (result != PH_OK) {
         return result;
@@ -105,7 +106,8 @@ int ph_jmap_email_import(struct ph_jmap_call *call)
         } else {
             ph_jmap_set_error(call, "notCreated", id,
                               refusal.type != NULL ? refusal.type : ph_jmap_set_error_type(call, result),
-                              refusal.property, refusal.type != NULL ? refusal.text : "it cannot be stored");
+                              refusal.property,
+                              refusal.type != NULL ? refusal.text : "cannot store the message");
             *call->err = (struct ph_error){0};
         }
     }

@@ -80,7 +80,7 @@ static int read_some(struct ph_jmap_message *message, uint64_t offset, uint64_t 
     if (message->email == NULL) {
         uint8_t *space = ph_buf_reserve(out, want);
         if (space == NULL) {
-            return ph_fail(err, PH_ELIMIT, "more than fits in an answer");
+            return ph_fail(err, PH_ELIMIT, "the content is too large for one response");
         }
         out->len += want;
         return ph_spool_read(message->content, offset, space, want, err);
@@ -97,7 +97,8 @@ static int read_some(struct ph_jmap_message *message, uint64_t offset, uint64_t 
     ph_message_seek(&message->reader, offset);
     result = ph_message_read(message->call->request->jmap->mailboxes, &message->reader, want, out, err);
     if (result == PH_OK && out->len == before) {
-        result = ph_fail(err, out->has_overflowed ? PH_ELIMIT : PH_ECORRUPT, "content that ends early");
+        result =
+            ph_fail(err, out->has_overflowed ? PH_ELIMIT : PH_ECORRUPT, "the message content is truncated");
     }
     out->len = out->len - before > want ? before + want : out->len;
     return result;
@@ -118,7 +119,7 @@ int ph_jmap_message_read(struct ph_jmap_message *message, uint64_t offset, uint6
 {
     uint64_t body = message->size - message->header_bytes;
     if (offset > body || size > body - offset) {
-        return ph_fail(message->call->err, PH_ECORRUPT, "a part that lies outside of its message");
+        return ph_fail(message->call->err, PH_ECORRUPT, "a MIME part extends past the end of its message");
     }
     return read_all(message, message->header_bytes + offset, size, out);
 }

@@ -19,7 +19,7 @@ static void refuse_creation(struct ph_jmap_call *call, const char *id, int resul
 {
     bool is_known = refusal->type != NULL;
     ph_jmap_set_error(call, "notCreated", id, is_known ? refusal->type : ph_jmap_set_error_type(call, result),
-                      refusal->property, is_known ? refusal->text : "it cannot be stored");
+                      refusal->property, is_known ? refusal->text : "cannot store the message");
     if (refusal->missing_blobs != NULL) {
         json_object_set_new(json_object_get(json_object_get(call->answer, "notCreated"), id), "notFound",
                             refusal->missing_blobs);
@@ -74,7 +74,7 @@ static void refuse_all(struct ph_jmap_call *call, const json_t *ids, const char 
     {
         ph_jmap_set_error(call, where, json_string_value(id),
                           refusal->type != NULL ? refusal->type : ph_jmap_set_error_type(call, result),
-                          refusal->property, refusal->type != NULL ? refusal->text : "it cannot be done");
+                          refusal->property, refusal->type != NULL ? refusal->text : "the operation failed");
     }
     *call->err = (struct ph_error){0};
 }
@@ -90,7 +90,7 @@ static int find_all(struct ph_jmap_call *call, const json_t *given, const char *
     size_t kept = 0;
     size_t index;
     json_t *id;
-    const char *missing = "there is no such message";
+    const char *missing = "no such message";
     json_array_foreach(given, index, id)
     {
         const char *real = ph_jmap_real_id(call, json_string_value(id));
@@ -140,7 +140,7 @@ static int drop_forbidden(struct ph_jmap_call *call, const struct ph_jmap_change
             emails[kept++] = emails[i];
         } else {
             ph_jmap_set_error(call, where, json_string_value(json_array_get(ids, kept)), "forbidden", NULL,
-                              "the rights to its mailboxes do not allow it");
+                              "insufficient rights on the message's mailboxes");
             json_array_remove(ids, kept);
         }
     }

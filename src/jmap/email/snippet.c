@@ -182,7 +182,8 @@ int ph_jmap_snippet_get(struct ph_jmap_call *call)
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         json_t *snippet = NULL;
         if (ph_jmap_is_late(call->request)) {
-            result = ph_jmap_refuse(call, "requestTooLarge", "it takes too long: ask for less at once");
+            result = ph_jmap_refuse(call, "requestTooLarge",
+                                    "the request took too long: request less data per call");
         } else if (emails[i].mailbox_count == 0) {
             char text[PH_UUID_TEXT_LEN + 1];
             ph_jmap_uuid(&emails[i].id, text);

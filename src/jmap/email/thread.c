@@ -85,7 +85,7 @@ int ph_jmap_thread_get(struct ph_jmap_call *call)
     const char *state;
     int result = ph_jmap_ids(call, &ids);
     if (result == PH_OK && ids == NULL) {
-        result = ph_jmap_refuse(call, "requestTooLarge", "ids: say which");
+        result = ph_jmap_refuse(call, "requestTooLarge", "ids must not be null: list the ids to fetch");
     }
     if (result == PH_OK) {
         result = ph_jmap_read_mail(call, &mail);

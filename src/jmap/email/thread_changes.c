@@ -66,7 +66,7 @@ static int add_left(struct touching *touching)
         if (!ph_thread_recall(call->request->jmap->mailboxes, call->request->owner, &change->id,
                               &left->thread)) {
             return ph_jmap_refuse(call, "cannotCalculateChanges",
-                                  "which thread a message was of is not known any more");
+                                  "the thread of a deleted message is no longer known");
         }
         touching->count++;
     }

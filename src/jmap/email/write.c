@@ -22,8 +22,8 @@ static int refuse(struct ph_jmap_refusal *refusal, const char *type, const char 
 static int refuse_keywords(struct ph_jmap_refusal *refusal, int result)
 {
     return result == PH_ELIMIT
-               ? refuse(refusal, "tooManyKeywords", "keywords", "more keywords than a message may have")
-               : refuse(refusal, "invalidProperties", "keywords", "something that is no keyword");
+               ? refuse(refusal, "tooManyKeywords", "keywords", "too many keywords for one message")
+               : refuse(refusal, "invalidProperties", "keywords", "invalid keyword");
 }
 
 static bool is_among(const struct ph_mailbox *mailbox, const struct ph_mailbox *const *list, size_t count)
@@ -67,17 +67,19 @@ int ph_jmap_take_placing(struct ph_jmap_call *call, const json_t *record, struct
         return result;
     }
     if (json_object_size(ids) == 0) {
-        return refuse(out_refusal, "invalidProperties", "mailboxIds", "a message is in a mailbox");
+        return refuse(out_refusal, "invalidProperties", "mailboxIds",
+                      "a message must be in at least one mailbox");
     }
     out_placing->names = ph_arena_alloc(&call->arena, json_object_size(ids) * sizeof *out_placing->names);
     json_object_foreach(ids, id, is_set)
     {
         const struct ph_mailbox *mailbox = find_mailbox(call, folders, id);
         if (mailbox == NULL || !json_is_true(is_set)) {
-            return refuse(out_refusal, "invalidProperties", "mailboxIds", "there is no such mailbox");
+            return refuse(out_refusal, "invalidProperties", "mailboxIds", "no such mailbox");
         }
         if (!has_rights(folders, mailbox, PH_RIGHT_INSERT)) {
-            return refuse(out_refusal, "forbidden", "mailboxIds", "nothing may be put into one of them");
+            return refuse(out_refusal, "forbidden", "mailboxIds",
+                          "no right to add messages to one of the mailboxes");
         }
         /* "#id" and the id that it stands for may both be there. */
         size_t i = 0;
@@ -97,7 +99,7 @@ int ph_jmap_take_placing(struct ph_jmap_call *call, const json_t *record, struct
     if (out_placing->has_received &&
         (!json_is_string(received) ||
          !ph_rfc3339_parse(json_string_value(received), &out_placing->received_ms, NULL))) {
-        return refuse(out_refusal, "invalidProperties", "receivedAt", "something that is no date");
+        return refuse(out_refusal, "invalidProperties", "receivedAt", "invalid date");
     }
     return PH_OK;
 }
@@ -157,7 +159,7 @@ static int take_mailbox(struct ph_jmap_call *call, const struct ph_jmap_folders 
 {
     const struct ph_mailbox *mailbox = find_mailbox(call, folders, id);
     if (mailbox == NULL || !is_given(value)) {
-        return refuse(refusal, "invalidProperties", "mailboxIds", "there is no such mailbox");
+        return refuse(refusal, "invalidProperties", "mailboxIds", "no such mailbox");
     }
     if (json_is_true(value)) {
         /* "#id" and the id that it stands for may both be there. */
@@ -195,7 +197,7 @@ static int check_same(struct ph_jmap_call *call, const char *name, const json_t 
     json_decref(names);
     call->refusal = NULL;
     *call->err = (struct ph_error){0};
-    return is_same ? PH_OK : refuse(refusal, "invalidProperties", name, "this of a message never changes");
+    return is_same ? PH_OK : refuse(refusal, "invalidProperties", name, "this property is immutable");
 }
 
 static int take_set(struct ph_jmap_call *call, const struct ph_jmap_folders *folders, const json_t *ids,
@@ -245,7 +247,7 @@ int ph_jmap_take_change(struct ph_jmap_call *call, const json_t *patch, struct p
         if (ph_jmap_is_late(call->request)) {
             result = ph_jmap_refuse_late(out_refusal);
         } else if (slash != NULL && strchr(slash + 1, '/') != NULL) {
-            result = refuse(out_refusal, "invalidPatch", name, "there is nothing so deep");
+            result = refuse(out_refusal, "invalidPatch", name, "the patch path is nested too deeply");
         } else if (strcmp(name, "keywords") == 0) {
             change->replaces_keywords = true;
             result = ph_jmap_take_keywords(json_is_null(value) ? NULL : value, &call->arena,
@@ -272,7 +274,7 @@ int ph_jmap_take_change(struct ph_jmap_call *call, const json_t *patch, struct p
     ph_buf_fini(&keywords.added);
     ph_buf_fini(&keywords.removed);
     return result == PH_OK && is_mixed
-               ? refuse(out_refusal, "invalidPatch", NULL, "one patch is inside of another")
+               ? refuse(out_refusal, "invalidPatch", NULL, "one patch path is a prefix of another")
                : result;
 }
 
@@ -489,7 +491,8 @@ int ph_jmap_change(struct ph_jmap_call *call, const struct ph_jmap_change *chang
     int result = ph_jmap_read_folders(call, &folders);
     for (size_t i = 0; i < count; i++) {
         if (!has_a_place(change, &emails[i])) {
-            return refuse(out_refusal, "invalidProperties", "mailboxIds", "a message is in a mailbox");
+            return refuse(out_refusal, "invalidProperties", "mailboxIds",
+                          "a message must be in at least one mailbox");
         }
         if (!change->replaces_keywords && change->added_keywords.len > 0 &&
             !has_room_for(call, change, &emails[i])) {

@@ -176,7 +176,7 @@ int ph_jmap_mailbox_changes(struct ph_jmap_call *call)
     }
     struct ph_buf then = PH_BUF(strlen(since) + 4);
     if (!parse(since, &then)) {
-        result = ph_jmap_refuse(call, "cannotCalculateChanges", "sinceState is no state of mailboxes");
+        result = ph_jmap_refuse(call, "cannotCalculateChanges", "sinceState is not a valid Mailbox state");
     } else {
         struct record *told =
             ph_arena_alloc(&call->arena, (count + then.len / RECORD_BYTES + 1) * sizeof *told);
@@ -256,5 +256,5 @@ int ph_jmap_find_changed_mailboxes(struct ph_jmap_call *call, const struct ph_uu
     ph_buf_fini(&then);
     return is_state
                ? PH_OK
-               : ph_jmap_refuse(call, "cannotCalculateChanges", "sinceQueryState is no state of a query");
+               : ph_jmap_refuse(call, "cannotCalculateChanges", "sinceQueryState is not a valid query state");
 }

@@ -152,7 +152,7 @@ static int check_properties(struct ph_jmap_call *call, const json_t *wanted, boo
             is_known |= strcmp(json_string_value(name), properties[i]) == 0;
         }
         if (!is_known) {
-            return ph_jmap_refuse(call, "invalidArguments", "properties: a mailbox has no such");
+            return ph_jmap_refuse(call, "invalidArguments", "properties: unknown Mailbox property");
         }
         *out_needs_threads |= strstr(json_string_value(name), "Threads") != NULL;
     }

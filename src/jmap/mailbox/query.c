@@ -18,7 +18,8 @@ static int check_condition(struct ph_jmap_call *call, const char *name, const js
                    : strcmp(name, "hasAnyRole") == 0 || strcmp(name, "isSubscribed") == 0
                        ? json_is_boolean(value)
                        : false;
-    return is_good ? PH_OK : ph_jmap_refuse(call, "unsupportedFilter", "filter: %.60s", name);
+    return is_good ? PH_OK
+                   : ph_jmap_refuse(call, "unsupportedFilter", "filter: unsupported condition %.60s", name);
 }
 
 static bool is_same(const json_t *wanted, const char *value)
@@ -143,13 +144,13 @@ static int check_sort(struct ph_jmap_call *call, const json_t *sort)
     size_t index;
     json_t *comparator;
     if (json_array_size(sort) > SORTS_MAX) {
-        return ph_jmap_refuse(call, "unsupportedSort", "sort: by more than anybody needs");
+        return ph_jmap_refuse(call, "unsupportedSort", "sort: too many comparators");
     }
     json_array_foreach(sort, index, comparator)
     {
         const char *property = json_string_value(json_object_get(comparator, "property"));
         if (property == NULL || (strcmp(property, "name") != 0 && strcmp(property, "sortOrder") != 0)) {
-            return ph_jmap_refuse(call, "unsupportedSort", "sort: by name and sortOrder alone");
+            return ph_jmap_refuse(call, "unsupportedSort", "sort: only name and sortOrder are supported");
         }
     }
     return PH_OK;

@@ -55,7 +55,7 @@ static enum outcome take_parent(struct ph_jmap_call *call, const struct ph_jmap_
     if (wish->parent != NULL) {
         return DONE;
     }
-    (void)refuse(refusal, "invalidProperties", "parentId", "there is no such mailbox");
+    (void)refuse(refusal, "invalidProperties", "parentId", "no such mailbox");
     return given != NULL && given[0] == '#' ? WAITS : REFUSED;
 }
 
@@ -65,8 +65,9 @@ static enum outcome take_role(const json_t *value, struct wish *wish, struct ref
     wish->has_use = true;
     wish->use = role == NULL ? 0 : ph_use_find(ph_bytes_str(role));
     bool is_possible = json_is_null(value) || (wish->use != 0 && ph_uses_are_possible(wish->use));
-    return is_possible ? DONE
-                       : refuse(refusal, "invalidProperties", "role", "no mailbox here can have this role");
+    return is_possible
+               ? DONE
+               : refuse(refusal, "invalidProperties", "role", "this role is not supported for this mailbox");
 }
 
 static bool is_name(const char *name)
@@ -92,7 +93,7 @@ static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_
                 folder != NULL && wish->name != NULL && ph_bytes_eq(folder->name, ph_bytes_str(wish->name));
             one = is_kept || is_name(wish->name) ? DONE
                                                  : refuse(refusal, "invalidProperties", "name",
-                                                          "a name has a character, and no full stop");
+                                                          "the name must not be empty or contain a dot");
         } else if (strcmp(name, "parentId") == 0) {
             one = take_parent(call, folders, value, wish, refusal);
         } else if (strcmp(name, "role") == 0 && (is_own || (folder == NULL && json_is_null(value)))) {
@@ -103,20 +104,22 @@ static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_
             bool is_inbox = is_own && folder != NULL && ph_mailbox_name_is_inbox(folder->mailbox->name);
             one = json_is_true(value) || (json_is_false(value) && !is_inbox)
                       ? DONE
-                      : refuse(refusal, "invalidProperties", name, "expected true, or false but for INBOX");
+                      : refuse(refusal, "invalidProperties", name,
+                               "expected true or false; INBOX cannot be unsubscribed");
         } else if (strcmp(name, "sortOrder") == 0 && is_own) {
             json_int_t order = json_integer_value(value);
             wish->order = (uint32_t)order;
             wish->has_order = json_is_integer(value) && order >= 0 && order <= INT32_MAX;
-            one = wish->has_order ? DONE
-                                  : refuse(refusal, "invalidProperties", name, "expected a number from 0 on");
+            one = wish->has_order
+                      ? DONE
+                      : refuse(refusal, "invalidProperties", name, "expected a non-negative integer");
         } else {
             json_t *now = folder == NULL || call->request->mail == NULL || strstr(name, "Threads") != NULL
                               ? NULL
                               : ph_jmap_mailbox_property(call->request->mail, folder, name);
             one = now != NULL && json_equal(now, value)
                       ? DONE
-                      : refuse(refusal, "invalidProperties", name, "it cannot be set");
+                      : refuse(refusal, "invalidProperties", name, "this property cannot be set");
             json_decref(now);
         }
         outcome = one == DONE ? outcome : one;
@@ -140,9 +143,9 @@ static struct ph_bytes full_name(struct ph_jmap_call *call, const struct ph_jmap
 
 static enum outcome refuse_failure(struct ph_jmap_call *call, int result, struct refusal *refusal)
 {
-    const char *text = result == PH_ECONFLICT  ? "there is a mailbox of this name"
-                       : result == PH_EINVALID ? "this is no name for a mailbox"
-                                               : "it cannot be done";
+    const char *text = result == PH_ECONFLICT  ? "a mailbox with this name already exists"
+                       : result == PH_EINVALID ? "invalid mailbox name"
+                                               : "the operation failed";
     const char *property = result == PH_ECONFLICT || result == PH_EINVALID ? "name" : NULL;
     return refuse(refusal, ph_jmap_set_error_type(call, result), property, text);
 }
@@ -165,7 +168,7 @@ static enum outcome create(struct ph_jmap_call *call, const char *creation_id, c
     const struct ph_jmap_folders *folders;
     struct wish wish = {.is_subscribed = true};
     if (ph_jmap_read_folders(call, &folders) != PH_OK) {
-        return refuse(refusal, "serverFail", NULL, "the mailboxes cannot be read");
+        return refuse(refusal, "serverFail", NULL, "cannot read the mailboxes");
     }
     enum outcome outcome = take_record(call, folders, NULL, record, &wish, refusal);
     if (outcome != DONE) {
@@ -245,12 +248,12 @@ static enum outcome update(struct ph_jmap_call *call, const char *id, const json
     struct ph_jmap_mail *mail;
     struct wish wish = {0};
     if (ph_jmap_read_mail(call, &mail) != PH_OK) {
-        return refuse(refusal, "serverFail", NULL, "the mailboxes cannot be read");
+        return refuse(refusal, "serverFail", NULL, "cannot read the mailboxes");
     }
     const char *real = ph_jmap_real_id(call, id);
     const struct ph_jmap_folder *folder = real == NULL ? NULL : ph_jmap_find_folder(mail->folders, real);
     if (folder == NULL) {
-        return refuse(refusal, "notFound", NULL, "there is no such mailbox");
+        return refuse(refusal, "notFound", NULL, "no such mailbox");
     }
     enum outcome outcome = take_record(call, mail->folders, folder, record, &wish, refusal);
     if (outcome != DONE) {
@@ -258,7 +261,7 @@ static enum outcome update(struct ph_jmap_call *call, const char *id, const json
     }
     const struct ph_jmap_folder *parent = wish.has_parent ? wish.parent : folder->parent;
     if (is_below(parent, folder)) {
-        return refuse(refusal, "invalidProperties", "parentId", "a mailbox cannot be in itself");
+        return refuse(refusal, "invalidProperties", "parentId", "a mailbox cannot be moved below itself");
     }
     /* The folders are forgotten on the way. */
     const struct ph_mailbox mailbox = {.id = folder->mailbox->id,
@@ -309,22 +312,22 @@ static enum outcome destroy(struct ph_jmap_call *call, const char *id, bool with
     struct ph_mailboxes *mailboxes = request->jmap->mailboxes;
     struct ph_jmap_mail *mail;
     if (ph_jmap_read_mail(call, &mail) != PH_OK) {
-        return refuse(refusal, "serverFail", NULL, "the mailboxes cannot be read");
+        return refuse(refusal, "serverFail", NULL, "cannot read the mailboxes");
     }
     const char *real = ph_jmap_real_id(call, id);
     const struct ph_jmap_folder *folder = real == NULL ? NULL : ph_jmap_find_folder(mail->folders, real);
     if (folder == NULL) {
-        return refuse(refusal, "notFound", NULL, "there is no such mailbox");
+        return refuse(refusal, "notFound", NULL, "no such mailbox");
     }
     if (ph_mailbox_name_is_inbox(folder->mailbox->name)) {
-        return refuse(refusal, "forbidden", NULL, "INBOX stays");
+        return refuse(refusal, "forbidden", NULL, "INBOX cannot be destroyed");
     }
     if (has_child(mail->folders, folder)) {
-        (void)refuse(refusal, "mailboxHasChild", NULL, "other mailboxes are in it");
+        (void)refuse(refusal, "mailboxHasChild", NULL, "the mailbox has child mailboxes");
         return WAITS;
     }
     if (!with_emails && mail->rolls[folder - mail->folders->list].count > 0) {
-        return refuse(refusal, "mailboxHasEmail", NULL, "messages are in it");
+        return refuse(refusal, "mailboxHasEmail", NULL, "the mailbox is not empty");
     }
     struct ph_bytes name = ph_arena_bytes(&call->arena, folder->mailbox->name);
     int result = with_emails
@@ -332,7 +335,7 @@ static enum outcome destroy(struct ph_jmap_call *call, const char *id, bool with
                      : ph_mailbox_delete_empty(mailboxes, &request->access, request->owner, name, call->err);
     if (!with_emails && result == PH_ECONFLICT) {
         ph_jmap_forget_mail(request);
-        return refuse(refusal, "mailboxHasEmail", NULL, "messages came into it");
+        return refuse(refusal, "mailboxHasEmail", NULL, "new messages arrived in the mailbox");
     }
     if (result == PH_OK) {
         result = ph_jmap_subscribe(call, name, false);
@@ -353,7 +356,7 @@ static enum outcome do_one(struct ph_jmap_call *call, enum what what, const char
                            bool with_emails, struct refusal *refusal)
 {
     if (ph_jmap_is_late(call->request)) {
-        return refuse(refusal, "rateLimit", NULL, "those before took too long");
+        return refuse(refusal, "rateLimit", NULL, "earlier operations used up the time limit of the request");
     }
     if (what != DESTROY && !json_is_object(record)) {
         return refuse(refusal, what == CREATE ? "invalidProperties" : "invalidPatch", NULL,

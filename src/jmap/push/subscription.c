@@ -70,7 +70,7 @@ static int read_all(struct ph_jmap_call *call, json_t **out_all)
 {
     const struct ph_jmap *jmap = call->request->jmap;
     if (jmap->pusher == NULL) {
-        return ph_jmap_refuse(call, "forbidden", "this server pushes nothing to elsewhere");
+        return ph_jmap_refuse(call, "forbidden", "push subscriptions are disabled on this server");
     }
     struct reading reading = {.all = json_object()};
     int result = ph_jmap_mark(jmap, &call->request->credentials, call->request->access.user, &call->arena,
@@ -110,7 +110,7 @@ int ph_jmap_subscription_get(struct ph_jmap_call *call)
     {
         const char *text = json_is_string(name) ? json_string_value(name) : "";
         if (strcmp(text, "url") == 0 || strcmp(text, "keys") == 0) {
-            return ph_jmap_refuse(call, "forbidden", "%s is told to nobody", text);
+            return ph_jmap_refuse(call, "forbidden", "the property %s cannot be read", text);
         }
     }
     result = result == PH_OK ? read_all(call, &all) : result;
@@ -140,7 +140,7 @@ int ph_jmap_subscription_get(struct ph_jmap_call *call)
 
 static void refuse(struct ph_jmap_call *call, const char *where, const char *id, const char *property)
 {
-    ph_jmap_set_error(call, where, id, "invalidProperties", property, "it cannot be this");
+    ph_jmap_set_error(call, where, id, "invalidProperties", property, "invalid value for this property");
 }
 
 static bool take_expires(const struct ph_jmap_call *call, const json_t *value, json_t *subscription)
@@ -231,7 +231,8 @@ static int create(struct ph_jmap_call *call, const char *creation_id, const json
         if (wrong != NULL) {
             refuse(call, "notCreated", creation_id, wrong);
         } else {
-            ph_jmap_set_error(call, "notCreated", creation_id, "overQuota", NULL, "there are enough");
+            ph_jmap_set_error(call, "notCreated", creation_id, "overQuota", NULL,
+                              "the maximum number of objects of this type has been reached");
         }
         json_decref(subscription);
         return PH_OK;
@@ -288,7 +289,7 @@ static int update(struct ph_jmap_call *call, const char *given_id, const json_t 
     const char *id = ph_jmap_real_id(call, given_id);
     const json_t *before = id == NULL ? NULL : json_object_get(all, id);
     if (before == NULL) {
-        ph_jmap_set_error(call, "notUpdated", given_id, "notFound", NULL, "there is no such subscription");
+        ph_jmap_set_error(call, "notUpdated", given_id, "notFound", NULL, "no such subscription");
         return PH_OK;
     }
     json_t *subscription = json_deep_copy(before);
@@ -312,7 +313,7 @@ static int destroy(struct ph_jmap_call *call, const char *given_id, json_t *all)
     const struct ph_jmap_request *request = call->request;
     const char *id = ph_jmap_real_id(call, given_id);
     if (id == NULL || json_object_get(all, id) == NULL) {
-        ph_jmap_set_error(call, "notDestroyed", given_id, "notFound", NULL, "there is no such subscription");
+        ph_jmap_set_error(call, "notDestroyed", given_id, "notFound", NULL, "no such subscription");
         return PH_OK;
     }
     int result =

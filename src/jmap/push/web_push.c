@@ -123,10 +123,10 @@ int ph_web_push_encrypt(const struct ph_web_push_keys *keys, struct ph_bytes tex
     uint8_t key[HASH];
     uint8_t nonce[HASH];
     if (text.len > PH_WEB_PUSH_TEXT_MAX) {
-        return ph_fail(err, PH_ELIMIT, "too long for a push message");
+        return ph_fail(err, PH_ELIMIT, "the payload is too long for a push message");
     }
     if (!agree(keys->p256dh, own, shared)) {
-        return ph_fail(err, PH_EINVALID, "p256dh is no point of P-256");
+        return ph_fail(err, PH_EINVALID, "p256dh is not a valid P-256 public key");
     }
     bool is_made = RAND_bytes(salt, SALT) == 1 && derive(keys, own, shared, salt, key, nonce);
     ph_buf_bytes(out, ph_bytes_of(salt, SALT));
@@ -135,7 +135,8 @@ int ph_web_push_encrypt(const struct ph_web_push_keys *keys, struct ph_bytes tex
     is_made = is_made && seal(key, nonce, text, out);
     ph_wipe(shared, sizeof shared);
     ph_wipe(key, sizeof key);
-    return is_made && !out->has_overflowed ? PH_OK : ph_fail(err, PH_EBUG, "OpenSSL does not encrypt");
+    return is_made && !out->has_overflowed ? PH_OK
+                                           : ph_fail(err, PH_EBUG, "OpenSSL cannot encrypt the push message");
 }
 
 /* ---- The request ---- */
@@ -234,7 +235,7 @@ int ph_web_push_send(const struct ph_web_push_rules *rules, const char *url,
         if (code != CURLE_OK) {
             result = ph_fail(err, PH_EUNAVAILABLE, "%.120s", curl_easy_strerror(code));
         } else if (*out_status / 100 != 2) {
-            result = ph_fail(err, PH_EUNAVAILABLE, "answered with %u", *out_status);
+            result = ph_fail(err, PH_EUNAVAILABLE, "the push endpoint returned HTTP status %u", *out_status);
         }
     }
     ph_buf_fini(&sealed);

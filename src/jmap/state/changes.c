@@ -265,7 +265,8 @@ static int check_since(struct ph_jmap_changes *changes, const char *since)
 {
     struct ph_jmap_call *call = changes->call;
     if (!ph_jmap_parse_marks(since, &call->arena, &changes->since)) {
-        return ph_jmap_refuse(call, "cannotCalculateChanges", "sinceState is no state of this account");
+        return ph_jmap_refuse(call, "cannotCalculateChanges",
+                              "sinceState is not a valid state for this account");
     }
     if (has_lost_one(changes) || changes->since.day + PH_EXPUNGED_DAYS - 1 < changes->now.day) {
         return ph_jmap_refuse(call, "cannotCalculateChanges", "the state is too old");
@@ -299,8 +300,8 @@ static int find_by_log(struct ph_jmap_changes *changes, const char *since)
         result = look_into(changes, i);
     }
     if (result == PH_OK && changes->has_more && changes->count == 0) {
-        result =
-            ph_jmap_refuse(changes->call, "cannotCalculateChanges", "more changed at once than maxChanges");
+        result = ph_jmap_refuse(changes->call, "cannotCalculateChanges",
+                                "a single state change exceeds maxChanges");
     }
     if (result == PH_OK) {
         join(changes);

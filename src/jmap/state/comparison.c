@@ -183,7 +183,7 @@ int ph_jmap_compare(struct ph_jmap_call *call, struct ph_jmap_mail *mail, const 
     if (!ph_jmap_snapshots_get(call->request->jmap->snapshots, viewer(call), since, &call->arena, &before,
                                &before_count) &&
         !recover(call, mail, since, &before, &before_count)) {
-        return ph_jmap_refuse(call, "cannotCalculateChanges", "too much has changed since");
+        return ph_jmap_refuse(call, "cannotCalculateChanges", "too many changes since this state");
     }
     struct ph_jmap_seen *between = ph_arena_alloc(&call->arena, (before_count + count + 1) * sizeof *between);
     size_t between_count = 0;

@@ -108,7 +108,9 @@ static int reserve(struct ph_uid_policy *policy, struct ph_plan *plan, const str
         }
         ph_arena_fini(&arena);
     }
-    return result == PH_ECONFLICT ? ph_fail(err, PH_EBUSY, "others give UIDs there all the time") : result;
+    return result == PH_ECONFLICT
+               ? ph_fail(err, PH_EBUSY, "cannot assign UIDs: too many conflicts with other sessions")
+               : result;
 }
 
 static void free_deferred(struct ph_uid_policy *policy)

@@ -70,7 +70,7 @@ static int read_at(struct ph_message_text *text, uint64_t offset, uint64_t max, 
     uint64_t want = left < PIECE_BYTES ? left : PIECE_BYTES;
     int result = ph_message_read(text->mailboxes, reader, (size_t)want, &text->raw, err);
     if (result == PH_OK && text->raw.len == before) {
-        return ph_fail(err, PH_ECORRUPT, "a message's content ends before its structure does");
+        return ph_fail(err, PH_ECORRUPT, "the message content is shorter than its MIME structure");
     }
     if (text->raw.len - before > want) {
         text->raw.len = before + (size_t)want;

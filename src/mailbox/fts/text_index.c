@@ -200,7 +200,7 @@ static void complain(struct ph_text_index *index, const struct ph_error *err)
         struct ph_log_line line;
         ph_log_begin(&line, index->mailboxes->log, PH_LOG_WARNING, "text-index-trouble");
         ph_log_error(&line, err);
-        ph_log_str(&line, "meanwhile", "searches read the messages");
+        ph_log_str(&line, "meanwhile", "searches scan the messages instead");
         ph_log_end(&line);
     }
 }
@@ -235,8 +235,9 @@ static void renew(struct ph_text_index *index, bool is_damaged)
         return;
     }
     ph_log_event(index->mailboxes->log, is_damaged ? PH_LOG_WARNING : PH_LOG_INFO, "text-index-anew", "%s",
-                 is_damaged ? "its file was damaged; searches read the messages until it is made again"
-                            : "as it was asked for");
+                 is_damaged
+                     ? "the full-text index was damaged; searches scan the messages until it is rebuilt"
+                     : "rebuilding the full-text index on request");
     write_mailboxes(index);
     pthread_mutex_lock(&index->lock);
     for (struct indexed *one = ph_map_first(&index->indexed); one != NULL;
@@ -368,10 +369,10 @@ static int start(struct ph_text_index *index, const char *path, struct ph_error 
         return result;
     }
     if (was_damaged) {
-        ph_log_event(
-            index->mailboxes->log, PH_LOG_WARNING, "text-index-anew",
-            "%s was damaged or of another version, and is begun anew: searches read the messages meanwhile",
-            path);
+        ph_log_event(index->mailboxes->log, PH_LOG_WARNING, "text-index-anew",
+                     "%s was damaged or had a different format version and is being rebuilt: searches "
+                     "scan the messages until then",
+                     path);
     }
     pthread_mutex_lock(&index->lock);
     result = ph_text_entries_mailboxes(index->entries, add_at_start, index, err);
@@ -381,7 +382,7 @@ static int start(struct ph_text_index *index, const char *path, struct ph_error 
     }
     int errnum = pthread_create(&index->thread, NULL, thread_main, index);
     if (errnum != 0) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "a thread for the index of texts");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the full-text index thread");
     }
     index->has_thread = true;
     pthread_setname_np(index->thread, "text-index");
@@ -514,8 +515,9 @@ int ph_text_index_rebuild(struct ph_mailboxes *mailboxes, struct ph_error *err)
 {
     struct ph_text_index *index = mailboxes->texts;
     if (index == NULL) {
-        return ph_fail(err, PH_EINVALID,
-                       "there is no index of texts: `search.index` is off, or its file could not be made");
+        return ph_fail(
+            err, PH_EINVALID,
+            "there is no full-text index: `search.index` is off, or the index file could not be created");
     }
     pthread_mutex_lock(&index->lock);
     index->is_renewed = true;

@@ -310,7 +310,7 @@ static int run_rows(struct pass *pass, struct ph_error *err)
             result = run_chunk(pass, chunk, err);
             if (result == PH_OK && pass->due_ms != 0 && ph_mono_ms(pass->rekey->clock) >= pass->due_ms) {
                 result = ph_fail(err, PH_EUNAVAILABLE,
-                                 "the mailbox is on its way to another profile: try again in a moment");
+                                 "the mailbox is being converted to another profile: try again in a moment");
             }
         }
     }
@@ -441,7 +441,7 @@ static int run_pass(struct pass *pass, struct ph_error *err)
     }
     if (result == PH_OK && pass->is_early) {
         return ph_fail(err, PH_EUNAVAILABLE,
-                       "messages came there just before the profile changed: try again in a minute");
+                       "messages arrived just before the profile change: try again in a minute");
     }
     if (result == PH_OK) {
         result = pass->met_others ? PH_ECONFLICT : end_mailbox(pass, &own, err);
@@ -481,7 +481,9 @@ int ph_rekey_mailbox(struct ph_rekey *rekey, const struct ph_uuid *mailbox, unsi
         ph_rekey_note(rekey, mailbox, PH_REKEY_IS_THROUGH);
     }
     return result == PH_ECONFLICT
-               ? ph_fail(err, PH_EBUSY, "messages that others change all the time, or writes that time out")
+               ? ph_fail(
+                     err, PH_EBUSY,
+                     "cannot convert the messages: they keep being changed concurrently, or writes time out")
                : result;
 }
 
@@ -502,6 +504,6 @@ int ph_rekey_message(struct ph_rekey *rekey, const struct ph_uuid *mailbox, cons
     ph_buf_fini(&pass.uids);
     ph_arena_fini(&pass.arena);
     return result == PH_OK && (pass.met_others || pass.is_early)
-               ? ph_fail(err, PH_EUNAVAILABLE, "a message that somebody else changes")
+               ? ph_fail(err, PH_EUNAVAILABLE, "a message is being changed by another session")
                : result;
 }

@@ -147,7 +147,7 @@ int ph_rekey_count_up(struct ph_rekey *rekey, enum ph_counter counter, const str
         ph_pool_pause_below(&ph_rand_system,
                             (uint32_t)FIRST_PAUSE_US << (tries < PAUSE_DOUBLINGS ? tries : PAUSE_DOUBLINGS));
     }
-    return ph_fail(err, PH_EBUSY, "others are given numbers there all the time");
+    return ph_fail(err, PH_EBUSY, "cannot reserve UIDs: too many conflicts with other sessions");
 }
 
 int ph_rekey_take_numbers(struct ph_rekey *rekey, const struct ph_uuid *mailbox,

@@ -190,10 +190,10 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
 {
     struct ph_uses before;
     if (!access->is_administrator && !ph_bytes_eq(access->user, mailbox->user)) {
-        return ph_fail(err, PH_EDENIED, "uses are given to one's own mailboxes only");
+        return ph_fail(err, PH_EDENIED, "only the owner can set special-use attributes");
     }
     if (!ph_uses_are_possible(uses) || (uses != 0 && ph_mailbox_name_is_inbox(mailbox->name))) {
-        return ph_fail(err, PH_EINVALID, "a use that this mailbox cannot have");
+        return ph_fail(err, PH_EINVALID, "this mailbox cannot have this special-use attribute");
     }
     int result = read_all(mailboxes, access, mailbox->user, &before, err);
     if (result != PH_OK) {

@@ -12,7 +12,7 @@ int ph_courier_sizelist_begin(struct ph_courier_sizelist *list, struct ph_bytes 
     struct ph_bytes version = ph_bytes_next_word(&line);
     *list = (struct ph_courier_sizelist){.rest = ph_bytes_from(text, end + 1)};
     if (!ph_bytes_eq(version, PH_BYTES("/2")) && !ph_bytes_eq(version, PH_BYTES("/3"))) {
-        return ph_fail(err, PH_EINVALID, "the first line is of neither version 2 nor version 3");
+        return ph_fail(err, PH_EINVALID, "unsupported format: the first line must declare version 2 or 3");
     }
     return PH_OK;
 }

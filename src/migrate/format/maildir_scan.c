@@ -135,7 +135,7 @@ static void say_broken(const struct ph_maildir_scan *scan, const char *name, siz
 {
     if (lines > 0) {
         char text[64];
-        snprintf(text, sizeof text, "%zu lines make no sense and were passed over", lines);
+        snprintf(text, sizeof text, "skipped %zu invalid lines", lines);
         complain(scan, name, text);
     }
 }
@@ -152,7 +152,7 @@ static void drop_doubles(struct ph_maildir_scan *scan, const char *name, struct 
         }
     }
     if (dropped > 0) {
-        complain(scan, name, "has UIDs that two messages claim: these messages get new ones");
+        complain(scan, name, "has duplicate UIDs: the affected messages get new UIDs");
     }
 }
 
@@ -314,7 +314,8 @@ static void compare_twins(struct ph_maildir_scan *scan, int directory, struct ph
         *kept = *other;
     } else if (results[1] != PH_ENOTFOUND &&
                (results[0] != PH_OK || results[1] != PH_OK || !have_same_content(fds))) {
-        complain(scan, other->name, "left out: another message has its name. Give it one of its own");
+        complain(scan, other->name,
+                 "not imported: another message has the same unique name; rename this file");
         scan->has_left_out = true;
     }
     for (size_t i = 0; i < 2; i++) {

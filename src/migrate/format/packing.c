@@ -38,7 +38,7 @@ static const struct {
     {MAGIC("age-encryption.org/"), {"encrypted with age", DECRYPT}},
     {MAGIC("-----BEGIN PGP MESSAGE-----"), {"encrypted as a whole with OpenPGP", DECRYPT}},
     {MAGIC("\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1"), {"an Outlook .msg file or an Office document", CONVERT}},
-    {MAGIC("\x00\x05\x16\x07"), {"macOS metadata (AppleDouble)", "it holds no mail"}},
+    {MAGIC("\x00\x05\x16\x07"), {"macOS metadata (AppleDouble)", "it contains no mail"}},
 };
 
 /* Matches "BZh", the block size, and the magic number of the first block or of the end of the stream. */

@@ -44,9 +44,9 @@ int ph_uidl_format_check(const char *format, struct ph_error *err)
             has_variable = has_variable || strchr("ufg", variable.letter) != NULL;
         }
     }
-    return has_variable
-               ? PH_OK
-               : ph_fail(err, PH_EINVALID, "uidl-format: all messages would have the UIDL \"%.60s\"", format);
+    return has_variable ? PH_OK
+                        : ph_fail(err, PH_EINVALID,
+                                  "uidl-format: every message would get the same UIDL \"%.60s\"", format);
 }
 
 static void put_number(const struct variable *variable, uint64_t number, struct ph_buf *out)

@@ -20,7 +20,7 @@ static int begin_1(struct ph_uidlist *list, struct ph_bytes line, struct ph_erro
     uint64_t next;
     struct ph_bytes first = ph_bytes_next_word(&line);
     if (!to_uid(first, &uid_validity) || !to_uid(ph_bytes_next_word(&line), &next)) {
-        return ph_fail(err, PH_EINVALID, "the first line does not say UIDVALIDITY and next UID");
+        return ph_fail(err, PH_EINVALID, "the first line has no valid UIDVALIDITY and next UID");
     }
     list->uid_validity = (uint32_t)uid_validity;
     list->uid_next = next;
@@ -38,7 +38,7 @@ static int begin_3(struct ph_uidlist *list, struct ph_bytes line, struct ph_erro
             list->uid_next = number;
         }
     }
-    return list->uid_validity == 0 ? ph_fail(err, PH_EINVALID, "the first line does not say UIDVALIDITY")
+    return list->uid_validity == 0 ? ph_fail(err, PH_EINVALID, "the first line has no valid UIDVALIDITY")
                                    : PH_OK;
 }
 
@@ -52,8 +52,9 @@ int ph_uidlist_begin(struct ph_uidlist *list, struct ph_bytes text, struct ph_er
     if (version == 1) {
         return begin_1(list, line, err);
     }
-    return version == 3 ? begin_3(list, line, err)
-                        : ph_fail(err, PH_EINVALID, "the first line is of neither version 1 nor version 3");
+    return version == 3
+               ? begin_3(list, line, err)
+               : ph_fail(err, PH_EINVALID, "unsupported format: the first line must declare version 1 or 3");
 }
 
 static bool is_base(struct ph_bytes name)

@@ -17,7 +17,7 @@ static const uint64_t RECEIVED_MAX = (uint64_t)64 << 20;
 static int take_content(struct ph_remote *remote, uint64_t octets, struct ph_error *err)
 {
     if (remote->body.write == NULL || remote->has_content) {
-        return ph_fail(err, PH_EINVALID, "content that nobody asked for");
+        return ph_fail(err, PH_EINVALID, "the server sent message content that was not requested");
     }
     remote->has_content = true;
     int result = remote->body.begin(remote->body.ctx, octets, err);
@@ -43,7 +43,8 @@ static int take_literal(struct ph_remote *remote, uint64_t octets, struct ph_err
             octets -= piece.len;
             ph_buf_bytes(&remote->response, piece);
             if (remote->response.has_overflowed) {
-                result = ph_fail(err, PH_ELIMIT, "a literal that is too long where no content is due");
+                result =
+                    ph_fail(err, PH_ELIMIT, "the server sent an oversized literal outside message content");
             }
         }
     }
@@ -124,7 +125,7 @@ int ph_remote_next(struct ph_remote *remote, struct ph_error *err)
     struct ph_remote_answer *answer = &remote->answer;
     remote->received += remote->response.len;
     if (remote->received > (remote->is_listing ? PH_REMOTE_LISTING_MAX : RECEIVED_MAX)) {
-        return ph_fail(err, PH_ELIMIT, "responses without end");
+        return ph_fail(err, PH_ELIMIT, "the server sent too much data in response to one command");
     }
     if (answer->kind == PH_REMOTE_CAPABILITY) {
         note_capabilities(remote, answer->text);
@@ -132,7 +133,7 @@ int ph_remote_next(struct ph_remote *remote, struct ph_error *err)
         note_capabilities(remote, ph_bytes_from(answer->code, sizeof "CAPABILITY"));
     }
     if (answer->kind == PH_REMOTE_STATUS && answer->status == PH_REMOTE_BYE && !remote->has_ended) {
-        return ph_fail(err, PH_EUNAVAILABLE, "the server ends the session: %.*s",
+        return ph_fail(err, PH_EUNAVAILABLE, "the server closed the session: %.*s",
                        (int)(answer->text.len < 160 ? answer->text.len : 160),
                        (const char *)answer->text.ptr);
     }
@@ -143,7 +144,7 @@ int ph_remote_next(struct ph_remote *remote, struct ph_error *err)
     snprintf(tag, sizeof tag, "P%u", remote->tag);
     return ph_bytes_eq(answer->tag, ph_bytes_str(tag))
                ? 0
-               : ph_fail(err, PH_EINVALID, "an answer to no question");
+               : ph_fail(err, PH_EINVALID, "the server sent an unexpected response");
 }
 
 /* ---- Commands ---- */
@@ -169,7 +170,7 @@ int ph_remote_send(struct ph_remote *remote, const char *command, struct ph_erro
     ph_buf_str(&remote->command, "\r\n");
     ph_remote_link_begin(remote->link);
     return remote->command.has_overflowed
-               ? ph_fail(err, PH_EINVALID, "a command that is too long")
+               ? ph_fail(err, PH_EINVALID, "the IMAP command is too long")
                : ph_remote_link_write(remote->link, ph_buf_view(&remote->command), err);
 }
 
@@ -177,7 +178,7 @@ int ph_remote_result(const struct ph_remote *remote, const char *what, struct ph
 {
     const struct ph_remote_answer *answer = &remote->answer;
     return answer->status == PH_REMOTE_OK ? PH_OK
-                                          : ph_fail(err, PH_EDENIED, "the server refuses %s: %.*s", what,
+                                          : ph_fail(err, PH_EDENIED, "the server rejected %s: %.*s", what,
                                                     (int)(answer->text.len < 160 ? answer->text.len : 160),
                                                     (const char *)answer->text.ptr);
 }
@@ -223,7 +224,7 @@ static int authenticate_plain(struct ph_remote *remote, const struct ph_remote_o
     ph_buf_bytes(&plain, options->master.len > 0 ? options->master : options->user);
     ph_buf_byte(&plain, 0);
     ph_buf_bytes(&plain, options->password);
-    int result = plain.has_overflowed ? ph_fail(err, PH_EINVALID, "a password that is too long") : PH_OK;
+    int result = plain.has_overflowed ? ph_fail(err, PH_EINVALID, "the password is too long") : PH_OK;
     if (result == PH_OK) {
         coded.len += (size_t)EVP_EncodeBlock(coded.ptr + coded.len, plain.ptr, (int)plain.len);
         result = ph_remote_send(remote, has_initial ? ph_buf_cstr(&coded) : "AUTHENTICATE PLAIN", err);
@@ -232,8 +233,9 @@ static int authenticate_plain(struct ph_remote *remote, const struct ph_remote_o
     while (result == PH_OK && (more = ph_remote_next(remote, err)) == 1) {
         if (remote->answer.kind == PH_REMOTE_CONTINUE) {
             ph_buf_str(&coded, "\r\n");
-            result = has_initial ? ph_fail(err, PH_EINVALID, "AUTHENTICATE: the server asks for more")
-                                 : ph_remote_link_write(remote->link, ph_buf_view(&coded), err);
+            result = has_initial
+                         ? ph_fail(err, PH_EINVALID, "AUTHENTICATE: the server sent an unexpected challenge")
+                         : ph_remote_link_write(remote->link, ph_buf_view(&coded), err);
             has_initial = true;
         }
     }
@@ -261,7 +263,7 @@ static int login(struct ph_remote *remote, const struct ph_remote_options *optio
     ph_remote_put_quoted(&command, options->password);
     const char *text = ph_buf_cstr(&command);
     int result = command.has_overflowed || strlen(text) != command.len || strpbrk(text, never) != NULL
-                     ? ph_fail(err, PH_EINVALID, "a name or password that LOGIN cannot carry")
+                     ? ph_fail(err, PH_EINVALID, "the user name or password cannot be sent with LOGIN")
                      : ph_remote_run(remote, text, NULL, NULL, err);
     ph_buf_fini(&name);
     ph_buf_wipe(&command);
@@ -280,7 +282,7 @@ static int log_in(struct ph_remote *remote, const struct ph_remote_options *opti
         }
     }
     if ((remote->capabilities & PH_REMOTE_CANNOT_LOGIN) != 0) {
-        return ph_fail(err, PH_EDENIED, "the server takes no password here%s",
+        return ph_fail(err, PH_EDENIED, "the server does not allow password login%s",
                        ph_remote_link_has_tls(remote->link) ? "" : " without TLS");
     }
     return login(remote, options, err);
@@ -299,7 +301,7 @@ static int greet(struct ph_remote *remote, bool *out_is_logged_in, struct ph_err
     *out_is_logged_in = answer->status == PH_REMOTE_PREAUTH;
     return answer->kind == PH_REMOTE_STATUS && (answer->status == PH_REMOTE_OK || *out_is_logged_in)
                ? PH_OK
-               : ph_fail(err, PH_EINVALID, "no greeting of an IMAP server");
+               : ph_fail(err, PH_EINVALID, "the server did not send an IMAP greeting");
 }
 
 static int start_tls(struct ph_remote *remote, struct ph_error *err)
@@ -378,7 +380,7 @@ static int enter(struct ph_remote *remote, const struct ph_remote_options *optio
     }
     if (result == PH_OK && options->tls == PH_REMOTE_TLS_STARTTLS) {
         /* Whoever is in between may have taken the word away, or logged us in. */
-        result = is_logged_in ? ph_fail(err, PH_EDENIED, "logged in before TLS could begin")
+        result = is_logged_in ? ph_fail(err, PH_EDENIED, "the server sent PREAUTH, which prevents STARTTLS")
                               : start_tls(remote, err);
     }
     if (result == PH_OK && !is_logged_in) {

@@ -409,7 +409,7 @@ int ph_remote_answer_parse(struct ph_bytes text, struct ph_remote_answer *answer
     ph_buf_clear(&strings);
     *answer = (struct ph_remote_answer){.strings = strings};
     if (ph_buf_reserve(&answer->strings, text.len + 1) == NULL) {
-        return ph_fail(err, PH_EINVALID, "a response that is too long");
+        return ph_fail(err, PH_EINVALID, "the server's response is too long");
     }
     struct reader reader = {text, &answer->strings};
     bool is_right;
@@ -428,7 +428,7 @@ int ph_remote_answer_parse(struct ph_bytes text, struct ph_remote_answer *answer
         is_right = answer->tag.len > 0 && take_status(&reader, take_atom(&reader), answer);
     }
     return is_right ? PH_OK
-                    : ph_fail(err, PH_EINVALID, "a response that makes no sense: %.*s",
+                    : ph_fail(err, PH_EINVALID, "cannot parse the server's response: %.*s",
                               (int)(text.len < 80 ? text.len : 80), (const char *)text.ptr);
 }
 
@@ -460,7 +460,7 @@ int ph_remote_literal(struct ph_bytes line, bool *out_has_literal, uint64_t *out
         return PH_OK; /* text that only looks so */
     }
     if (!ph_bytes_to_u64(digits, out_octets) || *out_octets > INT64_MAX) {
-        return ph_fail(err, PH_EINVALID, "a literal of {%.*s} octets", (int)digits.len,
+        return ph_fail(err, PH_EINVALID, "the server sent an invalid literal size {%.*s}", (int)digits.len,
                        (const char *)digits.ptr);
     }
     *out_has_literal = true;

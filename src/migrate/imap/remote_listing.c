@@ -45,7 +45,7 @@ static int select_mailbox(struct reading *reading, struct ph_bytes name, const c
     ph_buf_str(&command, verb);
     ph_remote_put_quoted(&command, name);
     int result = command.has_overflowed
-                     ? ph_fail(err, PH_EDENIED, "a name that is too long")
+                     ? ph_fail(err, PH_EDENIED, "the mailbox name is too long")
                      : ph_remote_run(reading->remote, ph_buf_cstr(&command), note_selected, reading, err);
     ph_buf_fini(&command);
     return result;
@@ -124,7 +124,8 @@ static int note_message(void *ctx, struct ph_error *err)
     };
     return ph_keywords_put(&listing->keywords, fetched->keywords, &one->keywords)
                ? PH_OK
-               : ph_fail(err, PH_ELIMIT, "more different sets of keywords than a mailbox has here");
+               : ph_fail(err, PH_ELIMIT,
+                         "the mailbox has more distinct keyword sets than Posthouse supports");
 }
 
 static int by_uid(const void *a, const void *b)

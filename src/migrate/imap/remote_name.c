@@ -102,7 +102,7 @@ int ph_remote_name_from(const struct ph_remote_names *names, struct ph_bytes nam
         ph_buf_byte(&dotted, is_level ? '.' : is_dot ? '_' : name.ptr[i]);
     }
     int result = dotted.has_overflowed || dotted.len == 0
-                     ? ph_fail(err, PH_EINVALID, "a name that is empty, or far too long")
+                     ? ph_fail(err, PH_EINVALID, "the mailbox name is empty or too long")
                      : ph_mutf7_decode(ph_buf_view(&dotted), out, err);
     ph_buf_fini(&dotted);
     return result;

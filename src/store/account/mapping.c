@@ -16,7 +16,7 @@ int ph_store_mapping_take(struct ph_rows *rows, int (*each)(struct ph_bytes mapp
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_bytes mapping;
         result = ph_row_bytes(rows, 0, &mapping) ? each(mapping, ctx)
-                                                 : ph_fail(err, PH_ECORRUPT, "rrt: a row without mapping");
+                                                 : ph_fail(err, PH_ECORRUPT, "rrt: a row has no mapping");
         if (result != 0) {
             break;
         }
@@ -50,7 +50,7 @@ int ph_store_mapping_page(struct ph_db *db, const struct ph_mapping_row *after, 
         struct ph_mapping_row row;
         if (!ph_row_bytes(rows, 0, &row.user) || !ph_row_bytes(rows, 1, &row.domain) ||
             !ph_row_bytes(rows, 2, &row.mapping)) {
-            result = ph_fail(err, PH_ECORRUPT, "rrt: a row without its key");
+            result = ph_fail(err, PH_ECORRUPT, "rrt: a row has no key");
             break;
         }
         out_rows->list[out_rows->count++] =

@@ -20,7 +20,7 @@ static int read_secret(struct ph_db *db, const char *name, uint8_t *out_value, s
             memcpy(out_value, value.ptr, len);
             result = PH_OK;
         } else {
-            result = ph_fail(err, PH_ECORRUPT, "secret %s: not %zu octets", name, len);
+            result = ph_fail(err, PH_ECORRUPT, "secret %s: expected %zu bytes", name, len);
         }
     }
     ph_rows_end(&rows);
@@ -32,7 +32,7 @@ int ph_store_secret_get(struct ph_db *db, const struct ph_rand *rand, const char
 {
     uint8_t fresh[SECRET_MAX];
     if (len > sizeof fresh) {
-        return ph_fail(err, PH_EBUG, "secret %s: longer than %d octets", name, SECRET_MAX);
+        return ph_fail(err, PH_EBUG, "secret %s: longer than %d bytes", name, SECRET_MAX);
     }
     int result = read_secret(db, name, out_value, len, err);
     if (result != PH_ENOTFOUND) {
@@ -50,5 +50,7 @@ int ph_store_secret_get(struct ph_db *db, const struct ph_rand *rand, const char
     if (result == PH_OK) {
         result = read_secret(db, name, out_value, len, err);
     }
-    return result == PH_ENOTFOUND ? ph_fail(err, PH_ECORRUPT, "secret %s: written and gone", name) : result;
+    return result == PH_ENOTFOUND
+               ? ph_fail(err, PH_ECORRUPT, "secret %s: not found after it was written", name)
+               : result;
 }

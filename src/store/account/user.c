@@ -35,7 +35,8 @@ int ph_store_user_take(struct ph_rows *rows, struct ph_bytes name, struct ph_are
         out_row->written_us = ph_row_i64(rows, 6, &written_us) ? (uint64_t)written_us : 0;
         result = PH_OK;
     } else if (result == 0) {
-        result = ph_fail(err, PH_ENOTFOUND, "no user %.*s", (int)name.len, (const char *)name.ptr);
+        result =
+            ph_fail(err, PH_ENOTFOUND, "user %.*s does not exist", (int)name.len, (const char *)name.ptr);
     }
     return result;
 }

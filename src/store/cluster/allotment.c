@@ -83,7 +83,7 @@ int ph_store_allotment_take(struct ph_rows *rows, struct ph_arena *arena, struct
         int64_t key;
         struct ph_bytes changes = {NULL, 0};
         if (!ph_row_i64(rows, 0, &key)) {
-            return ph_fail(err, PH_ECORRUPT, "messageIdTable: a row without uid");
+            return ph_fail(err, PH_ECORRUPT, "messageIdTable: a row has no uid");
         }
         if (key == INT64_MIN) {
             out_allotment->modseq = number_at(rows, 1);

@@ -22,7 +22,7 @@ int ph_store_old_keys_mailboxes(struct ph_db *db, bool are_imported, int64_t aft
         struct ph_uuid mailbox;
         result = ph_row_i64(rows, 0, &token) && ph_row_uuid(rows, 1, &mailbox)
                      ? each(token, &mailbox, ctx, err)
-                     : ph_fail(err, PH_ECORRUPT, "a row without mailboxId");
+                     : ph_fail(err, PH_ECORRUPT, "a row has no mailboxId");
         if (result != PH_OK) {
             break;
         }

@@ -155,7 +155,7 @@ static int take_left(struct ph_rows *rows, size_t index, void *ctx, struct ph_er
     int result;
     while ((result = ph_rows_next(rows, err)) == 1) {
         if (!ph_row_uuid(rows, 0, &id)) {
-            return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row without messageId");
+            return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row has no messageId");
         }
         if (left->reads[index].stmt == PH_STMT_POP3_FLOOR_CHECK_OLDEST) {
             left->has_oldest = true;

@@ -16,7 +16,7 @@ static int walk(struct ph_db *db, enum ph_stmt stmt, bool is_mailbox_first, int6
         struct ph_uuid *second = is_mailbox_first ? &row.message_id : &row.mailbox_id;
         if (!ph_row_i64(rows, 0, &row.token) || !ph_row_uuid(rows, 1, first) ||
             !ph_row_uuid(rows, 2, second)) {
-            result = ph_fail(err, PH_ECORRUPT, "%s: a row without its key", ph_stmt_info(stmt)->name);
+            result = ph_fail(err, PH_ECORRUPT, "%s: a row has no key", ph_stmt_info(stmt)->name);
             break;
         }
         row.has_size = ph_row_i64(rows, 3, &size) && size >= 0;
@@ -56,7 +56,7 @@ int ph_store_imap_uid_content_walk(struct ph_db *db, int64_t after,
         struct ph_walk_content row = {0};
         if (!ph_row_i64(rows, 0, &row.token) || !ph_row_uuid(rows, 1, &row.message_id) ||
             !ph_row_blob_id(rows, 2, &row.header) || !ph_row_blob_id(rows, 3, &row.body)) {
-            result = ph_fail(err, PH_ECORRUPT, "imapUidTable: a row that does not name its content");
+            result = ph_fail(err, PH_ECORRUPT, "imapUidTable: a row has no content id");
             break;
         }
         result = each(&row, ctx, err);

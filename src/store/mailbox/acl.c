@@ -14,7 +14,7 @@ int ph_store_acl_take(struct ph_rows *rows, int (*each)(const struct ph_acl_row 
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_acl_row row = {.rights = {NULL, 0}};
         if (!ph_row_bytes(rows, 0, &row.identifier)) {
-            return ph_fail(err, PH_ECORRUPT, "aclv2: a row without key");
+            return ph_fail(err, PH_ECORRUPT, "aclv2: a row has no key");
         }
         (void)ph_row_bytes(rows, 1, &row.rights); /* an empty set is null */
         result = each(&row, ctx);
@@ -50,7 +50,7 @@ int ph_store_acl_mailboxes_take(struct ph_rows *rows, int (*each)(const struct p
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_uuid mailbox;
         if (!ph_row_uuid(rows, 0, &mailbox)) {
-            return ph_fail(err, PH_ECORRUPT, "UserMailboxACL: a row without mailboxid");
+            return ph_fail(err, PH_ECORRUPT, "UserMailboxACL: a row has no mailboxid");
         }
         result = each(&mailbox, ctx);
         if (result != 0) {

@@ -11,7 +11,7 @@ int ph_store_annotation_take(struct ph_rows *rows, struct ph_bytes prefix,
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_annotation annotation;
         if (!ph_row_bytes(rows, 0, &annotation.key)) {
-            return ph_fail(err, PH_ECORRUPT, "annotation: a row without key");
+            return ph_fail(err, PH_ECORRUPT, "annotation: a row has no key");
         }
         if (!ph_bytes_starts(annotation.key, prefix)) {
             return PH_OK;

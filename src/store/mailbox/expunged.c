@@ -80,7 +80,7 @@ int ph_store_expunged_list(struct ph_db *db, const struct ph_uuid *mailbox_id,
         int64_t written_us = 0;
         struct ph_expunged row = {0};
         if (!ph_row_i64(rows, 0, &modseq) || !ph_row_bytes(rows, 1, &row.uids)) {
-            result = ph_fail(err, PH_ECORRUPT, "expunged: a row that is not whole");
+            result = ph_fail(err, PH_ECORRUPT, "expunged: a row is incomplete");
             break;
         }
         (void)ph_row_i64(rows, 2, &written_us);

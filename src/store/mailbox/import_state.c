@@ -15,9 +15,9 @@ int ph_store_import_get(struct ph_db *db, const struct ph_uuid *mailbox_id, stru
         int64_t uid_limit = 0;
         bool is_whole = ph_row_i64(rows, 0, &uid_validity) && ph_row_i64(rows, 1, &uid_limit);
         *out_state = (struct ph_import_state){(uint32_t)uid_validity, (uint64_t)uid_limit};
-        result = is_whole ? PH_OK : ph_fail(err, PH_ECORRUPT, "imports: a row that is not whole");
+        result = is_whole ? PH_OK : ph_fail(err, PH_ECORRUPT, "imports: a row is incomplete");
     } else if (result == 0) {
-        result = ph_fail(err, PH_ENOTFOUND, "imports: nothing of this mailbox");
+        result = ph_fail(err, PH_ENOTFOUND, "imports: no record for this mailbox");
     }
     ph_rows_end(&rows);
     return result;
@@ -56,9 +56,9 @@ int ph_store_imported_get(struct ph_db *db, const struct ph_uuid *mailbox_id,
         out_imported->has_flags = ph_row_i64(rows, 1, &out_imported->flags);
         result = ph_row_uuid(rows, 0, &out_imported->message_id)
                      ? PH_OK
-                     : ph_fail(err, PH_ECORRUPT, "imported: a row without messageId");
+                     : ph_fail(err, PH_ECORRUPT, "imported: a row has no messageId");
     } else if (result == 0) {
-        result = ph_fail(err, PH_ENOTFOUND, "imported: not yet");
+        result = ph_fail(err, PH_ENOTFOUND, "imported: no record for this message");
     }
     ph_rows_end(&rows);
     return result;
@@ -86,7 +86,7 @@ int ph_store_imported_list(struct ph_db *db, const struct ph_uuid *mailbox_id,
         struct ph_imported imported = {0};
         (void)ph_row_i64(rows, 2, &imported.origin);
         if (!ph_row_bytes(rows, 0, &key) || !ph_row_uuid(rows, 1, &imported.message_id)) {
-            result = ph_fail(err, PH_ECORRUPT, "imported: a row that is not whole");
+            result = ph_fail(err, PH_ECORRUPT, "imported: a row is incomplete");
             break;
         }
         result = each(ctx, key, &imported);

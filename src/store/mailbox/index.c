@@ -26,7 +26,7 @@ static int walk_rows(struct ph_db *db, const struct ph_uuid *mailbox_id, struct 
         struct ph_message_viewed message;
         result = ph_store_message_view_row(rows, &message)
                      ? PH_OK
-                     : ph_fail(err, PH_ECORRUPT, "messageIdTable: a row without uid or messageId");
+                     : ph_fail(err, PH_ECORRUPT, "messageIdTable: a row has no uid or messageId");
         if (result != PH_OK || message.uid > until) {
             break;
         }
@@ -127,8 +127,9 @@ static int count_loose(const struct ph_message_viewed *message, void *ctx, struc
     struct ph_index_sum *sum = ctx;
     ph_message_counts_note(&sum->counts, message->flags, message->size, 1);
     sum->last_loose_uid = message->uid;
-    return ++sum->loose <= SUM_LOOSE_MAX ? PH_OK
-                                         : ph_fail(err, PH_ELIMIT, "too many messages are not in the index");
+    return ++sum->loose <= SUM_LOOSE_MAX
+               ? PH_OK
+               : ph_fail(err, PH_ELIMIT, "too many messages are missing from the mailbox index");
 }
 
 int ph_store_index_sum(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_index_sum *out_sum,

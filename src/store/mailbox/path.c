@@ -18,9 +18,9 @@ int ph_store_mailbox_take(struct ph_rows *rows, struct ph_mailbox_row *row, stru
         bool is_whole = ph_row_uuid(rows, 0, &row->id);
         (void)ph_row_i64(rows, 1, &uid_validity);
         row->uid_validity = (uint32_t)uid_validity;
-        result = is_whole ? PH_OK : ph_fail(err, PH_ECORRUPT, "mailboxPathV3: a row without mailboxId");
+        result = is_whole ? PH_OK : ph_fail(err, PH_ECORRUPT, "mailboxPathV3: a row has no mailboxId");
     } else if (result == 0) {
-        result = ph_fail(err, PH_ENOTFOUND, "no mailbox %.*s of %.*s", (int)row->name.len,
+        result = ph_fail(err, PH_ENOTFOUND, "mailbox %.*s of %.*s does not exist", (int)row->name.len,
                          (const char *)row->name.ptr, (int)row->user.len, (const char *)row->user.ptr);
     }
     return result;
@@ -54,7 +54,7 @@ int ph_store_mailbox_by_id_take(struct ph_rows *rows, struct ph_arena *arena, st
     }
     /* What a late change left of a row has no name. */
     if (!ph_row_bytes(rows, 0, &row->user) || !ph_row_bytes(rows, 1, &row->name)) {
-        return ph_fail(err, PH_ENOTFOUND, "mailbox: a row without name");
+        return ph_fail(err, PH_ENOTFOUND, "mailbox: a row has no name");
     }
     (void)ph_row_i64(rows, 2, &uid_validity);
     row->user = ph_arena_bytes(arena, row->user);
@@ -86,7 +86,7 @@ int ph_store_mailbox_list_take(struct ph_rows *rows, struct ph_bytes user,
         (void)ph_row_i64(rows, 2, &uid_validity);
         row.uid_validity = (uint32_t)uid_validity;
         if (!ph_row_bytes(rows, 0, &row.name) || !ph_row_uuid(rows, 1, &row.id)) {
-            return ph_fail(err, PH_ECORRUPT, "mailboxPathV3: a row without mailboxId");
+            return ph_fail(err, PH_ECORRUPT, "mailboxPathV3: a row has no mailboxId");
         }
         result = each(&row, ctx);
         if (result != 0) {

@@ -8,7 +8,7 @@ int ph_store_subscription_take(struct ph_rows *rows, int (*each)(struct ph_bytes
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_bytes name;
         if (!ph_row_bytes(rows, 0, &name)) {
-            return ph_fail(err, PH_ECORRUPT, "subscription: a row without mailbox");
+            return ph_fail(err, PH_ECORRUPT, "subscription: a row has no mailbox");
         }
         result = each(name, ctx);
         if (result != 0) {

@@ -8,14 +8,14 @@ static int take(const struct ph_rows *rows, struct ph_message_ahead *out_one, st
     enum { START = 1, HEADER = 2, BODY = 8 };
     int64_t start;
     if (!ph_row_uuid(rows, 0, &out_one->message_id)) {
-        return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row without a message id");
+        return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row has no message id");
     }
     int result = ph_segment_note_of_row(rows, HEADER, &out_one->header, err);
     if (result != PH_OK || !ph_row_i64(rows, START, &start)) {
         return result == PH_OK ? ph_segment_note_of_row(rows, BODY, &out_one->body, err) : result;
     }
     if (start < 0 || start > out_one->header.size) {
-        return ph_fail(err, PH_ECORRUPT, "imapUidTable: a message that ends before its body starts");
+        return ph_fail(err, PH_ECORRUPT, "imapUidTable: the body offset is past the end of the message");
     }
     out_one->body = out_one->header;
     out_one->header.size = out_one->body.start = (uint32_t)start;

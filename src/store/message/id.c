@@ -65,7 +65,7 @@ int ph_store_message_id_first(struct ph_db *db, const struct ph_uuid *mailbox_id
     }
     while (*out_count < max && (result = ph_rows_next(rows, err)) == 1) {
         if (!ph_row_uuid(rows, 0, &out_ids[*out_count])) {
-            result = ph_fail(err, PH_ECORRUPT, "messageIdTable: a row without messageId");
+            result = ph_fail(err, PH_ECORRUPT, "messageIdTable: a row has no messageId");
             break;
         }
         result = PH_OK;
@@ -169,7 +169,7 @@ int ph_store_message_id_page(struct ph_db *db, const struct ph_uuid *mailbox_id,
     }
     while (out_page->count < PH_MESSAGE_PAGE_ROWS && (result = ph_rows_next(rows, err)) == 1) {
         if (!read_listed(rows, arena, &out_page->list[out_page->count])) {
-            result = ph_fail(err, PH_ECORRUPT, "messageIdTable: a row without uid or messageId");
+            result = ph_fail(err, PH_ECORRUPT, "messageIdTable: a row has no uid or messageId");
             break;
         }
         result = PH_OK;

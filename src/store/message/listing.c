@@ -30,7 +30,7 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
         struct ph_message_row row = {.mailbox_id = *listing->mailbox_ids[index], .has_uid = true};
         int64_t uid;
         if (!ph_row_i64(rows, 0, &uid) || !ph_row_uuid(rows, 1, &row.message_id)) {
-            return ph_fail(err, PH_ECORRUPT, "messageIdTable: a row without uid or messageId");
+            return ph_fail(err, PH_ECORRUPT, "messageIdTable: a row has no uid or messageId");
         }
         row.uid = (uint64_t)uid;
         ph_message_row_fill(&row, rows, 2);

@@ -19,7 +19,7 @@ static int take(struct ph_rows *rows, struct ph_metadata_row *out, struct ph_err
     *out = (struct ph_metadata_row){.row = {.uid = 0}};
     struct ph_message_row *row = &out->row;
     if (!ph_row_uuid(rows, 1, &row->message_id) || !ph_row_uuid(rows, 2, &row->mailbox_id)) {
-        return ph_fail(err, PH_ECORRUPT, "imapUidTable or messageIdTable: a row without its key");
+        return ph_fail(err, PH_ECORRUPT, "imapUidTable or messageIdTable: a row has no key");
     }
     row->has_uid = ph_row_i64(rows, 3, &number);
     row->uid = row->has_uid ? (uint64_t)number : 0;

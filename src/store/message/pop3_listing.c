@@ -47,7 +47,7 @@ static int add_uidl(struct ph_pop3_listing *listing, struct ph_bytes uidl, struc
     ph_buf_bytes(&listing->text, uidl);
     ph_buf_byte(&listing->text, '\0');
     return listing->text.has_overflowed || entry > UINT32_MAX
-               ? ph_fail(err, PH_ELIMIT, "pop3metadata: a mailbox with more UIDLs than fit")
+               ? ph_fail(err, PH_ELIMIT, "pop3metadata: the mailbox has too many imported UIDLs")
                : PH_OK;
 }
 
@@ -58,7 +58,7 @@ int ph_pop3_listing_take(struct ph_pop3_listing *listing, struct ph_rows *rows, 
         struct ph_pop3_entry *entry = add_entry(listing);
         int64_t size;
         if (!ph_row_uuid(rows, 0, &entry->message_id) || !ph_row_i64(rows, 1, &size) || size < 0) {
-            return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row without messageId or size");
+            return ph_fail(err, PH_ECORRUPT, "pop3metadata: a row has no messageId or size");
         }
         entry->size = (uint64_t)size;
         result = PH_OK;

@@ -135,7 +135,7 @@ static int take_everywhere(struct ph_rows *rows, size_t index, void *ctx, struct
     while ((result = ph_rows_next(rows, err)) == 1) {
         struct ph_message_state state = {.row.message_id = everywhere->ids[index]};
         if (!ph_row_uuid(rows, 19, &state.row.mailbox_id)) {
-            return ph_fail(err, PH_ECORRUPT, "imapUidTable: a row without mailboxId");
+            return ph_fail(err, PH_ECORRUPT, "imapUidTable: a row has no mailboxId");
         }
         take_row(rows, everywhere->arena, &state);
         result = everywhere->each(index, &state, everywhere->ctx);

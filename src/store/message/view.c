@@ -43,7 +43,7 @@ int ph_store_message_view_take(struct ph_rows *rows,
         struct ph_message_viewed message;
         result = ph_store_message_view_row(rows, &message)
                      ? each(&message, ctx, err)
-                     : ph_fail(err, PH_ECORRUPT, "messageIdTable: a row without uid or messageId");
+                     : ph_fail(err, PH_ECORRUPT, "messageIdTable: a row has no uid or messageId");
         if (result != PH_OK) {
             break;
         }

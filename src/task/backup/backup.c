@@ -57,7 +57,7 @@ static int take_lock(struct backup *b)
     b->lock_fd = open(path.text, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (b->lock_fd < 0 || flock(b->lock_fd, LOCK_EX | LOCK_NB) != 0) {
         return errno == EWOULDBLOCK
-                   ? ph_fail(b->err, PH_EBUSY, "another backup into %.180s runs", b->options->directory)
+                   ? ph_fail(b->err, PH_EBUSY, "another backup to %.180s is running", b->options->directory)
                    : ph_fail_errno(b->err, ph_error_class_of_errno(errno), errno, "%.180s", path.text);
     }
     return PH_OK;
@@ -89,7 +89,7 @@ static int name_store(struct backup *b)
     int result = ph_store_secret_get(b->options->db, &ph_rand_system, PH_STORE_FIRST_SECRET, secret,
                                      sizeof secret, b->err);
     if (result == PH_OK && EVP_Digest(secret, sizeof secret, digest, NULL, EVP_sha256(), NULL) != 1) {
-        result = ph_fail(b->err, PH_EUNAVAILABLE, "SHA-256 for the name of the store");
+        result = ph_fail(b->err, PH_EUNAVAILABLE, "cannot compute the SHA-256 of the store identity");
     }
     for (size_t i = 0; i < STORE_NAME_OCTETS && result == PH_OK; i++) {
         snprintf(b->store + 2 * i, 3, "%02x", digest[i]);
@@ -106,7 +106,7 @@ static int check_store(struct backup *b, const char *newest)
         return PH_OK;
     }
     return ph_fail(b->err, PH_ECONFLICT,
-                   "backup %s in %.120s is of another store: this one wants a directory of its own", newest,
+                   "backup %s in %.120s belongs to another store: use a separate directory", newest,
                    b->options->directory);
 }
 
@@ -123,7 +123,7 @@ static int read_before(struct backup *b)
         return ph_fail(b->err, result, "%s", reason.text);
     }
     if (!b->options->is_incremental) {
-        return ph_fail(b->err, PH_ECONFLICT, "%.160s has backups: --incremental adds one to them",
+        return ph_fail(b->err, PH_ECONFLICT, "%.160s already contains backups: use --incremental to add one",
                        b->options->directory);
     }
     result = ph_backup_read_manifest(b->options->directory, newest, &b->before, b->err);

@@ -87,11 +87,12 @@ static int pump_all(const struct pump *pump, uint64_t *out_octets, struct ph_err
             continue;
         }
         if (got <= 0) {
-            return got < 0 ? fail_path(err, errno, pump->source)
-                           : ph_fail(err, PH_ECORRUPT, "%.180s became shorter", pump->source);
+            return got < 0
+                       ? fail_path(err, errno, pump->source)
+                       : ph_fail(err, PH_ECORRUPT, "%.180s was truncated while it was read", pump->source);
         }
         if (EVP_DigestUpdate(pump->digest, pump->piece, (size_t)got) != 1) {
-            return ph_fail(err, PH_EUNAVAILABLE, "SHA-256 of %.180s", pump->source);
+            return ph_fail(err, PH_EUNAVAILABLE, "cannot compute the SHA-256 of %.180s", pump->source);
         }
         if (pump->target != NULL && write_all(pump->to, pump->piece, (size_t)got) != 0) {
             return fail_path(err, errno, pump->target);
@@ -110,7 +111,7 @@ static int finish_digest(const struct pump *pump, struct ph_backup_file *out_fil
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned len = 0;
     if (EVP_DigestFinal_ex(pump->digest, digest, &len) != 1 || len * 2 + 1 != PH_BACKUP_DIGEST_TEXT) {
-        return ph_fail(err, PH_EUNAVAILABLE, "SHA-256 of %.180s", pump->source);
+        return ph_fail(err, PH_EUNAVAILABLE, "cannot compute the SHA-256 of %.180s", pump->source);
     }
     for (unsigned i = 0; i < len; i++) {
         snprintf(out_file->digest + (size_t)i * 2, 3, "%02x", digest[i]);
@@ -125,7 +126,7 @@ static int run(struct pump *pump, struct ph_backup_file *out_file, struct ph_err
     pump->piece = ph_alloc(PIECE_BYTES);
     int result = pump->digest != NULL && EVP_DigestInit_ex(pump->digest, EVP_sha256(), NULL) == 1
                      ? PH_OK
-                     : ph_fail(err, PH_EUNAVAILABLE, "SHA-256 of %.180s", pump->source);
+                     : ph_fail(err, PH_EUNAVAILABLE, "cannot compute the SHA-256 of %.180s", pump->source);
     if (result == PH_OK) {
         result = pump_all(pump, &out_file->octets, err);
     }

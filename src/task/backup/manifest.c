@@ -114,7 +114,7 @@ int ph_backup_read_manifest(const char *directory, const char *generation, json_
     *out_manifest = NULL;
     struct ph_backup_path path;
     if (!is_generation(generation)) {
-        return ph_fail(err, PH_ENOTFOUND, "%.40s is not the name of a generation", generation);
+        return ph_fail(err, PH_ENOTFOUND, "%.40s is not a valid generation name", generation);
     }
     int result = ph_backup_join(&path, err, directory, "generations", generation, "manifest.json");
     if (result != PH_OK) {
@@ -128,7 +128,7 @@ int ph_backup_read_manifest(const char *directory, const char *generation, json_
     if (manifest == NULL || !is_manifest(manifest, generation)) {
         json_decref(manifest);
         return ph_fail(err, PH_ECORRUPT, "%.160s is not a manifest: %.60s", path.text,
-                       manifest == NULL ? reason.text : "what it says is not of its form");
+                       manifest == NULL ? reason.text : "its fields are missing or invalid");
     }
     *out_manifest = manifest;
     return PH_OK;

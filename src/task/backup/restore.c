@@ -47,7 +47,7 @@ static void verify_file(struct verification *v, const char *generation, const js
     struct ph_error reason = {0};
     if (seen != NULL) {
         if (strcmp(seen, text_of(file, "sha256")) != 0) {
-            v->wrong(generation, path, "its octets are not those of the manifest", v->ctx);
+            v->wrong(generation, path, "its content does not match the manifest", v->ctx);
         }
         return;
     }
@@ -56,7 +56,7 @@ static void verify_file(struct verification *v, const char *generation, const js
         ph_backup_digest(whole.text, 0, &found, &reason) != PH_OK) {
         v->wrong(generation, path, reason.text, v->ctx);
     } else if (!is_same(file, &found)) {
-        v->wrong(generation, path, "its octets are not those of the manifest", v->ctx);
+        v->wrong(generation, path, "its content does not match the manifest", v->ctx);
     }
     v->counts->octets += found.octets;
     json_object_set_new(v->seen, path, json_string(found.digest));
@@ -220,7 +220,7 @@ static int restore_file(struct restoration *r, const json_t *file, const char *a
         result = ph_backup_copy(source.text, target.text, 0, &found, r->err);
     }
     if (result == PH_OK && !is_same(file, &found)) {
-        result = ph_fail(r->err, PH_ECORRUPT, "%.180s is not what its manifest says", source.text);
+        result = ph_fail(r->err, PH_ECORRUPT, "%.180s does not match its manifest", source.text);
     }
     bool was_open = ph_bytes_starts(ph_bytes_str(as), PH_BYTES("segments/")) &&
                     ph_bytes_starts(ph_bytes_str(text_of(file, "path")), PH_BYTES("generations/"));

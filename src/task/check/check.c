@@ -162,7 +162,7 @@ static int read_row(const struct ph_check_pass *pass, const struct ph_rows *rows
     for (unsigned i = 0; pass->columns[i] != '\0'; i++) {
         int result = read_cell(rows, i, pass->columns[i], arena, &out_row->cells[i]);
         if (result != PH_OK && i < pass->key_count) {
-            return ph_fail(err, PH_ECORRUPT, "%s: the key of a row is not of its type",
+            return ph_fail(err, PH_ECORRUPT, "%s: a row key has the wrong type",
                            ph_stmt_info(pass->page)->name);
         }
     }

@@ -28,53 +28,56 @@
 
 /* X(NAME, "name", "what is wrong", "what --repair does about it") */
 #define PH_CHECK_KINDS(X)                                                                                    \
-    X(DATABASE, "database", "a page of the database is damaged",                                             \
-      "nothing: restore a backup, or ask SQLite's .recover")                                                 \
-    X(MAILBOX_ROW, "mailbox-row", "a mailbox's row by id is missing or says something else than its name",   \
-      "writes it anew from the name")                                                                        \
-    X(MAILBOX_NAME, "mailbox-name", "a mailbox has no name, or its name belongs to another",                 \
-      "gives it its name back; without messages it is removed")                                              \
-    X(MAILBOX_UNKNOWN, "mailbox-unknown", "messages are in a mailbox that nobody knows of",                  \
-      "nothing: whose it is is not known")                                                                   \
-    X(UID_COUNTER, "uid-counter", "a UID in use is higher than the highest that was given", "raises it")     \
-    X(MESSAGE_LOST, "message-lost", "a listing has a message that the truth has nowhere",                    \
-      "puts it back, from the listing and its own row or content")                                           \
-    X(LISTING_STALE, "listing-stale", "the list by UID has a message that is not there",                     \
-      "removes it from the list")                                                                            \
-    X(LISTING_MISSING, "listing-missing", "a message is missing in the list by UID", "adds it")              \
-    X(LISTING_DIFFERS, "listing-differs", "the list by UID says something else of a message than the truth", \
-      "writes it anew")                                                                                      \
-    X(UID_TWICE, "uid-twice", "two messages of a mailbox have the same UID", "nothing: POP3 needs no UIDs")  \
-    X(MAILDROP_STALE, "maildrop-stale", "the maildrop has a message that is not there",                      \
+    X(DATABASE, "database", "a database page is damaged",                                                    \
+      "none: restore a backup, or use SQLite's .recover command")                                            \
+    X(MAILBOX_ROW, "mailbox-row", "a mailbox's row by id is missing or does not match its row by name",      \
+      "rewrites it from the row by name")                                                                    \
+    X(MAILBOX_NAME, "mailbox-name", "a mailbox has no name, or its name refers to another mailbox",          \
+      "restores its name, or removes the mailbox if it is empty")                                            \
+    X(MAILBOX_UNKNOWN, "mailbox-unknown", "messages belong to an unknown mailbox",                           \
+      "none: the owner is unknown")                                                                          \
+    X(UID_COUNTER, "uid-counter", "a UID in use is higher than the mailbox's UID counter",                   \
+      "raises the counter")                                                                                  \
+    X(MESSAGE_LOST, "message-lost", "a listed message has no primary row",                                   \
+      "restores the row from the listing and the message's own row or content")                              \
+    X(LISTING_STALE, "listing-stale", "the UID listing contains a message that does not exist",              \
+      "removes it from the listing")                                                                         \
+    X(LISTING_MISSING, "listing-missing", "a message is missing from the UID listing",                       \
+      "adds the missing entry")                                                                              \
+    X(LISTING_DIFFERS, "listing-differs", "the UID listing does not match a message's primary row",          \
+      "rewrites the listing entry")                                                                          \
+    X(UID_TWICE, "uid-twice", "two messages in a mailbox have the same UID", "none: POP3 does not use UIDs") \
+    X(MAILDROP_STALE, "maildrop-stale", "the maildrop lists a message that does not exist",                  \
       "removes it from the maildrop")                                                                        \
-    X(MAILDROP_MISSING, "maildrop-missing", "a message is missing in the maildrop", "adds it")               \
-    X(MAILDROP_SIZE, "maildrop-size", "the maildrop says another size than the message has",                 \
-      "writes the size that it has")                                                                         \
-    X(MESSAGE_ROW, "message-row", "a message's row lacks what a reader needs, and it has none of its own",   \
-      "takes it from the list by UID")                                                                       \
-    X(MESSAGE_DIFFERS, "message-differs", "a message's own row says something else than the mailbox",        \
-      "writes the lengths that the content has, where it is the same")                                       \
-    X(MESSAGE_NOWHERE, "message-nowhere", "a message is in no mailbox",                                      \
-      "removes it with its content, if somebody asks and the database is whole")                             \
-    X(LENGTH, "length", "the lengths of a message are not those of its content",                             \
-      "writes those of the content")                                                                         \
-    X(CONTENT_GONE, "content-gone", "the content of a message has no row",                                   \
-      "writes it anew from its record in a segment; else the message stays listed")                          \
-    X(CONTENT_DAMAGED, "content-damaged", "the content of a message cannot be read from its segment",        \
-      "nothing: the message stays listed; a backup may have it")                                             \
-    X(CONTENT_AWAY, "content-away", "the segment with the content of a message is missing or cut off",       \
-      "nothing: put the whole file back, and it is read again")                                              \
-    X(CONTENT_UNUSED, "content-unused", "content belongs to no message",                                     \
-      "removes it, if somebody asks and the database is whole")                                              \
-    X(CONTENT_COUNT, "content-count", "content belongs to more or fewer messages than is counted",           \
-      "sets the count")                                                                                      \
-    X(SEGMENT_AWAY, "segment-away", "a segment with content is missing, or shorter than it was",             \
-      "nothing: put the whole file back; until then POP3 says [SYS/TEMP]")                                   \
-    X(SEGMENT_COUNT, "segment-count", "more or less of a segment lives than is counted", "sets the count")   \
-    X(COMMITS_LOST, "commits-lost", "a segment has records that no row names and no deletion explains",      \
+    X(MAILDROP_MISSING, "maildrop-missing", "a message is missing from the maildrop",                        \
+      "adds the missing entry")                                                                              \
+    X(MAILDROP_SIZE, "maildrop-size", "the maildrop lists the wrong size for a message",                     \
+      "writes the correct size")                                                                             \
+    X(MESSAGE_ROW, "message-row",                                                                            \
+      "a message's mailbox row is incomplete, and the message has no row of its own",                        \
+      "completes the row from the UID listing")                                                              \
+    X(MESSAGE_DIFFERS, "message-differs", "a message's own row does not match its mailbox row",              \
+      "writes the actual lengths if both rows refer to the same content")                                    \
+    X(MESSAGE_NOWHERE, "message-nowhere", "a message is not in any mailbox",                                 \
+      "removes it and its content, if removal is requested and the database is intact")                      \
+    X(LENGTH, "length", "a message's recorded lengths do not match its content",                             \
+      "writes the actual lengths")                                                                           \
+    X(CONTENT_GONE, "content-gone", "a message's content has no row",                                        \
+      "rebuilds the row from the segment record, if there is one; the message stays listed")                 \
+    X(CONTENT_DAMAGED, "content-damaged", "a message's content cannot be read from its segment",             \
+      "none: the message stays listed; restore it from a backup")                                            \
+    X(CONTENT_AWAY, "content-away", "the segment that holds a message's content is missing or truncated",    \
+      "none: restore the complete file to make the message readable again")                                  \
+    X(CONTENT_UNUSED, "content-unused", "content is not referenced by any message",                          \
+      "removes it, if removal is requested and the database is intact")                                      \
+    X(CONTENT_COUNT, "content-count", "the reference count of content is wrong", "corrects the count")       \
+    X(SEGMENT_AWAY, "segment-away", "a segment that holds content is missing or truncated",                  \
+      "none: restore the complete file; until then POP3 replies [SYS/TEMP]")                                 \
+    X(SEGMENT_COUNT, "segment-count", "a segment's count of live bytes is wrong", "corrects the count")      \
+    X(COMMITS_LOST, "commits-lost", "a segment has records that have no row and were never deleted",         \
       "saves them under lost/ in the data directory; deliver them again, then remove the saved files")       \
-    X(TEXT_INDEX, "text-index", "entries of the index of texts are damaged: searches read those messages",   \
-      "makes the index anew, which the server then goes on with")
+    X(TEXT_INDEX, "text-index", "full-text index entries are damaged: searches scan those messages instead", \
+      "resets the index, which the server then rebuilds")
 
 enum ph_check_kind {
 #define PH_CHECK_ENUM(name, text, meaning, repair) PH_CHECK_##name,

@@ -272,7 +272,7 @@ static int mend_item(struct ph_check *check, const struct item *item)
     ph_uuid_from_sortable(item->id, &id);
     int result = PH_OK;
     char text[96];
-    snprintf(text, sizeof text, "%lld messages refer to it, %lld are counted", (long long)item->found,
+    snprintf(text, sizeof text, "%lld messages refer to it, but the count is %lld", (long long)item->found,
              (long long)item->references);
     struct ph_check_finding finding = {
         .kind = item->found == 0 ? PH_CHECK_CONTENT_UNUSED : PH_CHECK_CONTENT_COUNT,

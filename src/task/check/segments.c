@@ -74,7 +74,7 @@ static int read_balances(struct segments *s, struct ph_error *reason)
 static int report_away(struct ph_check *check, const struct ph_segment_row *row)
 {
     char text[96];
-    snprintf(text, sizeof text, "segment %u, with %llu octets in use", row->number,
+    snprintf(text, sizeof text, "segment %u, with %llu bytes in use", row->number,
              (unsigned long long)row->live);
     const struct ph_check_finding finding = {
         .kind = PH_CHECK_SEGMENT_AWAY, .segment = row->number, .text = text};
@@ -122,7 +122,7 @@ static int check_balance(struct ph_check *check, uint32_t number, const struct b
             : PH_OK;
     int64_t correction = (int64_t)(0 - (uint64_t)balance->excess);
     char text[96];
-    snprintf(text, sizeof text, "segment %u: its rows name %+lld bytes compared with its count", number,
+    snprintf(text, sizeof text, "segment %u: its rows differ from its count by %+lld bytes", number,
              (long long)correction);
     struct ph_check_finding finding = {.kind = PH_CHECK_SEGMENT_COUNT, .segment = number, .text = text};
     if (result == PH_OK && check->options->is_repairing && !is_unsaved) {
