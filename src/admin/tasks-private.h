@@ -7,7 +7,7 @@
 
 #include "admin/task_run.h"
 #include "admin/tasks.h"
-#include "mailbox/cluster/node_lock.h"
+#include "mailbox/node_lock.h"
 
 enum { PH_TASKS_RUNNING_MAX = 16 };
 

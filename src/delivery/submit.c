@@ -17,7 +17,7 @@
 #include "mime/date.h"
 
 enum { ID_AGE_MAX_US = 10 * 1000 * 1000, USER_AGE_MAX_US = 1000 * 1000 };
-enum { BATCH_LOCAL = 20000, BATCH_REMOTE = 500, BATCH_LWT = 100, BATCH_TRIES = 4 };
+enum { BATCH_TRIES = 4 };
 
 /* What the header says that delivery must know. */
 struct header_facts {
@@ -189,14 +189,6 @@ static void summarize(struct ph_delivery *delivery, struct ph_bytes added, struc
     }
 }
 
-/* Returns how many copies one plan holds. On Cassandra a plan must be written soon after it is begun: message ids expire
- * (store/cluster/pop3_floor.h), and in profile lwt readers wait only briefly for a UID that was assigned (mailbox/lwt/uid_lwt.c). */
-static unsigned batch_size(struct ph_db *db)
-{
-    const struct ph_db_traits *traits = ph_db_traits(db);
-    return traits->is_local ? BATCH_LOCAL : traits->has_conditions ? BATCH_LWT : BATCH_REMOTE;
-}
-
 /* The copies of one message, while they are added to plans. */
 struct copies {
     struct ph_append append;
@@ -287,7 +279,8 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
         left += ph_delivery_target_is_out(&delivery->targets.list[i]) ? 0 : 1;
     }
     int rc = PH_OK;
-    for (const unsigned size = batch_size(db); left > size && rc == PH_OK; left -= size) {
+    const unsigned size = ph_mailboxes_caps(options->mailboxes)->append_batch_max;
+    for (; left > size && rc == PH_OK; left -= size) {
         rc = store_batch_retrying(delivery, db, &copies, size);
     }
     if (rc == PH_OK) {

@@ -8,6 +8,7 @@
 #include <stdatomic.h>
 
 #include "mailbox/acl/rights.h"
+#include "mailbox/backend.h"
 #include "mailbox/cluster/floor.h"
 #include "mailbox/deferred/known_floors.h"
 #include "mailbox/mailbox.h"
@@ -26,6 +27,8 @@ struct ph_run_cache;
 struct ph_text_index;
 
 struct ph_mailboxes {
+    const struct ph_mailbox_backend *backend;
+    struct ph_mailbox_caps caps;
     struct ph_db *db;
     struct ph_blob_store *blobs;
     struct ph_uuid_gen *ids;

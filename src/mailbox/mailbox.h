@@ -11,6 +11,7 @@
 #define PH_MAILBOX_MAILBOX_H
 
 #include "blob/blob.h"
+#include "mailbox/caps.h"
 #include "net/address.h"
 #include "store/message/row.h"
 

@@ -446,7 +446,7 @@ static void a_delivery_that_makes_the_inbox_takes_no_more_rounds(void **state)
                          PH_OK);
         const uint64_t before = ph_db_rounds(db);
         assert_int_equal(ph_db_apply(db, &plan, &f->err), PH_OK);
-        assert_true(f->mail.mailboxes->uids->has_imap_numbers || ph_db_rounds(db) - before == 2);
+        assert_true(f->mail.mailboxes->caps.assigns_uids_on_write || ph_db_rounds(db) - before == 2);
     }
     assert_true(ph_test_count(db, PH_STMT_UID_VALIDITY_RAISE) >= sizeof users / sizeof users[0]);
 }

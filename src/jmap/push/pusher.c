@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "jmap/push/subscription.h"
 #include "jmap/push/watch.h"
-#include "mailbox/cluster/duty.h"
+#include "mailbox/duty.h"
 #include "mailbox/user/devices.h"
 
 enum {
@@ -463,7 +463,7 @@ static struct wish *wait_for_something(struct ph_jmap_pusher *pusher, bool *out_
 static void *run(void *ctx)
 {
     struct ph_jmap_pusher *pusher = ctx;
-    bool has_nodes = !ph_db_traits(ph_mailboxes_db(pusher->jmap->mailboxes))->is_local;
+    const bool must_poll = !ph_mailboxes_caps(pusher->jmap->mailboxes)->sees_all_changes;
     bool is_ending = false;
     read_all(pusher);
     pusher->looked_us = ph_mono_us(pusher->jmap->clock);
@@ -478,7 +478,7 @@ static void *run(void *ctx)
             wish = next;
         }
         uint64_t now_us = ph_mono_us(pusher->jmap->clock);
-        if (has_nodes && now_us - pusher->looked_us > LOOK_SECONDS * UINT64_C(1000000)) {
+        if (must_poll && now_us - pusher->looked_us > LOOK_SECONDS * UINT64_C(1000000)) {
             read_all(pusher);
             pusher->looked_us = now_us;
         }

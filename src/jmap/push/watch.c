@@ -35,7 +35,7 @@ struct ph_jmap_watch {
     struct ph_arena arena; /* as long as the watch */
     struct ph_bytes user;
     unsigned types;
-    bool is_local; /* nobody else has the store */
+    bool sees_all_changes;
     struct ph_feed *feed;
     struct known *known;
     uint64_t id;
@@ -210,7 +210,7 @@ uint64_t ph_jmap_watch_id(const struct ph_jmap_watch *watch)
 
 bool ph_jmap_watch_is_due(const struct ph_jmap_watch *watch, unsigned seconds)
 {
-    return !watch->is_local &&
+    return !watch->sees_all_changes &&
            ph_mono_us(watch->jmap->clock) - watch->looked_us > seconds * UINT64_C(1000000);
 }
 
@@ -284,7 +284,7 @@ int ph_jmap_watch_new(const struct ph_jmap *jmap, struct ph_bytes user, unsigned
     watch->types = types;
     ph_arena_init(&watch->arena, 0);
     watch->user = ph_arena_bytes(&watch->arena, user);
-    watch->is_local = ph_db_traits(ph_mailboxes_db(jmap->mailboxes))->is_local;
+    watch->sees_all_changes = ph_mailboxes_caps(jmap->mailboxes)->sees_all_changes;
     const struct ph_access access = {.user = watch->user};
     int result = ph_feed_open(jmap->mailboxes, &access, watch->user, wake, ctx, &watch->feed, err);
     result = result == PH_OK ? ph_jmap_watch_look(watch, &known, err) : result;

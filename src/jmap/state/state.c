@@ -84,7 +84,7 @@ int ph_jmap_read_marks(struct ph_jmap_call *call, struct ph_jmap_marks *out_mark
     *out_marks = (struct ph_jmap_marks){.has_numbers = true};
     out_marks->list = ph_arena_zalloc(&call->arena, (folders->count + 1) * sizeof *out_marks->list);
     /* On a store of several nodes the log of what went lives for some days. */
-    if (!ph_db_traits(ph_mailboxes_db(jmap->mailboxes))->is_local) {
+    if (ph_mailboxes_caps(jmap->mailboxes)->expunge_log_expires) {
         out_marks->day = (unsigned)(ph_real_us(jmap->clock) / DAY_US);
     }
     const struct ph_jmap_mail *mail = call->request->mail;

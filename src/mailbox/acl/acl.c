@@ -216,7 +216,7 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     struct setting setting = {.mailboxes = mailboxes, .how = how, .rights = rights};
     ph_arena_init(&arena, 0);
     int result = find(mailboxes, access, user, name, PH_RIGHT_ADMINISTER, &arena, &setting.row, err);
-    if (result == PH_OK && ph_db_traits(mailboxes->db)->is_shared) {
+    if (result == PH_OK && mailboxes->caps.acl_is_read_only) {
         result =
             ph_fail(err, PH_EINVALID, "rights are changed through James where it works on the keyspace too");
     }
@@ -226,7 +226,7 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     if (result == PH_OK) {
         bool gives = how != PH_ACL_REMOVE && rights != 0;
         result = check_identifier(mailboxes, access, setting.identifier, user, gives, err);
-        if (result == PH_OK && !gives && how != PH_ACL_ADD && mailboxes->has_nodes) {
+        if (result == PH_OK && !gives && how != PH_ACL_ADD && mailboxes->caps.writes_arrive_late) {
             /* Only what could have been given: a withdrawal leaves tombstones, some of them where every user reads. */
             struct ph_error refusal = {0};
             int refused = check_identifier(mailboxes, access, setting.identifier, user, true, &refusal);
@@ -255,7 +255,7 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
 int ph_acl_inherit(struct ph_mailboxes *mailboxes, const struct ph_uuid *parent,
                    const struct ph_uuid *mailbox, struct ph_error *err)
 {
-    if (ph_db_traits(mailboxes->db)->is_shared) {
+    if (mailboxes->caps.acl_is_read_only) {
         return PH_OK; /* James takes back only what its events have given */
     }
     struct ph_arena arena;

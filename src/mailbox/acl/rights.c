@@ -225,7 +225,7 @@ int ph_rights_find_now(struct ph_mailboxes *mailboxes, const struct ph_access *a
         return ph_mailbox_find_now(mailboxes, user, name, out_row, out_exists, err);
     }
     int result = find_shared(mailboxes, access, user, name, rights, out_row, out_exists, err);
-    if (result != PH_OK || !mailboxes->has_nodes) {
+    if (result != PH_OK || mailboxes->caps.sees_all_changes) {
         return result;
     }
     /* Through another node the name may have become another mailbox's, or nobody's, since the shares were read. */

@@ -85,7 +85,7 @@ static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes
                                  uint64_t *out_generation)
 {
     struct ph_shares_cache *cache = mailboxes->shares;
-    uint64_t now_us = mailboxes->has_nodes ? ph_mono_us(mailboxes->clock) : 0;
+    uint64_t now_us = mailboxes->caps.sees_all_changes ? 0 : ph_mono_us(mailboxes->clock);
     pthread_mutex_lock(&cache->lock);
     struct ph_shares *found = *slot_of(cache, user);
     bool is_good = found != NULL && found->generation == cache->generation &&
@@ -287,7 +287,7 @@ static struct ph_shares_reading *new_reading(struct ph_mailboxes *mailboxes, str
     atomic_init(&shares->users, 1);
     shares->user = ph_bytes_dup(user);
     shares->generation = generation;
-    shares->read_us = mailboxes->has_nodes ? ph_mono_us(mailboxes->clock) : 0;
+    shares->read_us = mailboxes->caps.sees_all_changes ? 0 : ph_mono_us(mailboxes->clock);
     ph_arena_init(&shares->arena, 1024);
     reading->mailboxes = mailboxes;
     reading->shares = shares;

@@ -599,7 +599,6 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
     ph_arena_init(&looking->floor_arena, 0);
     view->state = PH_VIEW_LOADING;
     view->is_doubtful = false;
-    view->has_nodes = true;
     pthread_mutex_unlock(&view->lock);
     int result = look(looking, reads_all, err);
     if (result == PH_OK && looking->path != NULL) {

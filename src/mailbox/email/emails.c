@@ -270,7 +270,7 @@ static int look_again(struct ph_mailboxes *mailboxes, const struct ph_access *ac
 static bool may_be_on_the_way(const struct ph_mailboxes *mailboxes, const struct ph_email *emails,
                               size_t count)
 {
-    for (size_t i = 0; mailboxes->is_deferred && i < count; i++) {
+    for (size_t i = 0; mailboxes->caps.lists_before_arrival && i < count; i++) {
         if (emails[i].mailbox_count == 0 && ph_uuid_is_time(&emails[i].id)) {
             return true;
         }
@@ -318,7 +318,7 @@ int ph_emails_read_listed(struct ph_mailboxes *mailboxes, const struct ph_access
     for (size_t i = 0; result == PH_OK && i < among_count; i++) {
         result = ph_rights_check(mailboxes, access, &among[i], PH_RIGHT_READ, err);
         if (result == PH_OK) {
-            list_one(&among[i], &rolls[i], mailboxes->is_deferred ? 0 : GAP_MAX, &listing);
+            list_one(&among[i], &rolls[i], mailboxes->caps.reads_by_key ? 0 : GAP_MAX, &listing);
         }
     }
     if (result == PH_OK && listing.run_count > 0) {

@@ -51,7 +51,7 @@ static int fetch_from(struct ph_emails_ahead *ahead, struct ph_email *first, str
         }
     }
     int result = PH_OK;
-    if (!ph_message_row_is_complete(&first->row) && ph_db_traits(db)->is_shared) {
+    if (!ph_message_row_is_complete(&first->row) && ahead->mailboxes->caps.has_partial_rows) {
         result = ph_store_message_complete_all(db, lacking, lacking_count, &trouble);
     }
     unsigned fitting = 0;
@@ -76,7 +76,7 @@ int ph_emails_ahead_open(struct ph_emails_ahead *ahead, struct ph_email *email,
     if (ph_content_ahead_take(&ahead->content, &email->id, out_reader)) {
         return PH_OK;
     }
-    int result = is_next && ahead->mailboxes->has_nodes ? fetch_from(ahead, email, err) : PH_OK;
+    int result = is_next && ahead->mailboxes->caps.has_remote_reads ? fetch_from(ahead, email, err) : PH_OK;
     if (result != PH_OK || ph_content_ahead_take(&ahead->content, &email->id, out_reader)) {
         return result;
     }

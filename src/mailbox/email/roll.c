@@ -209,7 +209,7 @@ int ph_rolls_read(struct ph_mailboxes *mailboxes, const struct ph_access *access
     }
     int result = check_rights(mailboxes, access, list, count, err);
     if (result == PH_OK) {
-        result = mailboxes->uids->has_imap_numbers
+        result = mailboxes->caps.assigns_uids_on_write
                      ? look_at_views(mailboxes, list, count, read_view, readings, err)
                  : mailboxes->is_deferred ? read_listed(mailboxes, list, count, readings, err)
                                           : read_rows(mailboxes, list, count, readings, err);
@@ -241,7 +241,7 @@ int ph_rolls_look(struct ph_mailboxes *mailboxes, const struct ph_access *access
                   const struct ph_mailbox *list, size_t count, struct ph_roll_mark *out_marks,
                   struct ph_error *err)
 {
-    if (mailboxes->uids->has_imap_numbers) {
+    if (mailboxes->caps.assigns_uids_on_write) {
         int result = check_rights(mailboxes, access, list, count, err);
         return result == PH_OK ? look_at_views(mailboxes, list, count, read_mark, out_marks, err) : result;
     }

@@ -232,7 +232,7 @@ static int take_row(const struct ph_message_row *row, void *ctx, struct ph_error
 static int read_rows(struct finding *finding, struct ph_error *err)
 {
     const struct ph_roll *roll = finding->roll;
-    const bool has_names = finding->mailboxes->is_deferred;
+    const bool has_names = finding->mailboxes->caps.reads_by_key;
     const size_t gap_max = has_names ? 0 : GAP_MAX;
     const size_t runs_max = has_names ? NAMES_MAX : RUNS_MAX;
     int result = PH_OK;

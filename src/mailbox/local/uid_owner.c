@@ -381,7 +381,6 @@ struct ph_uid_policy *ph_uid_owner_new(struct ph_db *db)
     struct owner *owner = ph_zalloc(sizeof *owner);
     owner->policy = (struct ph_uid_policy){.name = "owner",
                                            .numbers_on_append = true,
-                                           .has_imap_numbers = true,
                                            .look = look,
                                            .number = number,
                                            .reserve = reserve,

@@ -240,7 +240,6 @@ struct ph_uid_policy *ph_uid_lwt_new(struct ph_db *db, const struct ph_clock *cl
     struct lwt_uids *uids = ph_zalloc(sizeof *uids);
     uids->policy = (struct ph_uid_policy){.name = "lwt",
                                           .numbers_on_append = true,
-                                          .has_imap_numbers = true,
                                           .look = look,
                                           .number = number,
                                           .reserve = reserve,

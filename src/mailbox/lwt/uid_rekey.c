@@ -65,7 +65,6 @@ struct ph_uid_policy *ph_uid_rekey_new(struct ph_uid_policy *policy, struct ph_r
     struct rekeyed_uids *uids = ph_zalloc(sizeof *uids);
     uids->policy = (struct ph_uid_policy){.name = policy->name,
                                           .numbers_on_append = policy->numbers_on_append,
-                                          .has_imap_numbers = policy->has_imap_numbers,
                                           .look = look,
                                           .number = number,
                                           .reserve = reserve,

@@ -209,7 +209,7 @@ static bool is_next_far(const struct ph_ahead *ahead, size_t at, bool is_whole)
 
 bool ph_ahead_is_far_and_alone(const struct ph_maildrop *drop, size_t at, bool is_whole)
 {
-    return !ph_db_traits(drop->mailboxes->db)->is_local && !is_next_far(&drop->ahead, at, is_whole);
+    return drop->mailboxes->caps.has_remote_reads && !is_next_far(&drop->ahead, at, is_whole);
 }
 
 static int open_far(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader,
@@ -241,6 +241,6 @@ static int open_far(struct ph_maildrop *drop, size_t at, bool is_whole, struct p
 int ph_ahead_open(struct ph_maildrop *drop, size_t at, bool is_whole, struct ph_message_reader *out_reader,
                   struct ph_error *err)
 {
-    return ph_db_traits(drop->mailboxes->db)->is_local ? open_local(drop, at, is_whole, out_reader)
-                                                       : open_far(drop, at, is_whole, out_reader, err);
+    return drop->mailboxes->caps.has_remote_reads ? open_far(drop, at, is_whole, out_reader, err)
+                                                  : open_local(drop, at, is_whole, out_reader);
 }

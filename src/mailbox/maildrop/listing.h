@@ -5,7 +5,7 @@
 #ifndef PH_MAILBOX_LISTING_H
 #define PH_MAILBOX_LISTING_H
 
-#include "mailbox/cluster/node_lock.h"
+#include "mailbox/node_lock.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/message/pop3_listing.h"
 

@@ -14,7 +14,7 @@
 #include "mailbox/user/quota.h"
 #include "net/pool.h"
 
-enum { COMING_MS = 60 * 1000, UNNUMBERED_CHUNK = 16 * PH_EXPUNGE_CHUNK };
+enum { COMING_MS = 60 * 1000 };
 
 _Static_assert(sizeof(struct ph_maildrop_entry) == sizeof(struct ph_pop3_entry) &&
                    offsetof(struct ph_maildrop_entry, size) == offsetof(struct ph_pop3_entry, size),
@@ -40,8 +40,8 @@ static int begin_list(struct ph_maildrop *drop, struct ph_error *err)
         ph_list_cache_find(mailboxes->lists, id, drop->list_version, &entries, &drop->count)) {
         drop->entries = (struct ph_maildrop_entry *)entries;
     } else {
-        drop->listing =
-            ph_listing_begin(mailboxes, id, SIZE_MAX, mailboxes->has_nodes ? &drop->lock : NULL, true);
+        drop->listing = ph_listing_begin(mailboxes, id, SIZE_MAX,
+                                         mailboxes->caps.needs_node_locks ? &drop->lock : NULL, true);
     }
     return PH_OK;
 }
@@ -178,7 +178,7 @@ static int open_message(struct ph_maildrop *drop, size_t at, enum ph_message_par
 /* From another datacenter the rows of a message come in any order. */
 static bool may_be_coming(const struct ph_maildrop *drop, const struct ph_uuid *id)
 {
-    return drop->mailboxes->has_nodes &&
+    return drop->mailboxes->caps.writes_arrive_late &&
            ph_real_us(drop->mailboxes->clock) < ph_uuid_unix_us(id) + (uint64_t)COMING_MS * 1000;
 }
 
@@ -243,18 +243,12 @@ static void deleted(struct ph_plan *plan, int result, void *ctx)
     finish(deletion, result);
 }
 
-/* Where no deletion gets a number nobody waits for a plan, and no row names all that it takes: memory alone bounds it. */
-static size_t plan_max(const struct ph_mailboxes *mailboxes)
-{
-    return mailboxes->uids->has_imap_numbers || mailboxes->is_deferred ? PH_EXPUNGE_CHUNK : UNNUMBERED_CHUNK;
-}
-
 /* The next ids that are marked, from *AT on, up to a plan's worth. */
 static size_t take_marked(const struct ph_maildrop *drop, const bool *is_deleted, size_t *at,
                           struct ph_uuid *out_ids)
 {
     size_t count = 0;
-    while (*at < drop->count && count < plan_max(drop->mailboxes)) {
+    while (*at < drop->count && count < drop->mailboxes->caps.maildrop_delete_batch_max) {
         if (is_deleted[*at]) {
             out_ids[count++] = drop->entries[*at].id;
         }
@@ -279,8 +273,8 @@ static int plan_deletion(struct deletion *deletion, const bool *is_deleted, stru
 {
     struct ph_maildrop *drop = deletion->drop;
     struct ph_mailboxes *mailboxes = drop->mailboxes;
-    struct ph_uuid *ids =
-        ph_alloc((drop->count < plan_max(mailboxes) ? drop->count : plan_max(mailboxes)) * sizeof *ids);
+    const size_t batch_max = mailboxes->caps.maildrop_delete_batch_max;
+    struct ph_uuid *ids = ph_alloc((drop->count < batch_max ? drop->count : batch_max) * sizeof *ids);
     size_t at = 0;
     int result = PH_OK;
     for (;;) {

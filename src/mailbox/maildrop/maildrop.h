@@ -7,7 +7,7 @@
  * order, which is the order of arrival. Numbers here count from 0; POP3's count from 1.
  *
  * The lock: at most one maildrop a user is open (RFC 1939 section 3); a second open is PH_EBUSY. In this process, and
- * where other nodes have the store too, on all of a datacenter (mailbox/cluster/node_lock.h says how far). It ends with
+ * where other nodes have the store too, on all of a datacenter (mailbox/node_lock.h says how far). It ends with
  * ph_maildrop_close, whatever happened before.
  *
  * Threads: one session at a time. A maildrop belongs to its session.
@@ -15,10 +15,10 @@
 #ifndef PH_MAILBOX_MAILDROP_H
 #define PH_MAILBOX_MAILDROP_H
 
-#include "mailbox/cluster/node_lock.h"
 #include "mailbox/history.h"
 #include "mailbox/mailbox.h"
 #include "mailbox/maildrop/ahead.h"
+#include "mailbox/node_lock.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/message/pop3_listing.h"
 

@@ -197,7 +197,7 @@ int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *
 {
     struct ph_message_kept recent;
     struct ph_message_row row = row_of_copy(mailboxes, source, kept, mailbox, &recent);
-    row.source = mailboxes->has_nodes && mailboxes->uids->has_imap_numbers ? source : NULL;
+    row.source = mailboxes->caps.has_conditional_copies ? source : NULL;
     if (replaced != NULL && replaced->save_date_ms >= row.save_date_ms) {
         row.save_date_ms = replaced->save_date_ms + 1;
     }
@@ -315,7 +315,7 @@ struct expunging {
 static bool goes_by_uid(const struct expunging *expunging, const struct ph_message_row *row)
 {
     return expunging->is_exact ||
-           (row->written_us != 0 && !row->has_twin && !expunging->mailboxes->uids->has_imap_numbers);
+           (row->written_us != 0 && !row->has_twin && !expunging->mailboxes->caps.assigns_uids_on_write);
 }
 
 static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,

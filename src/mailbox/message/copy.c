@@ -393,7 +393,7 @@ struct ph_transfer ph_transfer_slice(const struct ph_transfer *all, size_t at, s
 
 int ph_transfer_run(struct ph_transfer *transfer, struct ph_error *err)
 {
-    const bool has_conditions = transfer->mailboxes->has_nodes && transfer->mailboxes->uids->has_imap_numbers;
+    const bool has_conditions = transfer->mailboxes->caps.has_conditional_copies;
     int result = PH_OK;
     for (size_t at = 0; result == PH_OK && at < transfer->count; at += PH_EXPUNGE_CHUNK) {
         struct ph_transfer some = ph_transfer_slice(transfer, at, PH_EXPUNGE_CHUNK);

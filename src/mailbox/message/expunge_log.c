@@ -22,7 +22,7 @@ enum { ROWS_MAX = 10000, RANGES_MAX = 50000 };
 
 bool ph_mailboxes_have_log(const struct ph_mailboxes *mailboxes)
 {
-    return mailboxes->uids->has_imap_numbers && !ph_db_traits(mailboxes->db)->is_shared;
+    return mailboxes->caps.has_expunge_log;
 }
 
 /* ---- Writing ---- */
@@ -57,7 +57,7 @@ int ph_expunge_log_add(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
                        const struct ph_value **out_modseq, struct ph_error *err)
 {
     *out_modseq = NULL;
-    if (!mailboxes->uids->has_imap_numbers || count == 0) {
+    if (!mailboxes->caps.assigns_uids_on_write || count == 0) {
         return PH_OK;
     }
     struct ph_value *modseq = NULL;
@@ -131,7 +131,7 @@ static void log_unused(struct ph_plan *plan, struct ph_plan_hook *hook, int resu
 void ph_expunge_log_watch(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                           const struct ph_number_slots *slots, struct ph_plan *plan)
 {
-    if (!mailboxes->has_nodes || !ph_mailboxes_have_log(mailboxes)) {
+    if (mailboxes->caps.sees_all_changes || !ph_mailboxes_have_log(mailboxes)) {
         return;
     }
     ph_db_make_ready(mailboxes->db, PH_STMT_EXPUNGED_INSERT);
@@ -146,7 +146,7 @@ void ph_expunge_log_watch(struct ph_mailboxes *mailboxes, const struct ph_uuid *
 void ph_expunge_log_remove(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                            struct ph_plan *plan)
 {
-    if (ph_mailboxes_have_log(mailboxes) && !mailboxes->has_nodes) {
+    if (ph_mailboxes_have_log(mailboxes) && !mailboxes->caps.expunge_log_expires) {
         ph_store_expunged_remove_mailbox(plan, mailbox);
     }
 }
@@ -258,8 +258,8 @@ int ph_expunge_log_read(struct ph_mailboxes *mailboxes, const struct ph_uuid *ma
     if (!ph_mailboxes_have_log(mailboxes) && !mailboxes->is_deferred) {
         return PH_OK;
     }
-    struct reading reading = {.modseq = modseq,
-                              .now_us = mailboxes->has_nodes ? ph_real_us(mailboxes->clock) : 0};
+    struct reading reading = {
+        .modseq = modseq, .now_us = mailboxes->caps.expunge_log_expires ? ph_real_us(mailboxes->clock) : 0};
     int result = mailboxes->is_deferred
                      ? read_batches(mailboxes, mailbox, &reading, err)
                      : ph_store_expunged_list(mailboxes->db, mailbox, take_row, &reading, err);
@@ -334,7 +334,7 @@ int ph_expunge_log_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
                        struct ph_arena *arena, struct ph_expunged_id **out_ids, size_t *out_count,
                        struct ph_error *err)
 {
-    struct naming naming = {.modseq = modseq, .slack_us = mailboxes->has_nodes ? SLACK_US : 0};
+    struct naming naming = {.modseq = modseq, .slack_us = mailboxes->caps.writes_arrive_late ? SLACK_US : 0};
     *out_count = 0;
     *out_ids = NULL;
     if (!ph_mailboxes_have_log(mailboxes)) {
@@ -342,8 +342,9 @@ int ph_expunge_log_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
     }
     int result = ph_store_expunged_list(mailboxes->db, mailbox, take_ids, &naming, err);
     /* A short log has never been cut: it begins where the mailbox does. Rows that die by themselves are the caller's to know of. */
-    bool is_whole = naming.count < RANGES_MAX && !naming.is_old &&
-                    (naming.is_whole || mailboxes->has_nodes || naming.row_count < PH_EXPUNGED_ROWS);
+    bool is_whole =
+        naming.count < RANGES_MAX && !naming.is_old &&
+        (naming.is_whole || mailboxes->caps.expunge_log_expires || naming.row_count < PH_EXPUNGED_ROWS);
     if (result == PH_OK && !is_whole) {
         result = ph_fail(err, PH_ELIMIT, "the log of what went does not reach back so far");
     }

@@ -189,9 +189,7 @@ int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_acce
                          /* What comes from another server keeps what it had there. */
                          .is_limited = !access->is_administrator};
     ph_arena_init(&f.arena, 16U << 10);
-    /* Where each message has a condition of its own, a plan of several may be applied in part. */
-    const struct ph_db_traits *traits = ph_db_traits(mailboxes->db);
-    size_t chunk = traits->has_conditions && !traits->is_all_or_nothing ? 1 : PH_EXPUNGE_CHUNK;
+    const size_t chunk = mailboxes->caps.flag_batch_max;
     for (size_t at = 0; result == PH_OK && at < count; at += chunk) {
         size_t size = count - at < chunk ? count - at : chunk;
         result = change_some(&f, ids + at, keys == NULL ? NULL : keys + at, size, err);

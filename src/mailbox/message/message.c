@@ -147,7 +147,7 @@ static int judge_missing(struct ph_mailboxes *mailboxes, const struct ph_message
         char text[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&row->message_id, text);
         /* What comes from another datacenter comes in any order, and late after its link was down. */
-        if (mailboxes->has_nodes &&
+        if (mailboxes->caps.writes_arrive_late &&
             ph_real_us(mailboxes->clock) < ph_uuid_unix_us(&row->message_id) + ARRIVAL_US) {
             return ph_fail(err, PH_EUNAVAILABLE, "message %s: its content is not here yet", text);
         }

@@ -82,7 +82,6 @@ static void read_envelopes(struct ph_mailboxes *mailboxes, struct ph_message_row
 void ph_messages_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, size_t count,
                           struct ph_summary *summary, struct ph_arena *arena)
 {
-    const struct ph_db_traits *traits = ph_db_traits(mailboxes->db);
     struct ph_message_row **lacking = ph_arena_alloc(arena, (count + 1) * sizeof(void *));
     unsigned found = 0;
     for (size_t i = 0; i < count; i++) {
@@ -91,7 +90,7 @@ void ph_messages_complete(struct ph_mailboxes *mailboxes, struct ph_message_row 
         }
     }
     struct ph_error ignored = {0};
-    bool has_table = traits->is_local || traits->is_shared;
+    bool has_table = mailboxes->caps.has_partial_rows;
     if (found > 0 &&
         (!has_table || ph_store_message_complete_all(mailboxes->db, lacking, found, &ignored) != PH_OK)) {
         return;

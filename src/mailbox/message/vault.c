@@ -100,16 +100,16 @@ static int renew(struct ph_mailboxes *mailboxes, const struct ph_mailbox *from,
     ph_plan_init(&plan, &arena);
     int result =
         find_old(mailboxes, from, vault, ids, count, now_ms - AGE_MIN_MS, &arena, old, &old_count, err);
-    bool is_local = ph_db_traits(mailboxes->db)->is_local;
+    const bool is_in_place = mailboxes->caps.can_update_save_date;
     for (size_t i = 0; result == PH_OK && i < old_count; i++) {
         old_ids[i] = old[i].row.message_id;
-        if (is_local) {
+        if (is_in_place) {
             ph_store_message_state_set_saved(&plan, &old[i], now_ms); /* which needs no room */
         }
     }
     if (result == PH_OK && old_count > 0) {
-        result = is_local ? ph_db_apply(mailboxes->db, &plan, err)
-                          : purge_some(vault, old_ids, old_count, mailboxes, err);
+        result = is_in_place ? ph_db_apply(mailboxes->db, &plan, err)
+                             : purge_some(vault, old_ids, old_count, mailboxes, err);
     }
     ph_arena_fini(&arena);
     free(old_ids);

@@ -31,7 +31,7 @@ static int cache_path(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
 
 void ph_inboxes_prefetch(struct ph_mailboxes *mailboxes, const struct ph_bytes *users, unsigned count)
 {
-    if (count < USERS_MIN || !mailboxes->has_nodes) {
+    if (count < USERS_MIN || !mailboxes->caps.has_remote_reads) {
         return;
     }
     struct ph_arena arena;

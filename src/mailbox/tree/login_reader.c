@@ -31,7 +31,7 @@ static void take_inbox(void *ctx, struct ph_bytes user, struct ph_rows *rows, ui
 
 void ph_mailboxes_attend_logins(struct ph_mailboxes *mailboxes, struct ph_auth *auth)
 {
-    if (mailboxes->has_nodes) {
+    if (mailboxes->caps.has_remote_reads) {
         const struct ph_auth_beside beside = {mailboxes, read_inbox, take_inbox};
         ph_auth_set_beside(auth, &beside);
     }

@@ -86,7 +86,7 @@ static int add_one(struct renaming *renaming, const struct ph_mailbox_row *old, 
                         (int)tail.len, tail.len == 0 ? "" : (const char *)tail.ptr);
     int result = ph_mailbox_name_canonical(ph_bytes_str(name), &renaming->arena, &new.name, err);
     if (result == PH_OK) {
-        if (!renaming->mailboxes->has_nodes) {
+        if (renaming->mailboxes->caps.has_transactions) {
             ph_store_mailbox_require(&renaming->plan,
                                      old); /* or two who rename it at once would leave it two names */
         }

@@ -45,7 +45,7 @@ static struct place find_place(struct ph_mailboxes *mailboxes, const struct ph_a
         struct ph_uuid reader = id_of_user(access->user, "mailbox");
         ph_uuid_format(&reader, text);
         place.before = ph_bytes_str(ph_arena_printf(arena, "/of/%s", text));
-        place.exists = !ph_db_traits(mailboxes->db)->is_shared;
+        place.exists = !mailboxes->caps.private_metadata_is_owner_only;
     }
     return place;
 }
@@ -328,7 +328,7 @@ static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_e
         if (!place.exists) {
             return refuse(setting, PH_METADATA_NO_PRIVATE, PH_EINVALID, "no private entries here", err);
         }
-        if (ph_db_traits(setting->mailboxes->db)->is_shared && !ph_utf8_is_valid(entry->value)) {
+        if (setting->mailboxes->caps.metadata_is_text && !ph_utf8_is_valid(entry->value)) {
             return ph_fail(err, PH_EINVALID, "values are text where Apache James reads them too");
         }
         bool was_there = has_entry(&there, entry->name);

@@ -97,8 +97,8 @@ bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
     pthread_mutex_lock(&quotas->lock);
     bool has_rows = quotas->has_rows;
     bool is_known =
-        has_rows || (quotas->has_looked &&
-                     (!mailboxes->has_nodes || now_us - quotas->looked_us < (uint64_t)LOOK_MS * 1000));
+        has_rows || (quotas->has_looked && (mailboxes->caps.sees_all_changes ||
+                                            now_us - quotas->looked_us < (uint64_t)LOOK_MS * 1000));
     pthread_mutex_unlock(&quotas->lock);
     struct ph_error ignored;
     /* Where the store does not say, whoever asks for the limits will be told. */

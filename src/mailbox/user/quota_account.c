@@ -82,7 +82,7 @@ void ph_quota_account_release(struct ph_quota_account *account)
 
 int ph_quota_account_limits(struct ph_quotas *quotas, struct ph_quota_account *account, struct ph_error *err)
 {
-    bool is_old = quotas->mailboxes->has_nodes &&
+    bool is_old = !quotas->mailboxes->caps.sees_all_changes &&
                   now_us(quotas) - account->limits_us >= (uint64_t)PH_QUOTA_KNOWN_MS * 1000;
     if (account->has_limits && account->generation == quotas->generation && !is_old) {
         return PH_OK;
@@ -147,7 +147,7 @@ int ph_quota_account_usage(struct ph_quotas *quotas, struct ph_quota_account *ac
 
 bool ph_quota_account_is_old(const struct ph_quotas *quotas, const struct ph_quota_account *account)
 {
-    uint64_t max_ms = quotas->mailboxes->has_nodes ? PH_QUOTA_KNOWN_MS : LOCAL_MS;
+    uint64_t max_ms = quotas->mailboxes->caps.sees_all_changes ? LOCAL_MS : PH_QUOTA_KNOWN_MS;
     return !account->has_usage || now_us(quotas) - account->usage_us >= max_ms * 1000 ||
            (account->is_stale && account->warned > 0);
 }
@@ -157,8 +157,8 @@ bool ph_quota_account_is_true(const struct ph_quotas *quotas, const struct ph_qu
     uint64_t now = now_us(quotas);
     return !account->is_stale &&
            (now < account->doubted_us ||
-            (account->is_exact &&
-             (!quotas->mailboxes->has_nodes || now - account->usage_us < (uint64_t)FRESH_MS * 1000)));
+            (account->is_exact && (quotas->mailboxes->caps.sees_all_changes ||
+                                   now - account->usage_us < (uint64_t)FRESH_MS * 1000)));
 }
 
 /* A client may keep a plan under way for as long as it sends: whoever asks meanwhile is not to pay for that each time. */

@@ -279,7 +279,7 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
         ph_log_event(mailboxes->log, PH_LOG_WARNING, "vacations-unread", "who is away: %s", ignored.text);
     }
     pthread_mutex_lock(&vacations->lock);
-    if (vacations->generation != generation || (result != PH_OK && !mailboxes->has_nodes)) {
+    if (vacations->generation != generation || (result != PH_OK && mailboxes->caps.sees_all_changes)) {
         vacations->looked_us = 0; /* the next one looks */
     } else if (result == PH_OK) {
         struct ph_vacations old = *vacations;
@@ -302,7 +302,7 @@ bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
     uint64_t now_us = ph_mono_us(mailboxes->clock);
     pthread_mutex_lock(&vacations->lock);
     bool is_old = vacations->looked_us == 0 ||
-                  (mailboxes->has_nodes &&
+                  (!mailboxes->caps.sees_all_changes &&
                    now_us - vacations->looked_us > PH_VACATION_LOOK_SECONDS * UINT64_C(1000000));
     vacations->looked_us = is_old ? now_us + 1 : vacations->looked_us;
     unsigned generation = vacations->generation;

@@ -61,9 +61,10 @@ int ph_view_rows_begin(struct ph_view_session *session, const struct ph_uid_rang
     rows->ranges = ph_alloc((count + 1) * sizeof rows->ranges[0]);
     memcpy(rows->ranges, uids, count * sizeof rows->ranges[0]);
     rows->range_count = count;
-    rows->page_max = session->mailboxes->has_nodes && (wants & ~(unsigned)PH_VIEW_WANT_ENVELOPE) == 0
-                         ? FAR_PAGE_ROWS
-                         : PAGE_ROWS;
+    rows->page_max =
+        session->mailboxes->caps.has_remote_reads && (wants & ~(unsigned)PH_VIEW_WANT_ENVELOPE) == 0
+            ? FAR_PAGE_ROWS
+            : PAGE_ROWS;
     rows->page = ph_alloc(rows->page_max * sizeof *rows->page);
     ph_arena_init(&rows->arena, 64U << 10);
     *out_rows = rows;
@@ -134,7 +135,7 @@ static void begin_page(struct ph_view_rows *rows)
 /* Of messages whose keys are below END. */
 static size_t choose_page(struct ph_view_rows *rows, uint64_t end, struct ph_listing_run runs[FAR_PAGE_ROWS])
 {
-    const uint32_t gap_max = rows->session->mailboxes->is_deferred ? 0 : GAP_MAX;
+    const uint32_t gap_max = rows->session->mailboxes->caps.reads_by_key ? 0 : GAP_MAX;
     size_t run_count = 0;
     while (rows->page_count < rows->page_max) {
         uint32_t number = 0;
@@ -388,7 +389,7 @@ static int read_page(struct ph_view_rows *rows, struct ph_error *err)
 static int complete_places(struct ph_mailboxes *mailboxes, struct ph_message_row *row, struct ph_error *err)
 {
     int result = ph_message_places_complete(mailboxes, row, err);
-    return result == PH_ENOTFOUND && mailboxes->is_deferred
+    return result == PH_ENOTFOUND && mailboxes->caps.lists_before_arrival
                ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole")
                : result;
 }
@@ -557,7 +558,7 @@ int ph_view_rows_open(struct ph_view_rows *rows, struct ph_view_row *row, enum p
     struct ph_view_session *session = rows->session;
     struct ph_content_ahead *ahead = part == PH_MESSAGE_WHOLE ? &rows->whole : &rows->headers;
     bool is_here = ph_content_ahead_take(ahead, &row->message.id, out_reader);
-    if (!is_here && session->mailboxes->has_nodes && !row->is_gone) {
+    if (!is_here && session->mailboxes->caps.has_remote_reads && !row->is_gone) {
         fetch_ahead(rows, part, ahead);
         is_here = ph_content_ahead_take(ahead, &row->message.id, out_reader);
     }

@@ -79,7 +79,7 @@ static void counts_hold_until_the_mailbox_changes(void **state)
     ph_view_close(&session);
     assert_read_once(f, MESSAGES);
 
-    if (f->mail.mailboxes->is_deferred) {
+    if (f->mail.mailboxes->caps.assigns_uids_on_read) {
         const uint64_t key = ph_allotment_key(ph_real_us(&ph_clock_system));
         assert_int_equal(ph_list_floor_raise(f->mail.mailboxes, &f->inbox.id, key, &f->err), PH_OK);
         assert_read_once(f, MESSAGES);
@@ -95,7 +95,7 @@ static void nothing_is_noted_while_rows_may_be_coming(void **state)
     struct ph_test_nodes *f = *state;
     struct ph_view_status status;
     assert_true(ask_new_node(f, 0, &status));
-    assert_int_equal(ask_new_node(f, 0, &status), !f->mail.mailboxes->is_deferred);
+    assert_int_equal(ask_new_node(f, 0, &status), !f->mail.mailboxes->caps.assigns_uids_on_read);
 }
 
 int main(void)

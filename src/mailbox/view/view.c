@@ -19,11 +19,10 @@
 
 int ph_view_check_store(const struct ph_mailboxes *mailboxes, struct ph_error *err)
 {
-    return mailboxes->uids->has_imap_numbers || mailboxes->is_deferred
-               ? PH_OK
-               : ph_fail(err, PH_EINVALID,
-                         "IMAP needs UIDs that ascend, and this store gives random ones "
-                         "(cassandra.profile lwt-free); it serves POP3");
+    return mailboxes->caps.has_uids ? PH_OK
+                                    : ph_fail(err, PH_EINVALID,
+                                              "IMAP needs UIDs that ascend, and this store gives random ones "
+                                              "(cassandra.profile lwt-free); it serves POP3");
 }
 
 static char *copy_text(char **at, struct ph_bytes *text)
@@ -299,7 +298,7 @@ static bool has_news(const struct ph_view_session *session)
 {
     const struct ph_view *view = session->view;
     return session->seen_generation != view->generation || session->owes_expunges ||
-           (view->is_deferred && view->is_doubtful);
+           (view->caps->assigns_uids_on_read && view->is_doubtful);
 }
 
 bool ph_view_has_news(const struct ph_view_session *session)
@@ -341,7 +340,7 @@ void ph_view_watch(struct ph_view_session *session, void (*watch)(void *ctx), vo
 unsigned ph_view_interval_ms(const struct ph_view_session *session)
 {
     /* Whoever wakes may find that another has looked a moment before the change: then the next time. */
-    return session->mailboxes->has_nodes ? session->mailboxes->news_interval_ms / 2 : 0;
+    return session->mailboxes->caps.sees_all_changes ? 0 : session->mailboxes->news_interval_ms / 2;
 }
 
 /* The lists of ph_view_changes, while they grow. */

@@ -16,7 +16,8 @@ enum { BUCKETS = 4096 };
 static const size_t IDLE_BYTES_MAX = 32U << 20;
 
 struct ph_views {
-    bool is_deferred;
+    const struct ph_mailbox_caps *caps;
+    size_t state_bytes;
     pthread_mutex_t lock;
     struct ph_view *buckets[BUCKETS];
     struct ph_view *oldest; /* of those without a user */
@@ -26,10 +27,11 @@ struct ph_views {
 
 /* ---- The registry ---- */
 
-struct ph_views *ph_views_new(bool is_deferred)
+struct ph_views *ph_views_new(const struct ph_mailbox_caps *caps, size_t state_bytes)
 {
     struct ph_views *views = ph_zalloc(sizeof *views);
-    views->is_deferred = is_deferred;
+    views->caps = caps;
+    views->state_bytes = state_bytes;
     pthread_mutex_init(&views->lock, NULL);
     return views;
 }
@@ -117,9 +119,10 @@ struct ph_view *ph_views_take(struct ph_views *views, const struct ph_uuid *mail
     if (view != NULL && view->users == 0) {
         unlink_idle(views, view);
     } else if (view == NULL && can_make) {
-        view = ph_zalloc(sizeof *view);
+        view = ph_zalloc(sizeof *view + views->state_bytes);
         view->mailbox = *mailbox;
-        view->is_deferred = views->is_deferred;
+        view->caps = views->caps;
+        view->backend_state = view + 1;
         pthread_mutex_init(&view->lock, NULL);
         pthread_cond_init(&view->loaded, NULL);
         view->list = ph_view_list_new();
@@ -150,7 +153,8 @@ void ph_views_release(struct ph_views *views, struct ph_view *view)
         /* Who reads it anew has none of the sets of keywords that no message has any more. */
         bool is_kept = view->state == PH_VIEW_READY && !view->was_removed &&
                        view->keywords.set_count < PH_KEYWORD_SETS_MAX;
-        view->counted_bytes = sizeof *view + ph_view_list_count(view->list) * sizeof(struct ph_view_message);
+        view->counted_bytes = sizeof *view + views->state_bytes +
+                              ph_view_list_count(view->list) * sizeof(struct ph_view_message);
         link_idle(views, view);
         /* The last one stays however large it is: its user comes again. */
         while (!is_kept || (views->idle_bytes > IDLE_BYTES_MAX && views->oldest != views->newest)) {
@@ -199,7 +203,7 @@ static void add(struct ph_view *view, const struct ph_view_event *event)
     if (ph_view_list_get(view->list, message.uid) != NULL) {
         return;
     }
-    if (view->has_nodes && message.uid != view->uid_next) {
+    if (!view->caps->sees_all_changes && message.uid != view->uid_next) {
         view->is_doubtful = true; /* what another node was given between is to come first */
         view->looked_us = 0;
         return;
@@ -317,7 +321,8 @@ static void keep(struct ph_view *view, const struct ph_view_event *event)
 /* Where numbers are given later an event has none: it only says that there is something to look for. */
 static bool is_hint(const struct ph_view *view, const struct ph_view_event *event)
 {
-    return view->is_deferred && event->kind != PH_VIEW_DELETED && event->kind != PH_VIEW_RIGHTS;
+    return view->caps->assigns_uids_on_read && event->kind != PH_VIEW_DELETED &&
+           event->kind != PH_VIEW_RIGHTS;
 }
 
 void ph_views_tell(struct ph_views *views, const struct ph_uuid *mailbox, const struct ph_view_event *event)

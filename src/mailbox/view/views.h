@@ -19,8 +19,8 @@
 struct ph_allot_rows;
 struct ph_views;
 
-/* IS_DEFERRED: as the store (db/db.h). */
-struct ph_views *ph_views_new(bool is_deferred);
+/* CAPS is borrowed. Each view gets STATE_BYTES of zeroed memory for the backend. */
+struct ph_views *ph_views_new(const struct ph_mailbox_caps *caps, size_t state_bytes);
 /* No session is open any more. */
 void ph_views_free(struct ph_views **views);
 
@@ -39,14 +39,14 @@ struct ph_view {
     unsigned users;
     size_t counted_bytes; /* while nobody uses it */
     struct ph_uuid mailbox;
+    const struct ph_mailbox_caps *caps;
+    void *backend_state;                 /* allocated with the view */
     atomic_uint_fast64_t allot_after_us; /* monotonic: numbers could not be given a moment ago */
 
     pthread_mutex_t lock; /* for all below */
     pthread_cond_t loaded;
     enum ph_view_state state;
     bool is_deleted;
-    bool has_nodes;   /* other nodes have the store too */
-    bool is_deferred; /* UIDs and MODSEQs are given by looks */
     bool was_removed; /* from the registry: what comes to the mailbox does not come here */
     struct ph_view_list *list;
     struct ph_keywords keywords;

@@ -105,7 +105,6 @@ static int load(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t m
     bool was_ready = view->state == PH_VIEW_READY;
     uint32_t known_uid = was_ready && mailboxes->has_nodes ? view->uid_next - 1 : 0;
     view->state = PH_VIEW_LOADING;
-    view->has_nodes = mailboxes->has_nodes;
     pthread_mutex_unlock(&view->lock);
     int result = rekey(mailboxes, &view->mailbox, err);
     if (result == PH_OK && !was_ready) {

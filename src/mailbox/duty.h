@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Work that one of several servers does for all, for as long as it lives: looking at what happened without being told. Who has the duty keeps a row
- * that dies by itself (mailbox/cluster/node_lock.h), so two minutes after its end another one has it.
+ * that dies by itself (mailbox/node_lock.h), so two minutes after its end another one has it.
  *
  * Of two servers that cannot see each other both may have it: only for what does no harm when it is done twice. Where nobody else has the
  * store nobody has a duty.
@@ -10,8 +10,8 @@
 #ifndef PH_MAILBOX_DUTY_H
 #define PH_MAILBOX_DUTY_H
 
-#include "mailbox/cluster/node_lock.h"
 #include "mailbox/mailbox.h"
+#include "mailbox/node_lock.h"
 
 /* All 0 but the name in the beginning. */
 struct ph_duty {

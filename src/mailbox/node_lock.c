@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mailbox/cluster/node_lock.h"
+#include "mailbox/node_lock.h"
 
 #include "net/pool.h"
 

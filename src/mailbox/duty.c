@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "mailbox/cluster/duty.h"
+#include "mailbox/duty.h"
 
 #include "mailbox/mailbox-private.h"
 
@@ -23,7 +23,7 @@ bool ph_duty_is_ours(struct ph_mailboxes *mailboxes, struct ph_duty *duty)
 {
     uint64_t now_us = ph_mono_us(mailboxes->clock);
     struct ph_error ignored = {0}; /* it is tried again */
-    if (!mailboxes->has_nodes) {
+    if (!mailboxes->caps.needs_node_locks) {
         return false;
     }
     if (duty->looked_us != 0 && now_us - duty->looked_us < LOOK_US) {

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Resolves a mailbox name to its row, through the path cache. No rights are checked here.
+ */
+#include "mailbox/mailbox-private.h"
+#include "mailbox/name.h"
+#include "mailbox/tree/uid_validity.h"
+
+void ph_mailbox_row_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+                        struct ph_mailbox_row *out_row)
+{
+    *out_row = (struct ph_mailbox_row){
+        .id = ph_uuid_from_name(PH_BYTES("#private"), user, name),
+        .user = user,
+        .name = name,
+        .uid_validity = ph_uid_validity_look(mailboxes),
+    };
+}
+
+static int find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name, bool is_now,
+                struct ph_mailbox_row *out_row, bool *out_exists, struct ph_error *err)
+{
+    *out_row = (struct ph_mailbox_row){.user = user, .name = name};
+    *out_exists = true;
+    if (user.len == 0) {
+        return ph_fail(err, PH_EINVALID, "a mailbox of nobody");
+    }
+    uint64_t ticket;
+    bool is_known = ph_path_cache_get(mailboxes->paths, out_row, &ticket);
+    if (is_known && !is_now) {
+        return PH_OK;
+    }
+    const struct ph_mailbox_row known = *out_row;
+    int result = ph_store_mailbox_get(mailboxes->db, out_row, err);
+    if (is_known && (result != PH_OK || !ph_uuid_eq(&known.id, &out_row->id))) {
+        ph_path_cache_drop(mailboxes->paths, &known);
+    } else if (result == PH_OK && !is_known) {
+        ph_path_cache_put(mailboxes->paths, out_row, ticket);
+    }
+    if (result == PH_ENOTFOUND && ph_mailbox_name_is_inbox(name)) {
+        ph_mailbox_row_new(mailboxes, user, name, out_row);
+        *out_exists = false;
+        result = PH_OK;
+    }
+    return result;
+}
+
+int ph_mailbox_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+                    struct ph_mailbox_row *out_row, bool *out_exists, struct ph_error *err)
+{
+    return find(mailboxes, user, name, false, out_row, out_exists, err);
+}
+
+int ph_mailbox_find_now(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+                        struct ph_mailbox_row *out_row, bool *out_exists, struct ph_error *err)
+{
+    bool is_now = !mailboxes->caps.sees_all_changes && !ph_mailbox_name_is_inbox(name);
+    return find(mailboxes, user, name, is_now, out_row, out_exists, err);
+}

@@ -1,0 +1,206 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Creates and frees struct ph_mailboxes. This is the one place that chooses a backend (mailbox/backend.h).
+ */
+#include <stdlib.h>
+
+#include "base/crew.h"
+#include "base/mem.h"
+#include "mailbox/acl/shares.h"
+#include "mailbox/cluster/backend.h"
+#include "mailbox/deferred/backend.h"
+#include "mailbox/email/threads.h"
+#include "mailbox/fts/text_index.h"
+#include "mailbox/local/backend.h"
+#include "mailbox/local/indexer.h"
+#include "mailbox/lwt/backend.h"
+#include "mailbox/lwt/rekey.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/maildrop/list_cache.h"
+#include "mailbox/tree/uid_validity.h"
+#include "mailbox/user/quotas.h"
+#include "mailbox/view/run_cache.h"
+#include "mailbox/view/views.h"
+#include "store/cluster/allotment.h"
+
+enum {
+    PATH_CACHE_SLOTS = 16384,
+    NEWS_INTERVAL_MS = 10000,
+    LIST_CACHE_BYTES = 16 << 20,
+    READERS = 7,
+};
+
+static const struct ph_mailbox_backend *choose_backend(const struct ph_mailboxes_options *options)
+{
+    switch (options->uids) {
+    case PH_UIDS_OWNER: break;
+    case PH_UIDS_RANDOM:
+        return ph_db_traits(options->db)->is_deferred ? &ph_deferred_backend : &ph_cluster_backend;
+    case PH_UIDS_LWT: return &ph_lwt_backend;
+    }
+    return &ph_local_backend;
+}
+
+/* Restrict CAPS for a keyspace that Apache James also writes. */
+static void share_with_james(struct ph_mailbox_caps *caps)
+{
+    caps->has_unlogged_expunges = true;
+    caps->has_expunge_log = false;
+    caps->has_partial_rows = true;
+    caps->acl_is_read_only = true;
+    caps->metadata_is_text = true;
+    caps->private_metadata_is_owner_only = true;
+}
+
+static struct ph_uid_policy *new_uids(const struct ph_mailboxes_options *options)
+{
+    const struct ph_rand *rand = options->rand == NULL ? &ph_rand_system : options->rand;
+    switch (options->uids) {
+    case PH_UIDS_OWNER: break;
+    case PH_UIDS_RANDOM:
+        return ph_db_traits(options->db)->is_deferred ? ph_uid_deferred_new(options->db, options->clock, rand)
+                                                      : ph_uid_random_new(rand);
+    case PH_UIDS_LWT: return ph_uid_lwt_new(options->db, options->clock, rand);
+    }
+    return ph_uid_owner_new(options->db);
+}
+
+int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailboxes **out_mailboxes,
+                     struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = ph_zalloc(sizeof *mailboxes);
+    mailboxes->backend = choose_backend(options);
+    mailboxes->caps = mailboxes->backend->caps;
+    if (ph_db_traits(options->db)->is_shared) {
+        share_with_james(&mailboxes->caps);
+    }
+    mailboxes->has_nodes = !ph_db_traits(options->db)->is_local;
+    mailboxes->is_deferred = ph_db_traits(options->db)->is_deferred;
+    mailboxes->shares_with_anyone = options->shares_with_anyone;
+    mailboxes->db = options->db;
+    mailboxes->clock = options->clock;
+    int result = ph_uid_validity_start(mailboxes, err);
+    if (result == PH_OK && mailboxes->is_deferred) {
+        result = ph_store_allotment_begun(options->db, &mailboxes->deferred_since_ms, err);
+    }
+    if (result == PH_OK && options->keeps_floors && mailboxes->has_nodes) {
+        const struct ph_floors_options floors = {
+            .mailboxes = mailboxes,
+            .db = options->db,
+            .clock = options->clock,
+            .log = options->log,
+            .age_ms = options->floor_age_ms,
+            .deletions = options->floor_deletions,
+        };
+        mailboxes->caps.has_floors = true;
+        result = ph_floors_new(&floors, &mailboxes->floors, err);
+    } else if (result == PH_OK && !mailboxes->has_nodes) {
+        result = ph_indexer_new(options->db, options->clock, options->log, &mailboxes->indexer, err);
+    }
+    if (result != PH_OK) {
+        free(mailboxes);
+        return result;
+    }
+    mailboxes->news_interval_ms =
+        options->news_interval_ms == 0 ? NEWS_INTERVAL_MS : options->news_interval_ms;
+    mailboxes->blobs = options->blobs;
+    mailboxes->spool_directory = options->spool_directory;
+    mailboxes->ids = options->ids;
+    mailboxes->log = options->log;
+    mailboxes->history = options->history;
+    mailboxes->has_vault = options->has_vault;
+    mailboxes->node.id = ph_uuid_gen_next(options->ids);
+    mailboxes->node.ids = options->ids;
+    mailboxes->node.db = options->db;
+    mailboxes->node.clock = options->clock;
+    mailboxes->node.log = options->log;
+    mailboxes->paths = ph_path_cache_new(PATH_CACHE_SLOTS, mailboxes->caps.path_cache_ttl_ms * UINT64_C(1000),
+                                         options->clock);
+    mailboxes->shares = ph_shares_cache_new();
+    mailboxes->uids = new_uids(options);
+    if (ph_db_traits(options->db)->has_old_keys) {
+        mailboxes->rekey = ph_rekey_new(options->db, options->clock);
+        mailboxes->uids = ph_uid_rekey_new(mailboxes->uids, mailboxes->rekey);
+    }
+    mailboxes->maildrop_locks = ph_maildrop_locks_new();
+    mailboxes->views = ph_views_new(&mailboxes->caps, mailboxes->backend->view_state_bytes);
+    mailboxes->readers = ph_crew_new(READERS, "ph-readers");
+    /* After an unlogged expunge only the missing row shows that a message is gone, so rows cannot be cached. */
+    if (options->row_cache_bytes > 0 && !mailboxes->caps.has_unlogged_expunges) {
+        mailboxes->rows = ph_run_cache_new(options->row_cache_bytes);
+    }
+    mailboxes->lists = mailboxes->caps.sees_all_changes ? ph_list_cache_new(LIST_CACHE_BYTES) : NULL;
+    mailboxes->feeds = ph_feeds_new();
+    mailboxes->threads = ph_threads_new();
+    mailboxes->known_floors = mailboxes->is_deferred ? ph_known_floors_new(options->clock) : NULL;
+    mailboxes->quotas = ph_quotas_new(mailboxes, &options->quota);
+    mailboxes->vacations = ph_vacations_new();
+    /* Fill these caches now, so that the first delivery needs no extra reads. */
+    (void)ph_quota_is_in_use(mailboxes);
+    (void)ph_vacation_is_on(mailboxes, PH_BYTES(""));
+    if (options->text_index_path != NULL && mailboxes->caps.sees_all_changes) {
+        mailboxes->texts =
+            ph_text_index_new(mailboxes, options->text_index_path, options->text_index_percent);
+    }
+    *out_mailboxes = mailboxes;
+    return PH_OK;
+}
+
+void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
+{
+    if (*mailboxes != NULL) {
+        ph_text_index_free(&(*mailboxes)->texts);
+        ph_indexer_free(&(*mailboxes)->indexer);
+        ph_floors_free(&(*mailboxes)->floors);
+        ph_feeds_free(&(*mailboxes)->feeds);
+        ph_threads_free(&(*mailboxes)->threads);
+        ph_known_floors_free(&(*mailboxes)->known_floors);
+        ph_vacations_free(&(*mailboxes)->vacations);
+        ph_quotas_free(&(*mailboxes)->quotas);
+        ph_run_cache_free(&(*mailboxes)->rows);
+        ph_list_cache_free(&(*mailboxes)->lists);
+        ph_views_free(&(*mailboxes)->views);
+        ph_crew_free(&(*mailboxes)->readers);
+        ph_maildrop_locks_free(&(*mailboxes)->maildrop_locks);
+        (*mailboxes)->uids->free((*mailboxes)->uids);
+        ph_rekey_free(&(*mailboxes)->rekey);
+        ph_shares_cache_free(&(*mailboxes)->shares);
+        ph_path_cache_free(&(*mailboxes)->paths);
+        free(*mailboxes);
+        *mailboxes = NULL;
+    }
+}
+
+void ph_mailboxes_tick(struct ph_mailboxes *mailboxes)
+{
+    if (mailboxes->floors != NULL) {
+        ph_floors_tick(mailboxes->floors);
+    }
+}
+
+void ph_mailboxes_settle(struct ph_mailboxes *mailboxes)
+{
+    if (mailboxes->floors != NULL) {
+        ph_floors_wait(mailboxes->floors);
+    }
+}
+
+bool ph_mailboxes_keep_floors(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->caps.has_floors;
+}
+
+const struct ph_mailbox_caps *ph_mailboxes_caps(const struct ph_mailboxes *mailboxes)
+{
+    return &mailboxes->caps;
+}
+
+struct ph_db *ph_mailboxes_db(struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->db;
+}
+
+struct ph_uuid_gen *ph_mailboxes_ids(struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->ids;
+}
