@@ -1,16 +1,16 @@
-# Configuration of Posthouse; posthouse.yaml(5) has every key.
+# Posthouse configuration. posthouse.yaml(5) lists all keys.
 #
-# Installed so, the server is reached by programs of this machine alone. To receive mail from the network:
+# As installed, only programs on this machine can reach the server. To receive mail from the network:
 #
-#     posthouse init --force        asks for names and ports, writes this file anew and keeps the old one
-#     posthouse check-config        says what is wrong after a change by hand
+#     posthouse init --force        prompts for names and ports, replaces this file and keeps the old one
+#     posthouse check-config        validates this file after a manual change
 #     systemctl restart posthouse   or: service posthouse restart
 
 # Selects the defaults of all other keys. An upgrade never raises it.
 compatibility_level: 1
 
 data_dir: /var/lib/posthouse
-# Whom the server becomes where root starts it.
+# System user that the server switches to when started as root.
 user: posthouse
 
 listeners:

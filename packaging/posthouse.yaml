@@ -1,49 +1,49 @@
 # SPDX-License-Identifier: Apache-2.0
 #
-# Example configuration of Posthouse. posthouse.yaml(5) has every key; `posthouse check-config` says what is wrong.
+# Example Posthouse configuration. posthouse.yaml(5) lists all keys; `posthouse check-config` validates the file.
 
 # Selects the defaults of all other keys. An upgrade never raises it.
 compatibility_level: 1
 
-# What the server calls itself, in greetings and in Received fields. Default: the machine's name.
+# Host name used in greetings and Received fields. Default: the machine's host name.
 hostname: mx.example.org
 
-# Database, messages, admin socket. For the server's user alone.
+# Holds the database, messages and admin socket. Only the server's user can access it.
 data_dir: /var/lib/posthouse
 
-# Whom the server becomes, once its ports are bound, where root starts it.
+# System user that the server switches to after binding its ports, when started as root.
 user: posthouse
 
-# kv or json; debug, info, warning or error. A reload takes a new level over.
+# format: kv or json. level: debug, info, warning or error. A reload applies a new level.
 log: {format: kv, level: info}
 
 listeners:
   # Mail from other servers.
   - {protocol: smtp, address: "0.0.0.0:25", tls: starttls}
   - {protocol: smtp, address: "[::]:25", tls: starttls}
-  # Mail from users' programs, with login.
+  # Authenticated submission from mail clients.
   - {protocol: submission, address: "0.0.0.0:587", tls: starttls}
   - {protocol: submission, address: "0.0.0.0:465", tls: implicit}
   # Mail from another mail server on this machine. Postfix needs other settings: see docs/postfix.md.
   - {protocol: lmtp, address: "unix:/run/posthouse/lmtp.sock", tls: none, mode: "0660"}
-  # Users' mailboxes.
+  # Mailbox access.
   - {protocol: pop3, address: "0.0.0.0:110", tls: starttls}
   - {protocol: pop3, address: "0.0.0.0:995", tls: implicit}
   - {protocol: imap, address: "0.0.0.0:143", tls: starttls}
   - {protocol: imap, address: "0.0.0.0:993", tls: implicit}
 
 tls:
-  # The first is for clients that name no host. SIGHUP reads them again.
+  # The first certificate is used for clients without SNI. SIGHUP reloads the files.
   certificates:
     - certificate: /etc/posthouse/tls/mx.example.org.pem
       key: /etc/posthouse/tls/mx.example.org.key
   min_version: "1.2"
 
 auth:
-  # From here a readable password is accepted without TLS.
+  # Clients in these networks may send a plaintext password without TLS.
   plaintext_networks: ["127.0.0.0/8", "::1/128"]
 
-# A load balancer in front: set `proxy_protocol: true` on the listeners it feeds.
+# With a load balancer, also set `proxy_protocol: true` on the listeners that it connects to.
 # proxy_protocol: {networks: ["192.0.2.10/32"]}
 
 limits:
@@ -52,7 +52,7 @@ limits:
   connections: 10000
   connections_per_address: 100
 
-# Several servers on one Apache Cassandra, instead of SQLite on this machine: see docs/cassandra.md.
+# To run several servers on an Apache Cassandra cluster instead of SQLite, see docs/cluster.md.
 # store: {engine: cassandra}
 # cassandra:
 #   contact_points: [192.0.2.11, 192.0.2.12]

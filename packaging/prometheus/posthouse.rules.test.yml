@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # promtool test rules packaging/prometheus/posthouse.rules.test.yml
-# A server in all kinds of trouble sets off every alert, a sound one none. After two hours, so that every `for` is over.
+# A server with every kind of fault fires every alert, and a healthy one fires none. Evaluated after two hours, when every `for` has elapsed.
 rule_files: [posthouse.rules.yml]
 evaluation_interval: 1m
 tests:
@@ -62,10 +62,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: posthouse, instance: mx1}
             exp_annotations:
-              summary: mx1 does not answer
-              action: "`systemctl status posthouse` and its log say why; senders keep their mail meanwhile"
+              summary: mx1 is not responding
+              action: "Check `systemctl status posthouse` and the log. Senders queue their mail and retry"
 
-  # Some of everything goes wrong on any day: a busy disk, wrong passwords, one full account.
+  # Faults that occur on any normal day: a busy disk, wrong passwords, one full account.
   - name: a usual day
     interval: 1m
     input_series:

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Alerts for Posthouse: a file for `rule_files` of Prometheus. The scrape job is named posthouse; docs/metrics.md shows it.
-# critical: mail is refused, or soon will be. warning: somebody should look within a day.
+# Posthouse alerts for Prometheus's `rule_files`. The scrape job must be named posthouse; see docs/reference/metrics.md.
+# critical: mail is refused, or soon will be. warning: needs attention within a day.
 groups:
   - name: posthouse
     rules:
@@ -9,8 +9,8 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          action: "`systemctl status posthouse` and its log say why; senders keep their mail meanwhile"
+          summary: "{{ $labels.instance }} is not responding"
+          action: "Check `systemctl status posthouse` and the log. Senders queue their mail and retry"
 
       # ---- Mail ----
 
@@ -21,16 +21,16 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} sends {{ $value | humanizePercentage }} of all messages away for now"
-          action: "`trouble` and `store-write-failed` in the log name the cause; full accounts are `full` of `message`"
+          summary: "{{ $labels.instance }} defers {{ $value | humanizePercentage }} of all messages"
+          action: "Check the log for `trouble` and `store-write-failed` events. Accounts over quota appear in the `full` field of `message` events"
 
       - alert: PosthouseDeliveriesSlow
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(posthouse_delivery_duration_seconds_bucket[5m]))) > 5
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "One message in a hundred takes {{ $value | humanizeDuration }} to be stored by {{ $labels.instance }}"
-          action: "Look at the disk, or at Cassandra: the statements' durations say which"
+          summary: "The 99th percentile delivery time on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          action: "Check the disk or Cassandra. `posthouse_statement_duration_seconds` shows which statements are slow"
 
       # ---- Users ----
 
@@ -40,15 +40,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot check passwords"
-          action: "The store does not answer: `trouble` in the log"
+          action: "The store is not responding. Check the log for `trouble` events"
 
       - alert: PosthousePasswordsGuessed
         expr: sum by (instance) (rate(posthouse_logins_total{result=~"denied|limited"}[10m])) > 5
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanize }} logins a second fail at {{ $labels.instance }}"
-          action: "`login` in the log says from where; auth.failures limits each address"
+          summary: "{{ $value | humanize }} logins per second fail on {{ $labels.instance }}"
+          action: "`login` events in the log show the client addresses. auth.failures limits the failures per address"
 
       - alert: PosthouseConnectionsRefused
         expr: rate(posthouse_connections_refused_total[5m]) > 0
@@ -56,7 +56,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses connections"
-          action: "limits.connections or limits.connections_per_address is reached: `refused` in the log says which"
+          action: "limits.connections or limits.connections_per_address was reached. `refused` events in the log show which"
 
       - alert: PosthouseCertificateExpires
         expr: posthouse_certificate_expires_timestamp_seconds - time() < 14 * 86400
@@ -64,7 +64,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          action: "Renew it, then `systemctl reload posthouse`; `posthouse health` names it"
+          action: "`posthouse health` shows which certificate. Renew it, then run `systemctl reload posthouse`"
 
       # ---- The store ----
 
@@ -72,8 +72,8 @@ groups:
         expr: posthouse_store_broken == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} takes no mail: its disk refused to keep content"
-          action: "Look at the disk, then restart the server"
+          summary: "{{ $labels.instance }} refuses mail because it could not sync content to disk"
+          action: "Check the disk, then restart the server"
 
       - alert: PosthouseDiskFull
         expr: posthouse_disk_free_bytes / posthouse_disk_size_bytes < 0.02
@@ -81,7 +81,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.instance }} is free"
-          action: "Mail is refused for now once it is full; free space, no restart is needed"
+          action: "Free or add space; no restart is needed. Mail is deferred while the disk is full"
 
       - alert: PosthouseDiskFills
         expr: |
@@ -91,31 +91,31 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within four days"
-          action: "Make room, or set quotas: `posthouse quota show` says who has how much"
+          action: "Free or add space, or set quotas. `posthouse quota show` lists usage per user"
 
       - alert: PosthouseSegmentsAway
         expr: posthouse_segments{state="away"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} files with mail are missing on {{ $labels.instance }}"
-          action: "`segment-away` in the log names them: is their file system mounted?"
+          summary: "{{ $value }} segment files are missing on {{ $labels.instance }}"
+          action: "`segment-away` events in the log name the files. Check that their file system is mounted"
 
       - alert: PosthouseSegmentsDamaged
         expr: posthouse_segments{state="kept"} > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} files with mail are damaged on {{ $labels.instance }}"
-          action: "`posthouse check --full` names the messages; restore them from a backup"
+          summary: "{{ $value }} segment files are damaged on {{ $labels.instance }}"
+          action: "`posthouse check --full` lists the affected messages. Restore them from a backup"
 
       - alert: PosthouseWritesWait
         expr: posthouse_queue_length{queue="writes"} > 2000
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} writes wait for the store of {{ $labels.instance }}"
-          action: "The store is slower than what comes in: look at its disk, or at Cassandra"
+          summary: "{{ $value }} store writes are queued on {{ $labels.instance }}"
+          action: "The store cannot keep up with the load. Check the disk or Cassandra"
 
       - alert: PosthouseStatementsFail
         expr: |
@@ -124,8 +124,8 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the statements of {{ $labels.instance }} fail"
-          action: "`posthouse status` lists them by name, `trouble` in the log says why"
+          summary: "{{ $value | humanizePercentage }} of the store statements on {{ $labels.instance }} fail"
+          action: "`posthouse status` lists failures per statement. `trouble` events in the log give the cause"
 
       - alert: PosthouseStoreUnchecked
         expr: |
@@ -133,16 +133,16 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "`{{ $labels.task }}` has not looked through the store for {{ $value | humanizeDuration }}"
-          action: "`posthouse task list` says how the last `{{ $labels.task }}` ended; it comes every `scrub.days`"
+          summary: "`{{ $labels.task }}` has not completed a scrub for {{ $value | humanizeDuration }}"
+          action: "`posthouse task list` shows the result of the last run. The scrub should run every `scrub.days` days"
 
       - alert: PosthouseStoreDisagrees
         expr: |
           max by (task) (posthouse_task_findings{task=~"check|fix-pop3-inconsistencies|solve-.*|recompute-counters"}) > 0
         labels: {severity: warning}
         annotations:
-          summary: "`{{ $labels.task }}` found {{ $value }} places where the store disagreed with itself"
-          action: "`posthouse task list` and `posthouse task show` say what, and what was mended; this stands until the next one finds nothing"
+          summary: "`{{ $labels.task }}` found {{ $value }} inconsistencies in the store"
+          action: "`posthouse task list` and `posthouse task show` show the findings and repairs. The alert clears when a later run finds nothing"
 
       # ---- Cassandra ----
 
@@ -151,8 +151,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "No server reaches node {{ $labels.node }} of datacenter {{ $labels.datacenter }}"
-          action: "`nodetool status` there; mail goes on as long as a quorum of the replicas is up"
+          summary: "No server can reach node {{ $labels.node }} of datacenter {{ $labels.datacenter }}"
+          action: "Run `nodetool status` in that datacenter. Mail keeps flowing while a quorum of replicas is up"
 
       - alert: PosthouseCassandraErrors
         expr: |
@@ -162,12 +162,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Datacenter {{ $labels.datacenter }} fails {{ $value | humanizePercentage }} of its requests"
-          action: "See which node it is, and its log"
+          action: "Find the node with `posthouse_cassandra_node_errors_total` and check its log"
 
       - alert: PosthouseCassandraOverloaded
         expr: rate(posthouse_cassandra_refused_total[5m]) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses work, because Cassandra does not keep up"
-          action: "docs/cassandra.md, cassandra.requests_max and cassandra.requests_waiting_max"
+          summary: "{{ $labels.instance }} rejects requests because Cassandra is overloaded"
+          action: "Check the load on Cassandra (docs/cluster.md), and review cassandra.requests_max and cassandra.requests_waiting_max"

@@ -60,7 +60,7 @@ int ph_account_export_message(const json_t *item, struct ph_export_message *out_
     };
     return ph_uuid_parse(text_of(item, "id"), &out_message->id) == PH_OK
                ? PH_OK
-               : ph_fail(err, PH_EBUG, "an answer without the id of a message");
+               : ph_fail(err, PH_EBUG, "the export response has no message id");
 }
 
 static int end_message(struct export *export, bool is_whole, struct ph_error *err)
@@ -120,7 +120,7 @@ static int take_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
     export->octets += octets.len;
     export->counts->octets += octets.len;
     return export->is_in_message ? failure_here(ph_export_octets(export->exporter, octets, err), err)
-                                 : ph_fail(err, PH_EBUG, "octets of no message");
+                                 : ph_fail(err, PH_EBUG, "received message content outside a message");
 }
 
 static int take_item(void *ctx, json_t *item, struct ph_error *err)
@@ -199,13 +199,13 @@ static int list_mailboxes(struct export *export, struct ph_error *err)
     json_t *answer = NULL;
     json_t *arguments = json_pack("{s:s}", "user", export->options->user);
     if (arguments == NULL) {
-        return ph_fail(err, PH_EINVALID, "the user's name is no UTF-8");
+        return ph_fail(err, PH_EINVALID, "the user name is not valid UTF-8");
     }
     int result = ask(export, "export mailboxes", arguments, &sink, &answer, err);
     json_decref(answer);
     if (result == PH_OK && json_array_size(export->mailboxes) == 0) {
         result =
-            ph_fail(err, PH_ENOTFOUND, "no mailbox %.60s of %.120s",
+            ph_fail(err, PH_ENOTFOUND, "no mailbox %.60s for user %.120s",
                     export->options->mailbox == NULL ? "" : export->options->mailbox, export->options->user);
     }
     return result;
@@ -230,7 +230,8 @@ int ph_account_export(const struct ph_account_export_options *options,
         }
     }
     if (result == PH_OK && ph_export_keywords_lost(export.exporter) > 0) {
-        say_problem(&export, "keywords", "a folder has more than 26, which is all that a Maildir can name");
+        say_problem(&export, "keywords",
+                    "a folder has more than 26 keywords, the most that a Maildir can store");
     }
     struct ph_error ignored = {0};
     int ended = ph_export_end(&export.exporter, result != PH_OK, result == PH_OK ? err : &ignored);

@@ -164,7 +164,7 @@ int ph_account_import_check(const struct ph_account_import *import, struct ph_er
     json_t *result = NULL;
     json_t *arguments = json_pack("{s:s, s:s, s:b}", "user", import->user, "mailbox", "INBOX", "dry_run", 1);
     if (arguments == NULL) {
-        return ph_fail(err, PH_EINVALID, "the user's name is no UTF-8");
+        return ph_fail(err, PH_EINVALID, "the user name is not valid UTF-8");
     }
     int code = ask(import, "import begin", arguments, NULL, &result, err);
     json_decref(result);

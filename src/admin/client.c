@@ -26,8 +26,8 @@ int ph_admin_connect(const char *path, struct ph_admin_client **out_client, stru
     struct sockaddr_un addr = {.sun_family = AF_UNIX};
     size_t len = strlen(path);
     if (len >= sizeof addr.sun_path) {
-        return ph_fail(err, PH_EINVALID,
-                       "%.160s: longer than a socket's path may be; choose a shorter data_dir", path);
+        return ph_fail(err, PH_EINVALID, "%.160s: the socket path is too long; choose a shorter data_dir",
+                       path);
     }
     memcpy(addr.sun_path, path, len);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -50,7 +50,8 @@ int ph_admin_connect(const char *path, struct ph_admin_client **out_client, stru
     /* A server that stops still has a queue of connections that it will not serve. */
     if (getline(&client->line, &client->line_cap, client->in) <= 0) {
         ph_admin_disconnect(&client);
-        return ph_fail(err, PH_ENOTFOUND, "%.160s: the server ends, or refuses this user", path);
+        return ph_fail(err, PH_ENOTFOUND, "%.160s: the server is stopping, or denies access to this user",
+                       path);
     }
     *out_client = client;
     return PH_OK;
@@ -78,7 +79,7 @@ static int send_all(struct ph_admin_client *client, struct ph_bytes bytes, struc
     while (bytes.len > 0) {
         ssize_t sent = send(client->fd, bytes.ptr, bytes.len, MSG_NOSIGNAL);
         if (sent < 0 && errno != EINTR) {
-            return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "the server's admin socket");
+            return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot write to the server's admin socket");
         }
         bytes = ph_bytes_from(bytes, sent < 0 ? 0 : (size_t)sent);
     }
@@ -109,7 +110,7 @@ static int send_request(struct ph_admin_client *client, const struct ph_admin_re
     char *text = json_dumps(line, JSON_COMPACT);
     json_decref(line);
     if (text == NULL) {
-        return ph_fail(err, PH_EBUG, "a request that is no JSON");
+        return ph_fail(err, PH_EBUG, "cannot encode the request as JSON");
     }
     int result = send_all(client, ph_bytes_str(text), err);
     free(text);
@@ -121,7 +122,7 @@ static int send_request(struct ph_admin_client *client, const struct ph_admin_re
 
 static int broken(struct ph_error *err)
 {
-    return ph_fail(err, PH_EUNKNOWN_OUTCOME, "the server ended before it answered");
+    return ph_fail(err, PH_EUNKNOWN_OUTCOME, "the server closed the connection before it responded");
 }
 
 static int pass_octets(struct ph_admin_client *client, uint64_t left, const struct ph_admin_sink *sink,
@@ -159,7 +160,7 @@ static int take_line(struct ph_admin_client *client, const json_t *line, const s
     }
     const char *text = json_string_value(json_object_get(line, "text"));
     return ph_fail(err, ph_error_class_of_name(json_string_value(json_object_get(line, "class"))), "%s",
-                   text == NULL ? "the server did not say why" : text);
+                   text == NULL ? "the server gave no reason" : text);
 }
 
 int ph_admin_ask(struct ph_admin_client *client, const struct ph_admin_request *request,
@@ -178,7 +179,7 @@ int ph_admin_ask(struct ph_admin_client *client, const struct ph_admin_request *
         client->was_heard = true;
         json_t *line = json_loadb(client->line, (size_t)len, 0, NULL);
         if (line == NULL) {
-            return ph_fail(err, PH_EBUG, "the server's answer is no JSON");
+            return ph_fail(err, PH_EBUG, "the server's response is not valid JSON");
         }
         result = take_line(client, line, sink, out_result, err);
         json_decref(line);

@@ -120,7 +120,7 @@ static struct ph_health_finding finding_of_locked(struct look *look)
         return look->last;
     }
     struct ph_health_finding finding = {.component = look->check->component, .status = PH_UNHEALTHY};
-    snprintf(finding.cause, sizeof finding.cause, "no answer for %llu s",
+    snprintf(finding.cause, sizeof finding.cause, "no response for %llu s",
              (unsigned long long)(now_ms(look->health) - look->began_ms) / 1000U);
     log_change(look, &finding);
     return finding;

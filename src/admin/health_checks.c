@@ -67,7 +67,8 @@ static void check_store(const struct ph_health_options *options, struct ph_healt
     if (result != PH_OK) {
         find(finding, PH_UNHEALTHY, "%s: %s", work, err.text);
     } else if (!ph_bytes_to_u64(row.state, &found_us) || found_us < now_us) {
-        find(finding, PH_UNHEALTHY, "a row that was just written is not what is read");
+        find(finding, PH_UNHEALTHY,
+             "a test row was written, but reading it back returned old or invalid data");
     }
     ph_arena_fini(&arena);
 }
@@ -84,7 +85,7 @@ static void check_content(const struct ph_health_options *options, struct ph_hea
         find(finding, PH_UNHEALTHY, "%s", err.text);
     } else if (stats.away_segments > 0) {
         find(finding, PH_DEGRADED,
-             "%llu segments with mail are missing, or too short: see `segment-away` in the log",
+             "%llu segments with mail are missing or truncated: see `segment-away` in the log",
              (unsigned long long)stats.away_segments);
     }
 }
@@ -120,7 +121,7 @@ static void check_writes(const struct ph_health_options *options, struct ph_heal
 {
     unsigned waiting = ph_db_waiting(options->admin->db);
     if (waiting >= PLANS_WAITING_MANY) {
-        find(finding, PH_DEGRADED, "%u writes wait: the store is slower than what comes in", waiting);
+        find(finding, PH_DEGRADED, "%u writes are queued: the store cannot keep up with the load", waiting);
     }
 }
 
@@ -129,8 +130,9 @@ static void check_passwords(const struct ph_health_options *options, struct ph_h
 {
     unsigned waiting = ph_auth_waiting(options->admin->auth);
     if (waiting > options->hash_queue_max / 2) {
-        find(finding, PH_DEGRADED, "%u logins wait for a password check, at most %u may (auth.hash_queue)",
-             waiting, options->hash_queue_max);
+        find(finding, PH_DEGRADED,
+             "%u logins are queued for a password check; the limit is %u (auth.hash_queue)", waiting,
+             options->hash_queue_max);
     }
 }
 
@@ -139,9 +141,9 @@ static void check_connections(const struct ph_health_options *options, struct ph
     struct ph_pool_stats stats;
     ph_pool_get_stats(options->admin->pool, &stats);
     if (ph_pool_is_draining(options->admin->pool)) {
-        find(finding, PH_UNHEALTHY, "draining: it ends when its sessions have");
+        find(finding, PH_UNHEALTHY, "draining: the server stops when its sessions have ended");
     } else if (stats.connections > options->connections_max / 10 * 9) {
-        find(finding, PH_DEGRADED, "%u connections, at most %u may be (limits.connections)",
+        find(finding, PH_DEGRADED, "%u connections are open; the limit is %u (limits.connections)",
              stats.connections, options->connections_max);
     }
 }
@@ -159,7 +161,7 @@ static void check_certificates(const struct ph_health_options *options, struct p
         ph_tls_context_expires(tls, name) - (int64_t)(ph_real_us(options->admin->clock) / 1000000U);
     ph_tls_context_unref(&tls);
     if (left_s <= 0) {
-        find(finding, PH_DEGRADED, "the certificate of %.80s has expired: mail programs refuse it", name);
+        find(finding, PH_DEGRADED, "the certificate of %.80s has expired: mail clients reject it", name);
     } else if (left_s < (int64_t)CERTIFICATE_DAYS * 86400) {
         find(finding, PH_DEGRADED, "the certificate of %.80s expires in %lld days", name,
              (long long)(left_s / 86400));

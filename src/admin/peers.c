@@ -52,13 +52,14 @@ static int judge(CURL *curl, CURLcode code, const struct ph_buf *answer, const c
     }
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     if (status != 200) {
-        return ph_fail(err, PH_EUNAVAILABLE, "it answers %ld", status);
+        return ph_fail(err, PH_EUNAVAILABLE, "the server responded with HTTP status %ld", status);
     }
     if (is_from(curl, process)) {
         return PH_OK;
     }
     *out_list = json_loadb((const char *)answer->ptr, answer->len, 0, NULL);
-    return json_is_array(*out_list) ? PH_OK : ph_fail(err, PH_EUNAVAILABLE, "its answer is no list");
+    return json_is_array(*out_list) ? PH_OK
+                                    : ph_fail(err, PH_EUNAVAILABLE, "the response is not a JSON array");
 }
 
 int ph_peer_ask(const struct ph_peers *peers, const char *url, const char *path, const char *process,
@@ -77,7 +78,7 @@ int ph_peer_ask(const struct ph_peers *peers, const char *url, const char *path,
     ph_buf_printf(&whole, "%.*s%s", (int)(strlen(url) - (url[strlen(url) - 1] == '/' ? 1 : 0)), url, path);
     const struct ph_http_target target = {.url = ph_buf_cstr(&whole), .ca_file = peers->ca_file};
     if (curl == NULL || headers == NULL || !ph_http_client_prepare(curl, &target)) {
-        result = ph_fail(err, PH_EUNAVAILABLE, "no memory for a request");
+        result = ph_fail(err, PH_EUNAVAILABLE, "cannot allocate an HTTP request");
     } else {
         curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
         curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);

@@ -182,7 +182,7 @@ int ph_schedule_new(const struct ph_schedule_options *options, struct ph_schedul
         pthread_cond_destroy(&schedule->changed);
         pthread_mutex_destroy(&schedule->lock);
         free(schedule);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of the thread that keeps the schedule");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the scheduler thread");
     }
     *out_schedule = schedule;
     return PH_OK;

@@ -30,7 +30,7 @@ static int put_json(struct session *session, json_t *line, struct ph_error *err)
     char *text = json_dumps(line, JSON_COMPACT);
     json_decref(line);
     if (text == NULL) {
-        return ph_fail(err, PH_EBUG, "an answer that is no JSON");
+        return ph_fail(err, PH_EBUG, "cannot encode the response as JSON");
     }
     int result = ph_spool_write(&session->answer, ph_bytes_str(text), err);
     free(text);
@@ -53,7 +53,7 @@ static void put_failure(struct session *session, const struct ph_error *err)
 {
     json_t *text = json_string(err->text);
     json_t *line = json_pack("{s:b, s:s, s:o}", "ok", 0, "class", ph_error_name(err->code), "text",
-                             text == NULL ? json_string("a text that is no UTF-8") : text);
+                             text == NULL ? json_string("(text is not valid UTF-8)") : text);
     (void)put_json(session, line, NULL); /* a full disk: the client sees the connection end */
 }
 
@@ -151,17 +151,17 @@ static enum ph_step take_line(struct ph_conn *conn, struct ph_bytes input, size_
     size_t end = ph_bytes_find(input, '\n');
     if (end == input.len) {
         *out_consumed = 0;
-        return input.len > LINE_MAX_BYTES ? refuse(conn, "the request's line is too long") : PH_STEP_READ;
+        return input.len > LINE_MAX_BYTES ? refuse(conn, "the request line is too long") : PH_STEP_READ;
     }
     *out_consumed = end + 1;
     session->request = json_loadb((const char *)input.ptr, end, JSON_REJECT_DUPLICATES, NULL);
     if (!json_is_object(session->request) ||
         !json_is_object(json_object_get(session->request, "arguments"))) {
-        return refuse(conn, "the request is no JSON object with arguments");
+        return refuse(conn, "the request is not a JSON object with arguments");
     }
     json_int_t octets = json_integer_value(json_object_get(session->request, "octets"));
     if (octets < 0 || (uint64_t)octets > context->request_bytes_max) {
-        return refuse(conn, "the request's content is too large");
+        return refuse(conn, "the request content is too large");
     }
     session->octets_left = (uint64_t)octets;
     return octets == 0 ? run(conn) : PH_STEP_AGAIN;

@@ -60,14 +60,14 @@ static int take_item(void *ctx, json_t *item, struct ph_error *err)
     run->was_refused = run->was_refused || is_unwanted;
     pthread_mutex_unlock(&run->lock);
     /* No class that an operation would wait out. */
-    return is_unwanted ? ph_fail(err, PH_ECONFLICT, "the task is to end") : PH_OK;
+    return is_unwanted ? ph_fail(err, PH_ECONFLICT, "the task was asked to stop") : PH_OK;
 }
 
 static int take_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
 {
     (void)ctx;
     (void)octets;
-    return ph_fail(err, PH_EBUG, "a task has nobody to hand octets to");
+    return ph_fail(err, PH_EBUG, "a task cannot return message content");
 }
 
 /* ---- What is known of it ---- */
@@ -202,7 +202,7 @@ int ph_task_run_start(const struct ph_task_run_options *options, struct ph_task_
     int errnum = pthread_create(&run->thread, NULL, thread_main, run);
     if (errnum != 0) {
         release(run);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of a task's thread");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start a task thread");
     }
     pthread_setname_np(run->thread, "ph-task");
     *out_run = run;

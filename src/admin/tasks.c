@@ -42,7 +42,7 @@ int ph_tasks_new(const struct ph_tasks_options *options, struct ph_tasks **out_t
         pthread_cond_destroy(&tasks->changed);
         pthread_mutex_destroy(&tasks->lock);
         free(tasks);
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of the thread that keeps tasks");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the task manager thread");
     }
     pthread_setname_np(tasks->keeper, "ph-tasks");
     *out_tasks = tasks;
@@ -122,7 +122,7 @@ static int make_room(struct ph_tasks *tasks, struct ph_plan *plan, struct ph_err
         ended += ph_task_row_has_ended(row) ? 1 : 0;
     }
     if (result == PH_OK && open >= OPEN_MAX) {
-        return ph_fail(err, PH_ELIMIT, "%u tasks wait already", open);
+        return ph_fail(err, PH_ELIMIT, "too many tasks: %u are already queued", open);
     }
     for (const struct ph_task_row *row = rows; result == PH_OK && row != NULL; row = row->next) {
         bool is_old = ph_tasks_now_ms(tasks) - row->ended_ms > HISTORY_MS;

@@ -117,7 +117,7 @@ static int list_members(struct ph_api_call *call, struct members members, const 
     members.list = json_array();
     result = ph_api_run(call, "alias list", take_member, &members, NULL);
     if (result == PH_OK && needs_some && json_array_size(members.list) == 0) {
-        result = ph_fail(call->err, PH_ENOTFOUND, "there is no such %s", members.type);
+        result = ph_fail(call->err, PH_ENOTFOUND, "no such %s", members.type);
     }
     if (result != PH_OK) {
         json_decref(members.list);

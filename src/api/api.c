@@ -41,7 +41,8 @@ static bool authorize(struct ph_api_call *call)
     unsigned needed = call->route->scopes;
     if (token.len == 0) {
         if (needed != 0) {
-            refuse_stranger(call->response, "this needs a token: posthouse token create");
+            refuse_stranger(call->response,
+                            "a valid token is required; create one with `posthouse token create`");
         }
         return needed == 0;
     }
@@ -57,7 +58,7 @@ static bool authorize(struct ph_api_call *call)
         return false;
     }
     if (needed != 0 && (needed & scopes) == 0) {
-        ph_api_problem(call->response, PH_HTTP_FORBIDDEN, "the token's scopes do not allow this");
+        ph_api_problem(call->response, PH_HTTP_FORBIDDEN, "the token's scopes do not allow this request");
         return false;
     }
     (void)snprintf(call->response->by, sizeof call->response->by, "%.*s", (int)name.len,
@@ -87,7 +88,7 @@ static bool take_parameter(void *ctx, const char *name, const char *value)
             struct ph_bytes decoded;
             bool is_list = strcmp(ph_api_parameters[i].type, "list") == 0;
             if (call->parameters[i] != NULL && !is_list) {
-                (void)ph_fail(call->err, PH_EINVALID, "%.60s is there twice", name);
+                (void)ph_fail(call->err, PH_EINVALID, "parameter %.60s is given twice", name);
                 return false;
             }
             if (ph_uri_decode(ph_bytes_str(value), true, &call->arena, &decoded, call->err) == PH_OK) {
@@ -101,7 +102,7 @@ static bool take_parameter(void *ctx, const char *name, const char *value)
         }
     }
     /* "?dryrun" must not do what "?dryRun" would only have looked at. */
-    (void)ph_fail(call->err, PH_EINVALID, "no such parameter here: %.60s", name);
+    (void)ph_fail(call->err, PH_EINVALID, "unknown parameter for this route: %.60s", name);
     return false;
 }
 
@@ -163,7 +164,7 @@ bool ph_api_admit(void *ctx, const struct ph_http_request *request, uint64_t *ou
         *out_content_max = JSON_BYTES_MAX;
         is_admitted = !is_over(ph_http_header(request, "Content-Length"), *out_content_max);
         if (!is_admitted) {
-            ph_api_problem(response, PH_HTTP_TOO_LARGE, "the content is larger than anything here");
+            ph_api_problem(response, PH_HTTP_TOO_LARGE, "the request body is too large");
         }
     }
     end_call(&call);
@@ -183,7 +184,7 @@ static int parse_content(struct ph_api_call *call)
     json_error_t problem;
     if (result == PH_OK && kind == PH_API_PLAIN_TEXT) {
         call->content = memchr(text, '\0', len) == NULL ? json_stringn(text, len) : NULL;
-        result = call->content != NULL ? PH_OK : ph_fail(call->err, PH_EINVALID, "expected text in UTF-8");
+        result = call->content != NULL ? PH_OK : ph_fail(call->err, PH_EINVALID, "expected UTF-8 text");
     } else if (result == PH_OK) {
         call->content = json_loadb(text, len, JSON_REJECT_DUPLICATES | JSON_DECODE_ANY, &problem);
         result = call->content != NULL

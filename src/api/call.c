@@ -129,7 +129,7 @@ int ph_api_first(struct ph_api_call *call, const char *operation, json_t **out_i
     *out_item = NULL;
     int result = ph_api_run(call, operation, keep_first, out_item, NULL);
     if (result == PH_OK && *out_item == NULL) {
-        result = ph_fail(call->err, PH_ENOTFOUND, "there is none");
+        result = ph_fail(call->err, PH_ENOTFOUND, "not found");
     }
     if (result != PH_OK) {
         json_decref(*out_item);
@@ -152,7 +152,7 @@ static int write_json(struct ph_spool *out, json_t *value, struct ph_error *err)
     char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
     json_decref(value);
     if (text == NULL) {
-        return ph_fail(err, PH_EBUG, "an answer that is no JSON");
+        return ph_fail(err, PH_EBUG, "cannot encode the response as JSON");
     }
     int result = ph_spool_write(out, ph_bytes_str(text), err);
     free(text);

@@ -24,7 +24,7 @@ static int answer_file(struct ph_api_call *call, struct ph_bytes name)
             return ph_spool_write(&call->response->content, ph_bytes_of(file->octets, file->len), call->err);
         }
     }
-    return ph_fail(call->err, PH_ENOTFOUND, "the console has no such file");
+    return ph_fail(call->err, PH_ENOTFOUND, "no such console file");
 }
 
 int ph_api_console(struct ph_api_call *call)

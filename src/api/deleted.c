@@ -157,7 +157,7 @@ static int check_criteria(struct ph_api_call *call, const json_t *criteria)
              !ph_rfc3339_parse(json_string_value(json_object_get(criterion, "value")), &ignored, NULL))) {
             return ph_fail(
                 call->err, PH_EINVALID,
-                "criteria: expected deletionDate or deliveryDate and a date as 2026-12-31T12:00:00Z");
+                "criteria: expected deletionDate or deliveryDate and a date such as 2026-12-31T12:00:00Z");
         }
     }
     return PH_OK;
@@ -258,12 +258,13 @@ int ph_api_deleted_restore(struct ph_api_call *call)
     if (result == PH_OK && picking.has_more &&
         json_integer_value(json_object_get(call->content, "limit")) != (json_int_t)picking.limit) {
         result = ph_fail(call->err, PH_EINVALID,
-                         "more than %zu messages match: say that as \"limit\", and repeat it until none does",
+                         "more than %zu messages match: pass that number as \"limit\", and repeat the "
+                         "request until none match",
                          picking.limit);
     }
     end(&picking);
     if (result == PH_OK && json_array_size(ids) == 0) {
-        result = ph_fail(call->err, PH_ENOTFOUND, "nothing that was deleted matches");
+        result = ph_fail(call->err, PH_ENOTFOUND, "no deleted message matches");
     }
     if (result != PH_OK) {
         json_decref(ids);

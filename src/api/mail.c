@@ -224,7 +224,7 @@ static int list_newest(struct ph_api_call *call)
         result = ph_api_number(call, PH_API_LIMIT, AT_ONCE_MAX, &limit);
     }
     if (result == PH_OK && (offset > AT_ONCE_MAX || limit > AT_ONCE_MAX)) {
-        result = ph_fail(call->err, PH_EINVALID, "newest: of the last %d alone", AT_ONCE_MAX);
+        result = ph_fail(call->err, PH_EINVALID, "newest: offset and limit must not exceed %d", AT_ONCE_MAX);
     }
     if (result != PH_OK) {
         return result;

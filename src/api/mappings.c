@@ -203,7 +203,7 @@ int ph_api_domain_mapping_get(struct ph_api_call *call)
     json_t *list = json_incref(json_object_get(all, ph_arena_strdup(&call->arena, domain)));
     json_decref(all);
     if (result == PH_OK && list == NULL) {
-        result = ph_fail(call->err, PH_ENOTFOUND, "the domain is no alias");
+        result = ph_fail(call->err, PH_ENOTFOUND, "the domain is not an alias");
     }
     if (result != PH_OK) {
         json_decref(list);

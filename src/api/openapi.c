@@ -21,17 +21,16 @@ static const struct {
     const char *meaning;
 } statuses[] = {
     {PH_HTTP_OK, "Done."},
-    {PH_HTTP_CREATED, "Begun; Location says where to look."},
-    {PH_HTTP_NO_CONTENT, "Done, and there is nothing to say."},
-    {PH_HTTP_BAD_REQUEST, "Something in the request breaks a rule."},
-    {PH_HTTP_UNAUTHORIZED,
-     "A token is missing, wrong or expired; or it is the password that was asked about."},
-    {PH_HTTP_FORBIDDEN, "This is not allowed."},
-    {PH_HTTP_NOT_FOUND, "What was named is not there."},
-    {PH_HTTP_TIMEOUT, "It has not ended by then."},
-    {PH_HTTP_CONFLICT, "It is there already, or in use."},
-    {PH_HTTP_TOO_LARGE, "Too much."},
-    {PH_HTTP_UNAVAILABLE, "The store does not answer, or too many ask: try again later."},
+    {PH_HTTP_CREATED, "The task was submitted. The Location header has its URL."},
+    {PH_HTTP_NO_CONTENT, "Success, with no content."},
+    {PH_HTTP_BAD_REQUEST, "The request is invalid."},
+    {PH_HTTP_UNAUTHORIZED, "The token is missing, invalid or expired, or the password to verify is wrong."},
+    {PH_HTTP_FORBIDDEN, "The request is not permitted."},
+    {PH_HTTP_NOT_FOUND, "The resource does not exist."},
+    {PH_HTTP_TIMEOUT, "The task did not finish before the timeout."},
+    {PH_HTTP_CONFLICT, "The resource already exists or is in use."},
+    {PH_HTTP_TOO_LARGE, "The request is too large."},
+    {PH_HTTP_UNAVAILABLE, "The store is unavailable or the server is overloaded. Try again later."},
 };
 
 static const struct schema *find_schema(const char *name)
@@ -194,6 +193,7 @@ json_t *ph_api_document(const char *version)
     }
     return json_pack("{s:s, s:{s:s, s:s, s:s}, s:[{s:[]}], s:o, s:{s:o, s:{s:{s:s, s:s}}}}", "openapi",
                      "3.1.0", "info", "title", "Posthouse", "version", version, "description",
-                     "The admin API of a mail server.", "security", "token", "paths", paths(), "components",
-                     "schemas", named, "securitySchemes", "token", "type", "http", "scheme", "bearer");
+                     "The admin API of the Posthouse mail server.", "security", "token", "paths", paths(),
+                     "components", "schemas", named, "securitySchemes", "token", "type", "http", "scheme",
+                     "bearer");
 }

@@ -26,7 +26,7 @@ static int put_name(struct ph_api_call *call)
     }
     bool is_address = ph_bytes_find(name, '@') < name.len;
     if (is_address != is_of_users(call) || ph_bytes_eq(name, PH_BYTES("all"))) {
-        return ph_fail(call->err, PH_ENOTFOUND, "there is no such %s", is_of_users(call) ? "user" : "domain");
+        return ph_fail(call->err, PH_ENOTFOUND, "no such %s", is_of_users(call) ? "user" : "domain");
     }
     return PH_OK;
 }
@@ -294,7 +294,7 @@ int ph_api_quota_users(struct ph_api_call *call)
 {
     double ignored = 0;
     if (!take_ratio(call, PH_API_MIN_RATIO, &ignored) || !take_ratio(call, PH_API_MAX_RATIO, &ignored)) {
-        return ph_fail(call->err, PH_EINVALID, "expected a ratio, as 0.8");
+        return ph_fail(call->err, PH_EINVALID, "expected a ratio such as 0.8");
     }
     json_t *limits = json_object();
     int result = ph_api_run(call, "quota list", keep_limits, limits, NULL);

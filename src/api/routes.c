@@ -94,8 +94,9 @@ int ph_api_find_route(const char *method, const char *path, struct ph_arena *are
         *out_allowed = *out_allowed == NULL ? route->method
                                             : ph_arena_printf(arena, "%s, %s", *out_allowed, route->method);
     }
-    return *out_allowed == NULL ? ph_fail(err, PH_ENOTFOUND, "there is nothing at this path")
-                                : ph_fail(err, PH_EDENIED, "this path takes %s", *out_allowed);
+    return *out_allowed == NULL
+               ? ph_fail(err, PH_ENOTFOUND, "no such path")
+               : ph_fail(err, PH_EDENIED, "method not allowed; this path accepts %s", *out_allowed);
 }
 
 struct unit {

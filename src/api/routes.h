@@ -9,45 +9,45 @@
 #include "base/arena.h"
 
 /* What may stand behind the "?". X(NAME, "name", "type", "what it means"); a "list" may stand there several times. */
-#define PH_API_PARAMETERS(X)                                                                         \
-    X(LIMIT, "limit", "integer", "as many items at most")                                            \
-    X(OFFSET, "offset", "integer", "items to pass over")                                             \
-    X(DOMAIN, "domain", "string", "only those of this domain")                                       \
-    X(FORCE, "force", "flag", "also where it exists already: a new password for a user")             \
-    X(STRICT, "strict", "flag", "degraded counts as unhealthy")                                      \
-    X(CHECK, "check", "list", "only these checks")                                                   \
-    X(STATUS, "status", "string", "only tasks in this state")                                        \
-    X(TYPE, "type", "string", "only those of this kind")                                             \
-    X(SUBMITTED_BEFORE, "submittedBefore", "string", "only tasks from before this date")             \
-    X(SUBMITTED_AFTER, "submittedAfter", "string", "only tasks from after this date")                \
-    X(STARTED_BEFORE, "startedBefore", "string", "only tasks that began before this date")           \
-    X(STARTED_AFTER, "startedAfter", "string", "only tasks that began after this date")              \
-    X(COMPLETED_BEFORE, "completedBefore", "string", "only tasks that were done before this date")   \
-    X(COMPLETED_AFTER, "completedAfter", "string", "only tasks that were done after this date")      \
-    X(FAILED_BEFORE, "failedBefore", "string", "only tasks that failed before this date")            \
-    X(FAILED_AFTER, "failedAfter", "string", "only tasks that failed after this date")               \
-    X(TIMEOUT, "timeout", "string", "how long to wait, as 30s, 5m or 2h")                            \
-    X(TASK, "task", "string", "what is to be done")                                                  \
-    X(SCOPE, "scope", "string", "what is meant: unreferenced, or expired")                           \
-    X(ACTION, "action", "string", "what is to be done: restore, export or import")                   \
-    X(TEXT, "text", "string", "only those whose sender or subject has this")                         \
-    X(NEWEST, "newest", "flag", "the newest first")                                                  \
-    X(REPAIR, "repair", "flag", "of check: repair what follows from something that is right")        \
-    X(FULL, "full", "flag", "of check: read all content")                                            \
-    X(USERS_RATE, "usersPerSecond", "integer", "James's; here a task has its pace by rows alone")    \
-    X(MODE, "mode", "string", "James's, rebuildAll or fixOutdated: here the task does both")         \
-    X(QUOTA_COMPONENT, "quotaComponent", "list", "James's: MAILBOX, which alone has quotas here")    \
-    X(FROM, "from", "string", "a folder in the server's transfer directory")                         \
-    X(DRY_RUN, "dryRun", "flag", "write nothing; say what would be done")                            \
-    X(RATE, "messagesPerSecond", "integer", "rows a second")                                         \
-    X(MESSAGE, "message", "string", "only this message, by its id")                                  \
-    X(MAILBOX, "mailbox", "string", "the mailbox; INBOX where it is left out")                       \
-    X(OLDER_THAN, "olderThan", "string", "days, as 30d or 30")                                       \
-    X(USER, "user", "string", "only of this user")                                                   \
-    X(HERE, "here", "flag", "only what happened on the server that is asked")                        \
-    X(RELOAD, "reload-certificate", "flag", "read certificates again")                               \
-    X(MIN_RATIO, "minOccupationRatio", "number", "only users that have used as much of their quota") \
-    X(MAX_RATIO, "maxOccupationRatio", "number", "only users that have used no more of it")
+#define PH_API_PARAMETERS(X)                                                                           \
+    X(LIMIT, "limit", "integer", "maximum number of items")                                            \
+    X(OFFSET, "offset", "integer", "number of items to skip")                                          \
+    X(DOMAIN, "domain", "string", "only items of this domain")                                         \
+    X(FORCE, "force", "flag", "if the user exists, set their password")                                \
+    X(STRICT, "strict", "flag", "treat degraded as unhealthy")                                         \
+    X(CHECK, "check", "list", "run only these checks")                                                 \
+    X(STATUS, "status", "string", "only tasks in this state")                                          \
+    X(TYPE, "type", "string", "only items of this type")                                               \
+    X(SUBMITTED_BEFORE, "submittedBefore", "string", "only tasks submitted before this date")          \
+    X(SUBMITTED_AFTER, "submittedAfter", "string", "only tasks submitted after this date")             \
+    X(STARTED_BEFORE, "startedBefore", "string", "only tasks started before this date")                \
+    X(STARTED_AFTER, "startedAfter", "string", "only tasks started after this date")                   \
+    X(COMPLETED_BEFORE, "completedBefore", "string", "only tasks completed before this date")          \
+    X(COMPLETED_AFTER, "completedAfter", "string", "only tasks completed after this date")             \
+    X(FAILED_BEFORE, "failedBefore", "string", "only tasks that failed before this date")              \
+    X(FAILED_AFTER, "failedAfter", "string", "only tasks that failed after this date")                 \
+    X(TIMEOUT, "timeout", "string", "how long to wait, such as 30s, 5m or 2h")                         \
+    X(TASK, "task", "string", "name of the task to run")                                               \
+    X(SCOPE, "scope", "string", "what to remove: unreferenced or expired")                             \
+    X(ACTION, "action", "string", "restore, export or import")                                         \
+    X(TEXT, "text", "string", "only messages whose sender or subject contains this")                   \
+    X(NEWEST, "newest", "flag", "list the newest first")                                               \
+    X(REPAIR, "repair", "flag", "for check: repair what can be derived from intact data")              \
+    X(FULL, "full", "flag", "for check: read all message content")                                     \
+    X(USERS_RATE, "usersPerSecond", "integer", "accepted for James; tasks are throttled by rows only") \
+    X(MODE, "mode", "string", "accepted for James: rebuildAll or fixOutdated; both are done")          \
+    X(QUOTA_COMPONENT, "quotaComponent", "list", "accepted for James; only MAILBOX has quotas")        \
+    X(FROM, "from", "string", "a folder in the server's transfer directory")                           \
+    X(DRY_RUN, "dryRun", "flag", "report what would be done, but change nothing")                      \
+    X(RATE, "messagesPerSecond", "integer", "maximum rows per second")                                 \
+    X(MESSAGE, "message", "string", "only the message with this id")                                   \
+    X(MAILBOX, "mailbox", "string", "mailbox name; default INBOX")                                     \
+    X(OLDER_THAN, "olderThan", "string", "age in days, such as 30d or 30")                             \
+    X(USER, "user", "string", "only this user")                                                        \
+    X(HERE, "here", "flag", "only events recorded by this server")                                     \
+    X(RELOAD, "reload-certificate", "flag", "reload the certificates")                                 \
+    X(MIN_RATIO, "minOccupationRatio", "number", "minimum fraction of the quota in use")               \
+    X(MAX_RATIO, "maxOccupationRatio", "number", "maximum fraction of the quota in use")
 
 enum ph_api_parameter {
 #define PH_API_PARAMETER_ENUM(name, text, type, doc) PH_API_##name,

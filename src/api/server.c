@@ -43,7 +43,7 @@ static int pick_checks(struct ph_api_call *call, const json_t *names, json_t *ch
     json_array_extend(checks, picked);
     json_decref(picked);
     json_object_set_new(health, "status", json_string(states[worst]));
-    return json_array_size(checks) > 0 ? PH_OK : ph_fail(call->err, PH_ENOTFOUND, "there are no such checks");
+    return json_array_size(checks) > 0 ? PH_OK : ph_fail(call->err, PH_ENOTFOUND, "no such checks");
 }
 
 static unsigned health_status(const struct ph_api_call *call, const json_t *health)

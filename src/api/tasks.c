@@ -27,7 +27,7 @@ static int check_dates(struct ph_api_call *call)
         int64_t ignored;
         if (text != NULL && !ph_rfc3339_parse(text, &ignored, NULL)) {
             return ph_fail(call->err, PH_EINVALID,
-                           "%s: expected a date as 2026-12-31T12:00:00Z, found \"%.60s\"",
+                           "%s: expected a date such as 2026-12-31T12:00:00Z, found \"%.60s\"",
                            ph_api_parameters[dates[i].parameter].name, text);
         }
     }
@@ -76,7 +76,7 @@ int ph_api_tasks(struct ph_api_call *call)
     const char *status = call->parameters[PH_API_STATUS];
     if (status != NULL) {
         if (!is_status(status)) {
-            return ph_fail(call->err, PH_EINVALID, "status: there is none \"%.60s\"", status);
+            return ph_fail(call->err, PH_EINVALID, "status: unknown value \"%.60s\"", status);
         }
         ph_api_put(call, "status", status);
     }
@@ -103,7 +103,8 @@ static int parse_duration(struct ph_api_call *call, enum ph_api_parameter parame
     const char *text = call->parameters[parameter];
     return ph_api_duration_parse(text, default_unit, out_seconds)
                ? PH_OK
-               : ph_fail(call->err, PH_EINVALID, "%s: expected a time as 30s, 5m, 2h or 7d, found \"%.60s\"",
+               : ph_fail(call->err, PH_EINVALID,
+                         "%s: expected a duration such as 30s, 5m, 2h or 7d, found \"%.60s\"",
                          ph_api_parameters[parameter].name, text);
 }
 
@@ -137,7 +138,7 @@ int ph_api_task_await(struct ph_api_call *call)
     }
     if (!has_ended) {
         json_decref(found);
-        ph_api_problem(call->response, PH_HTTP_TIMEOUT, "the task has not ended yet");
+        ph_api_problem(call->response, PH_HTTP_TIMEOUT, "the task has not finished yet");
         return PH_OK;
     }
     return ph_api_json(call, PH_HTTP_OK, found);
@@ -159,11 +160,10 @@ static int check_words_of_james(struct ph_api_call *call)
         has_mailbox |= strcmp(component, "MAILBOX") == 0;
         if (strcmp(component, "MAILBOX") != 0 && strcmp(component, "SIEVE") != 0 &&
             strcmp(component, "JMAP_UPLOADS") != 0) {
-            return ph_fail(call->err, PH_EINVALID, "quotaComponent: there is none \"%.60s\"", component);
+            return ph_fail(call->err, PH_EINVALID, "quotaComponent: unknown value \"%.60s\"", component);
         }
     }
-    return has_mailbox ? PH_OK
-                       : ph_fail(call->err, PH_EINVALID, "quotaComponent: only MAILBOX has quotas here");
+    return has_mailbox ? PH_OK : ph_fail(call->err, PH_EINVALID, "quotaComponent: only MAILBOX has quotas");
 }
 
 int ph_api_submit(struct ph_api_call *call, const char *operation)
@@ -245,7 +245,8 @@ int ph_api_task_named(struct ph_api_call *call)
             return is_check ? submit_check(call) : ph_api_submit(call, named[i].operation);
         }
     }
-    return ph_fail(call->err, PH_EINVALID, "task: there is none \"%.60s\" here", name == NULL ? "" : name);
+    return ph_fail(call->err, PH_EINVALID, "task: unknown task \"%.60s\" for this route",
+                   name == NULL ? "" : name);
 }
 
 int ph_api_blobs_delete(struct ph_api_call *call)
@@ -265,7 +266,7 @@ int ph_api_messages_expire(struct ph_api_call *call)
     }
     int result = parse_duration(call, PH_API_OLDER_THAN, "d", &seconds);
     if (result == PH_OK && seconds < DAY_SECONDS) {
-        result = ph_fail(call->err, PH_EINVALID, "olderThan: expected a day at least");
+        result = ph_fail(call->err, PH_EINVALID, "olderThan: expected at least one day");
     }
     if (result != PH_OK) {
         return result;

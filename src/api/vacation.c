@@ -38,7 +38,7 @@ static int check_names(struct ph_api_call *call)
             is_known |= strcmp(name, members[i].name) == 0;
         }
         if (!is_known) {
-            return ph_fail(call->err, PH_EINVALID, "there is no member %.60s", name);
+            return ph_fail(call->err, PH_EINVALID, "unknown member %.60s", name);
         }
     }
     return PH_OK;
@@ -56,7 +56,7 @@ int ph_api_vacation_put(struct ph_api_call *call)
         if (json_is_string(value)) {
             json_object_set(call->arguments, members[i].key, value);
         } else if (!json_is_null(value)) {
-            result = ph_fail(call->err, PH_EINVALID, "%s: expected a text", members[i].name);
+            result = ph_fail(call->err, PH_EINVALID, "%s: expected a string", members[i].name);
         }
     }
     json_t *is_enabled = json_object_get(call->content, "enabled");

@@ -174,10 +174,10 @@ static void test_text_is_escaped(void **state)
     struct ph_metrics_text text = {.out = &out};
     ph_metrics_put(&text, PH_METRIC_INFO, (const char *const[]){"a\"b\\c\nd", "sqlite"}, 1);
     ph_metrics_put(&text, PH_METRIC_START_TIME, NULL, 1700000000000042);
-    expect_text(&out, "# HELP posthouse_info Always 1; the labels say which version runs, on which store.\n"
+    expect_text(&out, "# HELP posthouse_info Always 1. The labels give the version and the storage engine.\n"
                       "# TYPE posthouse_info gauge\n"
                       "posthouse_info{version=\"a\\\"b\\\\c\\nd\",engine=\"sqlite\"} 1\n"
-                      "# HELP process_start_time_seconds When the server started, in seconds since 1970.\n"
+                      "# HELP process_start_time_seconds Start time of the server, in Unix seconds.\n"
                       "# TYPE process_start_time_seconds gauge\n"
                       "process_start_time_seconds 1700000000.000042\n");
 }
@@ -205,20 +205,20 @@ static void test_text_of_what_was_counted(void **state)
 #define BUCKET COMMAND "_bucket{protocol=\"one\",command=\"PUT\",le="
     expect_text(
         &out,
-        "# HELP posthouse_commands_total Commands that were answered; other stands for what the protocol does not have.\n"
+        "# HELP posthouse_commands_total Commands answered. Unknown commands are counted as other.\n"
         "# TYPE posthouse_commands_total counter\n"
         "posthouse_commands_total{protocol=\"one\",command=\"PUT\",result=\"ok\"} 2\n"
         "posthouse_commands_total{protocol=\"one\",command=\"PUT\",result=\"error\"} 0\n"
         "# HELP " COMMAND
-        " From a command's last octet to the end of its answer; IDLE lasts as long as the client idles.\n"
+        " Time from the last byte of a command to the end of its response. IDLE lasts as long as the client idles.\n"
         "# TYPE " COMMAND " histogram\n" BUCKET "\"0.0001\"} 1\n" BUCKET "\"0.0005\"} 1\n" BUCKET
         "\"0.001\"} 1\n" BUCKET "\"0.005\"} 1\n" BUCKET "\"0.01\"} 1\n" BUCKET "\"0.05\"} 1\n" BUCKET
         "\"0.1\"} 1\n" BUCKET "\"0.5\"} 1\n" BUCKET "\"1\"} 1\n" BUCKET "\"5\"} 1\n" BUCKET
         "\"10\"} 1\n" BUCKET "\"60\"} 1\n" BUCKET "\"+Inf\"} 2\n" COMMAND
         "_sum{protocol=\"one\",command=\"PUT\"} 90.000099\n" COMMAND
         "_count{protocol=\"one\",command=\"PUT\"} 2\n"
-        "# HELP posthouse_deliveries_total Messages that came to their end: stored on disk, deferred (the sender comes "
-        "again), refused for good.\n"
+        "# HELP posthouse_deliveries_total Completed delivery attempts: stored on disk, deferred (the sender "
+        "retries) or refused permanently.\n"
         "# TYPE posthouse_deliveries_total counter\n"
         "posthouse_deliveries_total{protocol=\"one\",result=\"stored\"} 0\n"
         "posthouse_deliveries_total{protocol=\"one\",result=\"deferred\"} 7\n"

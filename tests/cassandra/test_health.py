@@ -24,7 +24,7 @@ def test_doctor_counts_copies(server):
     result = server.cli("--json", "doctor", check=False, timeout=120)
     assert result.returncode == 65
     said = [one for one in json.loads(result.stdout) if one["check"] in ("schema", "cluster")]
-    assert [one["what"] for one in said] == [f"datacenter {DATACENTER} keeps 1 of each row"]
+    assert [one["what"] for one in said] == [f"datacenter {DATACENTER} has replication factor 1"]
     assert "While a node is down" in said[0]["why"] and "ALTER KEYSPACE" in said[0]["do"]
 
 

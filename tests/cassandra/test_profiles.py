@@ -115,7 +115,7 @@ class Moving:
         self.configure(profile)
         process = subprocess.Popen(self.command(profile), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
         for line in process.stdout:
-            if b"may start" in line:
+            if b"can now start" in line:
                 break
         else:
             raise AssertionError(f"the command ended with {process.wait()}")
@@ -176,8 +176,8 @@ def test_what_clients_know_stays_on_the_way_to_lwt_and_back(moving, session):
     mail = looked.fetch(), never.fetch()
 
     said = one.go_over("lwt")
-    assert "servers that have it in their configuration may start" in said
-    assert re.search(r"^all rows have UIDs for keys: \d+ messages of \d+ mailboxes$", said, re.M), said
+    assert "servers configured with this profile can now start" in said
+    assert re.search(r"^all rows are keyed by UID: \d+ messages in \d+ mailboxes$", said, re.M), said
     assert old_keys(session, one.keyspace) == (0, 0)
     assert settings(session, one.keyspace).keys() == {"identity", "profile", "shared_with_james"}
     assert (looked.uidl(), never.uidl()) == uidls
@@ -313,10 +313,10 @@ def test_nobody_may_have_it_open_meanwhile(moving, session):
     table = session.execute(f"SELECT * FROM {one.keyspace}.messageidtable").all()
     said = json.loads(one.server.cli("--json", "schema", "upgrade", "--profile", "lwt", "--dry-run").stdout)
     texts = [finding["text"] for finding in said]
-    assert "profile deferred becomes lwt" in texts and "no table expunged" in texts
+    assert "profile deferred changes to lwt" in texts and "no table expunged" in texts
     assert "1 mailboxes have 4 messages" in texts
-    assert "4 of them get rows that have their UIDs for keys, while servers run" in texts
-    assert any(re.fullmatch(rf"1 to be reloaded with it, or stopped, before: .* \({one.server.process.pid}\)", text) for text in texts), texts
+    assert "4 of them will be rekeyed by UID while the servers run" in texts
+    assert any(re.fullmatch(rf"reload with the new profile, or stop, these servers first \(1\): .* \({one.server.process.pid}\)", text) for text in texts), texts
     refused = one.server.cli("schema", "upgrade", "--profile", "lwt", check=False)
     assert refused.returncode == 75
     assert f"({one.server.process.pid})".encode() in refused.stderr
@@ -451,7 +451,7 @@ def test_the_way_to_lwt_sends_no_more_than_may_wait(moving, session):
     one.server.config["cassandra"].update(requests_max=32, requests_waiting_max=256)
     one.configure("lwt")
     ended = one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
-    assert b"too much waits" not in ended.stderr and b"1024 messages of 8 mailboxes" in ended.stdout
+    assert b"too much waits" not in ended.stderr and b"1024 messages in 8 mailboxes" in ended.stdout
     assert re.search(rb"mailboxes: [\d.]+ %, \d+ mailboxes, \d+ messages changed", ended.stderr), ended.stderr
     assert old_keys(session, one.keyspace) == (0, 0)
 

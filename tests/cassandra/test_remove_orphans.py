@@ -40,7 +40,7 @@ def test_mail_is_left_alone(make_server):
     owner.deliver(MAIL, MAIL)
     result = sweep(server, "--age", "1")
     assert result.returncode == 0, result.stderr
-    assert "2 rows of messages, 2 pieces of content: 0 without a message, 0 removed" in result.stderr.decode()
+    assert "2 message rows, 2 blobs: 0 orphaned, 0 removed" in result.stderr.decode()
     owner.assert_holds(MAIL, MAIL)
     result = sweep(server, "--age", "0")
     assert result.returncode == 65

@@ -51,7 +51,7 @@ def test_mailboxes_count_on_above_what_they_gave_since(make_keyspace, session):
                 assert session.execute(f"UPDATE {keyspace}.{name} SET {column} = %s WHERE mailboxid = %s IF EXISTS",
                                        (row.number, row.mailboxid)).was_applied  # fmt: skip
         said = server.cli("schema", "restored").stdout.decode()
-        assert re.search(r"^1 mailboxes count on", said, re.M), said
+        assert re.search(r"^raised the UID and MODSEQ counters of 1 mailboxes", said, re.M), said
         server.start()
         deliver(server, 1)
         now, highest = numbers(server)
@@ -93,7 +93,7 @@ def test_where_who_looks_gives_the_uids_none_is_given_twice(make_keyspace, sessi
         session.execute(f"INSERT INTO {settings['cassandra']['keyspace']}.pop3floor (mailboxid, listed) VALUES (%s, %s) USING TIMESTAMP %s",
                         (kept.mailboxid, floor, now - 120 * 10**6))  # fmt: skip
         said = server.cli("schema", "restored").stdout.decode()
-        assert re.search(r"^2 mailboxes count on", said, re.M), said
+        assert re.search(r"^raised the UID and MODSEQ counters of 2 mailboxes", said, re.M), said
         server.start()
         deliver(server, 1)
         now, highest = numbers(server)
@@ -105,4 +105,4 @@ def test_where_who_looks_gives_the_uids_none_is_given_twice(make_keyspace, sessi
 
 def test_without_counters_there_is_nothing_to_do(make_keyspace):
     with Server(make_keyspace(profile="lwt-free")) as server:
-        assert b"counts nothing" in server.cli("schema", "restored").stdout
+        assert b"has no counters to raise" in server.cli("schema", "restored").stdout

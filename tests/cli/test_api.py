@@ -293,7 +293,7 @@ def test_a_network_needs_tls(offline):
     offline.config["listeners"] = [{"protocol": "admin", "address": "0.0.0.0:8000", "tls": "none"}]
     offline.write_config()
     result = offline.cli("check-config", check=False)
-    assert result.returncode == 78 and b"expected implicit for a protocol by HTTP" in result.stderr
+    assert result.returncode == 78 and b"expected implicit for an HTTP listener" in result.stderr
 
 
 def test_tasks(server, api):

@@ -55,7 +55,7 @@ def test_packaged_configurations_have_the_newest_level(newest, path):
 
 
 def test_every_level_is_documented(newest):
-    section = (ROOT / "docs/configuration.md").read_text().split("## Compatibility levels")[1].split("\n## ")[0]
+    section = (ROOT / "docs/reference/configuration.md").read_text().split("## Compatibility levels")[1].split("\n## ")[0]
     assert re.findall(r"(?m)^\| (\d+)", section) == [str(level) for level in range(newest + 1)]
 
 

@@ -47,7 +47,7 @@ def test_a_server_that_runs(online, names):
     _, wrong, notes = doctor(online, names)
     assert set(wrong) <= {"configuration", "certificates", "disk", "clock", "server"}, wrong
     assert not any("mx.example.org" in what for what in wrong.get("certificates", [])
-                   if "does not lead to an authority" not in what), wrong
+                   if "does not chain to a CA" not in what), wrong
     assert list(notes) == ["configuration"]
     assert [what.split(",")[0] for what in notes["configuration"]] == ["compatibility_level is 0"]
 
@@ -56,8 +56,8 @@ def test_for_people(offline):
     result = offline.cli("doctor", check=False)
     text = result.stdout.decode()
     assert result.returncode == 65
-    assert "server: no server runs with this configuration\n    Nobody gets mail.\n    -> systemctl start posthouse" in text
-    assert text.endswith(" to look at.\n")
+    assert "server: no server is running with this configuration\n    No mail is received or served.\n    -> run systemctl start posthouse" in text
+    assert text.splitlines()[-1].startswith("Problems found: ")
     assert not (offline.data_dir / "posthouse.db").exists(), "it makes nothing"
 
 
@@ -86,9 +86,9 @@ def test_certificates(offline):
     offline.write_config()
     _, wrong, _ = doctor(offline)
     text = "\n".join(wrong["certificates"])
-    assert "no certificate names mx.example.org" in text
+    assert "no certificate matches mx.example.org" in text
     assert "expires in 2 days" in text or "expires in 3 days" in text
-    assert any("every user of this machine may read" in what for what in wrong["configuration"])
+    assert any("is world-readable" in what for what in wrong["configuration"])
     _, other = offline.authority.issue("mx.example.org")
     offline.config["tls"]["certificates"][0]["key"] = str(other)
     offline.write_config()
@@ -102,7 +102,7 @@ def test_a_certificate_that_was_not_taken_over(online):
     online.write_config()
     assert "ports" not in doctor(online)[1]
     online.authority.issue("mx.example.org")
-    assert set(doctor(online)[1]["ports"]) == {"the server shows another certificate than tls.certificates has now"}
+    assert set(doctor(online)[1]["ports"]) == {"the server presents a certificate that is no longer in tls.certificates"}
 
 
 def test_a_port_that_another_has(online):
@@ -134,17 +134,17 @@ def test_dns(store, names):
     names.records[("example.org", "TXT")] = []
     names.records[("_25._tcp.mx.example.org", "TLSA")] = ["030101" + "00" * 32]
     assert doctor(store, names)[1]["dns"] == [
-        "192.0.2.25 has the name pool-25.example.net, not mx.example.org",
-        "the TLSA record of _25._tcp.mx.example.org is of another key than the certificate's",
+        "192.0.2.25 has the PTR record pool-25.example.net, not mx.example.org",
+        "the TLSA record of _25._tcp.mx.example.org does not match the certificate's key",
         "mail for example.org goes to mail.example.net, not to mx.example.org",
-        "example.org does not say who sends its mail (SPF)",
+        "example.org has no SPF record",
     ]
     names.records.clear()
     text = store.directory / "out"
     with open(text, "wb") as out:
         subprocess.run([*names.prefix(), BINARY, "--config", store.config_path, "doctor"], stdout=out, timeout=60, check=False)
     said = text.read_text()
-    assert "mx.example.org has no address" in said
+    assert "mx.example.org has no A or AAAA record" in said
     assert "-> set example.org. IN MX 10 mx.example.org." in said
     assert '-> set example.org. IN TXT "v=spf1 mx -all"' in said
 

@@ -40,7 +40,7 @@ def test_nobody_there(online):
     done = drain(online)
     assert done.wait(60) == 0
     assert online.process.poll() == 0, "the command returns when the process has ended"
-    assert [event["reason"] for event in online.events("stopping")] == ["drained, 0 sessions are left"]
+    assert [event["reason"] for event in online.events("stopping")] == ["drain finished with 0 sessions still open"]
     assert online.events("stopped")
     ended(online)
     for stream in (done.stdout, done.stderr):

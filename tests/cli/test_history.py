@@ -166,7 +166,7 @@ def test_other_servers_are_for_cassandra(offline):
     result = offline.cli("check-config", check=False)
     assert result.returncode == 78
     assert b"history.token_file: expected a value because of history.servers" in result.stderr
-    assert b"no other server has this store" in result.stderr
+    assert b"no other server shares this store" in result.stderr
 
 
 def test_mail_that_was_refused_because_the_account_is_full(online):

@@ -180,13 +180,13 @@ def test_on_a_terminal_it_asks(setup):
         shown = shown.split(question, 1)[1]
         os.write(parent, text + b"\n")
 
-    answer(b"Name of this host", b"mx.example.org")
+    answer(b"DNS name of this host", b"mx.example.org")
     answer(b"[example.org]: ", b"")
     answer(b"First user, or none [postmaster]: ", b"alice")
     answer(b"imaps=993]: ", PORTS.encode())
     answer(b"[none]: ", b"")
     answer(b"Password: ", PASSWORD.encode())
-    answer(b"Again: ", PASSWORD.encode())
+    answer(b"Repeat password: ", PASSWORD.encode())
     try:
         while os.read(parent, 4096):
             pass

@@ -206,7 +206,7 @@ def test_when_the_certificate_expires(server):
 
 def test_all_are_in_the_documentation(server):
     deliver(server, USER)
-    documented = set(re.findall(r"^\| `(\w+)`", (ROOT / "docs/metrics.md").read_text(), re.M))
+    documented = set(re.findall(r"^\| `(\w+)`", (ROOT / "docs/reference/metrics.md").read_text(), re.M))
     written = set(re.findall(r"^# TYPE (\w+)", server.cli("metrics").stdout.decode(), re.M))
     assert written <= documented
     elsewhere = {name for name in documented if name.startswith(("posthouse_cassandra_", "posthouse_task_"))}

@@ -145,7 +145,7 @@ def test_a_data_directory_of_another_is_refused(dropping):
 def test_a_user_that_there_is_not(dropping):
     code, log = serve(dropping, "--set", "user=no-such-user")
     assert code == 78
-    assert "the system has no user" in log
+    assert "no such system user" in log
 
 
 def test_certificates_behind_links_in_another_directory_are_renewed(offline):
@@ -192,8 +192,8 @@ def test_a_directory_that_was_not_known_at_the_start_needs_a_restart(offline):
         if is_fenced:
             # The cause and the remedy; and the old certificate goes on.
             assert failures[0]["error"] == "denied"
-            assert failures[0]["reason"] == (f"{certificate['certificate']}: in a directory that no certificate was in at the "
-                                             "start, which Landlock keeps shut; restart the server")
+            assert failures[0]["reason"] == (f"{certificate['certificate']}: Landlock blocks this directory because it held no certificate at "
+                                             "startup; restart the server")
             certificate_of(offline)
         offline.restart()
         certificate_of(offline)

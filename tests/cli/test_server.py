@@ -285,7 +285,7 @@ def test_admin_socket_refuses_what_it_does_not_know(online):
         assert admin.ask("domain list", {})["ok"]
     with online.admin() as admin:
         assert admin.raw(b"no JSON\n") == {"ok": False, "class": "invalid",
-                                           "text": "the request is no JSON object with arguments"}
+                                           "text": "the request is not a JSON object with arguments"}
         assert admin.at_end()
     with online.admin() as admin:
         assert admin.raw(b"x" * 40_000)["class"] == "invalid"

@@ -137,7 +137,7 @@ def test_a_task_that_fails_says_why(busy):
     (["recompute-counters"], "James"),
     (["remove-orphaned-content"], "embedded store"),
     (["recompute-quotas", "nobody@example.org"], "nobody@example.org"),
-    (["deleted", "restore", USER, "one"], "id of a message"),
+    (["deleted", "restore", USER, "one"], "a message id"),
     (["deleted", "purge", "nobody@example.org", "--yes"], "nobody@example.org"),
     (["index", "rebuild", "nobody@example.org"], "nobody@example.org"),
     (["account", "export", "nobody@example.org"], "nobody@example.org"),

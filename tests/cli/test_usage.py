@@ -132,14 +132,14 @@ def on_terminal(words, dialogue):
 def test_password_prompt_without_echo(offline):
     offline.domain_add("example.org")
     code, shown = on_terminal(["--config", offline.config_path, "user", "add", USER],
-                              [(b"Password: ", b"secret-1\n"), (b"Again: ", b"secret-1\n")])
+                              [(b"Password: ", b"secret-1\n"), (b"Repeat password: ", b"secret-1\n")])
     assert code == 0
     assert b"secret" not in shown
     assert offline.code("user", "verify", USER, "--password-stdin", stdin=b"secret-1\n") == 0
     code, shown = on_terminal(["--config", offline.config_path, "user", "passwd", USER],
-                              [(b"Password: ", b"secret-2\n"), (b"Again: ", b"secret-3\n")])
+                              [(b"Password: ", b"secret-2\n"), (b"Repeat password: ", b"secret-3\n")])
     assert code == 65
-    assert b"the two are not the same" in shown
+    assert b"the passwords do not match" in shown
     code, _ = on_terminal(["--config", offline.config_path, "user", "verify", USER], [(b"Password: ", b"secret-1\n")])
     assert code == 0
 
@@ -178,7 +178,7 @@ def test_removing_asks_on_a_terminal(offline):
     words = ["--config", offline.config_path, "user", "remove", USER]
     code, shown = on_terminal(words, [(b"[y/N] ", b"n\n")])
     assert code == 77
-    assert b"nothing was done" in shown
+    assert b"nothing was changed" in shown
     assert offline.lines("user", "list") == [USER]
     code, _ = on_terminal([*words, "--yes"], [])
     assert code == 0

@@ -87,12 +87,12 @@ def routes(server):
 def metrics(server, source):
     """Lists the type, labels and label values of each metric, and the metrics that an idle server exports.
 
-    Many metrics appear only after their first event, so they are read from docs/metrics.md, which is generated from the
+    Many metrics appear only after their first event, so they are read from docs/reference/metrics.md, which is generated from the
     metrics table. Each name must also be in the binary.
     """
     found = [f"{name} exported" for name in metrics_of(server).types]
     binary = server.binary.read_bytes()
-    table = (source / "docs/metrics.md").read_text(encoding="utf-8")
+    table = (source / "docs/reference/metrics.md").read_text(encoding="utf-8")
     for name, kind, labels in re.findall(r"(?m)^\| `(\w+)` \| (counter|gauge|histogram) \|([^|]*)\|", table):
         if name.encode() + b"\0" in binary:
             found.append(f"{name} {kind}")

@@ -246,7 +246,7 @@ def test_a_restoration_that_was_interrupted_is_no_store_and_can_be_repeated(fill
     other = Server()
     assert other.cli("restore", directory, check=False).returncode == 67
     result = other.cli("user", "list", check=False)
-    assert result.returncode == 69 and b"not restored to its end" in result.stderr
+    assert result.returncode == 69 and b"a restore was interrupted" in result.stderr
     path.write_bytes(right)
     assert other.cli("restore", directory).returncode == 0
     (other.data_dir / "restoring").mkdir()  # as in its very last moment

@@ -51,7 +51,7 @@ static int with_password(struct ph_operation *op,
         return ph_fail(op->err, PH_EINVALID, "expected a password, found none");
     }
     if (content->size > PASSWORD_MAX) {
-        return ph_fail(op->err, PH_EINVALID, "the password is longer than %d octets", PASSWORD_MAX);
+        return ph_fail(op->err, PH_EINVALID, "the password is longer than %d bytes", PASSWORD_MAX);
     }
     uint8_t password[PASSWORD_MAX];
     size_t len = (size_t)content->size;

@@ -25,10 +25,9 @@ static void log_backup(const struct ph_admin *admin, const char *directory, int 
 int ph_op_backup(struct ph_operation *op)
 {
     if (!ph_db_traits(op->admin->db)->is_local) {
-        return ph_fail(
-            op->err, PH_EINVALID,
-            "backup is for the embedded store. On Cassandra: `nodetool snapshot` on every node of one "
-            "datacenter; see docs/cassandra.md");
+        return ph_fail(op->err, PH_EINVALID,
+                       "backup supports only the embedded store. On Cassandra, run `nodetool snapshot` "
+                       "on every node of one datacenter; see docs/cluster.md");
     }
     struct ph_bytes directory = {0};
     int result = ph_op_text(op, "directory", &directory);
@@ -37,7 +36,7 @@ int ph_op_backup(struct ph_operation *op)
     }
     const char *path = ph_arena_strdup(&op->arena, directory);
     if (path[0] != '/' || strlen(path) != directory.len) {
-        return ph_fail(op->err, PH_EINVALID, "expected a directory's whole path");
+        return ph_fail(op->err, PH_EINVALID, "expected the absolute path of a directory");
     }
     struct ph_backup_counts counts;
     const struct ph_backup_options options = {
@@ -60,7 +59,7 @@ int ph_op_backup(struct ph_operation *op)
     if (result == PH_OK && counts.missing > 0) {
         return ph_fail(
             op->err, PH_ECORRUPT,
-            "%s was made without %llu segments that the store has lost: keep the backups before it",
+            "backup %s lacks %llu segments that are missing from the store: keep the earlier backups",
             counts.generation, (unsigned long long)counts.missing);
     }
     return result;

@@ -11,7 +11,7 @@ enum { PAGE = 200 };
 
 static int needs_server(struct ph_operation *op)
 {
-    return op->admin->pool == NULL ? ph_fail(op->err, PH_EUNAVAILABLE, "no server runs") : PH_OK;
+    return op->admin->pool == NULL ? ph_fail(op->err, PH_EUNAVAILABLE, "the server is not running") : PH_OK;
 }
 
 static json_t *number_or_null(int64_t number)
@@ -103,7 +103,7 @@ int ph_op_connection_close(struct ph_operation *op)
     {
         if (result == PH_OK) {
             result = json_is_string(word) ? close_one(op, word, &closed)
-                                          : ph_fail(op->err, PH_EINVALID, "an id is a text");
+                                          : ph_fail(op->err, PH_EINVALID, "a connection id must be a string");
         }
     }
     json_object_set_new(op->result, "closed", json_integer(closed));

@@ -86,8 +86,10 @@ static int submit(struct ph_operation *op, struct ph_delivery *delivery)
     json_object_set_new(op->result, "id", json_string(ph_delivery_id(delivery)));
     for (unsigned i = 0; i < ph_delivery_recipient_count(delivery); i++) {
         if (ph_delivery_recipient_result(delivery, i) != PH_OK) {
-            return ph_fail(op->err, PH_ECONFLICT,
-                           "recipient %u was left out: this message has been in that mailbox before", i + 1);
+            return ph_fail(
+                op->err, PH_ECONFLICT,
+                "recipient %u was skipped: this message was already delivered to that mailbox (mail loop)",
+                i + 1);
         }
     }
     return PH_OK;

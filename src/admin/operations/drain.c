@@ -14,7 +14,7 @@ int ph_op_drain(struct ph_operation *op)
     unsigned delay_s = 0;
     unsigned left = 0;
     if (pool == NULL) {
-        return ph_fail(op->err, PH_EUNAVAILABLE, "no server runs");
+        return ph_fail(op->err, PH_EUNAVAILABLE, "the server is not running");
     }
     int result = ph_op_number_or(op, "timeout", TIMEOUT_SECONDS, SECONDS_MAX, &timeout_s);
     if (result == PH_OK) {
@@ -25,12 +25,12 @@ int ph_op_drain(struct ph_operation *op)
     }
     ph_pool_drain(pool, delay_s * 1000U, timeout_s * 1000U);
     (void)ph_pool_is_drained(pool, &left);
-    ph_log_event(op->admin->log, PH_LOG_INFO, "draining", "%u sessions have %u s to end", left,
+    ph_log_event(op->admin->log, PH_LOG_INFO, "draining", "%u sessions have %u s to finish", left,
                  delay_s + timeout_s);
     while (!ph_pool_is_drained(pool, &left)) {
         usleep(PAUSE_US);
     }
-    ph_log_event(op->admin->log, PH_LOG_INFO, "stopping", "drained, %u sessions are left", left);
+    ph_log_event(op->admin->log, PH_LOG_INFO, "stopping", "drain finished with %u sessions still open", left);
     ph_tasks_stop(op->admin->tasks); /* and whoever awaits one */
     ph_auth_hurry(op->admin->auth);  /* sessions that wait for a login are waited for */
     json_object_set_new(op->result, "left", json_integer(left));

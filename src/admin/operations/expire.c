@@ -55,7 +55,7 @@ static int read_arguments(struct ph_operation *op, struct ph_expire_options *opt
                  ? ph_op_number_or(op, "rate", ROWS_PER_SECOND, RATE_MAX, &options->rows_per_second)
                  : result;
     if (result == PH_OK && days == 0) {
-        result = ph_fail(op->err, PH_EINVALID, "--age: expected how many days old a message must be");
+        result = ph_fail(op->err, PH_EINVALID, "--age: expected the minimum age of messages in days");
     }
     if (result == PH_OK) {
         options->user = whose.scope == PH_QUOTA_USER ? whose.name : PH_BYTES("");

@@ -232,9 +232,11 @@ static int refuse_message(const struct ph_uuid *id, const struct ph_message_row 
 {
     (void)id;
     (void)ctx;
-    return row == NULL ? PH_OK
-                       : ph_fail(err, PH_EUNAVAILABLE,
-                                 "messages have no UID yet, and get none while a datacenter does not answer");
+    return row == NULL
+               ? PH_OK
+               : ph_fail(err, PH_EUNAVAILABLE,
+                         "some messages have no UID yet, and UIDs cannot be assigned while a datacenter is "
+                         "unreachable");
 }
 
 /* An export is not to end as if it were whole where the mailbox has more than a look shows. */

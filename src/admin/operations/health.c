@@ -15,7 +15,7 @@ int ph_op_health(struct ph_operation *op)
 {
     struct ph_bytes check;
     struct ph_health_finding findings[PH_HEALTH_MAX] = {
-        {.component = "server", .status = PH_UNHEALTHY, .cause = "no server runs"}};
+        {.component = "server", .status = PH_UNHEALTHY, .cause = "the server is not running"}};
     int result = ph_op_text_or(op, "check", PH_BYTES(""), &check);
     if (result != PH_OK) {
         return result;

@@ -270,7 +270,7 @@ int ph_op_history(struct ph_operation *op)
     }
     struct ph_uuid ignored;
     if (result == PH_OK && search.id.len > 0 && ph_uuid_parse(search.id, &ignored) != PH_OK) {
-        result = ph_fail(op->err, PH_EINVALID, "expected the id of a message, found \"%.*s\"",
+        result = ph_fail(op->err, PH_EINVALID, "expected a message id, found \"%.*s\"",
                          (int)(search.id.len > 60 ? 60 : search.id.len), (const char *)search.id.ptr);
     }
     bool is_asked_by_other = json_is_true(json_object_get(op->request->arguments, "here"));

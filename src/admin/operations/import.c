@@ -38,7 +38,7 @@ static int read_into(struct ph_operation *op, struct ph_import_into *into)
     }
     int64_t uid_validity = number_or(op, "uid_validity", 0);
     if (result == PH_OK && (uid_validity < 0 || uid_validity > UINT32_MAX)) {
-        result = ph_fail(op->err, PH_EINVALID, "a UIDVALIDITY is a number of 32 bits");
+        result = ph_fail(op->err, PH_EINVALID, "UIDVALIDITY must be a 32-bit number");
     }
     into->uid_validity = (uint32_t)uid_validity;
     into->origin = number_or(op, "origin", 0);
@@ -66,7 +66,7 @@ int ph_op_import_begin(struct ph_operation *op)
     int64_t uid_next = number_or(op, "uid_next", 0);
     int result = read_into(op, &into);
     if (result == PH_OK && (uid_next < 0 || uid_next > INT64_C(1) << 32)) {
-        result = ph_fail(op->err, PH_EINVALID, "a UID is a number of 32 bits");
+        result = ph_fail(op->err, PH_EINVALID, "a UID must be a 32-bit number");
     }
     if (result == PH_OK && into.origin != 0) {
         result = check_names(op, &into);
@@ -121,7 +121,7 @@ static void note(void *ctx, unsigned index, const struct ph_import_outcome *outc
         json_array_append_new(tally->missing, json_integer((json_int_t)index));
     }
     if (why == NULL && outcome->has_lost_uidl) {
-        why = "another message has its UIDL: it shows its message id instead";
+        why = "another message has the same UIDL, so this one uses its message id as UIDL";
     }
     if (why != NULL) {
         json_array_append_new(tally->trouble, json_pack("{s:I, s:o}", "index", (json_int_t)index, "text",

@@ -11,7 +11,7 @@ static int stats_of(struct ph_operation *op, struct ph_text_index_stats *out_sta
 {
     if (!ph_db_traits(op->admin->db)->is_local) {
         return ph_fail(op->err, PH_EINVALID,
-                       "on Cassandra there is no index of texts: a search reads the messages");
+                       "there is no full-text index on Cassandra: searches read the messages");
     }
     return ph_text_index_stats(op->admin->mailboxes, out_stats, op->err);
 }
@@ -60,7 +60,8 @@ int ph_op_index_rebuild(struct ph_operation *op)
     int result = stats_of(op, &stats);
     if (result == PH_OK && !stats.is_on) {
         result = ph_fail(op->err, PH_EINVALID,
-                         "there is no index: `store.text_index` is off, or the log says why");
+                         "the full-text index is not available: enable `store.text_index`, or see the log "
+                         "for the cause");
     }
     if (result == PH_OK && json_object_get(op->request->arguments, "user") != NULL) {
         result = ph_op_user(op, &user);

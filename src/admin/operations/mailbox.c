@@ -184,7 +184,7 @@ int ph_op_message_delete(struct ph_operation *op)
         result = ph_db_apply(op->admin->db, &plan, op->err);
     }
     if (result == PH_OK && found < count) {
-        result = ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages were not there", count - found, count);
+        result = ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages were not found", count - found, count);
     }
     json_object_set_new(op->result, "deleted", json_integer((json_int_t)found));
     return result;

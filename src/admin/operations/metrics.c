@@ -144,7 +144,7 @@ int ph_op_metrics(struct ph_operation *op)
 {
     const struct ph_admin *admin = op->admin;
     if (admin->pool == NULL) {
-        return ph_fail(op->err, PH_EUNAVAILABLE, "no server runs on %.180s", admin->data_dir);
+        return ph_fail(op->err, PH_EUNAVAILABLE, "no server is running on %.180s", admin->data_dir);
     }
     struct ph_buf text = PH_BUF(TEXT_BYTES_MAX);
     struct ph_scrape scrape = {
@@ -158,8 +158,9 @@ int ph_op_metrics(struct ph_operation *op)
     ph_scrape_tasks_end(&scrape);
     ph_scrape_store_end(&scrape);
     free(scrape.sums);
-    int result = text.has_overflowed ? ph_fail(op->err, PH_EBUG, "no room for the metrics")
-                                     : op->sink->octets(op->sink->ctx, ph_buf_view(&text), op->err);
+    int result = text.has_overflowed
+                     ? ph_fail(op->err, PH_EBUG, "the metrics do not fit in the output buffer")
+                     : op->sink->octets(op->sink->ctx, ph_buf_view(&text), op->err);
     ph_buf_fini(&text);
     return result;
 }

@@ -192,7 +192,7 @@ static int no_item(void *ctx, json_t *item, struct ph_error *err)
 {
     (void)ctx;
     (void)item;
-    return ph_fail(err, PH_EBUG, "a rehearsal has nothing to say");
+    return ph_fail(err, PH_EBUG, "unexpected output while validating a task");
 }
 
 int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_t *arguments,
@@ -200,14 +200,14 @@ int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_
 {
     const struct task *task = find_task(operation);
     if (task == NULL) {
-        return ph_fail(err, PH_EINVALID, "no operation that may be a task: %.60s", operation);
+        return ph_fail(err, PH_EINVALID, "this operation cannot run as a task: %.60s", operation);
     }
     const char *name;
     json_t *value;
     json_object_foreach((json_t *)(uintptr_t)arguments, name, value)
     {
         if (!has_word(task->arguments, name)) {
-            return ph_fail(err, PH_EINVALID, "%s takes no \"%.60s\"", operation, name);
+            return ph_fail(err, PH_EINVALID, "%s does not accept \"%.60s\"", operation, name);
         }
     }
     const struct ph_admin_request request = {.operation = operation, .arguments = arguments};
@@ -359,11 +359,11 @@ json_t *ph_op_string(struct ph_bytes text)
 int ph_op_id(struct ph_operation *op, const json_t *value, struct ph_uuid *out_id)
 {
     if (!json_is_string(value)) {
-        return ph_fail(op->err, PH_EINVALID, "expected the id of a message");
+        return ph_fail(op->err, PH_EINVALID, "expected a message id");
     }
     struct ph_bytes text = ph_bytes_of(json_string_value(value), json_string_length(value));
     if (ph_uuid_parse(text, out_id) != PH_OK) {
-        return ph_fail(op->err, PH_EINVALID, "expected the id of a message, found \"%.*s\"",
+        return ph_fail(op->err, PH_EINVALID, "expected a message id, found \"%.*s\"",
                        (int)(text.len > 60 ? 60 : text.len), (const char *)text.ptr);
     }
     return PH_OK;
@@ -375,7 +375,7 @@ int ph_op_ids(struct ph_operation *op, const char *key, size_t max, struct ph_uu
     const json_t *list = json_object_get(op->request->arguments, key);
     *out_count = json_array_size(list);
     if (*out_count == 0 || *out_count > max) {
-        return ph_fail(op->err, PH_EINVALID, "expected 1 to %zu ids of messages", max);
+        return ph_fail(op->err, PH_EINVALID, "expected 1 to %zu message ids", max);
     }
     *out_ids = ph_arena_alloc(&op->arena, *out_count * sizeof **out_ids);
     int result = PH_OK;

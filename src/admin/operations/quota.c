@@ -63,7 +63,8 @@ static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enu
     }
     if (!ph_bytes_eq(text, PH_BYTES("none")) && !parse_amount(text, type == PH_QUOTA_OCTETS, &max)) {
         return ph_fail(op->err, PH_EINVALID, "--%s: expected a number%s, none or default, found \"%.*s\"",
-                       key, type == PH_QUOTA_OCTETS ? " as 500M or 10G" : "",
+                       type == PH_QUOTA_OCTETS ? "bytes" : key,
+                       type == PH_QUOTA_OCTETS ? " such as 500M or 10G" : "",
                        (int)(text.len > 60 ? 60 : text.len), (const char *)text.ptr);
     }
     return ph_quota_set(op->admin->mailboxes, &administrator, whose->scope, whose->name, type, &max, op->err);
@@ -85,7 +86,7 @@ int ph_op_quota_set(struct ph_operation *op)
         result = set_one(op, &whose, PH_QUOTA_OCTETS, "octets", &is_said);
     }
     return result != PH_OK || is_said ? result
-                                      : ph_fail(op->err, PH_EINVALID, "expected --messages or --octets");
+                                      : ph_fail(op->err, PH_EINVALID, "expected --messages or --bytes");
 }
 
 int ph_op_quota_remove(struct ph_operation *op, enum ph_quota_scope scope, struct ph_bytes name)

@@ -46,7 +46,7 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
         result = ph_op_text_or(op, "rights", PH_BYTES("lrswipkxtea"), &letters);
     }
     if (result == PH_OK && !ph_rights_parse(letters, &rights)) {
-        result = ph_fail(op->err, PH_EINVALID, "rights: expected letters of lrswipkxtea, found \"%.*s\"",
+        result = ph_fail(op->err, PH_EINVALID, "rights: expected letters from lrswipkxtea, found \"%.*s\"",
                          (int)(letters.len > 60 ? 60 : letters.len), (const char *)letters.ptr);
     }
     return result == PH_OK ? ph_acl_set(op->admin->mailboxes, &administrator, user, name, identifier, how,

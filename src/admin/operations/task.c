@@ -12,8 +12,9 @@ enum { LOOK_MS = 250, SECONDS_MAX = 366 * 24 * 3600 };
 
 static int no_server(struct ph_operation *op)
 {
-    return ph_fail(op->err, PH_EUNAVAILABLE,
-                   "tasks are done by a server, and none runs here; the command itself needs none");
+    return ph_fail(
+        op->err, PH_EUNAVAILABLE,
+        "tasks need a running server; start it, or run the command directly without `task submit`");
 }
 
 /* As its row is, or newer while it runs here. What has ended is told by its row alone, although its run may be there for another moment. */

@@ -8,7 +8,8 @@ enum { DAYS = 365, DAYS_MAX = 36500 };
 static int take_user(struct ph_operation *op, struct ph_bytes scopes, struct ph_bytes *user)
 {
     if (scopes.len > 0) {
-        return ph_fail(op->err, PH_EINVALID, "a user's token has no scopes: it is for his mail alone");
+        return ph_fail(op->err, PH_EINVALID,
+                       "a user token cannot have scopes: it gives access to that user's mail only");
     }
     int result = ph_address_canonical(*user, &op->arena, user, op->err);
     return result == PH_OK ? ph_user_check(op->admin->accounts, *user, op->err) : result;

@@ -178,7 +178,10 @@ static int make_partial(struct ph_operation *op, const char *directory, const ch
             *out_fd = -1;
         }
     }
-    return result == PH_OK ? PH_OK : ph_fail(op->err, PH_EBUSY, "%.200s: others are at work", directory);
+    return result == PH_OK
+               ? PH_OK
+               : ph_fail(op->err, PH_EBUSY, "%.200s: locked by another import or export; try again later",
+                         directory);
 }
 
 static int write_folder(struct transfer *transfer, const char *directory, struct ph_bytes user,

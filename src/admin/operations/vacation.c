@@ -53,7 +53,7 @@ static int take_date(struct ph_operation *op, const char *key, int64_t *out_unix
     return ph_rfc3339_parse(whole, out_unix_ms, NULL) && *out_unix_ms > 0
                ? PH_OK
                : ph_fail(op->err, PH_EINVALID,
-                         "%s: expected a date as 2026-12-24 or 2026-12-24T12:00:00Z, found \"%s\"", key,
+                         "%s: expected a date such as 2026-12-24 or 2026-12-24T12:00:00Z, found \"%s\"", key,
                          whole);
 }
 
@@ -74,13 +74,13 @@ static int take_content(struct ph_operation *op, struct ph_bytes *out_text)
         return take_text(op, "text", out_text);
     }
     if (content->size > PH_VACATION_TEXT_MAX) {
-        return ph_fail(op->err, PH_EINVALID, "a text of more than %d octets", PH_VACATION_TEXT_MAX);
+        return ph_fail(op->err, PH_EINVALID, "the text is longer than %d bytes", PH_VACATION_TEXT_MAX);
     }
     uint8_t *octets = ph_arena_alloc(&op->arena, (size_t)content->size);
     int result = ph_spool_read(content, 0, octets, (size_t)content->size, op->err);
     *out_text = ph_bytes_of(octets, (size_t)content->size);
     return result == PH_OK && !ph_utf8_is_valid(*out_text)
-               ? ph_fail(op->err, PH_EINVALID, "the text is no UTF-8")
+               ? ph_fail(op->err, PH_EINVALID, "the text is not valid UTF-8")
                : result;
 }
 

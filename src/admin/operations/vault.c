@@ -101,7 +101,7 @@ static int take_origins(struct ph_operation *op, size_t count, struct ph_bytes *
     for (size_t i = 0; i < count; i++) {
         const char *name = json_string_value(json_array_get(list, i));
         if (name == NULL || json_array_size(list) != count) {
-            return ph_fail(op->err, PH_EINVALID, "expected as \"origins\" the name of a mailbox for each id");
+            return ph_fail(op->err, PH_EINVALID, "\"origins\" must have one mailbox name for each id");
         }
         (*out_names)[i] = ph_bytes_str(name);
     }
@@ -137,8 +137,8 @@ int ph_op_deleted_restore(struct ph_operation *op)
         ph_op_arrived(op, &progress);
     }
     if (result == PH_OK && restored < count) {
-        result = ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages are not kept any more", count - restored,
-                         count);
+        result = ph_fail(op->err, PH_ENOTFOUND, "%zu of %zu messages are no longer in the vault",
+                         count - restored, count);
     }
     json_object_set_new(op->result, "restored", json_integer((json_int_t)restored));
     return result;
@@ -196,7 +196,7 @@ static int purge_some(struct ph_operation *op)
     size_t deleted = 0;
     if (json_object_get(op->request->arguments, "days") != NULL ||
         json_object_get(op->request->arguments, "dry-run") != NULL) {
-        return ph_fail(op->err, PH_EINVALID, "deleted purge: expected messages, or --days of them");
+        return ph_fail(op->err, PH_EINVALID, "deleted purge: expected message ids or --days");
     }
     int result = ph_op_user(op, &user);
     result = result == PH_OK ? ph_op_ids(op, "id", IDS_MAX, &ids, &count) : result;

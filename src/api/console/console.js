@@ -27,7 +27,7 @@ function signIn(reason = "") {
   news.textContent = reason;
   parts.hidden = leave.hidden = true;
   view.replaceChildren(element("h1", {}, "Sign in"),
-    element("p", {}, "With a token of this server: ", element("code", {}, "posthouse token create console --scope all --days 30")),
+    element("p", {}, "Enter an admin API token. To create one, run: ", element("code", {}, "posthouse token create console --scope all --days 30")),
     form([["token", "Token", { type: "password", autocomplete: "current-password" }]], "Sign in", ({ token: given }) => {
       token.set(given.trim());
       show();

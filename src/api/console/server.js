@@ -20,7 +20,7 @@ async function request(method, path, body) {
   const response = await fetch(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) });
   if (response.ok || response.status === 503) return response;
   const problem = await response.json().catch(() => ({}));
-  throw new Problem(response.status, problem.detail ?? `the server answered ${response.status}`);
+  throw new Problem(response.status, problem.detail ?? `the server responded with HTTP status ${response.status}`);
 }
 
 export async function ask(method, path, body) {

@@ -14,9 +14,9 @@ function repeat(look, stopped) {
 // ---- Overview ----
 
 const RATES = [
-  ["Deliveries a second", "posthouse_deliveries_total"],
-  ["Commands a second", "posthouse_commands_total"],
-  ["Logins a second", "posthouse_logins_total"],
+  ["Deliveries per second", "posthouse_deliveries_total"],
+  ["Commands per second", "posthouse_commands_total"],
+  ["Logins per second", "posthouse_logins_total"],
 ];
 
 function live(container, stopped) {
@@ -48,9 +48,9 @@ export async function overview({ stopped }) {
     element("h1", {}, "Overview"), rates,
     element("h2", {}, "Health: ", element("span", { class: health.status }, health.status)),
     table("Checks", [
-      ["Part", (check) => check.componentName],
+      ["Check", (check) => check.componentName],
       ["State", (check) => element("span", { class: check.status }, check.status)],
-      ["Why", (check) => check.cause ?? ""],
+      ["Cause", (check) => check.cause ?? ""],
     ], health.checks ?? []),
     element("p", {}, `Version ${status.version}, ${status.engine}, running for ${Math.round((status.server?.uptime_seconds ?? 0) / 60)} minutes.`),
   ];
@@ -65,7 +65,7 @@ export async function domains({ again }) {
     table("Domains", [
       ["Domain", (name) => link(`#/domains/${encodeURIComponent(name)}`, name)],
       ["", (name) => button("Remove", async () => {
-        if (await confirmed(`Take no more mail for ${name}?`, "Remove")) await again(ask("DELETE", path("domains", name)));
+        if (await confirmed(`Remove the domain ${name}? Its mail will no longer be accepted.`, "Remove")) await again(ask("DELETE", path("domains", name)));
       }, true)],
     ], names),
     form([["name", "Domain"]], "Add", ({ name }) => again(ask("PUT", path("domains", name)))),
@@ -77,7 +77,7 @@ export async function domain({ again, name }) {
   return [
     element("h1", {}, name),
     table("Users", [["User", (user) => link(`#/users/${encodeURIComponent(user)}`, user)]], users),
-    form([["local", "Name before the @"], ["password", "Password", { type: "password", autocomplete: "new-password" }]], "Add",
+    form([["local", "Local part (before the @)"], ["password", "Password", { type: "password", autocomplete: "new-password" }]], "Add",
       ({ local, password }) => again(ask("PUT", path("users", `${local}@${name}`), { password }))),
   ];
 }
@@ -102,21 +102,21 @@ export async function user({ again, go, name }) {
   const counted = await Promise.all(mailboxes.map((mailbox) => mailboxWithCounts(name, mailbox.mailboxName)));
   return [
     element("h1", {}, name),
-    element("p", {}, quotaLine(quota), ". ", link(`#/history/${encodeURIComponent(name)}`, "What happened to the mail")),
+    element("p", {}, quotaLine(quota), ". ", link(`#/history/${encodeURIComponent(name)}`, "Message history")),
     table("Mailboxes", [
       ["Name", (mailbox) => mailbox.name],
       ["Messages", (mailbox) => number(mailbox.messages), "number"],
       ["Unread", (mailbox) => (mailbox.unseen === null ? "" : number(mailbox.unseen)), "number"],
     ], counted),
     sessions(channels, again),
-    element("h2", {}, "Limits"),
-    form([["size", "MiB of mail, empty for what else holds", { type: "number", min: 0, required: false }]], "Set",
+    element("h2", {}, "Quota"),
+    form([["size", "Size limit in MiB (leave empty to inherit the default)", { type: "number", min: 0, required: false }]], "Set",
       ({ size }) => again(ask("PUT", path("quota", "users", name), { size: size === "" ? null : Number(size) * 1048576 }))),
     element("h2", {}, "Account"),
     form([["password", "New password", { type: "password", autocomplete: "new-password" }]], "Set",
       ({ password }) => again(ask("PUT", `${path("users", name)}?force`, { password }))),
-    button("Remove the user and all mail", async () => {
-      if (await confirmed(`Remove ${name} with all mail? Nothing brings it back but a backup.`, "Remove")) {
+    button("Remove user and all mail", async () => {
+      if (await confirmed(`Remove ${name} and all their mail? It can only be restored from a backup.`, "Remove")) {
         await again(ask("DELETE", path("users", name)), false);
         go("#/domains");
       }
@@ -136,19 +136,19 @@ export async function history({ again, name }) {
       { fieldName: "originMailboxes", operator: "equals", value: originMailbox }],
   });
   return [
-    element("h1", {}, "Mail of ", link(`#/users/${encodeURIComponent(name)}`, name)),
-    table("Deleted, and still to be had", [
+    element("h1", {}, "Message history of ", link(`#/users/${encodeURIComponent(name)}`, name)),
+    table("Deleted messages that can be restored", [
       ["Subject", (one) => one.subject],
       ["Mailbox", (one) => one.originMailbox],
-      ["When", (one) => one.deletionDate],
+      ["Deleted", (one) => one.deletionDate],
       ["", (one) => button("Restore", () => again(restore(one)))],
     ], deleted.slice(0, 500)),
-    table("What happened, newest first", [
-      ["When", (one) => one.time],
-      ["What", (one) => (one.reason ? `${one.event}: ${one.reason}` : one.event)],
+    table("Events, newest first", [
+      ["Time", (one) => one.time],
+      ["Event", (one) => (one.reason ? `${one.event}: ${one.reason}` : one.event)],
       ["Mailbox", (one) => one.mailbox],
-      ["By", (one) => one.protocol ?? ""],
-      ["From", (one) => one.remote ?? ""],
+      ["Protocol", (one) => one.protocol ?? ""],
+      ["Client", (one) => one.remote ?? ""],
       ["Sender", (one) => one.sender ?? ""],
       ["Message", (one) => one.message],
     ], events),
@@ -161,11 +161,11 @@ function sessions(channels, again) {
   return table("Connections", [
     ["User", (one) => (one.username ? link(`#/users/${encodeURIComponent(one.username)}`, one.username) : "")],
     ["Protocol", (one) => one.protocol],
-    ["From", (one) => one.remoteAddress],
-    ["Since", (one) => one.connectionDate],
+    ["Client", (one) => one.remoteAddress],
+    ["Connected since", (one) => one.connectionDate],
     ["TLS", (one) => (one.isEncrypted ? "yes" : "no")],
     ["", (one) => (one.username
-      ? button("Disconnect the user", () => again(ask("DELETE", path("servers", "channels", one.username))), true) : "")],
+      ? button("Disconnect user", () => again(ask("DELETE", path("servers", "channels", one.username))), true) : "")],
   ], channels);
 }
 
@@ -192,12 +192,12 @@ export async function tasks({ again, stopped }) {
     const all = await ask("GET", "/tasks?limit=100");
     if (JSON.stringify(all) === last) return; // whoever is in the table stays where he is
     last = JSON.stringify(all);
-    container.replaceChildren(table("Newest first", [
+    container.replaceChildren(table("Tasks, newest first", [
       ["Task", (task) => task.type],
       ["State", (task) => element("span", { class: task.status }, task.status)],
       ["Progress", progressOf],
-      ["Begun", (task) => task.startedDate ?? ""],
-      ["Why", (task) => task.additionalInformation?.error?.text ?? ""],
+      ["Started", (task) => task.startedDate ?? ""],
+      ["Error", (task) => task.additionalInformation?.error?.text ?? ""],
       ["", (task) => (["waiting", "inProgress"].includes(task.status)
         ? button("Cancel", () => again(ask("DELETE", path("tasks", task.taskId))), true) : "")],
     ], all));
@@ -206,7 +206,7 @@ export async function tasks({ again, stopped }) {
   repeat(look, stopped);
   return [
     element("h1", {}, "Tasks"),
-    form([["task", "Task", { options: TASKS }], ["dryRun", "Only look", { type: "checkbox", required: false }]], "Begin",
+    form([["task", "Task", { options: TASKS }], ["dryRun", "Dry run", { type: "checkbox", required: false }]], "Start",
       ({ task, dryRun }) => again(ask("POST", `/tasks?task=${encodeURIComponent(task)}${dryRun ? "&dryRun" : ""}`))),
     container,
   ];
@@ -222,24 +222,24 @@ export async function store() {
   return [
     element("h1", {}, "Store"),
     element("p", {}, `${status.engine}; ${octets(status.store_octets ?? 0)} on this machine.`),
-    !Array.isArray(lacks) ? element("p", { class: "unhealthy" }, `Its tables could not be looked at: ${lacks.detail ?? lacks.message}`)
-      : lacks.length === 0 ? element("p", { class: "healthy" }, "Its tables are complete.")
-      : table("Its tables lack", [["What", (one) => one.text], ["Added by", (one) => one.statement ?? "nothing"]], lacks),
+    !Array.isArray(lacks) ? element("p", { class: "unhealthy" }, `Cannot check the schema: ${lacks.detail ?? lacks.message}`)
+      : lacks.length === 0 ? element("p", { class: "healthy" }, "The schema is complete.")
+      : table("Missing from the schema", [["Problem", (one) => one.text], ["Statement that fixes it", (one) => one.statement ?? "none"]], lacks),
     remote.length > 0 ? table("Cassandra", [["", ([name]) => name], ["", ([, value]) => value, "number"]], remote) : null,
-    status.cassandra ? table("Its nodes", [
+    status.cassandra ? table("Nodes", [
       ["Address", (node) => node.address],
       ["Datacenter", (node) => node.datacenter],
       ["State", (node) => element("span", { class: node.up ? "healthy" : "unhealthy" }, node.up ? "up" : "down")],
       ["Requests", (node) => number(node.requests), "number"],
       ["Errors", (node) => number(node.errors), "number"],
-      ["Mean", (node) => `${(node.mean_us / 1000).toFixed(2)} ms`, "number"],
+      ["Mean time", (node) => `${(node.mean_us / 1000).toFixed(2)} ms`, "number"],
       ["On disk", (node) => (node.disk_octets === undefined ? "" : octets(node.disk_octets)), "number"],
     ], status.cassandra.nodes.filter((node) => node.up !== null)) : null, // those of other datacenters are asked there
-    table("Statements, the costliest first", [
+    table("Statements by total time", [
       ["Name", ([name]) => name],
-      ["Run", ([, one]) => number(one.count), "number"],
+      ["Count", ([, one]) => number(one.count), "number"],
       ["Failed", ([, one]) => number(one.failures), "number"],
-      ["Mean", ([, one]) => `${(one.total_us / one.count / 1000).toFixed(2)} ms`, "number"],
+      ["Mean time", ([, one]) => `${(one.total_us / one.count / 1000).toFixed(2)} ms`, "number"],
     ], statements),
   ];
 }

@@ -26,10 +26,10 @@ static void print_counts(const struct ph_cli_call *call, const struct ph_backup_
         json_decref(all);
         return;
     }
-    printf("%s: %llu files, %llu octets\n", counts->generation, (unsigned long long)counts->files,
+    printf("%s: %llu files, %llu bytes\n", counts->generation, (unsigned long long)counts->files,
            (unsigned long long)counts->octets);
     if (counts->missing > 0) {
-        printf("%llu segments were missing when it was made: see its manifest\n",
+        printf("%llu segments were missing when this backup was made: see its manifest\n",
                (unsigned long long)counts->missing);
     }
 }
@@ -88,10 +88,9 @@ int ph_cli_restore(const struct ph_cli_call *call)
         target = config->root->data_dir;
         if (config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA) {
             struct ph_error is_elsewhere = {0};
-            (void)ph_fail(
-                &is_elsewhere, PH_EINVALID,
-                "restore is for the embedded store (--to names a directory for it). On Cassandra: the snapshots "
-                "of nodetool; see docs/cassandra.md");
+            (void)ph_fail(&is_elsewhere, PH_EINVALID,
+                          "restore supports only the embedded store (--to names its data directory). On "
+                          "Cassandra, restore the nodetool snapshots; see docs/cluster.md");
             ph_config_free(&config);
             return ph_cli_report(call, &is_elsewhere);
         }

@@ -54,9 +54,9 @@ static int find_owner(struct ph_channel *channel, struct ph_error *err)
     /* The call tells who one was before, and changes nothing for an id that cannot be. */
     bool is_owner = setfsuid((uid_t)-1) == (int)channel->owner && setfsgid((gid_t)-1) == (int)channel->group;
     leave_store(channel);
-    return is_owner
-               ? PH_OK
-               : ph_fail(err, PH_EDENIED, "becoming the owner of %.160s", channel->config->root->data_dir);
+    return is_owner ? PH_OK
+                    : ph_fail(err, PH_EDENIED, "cannot switch to the owner of %.160s",
+                              channel->config->root->data_dir);
 }
 
 /* ---- There or here ---- */
@@ -152,7 +152,7 @@ static int no_item(void *ctx, json_t *item, struct ph_error *err)
 {
     (void)ctx;
     (void)item;
-    return ph_fail(err, PH_EBUG, "an answer with items that nobody asked for");
+    return ph_fail(err, PH_EBUG, "the response has unexpected items");
 }
 
 static int no_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)

@@ -48,7 +48,7 @@ static int check_words(const struct ph_cli_call *call, struct ph_error *err)
         most = is_repeated ? PH_CLI_WORDS_MAX : most + 1;
     }
     if (call->word_count > most) {
-        return ph_fail(err, PH_EINVALID, "%s: expected nothing more, found \"%s\"", call->command->name,
+        return ph_fail(err, PH_EINVALID, "%s: unexpected argument \"%s\"", call->command->name,
                        call->words[most]);
     }
     return PH_OK;
@@ -58,7 +58,7 @@ static int check_options(const struct ph_cli_call *call, struct ph_error *err)
 {
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
         if ((call->options & ~(call->command->options | PH_CLI_COMMON) & UINT64_C(1) << i) != 0) {
-            return ph_fail(err, PH_EINVALID, "%s: takes no %s", call->command->name,
+            return ph_fail(err, PH_EINVALID, "%s: does not accept %s", call->command->name,
                            ph_cli_option_infos[i].name);
         }
     }
@@ -74,11 +74,18 @@ static int take_option(struct ph_cli_call *call, enum ph_cli_option option, cons
     call->values[option] = value;
     if (option == PH_CLI_SET) {
         if (call->override_count == PH_CLI_OVERRIDES_MAX) {
-            return ph_fail(err, PH_EINVALID, "--set: at most %d", PH_CLI_OVERRIDES_MAX);
+            return ph_fail(err, PH_EINVALID, "--set can be given at most %d times", PH_CLI_OVERRIDES_MAX);
         }
         call->overrides[call->override_count++] = value;
     }
     return PH_OK;
+}
+
+static bool has_long_name(enum ph_cli_option option, struct ph_bytes name)
+{
+    const char *old_name = ph_cli_option_old_names[option];
+    return ph_bytes_eq(name, ph_bytes_str(ph_cli_option_infos[option].name)) ||
+           (old_name != NULL && ph_bytes_eq(name, ph_bytes_str(old_name)));
 }
 
 /* TEXT is "--name", "--name=value", "-n" or "-nvalue"; NEXT the word behind it, or NULL. *OUT_TAKES_NEXT: it was the
@@ -91,7 +98,7 @@ static int parse_option(struct ph_cli_call *call, const char *text, const char *
     size_t name_len = is_long ? strcspn(text, "=") : 2;
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
         const struct ph_cli_option_info *info = &ph_cli_option_infos[i];
-        bool is_it = is_long ? strlen(info->name) == name_len && strncmp(text, info->name, name_len) == 0
+        bool is_it = is_long ? has_long_name(i, ph_bytes_of(text, name_len))
                              : info->letter != 0 && text[1] == info->letter;
         if (!is_it) {
             continue;
@@ -99,7 +106,7 @@ static int parse_option(struct ph_cli_call *call, const char *text, const char *
         const char *attached = text[name_len] == '\0' ? NULL : text + name_len + (is_long ? 1 : 0);
         if (info->value == NULL) {
             if (attached != NULL) {
-                return ph_fail(err, PH_EINVALID, "%s: takes no value", info->name);
+                return ph_fail(err, PH_EINVALID, "%s: does not take a value", info->name);
             }
             return take_option(call, i, NULL, err);
         }
@@ -144,7 +151,7 @@ static int find_command(struct ph_cli_call *call, struct ph_error *err)
     }
     return ph_cli_has(call, PH_CLI_HELP)
                ? PH_OK
-               : ph_fail(err, PH_EINVALID, "%s: expected what to do", call->words[0]);
+               : ph_fail(err, PH_EINVALID, "%s: expected a subcommand", call->words[0]);
 }
 
 int ph_cli_parse(int argc, char **argv, struct ph_cli_call *out_call, struct ph_error *err)
@@ -163,7 +170,7 @@ int ph_cli_parse(int argc, char **argv, struct ph_cli_call *out_call, struct ph_
             }
             i += takes_next ? 1 : 0;
         } else if (out_call->word_count == PH_CLI_WORDS_MAX) {
-            return ph_fail(err, PH_EINVALID, "at most %d arguments", PH_CLI_WORDS_MAX);
+            return ph_fail(err, PH_EINVALID, "too many arguments: the limit is %d", PH_CLI_WORDS_MAX);
         } else {
             out_call->words[out_call->word_count++] = text;
         }
@@ -202,6 +209,9 @@ static void print_options(FILE *out, uint64_t options)
         if ((options & UINT64_C(1) << i) != 0) {
             int width = info->letter == 0 ? fprintf(out, "      %s", info->name)
                                           : fprintf(out, "  -%c, %s", info->letter, info->name);
+            if (ph_cli_option_old_names[i] != NULL) {
+                width += fprintf(out, ", %s", ph_cli_option_old_names[i]);
+            }
             width += info->value == NULL ? 0 : fprintf(out, " %s", info->value);
             fprintf(out, "%*s%s\n", width < 26 ? 26 - width : 1, "", info->doc);
         }
@@ -235,7 +245,7 @@ void ph_cli_help(FILE *out, const struct ph_cli_command *command, const char *gr
         }
     }
     print_options(out, PH_CLI_COMMON);
-    fprintf(out, "\n`posthouse COMMAND --help` says more about one; see also posthouse(1).\n");
+    fprintf(out, "\nRun `posthouse COMMAND --help` for details, or see posthouse(1).\n");
 }
 
 /* ---- Ends ---- */

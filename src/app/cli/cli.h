@@ -17,58 +17,62 @@
 #include "base/error.h"
 
 /* X(NAME, "--long", 'short', "VALUE" or NULL, "what it does") */
-#define PH_CLI_OPTIONS(X)                                                                                 \
-    X(CONFIG, "--config", 'c', "FILE", "the configuration; default /etc/posthouse/posthouse.yaml")        \
-    X(SET, "--set", 's', "KEY=VALUE", "a key of the configuration, over what the file says")              \
-    X(JSON, "--json", 'j', NULL, "JSON on standard output, for programs")                                 \
-    X(HELP, "--help", 'h', NULL, "this help")                                                             \
-    X(PASSWORD_STDIN, "--password-stdin", 0, NULL, "the password is the first line of standard input")    \
-    X(TYPE, "--type", 't', "TYPE", "alias (default), group or forward")                                   \
-    X(MAILBOX, "--mailbox", 'm', "NAME", "the mailbox; default INBOX")                                    \
-    X(SENDER, "--sender", 'f', "SENDER", "the envelope sender; default: you at this host; \"\" for none") \
-    X(MESSAGES, "--messages", 0, "NUMBER",                                                                \
-      "as many messages; none for no limit, default for what else holds")                                 \
-    X(OCTETS, "--octets", 0, "SIZE", "so much mail, as 500M or 10G; or none, or default")                 \
-    X(YES, "--yes", 'y', NULL, "do not ask")                                                              \
-    X(FORMAT, "--format", 0, "FORMAT", "mbox, maildir, or (import) eml")                                  \
-    X(UIDL_FORMAT, "--uidl-format", 0, "TEXT",                                                            \
-      "how UIDLs were made, as Dovecot's pop3_uidl_format says; or none")                                 \
-    X(MAP, "--map", 0, "FILE", "many accounts: lines of user and path")                                   \
-    X(VERIFY, "--verify", 0, NULL, "read what is there and compare it with its digests")                  \
-    X(DRY_RUN, "--dry-run", 'n', NULL, "write nothing; say what would be done")                           \
-    X(RATE, "--rate", 0, "ROWS", "rows a second; default 500, 0 for no limit")                            \
-    X(WAIT, "--wait", 0, "SECONDS", "what seems wrong has so long to become right; default 10")           \
-    X(AGE, "--age", 0, "TIME", "leave alone what is younger: of expire days, else hours, default 24")     \
-    X(ANEW, "--anew", 0, NULL, "from the start, not from where it was interrupted")                       \
-    X(FULL, "--full", 0, NULL, "read all content, not only where it begins")                              \
-    X(REPAIR, "--repair", 0, NULL, "repair what follows from something that is still right")              \
-    X(INCREMENTAL, "--incremental", 0, NULL, "another generation, beside those that are there")           \
-    X(GENERATION, "--generation", 0, "NAME", "the backup of that name; default: the newest, or all")      \
-    X(TO, "--to", 0, "DATA_DIR", "the data directory; default: that of the configuration")                \
-    X(HOSTNAME, "--hostname", 0, "NAME", "the host's name in the DNS")                                    \
-    X(DOMAIN, "--domain", 0, "DOMAIN", "a domain to take mail for")                                       \
-    X(USER, "--user", 0, "USER", "the first user of that domain; or whose token it is")                   \
-    X(PORTS, "--ports", 0, "PORTS",                                                                       \
-      "NAME=PORT,... of smtp, submission, submissions, pop3, pop3s, imap, imaps; or none")                \
-    X(ADDRESS, "--address", 0, "IPS", "addresses to listen on; default all")                              \
-    X(CERTIFICATE, "--certificate", 0, "FILE", "a certificate that there is, in PEM")                     \
-    X(KEY, "--key", 0, "FILE", "its key, in PEM")                                                         \
-    X(DATA_DIR, "--data-dir", 0, "DIRECTORY", "where mail is kept; default /var/lib/posthouse")           \
-    X(REPLICATION, "--replication", 0, "DCS", "copies in each datacenter of Cassandra, as dc1=3,dc2=3")   \
-    X(PROFILE, "--profile", 0, "PROFILE", "lwt, lwt-free or deferred, not what the configuration says")   \
-    X(DELETE, "--delete", 0, NULL, "what the source has no more is deleted here too")                     \
-    X(PASSWORD_FILE, "--password-file", 0, "FILE", "the first line of FILE is the password")              \
-    X(MASTER, "--master", 0, "NAME", "who logs in as the user at the other server")                       \
-    X(CA, "--ca", 0, "FILE", "authorities to trust, in PEM; default: the system's")                       \
-    X(NO_TLS, "--no-tls", 0, NULL, "send the password in clear")                                          \
-    X(TIMEOUT, "--timeout", 0, "SECONDS", "how long to wait for others; default 120, of drain 60")        \
-    X(DELAY, "--delay", 0, "SECONDS", "go on as before for so long; default 0")                           \
-    X(SCOPE, "--scope", 0, "SCOPES", "metrics, read, accounts, mail, server or all; default read")        \
-    X(DAYS, "--days", 0, "DAYS", "how long it holds; default 365, 0 for ever")                            \
-    X(SUBJECT, "--subject", 0, "TEXT", "the subject of the answer")                                       \
-    X(FROM, "--from", 0, "DATE", "from then on, as 2026-12-24 or 2026-12-24T12:00:00Z; default now")      \
-    X(UNTIL, "--until", 0, "DATE", "until then; default: until it is ended")                              \
-    X(FORCE, "--force", 0, NULL, "replace a configuration that exists; it is kept as FILE.old")
+#define PH_CLI_OPTIONS(X)                                                                                    \
+    X(CONFIG, "--config", 'c', "FILE", "configuration file; default /etc/posthouse/posthouse.yaml")          \
+    X(SET, "--set", 's', "KEY=VALUE", "override a key of the configuration file")                            \
+    X(JSON, "--json", 'j', NULL, "print JSON on standard output")                                            \
+    X(HELP, "--help", 'h', NULL, "show this help")                                                           \
+    X(PASSWORD_STDIN, "--password-stdin", 0, NULL,                                                           \
+      "read the password from the first line of standard input")                                             \
+    X(TYPE, "--type", 't', "TYPE", "alias (default), group or forward")                                      \
+    X(MAILBOX, "--mailbox", 'm', "NAME", "mailbox name; default INBOX")                                      \
+    X(SENDER, "--sender", 'f', "SENDER", "envelope sender; default: your login at this host; \"\" for none") \
+    X(MESSAGES, "--messages", 0, "NUMBER",                                                                   \
+      "message limit; none for unlimited, default to inherit the limit")                                     \
+    X(OCTETS, "--bytes", 0, "SIZE",                                                                          \
+      "size limit, such as 500M or 10G; none for unlimited, default to inherit")                             \
+    X(YES, "--yes", 'y', NULL, "do not ask for confirmation")                                                \
+    X(FORMAT, "--format", 0, "FORMAT", "mbox, maildir, or eml (import only)")                                \
+    X(UIDL_FORMAT, "--uidl-format", 0, "TEXT",                                                               \
+      "UIDL format of the source, as in Dovecot's pop3_uidl_format; or none")                                \
+    X(MAP, "--map", 0, "FILE", "process many accounts; each line of FILE has a user and a path")             \
+    X(VERIFY, "--verify", 0, NULL, "read the stored data and compare it with its digests")                   \
+    X(DRY_RUN, "--dry-run", 'n', NULL, "report what would be done, but change nothing")                      \
+    X(RATE, "--rate", 0, "ROWS", "maximum rows per second; default 500, 0 for no limit")                     \
+    X(WAIT, "--wait", 0, "SECONDS", "seconds to wait before rechecking an inconsistency; default 10")        \
+    X(AGE, "--age", 0, "TIME", "minimum age: days for expire, otherwise hours (default 24)")                 \
+    X(ANEW, "--restart", 0, NULL, "start from the beginning instead of resuming")                            \
+    X(FULL, "--full", 0, NULL, "read all message content, not only its start")                               \
+    X(REPAIR, "--repair", 0, NULL, "repair what can be derived from intact data")                            \
+    X(INCREMENTAL, "--incremental", 0, NULL, "add a generation to an existing backup")                       \
+    X(GENERATION, "--generation", 0, "NAME",                                                                 \
+      "backup generation; default: the newest (restore) or all (verify)")                                    \
+    X(TO, "--to", 0, "DATA_DIR", "target data directory; default: data_dir of the configuration")            \
+    X(HOSTNAME, "--hostname", 0, "NAME", "DNS name of this host")                                            \
+    X(DOMAIN, "--domain", 0, "DOMAIN", "domain to accept mail for")                                          \
+    X(USER, "--user", 0, "USER", "first user of the domain (init), or owner of the token")                   \
+    X(PORTS, "--ports", 0, "PORTS",                                                                          \
+      "NAME=PORT,... for smtp, submission, submissions, pop3, pop3s, imap, imaps; PORT may be none")         \
+    X(ADDRESS, "--address", 0, "IPS", "IP addresses to listen on; default all")                              \
+    X(CERTIFICATE, "--certificate", 0, "FILE", "existing certificate (PEM)")                                 \
+    X(KEY, "--key", 0, "FILE", "private key of the certificate (PEM)")                                       \
+    X(DATA_DIR, "--data-dir", 0, "DIRECTORY", "data directory; default /var/lib/posthouse")                  \
+    X(REPLICATION, "--replication", 0, "DCS", "replication factor of each datacenter, such as dc1=3,dc2=3")  \
+    X(PROFILE, "--profile", 0, "PROFILE", "lwt, lwt-free or deferred; overrides the configuration")          \
+    X(DELETE, "--delete", 0, NULL, "delete imported messages that are no longer at the source")              \
+    X(PASSWORD_FILE, "--password-file", 0, "FILE", "read the password from the first line of FILE")          \
+    X(MASTER, "--master", 0, "NAME", "master user that logs in as the user on the remote server")            \
+    X(CA, "--ca", 0, "FILE", "trusted CA certificates (PEM); default: the system's")                         \
+    X(NO_TLS, "--no-tls", 0, NULL, "connect without TLS and send the password unencrypted")                  \
+    X(TIMEOUT, "--timeout", 0, "SECONDS",                                                                    \
+      "timeout for a remote server (default 120) or for drain (default 60)")                                 \
+    X(DELAY, "--delay", 0, "SECONDS", "seconds to keep accepting new sessions; default 0")                   \
+    X(SCOPE, "--scope", 0, "SCOPES", "metrics, read, accounts, mail, server or all; default read")           \
+    X(DAYS, "--days", 0, "DAYS", "token lifetime (default 365, 0 for no expiry), or age to purge")           \
+    X(SUBJECT, "--subject", 0, "TEXT", "subject of the auto-reply")                                          \
+    X(FROM, "--from", 0, "DATE", "start date, such as 2026-12-24 or 2026-12-24T12:00:00Z; default now")      \
+    X(UNTIL, "--until", 0, "DATE", "end date; default: until vacation end is run")                           \
+    X(FORCE, "--force", 0, NULL, "replace an existing configuration, keeping it as FILE.old")
 
 enum ph_cli_option {
 #define PH_CLI_OPTION_ENUM(name, text, letter, value, doc) PH_CLI_##name,
@@ -84,6 +88,9 @@ struct ph_cli_option_info {
     const char *doc;
 };
 extern const struct ph_cli_option_info ph_cli_option_infos[PH_CLI_OPTION_COUNT];
+
+/* The earlier long name of a renamed option, which is still accepted; NULL for the other options. */
+extern const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT];
 
 /* Those that every command takes. */
 #define PH_CLI_COMMON (1U << PH_CLI_CONFIG | 1U << PH_CLI_SET | 1U << PH_CLI_JSON | 1U << PH_CLI_HELP)

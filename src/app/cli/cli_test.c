@@ -117,30 +117,30 @@ static void test_wrong_usage(void **state)
     (void)state;
     expect_usage("", "expected a command");
     expect_usage("fly", "no such command: fly");
-    expect_usage("user", "user: expected what to do");
+    expect_usage("user", "user: expected a subcommand");
     expect_usage("user fly", "no such command: user fly");
     expect_usage("user add", "user add: expected USER");
     expect_usage("alias add a@b", "alias add: expected TARGET");
-    expect_usage("user add a b", "user add: expected nothing more, found \"b\"");
-    expect_usage("user list a b", "user list: expected nothing more, found \"b\"");
-    expect_usage("serve x", "serve: expected nothing more, found \"x\"");
+    expect_usage("user add a b", "user add: unexpected argument \"b\"");
+    expect_usage("user list a b", "user list: unexpected argument \"b\"");
+    expect_usage("serve x", "serve: unexpected argument \"x\"");
     expect_usage("message delete a@b", "message delete: expected ID");
     expect_usage("--config", "--config: expected FILE");
     expect_usage("status --frob", "no such option: --frob");
     expect_usage("status --js", "no such option: --js");
     expect_usage("status -x", "no such option: -x");
-    expect_usage("status --json=yes", "--json: takes no value");
-    expect_usage("status -jx", "--json: takes no value");
-    expect_usage("status --yes", "status: takes no --yes");
-    expect_usage("user add a@b --type alias", "user add: takes no --type");
+    expect_usage("status --json=yes", "--json: does not take a value");
+    expect_usage("status -jx", "--json: does not take a value");
+    expect_usage("status --yes", "status: does not accept --yes");
+    expect_usage("user add a@b --type alias", "user add: does not accept --type");
 }
 
 static void test_a_password_is_no_argument(void **state)
 {
     (void)state;
-    expect_usage("user add a@b secret", "user add: expected nothing more, found \"secret\"");
+    expect_usage("user add a@b secret", "user add: unexpected argument \"secret\"");
     expect_usage("user add a@b --password secret", "no such option: --password");
-    expect_usage("user add a@b --password-stdin=secret", "--password-stdin: takes no value");
+    expect_usage("user add a@b --password-stdin=secret", "--password-stdin: does not take a value");
 }
 
 static char *help_text(const char *command)
@@ -192,13 +192,33 @@ static void test_exit_codes(void **state)
     assert_int_equal(ph_cli_exit_code(PH_EDENIED), 77);
 }
 
+static void test_renamed_options_accept_both_names(void **state)
+{
+    (void)state;
+    struct ph_cli_call call;
+    expect_call("denormalize-metadata --restart", &call, "denormalize-metadata");
+    assert_true(ph_cli_has(&call, PH_CLI_ANEW));
+    expect_call("denormalize-metadata --anew", &call, "denormalize-metadata");
+    assert_true(ph_cli_has(&call, PH_CLI_ANEW));
+    expect_call("quota set all --bytes 1M", &call, "quota set");
+    assert_string_equal(call.values[PH_CLI_OCTETS], "1M");
+    expect_call("quota set all --octets=2M", &call, "quota set");
+    assert_string_equal(call.values[PH_CLI_OCTETS], "2M");
+    expect_usage("quota set all --octet 2M", "no such option: --octet");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_arguments),     cmocka_unit_test(test_options_before_and_behind),
-        cmocka_unit_test(test_short_options), cmocka_unit_test(test_double_hyphen),
-        cmocka_unit_test(test_wrong_usage),   cmocka_unit_test(test_a_password_is_no_argument),
-        cmocka_unit_test(test_help),          cmocka_unit_test(test_exit_codes),
+        cmocka_unit_test(test_arguments),
+        cmocka_unit_test(test_options_before_and_behind),
+        cmocka_unit_test(test_short_options),
+        cmocka_unit_test(test_double_hyphen),
+        cmocka_unit_test(test_wrong_usage),
+        cmocka_unit_test(test_a_password_is_no_argument),
+        cmocka_unit_test(test_help),
+        cmocka_unit_test(test_exit_codes),
+        cmocka_unit_test(test_renamed_options_accept_both_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,7 +3,8 @@
  * posthouse-docs: the tables of configuration and commands as documentation. Built beside the server, not installed.
  * tools/generate-docs puts its output into the templates under docs/templates.
  *
- *     posthouse-docs config-markdown | config-man | commands-man | options-man | metrics-markdown | bash | zsh
+ *     posthouse-docs config-markdown | config-man | commands-markdown | commands-man | options-markdown |
+ *                    options-man | metrics-markdown | bash | zsh
  */
 #include <stdio.h>
 #include <string.h>
@@ -98,7 +99,7 @@ static void describe_default(const struct ph_config_key *key, char *out, size_t 
         }
         snprintf(out + used, used < size ? size - used : 0, "]`");
     } else if (key->kind == PH_CONFIG_KIND_HOSTNAME && key->type == PH_CONFIG_TYPE_TEXT) {
-        snprintf(out, size, "the machine's name");
+        snprintf(out, size, "the host name of the machine");
     } else {
         snprintf(out, size, key->fallback[0] == '\0' ? "`\"\"`" : "`%s`", key->fallback);
     }
@@ -122,19 +123,23 @@ static void each_section(const struct ph_config_section *section, const char *pa
 
 static void section_markdown(const struct ph_config_section *section, const char *path)
 {
-    printf("\n## %s\n\n", path[0] == '\0' ? "The file" : path);
+    printf("\n## %s\n\n", path[0] == '\0' ? "Top level" : path);
     printf("%s\n\n", section->doc);
-    printf("| key | value | default | |\n|---|---|---|---|\n");
+    printf("| key | value | default | description |\n|---|---|---|---|\n");
     for (size_t i = 0; i < section->key_count; i++) {
         const struct ph_config_key *key = &section->keys[i];
         char value[256] = "";
         char fallback[128] = "";
         describe_value(key, value, sizeof value);
         describe_default(key, fallback, sizeof fallback);
-        printf("| `%s` | ", key->name);
+        const char *name = ph_config_key_preferred_name(section, key);
+        printf("| `%s` | ", name);
         cell(value);
         printf(" | %s | ", fallback);
         cell(key->doc == NULL ? key->inner->doc : key->doc);
+        if (name != key->name) {
+            printf(" Also accepted as `%s`.", key->name);
+        }
         printf("%s |\n", key->is_live ? " *(reload)*" : "");
     }
 }
@@ -142,7 +147,7 @@ static void section_markdown(const struct ph_config_section *section, const char
 static void section_man(const struct ph_config_section *section, const char *path)
 {
     printf(".SS ");
-    roff_line(path[0] == '\0' ? "The file" : path);
+    roff_line(path[0] == '\0' ? "Top level" : path);
     roff_line(section->doc);
     for (size_t i = 0; i < section->key_count; i++) {
         const struct ph_config_key *key = &section->keys[i];
@@ -151,13 +156,17 @@ static void section_man(const struct ph_config_section *section, const char *pat
         describe_value(key, value, sizeof value);
         describe_default(key, fallback, sizeof fallback);
         printf(".TP\n\\fB");
-        roff(key->name);
+        const char *name = ph_config_key_preferred_name(section, key);
+        roff(name);
         printf("\\fR: ");
         roff(value);
         printf(" (");
         roff(fallback);
         printf("%s)\n", key->is_live ? "; reload" : "");
         roff_line(key->doc == NULL ? key->inner->doc : key->doc);
+        if (name != key->name) {
+            printf("Also accepted as \\fB%s\\fR.\n", key->name);
+        }
     }
 }
 
@@ -172,6 +181,10 @@ static void option_man(enum ph_cli_option option)
     }
     printf("\\fB");
     roff(info->name);
+    if (ph_cli_option_old_names[option] != NULL) {
+        printf("\\fR, \\fB");
+        roff(ph_cli_option_old_names[option]);
+    }
     printf("\\fR");
     if (info->value != NULL) {
         printf(" \\fI");
@@ -227,6 +240,45 @@ static void commands_man(void)
     }
 }
 
+static void options_markdown(void)
+{
+    printf("| option | description |\n|---|---|\n");
+    for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
+        const struct ph_cli_option_info *info = &ph_cli_option_infos[i];
+        printf("| ");
+        if (info->letter != 0) {
+            printf("`-%c`, ", info->letter);
+        }
+        printf("`%s%s%s` | ", info->name, info->value == NULL ? "" : " ",
+               info->value == NULL ? "" : info->value);
+        cell(info->doc);
+        if (ph_cli_option_old_names[i] != NULL) {
+            printf("; also accepted as `%s`", ph_cli_option_old_names[i]);
+        }
+        printf(" |\n");
+    }
+}
+
+static void commands_markdown(void)
+{
+    for (size_t i = 0; i < ph_cli_command_count; i++) {
+        const struct ph_cli_command *command = &ph_cli_commands[i];
+        printf("%s### %s\n\n```\nposthouse %s%s%s", i == 0 ? "" : "\n", command->name, command->name,
+               command->arguments[0] == '\0' ? "" : " ", command->arguments);
+        for (unsigned option = 0; option < PH_CLI_OPTION_COUNT; option++) {
+            const struct ph_cli_option_info *info = &ph_cli_option_infos[option];
+            if ((command->options & UINT64_C(1) << option) != 0) {
+                printf(" [%s%s%s]", info->name, info->value == NULL ? "" : " ",
+                       info->value == NULL ? "" : info->value);
+            }
+        }
+        printf("\n```\n\n%s\n", command->summary);
+        if (command->text != NULL) {
+            printf("\n%s\n", command->text);
+        }
+    }
+}
+
 static void config_markdown(void)
 {
     each_section(ph_config_table, "", section_markdown);
@@ -261,7 +313,7 @@ static void metrics_markdown(void)
         [PH_METRIC_TYPE_GAUGE] = "gauge",
         [PH_METRIC_TYPE_HISTOGRAM] = "histogram",
     };
-    printf("| name | type | labels | |\n|---|---|---|---|\n");
+    printf("| name | type | labels | description |\n|---|---|---|---|\n");
     for (unsigned i = 0; i < PH_METRIC_COUNT; i++) {
         const struct ph_metric_info *info = &ph_metric_infos[i];
         printf("| `%s` | %s | ", info->name, types[info->type]);
@@ -278,9 +330,15 @@ int main(int argc, char **argv)
         const char *name;
         void (*print)(void);
     } kinds[] = {
-        {"config-markdown", config_markdown},   {"config-man", config_man}, {"commands-man", commands_man},
-        {"options-man", options_man},           {"bash", ph_docs_bash},     {"zsh", ph_docs_zsh},
+        {"config-markdown", config_markdown},
+        {"config-man", config_man},
+        {"commands-man", commands_man},
+        {"options-man", options_man},
+        {"bash", ph_docs_bash},
+        {"zsh", ph_docs_zsh},
         {"metrics-markdown", metrics_markdown},
+        {"commands-markdown", commands_markdown},
+        {"options-markdown", options_markdown},
     };
     for (size_t i = 0; argc == 2 && i < sizeof kinds / sizeof kinds[0]; i++) {
         if (strcmp(argv[1], kinds[i].name) == 0) {

@@ -51,7 +51,7 @@ static void mailbox_done(void *ctx, const char *name, uint64_t messages, uint64_
                                                     (json_int_t)messages, "octets", (json_int_t)octets));
     if (!ph_cli_has(export->call, PH_CLI_JSON)) {
         ph_progress_clear(&export->progress);
-        printf("%s %s: %" PRIu64 " messages, %" PRIu64 " octets\n", export->user, name, messages, octets);
+        printf("%s %s: %" PRIu64 " messages, %" PRIu64 " bytes\n", export->user, name, messages, octets);
     }
 }
 
@@ -102,9 +102,9 @@ int ph_cli_export(const struct ph_cli_call *call)
     bool is_remote =
         ph_cli_has(call, PH_CLI_MAP) || (call->word_count == 2 && ph_remote_url_is(call->words[1]));
     if (call->word_count != (ph_cli_has(call, PH_CLI_MAP) ? 0 : 2)) {
-        (void)ph_fail(&err, PH_EINVALID, "export: expected USER and PATH, or --map FILE alone");
+        (void)ph_fail(&err, PH_EINVALID, "export: expected either USER and PATH, or --map FILE");
     } else if (!is_remote && ph_cli_has(call, PH_CLI_DRY_RUN)) {
-        (void)ph_fail(&err, PH_EINVALID, "--dry-run: only to another server");
+        (void)ph_fail(&err, PH_EINVALID, "--dry-run applies only to an export to an IMAP server");
     }
     if (err.code != PH_OK || find_format(call, &format, &err) != PH_OK) {
         (void)ph_cli_report(call, &err);

@@ -161,7 +161,7 @@ static int take_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
     struct export *export = ctx;
     export->octets += octets.len;
     return export->is_in_message ? ph_remote_export_octets(export->remote, octets, err)
-                                 : ph_fail(err, PH_EBUG, "octets of no message");
+                                 : ph_fail(err, PH_EBUG, "received message content outside a message");
 }
 
 /* ---- One mailbox ---- */
@@ -230,10 +230,10 @@ static void say_counts(struct export *export, const struct ph_remote_export_coun
                                     (json_int_t)counts->flagged, "failed", (json_int_t)counts->failed));
     if (!ph_cli_has(export->run->call, PH_CLI_JSON)) {
         ph_progress_clear(&export->progress);
-        printf("%s %s: %" PRIu64 " %s, %" PRIu64 " there before", export->user, export->mailbox, brought,
+        printf("%s %s: %" PRIu64 " %s, %" PRIu64 " already present", export->user, export->mailbox, brought,
                is_dry(export) ? "to export" : "exported", counts->present);
         if (counts->flagged > 0) {
-            printf(", %" PRIu64 " of them with new flags", counts->flagged);
+            printf(", %" PRIu64 " of them with updated flags", counts->flagged);
         }
         if (counts->failed > 0) {
             printf(", %" PRIu64 " failed", counts->failed);
@@ -277,12 +277,12 @@ static int list_mailboxes(struct export *export, struct ph_error *err)
     json_t *answer = NULL;
     json_t *arguments = json_pack("{s:s}", "user", export->user);
     if (arguments == NULL) {
-        return ph_fail(err, PH_EINVALID, "the user's name is no UTF-8");
+        return ph_fail(err, PH_EINVALID, "the user name is not valid UTF-8");
     }
     int result = ask(export, "export mailboxes", arguments, &sink, &answer, err);
     json_decref(answer);
     if (result == PH_OK && json_array_size(export->mailboxes) == 0) {
-        result = ph_fail(err, PH_ENOTFOUND, "no mailbox %.60s of %.120s",
+        result = ph_fail(err, PH_ENOTFOUND, "no mailbox %.60s for user %.120s",
                          export->run->call->values[PH_CLI_MAILBOX], export->user);
     }
     return result;
@@ -331,7 +331,7 @@ static int export_account(void *ctx, const struct ph_cli_account *whose)
     export.problems = json_array();
     int result = ph_remote_url_is(whose->path)
                      ? list_mailboxes(&export, &err)
-                     : ph_fail(&err, PH_EINVALID, "expected an account at another server, found a path");
+                     : ph_fail(&err, PH_EINVALID, "expected the URL of an IMAP account, found a path");
     /* Where the store does not answer, it does not for the others either. */
     int store_trouble = result == PH_EUNAVAILABLE ? result : PH_OK;
     if (result == PH_OK) {

@@ -91,9 +91,9 @@ static void on_folder(void *ctx, const struct ph_import_folder *folder, bool kee
         ph_progress_clear(&account->progress);
         printf("%s %s: %" PRIu64 " found, %" PRIu64 " %s", account->user, name, counts->found,
                counts->imported, is_dry(run) ? "to import" : "imported");
-        print_count("imported before", counts->present);
-        print_count("of them deleted since", counts->gone);
-        print_count("with other flags since", counts->flagged);
+        print_count("already imported", counts->present);
+        print_count("of them since deleted", counts->gone);
+        print_count("with updated flags", counts->flagged);
         print_count("failed", counts->failed);
         print_count("with new UIDs", counts->renumbered);
         print_count("without their UIDL", counts->uidls_lost);
@@ -111,7 +111,8 @@ static void on_sweep(void *ctx, const struct ph_import_folder *folder, uint64_t 
         ph_progress_clear(&account->progress);
         printf("%s %.*s: %" PRIu64 " %s\n", account->user, (int)folder->mailbox.len,
                (const char *)folder->mailbox.ptr, removed,
-               is_dry(account->run) ? "to delete, as at the source" : "deleted, as at the source");
+               is_dry(account->run) ? "to delete (deleted at the source)"
+                                    : "deleted (deleted at the source)");
     }
 }
 
@@ -251,7 +252,7 @@ static int check_call(const struct ph_cli_call *call, enum ph_source_format *out
     }
     bool has_map = ph_cli_has(call, PH_CLI_MAP);
     if (call->word_count != (has_map ? 0 : 2)) {
-        return ph_fail(err, PH_EINVALID, "import: expected USER and PATH, or --map FILE alone");
+        return ph_fail(err, PH_EINVALID, "import: expected either USER and PATH, or --map FILE");
     }
     return PH_OK;
 }

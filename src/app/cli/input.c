@@ -22,7 +22,7 @@ static int read_line(struct ph_buf *line, struct ph_error *err)
             continue;
         }
         if (got < 0) {
-            return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "standard input");
+            return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot read standard input");
         }
         if (got == 0 || octet == '\n') {
             break;
@@ -33,7 +33,7 @@ static int read_line(struct ph_buf *line, struct ph_error *err)
         line->len--;
     }
     if (line->has_overflowed) {
-        return ph_fail(err, PH_EINVALID, "expected a line, found a far longer one");
+        return ph_fail(err, PH_EINVALID, "the input line is too long");
     }
     return PH_OK;
 }
@@ -42,7 +42,7 @@ static int prompt(const char *question, struct ph_buf *answer, struct ph_error *
 {
     struct termios was;
     if (tcgetattr(STDIN_FILENO, &was) != 0) {
-        return ph_fail(err, PH_EINVALID, "no terminal to ask for a password on: give --password-stdin");
+        return ph_fail(err, PH_EINVALID, "no terminal to prompt for a password: use --password-stdin");
     }
     struct termios silent = was;
     silent.c_lflag &= (tcflag_t)~ECHO;
@@ -66,9 +66,9 @@ int ph_input_password(const struct ph_cli_call *call, struct ph_buf *password, s
         return result;
     }
     struct ph_buf again = PH_BUF(PASSWORD_MAX);
-    result = prompt("Again: ", &again, err);
+    result = prompt("Repeat password: ", &again, err);
     if (result == PH_OK && !ph_bytes_eq(ph_buf_view(password), ph_buf_view(&again))) {
-        result = ph_fail(err, PH_EINVALID, "the two are not the same");
+        result = ph_fail(err, PH_EINVALID, "the passwords do not match");
     }
     ph_buf_wipe(&again);
     return result;
@@ -102,7 +102,7 @@ static int read_message(struct ph_spool *content, struct ph_error *err)
         if (got > 0) {
             result = ph_spool_write(content, ph_bytes_of(piece, (size_t)got), err);
         } else if (errno != EINTR) {
-            result = ph_fail_errno(err, PH_EUNAVAILABLE, errno, "standard input");
+            result = ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot read standard input");
         }
     }
     free(piece);
@@ -142,7 +142,7 @@ int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err)
     for (size_t i = 0; i < call->word_count; i++) {
         fprintf(stderr, " %s", call->words[i]);
     }
-    fprintf(stderr, "\nGo on? [y/N] ");
+    fprintf(stderr, "\nContinue? [y/N] ");
     fflush(stderr);
     struct ph_buf answer = PH_BUF(16);
     int result = read_line(&answer, err);
@@ -150,7 +150,7 @@ int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err)
                   ph_bytes_ieq(ph_buf_view(&answer), PH_BYTES("yes"));
     ph_buf_fini(&answer);
     if (result == PH_OK && !is_yes) {
-        result = ph_fail(err, PH_EDENIED, "nothing was done");
+        result = ph_fail(err, PH_EDENIED, "canceled; nothing was changed");
     }
     return result;
 }

@@ -30,7 +30,7 @@ static int put_text(json_t *object, const char *key, const char *text, struct ph
 {
     json_t *value = json_string(text);
     if (value == NULL) {
-        return ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found other octets", key);
+        return ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found invalid bytes", key);
     }
     json_object_set_new(object, key, value);
     return PH_OK;
@@ -44,7 +44,7 @@ static int put_list(json_t *object, const char *key, const char *const *words, s
     for (size_t i = 0; i < count; i++) {
         json_t *value = json_string(words[i]);
         if (value == NULL) {
-            return ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found other octets", key);
+            return ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found invalid bytes", key);
         }
         json_array_append_new(list, value);
     }
@@ -106,7 +106,7 @@ static int complete_directory(json_t *object, struct ph_error *err)
     }
     char *here = getcwd(NULL, 0);
     if (here == NULL) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "the working directory");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot determine the working directory");
     }
     json_object_set_new(object, "directory", json_sprintf("%s/%s", here, path));
     free(here);
@@ -158,7 +158,7 @@ static int become_owner(const char *data_dir, struct ph_error *err)
         return PH_OK;
     }
     if (setgroups(0, NULL) != 0 || setgid(info.st_gid) != 0 || setuid(info.st_uid) != 0) {
-        return ph_fail_errno(err, PH_EDENIED, errno, "becoming the owner of %s", data_dir);
+        return ph_fail_errno(err, PH_EDENIED, errno, "cannot switch to the owner of %s", data_dir);
     }
     return PH_OK;
 }

@@ -102,7 +102,9 @@ static int print_item(void *ctx, json_t *item, struct ph_error *err)
         print_line(output, item);
     }
     output->count++;
-    return ferror(output->out) == 0 ? PH_OK : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "standard output");
+    return ferror(output->out) == 0
+               ? PH_OK
+               : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot write to standard output");
 }
 
 /* Characters, as far as a terminal is concerned: octets that do not continue one in UTF-8. */
@@ -169,7 +171,7 @@ static int print_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
 {
     const struct ph_output *output = ctx;
     if (fwrite(octets.ptr, 1, octets.len, output->out) != octets.len) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "standard output");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot write to standard output");
     }
     return PH_OK;
 }
@@ -184,12 +186,14 @@ static json_int_t number_of(const json_t *object, const char *key)
 static void print_content(FILE *out, const json_t *content)
 {
     json_int_t away = number_of(content, "away_segments");
-    fprintf(out, "content       %lld segments, %lld octets, %lld of them live%s\n",
+    fprintf(out, "content       %lld segments, %lld bytes, %lld of them live%s\n",
             (long long)number_of(content, "segments"), (long long)number_of(content, "octets"),
             (long long)number_of(content, "live_octets"),
-            json_is_true(json_object_get(content, "is_broken")) ? "; WRITES ARE REFUSED, a sync failed" : "");
+            json_is_true(json_object_get(content, "is_broken")) ? "; WRITES ARE REFUSED because a sync failed"
+                                                                : "");
     if (away > 0) {
-        fprintf(out, "missing       %lld segments: their content cannot be read until the files are back\n",
+        fprintf(out,
+                "missing       %lld segments: their content cannot be read until the files are restored\n",
                 (long long)away);
     }
 }
@@ -200,12 +204,12 @@ static void print_cassandra(FILE *out, const json_t *cassandra)
             json_string_value(json_object_get(cassandra, "keyspace")),
             json_string_value(json_object_get(cassandra, "profile")),
             json_is_true(json_object_get(cassandra, "shared_with_james")) ? ", shared with James" : "");
-    fprintf(
-        out,
-        "requests      %lld, %lld under way, %lld waiting, %lld refused, %lld timeouts, %lld of consensus\n",
-        (long long)number_of(cassandra, "requests"), (long long)number_of(cassandra, "under_way"),
-        (long long)number_of(cassandra, "queued"), (long long)number_of(cassandra, "refused"),
-        (long long)number_of(cassandra, "timeouts"), (long long)number_of(cassandra, "serial_timeouts"));
+    fprintf(out,
+            "requests      %lld, %lld in flight, %lld waiting, %lld refused, %lld timeouts, "
+            "%lld LWT timeouts\n",
+            (long long)number_of(cassandra, "requests"), (long long)number_of(cassandra, "under_way"),
+            (long long)number_of(cassandra, "queued"), (long long)number_of(cassandra, "refused"),
+            (long long)number_of(cassandra, "timeouts"), (long long)number_of(cassandra, "serial_timeouts"));
     size_t index = 0;
     json_t *node = NULL;
     json_array_foreach(json_object_get(cassandra, "nodes"), index, node)
@@ -234,7 +238,7 @@ static void print_status(const struct ph_output *output, const json_t *status)
     fprintf(out, "engine        %s\n", json_string_value(json_object_get(status, "engine")));
     fprintf(out, "data_dir      %s\n", json_string_value(json_object_get(status, "data_dir")));
     if (json_object_get(status, "cassandra") == NULL) {
-        fprintf(out, "store         %lld octets\n", (long long)number_of(status, "store_octets"));
+        fprintf(out, "store         %lld bytes\n", (long long)number_of(status, "store_octets"));
     }
     if (server == NULL) {
         fprintf(out, "server        not running\n");
@@ -273,9 +277,9 @@ static void print_status(const struct ph_output *output, const json_t *status)
 static void print_sum(const json_t *result)
 {
     if (json_object_get(result, "maildrop_rows") != NULL) {
-        fprintf(stderr, "%lld rows of maildrops, %lld messages%s: %lld findings, %lld repaired\n",
+        fprintf(stderr, "%lld maildrop rows, %lld messages%s: %lld findings, %lld repaired\n",
                 (long long)number_of(result, "maildrop_rows"), (long long)number_of(result, "message_rows"),
-                json_is_true(json_object_get(result, "resumed")) ? ", from where it was interrupted" : "",
+                json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "",
                 (long long)number_of(result, "found"), (long long)number_of(result, "repaired"));
         return;
     }
@@ -286,24 +290,23 @@ static void print_sum(const json_t *result)
         return;
     }
     if (json_object_get(result, "listed") != NULL) {
-        fprintf(stderr, "%lld rows of lists, %lld messages%s: %lld findings, %lld repaired\n",
+        fprintf(stderr, "%lld list rows, %lld messages%s: %lld findings, %lld repaired\n",
                 (long long)number_of(result, "listed"), (long long)number_of(result, "messages"),
-                json_is_true(json_object_get(result, "resumed")) ? ", from where it was interrupted" : "",
+                json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "",
                 (long long)number_of(result, "found"), (long long)number_of(result, "repaired"));
         return;
     }
     if (json_object_get(result, "blobs") != NULL) {
-        fprintf(stderr,
-                "%lld rows of messages, %lld pieces of content%s: %lld without a message, %lld removed\n",
+        fprintf(stderr, "%lld message rows, %lld blobs%s: %lld orphaned, %lld removed\n",
                 (long long)number_of(result, "message_rows"), (long long)number_of(result, "blobs"),
-                json_is_true(json_object_get(result, "resumed")) ? ", from where it was interrupted" : "",
+                json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "",
                 (long long)number_of(result, "found"), (long long)number_of(result, "repaired"));
         return;
     }
     fprintf(stderr, "%lld mailboxes, %lld messages", (long long)number_of(result, "mailboxes"),
             (long long)number_of(result, "messages"));
     if (json_object_get(result, "contents") != NULL) {
-        fprintf(stderr, ", %lld pieces of content", (long long)number_of(result, "contents"));
+        fprintf(stderr, ", %lld blobs", (long long)number_of(result, "contents"));
     }
     fprintf(stderr, ": %lld findings, %lld repaired\n", (long long)number_of(result, "found"),
             (long long)number_of(result, "repaired"));

@@ -19,7 +19,7 @@ static int find_timeout(const struct ph_cli_call *call, unsigned *out_ms, struct
     uint64_t seconds = TIMEOUT_S;
     if (text != NULL &&
         (!ph_bytes_to_u64(ph_bytes_str(text), &seconds) || seconds == 0 || seconds > TIMEOUT_MAX_S)) {
-        return ph_fail(err, PH_EINVALID, "--timeout: expected seconds up to %d, found \"%.60s\"",
+        return ph_fail(err, PH_EINVALID, "--timeout: expected at most %d seconds, found \"%.60s\"",
                        TIMEOUT_MAX_S, text);
     }
     *out_ms = (unsigned)seconds * 1000;
@@ -34,7 +34,7 @@ static int check_secret(FILE *file, const char *path, struct ph_error *err)
     }
     return (info.st_mode & S_IROTH) == 0
                ? PH_OK
-               : ph_fail(err, PH_EDENIED, "%.180s: has passwords, and everybody may read it: chmod o-r",
+               : ph_fail(err, PH_EDENIED, "%.180s: contains passwords and is world-readable: run chmod o-r",
                          path);
 }
 
@@ -60,7 +60,8 @@ static int find_password(const struct ph_cli_call *call, struct ph_buf *password
     fclose(file);
     password->len -= password->len > 0 && password->ptr[password->len - 1] == '\r' ? 1 : 0;
     if (result == PH_OK && (password->len == 0 || password->has_overflowed)) {
-        result = ph_fail(err, PH_EINVALID, "%.180s: its first line is no password", path);
+        result =
+            ph_fail(err, PH_EINVALID, "%.180s: the first line is empty or too long for a password", path);
     }
     return result;
 }
@@ -71,7 +72,7 @@ int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_accou
     int result = ph_remote_url_parse(account->path, &out->url, err);
     bool is_plain = ph_cli_has(call, PH_CLI_NO_TLS);
     if (result == PH_OK && is_plain && out->url.has_tls) {
-        result = ph_fail(err, PH_EINVALID, "--no-tls: not with imaps://");
+        result = ph_fail(err, PH_EINVALID, "--no-tls cannot be used with imaps://");
     }
     if (result == PH_OK && account->password.len == 0 && password->len == 0) {
         result = find_password(call, password, err);
@@ -131,7 +132,7 @@ static int read_map(const char *path, struct ph_buf *out, bool *out_is_secret, s
     }
     bool is_whole = ferror(in) == 0 && !out->has_overflowed;
     fclose(in);
-    return is_whole ? PH_OK : ph_fail(err, PH_EINVALID, "%.180s: cannot be read, or is too large", path);
+    return is_whole ? PH_OK : ph_fail(err, PH_EINVALID, "%.180s: the file is unreadable or too large", path);
 }
 
 /* One account of LINE; *OUT_MEMORY is its texts. False: a comment, or nothing. */
@@ -170,7 +171,7 @@ int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli
         if (parse_line(line, &account, memory)) {
             trouble = account.path[0] == '\0' ? "expected a user and a path"
                       : account.password.len > 0 && !is_secret
-                          ? "has a password, and everybody may read the file: chmod o-r"
+                          ? "contains a password, but the file is world-readable: run chmod o-r"
                           : NULL;
             if (trouble == NULL) {
                 ended = each(ctx, &account);

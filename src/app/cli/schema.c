@@ -46,9 +46,9 @@ static int parse_replication(char *text, struct ph_replication out[DATACENTERS_M
         bool is_pair = sign != NULL && sign > one && ph_bytes_to_u64(ph_bytes_str(sign + 1), &factor) &&
                        factor > 0 && factor <= FACTOR_MAX;
         if (!is_pair || strpbrk(one, "'\\{}") != NULL || *out_count == DATACENTERS_MAX) {
-            return ph_fail(err, PH_EINVALID,
-                           "--replication: expected DATACENTER=REPLICAS,..., as dc1=3,dc2=3, found \"%.80s\"",
-                           one);
+            return ph_fail(
+                err, PH_EINVALID,
+                "--replication: expected DATACENTER=REPLICAS,... such as dc1=3,dc2=3, found \"%.80s\"", one);
         }
         *sign = '\0';
         out[(*out_count)++] = (struct ph_replication){one, (unsigned)factor};
@@ -94,14 +94,14 @@ static int work(const struct ph_cli_call *call, const struct ph_config *config, 
         result = parse_replication(text, replication, &request.replication_count, err);
     } else if (result == PH_OK && work == PH_APP_SCHEMA_CREATE &&
                config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA) {
-        result = ph_fail(
-            err, PH_EINVALID,
-            "schema create: expected --replication with the copies in each datacenter, as dc1=3,dc2=3");
+        result = ph_fail(err, PH_EINVALID,
+                         "schema create: expected --replication with the replication factor of each "
+                         "datacenter, such as dc1=3,dc2=3");
     }
     if (result == PH_OK && request.is_dry_run && !request.is_change) {
-        result =
-            ph_fail(err, PH_EINVALID,
-                    "--dry-run is for --profile; what else an upgrade does `posthouse schema check` says");
+        result = ph_fail(err, PH_EINVALID,
+                         "--dry-run requires --profile; run `posthouse schema check` to see what else an "
+                         "upgrade would change");
     }
     bool is_usage = result != PH_OK;
     if (result == PH_OK) {
@@ -135,38 +135,38 @@ static const struct {
     {"MAPPING_", "aliases: recipients, administration"},
     {"SECRET_", "start"},
     {"JAMES_", "recompute-counters"},
-    {"ADMIN_TOKEN_", "the admin API: logins, administration"},
+    {"ADMIN_TOKEN_", "admin API: logins, administration"},
     {"SETTING_", "start"},
     {"MAILBOX_", "mailboxes: login, delivery, administration"},
-    {"MESSAGE_COUNTER_", "UIDs: delivery, copies, IMAP, deletion of a mailbox"},
+    {"MESSAGE_COUNTER_", "UIDs: delivery, copies, IMAP, mailbox deletion"},
     {"MODSEQ_", "MODSEQs: delivery, copies, flags, IMAP, deletion"},
     {"MESSAGE_ID_", "messages by mailbox: delivery, IMAP, deletion, export"},
     {"MESSAGE_", "messages by id: delivery, reading, deletion"},
     {"IMAP_UID_", "messages by id: delivery, reading, flags, deletion"},
-    {"ALLOTMENT_", "UIDs and MODSEQs by who looks: IMAP, JMAP, flags, deletion"},
-    {"LIST_FLOOR_", "from where on a mailbox is listed: IMAP, JMAP, deletion"},
-    {"OLD_KEYS_", "messages by mailbox: on the way from another profile to lwt"},
+    {"ALLOTMENT_", "deferred UID and MODSEQ assignment: IMAP, JMAP, flags, deletion"},
+    {"LIST_FLOOR_", "low watermark of a mailbox listing: IMAP, JMAP, deletion"},
+    {"OLD_KEYS_", "messages by mailbox: migration from another profile to lwt"},
     {"POP3_", "maildrops: delivery, login, deletion, repair"},
-    {"MAILDROP_", "the lock of a maildrop: POP3"},
+    {"MAILDROP_", "maildrop lock: POP3"},
     {"IMPORT", "import"},
     {"CONTENT_", "content: delivery, reading, deletion"},
     {"BLOB", "content: delivery, reading, deletion"},
-    {"UID_VALIDITY_", "mailboxes that are made: start, delivery, administration"},
-    {"TASK_", "long administrative work, health"},
+    {"UID_VALIDITY_", "mailbox creation: start, delivery, administration"},
+    {"TASK_", "background tasks, health"},
     {"REPAIR_", "repair"},
     {"METADATA_", "denormalize-metadata"},
-    {"ANNOTATION_", "METADATA and uses of mailboxes: IMAP, deletion of a mailbox"},
-    {"ACL_", "access control lists: IMAP, administration, deletion of a mailbox"},
-    {"EXPUNGED_", "what went of a mailbox: IMAP, deletion"},
-    {"QUOTA_", "limits of accounts: delivery, IMAP, administration"},
-    {"USAGE_", "what accounts have: delivery, IMAP, administration"},
-    {"SUBSCRIPTION_", "subscriptions: IMAP, removal of a user"},
+    {"ANNOTATION_", "METADATA and special-use attributes: IMAP, mailbox deletion"},
+    {"ACL_", "access control lists: IMAP, administration, mailbox deletion"},
+    {"EXPUNGED_", "expunged messages: IMAP, deletion"},
+    {"QUOTA_", "quota limits: delivery, IMAP, administration"},
+    {"USAGE_", "quota usage: delivery, IMAP, administration"},
+    {"SUBSCRIPTION_", "subscriptions: IMAP, user removal"},
 };
 
 static const char *use_of(const char *name)
 {
     if (strstr(name, "_WALK") != NULL) {
-        return "all of a table: long administrative work";
+        return "table scan: background tasks";
     }
     for (size_t i = 0; i < sizeof uses / sizeof uses[0]; i++) {
         if (ph_bytes_starts(ph_bytes_str(name), ph_bytes_str(uses[i].prefix))) {

@@ -7,6 +7,11 @@ const struct ph_cli_option_info ph_cli_option_infos[PH_CLI_OPTION_COUNT] = {
 #undef OPTION_INFO
 };
 
+const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT] = {
+    [PH_CLI_OCTETS] = "--octets",
+    [PH_CLI_ANEW] = "--anew",
+};
+
 #define OPTION(name) (UINT64_C(1) << PH_CLI_##name)
 
 #define REMOTE_OPTIONS                                                                               \
@@ -23,17 +28,17 @@ const struct ph_cli_command ph_cli_commands[] = {
         .name = "serve",
         .arguments = "",
         .kind = PH_CLI_KIND_SERVE,
-        .summary = "Run the server, in the foreground, until SIGTERM or SIGINT.",
-        .text =
-            "It logs to standard error, one line an event. SIGHUP reads the configuration and the certificates "
-            "again. Under systemd it says when it is ready, and answers the watchdog as long as its store answers.",
+        .summary = "Run the server in the foreground until SIGTERM or SIGINT.",
+        .text = "The server logs to standard error, one line per event. SIGHUP reloads the configuration "
+                "and the certificates. Under systemd, the server reports readiness and notifies the "
+                "watchdog as long as the store responds.",
     },
     {
         .name = "check-config",
         .arguments = "",
         .kind = PH_CLI_KIND_CHECK_CONFIG,
-        .summary = "Check the configuration and print what is wrong in it, with file and line.",
-        .text = "Certificates and keys are read too. With --json it prints every key with its value.",
+        .summary = "Validate the configuration and print each error with its file and line.",
+        .text = "Certificates and keys are loaded too. With --json, prints every key and its value.",
     },
     {
         .name = "init",
@@ -42,11 +47,11 @@ const struct ph_cli_command ph_cli_commands[] = {
                    OPTION(ADDRESS) | OPTION(CERTIFICATE) | OPTION(KEY) | OPTION(DATA_DIR) | OPTION(FORCE) |
                    OPTION(YES),
         .kind = PH_CLI_KIND_INIT,
-        .summary = "Write a configuration that works, and say what to set in the DNS.",
-        .text =
-            "On a terminal it asks for what no option says. Without a certificate of an authority it makes a key and "
-            "a self-signed certificate in tls/ beside the configuration. The domain and the user are made at once. "
-            "Nothing that exists is overwritten: a configuration only with --force, a key never.",
+        .summary = "Write a working configuration and print the DNS records to create.",
+        .text = "On a terminal, prompts for any value not given as an option. Without --certificate, "
+                "creates a key and a self-signed certificate in tls/ next to the configuration file. Also "
+                "creates the domain and the first user. An existing configuration is replaced only with "
+                "--force. An existing key is never replaced.",
     },
     {
         .name = "domain add",
@@ -56,7 +61,7 @@ const struct ph_cli_command ph_cli_commands[] = {
     {
         .name = "domain remove",
         .arguments = "DOMAIN",
-        .summary = "Accept mail for a domain no more. It must have no users.",
+        .summary = "Remove a domain. It must have no users.",
     },
     {
         .name = "domain list",
@@ -70,24 +75,24 @@ const struct ph_cli_command ph_cli_commands[] = {
         .arguments = "USER",
         .options = OPTION(PASSWORD_STDIN),
         .content = PH_CLI_CONTENT_NEW_PASSWORD,
-        .summary = "Add a user of a domain that exists.",
-        .text =
-            "A user's name is a whole address: alice@example.org. The password is asked for, or read from standard "
-            "input; it is never an argument, which others on the machine could see.",
+        .summary = "Add a user to an existing domain.",
+        .text = "The user name is a full address, such as alice@example.org. The password is prompted for "
+                "or read from standard input. It is never an argument, because other users of the "
+                "machine could see it.",
     },
     {
         .name = "user remove",
         .arguments = "USER",
         .options = OPTION(YES),
-        .warning = "This deletes the user with all mailboxes and mail.",
-        .summary = "Remove a user with all mailboxes and mail.",
+        .warning = "This deletes the user and all their mailboxes and mail:",
+        .summary = "Remove a user and all their mailboxes and mail.",
     },
     {
         .name = "user list",
         .arguments = "[DOMAIN]",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "user",
-        .summary = "List the users, of one domain or of all.",
+        .summary = "List all users, or the users of one domain.",
     },
     {
         .name = "user passwd",
@@ -95,25 +100,25 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(PASSWORD_STDIN),
         .content = PH_CLI_CONTENT_NEW_PASSWORD,
         .summary = "Set a user's password.",
-        .text =
-            "The old one is refused from then on, also where a server remembers it. The user's sessions at the server of this machine are ended.",
+        .text = "The old password stops working immediately, even if a server has cached it. The user's "
+                "sessions on the local server are closed.",
     },
     {
         .name = "user verify",
         .arguments = "USER",
         .options = OPTION(PASSWORD_STDIN),
         .content = PH_CLI_CONTENT_PASSWORD,
-        .summary = "Check a user's password: exit code 0 if it is right, 77 if not.",
+        .summary = "Verify a user's password: exit code 0 if it is correct, 77 if not.",
     },
     {
         .name = "alias add",
         .arguments = "ADDRESS TARGET",
         .options = OPTION(TYPE),
-        .summary = "Send mail for an address to a local address.",
-        .text =
-            "An alias goes to its target instead. A group goes to all its targets; add each. A forward is what a "
-            "user's own mail goes to; to keep a copy, the user is a target too. @example.org as the address takes "
-            "what nothing else in that domain takes; with @example.net as its target, the same name there gets it.",
+        .summary = "Add an alias, group member or forward with a local target.",
+        .text = "An alias delivers to its target. A group delivers to all its targets; add them one at a "
+                "time. A forward redirects a user's own mail; to keep a copy, add the user as a target "
+                "too. The address @example.org is a catch-all for that domain. If its target is "
+                "@example.net, mail goes to the same local part in that domain.",
     },
     {
         .name = "alias remove",
@@ -126,56 +131,56 @@ const struct ph_cli_command ph_cli_commands[] = {
         .arguments = "[ADDRESS]",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "address target type",
-        .summary = "List the targets, of one address or of all.",
+        .summary = "List all aliases, groups and forwards, or those of one address.",
     },
     {
         .name = "quota set",
         .arguments = "NAME",
         .options = OPTION(MESSAGES) | OPTION(OCTETS),
-        .summary = "Limit the mail of a user, of each user of a domain, or of each of all.",
-        .text =
-            "NAME is a user's address, a domain, or all. What is set for a user counts before what is set for his "
-            "domain, that before what is set for all, and that before the configuration; messages and octets each for "
-            "itself. none lifts a limit, default takes back what was set here. It holds at once; on Cassandra the "
-            "other servers know it within a minute, the first limit that is ever set within five.",
+        .summary = "Set the quota of a user, of each user in a domain, or of all users.",
+        .text = "NAME is a user's address, a domain, or all. A user's limit overrides the domain's, which "
+                "overrides the limit for all, which overrides the configuration file. The message and "
+                "size limits are inherited separately. The value none means unlimited, and default "
+                "removes the limit set for NAME. Changes apply immediately. On Cassandra, other servers "
+                "apply them within a minute, or within five minutes for the first limit ever set.",
     },
     {
         .name = "quota list",
         .arguments = "",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "name messages octets",
-        .summary = "List the limits that are set.",
+        .summary = "List the quota limits that are set.",
     },
     {
         .name = "quota show",
         .arguments = "[NAME]",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "user messages messages_max octets octets_max percent",
-        .summary = "Say how much mail a user, or each user of a domain or of all, has and may have.",
-        .text =
-            "It counts what is there now. percent is that of the limit that is nearer, 0 where there is none.",
+        .summary = "Show usage and limits for a user, the users of a domain, or all users.",
+        .text = "Usage is counted from the messages now stored. percent refers to whichever limit is "
+                "closer to being reached, and is 0 if there is no limit.",
     },
     {
         .name = "vacation show",
         .arguments = "USER",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "user away from until subject text",
-        .summary = "Say whether a user is away, and what he tells those who write to him.",
+        .summary = "Show a user's vacation (out-of-office) auto-reply.",
     },
     {
         .name = "vacation set",
         .arguments = "USER",
         .options = OPTION(SUBJECT) | OPTION(FROM) | OPTION(UNTIL),
         .content = PH_CLI_CONTENT_MESSAGE,
-        .summary = "Answer for a user who is away, with the text on standard input.",
-        .text =
-            "It takes the place of what he said before, by JMAP perhaps. Each who writes to him by name is answered once a "
-            "week; programs and lists are not, nor anybody whose mail is not here.",
+        .summary = "Set a user's vacation (out-of-office) auto-reply from standard input.",
+        .text = "Replaces any earlier auto-reply, including one set through JMAP. Each sender who "
+                "addresses the user directly gets at most one reply a week. Automated mail, mailing lists "
+                "and senders without a local account get no reply.",
     },
     {
         .name = "vacation end",
         .arguments = "USER",
-        .summary = "Answer for a user no more.",
+        .summary = "Turn off a user's vacation auto-reply.",
     },
     {
         .name = "mailbox list",
@@ -193,7 +198,7 @@ const struct ph_cli_command ph_cli_commands[] = {
         .name = "mailbox delete",
         .arguments = "USER NAME",
         .options = OPTION(YES),
-        .warning = "This deletes the mailbox with all its messages.",
+        .warning = "This deletes the mailbox and all its messages:",
         .summary = "Delete a mailbox with all its messages.",
     },
     {
@@ -202,34 +207,34 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN) | OPTION(RATE) | OPTION(YES),
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "user mailbox messages octets",
-        .warning = "This deletes all messages of a mailbox of",
-        .summary = "Delete all messages of a mailbox, and leave it.",
+        .warning = "This deletes all messages in the mailbox:",
+        .summary = "Delete all messages in a mailbox, but keep the mailbox.",
     },
     {
         .name = "mailbox rights",
         .arguments = "USER NAME",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "identifier rights",
-        .summary = "List who may do what with a mailbox.",
-        .text =
-            "Rights are letters: l see it, r read, s mark as read, w set other flags, i add messages, p post, k create "
-            "mailboxes below it, x delete it, t mark messages as deleted, e expunge them, a change rights.",
+        .summary = "List the access control list (ACL) of a mailbox.",
+        .text = "Each right is a letter: l list the mailbox, r read, s mark as read, w set other flags, i "
+                "add messages, p post, k create child mailboxes, x delete the mailbox, t mark messages "
+                "as deleted, e expunge, a change rights.",
     },
     {
         .name = "mailbox grant",
         .arguments = "USER NAME IDENTIFIER RIGHTS",
-        .summary = "Give somebody rights to a user's mailbox.",
-        .text =
-            "IDENTIFIER is another user, or anyone: every user of the server. What is given to -USER (behind --) is "
-            "taken away from that user, whatever else gives it. lr is to read, lrswite to work with messages, "
-            "lrswipkxtea all. Others find the mailbox under Other Users.",
+        .summary = "Grant rights on a user's mailbox.",
+        .text = "IDENTIFIER is another user, or anyone for every user of the server. Rights granted to "
+                "-USER (write it after --) are denied to that user, whatever other entries grant. Use lr "
+                "for read-only access, lrswite for working with messages, and lrswipkxtea for all rights. "
+                "The mailbox appears to other users under Other Users.",
     },
     {
         .name = "mailbox revoke",
         .arguments = "USER NAME IDENTIFIER [RIGHTS]",
-        .summary = "Take rights to a user's mailbox back, those named or all.",
-        .text =
-            "It takes effect at once, also for who has the mailbox open; on other nodes of a cluster within ten seconds.",
+        .summary = "Revoke the given rights, or all rights, on a user's mailbox.",
+        .text = "Takes effect immediately, even in sessions that have the mailbox open. Other nodes of a "
+                "cluster apply it within ten seconds.",
     },
     {
         .name = "message list",
@@ -237,27 +242,25 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(MAILBOX),
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "id octets date",
-        .summary = "List the messages of a mailbox, in the order of their arrival.",
+        .summary = "List the messages of a mailbox in order of arrival.",
     },
     {
         .name = "message show",
         .arguments = "USER ID",
         .options = OPTION(MAILBOX),
         .output = PH_CLI_OUTPUT_OCTETS,
-        .summary = "Write a message, as it is stored, to standard output.",
+        .summary = "Write a message to standard output as it is stored.",
     },
     {
         .name = "history",
         .arguments = "USER [ID]",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "time event mailbox message protocol remote session server sender reason",
-        .summary =
-            "Say what happened to a user's messages, or to one: who stored, read, moved or deleted it.",
-        .text =
-            "Mail that was refused because the account was full is there too, without an id. "
-            "As long ago as `history.days` in the configuration says. Where several servers have the store each knows a part: "
-            "those that `history.servers` names are asked too. With an ID the last line says where the message is now. --json says more: "
-            "where something was moved to.",
+        .summary = "Show who stored, read, moved or deleted a user's messages, or one message.",
+        .text = "Mail refused because the account was over quota is listed too, without an id. "
+                "`history.days` sets the retention period. In a cluster, each server records its own "
+                "events, and the servers in `history.servers` are queried too. With an ID, the last line "
+                "shows where the message is now. --json adds details, such as the destination of a move.",
     },
     {
         .name = "message delete",
@@ -270,26 +273,26 @@ const struct ph_cli_command ph_cli_commands[] = {
         .arguments = "USER [TEXT]",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "id deleted mailbox octets from subject",
-        .summary = "List what a user has deleted lately and can have back.",
-        .text =
-            "Where `vault.days` in the configuration keeps deleted messages. With TEXT those whose sender or subject has it.",
+        .summary = "List a user's deleted messages that can be restored.",
+        .text = "Deleted messages are kept only if `vault.days` is set. With TEXT, lists only messages "
+                "whose sender or subject contains it.",
     },
     {
         .name = "deleted restore",
         .arguments = "USER ID...",
         .options = OPTION(MAILBOX),
         .output = PH_CLI_OUTPUT_RESULT,
-        .summary = "Bring deleted messages back, into the mailbox that they were in or another.",
+        .summary = "Restore deleted messages to their original mailbox, or to --mailbox.",
     },
     {
         .name = "deleted purge",
         .arguments = "[USER] [ID...]",
         .options = OPTION(DAYS) | OPTION(DRY_RUN) | OPTION(YES),
         .output = PH_CLI_OUTPUT_RESULT,
-        .warning = "This deletes messages for good.",
-        .summary =
-            "Delete for good what was deleted more than --days ago, of a user or of all; or single messages.",
-        .text = "The server does it by itself every day, for `vault.days`. --days 0 empties the vault.",
+        .warning = "This permanently deletes messages from the vault.",
+        .summary = "Permanently remove messages from the vault, by id or if deleted more than --days ago.",
+        .text = "Without USER, applies to all users. The server purges the vault daily according to "
+                "`vault.days`. --days 0 empties the vault.",
     },
     {
         .name = "expire",
@@ -297,12 +300,12 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(AGE) | OPTION(MAILBOX) | OPTION(DRY_RUN) | OPTION(RATE) | OPTION(YES),
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "user mailbox messages octets",
-        .warning = "This deletes old mail of",
-        .summary = "Delete the messages of a user, a domain or all that are older than --age days.",
-        .text =
-            "NAME is a user's address, a domain, or all. A message is as old as its date of receipt, which imported mail "
-            "brought along. Without --mailbox those of all mailboxes go. It lists how many were deleted where; with "
-            "--dry-run, how many would be.",
+        .warning = "This deletes old mail for:",
+        .summary = "Delete messages older than --age days for a user, a domain or all users.",
+        .text = "NAME is a user's address, a domain, or all. Age is counted from the date of receipt, "
+                "which an import preserves. Without --mailbox, all mailboxes are affected. Lists the "
+                "number of messages deleted from each mailbox, or with --dry-run the number that would be "
+                "deleted.",
     },
     {
         .name = "import",
@@ -312,12 +315,12 @@ const struct ph_cli_command ph_cli_commands[] = {
         .kind = PH_CLI_KIND_IMPORT,
         .summary =
             "Import a user's mail from another IMAP server, a Maildir, an mbox file or a directory of .eml files.",
-        .text =
-            "Flags, keywords, dates, UIDs and UIDLs are kept, so that POP3 clients fetch nothing again: those of "
-            "Dovecot and Courier are read from their files in the Maildir. Run again, it imports what is new or was "
-            "missing, takes changed flags along, and brings back nothing that was deleted since. A PATH like "
-            "imaps://USER@HOST/ is an account at another server (imap:// begins with STARTTLS). Exit code 65: some messages were left out, "
-            "which it names; the others are in.",
+        .text = "Flags, keywords, dates, UIDs and UIDLs are preserved, so POP3 clients do not download "
+                "mail again. Dovecot and Courier UIDLs are read from their files in the Maildir. A "
+                "repeated import adds new or missing messages and copies flag changes, but does not bring "
+                "back messages deleted since. A PATH such as imaps://USER@HOST/ is an account on another "
+                "server; imap:// uses STARTTLS. Exit code 65 means that the listed messages were skipped "
+                "and all others were imported.",
     },
     {
         .name = "export",
@@ -327,20 +330,19 @@ const struct ph_cli_command ph_cli_commands[] = {
         .summary =
             "Export a user's mail to a new Maildir (default), to mbox files in a new directory, or to another "
             "IMAP server.",
-        .text =
-            "The Maildir has dovecot-uidlist, with UIDs and UIDLs, and dovecot-keywords, so that Dovecot serves it "
-            "as it was. With --mailbox only that mailbox is exported. A PATH like imaps://USER@HOST/ is an "
-            "account at another server (imap:// begins with STARTTLS): it gets what it has not, and with --map many do. "
-            "--map and --dry-run are for such accounts alone.",
+        .text = "The Maildir includes dovecot-uidlist (UIDs and UIDLs) and dovecot-keywords, so Dovecot "
+                "can serve it unchanged. With --mailbox, only that mailbox is exported. A PATH such as "
+                "imaps://USER@HOST/ is an account on another server; imap:// uses STARTTLS. Only messages "
+                "missing from that account are uploaded. --map and --dry-run apply only to IMAP exports.",
     },
     {
         .name = "account export",
         .arguments = "USER",
         .output = PH_CLI_OUTPUT_RESULT,
         .summary = "Export a user's mail into a new folder on the server.",
-        .text =
-            "For whoever administrates from elsewhere: `posthouse export` writes where you are, with your rights. The server writes a "
-            "Maildir, as export does, into `transfer/` in its data directory, and says its name. Nobody removes it but you.",
+        .text = "Intended for remote administration; `posthouse export` writes on the caller's machine "
+                "with the caller's permissions. The server writes a Maildir into `transfer/` in its data "
+                "directory and prints its name. The folder is never removed automatically.",
     },
     {
         .name = "account import",
@@ -348,9 +350,9 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN),
         .output = PH_CLI_OUTPUT_RESULT,
         .summary = "Import a user's mail from a folder on the server.",
-        .text =
-            "NAME is a Maildir, an mbox file or a directory of .eml files in `transfer/` in the server's data directory, which the "
-            "server can read. All is kept as import says, and run again it imports what is new.",
+        .text = "NAME is a Maildir, an mbox file or a directory of .eml files in `transfer/` in the "
+                "server's data directory. The server must be able to read it. The same data is preserved "
+                "as with import, and a repeated run imports only new messages.",
     },
     {
         .name = "deliver",
@@ -358,9 +360,9 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(SENDER),
         .content = PH_CLI_CONTENT_MESSAGE,
         .summary = "Deliver the message on standard input to local recipients.",
-        .text =
-            "Lines may end with LF or CRLF. All recipients get it, or none: exit code 67 names those that do not "
-            "exist, and 75 asks to try again later. 0 means on disk, in every mailbox.",
+        .text = "Lines may end with LF or CRLF. The message is delivered to all recipients or to none. "
+                "Exit code 0 means it is on disk in every mailbox, 67 that the listed recipients do not "
+                "exist, and 75 a temporary failure.",
     },
     {
         .name = "check",
@@ -368,13 +370,13 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(FULL) | OPTION(REPAIR),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state user name message content text",
-        .summary = "Check the store, while it serves: exit code 65 if something is wrong.",
-        .text =
-            "It compares the database with itself and with the content, and says of each thing that is wrong what "
-            "and whose it is. With --full it reads all content; without, only where each piece begins. With "
-            "--repair it repairs what follows from something that is still right, and exits with 65 only if "
-            "something else is left. It deletes no message that somebody has: one whose content is damaged stays "
-            "listed. What is in no mailbox and no list any more it removes, which the server's own look does not.",
+        .summary = "Check the store for inconsistencies while it is in use: exit code 65 if any are found.",
+        .text = "Checks the database tables against each other and against the message content, and "
+                "reports each problem with the affected user. --full reads all content instead of only "
+                "the start of each blob. --repair fixes whatever can be derived from intact data, and "
+                "exits with 65 only if problems remain. No message in a mailbox is deleted, even if its "
+                "content is damaged. --repair also removes data that no mailbox or list refers to, which "
+                "the periodic scrub does not.",
     },
     {
         .name = "fix-pop3-inconsistencies",
@@ -382,12 +384,11 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN) | OPTION(RATE) | OPTION(WAIT) | OPTION(ANEW),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state mailbox message",
-        .summary = "On Cassandra: make maildrops list what is there, while they are served.",
-        .text =
-            "It reads all maildrops and all messages, --rate of them a second, looks again at what seems wrong, and "
-            "mends what is wrong then. Interrupted, it goes on where it was; --anew begins at the start. With "
-            "--dry-run it only says what it found. Exit code 65 if something is left. The embedded store does not need "
-            "it: see check.",
+        .summary = "On Cassandra: repair POP3 maildrop listings while the server runs.",
+        .text = "Scans all maildrops and messages at --rate rows per second, rechecks each suspected "
+                "inconsistency, and repairs it if it persists. An interrupted run resumes where it "
+                "stopped, unless --restart is given. --dry-run only reports. Exit code 65 if "
+                "inconsistencies remain. For the embedded store, use check.",
     },
     {
         .name = "solve-mailbox-inconsistencies",
@@ -395,12 +396,12 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN) | OPTION(RATE) | OPTION(WAIT),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state user name mailbox",
-        .summary = "On Cassandra: make names and mailboxes agree, while mail is served.",
-        .text =
-            "A creation, a renaming or a deletion that was cut in two leaves a name that leads nowhere, two names for one "
-            "mailbox, or a mailbox without a name. It reads all of both, --rate rows a second, looks again at what seems wrong, "
-            "and mends what is wrong then. No mail is deleted. With --dry-run it only says what it found. Exit code 65 if "
-            "something is left.",
+        .summary = "On Cassandra: repair mismatches between mailbox names and mailboxes while the server "
+                   "runs.",
+        .text = "An interrupted create, rename or delete can leave a name without a mailbox, two names "
+                "for one mailbox, or a mailbox without a name. This command scans both tables at --rate "
+                "rows per second, rechecks each suspected inconsistency, and repairs it if it persists. "
+                "No mail is deleted. --dry-run only reports. Exit code 65 if inconsistencies remain.",
     },
     {
         .name = "solve-message-inconsistencies",
@@ -408,12 +409,12 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN) | OPTION(RATE) | OPTION(WAIT) | OPTION(ANEW),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state mailbox uid message",
-        .summary = "On Cassandra: make mailboxes list the messages they have, while mail is served.",
-        .text =
-            "A delivery, a deletion or a change of flags that was cut in two leaves a message listed that is not there, one that "
-            "is there and not listed, or flags that are behind. It reads all lists and all messages, --rate rows a second, looks "
-            "again at what seems wrong, and mends what is wrong then. Interrupted, it goes on where it was; --anew begins at the "
-            "start. With --dry-run it only says what it found. Exit code 65 if something is left.",
+        .summary = "On Cassandra: repair the message lists of mailboxes while the server runs.",
+        .text = "An interrupted delivery, deletion or flag change can leave a listed message that does "
+                "not exist, an unlisted message, or stale flags. This command scans all lists and "
+                "messages at --rate rows per second, rechecks each suspected inconsistency, and repairs "
+                "it if it persists. An interrupted run resumes where it stopped, unless --restart is "
+                "given. --dry-run only reports. Exit code 65 if inconsistencies remain.",
     },
     {
         .name = "recompute-counters",
@@ -421,11 +422,10 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN) | OPTION(RATE),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state mailbox messages counted_messages unseen counted_unseen misplaced",
-        .summary =
-            "In a keyspace shared with Apache James: make its counters and lists of messages true, while mail is served.",
-        .text =
-            "James tells its users from counters how many messages a mailbox has and how many are unseen, and from lists which are unseen or "
-            "marked deleted; Posthouse looks at the messages. With --dry-run it only says what it found. Exit code 65 if something is left.",
+        .summary = "In a keyspace shared with Apache James: recompute James's counters and message lists.",
+        .text = "James reads the total and unseen counts of a mailbox from counters, and its unseen and "
+                "deleted messages from lists. Posthouse reads the messages themselves. The servers can "
+                "keep running. --dry-run only reports. Exit code 65 if inconsistencies remain.",
     },
     {
         .name = "recompute-quotas",
@@ -433,9 +433,9 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(RATE),
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "user messages messages_max octets octets_max percent",
-        .summary = "Read anew what a user, a domain or all have, and list who has more than he may.",
-        .text =
-            "Usage is counted from the messages there are, so this repairs nothing: it finds accounts that are too full.",
+        .summary = "Recalculate usage for a user, a domain or all users, and list accounts over quota.",
+        .text = "Usage is always counted from the stored messages, so there is nothing to repair. The "
+                "command only finds accounts over quota.",
     },
     {
         .name = "denormalize-metadata",
@@ -443,12 +443,12 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN) | OPTION(RATE) | OPTION(ANEW),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state mailbox message",
-        .summary = "Fill what old rows of messages lack, while mail is served.",
-        .text =
-            "After an upgrade from a version whose tables had fewer columns: rows are served as they are, but listing "
-            "them over IMAP reads their content. It reads all rows, --rate of them a second, and writes only what is "
-            "absent. Interrupted, it goes on where it was; --anew begins at the start. With --dry-run it only counts. "
-            "Exit code 65 if something is left.",
+        .summary = "Fill in missing columns of old message rows while the server runs.",
+        .text = "Run this after upgrading from a version whose tables had fewer columns. Old rows work as "
+                "they are, but listing them over IMAP has to read the message content. The command scans "
+                "all rows at --rate rows per second and writes only missing values. An interrupted run "
+                "resumes where it stopped, unless --restart is given. --dry-run only counts. Exit code 65 "
+                "if incomplete rows remain.",
     },
     {
         .name = "remove-orphaned-content",
@@ -456,75 +456,75 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN) | OPTION(RATE) | OPTION(AGE) | OPTION(ANEW),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state blob",
-        .summary = "On Cassandra: remove content that no message refers to, while mail is served.",
-        .text =
-            "It reads what all messages refer to, in every datacenter, then all content, --rate rows of them a second. "
-            "What no message refers to and is older than --age is looked for once more among all messages, two minutes later at "
-            "the earliest, and then removed. Interrupted, it goes on where it was; --anew begins at the start. With "
-            "--dry-run it only says what it found, and exits with 65 if that is anything. In a keyspace that is shared "
-            "with James it refuses: only James knows.",
+        .summary = "On Cassandra: remove content that no message refers to while the server runs.",
+        .text = "Scans the references of all messages in every datacenter, then all content, at --rate "
+                "rows per second. Unreferenced content older than --age is checked against all messages "
+                "again at least two minutes later, and then removed. An interrupted run resumes where it "
+                "stopped, unless --restart is given. --dry-run only reports, and exits with 65 if it "
+                "finds anything. The command refuses to run in a keyspace shared with James, because only "
+                "James knows all references.",
     },
     {
         .name = "index status",
         .arguments = "",
         .output = PH_CLI_OUTPUT_RESULT,
-        .summary = "Say how much of the mail the index of texts has, by which SEARCH finds words.",
-        .text =
-            "A mailbox is in it once its text was searched over IMAP. What is not in it is read by each search, so none "
-            "misses a message. `made` and `cpu_ms` count from the server's start.",
+        .summary = "Show the state and size of the full-text index used by SEARCH.",
+        .text = "A mailbox is indexed after its first text search over IMAP. Searches read messages that "
+                "are not yet indexed, so results are always complete. `made` and `cpu_ms` are counted "
+                "since the server started.",
     },
     {
         .name = "index rebuild",
         .arguments = "[USER]",
         .output = PH_CLI_OUTPUT_RESULT,
-        .summary =
-            "Make the index of texts anew, while mail is served; or put all mailboxes of a user into it.",
-        .text =
-            "It says how many mailboxes wait and how many messages are in it, until all are. Interrupted, the server "
-            "goes on with it. A damaged index needs no command: the server makes it anew, and the log says so.",
+        .summary = "Rebuild the full-text index while the server runs, or index all mailboxes of one user.",
+        .text = "Reports the number of queued mailboxes and indexed messages until it is done. If the "
+                "command is interrupted, the server continues indexing. The server rebuilds a damaged "
+                "index automatically and logs that it did so.",
     },
     {
         .name = "task submit",
         .arguments = "COMMAND [ARGUMENT...]",
         .options = TASK_OPTIONS,
         .kind = PH_CLI_KIND_TASK,
-        .summary = "Have the server do a long command by itself, and say which task it is.",
-        .text =
-            "COMMAND is check, deleted purge, denormalize-metadata, expire, fix-pop3-inconsistencies, index rebuild, mailbox clear, "
-            "recompute-counters, recompute-quotas, remove-orphaned-content, solve-mailbox-inconsistencies or "
-            "solve-message-inconsistencies, with "
-            "its own arguments and options. It goes on when you leave, and after a restart; on Cassandra "
-            "another server takes it over where this one is gone for two minutes. One runs at a time, the others wait.",
+        .summary = "Run a long command as a background task on the server, and print the task id.",
+        .text = "COMMAND is check, deleted purge, denormalize-metadata, expire, fix-pop3-inconsistencies, "
+                "index rebuild, mailbox clear, recompute-counters, recompute-quotas, "
+                "remove-orphaned-content, solve-mailbox-inconsistencies or solve-message-inconsistencies, "
+                "with its usual arguments and options. The task continues after you log out and after a "
+                "server restart. On Cassandra, another server takes it over if this one is down for two "
+                "minutes. Tasks run one at a time; the others are queued.",
     },
     {
         .name = "task list",
         .arguments = "[STATUS]",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "taskId type status submitDate executedOn",
-        .summary = "List the tasks there are, and those that ended within a month.",
+        .summary = "List current tasks and those that finished in the last month.",
         .text = "STATUS is waiting, inProgress, cancelRequested, canceled, completed or failed.",
     },
     {
         .name = "task show",
         .arguments = "TASK",
         .kind = PH_CLI_KIND_TASK,
-        .summary = "Say how far a task is, what it found, and how it ended.",
+        .summary = "Show the progress, findings and result of a task.",
     },
     {
         .name = "task await",
         .arguments = "TASK",
         .kind = PH_CLI_KIND_TASK,
-        .summary = "Wait for the end of a task, and say how far it is meanwhile.",
-        .text =
-            "Exit code 0 if it is done, 65 if something that it found is left, 75 if it was canceled, else that of its "
-            "failure. Interrupted, the task goes on.",
+        .summary = "Wait for a task to finish, showing its progress.",
+        .text = "Exit code 0 if the task completed, 65 if findings remain unrepaired, 75 if it was "
+                "canceled, or otherwise the code of its error. Interrupting this command does not stop "
+                "the task.",
     },
     {
         .name = "task cancel",
         .arguments = "TASK",
         .kind = PH_CLI_KIND_TASK,
-        .summary = "End a task before its work is done.",
-        .text = "It ends within seconds; what it did stays. Submitted again, most go on where they were.",
+        .summary = "Cancel a task.",
+        .text = "The task stops within seconds, and its changes are kept. Most tasks resume where they "
+                "stopped when submitted again.",
     },
     {
         .name = "backup",
@@ -532,96 +532,98 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(INCREMENTAL) | OPTION(VERIFY) | OPTION(GENERATION),
         .output = PH_CLI_OUTPUT_RESULT,
         .kind = PH_CLI_KIND_BACKUP,
-        .summary = "Copy the store into a directory, while it serves; or verify such copies.",
-        .text =
-            "All that was acknowledged before is in it. --incremental adds a generation to those that the directory "
-            "has: the database, and the segments that are new. The server writes it, so its user must be allowed to. "
-            "With --verify every file is read and compared with its digest; exit code 65 if one differs.",
+        .summary = "Back up the store to a directory while it is in use, or verify a backup.",
+        .text = "The backup contains everything acknowledged before it started. --incremental adds a "
+                "generation to the directory, with the database and the new segments. The server writes "
+                "the backup, so its user needs write access. --verify reads every file and compares it "
+                "with its digest; exit code 65 if one differs.",
     },
     {
         .name = "restore",
         .arguments = "DIRECTORY",
         .options = OPTION(TO) | OPTION(GENERATION),
         .kind = PH_CLI_KIND_RESTORE,
-        .summary = "Put a backup into an empty data directory.",
-        .text = "Every file is compared with its digest on the way. What was interrupted can be begun again.",
+        .summary = "Restore a backup into an empty data directory.",
+        .text = "Every file is verified against its digest. An interrupted restore can be run again.",
     },
     {
         .name = "schema create",
         .arguments = "",
         .options = OPTION(REPLICATION) | OPTION(PROFILE),
         .kind = PH_CLI_KIND_SCHEMA,
-        .summary = "Make the keyspace in Cassandra, with all its tables.",
-        .text =
-            "--replication says how many copies each datacenter keeps; it counts only where the keyspace is not there "
-            "yet. The keyspace remembers its profile and whether James shares it. What is there already stays.",
+        .summary = "Create the Cassandra keyspace and its tables.",
+        .text = "--replication sets the replication factor of each datacenter, and applies only if the "
+                "keyspace does not exist yet. The keyspace records its profile and whether it is shared "
+                "with James. Existing tables are not changed.",
     },
     {
         .name = "schema check",
         .arguments = "",
         .options = OPTION(PROFILE),
         .kind = PH_CLI_KIND_SCHEMA,
-        .summary = "Compare the store's tables with what is needed: exit code 65 if something is missing.",
-        .text = "It prints what is missing, and the statements that would add it.",
+        .summary = "Compare the store's schema with the required one: exit code 65 if anything is missing.",
+        .text = "Prints what is missing, and the statements that would add it.",
     },
     {
         .name = "schema upgrade",
         .arguments = "",
         .options = OPTION(PROFILE) | OPTION(DRY_RUN),
         .kind = PH_CLI_KIND_SCHEMA,
-        .summary = "Add to the store's tables what is missing.",
-        .text =
-            "In Cassandra while servers run, old and new; in SQLite while none does. With --profile the keyspace takes that profile; servers that have reloaded it "
-            "from their configuration pause for some seconds and follow, others have to be stopped. --dry-run says what it would mean. What profile lwt wants of the rows is done behind it, with servers running; "
-            "interrupted, the same command goes on with that.",
+        .summary = "Add missing tables and columns to the store.",
+        .text = "On Cassandra, servers of the old and new version can keep running. On SQLite, stop the "
+                "server first. --profile changes the profile of the keyspace: servers that have reloaded "
+                "a configuration with the new profile pause for a few seconds and switch, and all others "
+                "must be stopped. --dry-run shows the effect of that change. After a change to lwt, the "
+                "command migrates the existing rows while the servers run. If it is interrupted, run it "
+                "again to resume.",
     },
     {
         .name = "schema restored",
         .arguments = "",
         .options = 0,
         .kind = PH_CLI_KIND_SCHEMA,
-        .summary =
-            "Take up a keyspace in Cassandra that was brought back from snapshots, or has lost a datacenter.",
-        .text =
-            "Before the first server starts on it: mailboxes count on above every UID and MODSEQ "
-            "that they may have given since the snapshots, or over there, so that no mail program takes one message for another.",
+        .summary = "Prepare a Cassandra keyspace that was restored from snapshots or has lost a datacenter.",
+        .text = "Run this before starting any server on the keyspace. It raises the UID and MODSEQ "
+                "counters of each mailbox above any value that may have been assigned after the snapshots "
+                "or in the lost datacenter, so that mail clients do not confuse messages.",
     },
     {
         .name = "schema statements",
         .arguments = "",
         .options = OPTION(PROFILE),
         .kind = PH_CLI_KIND_SCHEMA,
-        .summary = "Print every statement that is run on Cassandra, with kind, consistency level and use.",
+        .summary = "Print every Cassandra statement with its kind, consistency level and purpose.",
     },
     {
         .name = "token create",
         .arguments = "NAME",
         .options = OPTION(SCOPE) | OPTION(USER) | OPTION(DAYS),
         .output = PH_CLI_OUTPUT_VALUE,
-        .summary = "Let a program use the admin API, or the mail of one user: print a new token.",
-        .text =
-            "With --user it stands for his name and password in JMAP, and is good for nothing else. It is shown this once; the store has only its hash. Scopes, separated by commas: metrics for figures and "
-            "health; read to look at everything but messages; accounts for domains, users, addresses and quotas; mail for "
-            "mailboxes and messages; server for tasks, connections and certificates; all.",
+        .summary = "Create and print a token for the admin API, or for one user's mail.",
+        .text = "With --user, the token replaces that user's name and password in JMAP, and works nowhere "
+                "else. The token is shown only once; the store keeps only its hash. Scopes are separated "
+                "by commas: metrics (metrics and health), read (read everything except messages), "
+                "accounts (domains, users, addresses and quotas), mail (mailboxes and messages), server "
+                "(tasks, connections and certificates), or all.",
     },
     {
         .name = "token list",
         .arguments = "",
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "name scopes created expires",
-        .summary = "List the tokens of the admin API and of users.",
+        .summary = "List admin API tokens and user tokens.",
     },
     {
         .name = "token revoke",
         .arguments = "NAME",
-        .summary = "Take a token back, at once.",
+        .summary = "Revoke a token immediately.",
     },
     {
         .name = "status",
         .arguments = "",
         .output = PH_CLI_OUTPUT_STATUS,
         .is_of_server = true,
-        .summary = "Say whether the server runs, and what it has done: exit code 69 if it does not run.",
+        .summary = "Show the server's state and statistics: exit code 69 if it is not running.",
     },
     {
         .name = "health",
@@ -629,30 +631,30 @@ const struct ph_cli_command ph_cli_commands[] = {
         .output = PH_CLI_OUTPUT_HEALTH,
         .is_of_server = true,
         .columns = "componentName status cause",
-        .summary = "Ask the server whether it can do its work: exit code 69 if not.",
-        .text =
-            "Each part is looked at, or CHECK alone: a row is written to the store and read again. unhealthy: mail would "
-            "be refused, and another server may do better. degraded: it serves, and somebody should look; exit code 0. "
-            "Results are kept for a second, so probes may come often.",
+        .summary = "Run the server's health checks: exit code 69 if it is unhealthy.",
+        .text = "Runs all checks, or only CHECK. The store is checked by writing a row and reading it "
+                "back. unhealthy means that mail would be refused and traffic should go to another "
+                "server. degraded means that the server works but needs attention; the exit code is 0. "
+                "Results are cached for one second, so frequent probes are cheap.",
     },
     {
         .name = "metrics",
         .arguments = "",
         .output = PH_CLI_OUTPUT_OCTETS,
         .is_of_server = true,
-        .summary = "Print what the server has counted, as Prometheus reads it.",
-        .text = "docs/metrics.md says what each means. Exit code 69 if no server runs.",
+        .summary = "Print the server's metrics in Prometheus text format.",
+        .text = "docs/reference/metrics.md describes each metric. Exit code 69 if the server is not "
+                "running.",
     },
     {
         .name = "doctor",
         .arguments = "",
         .kind = PH_CLI_KIND_DOCTOR,
-        .summary =
-            "Look for everything around the server that makes mail fail: exit code 65 if there is something to do.",
-        .text =
-            "It looks at the configuration, certificates, disk, clock, the server and its ports, the store's tables, the copies "
-            "in Cassandra and the DNS, and says what is wrong, why it matters and what to do. It changes nothing, and works "
-            "with a server and without one. Run it as root, or as the server's user.",
+        .summary = "Diagnose common setup problems: exit code 65 if any need attention.",
+        .text = "Checks the configuration, certificates, disk, clock, the server and its ports, the "
+                "schema, Cassandra replication and DNS. For each problem it prints the cause, the impact "
+                "and the fix. It changes nothing, and works whether or not the server is running. Run it "
+                "as root or as the server's user.",
     },
     {
         .name = "connection list",
@@ -660,18 +662,19 @@ const struct ph_cli_command ph_cli_commands[] = {
         .output = PH_CLI_OUTPUT_LIST,
         .is_of_server = true,
         .columns = "id protocol address user tls since idle_seconds octets_in octets_out",
-        .summary = "List who is connected to the server now, all or one user's, newest first.",
-        .text = "id is what the log calls session. Octets are those on the wire.",
+        .summary = "List the open connections of all users or of one user, newest first.",
+        .text = "id matches the session field in the log. octets_in and octets_out count bytes on the "
+                "wire.",
     },
     {
         .name = "connection close",
         .arguments = "ID...",
         .output = PH_CLI_OUTPUT_RESULT,
         .is_of_server = true,
-        .summary = "Close connections, by their ids or all of a user.",
-        .text =
-            "ID may be a user's address. Each finishes the command it is at and is told why. The mail program may connect "
-            "again at once: to keep somebody out, set another password first.",
+        .summary = "Close connections by id, or all connections of a user.",
+        .text = "ID may be a user's address. Each connection finishes its current command and receives "
+                "the reason for the disconnect. The client can reconnect immediately; to lock a user out, "
+                "change the password first.",
     },
     {
         .name = "drain",
@@ -679,12 +682,12 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(TIMEOUT) | OPTION(DELAY),
         .output = PH_CLI_OUTPUT_RESULT,
         .is_of_server = true,
-        .summary = "Stop the server once its sessions have ended, so that no client loses anything.",
-        .text =
-            "health says unhealthy at once; after --delay the server takes no new sessions. Those at rest are told to go "
-            "elsewhere; a message that is on its way in, or a POP3 session, may end first, within --timeout (default 60). The "
-            "command returns when the process has ended; left says how many sessions had to be cut short. Interrupting the "
-            "command does not stop the drain; running it again sets the times anew.",
+        .summary = "Stop the server gracefully, after its sessions have ended.",
+        .text = "health reports unhealthy immediately. After --delay, the server accepts no new sessions "
+                "and asks idle clients to disconnect. Deliveries in progress and POP3 sessions have until "
+                "--timeout (default 60) to finish. The command returns when the process has exited; left "
+                "is the number of sessions that were cut off. Interrupting the command does not stop the "
+                "drain. Running it again resets the timers.",
     },
     {
         .name = "version",

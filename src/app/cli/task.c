@@ -76,7 +76,8 @@ static void print_findings(const json_t *information)
         free(text);
     }
     if ((size_t)count > json_array_size(findings)) {
-        printf("%-16s%lld more; the server's log has all\n", "", (long long)count - (long long)index);
+        printf("%-16s%lld more; see the server log for the full list\n", "",
+               (long long)count - (long long)index);
     }
 }
 

@@ -49,10 +49,9 @@ static void check_http(struct ph_config_document *document, int listener, const 
         return;
     }
     int node = ph_config_node_get(document, listener, "tls");
-    ph_config_document_problem(document, node == 0 ? listener : node, path,
-                               "expected implicit%s for a protocol by HTTP, found %s%.*s",
-                               may_be_plain ? " or none" : "", node == 0 ? "the default " : "", (int)tls.len,
-                               (const char *)tls.ptr);
+    ph_config_document_problem(
+        document, node == 0 ? listener : node, path, "expected implicit%s for an HTTP listener, found %s%.*s",
+        may_be_plain ? " or none" : "", node == 0 ? "the default " : "", (int)tls.len, (const char *)tls.ptr);
 }
 
 static void check_listener(struct ph_config_document *document, int listener, const char *path, bool has_tls)
@@ -65,7 +64,7 @@ static void check_listener(struct ph_config_document *document, int listener, co
     if (!has_tls && !ph_bytes_eq(tls, PH_BYTES("none"))) {
         int node = ph_config_node_get(document, listener, "tls");
         ph_config_document_problem(document, node == 0 ? listener : node, path,
-                                   "expected none where tls.certificates has no certificate, found %s%.*s",
+                                   "expected none because tls.certificates is empty, found %s%.*s",
                                    node == 0 ? "the default " : "", (int)tls.len, (const char *)tls.ptr);
     }
 }
@@ -133,7 +132,7 @@ static void check_content(struct ph_config_document *document)
     need(document, "s3", "key_file", "store.content: s3");
     if (!says(document, "store", "engine", "cassandra")) {
         ph_config_document_problem(document, find_key(document, "store", "content"), "store.content",
-                                   "expected database where store.engine is not cassandra, found s3");
+                                   "expected database because store.engine is not cassandra, found s3");
     }
 }
 
@@ -148,8 +147,8 @@ static void check_cassandra(struct ph_config_document *document)
         !says(document, "vault", "days", "0")) {
         ph_config_document_problem(
             document, vault_days, "vault.days",
-            "expected 0 where cassandra.shared_with_james is true: tasks of James fail "
-            "at the names of the vault's mailboxes");
+            "expected 0 because cassandra.shared_with_james is true: James's tasks fail on "
+            "the vault's mailbox names");
     }
     if (says(document, "cassandra", "shared_with_james", "true") &&
         !says(document, "cassandra", "profile", "lwt") &&
@@ -158,8 +157,8 @@ static void check_cassandra(struct ph_config_document *document)
         ph_config_document_problem(
             document, profile != 0 ? profile : find_key(document, "cassandra", "shared_with_james"),
             "cassandra.profile",
-            "expected lwt or lwt-free where cassandra.shared_with_james is true: James "
-            "reads UIDs where deferred has none");
+            "expected lwt or lwt-free because cassandra.shared_with_james is true: James "
+            "needs UIDs that deferred does not assign at delivery");
     }
     need_both(document, "username", "password_file");
     need_both(document, "tls_certificate_file", "tls_key_file");
@@ -178,7 +177,7 @@ static void check_history(struct ph_config_document *document)
     if (!says(document, "store", "engine", "cassandra")) {
         ph_config_document_problem(
             document, servers, "history.servers",
-            "expected none where store.engine is not cassandra: no other server has this store");
+            "expected none because store.engine is not cassandra: no other server shares this store");
     }
 }
 

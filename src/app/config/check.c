@@ -161,7 +161,8 @@ static void unknown_key(struct ph_config_document *document, const struct ph_con
 {
     struct ph_buf known = PH_BUF(1024);
     for (size_t i = 0; i < section->key_count; i++) {
-        ph_buf_printf(&known, "%s%s", i == 0 ? "" : ", ", section->keys[i].name);
+        ph_buf_printf(&known, "%s%s", i == 0 ? "" : ", ",
+                      ph_config_key_preferred_name(section, &section->keys[i]));
     }
     ph_config_document_problem(document, node, path, "no such key; expected one of %s", ph_buf_cstr(&known));
     ph_buf_fini(&known);
@@ -187,9 +188,8 @@ static void check_pair(struct ph_config_document *document, const struct ph_conf
     }
     for (size_t i = 0; i < at; i++) {
         if (ph_config_node(document, pairs[i].key)->type == YAML_SCALAR_NODE &&
-            ph_bytes_eq(ph_config_node_text(document, pairs[i].key), name)) {
-            ph_config_document_problem(document, name_node, key_path,
-                                       "expected once, found already in line %u",
+            ph_config_key_find(section, ph_config_node_text(document, pairs[i].key)) == key) {
+            ph_config_document_problem(document, name_node, key_path, "duplicate key; already set in line %u",
                                        ph_config_node_line(document, pairs[i].key));
             return;
         }
@@ -214,7 +214,7 @@ static void check_section(struct ph_config_document *document, const struct ph_c
         const struct ph_config_key *key = &section->keys[i];
         if (key->fallback == NULL && key->inner == NULL &&
             ph_config_node_get(document, node, key->name) == 0) {
-            ph_config_document_problem(document, node, path, "expected a key %s, found none", key->name);
+            ph_config_document_problem(document, node, path, "missing required key %s", key->name);
         }
     }
 }
@@ -282,6 +282,7 @@ static void complete_section(struct ph_config_document *document, const struct p
 {
     for (size_t i = 0; i < section->key_count; i++) {
         const struct ph_config_key *key = &section->keys[i];
+        ph_config_node_rename(document, node, ph_config_key_preferred_name(section, key), key->name);
         int value = ph_config_node_get(document, node, key->name);
         if (key->inner == NULL) {
             if (value == 0) {

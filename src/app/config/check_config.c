@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 
+#include "app/config/table.h"
 #include "app/storage/cassandra.h"
 #include "app/storage/s3.h"
 #include "base/mem.h"
@@ -21,7 +22,7 @@ static void print_problems(const struct ph_cli_call *call, const struct ph_buf *
     while (rest.len > 0) {
         size_t end = ph_bytes_find(rest, '\n');
         json_t *line = json_stringn((const char *)rest.ptr, end);
-        json_array_append_new(list, line == NULL ? json_string("a line that is no UTF-8") : line);
+        json_array_append_new(list, line == NULL ? json_string("(line is not valid UTF-8)") : line);
         rest = ph_bytes_from(rest, end + 1);
     }
     json_t *all = json_pack("{s:{s:s, s:s, s:o}}", "error", "class", ph_error_name(PH_EINVALID), "text",
@@ -45,7 +46,7 @@ int ph_cli_load_config(const struct ph_cli_call *call, struct ph_config **out_co
         if (problems.len > 0) {
             print_problems(call, &problems);
         } else if (result == PH_ENOTFOUND && !ph_cli_has(call, PH_CLI_CONFIG)) {
-            (void)ph_fail(&err, result, "no configuration: there is no %s, and no --config FILE was given",
+            (void)ph_fail(&err, result, "no configuration: %s does not exist, and no --config FILE was given",
                           source.path);
             (void)ph_cli_report(call, &err);
         } else {
@@ -86,6 +87,14 @@ static void print_settings(const struct ph_config *config)
     for (size_t i = 0; i < config->setting_count; i++) {
         json_t *value = json_string(config->settings[i].value);
         json_object_set_new(all, config->settings[i].path, value == NULL ? json_null() : value);
+    }
+    for (size_t i = 0; i < ph_config_alias_count; i++) {
+        const struct ph_config_alias *entry = &ph_config_aliases[i];
+        char path[128];
+        char alias_path[128];
+        snprintf(path, sizeof path, "%s.%s", entry->section, entry->name);
+        snprintf(alias_path, sizeof alias_path, "%s.%s", entry->section, entry->alias);
+        json_object_set(all, alias_path, json_object_get(all, path));
     }
     json_dumpf(all, stdout, JSON_INDENT(2));
     fputc('\n', stdout);

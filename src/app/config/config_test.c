@@ -226,15 +226,15 @@ static void test_bad_values(void **state)
         "FILE:3: log.level: expected one of debug, info, warning, error, found \"verbose\"\n"
         "FILE:5: limits.recipients: expected a number of recipients from 1 to 100000, found \"0\"\n"
         "FILE:6: limits.hops: expected a number of fields from 1 to 1000, found \"010\"\n"
-        "FILE:7: limits.message_bytes: expected a number of octets from 1024 to 1099511627776, found "
+        "FILE:7: limits.message_bytes: expected a number of bytes from 1024 to 1099511627776, found "
         "\"99999999999999999999\"\n"
         "FILE:8: limits.connections: expected a number of connections from 1 to 1000000, found \"-1\"\n"
-        "FILE:9: auth.plaintext_networks.0: expected a network as 192.0.2.0/24 or 2001:db8::/32, or one "
+        "FILE:9: auth.plaintext_networks.0: expected a network such as 192.0.2.0/24 or 2001:db8::/32, or one "
         "address, found \"10.0.0.1/8\"\n");
 }
 
-#define BAD_ADDRESS(line, address)                                                                   \
-    "FILE:" #line ": listeners.0.address: expected an address as 192.0.2.1:25, [2001:db8::1]:25 or " \
+#define BAD_ADDRESS(line, address)                                                                        \
+    "FILE:" #line ": listeners.0.address: expected an address such as 192.0.2.1:25, [2001:db8::1]:25 or " \
     "unix:/run/example.sock, found \"" address "\"\n"
 
 static void test_bad_addresses(void **state)
@@ -270,30 +270,29 @@ static void test_missing_keys(void **state)
                     "  - {protocol: smtp, address: '127.0.0.1:1', tls: none}\n"
                     "  - {tls: none}\n",
                     NULL,
-                    "FILE:3: listeners.1: expected a key protocol, found none\n"
-                    "FILE:3: listeners.1: expected a key address, found none\n");
+                    "FILE:3: listeners.1: missing required key protocol\n"
+                    "FILE:3: listeners.1: missing required key address\n");
 }
 
 static void test_key_given_twice(void **state)
 {
     (void)state;
     expect_problems("hostname: a.example\nlog: {}\nhostname: b.example\n", NULL,
-                    "FILE:3: hostname: expected once, found already in line 1\n");
+                    "FILE:3: hostname: duplicate key; already set in line 1\n");
 }
 
 static void test_tls_without_certificates(void **state)
 {
     (void)state;
-    expect_problems(
-        "listeners:\n"
-        "  - {protocol: pop3, address: '127.0.0.1:0', tls: implicit}\n"
-        "  - {protocol: pop3, address: '127.0.0.1:0'}\n"
-        "  - {protocol: pop3, address: '127.0.0.1:0', tls: none}\n",
-        NULL,
-        "FILE:2: listeners.0.tls: expected none where tls.certificates has no certificate, found "
-        "implicit\n"
-        "FILE:3: listeners.1.tls: expected none where tls.certificates has no certificate, found the "
-        "default starttls\n");
+    expect_problems("listeners:\n"
+                    "  - {protocol: pop3, address: '127.0.0.1:0', tls: implicit}\n"
+                    "  - {protocol: pop3, address: '127.0.0.1:0'}\n"
+                    "  - {protocol: pop3, address: '127.0.0.1:0', tls: none}\n",
+                    NULL,
+                    "FILE:2: listeners.0.tls: expected none because tls.certificates is empty, found "
+                    "implicit\n"
+                    "FILE:3: listeners.1.tls: expected none because tls.certificates is empty, found the "
+                    "default starttls\n");
 }
 
 static void test_no_yaml(void **state)
@@ -303,7 +302,7 @@ static void test_no_yaml(void **state)
     load(&attempt, "hostname: a.example\nlog: {level: info\nlimits: {}\n", NULL);
     assert_int_equal(attempt.result, PH_EINVALID);
     char start[96];
-    snprintf(start, sizeof start, "%s:3: not YAML: ", attempt.path);
+    snprintf(start, sizeof start, "%s:3: invalid YAML: ", attempt.path);
     assert_true(ph_bytes_starts(ph_buf_view(&attempt.problems), ph_bytes_str(start)));
     finish(&attempt);
 
@@ -433,7 +432,7 @@ static void test_cassandra_values(void **state)
         "  profile: fast\n"
         "  password_file: secret\n",
         NULL,
-#define NODE "expected a node as 192.0.2.1, db1.example.org:9042 or [2001:db8::1]:9042, found "
+#define NODE "expected a node such as 192.0.2.1, db1.example.org:9042 or [2001:db8::1]:9042, found "
         "FILE:2: cassandra.contact_points.0: " NODE "\"\"\n"
         "FILE:2: cassandra.contact_points.1: " NODE "\"a b\"\n"
         "FILE:2: cassandra.contact_points.2: " NODE "\"db1:0\"\n"
@@ -442,8 +441,8 @@ static void test_cassandra_values(void **state)
         "FILE:2: cassandra.contact_points.5: " NODE "\"[2001:db8::1\"\n"
         "FILE:2: cassandra.contact_points.6: " NODE "\"[::1]9042\"\n"
 #undef NODE
-        "FILE:3: cassandra.keyspace: expected a keyspace: lower case letters, digits and _, a letter "
-        "first, found \"Mail\"\n"
+        "FILE:3: cassandra.keyspace: expected a keyspace name: lowercase letters, digits and _, "
+        "starting with a letter, found \"Mail\"\n"
         "FILE:4: cassandra.profile: expected one of lwt, lwt-free, deferred, found \"fast\"\n"
         "FILE:5: cassandra.password_file: expected an absolute path, or \"\", found \"secret\"\n");
 }
@@ -477,7 +476,7 @@ static void test_s3_needs(void **state)
         NULL,
         "FILE:3: s3.bucket: expected a value because of store.content: s3, found none\n"
         "FILE:3: s3.key_file: expected a value because of store.content: s3, found none\n"
-        "FILE:1: store.content: expected database where store.engine is not cassandra, found s3\n");
+        "FILE:1: store.content: expected database because store.engine is not cassandra, found s3\n");
 }
 
 static void test_no_vault_with_james(void **state)
@@ -487,8 +486,8 @@ static void test_no_vault_with_james(void **state)
         "cassandra: {shared_with_james: true, profile: lwt}\n"
         "vault: {days: 7}\n",
         NULL,
-        "FILE:2: vault.days: expected 0 where cassandra.shared_with_james is true: tasks of James fail "
-        "at the names of the vault's mailboxes\n");
+        "FILE:2: vault.days: expected 0 because cassandra.shared_with_james is true: James's tasks fail "
+        "on the vault's mailbox names\n");
 }
 
 static void test_who_shares_with_james(void **state)
@@ -496,14 +495,14 @@ static void test_who_shares_with_james(void **state)
     (void)state;
     expect_problems(
         "cassandra: {shared_with_james: true, profile: deferred}\n", NULL,
-        "FILE:1: cassandra.profile: expected lwt or lwt-free where cassandra.shared_with_james is true: James reads "
-        "UIDs where deferred has none\n");
+        "FILE:1: cassandra.profile: expected lwt or lwt-free because cassandra.shared_with_james is true: James needs "
+        "UIDs that deferred does not assign at delivery\n");
     expect_problems(
         "cassandra:\n"
         "  shared_with_james: true\n",
         NULL,
-        "FILE:2: cassandra.profile: expected lwt or lwt-free where cassandra.shared_with_james is true: James reads "
-        "UIDs where deferred has none\n");
+        "FILE:2: cassandra.profile: expected lwt or lwt-free because cassandra.shared_with_james is true: James needs "
+        "UIDs that deferred does not assign at delivery\n");
 }
 
 /* ---- Comparing ---- */

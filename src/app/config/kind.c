@@ -163,16 +163,18 @@ static const struct {
 } kinds[] = {
     [PH_CONFIG_KIND_HOSTNAME] = {is_hostname, "a host name"},
     [PH_CONFIG_KIND_PATH] = {is_path, "an absolute path"},
-    [PH_CONFIG_KIND_ADDRESS] = {is_address,
-                                "an address as 192.0.2.1:25, [2001:db8::1]:25 or unix:/run/example.sock"},
-    [PH_CONFIG_KIND_NETWORK] = {is_network, "a network as 192.0.2.0/24 or 2001:db8::/32, or one address"},
-    [PH_CONFIG_KIND_MODE] = {is_mode, "permissions in octal as 0660"},
+    [PH_CONFIG_KIND_ADDRESS] =
+        {is_address, "an address such as 192.0.2.1:25, [2001:db8::1]:25 or unix:/run/example.sock"},
+    [PH_CONFIG_KIND_NETWORK] = {is_network,
+                                "a network such as 192.0.2.0/24 or 2001:db8::/32, or one address"},
+    [PH_CONFIG_KIND_MODE] = {is_mode, "octal permissions such as 0660"},
     [PH_CONFIG_KIND_SEPARATOR] = {is_separator, "one of + - _ = ! # % & ~, or \"\""},
-    [PH_CONFIG_KIND_MAILBOX] = {is_mailbox, "an address as user@example.org, or \"\""},
+    [PH_CONFIG_KIND_MAILBOX] = {is_mailbox, "an address such as user@example.org, or \"\""},
     [PH_CONFIG_KIND_LINE] = {is_printable, "one line of text"},
     [PH_CONFIG_KIND_FILE] = {is_file, "an absolute path, or \"\""},
-    [PH_CONFIG_KIND_NODE] = {is_node, "a node as 192.0.2.1, db1.example.org:9042 or [2001:db8::1]:9042"},
-    [PH_CONFIG_KIND_KEYSPACE] = {is_keyspace, "a keyspace: lower case letters, digits and _, a letter first"},
+    [PH_CONFIG_KIND_NODE] = {is_node, "a node such as 192.0.2.1, db1.example.org:9042 or [2001:db8::1]:9042"},
+    [PH_CONFIG_KIND_KEYSPACE] = {is_keyspace,
+                                 "a keyspace name: lowercase letters, digits and _, starting with a letter"},
     [PH_CONFIG_KIND_PERCENT] = {is_percent, "a percentage from 1 to 100"},
 };
 

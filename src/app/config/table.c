@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/config/table.h"
 
+#include <string.h>
+
 #include "app/config/config.h"
 
 #define CHOICE_TEXT(name, text) text,
@@ -30,7 +32,7 @@ enum { RESTART, LIVE };
      .is_live = reload,                                                      \
      .doc = about},
 #define PH_CONFIG_OCTETS(section, key, text, least, most, reload, about) \
-    PH_CONFIG_NUMBER(section, key, text, least, most, "octets", reload, about)
+    PH_CONFIG_NUMBER(section, key, text, least, most, "bytes", reload, about)
 #define PH_CONFIG_SWITCH(section, key, text, reload, about) \
     {.name = #key, .type = PH_CONFIG_TYPE_SWITCH, .fallback = text, .is_live = reload, .doc = about},
 #define PH_CONFIG_CHOICE(section, key, set, text, reload, about) \
@@ -62,11 +64,31 @@ enum { RESTART, LIVE };
 
 const struct ph_config_section *const ph_config_table = &section_root;
 
+const struct ph_config_alias ph_config_aliases[] = {
+    {"quota", "octets", "bytes"},
+    {"imap", "news_seconds", "poll_seconds"},
+};
+const size_t ph_config_alias_count = sizeof ph_config_aliases / sizeof ph_config_aliases[0];
+
+const char *ph_config_key_preferred_name(const struct ph_config_section *section,
+                                         const struct ph_config_key *key)
+{
+    for (size_t i = 0; i < ph_config_alias_count; i++) {
+        const struct ph_config_alias *entry = &ph_config_aliases[i];
+        if (strcmp(entry->section, section->name) == 0 && strcmp(entry->name, key->name) == 0) {
+            return entry->alias;
+        }
+    }
+    return key->name;
+}
+
 const struct ph_config_key *ph_config_key_find(const struct ph_config_section *section, struct ph_bytes name)
 {
     for (size_t i = 0; i < section->key_count; i++) {
-        if (ph_bytes_eq(name, ph_bytes_str(section->keys[i].name))) {
-            return &section->keys[i];
+        const struct ph_config_key *key = &section->keys[i];
+        if (ph_bytes_eq(name, ph_bytes_str(key->name)) ||
+            ph_bytes_eq(name, ph_bytes_str(ph_config_key_preferred_name(section, key)))) {
+            return key;
         }
     }
     return NULL;

@@ -28,8 +28,9 @@ int ph_server_check_profile(const struct ph_server *server, enum ph_config_cassa
     }
     for (unsigned i = 0; profile == PH_CONFIG_PROFILE_LWT_FREE && i < root->listeners_count; i++) {
         if (root->listeners[i].protocol == PH_CONFIG_PROTOCOL_IMAP) {
-            return ph_fail(err, PH_EINVALID,
-                           "profile lwt-free has no IMAP: restart without its listeners first");
+            return ph_fail(
+                err, PH_EINVALID,
+                "profile lwt-free does not support IMAP: remove the IMAP listeners and restart first");
         }
     }
     /* Contact points and files may be others than at the start. */
@@ -88,7 +89,7 @@ void ph_server_follow_profile(struct ph_server *server)
         return;
     }
     const uint64_t begun_ms = ph_mono_ms(&ph_clock_system);
-    ph_log_event(&server->log, PH_LOG_INFO, "profile-changing", "from %s to %s: new sessions wait",
+    ph_log_event(&server->log, PH_LOG_INFO, "profile-changing", "from %s to %s: new sessions are paused",
                  name_of(from), name_of(to));
     leave(server);
     struct ph_error err = {0};

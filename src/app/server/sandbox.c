@@ -52,14 +52,14 @@ int ph_privileges_find(const struct ph_config *config, struct ph_privileges *out
     struct passwd entry;
     struct passwd *found = NULL;
     if (getpwnam_r(user, &entry, space, sizeof space, &found) != 0 || found == NULL) {
-        return ph_fail(err, PH_EINVALID, "user: the system has no user \"%.100s\"", user);
+        return ph_fail(err, PH_EINVALID, "user: no such system user \"%.100s\"", user);
     }
     *out = (struct ph_privileges){.has_user = entry.pw_uid != 0, .uid = entry.pw_uid, .gid = entry.pw_gid};
     struct group group_entry;
     struct group *group_found = NULL;
     if (group[0] != '\0') {
         if (getgrnam_r(group, &group_entry, space, sizeof space, &group_found) != 0 || group_found == NULL) {
-            return ph_fail(err, PH_EINVALID, "group: the system has no group \"%.100s\"", group);
+            return ph_fail(err, PH_EINVALID, "group: no such system group \"%.100s\"", group);
         }
         out->gid = group_entry.gr_gid;
     }
@@ -76,7 +76,7 @@ static int take_data_dir(const struct ph_privileges *privileges, const char *pat
     } else if (errno == EEXIST && stat(path, &info) == 0 && info.st_uid != privileges->uid) {
         return ph_fail(
             err, PH_EDENIED,
-            "%.120s belongs to uid %u, the server is to run as uid %u: chown -R it, or change `user`", path,
+            "%.120s belongs to uid %u, but the server runs as uid %u: chown -R it, or change `user`", path,
             (unsigned)info.st_uid, (unsigned)privileges->uid);
     }
     return PH_OK; /* what else is wrong, opening it will say */
@@ -98,7 +98,7 @@ int ph_privileges_lower(const struct ph_privileges *privileges, const struct ph_
     }
     if (setgroups(0, NULL) != 0 || setresgid(privileges->gid, privileges->gid, privileges->gid) != 0 ||
         setresuid(privileges->uid, privileges->uid, 0) != 0) {
-        return ph_fail_errno(err, PH_EDENIED, errno, "becoming uid %u", (unsigned)privileges->uid);
+        return ph_fail_errno(err, PH_EDENIED, errno, "cannot switch to uid %u", (unsigned)privileges->uid);
     }
     return PH_OK;
 }
@@ -144,14 +144,14 @@ int ph_privileges_drop(const struct ph_privileges *privileges, struct ph_error *
     }
     uid_t uid = privileges->uid;
     if (setresuid(uid, uid, uid) != 0) {
-        return ph_fail_errno(err, PH_EDENIED, errno, "becoming uid %u for good", (unsigned)uid);
+        return ph_fail_errno(err, PH_EDENIED, errno, "cannot switch permanently to uid %u", (unsigned)uid);
     }
     uid_t real = 0;
     uid_t effective = 0;
     uid_t saved = 0;
     if (getresuid(&real, &effective, &saved) != 0 || real != uid || effective != uid || saved != uid ||
         setresuid((uid_t)-1, 0, (uid_t)-1) == 0 || setgroups(0, NULL) == 0) {
-        return ph_fail(err, PH_EBUG, "the privileges of root could be had again");
+        return ph_fail(err, PH_EBUG, "root privileges could be regained after they were dropped");
     }
     return PH_OK;
 }
@@ -404,7 +404,8 @@ void ph_sandbox_log(const struct ph_config *config, int landlock_version, const 
         ph_log_str(&line, "reason", "built with a sanitizer");
     } else if (is_lacking) {
         ph_log_str(&line, "reason",
-                   "this kernel has no Landlock: files outside the data directory are not fenced off");
+                   "this kernel has no Landlock: access to files outside the data directory is not "
+                   "restricted");
     }
     ph_log_end(&line);
 }

@@ -296,7 +296,7 @@ int ph_seccomp_restrict(enum ph_config_seccomp mode, bool may_connect, struct ph
     }
     scmp_filter_ctx filter = seccomp_init(actions[mode]);
     if (filter == NULL) {
-        return ph_fail(err, PH_EUNAVAILABLE, "seccomp: no filter could be made");
+        return ph_fail(err, PH_EUNAVAILABLE, "seccomp: cannot create the filter");
     }
     int result = add_rules(filter, seccomp_arch_native(), may_connect);
     if (result == 0) {

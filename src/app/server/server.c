@@ -35,7 +35,7 @@ static void raise_descriptors(const struct ph_server *server)
     rlim_t wanted = server->config->root->limits.connections + (rlim_t)OTHER_DESCRIPTORS;
     if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur < wanted) {
         ph_log_event(&server->log, PH_LOG_WARNING, "few-descriptors",
-                     "%llu file descriptors are allowed, limits.connections = %u wants %llu",
+                     "the limit is %llu file descriptors, but limits.connections = %u needs %llu",
                      (unsigned long long)limit.rlim_cur, server->config->root->limits.connections,
                      (unsigned long long)wanted);
     }
@@ -58,13 +58,14 @@ static void check_process(const struct ph_server *server)
 {
     if (geteuid() == 0) {
         ph_log_event(&server->log, PH_LOG_WARNING, "running-as-root",
-                     "`user` in the configuration names one to become, once the ports are bound");
+                     "set `user` in the configuration to drop privileges after the ports are bound");
     }
     struct stat info;
     const char *data_dir = server->config->root->data_dir;
     if (stat(data_dir, &info) == 0 && (info.st_mode & 077) != 0) {
-        ph_log_event(&server->log, PH_LOG_WARNING, "open-data-dir", "%s has mode %04o: others may enter it",
-                     data_dir, (unsigned)info.st_mode & 07777U);
+        ph_log_event(&server->log, PH_LOG_WARNING, "open-data-dir",
+                     "%s has mode %04o: other users can access it", data_dir,
+                     (unsigned)info.st_mode & 07777U);
     }
 }
 
@@ -297,7 +298,8 @@ static int lock_data_dir(struct ph_server *server, struct ph_error *err)
     if (server->lock_fd < 0) {
         result = ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.200s", path);
     } else if (flock(server->lock_fd, LOCK_EX | LOCK_NB) != 0) {
-        result = ph_fail(err, PH_EBUSY, "%.200s: another posthouse serves from here", data_dir);
+        result =
+            ph_fail(err, PH_EBUSY, "%.200s: another posthouse server is using this data directory", data_dir);
     }
     free(path);
     return result;
@@ -439,7 +441,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
     raise_descriptors(server);
     if (config->root->listeners_count == 0) {
         ph_log_event(&server->log, PH_LOG_WARNING, "no-listeners",
-                     "only the command line can reach this server");
+                     "no listeners are configured: only the command line can reach this server");
     }
     struct ph_error err = {0};
     int result = start(server, &err);
@@ -457,7 +459,7 @@ int ph_server_run(struct ph_server *server, const struct ph_cli_call *call, cons
     undo(server);
     if (has_started) {
         ph_log_event(&server->log, PH_LOG_INFO, "stopped", "%s",
-                     result == PH_OK ? "everything is on disk" : ph_error_name(result));
+                     result == PH_OK ? "all data is on disk" : ph_error_name(result));
     }
     /* Nothing but the configuration and what it names is input here. */
     return result == PH_EINVALID ? EX_CONFIG : ph_cli_exit_code(result);

@@ -81,7 +81,7 @@ int ph_signals_start(struct ph_signals *signals, struct ph_error *err)
 {
     int errnum = pthread_create(&signals->thread, NULL, thread_main, signals);
     if (errnum != 0) {
-        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "start of the signal thread");
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the signal thread");
     }
     pthread_setname_np(signals->thread, "signals");
     return PH_OK;

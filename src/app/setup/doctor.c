@@ -38,7 +38,7 @@ static const struct {
 static json_t *text_of(const char *text)
 {
     json_t *value = json_string(text);
-    return value == NULL ? json_string("a text that is no UTF-8") : value;
+    return value == NULL ? json_string("(text is not valid UTF-8)") : value;
 }
 
 static void say(struct ph_doctor *doctor, const char *state, const char *what, const char *why,
@@ -122,7 +122,8 @@ bool ph_doctor_can_read(const struct ph_doctor_user *user, const char *path)
 /* False: nothing else can be looked at. */
 static bool load(struct ph_doctor *doctor, struct ph_config **out_config)
 {
-    static const char why[] = "The server does not start with it, and keeps the old one at a reload.";
+    static const char why[] =
+        "The server will not start with this configuration, and a reload keeps the old one.";
     const struct ph_config_source source = {
         .path = ph_cli_config_path(doctor->call),
         .overrides = doctor->call->overrides,
@@ -133,12 +134,12 @@ static bool load(struct ph_doctor *doctor, struct ph_config **out_config)
     int result = ph_config_load(&source, out_config, &problems, &err);
     struct ph_bytes rest = ph_buf_view(&problems);
     if (result != PH_OK && rest.len == 0) {
-        ph_doctor_wrong(doctor, why, "posthouse init makes a configuration", "%s", err.text);
+        ph_doctor_wrong(doctor, why, "run posthouse init to create a configuration", "%s", err.text);
     }
     while (result != PH_OK && rest.len > 0) {
         size_t end = ph_bytes_find(rest, '\n');
-        ph_doctor_wrong(doctor, why, "correct that line; posthouse check-config tells whether it is right",
-                        "%.*s", (int)end, (const char *)rest.ptr);
+        ph_doctor_wrong(doctor, why, "correct that line, then run posthouse check-config", "%.*s", (int)end,
+                        (const char *)rest.ptr);
         rest = ph_bytes_from(rest, end + 1);
     }
     ph_buf_fini(&problems);
@@ -176,9 +177,9 @@ int ph_cli_doctor(const struct ph_cli_call *call)
         fputc('\n', stdout);
         json_decref(doctor.list);
     } else if (doctor.wrong == 0) {
-        printf("\nNothing to do.\n");
+        printf("\nNo problems found.\n");
     } else {
-        printf("\n%u to look at.\n", doctor.wrong);
+        printf("\nProblems found: %u.\n", doctor.wrong);
     }
     ph_config_free(&config);
     return doctor.wrong == 0 ? EX_OK : EX_DATAERR;

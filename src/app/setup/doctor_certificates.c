@@ -29,26 +29,26 @@ static X509 *read_leaf(const char *path, STACK_OF(X509) * behind)
 
 static void check_time(struct ph_doctor *doctor, const char *path, const X509 *leaf)
 {
-    static const char remedy[] = "renew it with your ACME client, then systemctl reload posthouse";
+    static const char remedy[] = "renew it with your ACME client, then run systemctl reload posthouse";
     int days = 0;
     int seconds = 0;
     if (X509_cmp_current_time(X509_get0_notBefore(leaf)) > 0) {
-        ph_doctor_wrong(doctor, "Mail programs refuse it.", "look at this machine's clock: date",
-                        "%.300s is valid in the future only", path);
+        ph_doctor_wrong(doctor, "Mail clients reject it.", "check this machine's clock with date",
+                        "%.300s is not valid yet", path);
     } else if (X509_cmp_current_time(X509_get0_notAfter(leaf)) < 0) {
-        ph_doctor_wrong(doctor, "Mail programs refuse it.", remedy, "%.300s has expired", path);
+        ph_doctor_wrong(doctor, "Mail clients reject it.", remedy, "%.300s has expired", path);
     } else if (ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(leaf)) == 1 && days < DAYS_FEW) {
-        ph_doctor_wrong(doctor, "Mail programs refuse it from then on.", remedy, "%.300s expires in %d days",
-                        path, days);
+        ph_doctor_wrong(doctor, "Mail clients will reject it once it expires.", remedy,
+                        "%.300s expires in %d days", path, days);
     }
 }
 
 static void check_chain(struct ph_doctor *doctor, const char *path, X509 *leaf, STACK_OF(X509) * behind)
 {
     if (X509_self_signed(leaf, 0) == 1) {
-        ph_doctor_wrong(doctor, "Mail programs warn their users, or refuse it; other servers take it.",
-                        "get one of an authority by ACME, and name its files in tls.certificates",
-                        "%.300s is signed by itself", path);
+        ph_doctor_wrong(doctor, "Mail clients warn about it or reject it. Other mail servers accept it.",
+                        "get a certificate from a CA with an ACME client, and add it to tls.certificates",
+                        "%.300s is self-signed", path);
         return;
     }
     X509_STORE *store = X509_STORE_new();
@@ -63,11 +63,11 @@ static void check_chain(struct ph_doctor *doctor, const char *path, X509 *leaf, 
     bool is_time = error == X509_V_ERR_CERT_HAS_EXPIRED || error == X509_V_ERR_CERT_NOT_YET_VALID;
     if (error != X509_V_OK && !is_time) {
         ph_doctor_wrong(
-            doctor, "Programs that do not know who signed it refuse it.",
+            doctor, "Clients that do not trust its issuer reject it.",
             sk_X509_num(behind) == 0
-                ? "use the file with the whole chain: ACME clients call it fullchain.pem"
-                : "put the certificates that sign it behind it, in order; or is the authority your own?",
-            "%.300s does not lead to an authority that this machine knows: %s", path,
+                ? "use the file with the full chain, which ACME clients call fullchain.pem"
+                : "append the intermediate certificates in order; ignore this if you use a private CA",
+            "%.300s does not chain to a CA that this machine trusts: %s", path,
             X509_verify_cert_error_string(error));
     }
     X509_STORE_CTX_free(context);
@@ -79,9 +79,9 @@ static void check_readable(struct ph_doctor *doctor, const struct ph_doctor_user
 {
     if (!ph_doctor_can_read(user, path)) {
         char remedy[512];
-        snprintf(remedy, sizeof remedy, "install -m 0640 -g %s, in the deploy hook of your ACME client",
+        snprintf(remedy, sizeof remedy, "run install -m 0640 -g %s in the deploy hook of your ACME client",
                  user->name[0] == '\0' ? "GROUP" : user->name);
-        ph_doctor_wrong(doctor, "It cannot start with it, or not take over a new one at a reload.", remedy,
+        ph_doctor_wrong(doctor, "The server cannot load it at startup or on reload.", remedy,
                         "the server's user %s (%u) cannot read %.300s", user->name, (unsigned)user->uid,
                         path);
     }
@@ -96,8 +96,8 @@ void ph_doctor_certificates(struct ph_doctor *doctor)
     bool has_name = false;
     ph_doctor_find_user(doctor, &user);
     if (ph_config_tls(doctor->config, &tls, &err) != PH_OK) {
-        ph_doctor_wrong(doctor, "The server does not start with it.",
-                        "compare the files that tls.certificates names with those of your ACME client", "%s",
+        ph_doctor_wrong(doctor, "The server will not start.",
+                        "compare the files in tls.certificates with those from your ACME client", "%s",
                         err.text);
     }
     ph_tls_context_unref(&tls);
@@ -116,8 +116,8 @@ void ph_doctor_certificates(struct ph_doctor *doctor)
         sk_X509_pop_free(behind, X509_free);
     }
     if (root->tls.certificates_count > 0 && !has_name) {
-        ph_doctor_wrong(doctor, "Mail programs that connect to that name refuse the server.",
-                        "get a certificate for it, or correct hostname", "no certificate names %s",
+        ph_doctor_wrong(doctor, "Mail clients that connect to that name reject the certificate.",
+                        "get a certificate for that name, or correct hostname", "no certificate matches %s",
                         root->hostname);
     }
 }

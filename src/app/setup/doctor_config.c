@@ -128,33 +128,36 @@ static const struct {
     const char *why;
     const char *remedy;
 } settings[] = {
-    {has_no_listeners, "listeners is empty", "Nobody can reach the server but the command line.",
-     "name addresses to listen on, or begin with posthouse init"},
+    {has_no_listeners, "listeners is empty", "Only the command line can reach the server.",
+     "add addresses to listeners, or run posthouse init"},
     {has_no_certificate, "tls.certificates is empty",
-     "Mail travels in clear, and who is not on a trusted network cannot log in.",
-     "get a certificate, and name its files in tls.certificates"},
-    {has_logins_in_clear, "auth.plaintext_networks has addresses of the open network",
-     "Passwords from there can be read by everybody on the way.",
-     "take them out: programs that speak TLS do not need them"},
-    {has_listener_without_tls, "a listener for logins has tls: none and is open to others",
-     "Passwords travel in clear there, or are refused.", "set tls: starttls or implicit"},
-    {has_open_lmtp, "a listener for LMTP is open on all addresses",
-     "LMTP is for a mail server in front; who else reaches it passes that by.",
-     "listen on a unix socket or on one address of the inner network"},
-    {trusts_many_proxies, "proxy_protocol.networks has addresses of the open network",
-     "Who connects from there can claim to be anybody, limits and trusted networks included.",
-     "name the addresses of your load balancers alone"},
+     "Mail travels unencrypted, and clients outside the trusted networks cannot log in.",
+     "get a certificate, and add it to tls.certificates"},
+    {has_logins_in_clear, "auth.plaintext_networks includes public addresses",
+     "Passwords from those addresses can be intercepted.",
+     "remove them; clients that use TLS do not need this setting"},
+    {has_listener_without_tls, "a login listener has tls: none and is reachable from other hosts",
+     "Passwords are sent unencrypted, or logins are refused.", "set tls: starttls or implicit"},
+    {has_open_lmtp, "an LMTP listener is open on all addresses",
+     "Any client that reaches it bypasses the checks of the upstream MTA.",
+     "listen on a unix socket or on one internal address"},
+    {trusts_many_proxies, "proxy_protocol.networks includes public addresses",
+     "Clients there can forge their address to evade limits or appear to be on a "
+     "trusted network.",
+     "list only the addresses of your load balancers"},
     {takes_bare_newlines, "smtp.bare_newline is accept",
-     "A sender may smuggle a second message, which another server has not checked, past it.",
+     "A sender may smuggle a second message past the checks of another server (SMTP "
+     "smuggling).",
      "set smtp.bare_newline: reject"},
-    {sends_as_others, "smtp.send_as_others is true", "Each user can send mail in the name of each other.",
+    {sends_as_others, "smtp.send_as_others is true", "Any user can send mail as any other user.",
      "set smtp.send_as_others: false; give users aliases for the addresses that they need"},
-    {is_open_fence, "the sandbox is off, in part or all", "Who gets hold of the server gets more with it.",
+    {is_open_fence, "the sandbox is partly or fully disabled",
+     "An attacker who compromises the server gains more access to the machine.",
      "set sandbox.landlock: true and sandbox.seccomp: enforce"},
-    {logs_all, "log.level is debug", "Each command is a line: that is for minutes, not for days.",
-     "set log.level: info, then systemctl reload posthouse"},
-    {sends_cassandra_password, "Cassandra is logged in to without TLS",
-     "Password and mail can be read by everybody on the way.", "name cassandra.tls_ca_file"},
+    {logs_all, "log.level is debug", "Every command is logged. Use this level only for short periods.",
+     "set log.level: info, then run systemctl reload posthouse"},
+    {sends_cassandra_password, "the Cassandra login does not use TLS",
+     "The password and all mail can be intercepted.", "set cassandra.tls_ca_file"},
 };
 
 static void check_secret(struct ph_doctor *doctor, const char *key, const char *path)
@@ -163,8 +166,8 @@ static void check_secret(struct ph_doctor *doctor, const char *key, const char *
     if (path[0] != '\0' && stat(path, &info) == 0 && (info.st_mode & 07) != 0) {
         char remedy[512];
         snprintf(remedy, sizeof remedy, "chmod o-rwx %.400s", path);
-        ph_doctor_wrong(doctor, "It holds a secret.", remedy,
-                        "%s: every user of this machine may read %.300s", key, path);
+        ph_doctor_wrong(doctor, "The file contains a secret.", remedy, "%s: %.300s is world-readable", key,
+                        path);
     }
 }
 
@@ -173,8 +176,8 @@ void ph_doctor_config(struct ph_doctor *doctor)
     root_t *root = doctor->config->root;
     if (root->compatibility_level < PH_CONFIG_LEVEL_NEWEST) {
         ph_doctor_note(doctor,
-                       "compatibility_level is %u, so the defaults of an earlier release apply; "
-                       "review the levels in docs/configuration.md, then set compatibility_level: %d",
+                       "compatibility_level is %u, so the defaults of an earlier release apply; review "
+                       "the levels in docs/reference/configuration.md, then set compatibility_level: %d",
                        root->compatibility_level, PH_CONFIG_LEVEL_NEWEST);
     }
     for (size_t i = 0; i < sizeof settings / sizeof settings[0]; i++) {
@@ -192,7 +195,7 @@ void ph_doctor_config(struct ph_doctor *doctor)
     ph_doctor_find_user(doctor, &user);
     if (user.uid == 0) {
         ph_doctor_wrong(
-            doctor, "It needs no more than its ports and its data directory.",
+            doctor, "The server needs only its ports and its data directory.",
             "useradd --system posthouse; chown -R posthouse the data directory; set user: posthouse",
             "the server runs as root");
     }

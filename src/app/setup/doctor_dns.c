@@ -53,7 +53,7 @@ static void record_of(const struct look *look, const char *domain, const char *k
     }
     ph_init_records(&plan, "", &lines);
     struct ph_bytes rest = ph_buf_view(&lines);
-    snprintf(out, PH_DNS_TEXT_MAX, "set that record");
+    snprintf(out, PH_DNS_TEXT_MAX, "create that record");
     while (rest.len > 0) {
         size_t end = ph_bytes_find(rest, '\n');
         char line[PH_DNS_TEXT_MAX];
@@ -83,9 +83,10 @@ static void check_names(struct look *look, const char *address)
         is_ours = is_ours || is_same_name(names.list[i], look->hostname);
     }
     if (!is_ours) {
-        ph_doctor_wrong(look->doctor, "Servers that get mail from that address distrust it.",
-                        "ask whoever gave you the address to set its PTR record to the hostname",
-                        "%s has %s%s, not %s", address, names.count == 0 ? "no name" : "the name ",
+        ph_doctor_wrong(look->doctor, "Servers that receive mail from that address may reject it.",
+                        "ask your provider to set the PTR record of the address to the hostname",
+                        "%s has %s%s, not %s", address,
+                        names.count == 0 ? "no PTR record" : "the PTR record ",
                         names.count == 0 ? "" : names.list[0], look->hostname);
     }
 }
@@ -107,8 +108,8 @@ static void check_host(struct look *look)
     if (count == 0) {
         char remedy[PH_DNS_TEXT_MAX];
         record_of(look, "", " IN A", remedy);
-        ph_doctor_wrong(look->doctor, "Neither other servers nor mail programs find it.", remedy,
-                        "%s has no address", look->hostname);
+        ph_doctor_wrong(look->doctor, "Other servers and mail clients cannot find this host.", remedy,
+                        "%s has no A or AAAA record", look->hostname);
     }
 }
 
@@ -133,10 +134,10 @@ static void check_key(struct look *look)
     }
     if (of_keys > 0 && !is_ours) {
         char remedy[PH_DNS_TEXT_MAX];
-        snprintf(remedy, sizeof remedy, "set %s. IN TLSA 3 1 1 %s; and let your ACME client keep the key",
-                 name, digest);
-        ph_doctor_wrong(look->doctor, "Servers that check it deliver nothing here.", remedy,
-                        "the TLSA record of %s is of another key than the certificate's", name);
+        snprintf(remedy, sizeof remedy,
+                 "set %s. IN TLSA 3 1 1 %s; and configure your ACME client to reuse the key", name, digest);
+        ph_doctor_wrong(look->doctor, "Servers that verify DANE will not deliver mail here.", remedy,
+                        "the TLSA record of %s does not match the certificate's key", name);
     }
 }
 
@@ -156,11 +157,11 @@ static void check_mx(struct look *look, const char *domain)
     }
     record_of(look, domain, " IN MX ", remedy);
     if (servers.count == 0) {
-        ph_doctor_wrong(look->doctor, "Others do not know where to deliver its mail.", remedy,
-                        "%s has no MX record", domain);
+        ph_doctor_wrong(look->doctor, "Other servers do not know where to deliver mail for the domain.",
+                        remedy, "%s has no MX record", domain);
     } else {
-        ph_doctor_wrong(look->doctor, "This server gets its mail only if that one hands it over.", remedy,
-                        "mail for %s goes to %s, not to %s", domain, servers.list[0], look->hostname);
+        ph_doctor_wrong(look->doctor, "This server receives the domain's mail only if that host relays it.",
+                        remedy, "mail for %s goes to %s, not to %s", domain, servers.list[0], look->hostname);
     }
 }
 
@@ -177,8 +178,8 @@ static void check_spf(struct look *look, const char *domain)
         }
     }
     record_of(look, domain, " IN TXT ", remedy);
-    ph_doctor_wrong(look->doctor, "Anybody can send mail in its name, and its own is distrusted.", remedy,
-                    "%s does not say who sends its mail (SPF)", domain);
+    ph_doctor_wrong(look->doctor, "Anyone can forge mail from the domain, and its real mail may be rejected.",
+                    remedy, "%s has no SPF record", domain);
 }
 
 static int take_domain(void *ctx, json_t *item, struct ph_error *err)
@@ -209,10 +210,10 @@ static void check_domains(struct look *look)
     const struct ph_admin_request request = {.operation = "domain list", .arguments = arguments};
     const struct ph_admin_sink sink = {.ctx = look, .item = take_domain};
     if (ph_ask(config, &request, &sink, false, &result, &err) != PH_OK) {
-        ph_doctor_note(look->doctor, "the domains are not known: %s", err.text);
+        ph_doctor_note(look->doctor, "cannot list the domains: %s", err.text);
     }
     if (look->domains > DOMAINS_MAX) {
-        ph_doctor_note(look->doctor, "%d of %u domains were looked at", (int)DOMAINS_MAX, look->domains);
+        ph_doctor_note(look->doctor, "only %d of %u domains were checked", (int)DOMAINS_MAX, look->domains);
     }
     json_decref(result);
     json_decref(arguments);

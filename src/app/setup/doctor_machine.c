@@ -20,7 +20,7 @@ enum { SYNCS = 5, SYNC_MS_MANY = 100 };
 
 /* ---- The file system ---- */
 
-#define LOCAL_DISK "put data_dir on a disk of this machine"
+#define LOCAL_DISK "put data_dir on a local disk"
 
 static const struct {
     unsigned type; /* statfs(2), linux/magic.h */
@@ -28,22 +28,22 @@ static const struct {
     const char *why;
     const char *remedy;
 } file_systems[] = {
-    {0x6969, "NFS", "Locks and syncs do not hold there what a database needs: mail may be damaged.",
+    {0x6969, "NFS", "Its locks and syncs are not reliable enough for a database: mail may be corrupted.",
      LOCAL_DISK},
-    {0x517B, "SMB", "Locks and syncs do not hold there what a database needs: mail may be damaged.",
+    {0x517B, "SMB", "Its locks and syncs are not reliable enough for a database: mail may be corrupted.",
      LOCAL_DISK},
-    {0xFF534D42, "CIFS", "Locks and syncs do not hold there what a database needs: mail may be damaged.",
+    {0xFF534D42, "CIFS", "Its locks and syncs are not reliable enough for a database: mail may be corrupted.",
      LOCAL_DISK},
-    {0xFE534D42, "SMB2", "Locks and syncs do not hold there what a database needs: mail may be damaged.",
+    {0xFE534D42, "SMB2", "Its locks and syncs are not reliable enough for a database: mail may be corrupted.",
      LOCAL_DISK},
     {0x01021997, "9p", "A sync may not reach the disk of the host.", LOCAL_DISK},
     {0x786F4256, "vboxsf", "A sync may not reach the disk of the host.", LOCAL_DISK},
-    {0x65735546, "FUSE",
-     "Whether a sync reaches a disk is for the program behind it to say, and many do not.",
-     LOCAL_DISK ", or make sure that it does"},
-    {0x01021994, "tmpfs", "It is memory: all mail goes with the next restart.", LOCAL_DISK},
-    {0x858458F6, "ramfs", "It is memory: all mail goes with the next restart.", LOCAL_DISK},
-    {0x794C7630, "overlay", "It is the container's own layer: all mail goes with the container.",
+    {0x65735546, "FUSE", "Many FUSE file systems do not write to disk on sync.",
+     LOCAL_DISK ", or verify that this one does"},
+    {0x01021994, "tmpfs", "It is a memory file system: all mail is lost at the next reboot.", LOCAL_DISK},
+    {0x858458F6, "ramfs", "It is a memory file system: all mail is lost at the next reboot.", LOCAL_DISK},
+    {0x794C7630, "overlay",
+     "It is the container's writable layer: all mail is lost when the container is removed.",
      "mount a volume at data_dir"},
 };
 
@@ -81,9 +81,9 @@ static void check_mount(struct ph_doctor *doctor, const char *data_dir)
         endmntent(mounts);
     }
     if (has_no_barrier) {
-        ph_doctor_wrong(
-            doctor, "A sync does not reach the disk: a power cut loses mail that was acknowledged.",
-            "mount it without nobarrier (barrier=0)", "%.300s is mounted without write barriers", found);
+        ph_doctor_wrong(doctor, "Syncs do not reach the disk: a power failure loses acknowledged mail.",
+                        "mount it without nobarrier (barrier=0)", "%.300s is mounted without write barriers",
+                        found);
     }
 }
 
@@ -93,7 +93,7 @@ static void check_sync(struct ph_doctor *doctor, const char *data_dir)
     static const char octets[4096];
     int fd = open(data_dir, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0) {
-        ph_doctor_note(doctor, "syncs were not tried: %.200s: %s", data_dir, strerrordesc_np(errno));
+        ph_doctor_note(doctor, "cannot test sync latency: %.200s: %s", data_dir, strerrordesc_np(errno));
         return;
     }
     uint64_t began_us = ph_mono_us(&ph_clock_system);
@@ -105,11 +105,11 @@ static void check_sync(struct ph_doctor *doctor, const char *data_dir)
     unsigned mean_ms = (unsigned)((ph_mono_us(&ph_clock_system) - began_us) / 1000U / SYNCS);
     close(fd);
     if (errnum != 0) {
-        ph_doctor_wrong(doctor, "No message can be taken.", "look at the disk: dmesg, smartctl -a",
+        ph_doctor_wrong(doctor, "The server cannot accept mail.", "check the disk: dmesg, smartctl -a",
                         "%.300s: %s", data_dir, strerrordesc_np(errnum));
     } else if (mean_ms > SYNC_MS_MANY) {
-        ph_doctor_wrong(doctor, "Each delivery waits for one.",
-                        "look who else writes to that disk: iostat -x 1", "a sync in %.300s takes %u ms",
+        ph_doctor_wrong(doctor, "Every delivery waits for a sync.",
+                        "check what else writes to that disk: iostat -x 1", "a sync in %.300s takes %u ms",
                         data_dir, mean_ms);
     }
 }
@@ -120,14 +120,16 @@ void ph_doctor_disk(struct ph_doctor *doctor)
     struct stat info;
     struct ph_health_finding room = {0};
     if (stat(root->data_dir, &info) != 0) {
-        ph_doctor_note(doctor, "%.300s: %s; the server makes it when it first starts", root->data_dir,
+        ph_doctor_note(doctor, "%.300s: %s; the server creates it at first start", root->data_dir,
                        strerrordesc_np(errno));
         return;
     }
     ph_health_disk(root->data_dir, root->limits.message_bytes, &room);
     if (room.status != PH_HEALTHY) {
-        ph_doctor_wrong(doctor, "When it is full, senders keep their mail and users cannot delete theirs.",
-                        "free or add space; nothing has to be restarted", "%s", room.cause);
+        ph_doctor_wrong(doctor,
+                        "When the disk is full, incoming mail is deferred, and deleting mail depends on "
+                        "the disk reserve.",
+                        "free or add space; no restart is needed", "%s", room.cause);
     }
     if (root->store.engine != PH_CONFIG_ENGINE_CASSANDRA) { /* there it has nothing that has to last */
         check_kind(doctor, root->data_dir);
@@ -143,14 +145,15 @@ void ph_doctor_clock(struct ph_doctor *doctor)
     struct timex state = {0};
     int result = adjtimex(&state);
     if (result < 0) {
-        ph_doctor_note(doctor, "the kernel does not say: %s", strerrordesc_np(errno));
+        ph_doctor_note(doctor, "cannot get the clock status from the kernel: %s", strerrordesc_np(errno));
     } else if (result == TIME_ERROR || (state.status & STA_UNSYNC) != 0) {
         bool is_cassandra = doctor->config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA;
-        ph_doctor_wrong(doctor,
-                        is_cassandra
-                            ? "On Cassandra the later write wins: by a clock that is wrong, the older one."
-                            : "Dates of messages, certificates and logins by token go by it.",
-                        "systemctl enable --now systemd-timesyncd (or chrony)",
-                        "nothing keeps this machine's clock right, says the kernel");
+        ph_doctor_wrong(
+            doctor,
+            is_cassandra
+                ? "Cassandra resolves conflicts by timestamp, so a wrong clock can let an older write win."
+                : "Message dates, certificate validity and token expiry depend on the clock.",
+            "systemctl enable --now systemd-timesyncd (or chrony)",
+            "the kernel reports that the clock is not synchronized");
     }
 }

@@ -37,11 +37,12 @@ static int take_health(void *ctx, json_t *item, struct ph_error *err)
     const char *cause = json_string_value(json_object_get(item, "cause"));
     (void)err;
     if (status != NULL && strcmp(status, "healthy") != 0) {
-        ph_doctor_wrong(
-            doctor, strcmp(status, "unhealthy") == 0 ? "Mail is refused for now." : "It serves all the same.",
-            "docs/operating.md says what each part means; the log says more: journalctl -u posthouse",
-            "%s is %s: %s", json_string_value(json_object_get(item, "componentName")), status,
-            cause == NULL ? "" : cause);
+        ph_doctor_wrong(doctor,
+                        strcmp(status, "unhealthy") == 0 ? "Mail is temporarily refused."
+                                                         : "The server still works.",
+                        "see the health checks in docs/operations.md, and the log: journalctl -u posthouse",
+                        "%s is %s: %s", json_string_value(json_object_get(item, "componentName")), status,
+                        cause == NULL ? "" : cause);
     }
     return PH_OK;
 }
@@ -63,9 +64,9 @@ static void check_descriptors(struct ph_doctor *doctor, long pid)
     }
     unsigned long wanted = doctor->config->root->limits.connections + (unsigned long)OTHER_DESCRIPTORS;
     if (soft != 0 && soft < wanted) {
-        ph_doctor_wrong(doctor, "When they are used up, clients wait before they are greeted.",
+        ph_doctor_wrong(doctor, "When file descriptors run out, new clients wait for the greeting.",
                         "raise LimitNOFILE in the unit, or lower limits.connections",
-                        "the server may open %lu files, and limits.connections wants %lu", soft, wanted);
+                        "the server may open %lu files, but limits.connections needs %lu", soft, wanted);
     }
 }
 
@@ -80,18 +81,19 @@ void ph_doctor_server(struct ph_doctor *doctor)
     int result = ph_ask(doctor->config, &request, &sink, true, &status, &err);
     doctor->is_served = result == PH_OK && json_is_true(json_object_get(status, "running"));
     if (result != PH_OK) {
-        ph_doctor_note(doctor, "the server cannot be asked: %s", err.text);
+        ph_doctor_note(doctor, "cannot query the server: %s", err.text);
     } else if (!doctor->is_served) {
-        ph_doctor_wrong(doctor, "Nobody gets mail.",
-                        "systemctl start posthouse; why it ended says journalctl -u posthouse -n 50",
-                        "no server runs with this configuration");
+        ph_doctor_wrong(
+            doctor, "No mail is received or served.",
+            "run systemctl start posthouse; to see why it stopped, run journalctl -u posthouse -n 50",
+            "no server is running with this configuration");
     } else {
         const json_t *process = json_object_get(json_object_get(status, "server"), "pid");
         check_descriptors(doctor, (long)json_integer_value(process));
         request.operation = "health";
         sink.item = take_health;
         if (ph_ask(doctor->config, &request, &sink, true, &health, &err) != PH_OK) {
-            ph_doctor_note(doctor, "the server does not say how it is: %s", err.text);
+            ph_doctor_note(doctor, "cannot get the server's health: %s", err.text);
         }
     }
     json_decref(health);
@@ -186,9 +188,9 @@ static bool read_greeting(struct ph_doctor *doctor, int fd, bool has_tls, const 
         out[got > 0 ? got : 0] = '\0';
         X509 *shown = SSL_get1_peer_certificate(ssl);
         if (shown != NULL && !is_on_disk(doctor->config->root, shown)) {
-            ph_doctor_wrong(doctor, "It goes on with the old one until that expires.",
-                            "systemctl reload posthouse; then look for reload-failed in the log",
-                            "the server shows another certificate than tls.certificates has now");
+            ph_doctor_wrong(doctor, "The server keeps using the old certificate, even after it expires.",
+                            "run systemctl reload posthouse, then check the log for reload-failed",
+                            "the server presents a certificate that is no longer in tls.certificates");
         }
         X509_free(shown);
     }
@@ -212,22 +214,21 @@ static void check_port(struct ph_doctor *doctor, const struct ph_config_listener
     char greeting[512] = "";
     int fd = is_unix ? connect_unix(address + 5) : connect_tcp(address);
     if (fd < 0) {
-        ph_doctor_wrong(
-            doctor, "Nobody can connect there.",
-            "restart the server if the configuration has changed; or is a firewall on this machine? "
-            "nft list ruleset",
-            "%s: %s", address, strerrordesc_np(errno));
+        ph_doctor_wrong(doctor, "Clients cannot connect to this address.",
+                        "restart the server if the configuration has changed, and check the local "
+                        "firewall: nft list ruleset",
+                        "%s: %s", address, strerrordesc_np(errno));
         return;
     }
     if (!read_greeting(doctor, fd, listener->tls == PH_CONFIG_TLS_IMPLICIT, question, greeting,
                        sizeof greeting)) {
-        ph_doctor_wrong(doctor, "Mail programs that expect TLS there fail.",
-                        "look for tls-failed in the log; or is it another program's port? ss -ltnp",
+        ph_doctor_wrong(doctor, "Mail clients that expect TLS on this port fail.",
+                        "check the log for tls-failed, and check which process owns the port: ss -ltnp",
                         "%s: no TLS", address);
     } else if (strncmp(greeting, wanted, strlen(wanted)) != 0) {
         greeting[strcspn(greeting, "\r\n")] = '\0';
-        ph_doctor_wrong(doctor, "Who connects there is not served.",
-                        "look for refused in the log; or is it another program's port? ss -ltnp",
+        ph_doctor_wrong(doctor, "Clients that connect to this address are not served.",
+                        "check the log for refused, and check which process owns the port: ss -ltnp",
                         "%s: expected %s, found \"%.100s\"", address, wanted, greeting);
     }
     close(fd);
@@ -237,7 +238,7 @@ void ph_doctor_ports(struct ph_doctor *doctor)
 {
     const struct ph_config_root *root = doctor->config->root;
     if (!doctor->is_served) {
-        ph_doctor_note(doctor, "no server answers");
+        ph_doctor_note(doctor, "skipped because no server is responding");
         return;
     }
     for (unsigned i = 0; i < root->listeners_count; i++) {

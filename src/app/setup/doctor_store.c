@@ -20,9 +20,9 @@ static bool is_cassandra(const struct ph_doctor *doctor)
 
 static void take_finding(const char *text, const char *statement, void *ctx)
 {
-    ph_doctor_wrong(ctx, "The server does not start without it.",
-                    statement == NULL ? "no command mends it: docs/cassandra.md"
-                                      : "posthouse schema upgrade (on SQLite with the server stopped)",
+    ph_doctor_wrong(ctx, "The server will not start until this is fixed.",
+                    statement == NULL ? "no command can fix this; see docs/cluster.md"
+                                      : "run posthouse schema upgrade (on SQLite, stop the server first)",
                     "%s", text);
 }
 
@@ -37,13 +37,14 @@ void ph_doctor_schema(struct ph_doctor *doctor)
     bool is_new = !is_cassandra(doctor) && access(database, F_OK) != 0;
     free(database);
     if (is_new) {
-        ph_doctor_note(doctor, "there is no store yet; the server makes it when it first starts");
+        ph_doctor_note(doctor, "the store does not exist yet; the server creates it at first start");
     } else if (ph_app_schema(doctor->config, &request, take_finding, doctor, &err) != PH_OK) {
-        ph_doctor_wrong(doctor, "Without its store the server does nothing.",
-                        is_cassandra(doctor)
-                            ? "look at nodetool status; is the keyspace made? posthouse schema create"
-                            : "posthouse check says more",
-                        "%s", err.text);
+        ph_doctor_wrong(
+            doctor, "The server cannot work without its store.",
+            is_cassandra(doctor)
+                ? "check nodetool status; if the keyspace does not exist, run posthouse schema create"
+                : "run posthouse check for details",
+            "%s", err.text);
     }
 }
 
@@ -58,18 +59,21 @@ static void check_datacenter(struct ph_doctor *doctor, const struct ph_app_datac
         "ALTER KEYSPACE %.48s with '%.40s': 3 in its replication, then nodetool repair -full on each node",
         keyspace, one->name);
     if (one->copies < 3) {
-        ph_doctor_wrong(doctor,
-                        one->copies == 1
-                            ? "While a node is down, the mail on it can be neither read nor written."
-                            : "LOCAL_QUORUM of two copies is both: while a node is down, mail is refused.",
-                        remedy, "datacenter %.60s keeps %u of each row", one->name, one->copies);
+        ph_doctor_wrong(
+            doctor,
+            one->copies == 1
+                ? "While a node is down, the mail on it cannot be read or written."
+                : "With two replicas, LOCAL_QUORUM needs both: while a node is down, mail is refused.",
+            remedy, "datacenter %.60s has replication factor %u", one->name, one->copies);
     }
     if (one->nodes < one->copies) {
-        ph_doctor_wrong(doctor, "There are fewer copies than the keyspace promises.", "add nodes there",
-                        "datacenter %.60s has %u nodes for %u copies", one->name, one->nodes, one->copies);
+        ph_doctor_wrong(doctor, "There are fewer replicas than the replication factor requires.",
+                        "add nodes to that datacenter", "datacenter %.60s has %u nodes for %u replicas",
+                        one->name, one->nodes, one->copies);
     }
     if (one->down > 0 && !doctor->is_served) { /* a server says so itself */
-        ph_doctor_wrong(doctor, "One more may be one too many.", "nodetool status; start them",
+        ph_doctor_wrong(doctor, "Another node failure may cause the loss of quorum.",
+                        "check nodetool status, and start those nodes",
                         "%u of %u nodes of datacenter %.60s are down", one->down, one->nodes, one->name);
     }
 }
@@ -83,11 +87,10 @@ static void check_majority(struct ph_doctor *doctor, const struct ph_app_topolog
     }
     for (size_t i = 0; topology->count > 1 && i < topology->count; i++) {
         if ((all - topology->list[i].copies) * 2 <= all) {
-            ph_doctor_note(
-                doctor,
-                "profile lwt: without datacenter %.60s nothing is written anywhere; a third one, or "
-                "profile lwt-free, does without",
-                topology->list[i].name);
+            ph_doctor_note(doctor,
+                           "profile lwt: if datacenter %.60s is down, writes fail everywhere; a third "
+                           "datacenter or profile lwt-free avoids this",
+                           topology->list[i].name);
         }
     }
 }
@@ -102,30 +105,30 @@ void ph_doctor_cluster(struct ph_doctor *doctor)
         return;
     }
     if (ph_app_cassandra_topology(doctor->config, &topology, &err) != PH_OK) {
-        ph_doctor_note(doctor, "Cassandra cannot be asked: %s", err.text);
+        ph_doctor_note(doctor, "cannot query Cassandra: %s", err.text);
         return;
     }
     if (topology.is_simple) {
-        ph_doctor_wrong(doctor, "A second datacenter would get copies at random.",
-                        "ALTER KEYSPACE with NetworkTopologyStrategy: docs/cassandra.md",
-                        "keyspace %.48s has SimpleStrategy", section->keyspace);
+        ph_doctor_wrong(doctor, "Replicas would be placed in a second datacenter at random.",
+                        "use ALTER KEYSPACE to switch to NetworkTopologyStrategy; see docs/cluster.md",
+                        "keyspace %.48s uses SimpleStrategy", section->keyspace);
     }
     for (size_t i = 0; i < topology.count; i++) {
         is_here = is_here || strcmp(topology.list[i].name, section->local_datacenter) == 0;
         check_datacenter(doctor, &topology.list[i]);
     }
     if (!is_here) {
-        ph_doctor_wrong(doctor, "LOCAL_QUORUM finds nobody there: all mail is refused.",
+        ph_doctor_wrong(doctor, "LOCAL_QUORUM cannot be reached: all mail is refused.",
                         "correct cassandra.local_datacenter, or the keyspace's replication",
-                        "keyspace %.48s has no copies in datacenter %.60s", section->keyspace,
+                        "keyspace %.48s has no replicas in datacenter %.60s", section->keyspace,
                         section->local_datacenter);
     }
     if (section->profile == PH_CONFIG_PROFILE_LWT) {
         check_majority(doctor, &topology);
     }
     if (topology.ahead_ms > CLOCK_MS_MANY || topology.ahead_ms < -CLOCK_MS_MANY) {
-        ph_doctor_wrong(doctor, "The later write wins, by these clocks: changes may be lost.",
-                        "let chrony or systemd-timesyncd run on every machine",
+        ph_doctor_wrong(doctor, "Cassandra resolves conflicts by timestamp, so changes may be lost.",
+                        "run chrony or systemd-timesyncd on every machine",
                         "this clock is %lld ms %s Cassandra's",
                         (long long)(topology.ahead_ms > 0 ? topology.ahead_ms : -topology.ahead_ms),
                         topology.ahead_ms > 0 ? "ahead of" : "behind");

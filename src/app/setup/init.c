@@ -70,36 +70,36 @@ static void add_steps(const struct ph_init_plan *plan, struct ph_buf *steps)
 {
     if (plan->is_self_signed) {
         ph_buf_printf(steps,
-                      "Mail programs will ask about the self-signed certificate; with one of an authority, "
-                      "name it in tls.certificates and reload.\n");
+                      "Mail clients will warn about the self-signed certificate. When you have one from "
+                      "a CA, add it to tls.certificates and reload.\n");
     }
     struct stat info;
     if (plan->has_owner && stat(plan->key, &info) == 0 && info.st_uid != plan->uid &&
         !(info.st_gid == plan->gid && (info.st_mode & 040) != 0) && (info.st_mode & 04) == 0) {
-        ph_buf_printf(
-            steps,
-            "The user %s cannot read %s. Let your ACME client's deploy hook run: install -m 0640 -g %s KEY "
-            "/etc/posthouse/tls/, and the certificate likewise, and name these.\n",
-            PH_INIT_SERVER_USER, plan->key, PH_INIT_SERVER_USER);
+        ph_buf_printf(steps,
+                      "The user %s cannot read %s. In your ACME client's deploy hook, run: install -m "
+                      "0640 -g %s KEY /etc/posthouse/tls/. Copy the certificate the same way, and put "
+                      "both paths in tls.certificates.\n",
+                      PH_INIT_SERVER_USER, plan->key, PH_INIT_SERVER_USER);
     }
     if (geteuid() == 0 && !plan->has_owner) {
-        ph_buf_printf(
-            steps,
-            "Make a user for the server: useradd --system --home-dir %s --shell /usr/sbin/nologin %s; "
-            "chown -R %s: %s; chown %s: %s\n",
-            plan->data_dir, PH_INIT_SERVER_USER, PH_INIT_SERVER_USER, plan->data_dir, PH_INIT_SERVER_USER,
-            plan->key);
+        ph_buf_printf(steps,
+                      "Create a system user for the server: useradd --system --home-dir %s --shell "
+                      "/usr/sbin/nologin %s; chown -R %s: %s; chown %s: %s\n",
+                      plan->data_dir, PH_INIT_SERVER_USER, PH_INIT_SERVER_USER, plan->data_dir,
+                      PH_INIT_SERVER_USER, plan->key);
     }
     if (plan->domain[0] == '\0') {
-        ph_buf_str(steps, "Name a domain: posthouse domain add example.org\n");
+        ph_buf_str(steps, "Add a domain: posthouse domain add example.org\n");
     }
     if (plan->user[0] == '\0') {
-        ph_buf_str(steps, "Make a user: posthouse user add alice@example.org\n");
+        ph_buf_str(steps, "Add a user: posthouse user add alice@example.org\n");
     }
     ph_buf_printf(steps,
-                  "Start it: systemctl restart posthouse (without systemd: posthouse --config %s serve)\n",
+                  "Start the server: systemctl restart posthouse (without systemd: posthouse "
+                  "--config %s serve)\n",
                   plan->config_path);
-    ph_buf_str(steps, "See how it is: posthouse status\n");
+    ph_buf_str(steps, "Check the server: posthouse status\n");
 }
 
 static json_t *lines_of(const struct ph_buf *text)
@@ -132,11 +132,12 @@ static void tell(const struct ph_cli_call *call, const struct ph_init_plan *plan
         fputc('\n', stdout);
         json_decref(all);
     } else {
-        printf("Written: %s\n", plan->config_path);
-        printf("%s %s\n\n", is_new ? "Made, self-signed:" : "Certificate:", plan->certificate);
-        printf(
-            "In the DNS (the TLSA record only where the zone is signed, and new with each new key):\n\n%s\n",
-            ph_buf_cstr(&records));
+        printf("Configuration written: %s\n", plan->config_path);
+        printf("%s %s\n\n", is_new ? "Self-signed certificate created:" : "Certificate:", plan->certificate);
+        printf("Create these DNS records (TLSA only if the zone uses DNSSEC; update it whenever "
+               "the key changes):\n\n"
+               "%s\n",
+               ph_buf_cstr(&records));
         printf("Next:\n\n%s", ph_buf_cstr(&steps));
     }
     ph_buf_fini(&steps);

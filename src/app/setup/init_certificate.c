@@ -142,7 +142,7 @@ int ph_init_make_certificate(const struct ph_init_plan *plan, bool *out_is_new, 
     if (result == PH_OK) {
         EVP_PKEY *key = EVP_EC_gen("P-256");
         X509 *certificate = key == NULL ? NULL : self_signed(key, plan->hostname);
-        result = certificate == NULL ? fail_openssl(err, "making a certificate")
+        result = certificate == NULL ? fail_openssl(err, "cannot create a certificate")
                                      : write_both(plan, key, certificate, err);
         X509_free(certificate);
         EVP_PKEY_free(key);

@@ -15,16 +15,19 @@
 
 void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
 {
-    ph_buf_str(text,
-               "# Configuration of Posthouse, written by `posthouse init`; posthouse.yaml(5) has every key.\n"
-               "# After a change: `posthouse check-config`, then restart or reload.\n\n");
+    ph_buf_str(text, "# Posthouse configuration, written by `posthouse init`. posthouse.yaml(5) lists "
+                     "all keys.\n"
+                     "# After a change, run `posthouse check-config`, then restart or reload.\n\n");
     ph_buf_printf(text,
                   "# Selects the defaults of all other keys. An upgrade never raises it.\n"
                   "compatibility_level: %d\n\n",
                   PH_CONFIG_LEVEL_NEWEST);
     ph_buf_printf(text, "hostname: %s\ndata_dir: \"%s\"\n", plan->hostname, plan->data_dir);
     if (plan->has_owner) {
-        ph_buf_str(text, "# Whom the server becomes where root starts it.\nuser: " PH_INIT_SERVER_USER "\n");
+        ph_buf_str(
+            text,
+            "# System user that the server switches to when started as root.\nuser: " PH_INIT_SERVER_USER
+            "\n");
     }
     ph_buf_str(text, "\nlisteners:\n");
     for (unsigned i = 0; i < PH_INIT_SERVICE_COUNT; i++) {
@@ -34,10 +37,9 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
                           ph_init_services[i].tls);
         }
     }
-    ph_buf_str(
-        text,
-        "  # For a mail server in front of this one.\n"
-        "  # - {protocol: lmtp, address: \"unix:/run/posthouse/lmtp.sock\", tls: none, mode: \"0660\"}\n");
+    ph_buf_str(text, "  # For delivery from an upstream MTA.\n"
+                     "  # - {protocol: lmtp, address: \"unix:/run/posthouse/lmtp.sock\", tls: none, "
+                     "mode: \"0660\"}\n");
     ph_buf_printf(text, "\ntls:\n  certificates:\n    - certificate: \"%s\"\n      key: \"%s\"\n",
                   plan->certificate, plan->key);
 }

@@ -49,8 +49,7 @@ static size_t add_addresses(const char *hostname, struct ph_buf *lines)
 void ph_init_records(const struct ph_init_plan *plan, const char *digest, struct ph_buf *lines)
 {
     if (add_addresses(plan->hostname, lines) == 0) {
-        ph_buf_printf(lines, "; %s. IN A and AAAA: the addresses at which the world reaches this host\n",
-                      plan->hostname);
+        ph_buf_printf(lines, "; %s. IN A and AAAA: the public addresses of this host\n", plan->hostname);
     }
     if (plan->domain[0] != '\0') {
         ph_buf_printf(lines, "%s. IN MX 10 %s.\n", plan->domain, plan->hostname);

@@ -60,11 +60,10 @@ int ph_init_parse_ports(struct ph_init_plan *plan, const char *text, struct ph_e
         } else if (i < PH_INIT_SERVICE_COUNT && ph_bytes_to_u64(value, &port) && port <= 65535) {
             plan->ports[i] = (int)port;
         } else {
-            return ph_fail(
-                err, PH_EINVALID,
-                "ports: expected NAME=PORT or NAME=none, NAME one of smtp submission submissions pop3 pop3s imap imaps, "
-                "found \"%.*s\"",
-                (int)item.len, (const char *)item.ptr);
+            return ph_fail(err, PH_EINVALID,
+                           "ports: expected NAME=PORT or NAME=none, where NAME is one of smtp submission "
+                           "submissions pop3 pop3s imap imaps, found \"%.*s\"",
+                           (int)item.len, (const char *)item.ptr);
         }
     }
     return PH_OK;
@@ -89,11 +88,12 @@ int ph_init_parse_addresses(struct ph_init_plan *plan, const char *text, struct 
         ph_buf_fini(&address);
         if (!is_valid) {
             return ph_fail(err, PH_EINVALID,
-                           "address: expected IP addresses as 192.0.2.1,[2001:db8::1], found \"%.*s\"",
+                           "address: expected IP addresses such as 192.0.2.1,[2001:db8::1], found \"%.*s\"",
                            (int)item.len, (const char *)item.ptr);
         }
     }
-    return plan->address_count > 0 ? PH_OK : ph_fail(err, PH_EINVALID, "address: expected one at least");
+    return plan->address_count > 0 ? PH_OK
+                                   : ph_fail(err, PH_EINVALID, "address: expected at least one address");
 }
 
 static int check_name(const char *what, const char *text, struct ph_error *err)
@@ -101,7 +101,8 @@ static int check_name(const char *what, const char *text, struct ph_error *err)
     if (ph_config_kind_has(PH_CONFIG_KIND_HOSTNAME, ph_bytes_str(text))) {
         return PH_OK;
     }
-    return ph_fail(err, PH_EINVALID, "%s: expected a name as mx.example.org, found \"%.100s\"", what, text);
+    return ph_fail(err, PH_EINVALID, "%s: expected a name such as mx.example.org, found \"%.100s\"", what,
+                   text);
 }
 
 /* A path also stands between quotes in the file. */
@@ -141,14 +142,14 @@ static int ask_names(const struct asker *asker, struct ph_init_plan *plan, struc
 {
     char machine[256] = "";
     (void)gethostname(machine, sizeof machine - 1);
-    int result =
-        answer(asker, PH_CLI_HOSTNAME, "Name of this host in the DNS", machine, &plan->hostname, err);
+    int result = answer(asker, PH_CLI_HOSTNAME, "DNS name of this host", machine, &plan->hostname, err);
     if (result == PH_OK) {
         result = check_name("host name", plan->hostname, err);
     }
     if (result == PH_OK && strchr(plan->hostname, '.') == NULL) {
         result =
-            ph_fail(err, PH_EINVALID, "host name: expected a full name as mx.example.org, found \"%.100s\"",
+            ph_fail(err, PH_EINVALID,
+                    "host name: expected a fully qualified name such as mx.example.org, found \"%.100s\"",
                     plan->hostname);
     }
     if (result != PH_OK) {
@@ -157,7 +158,7 @@ static int ask_names(const struct asker *asker, struct ph_init_plan *plan, struc
     /* mx.example.org takes mail for example.org. */
     const char *parent = strchr(plan->hostname, '.') + 1;
     const char *guess = strchr(parent, '.') == NULL ? plan->hostname : parent;
-    result = answer(asker, PH_CLI_DOMAIN, "Domain to take mail for, or none", asker->may_ask ? guess : "",
+    result = answer(asker, PH_CLI_DOMAIN, "Domain to accept mail for, or none", asker->may_ask ? guess : "",
                     &plan->domain, err);
     if (result == PH_OK && strcmp(plan->domain, "none") == 0) {
         plan->domain[0] = '\0';
@@ -171,7 +172,7 @@ static int ask_user(const struct asker *asker, struct ph_init_plan *plan, struct
         plan->user = ph_strdup("");
         return asker->call->values[PH_CLI_USER] == NULL
                    ? PH_OK
-                   : ph_fail(err, PH_EINVALID, "user: a domain is needed too");
+                   : ph_fail(err, PH_EINVALID, "user: --domain is required too");
     }
     char *user = NULL;
     int result =
@@ -189,7 +190,7 @@ static int ask_user(const struct asker *asker, struct ph_init_plan *plan, struct
     if (result == PH_OK && plan->user[0] != '\0' && !asker->may_ask &&
         !ph_cli_has(asker->call, PH_CLI_PASSWORD_STDIN)) {
         result =
-            ph_fail(err, PH_EINVALID, "no terminal to ask for the user's password on: give --password-stdin");
+            ph_fail(err, PH_EINVALID, "no terminal to prompt for the user's password: use --password-stdin");
     }
     return result;
 }
@@ -203,7 +204,7 @@ static int ask_ports(const struct asker *asker, struct ph_init_plan *plan, struc
     }
     char *ports = NULL;
     int result =
-        answer(asker, PH_CLI_PORTS, "Ports (NAME=none leaves one out)", ph_buf_cstr(&standard), &ports, err);
+        answer(asker, PH_CLI_PORTS, "Ports (NAME=none disables one)", ph_buf_cstr(&standard), &ports, err);
     if (result == PH_OK) {
         result = ph_init_parse_ports(plan, ports, err);
     }
@@ -226,13 +227,13 @@ static int ask_certificate(const struct asker *asker, struct ph_init_plan *plan,
 {
     const struct ph_cli_call *call = asker->call;
     if ((call->values[PH_CLI_CERTIFICATE] == NULL) != (call->values[PH_CLI_KEY] == NULL)) {
-        return ph_fail(err, PH_EINVALID, "--certificate and --key belong together");
+        return ph_fail(err, PH_EINVALID, "--certificate and --key must be given together");
     }
     int result =
-        answer(asker, PH_CLI_CERTIFICATE, "Certificate of an ACME client (PEM), or none to sign one here",
+        answer(asker, PH_CLI_CERTIFICATE, "Certificate file (PEM), or none to create a self-signed one",
                asker->may_ask ? "none" : "", &plan->certificate, err);
     if (result == PH_OK && plan->certificate[0] != '\0' && strcmp(plan->certificate, "none") != 0) {
-        result = answer(asker, PH_CLI_KEY, "Its key (PEM)", "", &plan->key, err);
+        result = answer(asker, PH_CLI_KEY, "Private key file (PEM)", "", &plan->key, err);
         result = result == PH_OK ? check_path("certificate", plan->certificate, err) : result;
         return result == PH_OK ? check_path("key", plan->key, err) : result;
     }

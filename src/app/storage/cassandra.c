@@ -104,8 +104,8 @@ static int driver_options(const struct ph_config *config, struct ph_cql_options 
         .threads = section->threads,
     };
     if (result == PH_OK && (section->contact_points_count == 0 || section->local_datacenter[0] == '\0')) {
-        result =
-            ph_fail(err, PH_EINVALID, "cassandra.contact_points and cassandra.local_datacenter say nothing");
+        result = ph_fail(err, PH_EINVALID,
+                         "cassandra.contact_points and cassandra.local_datacenter must both be set");
     }
     return result;
 }
@@ -116,7 +116,7 @@ static int explain(const struct ph_config_cassandra *section, int result, struct
     if (result == PH_EUNAVAILABLE && err != NULL) {
         struct ph_error said = *err;
         return ph_fail(err, result,
-                       "no node of datacenter %.40s answers (cassandra.contact_points: %.60s%s): %.100s",
+                       "no node of datacenter %.40s responds (cassandra.contact_points: %.60s%s): %.100s",
                        section->local_datacenter, section->contact_points[0],
                        section->contact_points_count > 1 ? ", ..." : "", said.text);
     }
@@ -197,9 +197,9 @@ int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassand
     }
     *out_profile = now.profile;
     return result == PH_OK && now.is_changing
-               ? ph_fail(
-                     err, PH_EBUSY,
-                     "`posthouse schema upgrade --profile` has not come to its end: give it again if it does not run")
+               ? ph_fail(err, PH_EBUSY,
+                         "`posthouse schema upgrade --profile` has not finished: if it is no longer "
+                         "running, run it again")
                : result;
 }
 
@@ -216,8 +216,8 @@ static int take_up(struct ph_cql_session *session, const struct ph_cassandra_key
         char text[128];
         snprintf(text, sizeof text,
                  keyspace->profile == PH_CASSANDRA_LWT_FREE
-                     ? "profile lwt-free counts nothing: %zu mailboxes"
-                     : "%zu mailboxes count on above what was given since",
+                     ? "profile lwt-free has no counters to raise: %zu mailboxes"
+                     : "raised the UID and MODSEQ counters of %zu mailboxes",
                  mailboxes);
         each(text, NULL, ctx);
     }
@@ -277,7 +277,7 @@ static int ask_cell(struct ph_cql_session *session, const char *text, struct ph_
     bool is_there =
         ph_cql_result_row_count(*out_result) == 1 && ph_cql_result_cell(*out_result, 0, 0, &ptr, &len);
     *out_cell = ph_bytes_of(ptr, len);
-    return is_there ? PH_OK : ph_fail(err, PH_ENOTFOUND, "there is no such keyspace");
+    return is_there ? PH_OK : ph_fail(err, PH_ENOTFOUND, "no such keyspace");
 }
 
 static int read_replication(struct ph_cql_session *session, const struct ph_config_cassandra *section,

@@ -4,7 +4,8 @@
 
 static int refuse(struct ph_error *err)
 {
-    return ph_fail(err, PH_EINVALID, "this posthouse was built without Cassandra (meson option -Dcassandra)");
+    return ph_fail(err, PH_EINVALID,
+                   "this posthouse was built without Cassandra support (meson option -Dcassandra)");
 }
 
 int ph_app_cassandra_open(const struct ph_config *config, const struct ph_log *log, bool is_brief,

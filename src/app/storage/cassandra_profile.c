@@ -41,12 +41,11 @@ static void say_rows(const struct saying *saying, enum ph_cassandra_profile to,
              outlook->mailboxes, about, outlook->messages);
     saying->each(text, NULL, saying->ctx);
     if (to == PH_CASSANDRA_LWT && (outlook->is_change || outlook->has_old_keys)) {
-        snprintf(text, sizeof text,
-                 "%s%" PRIu64 " of them get rows that have their UIDs for keys, while servers run", about,
-                 outlook->keys);
+        snprintf(text, sizeof text, "%s%" PRIu64 " of them will be rekeyed by UID while the servers run",
+                 about, outlook->keys);
         saying->each(text, NULL, saying->ctx);
     } else if (outlook->is_change) {
-        saying->each("none of their rows is changed", NULL, saying->ctx);
+        saying->each("no rows need to change", NULL, saying->ctx);
     }
 }
 
@@ -58,14 +57,14 @@ static int look(struct ph_cql_session *session, const struct ph_cassandra_keyspa
     int result = ph_cassandra_profile_look(session, keyspace, &outlook, err);
     if (result == PH_OK) {
         const char *to = ph_cassandra_profile_name(keyspace->profile);
-        snprintf(text, sizeof text, outlook.is_change ? "profile %s becomes %s" : "profile %s stays %s",
+        snprintf(text, sizeof text, outlook.is_change ? "profile %s changes to %s" : "profile %s stays %s",
                  ph_cassandra_profile_name(outlook.from), to);
         saying->each(text, NULL, saying->ctx);
         say_findings(saying, &outlook.missing);
         say_rows(saying, keyspace->profile, &outlook);
     }
     if (result == PH_OK && outlook.is_change && outlook.process_count > 0) {
-        snprintf(text, sizeof text, "%zu to be reloaded with it, or stopped, before: %s",
+        snprintf(text, sizeof text, "reload with the new profile, or stop, these servers first (%zu): %s",
                  outlook.process_count, outlook.processes);
         saying->each(text, NULL, saying->ctx);
     }
@@ -83,7 +82,7 @@ static int say_progress(const struct ph_rekey_counts *counts, void *ctx, struct 
     if (saying->said_ms == 0 || now_ms - saying->said_ms >= SAY_MS) {
         saying->said_ms = now_ms;
         fprintf(stderr, "%s: %.1f %%, %" PRIu64 " mailboxes, %" PRIu64 " messages changed\n",
-                counts->is_second ? "second look" : "mailboxes", counts->part * 100, counts->mailboxes,
+                counts->is_second ? "second pass" : "mailboxes", counts->part * 100, counts->mailboxes,
                 counts->messages);
     }
     return PH_OK;
@@ -109,8 +108,8 @@ static int rekey(const struct ph_config *config, struct ph_cql_session *session,
     }
     if (result == PH_OK) {
         snprintf(text, sizeof text,
-                 "all rows have UIDs for keys: %" PRIu64 " messages of %" PRIu64 " mailboxes%s",
-                 counts.messages, counts.mailboxes, counts.was_resumed ? ", and those of earlier runs" : "");
+                 "all rows are keyed by UID: %" PRIu64 " messages in %" PRIu64 " mailboxes%s",
+                 counts.messages, counts.mailboxes, counts.was_resumed ? ", plus those of earlier runs" : "");
         saying->each(text, NULL, saying->ctx);
     }
     return result;
@@ -175,7 +174,7 @@ int ph_app_cassandra_profile(const struct ph_config *config, struct ph_cql_sessi
     if (result != PH_OK) {
         return result;
     }
-    snprintf(text, sizeof text, "profile %s: servers that have it in their configuration may start",
+    snprintf(text, sizeof text, "profile %s: servers configured with this profile can now start",
              ph_cassandra_profile_name(now.profile));
     each(text, NULL, ctx);
     return now.has_old_keys ? rekey(config, session, &request->keyspace, &saying, err) : PH_OK;

@@ -69,7 +69,7 @@ static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
     bool is_unfinished = access(mark, F_OK) == 0;
     free(mark);
     if (is_unfinished) {
-        return ph_fail(err, PH_EUNAVAILABLE, "%.180s: a backup was not restored to its end, restore it again",
+        return ph_fail(err, PH_EUNAVAILABLE, "%.180s: a restore was interrupted; run posthouse restore again",
                        root->data_dir);
     }
     return ph_sqlite_open(&options, &layers->db, err);

@@ -34,10 +34,11 @@ static int read_keys(const char *path, struct keys *out_keys, struct ph_error *e
     setbuf(file, NULL); /* no copy of the secret stays in a buffer */
     bool is_read = read_line(file, out_keys->access) && read_line(file, out_keys->secret);
     fclose(file);
-    return is_read ? PH_OK
-                   : ph_fail(err, PH_EINVALID,
-                             "s3.key_file: %.160s: expected the access key and the secret key, a line each",
-                             path);
+    return is_read
+               ? PH_OK
+               : ph_fail(err, PH_EINVALID,
+                         "s3.key_file: %.160s: expected the access key and the secret key on separate lines",
+                         path);
 }
 
 int ph_app_s3_check(const struct ph_config *config, struct ph_error *err)

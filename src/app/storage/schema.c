@@ -11,10 +11,11 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
         return ph_app_cassandra_schema(config, request, each, ctx, err);
     }
     if (request->work == PH_APP_SCHEMA_CREATE) {
-        return ph_fail(err, PH_EINVALID, "a store in SQLite is made when the server first starts");
+        return ph_fail(err, PH_EINVALID,
+                       "a SQLite store is created automatically when the server first starts");
     }
     if (request->work == PH_APP_SCHEMA_RESTORED) {
-        return ph_fail(err, PH_EINVALID, "a store in SQLite is brought back by posthouse restore");
+        return ph_fail(err, PH_EINVALID, "use posthouse restore to restore a SQLite store");
     }
     return ph_sqlite_schema_work(config->root->data_dir, request->work == PH_APP_SCHEMA_UPGRADE, each, ctx,
                                  err);
