@@ -95,7 +95,8 @@ static int check_loops(struct ph_delivery *delivery, const struct header_facts *
             return PH_OK;
         }
     }
-    return ph_fail(&delivery->error, PH_ECONFLICT, "mail loop: delivered to these mailboxes before");
+    return ph_fail(&delivery->error, PH_ECONFLICT,
+                   "mail loop: the message was already delivered to these mailboxes");
 }
 
 /* What stands behind the trace fields of each mailbox and in front of what is taken from the spool. *OUT_ADDED: where
@@ -159,7 +160,7 @@ static int add_to_mailbox(struct ph_delivery *delivery, struct ph_plan *plan, co
     ph_trace_put_delivered_to(prefix, target->user);
     ph_buf_bytes(prefix, common);
     if (prefix->has_overflowed) {
-        return ph_fail(&delivery->error, PH_EBUG, "no room for the trace fields");
+        return ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large");
     }
     struct ph_blob_content header = {
         .prefix = ph_buf_view(prefix),
@@ -311,7 +312,7 @@ static int prepare(struct ph_delivery *delivery, const struct ph_trace *trace)
     }
     delivery->by = (struct ph_by){trace->protocol, trace->session, trace->peer};
     if (delivery->targets.count == 0) {
-        return ph_fail(&delivery->error, PH_EBUG, "a delivery without a recipient");
+        return ph_fail(&delivery->error, PH_EBUG, "the delivery has no recipient");
     }
     int rc = trouble_of_store(delivery, read_header(delivery, &header));
     if (rc != PH_OK) {
@@ -326,7 +327,7 @@ static int prepare(struct ph_delivery *delivery, const struct ph_trace *trace)
     struct span added;
     put_common(delivery, trace, now_us, header, &facts, &common, &added);
     rc = common.has_overflowed
-             ? ph_fail(&delivery->error, PH_EBUG, "no room for the trace fields")
+             ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
              : trouble_of_store(delivery, ph_delivery_take_room(delivery, trace->has_reply_each,
                                                                 common.len + delivery->spool.size -
                                                                     facts.return_path_end));

@@ -23,7 +23,7 @@ static int find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_
     *out_row = (struct ph_mailbox_row){.user = user, .name = name};
     *out_exists = true;
     if (user.len == 0) {
-        return ph_fail(err, PH_EINVALID, "a mailbox of nobody");
+        return ph_fail(err, PH_EINVALID, "a mailbox must have an owner");
     }
     uint64_t ticket;
     bool is_known = ph_path_cache_get(mailboxes->paths, out_row, &ticket);

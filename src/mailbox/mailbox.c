@@ -47,7 +47,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
     }
     if (result == PH_OK && mailboxes->caps.acl_is_read_only && !ph_rights_are_owners(access, user)) {
         result =
-            ph_fail(err, PH_EDENIED, "where James has the lists nobody could share it with who makes it");
+            ph_fail(err, PH_EDENIED, "only the owner can create mailboxes in a keyspace shared with James");
     }
     if (result == PH_OK) {
         struct ph_mailbox_row row;
@@ -72,7 +72,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
         }
     }
     if (result == PH_ECONFLICT) {
-        (void)ph_fail(err, result, "mailbox %.*s of %.*s exists", (int)canonical.len,
+        (void)ph_fail(err, result, "mailbox %.*s of %.*s already exists", (int)canonical.len,
                       (const char *)canonical.ptr, (int)user.len, (const char *)user.ptr);
     }
     ph_arena_fini(&arena);

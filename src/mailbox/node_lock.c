@@ -74,7 +74,7 @@ int ph_node_lock_settle(struct ph_node_lock *lock, struct ph_error *err)
     if (result == PH_OK && lock->has_other) {
         char node[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&lock->other.node, node);
-        result = ph_fail(err, PH_EBUSY, "the maildrop is open in a session of node %s", node);
+        result = ph_fail(err, PH_EBUSY, "the maildrop is open in a session on node %s", node);
     }
     return result;
 }

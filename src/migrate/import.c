@@ -396,9 +396,9 @@ int ph_import_run(struct ph_source *source, const struct ph_import_options *opti
     }
     if (options->takes_deletions &&
         (import.has_left_out || out_counts->failed > 0 || ph_source_has_left_out(source))) {
-        listener->problem(
-            listener->ctx, "--delete",
-            "nothing was deleted here: the missing messages may have been moved here from another folder");
+        listener->problem(listener->ctx, "--delete",
+                          "nothing was deleted: part of the source was not imported, and the missing "
+                          "messages may have been moved there");
         import.sweep_count = 0;
     }
     for (size_t i = 0; result == PH_OK && more == 0 && i < import.sweep_count; i++) {

@@ -105,7 +105,7 @@ enum ph_step ph_imap_capability(struct ph_conn *conn, struct ph_imap_session *se
     ph_buf_str(ph_conn_out(conn), "* ");
     ph_imap_put_capabilities(conn, session);
     ph_buf_str(ph_conn_out(conn), "\r\n");
-    return ph_imap_ok(conn, session, "That is all");
+    return ph_imap_ok(conn, session, "Completed");
 }
 
 /* ---- GETJMAPACCESS ---- */
@@ -116,12 +116,12 @@ enum ph_step ph_imap_getjmapaccess(struct ph_conn *conn, struct ph_imap_session 
     (void)command;
     const char *url = ph_imap_context_of(conn)->jmap_url;
     if (url == NULL) {
-        return ph_imap_bad(conn, session, "This mail is not to be had by JMAP");
+        return ph_imap_bad(conn, session, "JMAP access is not available for this account");
     }
     size_t len = strlen(url);
     ph_buf_printf(ph_conn_out(conn), "* JMAPACCESS \"%.*s/.well-known/jmap\"\r\n",
                   (int)(len > 0 && url[len - 1] == '/' ? len - 1 : len), url);
-    return ph_imap_ok(conn, session, "That is the address");
+    return ph_imap_ok(conn, session, "GETJMAPACCESS completed");
 }
 
 /* ---- NOOP, CHECK, LOGOUT ---- */
@@ -137,7 +137,7 @@ enum ph_step ph_imap_logout(struct ph_conn *conn, struct ph_imap_session *sessio
                             const struct ph_imap_command *command)
 {
     (void)command;
-    ph_buf_str(ph_conn_out(conn), "* BYE Good bye\r\n");
+    ph_buf_str(ph_conn_out(conn), "* BYE Logging out\r\n");
     session->state = PH_IMAP_LOGOUT;
     session->hangs_up = true;
     session->end = "logout";
@@ -174,7 +174,7 @@ enum ph_step ph_imap_id(struct ph_conn *conn, struct ph_imap_session *session,
         ph_buf_str(out, " \"version\" \"" PH_VERSION "\"");
     }
     ph_buf_str(out, ")\r\n");
-    return ph_imap_ok(conn, session, "That is us");
+    return ph_imap_ok(conn, session, "ID completed");
 }
 
 /* ---- ENABLE ---- */
@@ -221,7 +221,7 @@ enum ph_step ph_imap_namespace(struct ph_conn *conn, struct ph_imap_session *ses
     ph_buf_printf(ph_conn_out(conn),
                   "* NAMESPACE ((\"\" \"%c\")) ((\"" PH_OTHER_USERS "%c\" \"%c\")) NIL\r\n",
                   PH_MAILBOX_DELIMITER, PH_MAILBOX_DELIMITER, PH_MAILBOX_DELIMITER);
-    return ph_imap_ok(conn, session, "Your own mailboxes, and what others share with you");
+    return ph_imap_ok(conn, session, "NAMESPACE completed");
 }
 
 /* ---- COMPRESS ---- */
@@ -232,8 +232,8 @@ enum ph_step ph_imap_compress(struct ph_conn *conn, struct ph_imap_session *sess
 {
     (void)command;
     if (ph_conn_is_compressed(conn)) {
-        return ph_imap_no(conn, session, "[COMPRESSIONACTIVE] DEFLATE is active already");
+        return ph_imap_no(conn, session, "[COMPRESSIONACTIVE] DEFLATE is already active");
     }
-    (void)ph_imap_ok(conn, session, "DEFLATE begins");
+    (void)ph_imap_ok(conn, session, "DEFLATE active");
     return PH_STEP_COMPRESS;
 }

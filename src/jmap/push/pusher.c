@@ -337,7 +337,8 @@ static void read_all(struct ph_jmap_pusher *pusher)
     struct names names = {0};
     struct ph_error err = {0};
     if (ph_devices_list_users(pusher->jmap->mailboxes, take_name, &names, &err) != PH_OK) {
-        ph_log_event(pusher->jmap->log, PH_LOG_WARNING, "push-failed", "who is to be told: %s", err.text);
+        ph_log_event(pusher->jmap->log, PH_LOG_WARNING, "push-failed", "cannot list push subscribers: %s",
+                     err.text);
     }
     for (size_t i = 0; i < names.count; i++) {
         read_user(pusher, names.list[i], NULL);
@@ -514,7 +515,7 @@ int ph_jmap_pusher_new(const struct ph_jmap *jmap, const struct ph_web_push_rule
     int result = ph_jobs_new(SENDERS, QUEUE_MAX, "ph-push", &pusher->senders, err);
     int rc = result == PH_OK ? pthread_create(&pusher->thread, NULL, run, pusher) : 0;
     if (rc != 0) {
-        result = ph_fail_errno(err, PH_EUNAVAILABLE, rc, "starting a thread");
+        result = ph_fail_errno(err, PH_EUNAVAILABLE, rc, "cannot start a thread");
         ph_jobs_free(&pusher->senders);
     }
     if (result != PH_OK) {

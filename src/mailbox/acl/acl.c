@@ -167,7 +167,7 @@ static int set_once(const struct setting *setting, struct ph_error *err)
                       : setting->how == PH_ACL_REMOVE ? had & ~setting->rights
                                                       : setting->rights;
     if (result == PH_OK && !has_entry && rights != 0 && reading.count >= PH_ACL_ENTRIES_MAX) {
-        result = ph_fail(err, PH_ELIMIT, "a mailbox can be shared by %d entries", PH_ACL_ENTRIES_MAX);
+        result = ph_fail(err, PH_ELIMIT, "a mailbox can have at most %d ACL entries", PH_ACL_ENTRIES_MAX);
     }
     if (result == PH_OK && (has_entry || rights != 0 || setting->may_be_coming)) {
         struct ph_plan plan;
@@ -192,7 +192,7 @@ static int check_identifier(struct ph_mailboxes *mailboxes, const struct ph_acce
 {
     struct ph_bytes who = whom(identifier);
     if (ph_bytes_eq(who, owner)) {
-        return ph_fail(err, PH_EINVALID, "the owner has all rights, always");
+        return ph_fail(err, PH_EINVALID, "the owner always has all rights");
     }
     if (!gives) {
         return PH_OK;
@@ -200,11 +200,12 @@ static int check_identifier(struct ph_mailboxes *mailboxes, const struct ph_acce
     if (ph_bytes_eq(who, anyone)) {
         bool may = is_negative(identifier) || mailboxes->shares_with_anyone || access->is_administrator;
         return may ? PH_OK
-                   : ph_fail(err, PH_EDENIED, "users share nothing with anyone here: imap.share_with_anyone");
+                   : ph_fail(err, PH_EDENIED,
+                             "sharing with \"anyone\" is disabled: see imap.share_with_anyone");
     }
     int result = ph_store_user_check(mailboxes->db, who, err);
     return result == PH_ENOTFOUND
-               ? ph_fail(err, PH_EINVALID, "there is no user %.*s", (int)who.len, (const char *)who.ptr)
+               ? ph_fail(err, PH_EINVALID, "user %.*s does not exist", (int)who.len, (const char *)who.ptr)
                : result;
 }
 
@@ -217,8 +218,7 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
     ph_arena_init(&arena, 0);
     int result = find(mailboxes, access, user, name, PH_RIGHT_ADMINISTER, &arena, &setting.row, err);
     if (result == PH_OK && mailboxes->caps.acl_is_read_only) {
-        result =
-            ph_fail(err, PH_EINVALID, "rights are changed through James where it works on the keyspace too");
+        result = ph_fail(err, PH_EINVALID, "in a keyspace shared with James, change rights through James");
     }
     if (result == PH_OK) {
         result = ph_acl_identifier(identifier, user, &arena, &setting.identifier, err);
@@ -243,7 +243,8 @@ int ph_acl_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, s
         result = PH_OK;
     }
     if (result == PH_ECONFLICT) {
-        result = ph_fail(err, PH_EBUSY, "the mailbox is gone, or others change its rights all the time");
+        result =
+            ph_fail(err, PH_EBUSY, "the mailbox was deleted, or its ACL keeps being changed concurrently");
     }
     if (result == PH_OK) {
         tell(mailboxes, &setting.row.id);

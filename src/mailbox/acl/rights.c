@@ -121,7 +121,7 @@ int ph_rights_check_owner(const struct ph_access *access, struct ph_bytes user, 
 {
     return ph_rights_are_owners(access, user)
                ? PH_OK
-               : ph_fail(err, PH_EDENIED, "%.*s may not do this with mailboxes of %.*s",
+               : ph_fail(err, PH_EDENIED, "%.*s does not have permission to do this in the mailboxes of %.*s",
                          (int)access->user.len, (const char *)access->user.ptr, (int)user.len,
                          (const char *)user.ptr);
 }
@@ -133,12 +133,12 @@ static int judge(unsigned has, unsigned needed, const struct ph_access *access, 
         return PH_OK;
     }
     if ((has & PH_RIGHT_LOOKUP) == 0) {
-        return ph_fail(err, PH_ENOTFOUND, "no mailbox %.*s of %.*s", (int)name.len, (const char *)name.ptr,
-                       (int)user.len, (const char *)user.ptr);
+        return ph_fail(err, PH_ENOTFOUND, "mailbox %.*s of %.*s does not exist", (int)name.len,
+                       (const char *)name.ptr, (int)user.len, (const char *)user.ptr);
     }
     char text[PH_RIGHTS_TEXT_MAX];
     ph_rights_format(needed & ~has, false, text);
-    return ph_fail(err, PH_EDENIED, "%.*s lacks the right %s to mailbox %.*s of %.*s", (int)access->user.len,
+    return ph_fail(err, PH_EDENIED, "%.*s lacks the right %s on mailbox %.*s of %.*s", (int)access->user.len,
                    (const char *)access->user.ptr, text, (int)name.len, (const char *)name.ptr, (int)user.len,
                    (const char *)user.ptr);
 }
@@ -233,6 +233,6 @@ int ph_rights_find_now(struct ph_mailboxes *mailboxes, const struct ph_access *a
     result = ph_mailbox_find_now(mailboxes, user, name, out_row, out_exists, err);
     return result != PH_OK || ph_uuid_eq(&out_row->id, &shared)
                ? result
-               : ph_fail(err, PH_ENOTFOUND, "no mailbox %.*s of %.*s is shared any more", (int)name.len,
+               : ph_fail(err, PH_ENOTFOUND, "mailbox %.*s of %.*s is no longer shared", (int)name.len,
                          (const char *)name.ptr, (int)user.len, (const char *)user.ptr);
 }

@@ -133,7 +133,7 @@ static int check_rename(struct renaming *renaming, const struct ph_access *acces
     int result = ph_rights_find_now(renaming->mailboxes, access, renaming->user, renaming->from,
                                     PH_RIGHT_DELETE_MAILBOX, &row, &exists, err);
     if (result == PH_OK && ph_mailbox_name_is_inbox(renaming->from)) {
-        result = ph_fail(err, PH_EDENIED, "only its owner renames an INBOX");
+        result = ph_fail(err, PH_EDENIED, "only the owner can rename INBOX");
     }
     return result == PH_OK ? ph_mailbox_check_parent(renaming->mailboxes, access, renaming->user,
                                                      renaming->to, &parent, &exists, err)
@@ -202,10 +202,10 @@ int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *ac
         result = check_rename(&renaming, access, err);
     }
     if (result == PH_OK && ph_mailbox_name_is_inbox(renaming.to)) {
-        result = ph_fail(err, PH_ECONFLICT, "INBOX is always there");
+        result = ph_fail(err, PH_ECONFLICT, "INBOX already exists");
     }
     if (result == PH_OK && ph_bytes_eq(renaming.to, renaming.from)) {
-        result = ph_fail(err, PH_ECONFLICT, "that is its name already");
+        result = ph_fail(err, PH_ECONFLICT, "the mailbox already has this name");
     }
     if (result == PH_OK && ph_mailbox_name_is_inbox(renaming.from)) {
         result = empty_inbox_into(&renaming, access, err);
@@ -274,8 +274,9 @@ static int check_some_level(struct ph_mailboxes *mailboxes, const struct ph_acce
             return result;
         }
     }
-    return ph_fail(err, PH_EDENIED, "%.*s may make no such mailbox of %.*s", (int)access->user.len,
-                   (const char *)access->user.ptr, (int)user.len, (const char *)user.ptr);
+    return ph_fail(err, PH_EDENIED, "%.*s does not have permission to create this mailbox for %.*s",
+                   (int)access->user.len, (const char *)access->user.ptr, (int)user.len,
+                   (const char *)user.ptr);
 }
 
 int ph_mailbox_check_parent(struct ph_mailboxes *mailboxes, const struct ph_access *access,
@@ -298,7 +299,7 @@ int ph_mailbox_check_parent(struct ph_mailboxes *mailboxes, const struct ph_acce
         *out_has_parent = true;
         result = ph_rights_check(mailboxes, access, &parent, PH_RIGHT_CREATE, err);
     } else if (result == PH_OK && !is_owner) {
-        result = ph_fail(err, PH_EDENIED, "the mailbox above is gone");
+        result = ph_fail(err, PH_EDENIED, "the parent mailbox no longer exists");
     }
     ph_arena_fini(&arena);
     return result == PH_ENOTFOUND ? ph_fail(err, PH_EDENIED, "no right to create mailboxes there") : result;

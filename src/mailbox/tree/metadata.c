@@ -61,8 +61,9 @@ static int check(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                  const struct ph_mailbox *mailbox, bool changes_shared, struct ph_error *err)
 {
     if (mailbox == NULL) {
-        return changes_shared ? ph_fail(err, PH_EDENIED, "what the server says is set by its configuration")
-                              : PH_OK;
+        return changes_shared
+                   ? ph_fail(err, PH_EDENIED, "shared server metadata can be set only in the configuration")
+                   : PH_OK;
     }
     unsigned needed = PH_RIGHT_LOOKUP | (unsigned)(changes_shared ? PH_RIGHT_WRITE : PH_RIGHT_READ);
     return ph_rights_check(mailboxes, access, mailbox, needed, err);
@@ -253,7 +254,8 @@ static bool read_uses(struct ph_bytes value, unsigned *out_uses)
 static int set_uses(struct setting *setting, const struct ph_metadata_entry *entry, struct ph_error *err)
 {
     unsigned uses = 0;
-    int result = read_uses(entry->value, &uses) ? PH_OK : ph_fail(err, PH_EINVALID, "no special use");
+    int result =
+        read_uses(entry->value, &uses) ? PH_OK : ph_fail(err, PH_EINVALID, "invalid special-use attribute");
     if (result == PH_OK) {
         result =
             ph_uses_set(setting->mailboxes, setting->access, setting->mailbox, uses, &setting->plan, err);
@@ -326,10 +328,11 @@ static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_e
             continue;
         }
         if (!place.exists) {
-            return refuse(setting, PH_METADATA_NO_PRIVATE, PH_EINVALID, "no private entries here", err);
+            return refuse(setting, PH_METADATA_NO_PRIVATE, PH_EINVALID,
+                          "private entries are not supported for this mailbox", err);
         }
         if (setting->mailboxes->caps.metadata_is_text && !ph_utf8_is_valid(entry->value)) {
-            return ph_fail(err, PH_EINVALID, "values are text where Apache James reads them too");
+            return ph_fail(err, PH_EINVALID, "metadata values must be UTF-8 in a keyspace shared with James");
         }
         bool was_there = has_entry(&there, entry->name);
         struct ph_annotation annotation = {.value = entry->value};
@@ -350,7 +353,7 @@ static int set_scope(struct setting *setting, struct ph_bytes scope, struct ph_e
         }
     }
     if (result == PH_OK && added > 0 && count > setting->rules->entries_max) {
-        result = refuse(setting, PH_METADATA_TOO_MANY, PH_ELIMIT, "too many entries of metadata", err);
+        result = refuse(setting, PH_METADATA_TOO_MANY, PH_ELIMIT, "too many metadata entries", err);
     }
     return result;
 }
@@ -364,7 +367,7 @@ static int check_all(struct setting *setting, struct ph_error *err)
     for (size_t i = 0; i < setting->count; i++) {
         changes_shared |= is_in(setting->entries[i].name, shared_scope);
         if (setting->entries[i].value.len > setting->rules->value_max_bytes) {
-            return refuse(setting, PH_METADATA_TOO_LONG, PH_ELIMIT, "a value of metadata is too long", err);
+            return refuse(setting, PH_METADATA_TOO_LONG, PH_ELIMIT, "a metadata value is too long", err);
         }
     }
     return check(setting->mailboxes, setting->access, setting->mailbox, changes_shared, err);

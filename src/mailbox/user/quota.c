@@ -117,7 +117,7 @@ bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
 static int refuse(const struct ph_quota_account *account, struct ph_error *err)
 {
     const struct ph_quota *quota = &account->quota;
-    return ph_fail(err, PH_EOVERQUOTA, "%s has no room: %llu messages of %lld, %llu octets of %lld",
+    return ph_fail(err, PH_EOVERQUOTA, "%s is over quota: %llu of %lld messages, %llu of %lld bytes",
                    account->user, (unsigned long long)quota->usage.messages,
                    (long long)quota->max[PH_QUOTA_MESSAGES], (unsigned long long)quota->usage.octets,
                    (long long)quota->max[PH_QUOTA_OCTETS]);
@@ -336,7 +336,7 @@ int ph_quota_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                  struct ph_bytes name, enum ph_quota_type type, const uint64_t *max, struct ph_error *err)
 {
     if (!access->is_administrator) {
-        return ph_fail(err, PH_EDENIED, "only administrators set limits");
+        return ph_fail(err, PH_EDENIED, "only administrators can set quota limits");
     }
     struct ph_quotas *quotas = mailboxes->quotas;
     struct ph_arena arena;

@@ -181,18 +181,19 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     if (vacation->subject.len > PH_VACATION_SUBJECT_MAX ||
         ph_bytes_find(vacation->subject, '\r') < vacation->subject.len ||
         ph_bytes_find(vacation->subject, '\n') < vacation->subject.len) {
-        return ph_fail(err, PH_EINVALID, "a subject is one line of up to %d octets", PH_VACATION_SUBJECT_MAX);
+        return ph_fail(err, PH_EINVALID, "the subject must be a single line of at most %d bytes",
+                       PH_VACATION_SUBJECT_MAX);
     }
     if (ph_bytes_find(vacation->subject, '\0') < vacation->subject.len ||
         ph_bytes_find(vacation->text, '\0') < vacation->text.len ||
         ph_bytes_find(vacation->html, '\0') < vacation->html.len) {
-        return ph_fail(err, PH_EINVALID, "a text has no NUL");
+        return ph_fail(err, PH_EINVALID, "the text must not contain NUL");
     }
     if (vacation->to_ms != 0 && vacation->to_ms <= vacation->from_ms) {
-        return ph_fail(err, PH_EINVALID, "it ends before it begins");
+        return ph_fail(err, PH_EINVALID, "the end date must be after the start date");
     }
     if (vacation->text.len > PH_VACATION_TEXT_MAX || vacation->html.len > PH_VACATION_TEXT_MAX) {
-        return ph_fail(err, PH_EINVALID, "a text of more than %d octets", PH_VACATION_TEXT_MAX);
+        return ph_fail(err, PH_EINVALID, "the text is longer than %d bytes", PH_VACATION_TEXT_MAX);
     }
     struct ph_arena arena;
     struct ph_plan plan;
@@ -276,7 +277,8 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
         qsort(fresh.list, fresh.count, sizeof *fresh.list, compare);
     }
     if (result != PH_OK) {
-        ph_log_event(mailboxes->log, PH_LOG_WARNING, "vacations-unread", "who is away: %s", ignored.text);
+        ph_log_event(mailboxes->log, PH_LOG_WARNING, "vacations-unread",
+                     "cannot read the vacation settings: %s", ignored.text);
     }
     pthread_mutex_lock(&vacations->lock);
     if (vacations->generation != generation || (result != PH_OK && mailboxes->caps.sees_all_changes)) {

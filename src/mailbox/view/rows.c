@@ -390,7 +390,7 @@ static int complete_places(struct ph_mailboxes *mailboxes, struct ph_message_row
 {
     int result = ph_message_places_complete(mailboxes, row, err);
     return result == PH_ENOTFOUND && mailboxes->caps.lists_before_arrival
-               ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole")
+               ? ph_fail(err, PH_EUNAVAILABLE, "a message has not been fully replicated here yet")
                : result;
 }
 
@@ -509,7 +509,7 @@ int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *ro
     struct ph_message_row message = places_of(session, row);
     *out_reader = (struct ph_message_reader){.size = 0};
     if (row->is_gone) {
-        return ph_fail(err, PH_ENOTFOUND, "the message was expunged meanwhile");
+        return ph_fail(err, PH_ENOTFOUND, "the message has been expunged");
     }
     if (part == PH_MESSAGE_WHOLE && !row->has_body) {
         int result = complete_places(session->mailboxes, &message, err);
