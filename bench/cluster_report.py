@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The results of bench/cluster as text, and as tables and plots in docs/performance.md between its markers."""
+"""Formats the results of bench/cluster for the terminal, and writes them between the markers in the documentation."""
 
+import pathlib
 import statistics
 
 import report
@@ -12,7 +13,6 @@ STEPS = (
 )  # fmt: skip
 # What is wanted: throughput at saturation, times that of lwt; and the CPU of one node.
 TIMES = {"1": 6, "20": 10}
-TIMES_JAMES = 3
 TIMES_P50 = 10  # at the fixed rate
 DELIVERY_MS, SESSION_MS = (0.6, 2), (0.5, 3)
 
@@ -44,9 +44,9 @@ def p50(result):
 
 
 def mission_table(results):
-    head = ["link, profile", "mails/s accepted", "refused", "p50 ms", "p99 ms", f"p50 of `lwt` / p50 ({TIMES_P50} wanted)",
-            "SERIAL timeouts", "lost", "doubled",
-            "refused but there", "Cassandra CPU ms a mail", "Posthouse CPU ms a mail", "Paxos writes"]  # fmt: skip
+    head = ["link, profile", "mails/s accepted", "refused", "p50 ms", "p99 ms", f"p50 of `lwt` / p50 (target {TIMES_P50})",
+            "SERIAL timeouts", "lost", "duplicated",
+            "refused but stored", "Cassandra CPU ms/mail", "Posthouse CPU ms/mail", "Paxos writes"]  # fmt: skip
     rows = []
     for delay, profile, one in profiles_of(results):
         mission, sent = one["mission"], one["mission"]["steps"]["deliver"]
@@ -74,8 +74,8 @@ def steps_table(results):
 
 
 def saturation_table(results):
-    head = ["link, profile", "mails/s accepted", "times `lwt`", "wanted", "refused", "p50 ms", "p99 ms", "p50 of `lwt` / p50",
-            "Cassandra CPU ms a mail", "Posthouse CPU ms a mail"]  # fmt: skip
+    head = ["link, profile", "mails/s accepted", "times `lwt`", "target", "refused", "p50 ms", "p99 ms", "p50 of `lwt` / p50",
+            "Cassandra CPU ms/mail", "Posthouse CPU ms/mail"]  # fmt: skip
     rows = []
     for delay, profile, one in profiles_of(results):
         rounds = one["saturation"]
@@ -92,17 +92,38 @@ def saturation_table(results):
     return markdown(head, rows)
 
 
+def summary_table(results: dict) -> str:
+    """Returns one row per delay and profile: the fixed rate first, then saturation."""
+    head = ["link, profile", "accepted/s", "refused", "p50 ms", "p99 ms", "SERIAL timeouts", "Paxos writes", "max mails/s",
+            "max relative to `lwt`", "Cassandra CPU ms/mail", "Posthouse CPU ms/mail"]  # fmt: skip
+    rows = []
+    for delay, profile, one in profiles_of(results):
+        fixed, saturated = one["mission"]["steps"]["deliver"], middle(one["saturation"])
+        times = fixed["steps"]["deliver"]
+        lwt = results["delays"][delay].get("lwt") if profile != "lwt" else None
+        rows.append([f"{delay} ms, `{profile}`", number(rate(fixed), 1), str(fixed["refused"]), number(times["p50_ms"], 1),
+                     number(times["p99_ms"], 1), str(fixed["serial_timeouts"]), str(one["paxos_writes"]), number(rate(saturated), 0),
+                     times_as_much(rate, one["saturation"], lwt["saturation"]) if lwt else "-",
+                     number(saturated["cassandra_cpu_ms"], 2), number(saturated["posthouse_cpu_ms"], 3)])  # fmt: skip
+    return markdown(head, rows)
+
+
+def integrity_line(results: dict) -> str:
+    lost, doubled, beyond = (sum(one["mission"][key] for _, _, one in profiles_of(results)) for key in ("lost", "doubled", "beyond"))
+    return f"Messages lost: {lost}. Duplicated: {doubled}. Refused but stored: {beyond}."
+
+
 def beside_james(results):
     """Sentences on profile deferred against the rows that James wants, where both ran."""
-    return [f"With {delay} ms, `deferred` takes {times_as_much(rate, one['deferred']['saturation'], one['lwt-free+james']['saturation'])} "
-            f"times as many as `lwt-free+james`; {TIMES_JAMES} are wanted."
+    return [f"At {delay} ms, `deferred` accepts {times_as_much(rate, one['deferred']['saturation'], one['lwt-free+james']['saturation'])} "
+            "times as much mail as `lwt-free+james`."
             for delay, one in results["delays"].items() if {"deferred", "lwt-free+james"} <= set(one)]  # fmt: skip
 
 
 def statements_table(results):
     """Of the fixed rate: how often each was sent for a mail that was accepted, and how long it took on average."""
     found = profiles_of(results)
-    head = ["statement: a mail / of them conditional / mean ms", *(f"{delay} ms, `{profile}`" for delay, profile, _ in found)]
+    head = ["statement: per mail / conditional / mean ms", *(f"{delay} ms, `{profile}`" for delay, profile, _ in found)]
     sent = [one["mission"]["steps"]["deliver"] for _, _, one in found]
     rows = []
     for name in sorted({name for one in sent for name in one["statements"]}):
@@ -120,7 +141,7 @@ def statements_table(results):
 
 
 def alone_table(results):
-    head = ["one node of each, warm", "a second", "Posthouse CPU ms", "wanted at most", "Cassandra CPU ms", "wanted at most"]
+    head = ["operation", "per second", "Posthouse CPU ms", "target", "Cassandra CPU ms", "target"]
     rows = []
     for key, title, wanted in (("delivery", "delivery of 2 KB", DELIVERY_MS), ("session", "STAT, LIST, UIDL, one RETR", SESSION_MS)):
         rounds = results["alone"][key]
@@ -131,9 +152,9 @@ def alone_table(results):
 
 def deletions_table(results):
     one = results["alone"]["deletions"]
-    head = ["one maildrop, one node", "login p50 / p99 ms", "STAT p50 / p99 ms"]
+    head = ["maildrop", "login p50 / p99 ms", "STAT p50 / p99 ms"]
     titles = (("before", "before"), ("behind", f"right after {one['count']:,} deliveries and deletions"),
-              ("floor", "140 s later, its floor raised"))  # fmt: skip
+              ("floor", "140 s later, with the watermark advanced"))  # fmt: skip
     rows = [[title, *(f"{one[key][step]['p50_ms']:.1f} / {one[key][step]['p99_ms']:.1f}" for step in ("login", "stat"))]
             for key, title in titles]  # fmt: skip
     return markdown(head, rows)
@@ -166,43 +187,41 @@ def plot(results, path):
     found = profiles_of(results)
     names = [f"{delay} ms\n{profile}" for delay, profile, _ in found]
     left.bar(names, [rate(middle(one["saturation"])) for _, _, one in found], color=[colours[profile] for _, profile, _ in found])
-    left.set_ylabel("mails a second at saturation")
+    left.set_ylabel("mails per second at saturation")
     for place, (_, profile, one) in enumerate(found):
         times = one["mission"]["steps"]["deliver"]["steps"]["deliver"]
         right.plot([place, place], [times["p50_ms"], times["p99_ms"]], color=colours[profile], linewidth=6)
         right.plot([place], [times["p50_ms"]], color="black", marker="_", markersize=18)
     right.set_xticks(range(len(found)), names)
     right.set_yscale("log")
-    right.set_ylabel(f"ms a delivery, p50 to p99,\nat {results['options']['rate']} a second offered")
+    right.set_ylabel(f"delivery latency in ms, p50 to p99,\nat {results['options']['rate']} mails per second")
     figure.tight_layout()
     figure.savefig(path, metadata={"Date": None})
     pyplot.close(figure)
 
 
-def circumstances(results):
-    options, machine = results["options"], results["machine"]
-    load = f"load average {machine['load']:.1f} before"
-    load += f", {machine['load_after']:.1f} after" if "load_after" in machine else ""
-    about = f"One machine of {machine['processors']} processors, shared with other work ({load})."
-    if results["delays"]:
-        about += (f" Heaps of {options['heap']} MiB. Two datacenters of {options['nodes']} Cassandra and {options['posthouse']} Posthouse nodes; "
-                  f"{options['rate']} mails of 2 KB a second offered for {options['seconds']} s by "
-                  f"{options['offering']} connections, then {options['rounds']} rounds of {options['saturation']} s as fast as "
-                  f"they go by {options['connections']}.")  # fmt: skip
-        about += f" The link is {machine.get('link', 'a relay')}."
-        if options["lwt_seconds"] != options["seconds"]:
-            about += f" Profile `lwt` had the fixed rate for {options['lwt_seconds']} s."
+def describe_cluster(results: dict) -> str:
+    options = results["options"]
+    about = (f"Each of two datacenters has {options['nodes']} Cassandra and {options['posthouse']} Posthouse nodes, with "
+             f"{options['heap']} MiB heaps. The link is {results['machine'].get('link', 'a relay')}. "
+             f"Fixed rate: {options['rate']} mails of 2 KB per second for {options['seconds']} s, on {options['offering']} connections. "
+             f"Saturation: {options['rounds']} rounds of {options['saturation']} s, on {options['connections']} connections.")  # fmt: skip
+    if options["lwt_seconds"] != options["seconds"]:
+        about += f" Profile `lwt` ran at the fixed rate for {options['lwt_seconds']} s."
     return about
 
 
-def record(results, docs, section):
-    body = [circumstances(results)]
-    if results["delays"]:
-        image = f"performance-{section}.svg"
-        plot(results, docs / image)
-        body += ["At the fixed rate:", mission_table(results), "At saturation:", saturation_table(results), *beside_james(results),
-                 f"![Throughput and latency of the profiles]({image})", steps_table(results), statements_table(results)]  # fmt: skip
-    body += [deletions_table(results)] if section == "deletions" else alone_tables(results)
-    path = docs / "performance.md"
-    text = report.replace_between(path.read_text(encoding="utf-8"), section, "\n\n".join(body))
-    path.write_text(text, encoding="utf-8")
+def record(results: dict, docs: pathlib.Path, section: str) -> None:
+    """Writes one section. "cluster" is on the summary page and has the chart; the others are on the details page."""
+    command = f"    {results['command']}" if "command" in results else ""
+    body = [command, report.describe_machine(results["machine"])]
+    if section == "alone":
+        body.append(report.without_targets(alone_table(results)))
+    elif section == "deletions":
+        body.append(deletions_table(results))
+    else:
+        body += [describe_cluster(results), summary_table(results), integrity_line(results), *beside_james(results)]
+    if section == "cluster":
+        plot(results, docs / "performance-cassandra.svg")
+        body.append("![Throughput and latency by profile](performance-cassandra.svg)")
+    report.write_section(docs / (report.SUMMARY_PAGE if section == "cluster" else report.DETAILS_PAGE), section, body)

@@ -154,7 +154,7 @@ class Request:
 REQUESTS = (
     Request("weekend", f"{WEEKEND} new messages", WEEKEND, THUNDERBIRD),
     Request("all", "all messages", 0, THUNDERBIRD),
-    Request("web", f"a web mail's page of {PAGE}", PAGE, ROUNDCUBE),
+    Request("web", f"webmail page of {PAGE}", PAGE, ROUNDCUBE),
 )  # fmt: skip
 
 

@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The results of tools/run-bench as text, and as tables and plots in docs/performance.md between its markers."""
+"""Formats the results of tools/run-bench for the terminal, and writes them between the markers in the documentation."""
 
+import pathlib
 import re
 import statistics
 
 import works
 
+SUMMARY_PAGE, DETAILS_PAGE = "performance.md", "internals/benchmarks.md"
 OURS, NOTHING = "posthouse", "nothing"
 PEERS = {"dovecot": "Dovecot", "cyrus": "Cyrus"}
 TITLES = ["Posthouse", *PEERS.values()]
 # What a held session may take, in KiB. That of IMAP is in IDLE, on an empty INBOX.
-HELD = (("pop3-plain", "POP3, in clear", 2), ("pop3-tls", "POP3, TLS", 16), ("imap-plain", "IMAP, in clear", 4),
+HELD = (("pop3-plain", "POP3, plaintext", 2), ("pop3-tls", "POP3, TLS", 16), ("imap-plain", "IMAP, plaintext", 4),
         ("imap-tls", "IMAP, TLS", 18))  # fmt: skip
 
 
@@ -39,6 +41,13 @@ def markdown(head, rows):
     return "\n".join(lines + ["| " + " | ".join(row) + " |" for row in rows])
 
 
+def without_targets(table: str) -> str:
+    """Removes the columns whose heading starts with "target". Only the terminal shows them."""
+    head, _, *rows = (line[2:-2].split(" | ") for line in table.splitlines())
+    kept = [index for index, title in enumerate(head) if not title.startswith("target")]
+    return markdown([head[index] for index in kept], [[row[index] for index in kept] for row in rows])
+
+
 def medians(results, name, key, digits=2):
     """Cells: ours, and each peer's."""
     return [number(median(results, server, name, key), digits) for server in (OURS, *PEERS)]
@@ -49,7 +58,7 @@ def measured(results, is_timed):
 
 
 def cpu_table(results):
-    head = ["CPU ms an operation", *TITLES, "the kernel alone", "part of Dovecot's (min to max)", "wanted at most", "part of Cyrus's"]
+    head = ["CPU ms per operation", *TITLES, "null server", "relative to Dovecot (min to max)", "target", "relative to Cyrus"]
     rows = []
     for work in measured(results, False):
         floor = number(median(results, NOTHING, work.name, "cpu_ms"), 3)
@@ -60,7 +69,7 @@ def cpu_table(results):
 
 
 def rates_table(results):
-    head = ["operations a second", *TITLES, "times Dovecot's (min to max)", "times Cyrus's", *(f"p50 ms: {title}" for title in TITLES)]
+    head = ["operations/s", *TITLES, "relative to Dovecot (min to max)", "relative to Cyrus", *(f"p50 ms: {title}" for title in TITLES)]
     rows = []
     for work in measured(results, False):
         times = [spread(ratios(results, work.name, "rate", peer), 1) for peer in PEERS]
@@ -68,21 +77,39 @@ def rates_table(results):
     return markdown(head, rows)
 
 
+def summary_table(results: dict) -> str:
+    head = ["operation", *(f"{title} {unit}" for unit in ("ops/s", "CPU ms") for title in TITLES), "CPU relative to Dovecot"]
+    rows = [[work.title, *medians(results, work.name, "rate", 0), *medians(results, work.name, "cpu_ms", 3),
+             spread(ratios(results, work.name, "cpu_ms"))] for work in measured(results, False)]  # fmt: skip
+    return markdown(head, rows)
+
+
+def latency_table(results: dict) -> str:
+    head = ["operation", *(f"{title} p50 ms" for title in TITLES), "null server CPU ms"]
+    rows = [[work.title, *medians(results, work.name, "p50_ms"), number(median(results, NOTHING, work.name, "cpu_ms"), 3)]
+            for work in measured(results, False)]  # fmt: skip
+    return markdown(head, rows)
+
+
 def times_table(results):
     """Of what has a limit by the clock."""
-    head = ["ms an operation, p50 / p99", *TITLES, "wanted at most", "p50 as part of Dovecot's (min to max)", "part of Cyrus's"]
+    head = ["latency, p50 / p99 ms", *TITLES, "target", "p50 relative to Dovecot", "p50 relative to Cyrus"]
     rows = []
     for work in measured(results, True):
         cells = [" / ".join(pair) for pair in zip(medians(results, work.name, "p50_ms"), medians(results, work.name, "p99_ms"))]
         target = f"{work.target_ms:g} ms" if work.target_ms else f"{work.target:.3f} of Dovecot's"
         parts = [spread(ratios(results, work.name, "p50_ms", peer)) for peer in PEERS]
         rows.append([work.title, *cells, target, *parts])
+    return markdown(head, rows)
+
+
+def cold_line(results: dict) -> str:
     has_cold = any(work.is_cold for work in measured(results, True))
-    return markdown(head, rows) + ("" if has_cold else "\n\nCold works were left out: only root may drop the page cache.")
+    return "" if has_cold else "The cold measurements were skipped: dropping the page cache requires root."
 
 
 def traces_table(results):
-    head = ["work", *(f"{what}: {title}" for what in ("system calls", "syncs") for title in TITLES)]
+    head = ["operation", *(f"{title} {what}" for what in ("system calls", "syncs") for title in TITLES)]
     rows = []
     for work in works.WORKS:
         traces = [results.get(server, {}).get("traces", {}).get(work.name, {}) for server in (OURS, *PEERS)]
@@ -92,11 +119,11 @@ def traces_table(results):
 
 
 def held_table(results):
-    head = ["idle logged-in session: KiB each (PSS + page tables), of how many", *TITLES, "wanted at most"]
+    head = ["KiB per idle session: PSS + page tables (sessions)", *TITLES, "target"]
     rows = []
     for kind, title, target in HELD:
         held = [results.get(server, {}).get("held", {}).get(kind) for server in (OURS, *PEERS)]
-        cells = [f"{one['pss_kib']:,.1f} + {one['tables_kib']:.2f}, of {one['held']:,}" if one else "-" for one in held]
+        cells = [f"{one['pss_kib']:,.1f} + {one['tables_kib']:.2f} ({one['held']:,})" if one else "-" for one in held]
         rows.append([title, *cells, str(target)])
     return markdown(head, rows)
 
@@ -105,8 +132,8 @@ def index_line(results):
     index = results[OURS]["index"]
     if not index or not index["made"]:
         return ""
-    return (f"The index of texts, made behind the first search: {index['cpu_ms'] * 1000 / index['made']:.0f} us of CPU and "
-            f"{index['octets'] / index['messages']:,.0f} octets on disk a message of 2 KB.")  # fmt: skip
+    return (f"Building the full-text index takes {index['cpu_ms'] * 1000 / index['made']:.0f} µs of CPU and "
+            f"{index['octets'] / index['messages']:,.0f} bytes of disk per 2 KB message.")  # fmt: skip
 
 
 def indexed_line(results):
@@ -114,24 +141,25 @@ def indexed_line(results):
         return ""
     cpu, p50 = (f"{number(median(results, 'indexed', works.SEARCH, key))} ms" for key in ("cpu_ms", "p50_ms"))
     parts = [spread(ratios(results, works.SEARCH, key, "indexed"), 2) for key in ("cpu_ms", "p50_ms")]
-    return (f"With an index of its own (Xapian) Dovecot takes {cpu} of CPU for the search of four letters, and {p50} at the median. "
-            f"Ours are {parts[0]} and {parts[1]} of that; 1 at most is wanted.")  # fmt: skip
+    return (f"With a Xapian index, Dovecot's indexed search takes {cpu} of CPU, with a median latency of {p50}. "
+            f"Posthouse takes {parts[0]} of that CPU and {parts[1]} of that latency.")  # fmt: skip
 
 
 def syncing_line(results):
     if "syncing" not in results:
         return ""
     cpu, rate = (spread(ratios(results, works.STORE, key, "syncing"), digits) for key, digits in (("cpu_ms", 3), ("rate", 1)))
-    return (f"Where Dovecot syncs a STORE too (`mail_fsync = always`) it takes {number(median(results, 'syncing', works.STORE, 'cpu_ms'))} ms "
-            f"of CPU for the 40. Ours is {cpu} of that, at {rate} times its rate; 0.2 at most is wanted.")  # fmt: skip
+    theirs = number(median(results, "syncing", works.STORE, "cpu_ms"))
+    return (f"With `mail_fsync = always`, Dovecot takes {theirs} ms of CPU for 40 STOREs. "
+            f"Posthouse takes {cpu} of that CPU, at {rate} times the rate.")  # fmt: skip
 
 
 def million_table(results):
     one = results["million"]
-    head = ["deliveries of 2 KB, 32 connections", "a second: median (min to max)", "CPU ms"]
+    head = ["deliveries of 2 KB, 32 connections", "per second", "CPU ms"]
     rows = [[title, spread(sorted_spread([r["rate"] for r in one[key]]), 0), number(statistics.median(r["cpu_ms"] for r in one[key]), 3)]
-            for key, title in (("empty", "into the empty store"), ("full", f"into the store of {one['messages']:,} messages"))]  # fmt: skip
-    rows.append(["ratio, round by round; 0.7 or more is wanted", spread(sorted_spread(one["ratios"]), 2), "-"])
+            for key, title in (("empty", "empty store"), ("full", f"store with {one['messages']:,} messages"))]  # fmt: skip
+    rows.append(["ratio", spread(sorted_spread(one["ratios"]), 2), "-"])
     return markdown(head, rows)
 
 
@@ -142,59 +170,64 @@ def sorted_spread(values):
 def as_text(results):
     if "million" in results:
         return million_table(results)
-    return "\n\n".join([cpu_table(results), *tables_behind(results)])
+    tables = (cpu_table, rates_table, times_table, cold_line, index_line, indexed_line, syncing_line, traces_table, held_table)
+    return paragraphs([table(results) for table in tables])
 
 
-def tables_behind(results):
-    tables = (rates_table, times_table, index_line, indexed_line, syncing_line, traces_table, held_table)
-    return [text for text in (table(results) for table in tables) if text]
+def paragraphs(texts: list[str]) -> str:
+    return "\n\n".join(text for text in texts if text)
 
 
-# ---- Into the documentation ----
+# ---- Documentation ----
 
 
-def plot(results, path):
-    """Each kind of work: CPU as a part of the peer's, with the spread of the rounds, and what is wanted."""
+def plot(bars: dict[str, tuple[float, float, float]], path: pathlib.Path) -> None:
+    """Draws each operation's CPU relative to Dovecot, from its (min, median, max) over the rounds."""
     import matplotlib
 
     matplotlib.use("Agg")
     matplotlib.rcParams["svg.hashsalt"] = "posthouse"
     from matplotlib import pyplot
 
-    shown = [work for work in measured(results, False) if ratios(results, work.name, "cpu_ms")]
     figure, axes = pyplot.subplots(figsize=(9, 4.2))
-    places = range(len(shown), 0, -1)
-    for place, work in zip(places, shown):
-        low, middle, high = ratios(results, work.name, "cpu_ms")
+    places = range(len(bars), 0, -1)
+    for place, (low, middle, high) in zip(places, bars.values()):
         axes.barh(place, middle, color="#4477aa", height=0.6)
         axes.plot([low, high], [place, place], color="black", linewidth=1.2)
-        if work.target:
-            axes.plot([work.target] * 2, [place - 0.4, place + 0.4], color="#cc3311", linewidth=2)
-    axes.set_yticks(list(places), [work.title for work in shown])
-    axes.set_xlabel("CPU an operation, as a part of Dovecot's; line: min to max of the rounds; red: wanted at most")
+    axes.set_yticks(list(places), list(bars))
+    axes.set_xlabel("CPU per operation relative to Dovecot (bar: median; line: min to max)")
     axes.set_xlim(left=0)
     figure.tight_layout()
     figure.savefig(path, metadata={"Date": None})
     pyplot.close(figure)
 
 
-def replace_between(text, name, body):
+def write_section(page: pathlib.Path, name: str, texts: list[str]) -> None:
+    """Replaces the text between the markers NAME of a page."""
+    text = page.read_text(encoding="utf-8")
     pattern = re.compile(rf"(<!-- {name}: begin -->\n).*?(<!-- {name}: end -->)", re.S)
     if not pattern.search(text):
-        raise SystemExit(f"docs/performance.md has no marker {name}")
-    return pattern.sub(lambda match: match.group(1) + body + "\n" + match.group(2), text)
+        raise SystemExit(f"{page} has no marker {name}")
+    page.write_text(pattern.sub(lambda match: f"{match[1]}{paragraphs(texts)}\n{match[2]}", text), encoding="utf-8")
 
 
-def record(results, docs, is_million):
-    path = docs / "performance.md"
-    machine = results["machine"]
-    about = (f"{machine['processors']} processors, shared with other work (load average {machine['load']:.1f}); "
-             f"{machine['rounds']} rounds; medians.")  # fmt: skip
-    text = path.read_text(encoding="utf-8")
+def describe_machine(machine: dict) -> str:
+    load = f"{machine['load']:.1f}"
+    if "load_after" in machine:
+        load += f" before, {machine['load_after']:.1f} after"
+    return f"Measured on one shared machine with {machine['processors']} cores (load average {load})."
+
+
+def record(results: dict, docs: pathlib.Path, is_million: bool) -> None:
+    about = f"{describe_machine(results['machine'])} Medians of {results['machine']['rounds']} rounds."
     if is_million:
-        text = replace_between(text, "million", f"`tools/run-bench --million`: {about}\n\n{million_table(results)}")
-    else:
-        plot(results, docs / "performance.svg")
-        body = [f"`make bench`: {about}", cpu_table(results), "![CPU as a part of Dovecot's](performance.svg)", *tables_behind(results)]
-        text = replace_between(text, "bench", "\n\n".join(body))
-    path.write_text(text, encoding="utf-8")
+        write_section(docs / DETAILS_PAGE, "million", [about, million_table(results)])
+        return
+    bars = {work.title: ratios(results, work.name, "cpu_ms") for work in measured(results, False)}
+    plot({title: values for title, values in bars.items() if values}, docs / "performance-sqlite.svg")
+    chart = "![CPU per operation relative to Dovecot](performance-sqlite.svg)"
+    write_section(docs / SUMMARY_PAGE, "bench", [about, summary_table(results), chart])
+    write_section(docs / DETAILS_PAGE, "bench", [
+        about, latency_table(results), without_targets(times_table(results)), cold_line(results), traces_table(results),
+        without_targets(held_table(results)), index_line(results), indexed_line(results), syncing_line(results),
+    ])  # fmt: skip
