@@ -58,11 +58,11 @@ def test_a_prefix_is_of_the_keyspace_that_came_first(keyspaces, service):
         text = marker.read_text()
         assert text.startswith(keyspaces.one["cassandra"]["keyspace"] + "/")
         said = refusal(settings_of(keyspaces.other, service, "first"))
-        assert "is of keyspace " + text.strip() in said and "docs/cassandra.md" in said
+        assert "belongs to another keyspace, " + text.strip() in said and "docs/cluster.md" in said
         # Without the marker it is the content that speaks against another, and for its own.
         marker.unlink()
         said = refusal(settings_of(keyspaces.other, service, "first"))
-        assert "has content of no message of keyspace" in said and not marker.exists()
+        assert "has content unknown to keyspace" in said and not marker.exists()
         server.stop()
         server.start()
         assert marker.read_text() == text
@@ -70,13 +70,13 @@ def test_a_prefix_is_of_the_keyspace_that_came_first(keyspaces, service):
 
 
 def test_an_operator_may_hand_a_prefix_over(keyspaces, service):
-    """As docs/cassandra.md says: what the message names is put into the marker."""
+    """As docs/cluster.md says: what the message names is put into the marker."""
     marker = service.root / BUCKET / "handed" / OWNER
     with Server(settings_of(keyspaces.one, service, "handed")) as server:
         add_owner(server, "handed").deliver(MAIL)
     marker.unlink()
     said = refusal(settings_of(keyspaces.other, service, "handed"))
-    identity = said.split("no message of keyspace ", 1)[1].split(":", 1)[0]
+    identity = said.split("unknown to keyspace ", 1)[1].split(":", 1)[0]
     marker.write_text(identity + "\n")
     with Server(settings_of(keyspaces.other, service, "handed")) as server:
         account = add_owner(server, "heir")
@@ -98,7 +98,7 @@ def test_who_started_without_the_service_asks_before_the_first_message(keyspaces
             with pytest.raises(smtplib.SMTPDataError) as refused:
                 account.deliver(MAIL)
             assert refused.value.smtp_code == 451
-            assert any("which is another" in line["reason"] for line in other.events("trouble"))
+            assert any("belongs to another keyspace" in line["reason"] for line in other.events("trouble"))
         assert service.objects("late") == before
 
 
