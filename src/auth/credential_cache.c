@@ -8,13 +8,14 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/cache.h"
 #include "base/mem.h"
 
 enum { WAYS = 8, KEY_BYTES = 32 };
 
 struct entry {
+    struct ph_cache_entry entry;
     struct ph_credential credential;
-    uint64_t expires_ms; /* 0: free */
 };
 
 struct ph_credential_cache {
@@ -24,20 +25,20 @@ struct ph_credential_cache {
     uint64_t changes;
     uint8_t key[KEY_BYTES];
     uint8_t user_key[crypto_shorthash_siphashx24_KEYBYTES];
-    size_t set_count;
-    struct entry entries[];
+    struct ph_cache entries; /* times in milliseconds */
 };
 
 struct ph_credential_cache *ph_credential_cache_new(const struct ph_clock *clock, const struct ph_rand *rand,
                                                     unsigned entries_max, unsigned seconds)
 {
-    size_t sets = ((size_t)entries_max + WAYS - 1) / WAYS;
-    sets = sets == 0 ? 1 : sets;
-    struct ph_credential_cache *cache = ph_zalloc(sizeof *cache + sizeof(struct entry) * WAYS * sets);
+    struct ph_credential_cache *cache = ph_zalloc(sizeof *cache);
     pthread_mutex_init(&cache->lock, NULL);
     cache->clock = clock;
     cache->ttl_ms = entries_max == 0 ? 0 : (uint64_t)seconds * 1000;
-    cache->set_count = sets;
+    ph_cache_init(&cache->entries, &(struct ph_cache_options){.entry_size = sizeof(struct entry),
+                                                              .entries_max = entries_max,
+                                                              .ways = WAYS,
+                                                              .ttl = cache->ttl_ms});
     ph_rand_fill(rand, cache->key, sizeof cache->key);
     ph_rand_fill(rand, cache->user_key, sizeof cache->user_key);
     return cache;
@@ -47,7 +48,9 @@ void ph_credential_cache_free(struct ph_credential_cache **cache)
 {
     if (*cache != NULL) {
         pthread_mutex_destroy(&(*cache)->lock);
-        ph_wipe(*cache, sizeof **cache + sizeof(struct entry) * WAYS * (*cache)->set_count);
+        ph_cache_clear(&(*cache)->entries, NULL);
+        ph_cache_fini(&(*cache)->entries);
+        ph_wipe(*cache, sizeof **cache);
         free(*cache);
         *cache = NULL;
     }
@@ -74,31 +77,19 @@ void ph_credential_hash(const struct ph_credential_cache *cache, struct ph_bytes
     ph_wipe(&state, sizeof state);
 }
 
-static struct entry *set_of(struct ph_credential_cache *cache, const uint8_t user[16])
+static bool has_user(const void *item, const void *key)
 {
-    uint64_t number;
-    memcpy(&number, user, sizeof number);
-    return &cache->entries[number % cache->set_count * WAYS];
-}
-
-/* With the lock held. */
-static struct entry *find(struct ph_credential_cache *cache, const uint8_t user[16])
-{
-    struct entry *set = set_of(cache, user);
-    for (unsigned i = 0; i < WAYS; i++) {
-        if (set[i].expires_ms != 0 && memcmp(set[i].credential.user, user, 16) == 0) {
-            return &set[i];
-        }
-    }
-    return NULL;
+    const struct entry *entry = item;
+    return memcmp(entry->credential.user, key, sizeof entry->credential.user) == 0;
 }
 
 bool ph_credential_cache_has(struct ph_credential_cache *cache, const struct ph_credential *credential)
 {
     uint64_t now_ms = ph_mono_ms(cache->clock);
     pthread_mutex_lock(&cache->lock);
-    const struct entry *entry = find(cache, credential->user);
-    bool has = entry != NULL && entry->expires_ms > now_ms &&
+    const struct entry *entry =
+        ph_cache_get(&cache->entries, ph_hash_digest(credential->user), has_user, credential->user, now_ms);
+    bool has = entry != NULL &&
                sodium_memcmp(entry->credential.proof, credential->proof, sizeof credential->proof) == 0;
     pthread_mutex_unlock(&cache->lock);
     return has;
@@ -121,19 +112,10 @@ void ph_credential_cache_put(struct ph_credential_cache *cache, uint64_t mark,
     uint64_t now_ms = ph_mono_ms(cache->clock);
     pthread_mutex_lock(&cache->lock);
     if (mark == cache->changes) {
-        struct entry *entry = find(cache, credential->user);
-        struct entry *set = set_of(cache, credential->user);
-        for (unsigned i = 0; entry == NULL && i < WAYS; i++) {
-            entry = set[i].expires_ms <= now_ms ? &set[i] : NULL;
-        }
-        if (entry == NULL) {
-            entry = set;
-            for (unsigned i = 1; i < WAYS; i++) {
-                entry = set[i].expires_ms < entry->expires_ms ? &set[i] : entry;
-            }
-        }
-        entry->credential = *credential;
-        entry->expires_ms = now_ms + cache->ttl_ms;
+        struct entry fresh = {.credential = *credential};
+        ph_cache_put(&cache->entries, ph_hash_digest(credential->user), has_user, credential->user, now_ms,
+                     &fresh, NULL);
+        ph_wipe(&fresh, sizeof fresh);
     }
     pthread_mutex_unlock(&cache->lock);
 }
@@ -144,9 +126,9 @@ void ph_credential_cache_forget(struct ph_credential_cache *cache, struct ph_byt
     hash_user(cache, user, id);
     pthread_mutex_lock(&cache->lock);
     cache->changes++;
-    struct entry *entry = find(cache, id);
+    struct entry *entry = ph_cache_peek(&cache->entries, ph_hash_digest(id), has_user, id);
     if (entry != NULL) {
-        ph_wipe(entry, sizeof *entry);
+        ph_cache_remove(&cache->entries, entry);
     }
     pthread_mutex_unlock(&cache->lock);
 }

@@ -9,13 +9,14 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/cache.h"
 #include "base/mem.h"
 
 enum { WAYS = 8, ID_BYTES = crypto_shorthash_siphashx24_BYTES };
 
 struct entry {
+    struct ph_cache_entry entry;
     uint8_t id[ID_BYTES];
-    uint64_t expires_ms; /* 0: free */
     bool is_there;
     size_t len;
     uint8_t *value;
@@ -27,41 +28,49 @@ struct ph_name_cache {
     uint64_t ttl_ms;
     uint64_t changes;
     uint8_t keys[PH_NAME_MAPPINGS + 1][crypto_shorthash_siphashx24_KEYBYTES]; /* by kind */
-    unsigned set_count;
-    struct entry entries[];
+    struct ph_cache entries;                                                  /* times in milliseconds */
 };
+
+static bool has_id(const void *item, const void *key)
+{
+    const struct entry *entry = item;
+    return memcmp(entry->id, key, ID_BYTES) == 0;
+}
+
+/* Orders negative answers before positive ones, then older before newer. */
+static bool evicts_before(const void *a, const void *b)
+{
+    const struct entry *left = a;
+    const struct entry *right = b;
+    return left->is_there != right->is_there ? !left->is_there : left->entry.expires < right->entry.expires;
+}
 
 struct ph_name_cache *ph_name_cache_new(const struct ph_clock *clock, const struct ph_rand *rand,
                                         unsigned entries_max, unsigned seconds)
 {
-    unsigned sets = (entries_max + WAYS - 1) / WAYS;
-    sets = sets == 0 ? 1 : sets;
-    struct ph_name_cache *cache = ph_zalloc(sizeof *cache + sizeof(struct entry) * WAYS * sets);
+    struct ph_name_cache *cache = ph_zalloc(sizeof *cache);
     pthread_mutex_init(&cache->lock, NULL);
     cache->clock = clock;
     cache->ttl_ms = (uint64_t)seconds * 1000;
-    cache->set_count = sets;
+    ph_cache_init(&cache->entries, &(struct ph_cache_options){.entry_size = sizeof(struct entry),
+                                                              .entries_max = entries_max,
+                                                              .ways = WAYS,
+                                                              .ttl = cache->ttl_ms,
+                                                              .evicts_before = evicts_before});
     ph_rand_fill(rand, cache->keys, sizeof cache->keys);
     return cache;
 }
 
-static void empty(struct entry *entry)
+static void release_entry(void *entry)
 {
-    free(entry->value);
-    *entry = (struct entry){0};
-}
-
-static void empty_all(struct ph_name_cache *cache)
-{
-    for (size_t i = 0; i < (size_t)cache->set_count * WAYS; i++) {
-        empty(&cache->entries[i]);
-    }
+    free(((struct entry *)entry)->value);
 }
 
 void ph_name_cache_free(struct ph_name_cache **cache)
 {
     if (*cache != NULL) {
-        empty_all(*cache);
+        ph_cache_clear(&(*cache)->entries, release_entry);
+        ph_cache_fini(&(*cache)->entries);
         pthread_mutex_destroy(&(*cache)->lock);
         free(*cache);
         *cache = NULL;
@@ -74,44 +83,6 @@ static void hash(const struct ph_name_cache *cache, enum ph_name_kind kind, stru
     crypto_shorthash_siphashx24(out_id, name.ptr, name.len, cache->keys[kind]);
 }
 
-static struct entry *set_of(struct ph_name_cache *cache, const uint8_t id[ID_BYTES])
-{
-    uint64_t number;
-    memcpy(&number, id, sizeof number);
-    return &cache->entries[number % cache->set_count * WAYS];
-}
-
-/* The lock is held for the rest of this section. */
-
-static struct entry *find(struct ph_name_cache *cache, const uint8_t id[ID_BYTES])
-{
-    struct entry *set = set_of(cache, id);
-    for (unsigned i = 0; i < WAYS; i++) {
-        if (set[i].expires_ms != 0 && memcmp(set[i].id, id, ID_BYTES) == 0) {
-            return &set[i];
-        }
-    }
-    return NULL;
-}
-
-/* Free or expired, else the oldest negative, else the oldest. */
-static struct entry *victim(struct ph_name_cache *cache, const uint8_t id[ID_BYTES], uint64_t now_ms)
-{
-    struct entry *set = set_of(cache, id);
-    struct entry *worst = &set[0];
-    for (unsigned i = 0; i < WAYS; i++) {
-        if (set[i].expires_ms <= now_ms) {
-            return &set[i];
-        }
-        if (set[i].is_there != worst->is_there ? !set[i].is_there : set[i].expires_ms < worst->expires_ms) {
-            worst = &set[i];
-        }
-    }
-    return worst;
-}
-
-/* ---- */
-
 bool ph_name_cache_get(struct ph_name_cache *cache, enum ph_name_kind kind, struct ph_bytes name,
                        struct ph_arena *arena, bool *out_is_there, struct ph_bytes *out_value)
 {
@@ -119,8 +90,8 @@ bool ph_name_cache_get(struct ph_name_cache *cache, enum ph_name_kind kind, stru
     hash(cache, kind, name, id);
     uint64_t now_ms = ph_mono_ms(cache->clock);
     pthread_mutex_lock(&cache->lock);
-    struct entry *entry = find(cache, id);
-    bool is_known = entry != NULL && entry->expires_ms > now_ms;
+    const struct entry *entry = ph_cache_get(&cache->entries, ph_hash_digest(id), has_id, id, now_ms);
+    bool is_known = entry != NULL;
     if (is_known) {
         *out_is_there = entry->is_there;
         if (arena != NULL) {
@@ -152,15 +123,10 @@ void ph_name_cache_put(struct ph_name_cache *cache, uint64_t mark, enum ph_name_
         memcpy(fresh.value, value.ptr, value.len);
     }
     uint64_t now_ms = ph_mono_ms(cache->clock);
-    fresh.expires_ms = now_ms + cache->ttl_ms;
     pthread_mutex_lock(&cache->lock);
     if (mark == cache->changes) {
-        struct entry *entry = find(cache, fresh.id);
-        if (entry == NULL) {
-            entry = victim(cache, fresh.id, now_ms);
-        }
-        struct entry old = *entry;
-        *entry = fresh;
+        struct entry old;
+        ph_cache_put(&cache->entries, ph_hash_digest(fresh.id), has_id, fresh.id, now_ms, &fresh, &old);
         fresh = old;
     }
     pthread_mutex_unlock(&cache->lock);
@@ -173,9 +139,10 @@ void ph_name_cache_drop(struct ph_name_cache *cache, enum ph_name_kind kind, str
     hash(cache, kind, name, id);
     pthread_mutex_lock(&cache->lock);
     cache->changes++;
-    struct entry *entry = find(cache, id);
+    struct entry *entry = ph_cache_peek(&cache->entries, ph_hash_digest(id), has_id, id);
     if (entry != NULL) {
-        empty(entry);
+        release_entry(entry);
+        ph_cache_remove(&cache->entries, entry);
     }
     pthread_mutex_unlock(&cache->lock);
 }
@@ -184,6 +151,6 @@ void ph_name_cache_clear(struct ph_name_cache *cache)
 {
     pthread_mutex_lock(&cache->lock);
     cache->changes++;
-    empty_all(cache);
+    ph_cache_clear(&cache->entries, release_entry);
     pthread_mutex_unlock(&cache->lock);
 }

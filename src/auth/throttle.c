@@ -33,6 +33,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "base/cache.h"
 #include "base/mem.h"
 
 enum {
@@ -44,10 +45,11 @@ enum {
 };
 static const uint64_t KNOWN_MS = 7ULL * 24 * 3600 * 1000;
 
+/* A counter of an address or a user expires when its window ends; a pair expires when it is no longer known. */
 struct entry {
+    struct ph_cache_entry entry;
     uint8_t id[ID_BYTES];
-    uint64_t window_end_ms;  /* before it COUNT holds */
-    uint64_t known_until_ms; /* of pairs alone */
+    uint64_t window_end_ms; /* before it COUNT holds */
     unsigned count;
 };
 
@@ -58,10 +60,32 @@ struct ph_throttle {
     uint8_t address_key[KEY_BYTES];
     uint8_t user_key[KEY_BYTES];
     uint8_t pair_key[KEY_BYTES];
-    size_t set_count;
-    struct entry *failures; /* of addresses and users */
-    struct entry *pairs;
+    struct ph_cache failures; /* of addresses and users */
+    struct ph_cache pairs;
 };
+
+static bool has_id(const void *item, const void *key)
+{
+    const struct entry *entry = item;
+    return memcmp(entry->id, key, ID_BYTES) == 0;
+}
+
+/* Orders fewer failures before more, then older before newer. */
+static bool evicts_counter_before(const void *a, const void *b)
+{
+    const struct entry *left = a;
+    const struct entry *right = b;
+    return left->count != right->count ? left->count < right->count
+                                       : left->window_end_ms < right->window_end_ms;
+}
+
+/* Orders pairs by their last login, then like counters. */
+static bool evicts_pair_before(const void *a, const void *b)
+{
+    const struct ph_cache_entry *left = a;
+    const struct ph_cache_entry *right = b;
+    return left->expires != right->expires ? left->expires < right->expires : evicts_counter_before(a, b);
+}
 
 struct ph_throttle *ph_throttle_new(const struct ph_throttle_options *options)
 {
@@ -70,9 +94,16 @@ struct ph_throttle *ph_throttle_new(const struct ph_throttle_options *options)
     pthread_mutex_init(&throttle->lock, NULL);
     throttle->options = *options;
     throttle->window_ms = (uint64_t)options->window_seconds * 1000;
-    throttle->set_count = ((size_t)entries + WAYS - 1) / WAYS;
-    throttle->failures = ph_zalloc(throttle->set_count * WAYS * sizeof(struct entry));
-    throttle->pairs = ph_zalloc(throttle->set_count * WAYS * sizeof(struct entry));
+    ph_cache_init(&throttle->failures, &(struct ph_cache_options){.entry_size = sizeof(struct entry),
+                                                                  .entries_max = entries,
+                                                                  .ways = WAYS,
+                                                                  .ttl = throttle->window_ms,
+                                                                  .evicts_before = evicts_counter_before});
+    ph_cache_init(&throttle->pairs, &(struct ph_cache_options){.entry_size = sizeof(struct entry),
+                                                               .entries_max = entries,
+                                                               .ways = WAYS,
+                                                               .ttl = KNOWN_MS,
+                                                               .evicts_before = evicts_pair_before});
     ph_rand_fill(options->rand, throttle->address_key, sizeof throttle->address_key);
     ph_rand_fill(options->rand, throttle->user_key, sizeof throttle->user_key);
     ph_rand_fill(options->rand, throttle->pair_key, sizeof throttle->pair_key);
@@ -83,8 +114,8 @@ void ph_throttle_free(struct ph_throttle **throttle)
 {
     if (*throttle != NULL) {
         pthread_mutex_destroy(&(*throttle)->lock);
-        free((*throttle)->failures);
-        free((*throttle)->pairs);
+        ph_cache_fini(&(*throttle)->failures);
+        ph_cache_fini(&(*throttle)->pairs);
         free(*throttle);
         *throttle = NULL;
     }
@@ -108,55 +139,17 @@ void ph_throttle_attempt(const struct ph_throttle *throttle, const struct ph_add
 
 /* The lock is held for the rest of this section. */
 
-static struct entry *set_of(const struct ph_throttle *throttle, struct entry *table,
-                            const uint8_t id[ID_BYTES])
+static struct entry *find(struct ph_cache *table, const uint8_t id[ID_BYTES], uint64_t now_ms)
 {
-    uint64_t number;
-    memcpy(&number, id, sizeof number);
-    return &table[number % throttle->set_count * WAYS];
+    return ph_cache_get(table, ph_hash_digest(id), has_id, id, now_ms);
 }
 
-static bool is_live(const struct entry *entry, uint64_t now_ms)
+/* Stores an entry without failures for ID, replacing any that it has. */
+static struct entry *reset(struct ph_cache *table, const uint8_t id[ID_BYTES], uint64_t now_ms)
 {
-    return entry->window_end_ms > now_ms || entry->known_until_ms > now_ms;
-}
-
-static struct entry *find(const struct ph_throttle *throttle, struct entry *table, const uint8_t id[ID_BYTES],
-                          uint64_t now_ms)
-{
-    struct entry *set = set_of(throttle, table, id);
-    for (unsigned i = 0; i < WAYS; i++) {
-        if (is_live(&set[i], now_ms) && memcmp(set[i].id, id, ID_BYTES) == 0) {
-            return &set[i];
-        }
-    }
-    return NULL;
-}
-
-/* Whether A is better given up than B: less known, then fewer failures, then older ones. */
-static bool is_lesser(const struct entry *a, const struct entry *b)
-{
-    if (a->known_until_ms != b->known_until_ms) {
-        return a->known_until_ms < b->known_until_ms;
-    }
-    return a->count != b->count ? a->count < b->count : a->window_end_ms < b->window_end_ms;
-}
-
-static struct entry *find_or_make(const struct ph_throttle *throttle, struct entry *table,
-                                  const uint8_t id[ID_BYTES], uint64_t now_ms)
-{
-    struct entry *entry = find(throttle, table, id, now_ms);
-    if (entry != NULL) {
-        return entry;
-    }
-    struct entry *set = set_of(throttle, table, id);
-    entry = set;
-    for (unsigned i = 0; i < WAYS && is_live(entry, now_ms); i++) {
-        entry = !is_live(&set[i], now_ms) || is_lesser(&set[i], entry) ? &set[i] : entry;
-    }
-    *entry = (struct entry){0};
-    memcpy(entry->id, id, ID_BYTES);
-    return entry;
+    struct entry fresh = {0};
+    memcpy(fresh.id, id, ID_BYTES);
+    return ph_cache_put(table, ph_hash_digest(id), has_id, id, now_ms, &fresh, NULL);
 }
 
 static unsigned count_of(const struct entry *entry, uint64_t now_ms)
@@ -173,24 +166,21 @@ static void count_one(const struct ph_throttle *throttle, struct entry *entry, u
     entry->count += entry->count < UINT32_MAX ? 1 : 0;
 }
 
-static struct entry *known_pair(const struct ph_throttle *throttle, const struct ph_attempt *attempt,
-                                uint64_t now_ms)
+static void count_failure(struct ph_throttle *throttle, const uint8_t id[ID_BYTES], uint64_t now_ms)
 {
-    struct entry *pair = find(throttle, throttle->pairs, attempt->pair, now_ms);
-    return pair != NULL && pair->known_until_ms > now_ms ? pair : NULL;
+    struct entry *entry = find(&throttle->failures, id, now_ms);
+    count_one(throttle, entry != NULL ? entry : reset(&throttle->failures, id, now_ms), now_ms);
 }
 
-static unsigned failures_of(const struct ph_throttle *throttle, const struct ph_attempt *attempt,
-                            uint64_t now_ms)
+static unsigned failures_of(struct ph_throttle *throttle, const struct ph_attempt *attempt, uint64_t now_ms)
 {
-    const struct entry *pair = known_pair(throttle, attempt, now_ms);
+    const struct entry *pair = find(&throttle->pairs, attempt->pair, now_ms);
     if (pair != NULL) {
         return count_of(pair, now_ms);
     }
-    unsigned by_user = count_of(find(throttle, throttle->failures, attempt->user, now_ms), now_ms);
-    unsigned by_address = attempt->has_address
-                              ? count_of(find(throttle, throttle->failures, attempt->address, now_ms), now_ms)
-                              : 0;
+    unsigned by_user = count_of(find(&throttle->failures, attempt->user, now_ms), now_ms);
+    unsigned by_address =
+        attempt->has_address ? count_of(find(&throttle->failures, attempt->address, now_ms), now_ms) : 0;
     return by_user > by_address ? by_user : by_address;
 }
 
@@ -225,14 +215,14 @@ void ph_throttle_failed(struct ph_throttle *throttle, const struct ph_attempt *a
 {
     uint64_t now_ms = ph_mono_ms(throttle->options.clock);
     pthread_mutex_lock(&throttle->lock);
-    struct entry *pair = known_pair(throttle, attempt, now_ms);
+    struct entry *pair = find(&throttle->pairs, attempt->pair, now_ms);
     if (pair != NULL) {
         count_one(throttle, pair, now_ms);
     } else {
-        count_one(throttle, find_or_make(throttle, throttle->failures, attempt->user, now_ms), now_ms);
+        count_failure(throttle, attempt->user, now_ms);
     }
     if (attempt->has_address) {
-        count_one(throttle, find_or_make(throttle, throttle->failures, attempt->address, now_ms), now_ms);
+        count_failure(throttle, attempt->address, now_ms);
     }
     pthread_mutex_unlock(&throttle->lock);
 }
@@ -241,9 +231,6 @@ void ph_throttle_succeeded(struct ph_throttle *throttle, const struct ph_attempt
 {
     uint64_t now_ms = ph_mono_ms(throttle->options.clock);
     pthread_mutex_lock(&throttle->lock);
-    struct entry *pair = find_or_make(throttle, throttle->pairs, attempt->pair, now_ms);
-    pair->known_until_ms = now_ms + KNOWN_MS;
-    pair->window_end_ms = 0;
-    pair->count = 0;
+    reset(&throttle->pairs, attempt->pair, now_ms);
     pthread_mutex_unlock(&throttle->lock);
 }

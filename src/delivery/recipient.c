@@ -16,13 +16,10 @@
  */
 #include "delivery/recipient.h"
 
-struct set {
-    struct ph_bytes *slots; /* the arena's; len 0: free */
-    size_t size;            /* a power of two, or 0 */
-    size_t count;
-};
+#include "base/map.h"
 
 struct item {
+    struct ph_map_node node;
     struct item *next;
     struct ph_bytes address;
 };
@@ -34,8 +31,8 @@ struct expansion {
     char separator;
     struct item *first;
     struct item **last;
-    struct set seen;
-    struct set users;
+    struct ph_map seen; /* both of struct item, in the arena */
+    struct ph_map users;
     struct item *found; /* the users, in the order found */
     struct item **last_found;
     /* Of the address at hand. */
@@ -46,57 +43,31 @@ struct expansion {
 
 /* ---- A set of names ---- */
 
-static size_t hash(struct ph_bytes name)
+static bool has_address(const void *item, const void *key)
 {
-    uint64_t sum = 0xCBF29CE484222325U; /* FNV-1a */
-    for (size_t i = 0; i < name.len; i++) {
-        sum = (sum ^ name.ptr[i]) * 0x100000001B3U;
-    }
-    return (size_t)(sum ^ (sum >> 32));
+    const struct item *known = item;
+    return ph_bytes_eq(known->address, *(const struct ph_bytes *)key);
 }
 
-static struct ph_bytes *slot_of(struct set *set, struct ph_bytes name)
+/* Adds an item for ADDRESS, which must live as long as the arena. */
+static struct item *add_item(struct expansion *x, struct ph_map *set, uint32_t hash, struct ph_bytes address)
 {
-    size_t at = hash(name) & (set->size - 1);
-    while (set->slots[at].len > 0 && !ph_bytes_eq(set->slots[at], name)) {
-        at = (at + 1) & (set->size - 1);
-    }
-    return &set->slots[at];
-}
-
-/* False where it is there already. NAME must live as long as the set. */
-static bool set_add(struct set *set, struct ph_bytes name, struct ph_arena *arena)
-{
-    if (2 * (set->count + 1) > set->size) {
-        struct set bigger = {.size = set->size == 0 ? 16 : 2 * set->size, .count = set->count};
-        bigger.slots = ph_arena_zalloc(arena, bigger.size * sizeof bigger.slots[0]);
-        for (size_t i = 0; i < set->size; i++) {
-            if (set->slots[i].len > 0) {
-                *slot_of(&bigger, set->slots[i]) = set->slots[i];
-            }
-        }
-        *set = bigger;
-    }
-    struct ph_bytes *slot = slot_of(set, name);
-    if (slot->len > 0) {
-        return false;
-    }
-    *slot = name;
-    set->count++;
-    return true;
+    struct item *item = ph_arena_alloc(x->arena, sizeof *item);
+    *item = (struct item){.address = address};
+    ph_map_add(set, &item->node, hash);
+    return item;
 }
 
 /* ---- The way from address to users ---- */
 
 /* Appends ADDRESS to the list that ends at *LAST, unless SET has it already. */
-static void add_once(struct expansion *x, struct set *set, struct item ***last, struct ph_bytes address)
+static void add_once(struct expansion *x, struct ph_map *set, struct item ***last, struct ph_bytes address)
 {
-    if (set->size > 0 && slot_of(set, address)->len > 0) {
+    const uint32_t hash = ph_hash_bytes(address);
+    if (ph_map_find(set, hash, has_address, &address) != NULL) {
         return;
     }
-    struct item *item = ph_arena_alloc(x->arena, sizeof *item);
-    *item = (struct item){.address = ph_arena_bytes(x->arena, address)};
-    (void)set_add(set, item->address, x->arena);
+    struct item *item = add_item(x, set, hash, ph_arena_bytes(x->arena, address));
     **last = item;
     *last = &item->next;
 }
@@ -272,6 +243,8 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
 {
     struct expansion x = {
         .accounts = accounts, .arena = arena, .err = err, .separator = subaddress_separator};
+    x.seen.arena = arena;
+    x.users.arena = arena;
     x.last = &x.first;
     x.last_found = &x.found;
     struct ph_bytes canonical;
@@ -281,7 +254,7 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
     if (result != PH_OK) {
         return result;
     }
-    (void)set_add(&x.seen, canonical, arena);
+    (void)add_item(&x, &x.seen, ph_hash_bytes(canonical), canonical);
     result = resolve(&x, canonical);
     if (result == PH_EDENIED) {
         return ph_fail(err, PH_EDENIED, "the domain is not local");

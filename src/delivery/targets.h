@@ -6,6 +6,7 @@
 #ifndef PH_DELIVERY_TARGETS_H
 #define PH_DELIVERY_TARGETS_H
 
+#include "base/hash_index.h"
 #include "base/uuid.h"
 #include "delivery/recipient.h"
 
@@ -23,8 +24,8 @@ static inline bool ph_delivery_target_is_out(const struct ph_delivery_target *ta
 struct ph_target_set {
     struct ph_delivery_target *list; /* in the order added */
     unsigned count;
-    unsigned capacity;
-    unsigned *slots; /* index into list, plus one; twice the capacity of it, a power of two */
+    size_t capacity;
+    struct ph_hash_index index; /* of the list, by user */
 };
 
 /* The index of TARGET, added if it is new. */

@@ -1,56 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "migrate/digest_count.h"
 
-#include <stdlib.h>
+enum { FIRST_ENTRIES = 512 };
 
-#include "base/mem.h"
-
-struct ph_digest_slot {
+struct ph_digest_entry {
     uint8_t digest[PH_DIGEST_BYTES];
-    unsigned count; /* 0: free */
+    unsigned count;
 };
-
-static struct ph_digest_slot *place_of(const struct ph_digest_count *counts, const uint8_t *digest)
-{
-    size_t at;
-    memcpy(&at, digest, sizeof at); /* as good as random, and nobody gains by making it worse */
-    for (;; at++) {
-        struct ph_digest_slot *slot = &counts->slots[at & (counts->slot_count - 1)];
-        if (slot->count == 0 || memcmp(slot->digest, digest, PH_DIGEST_BYTES) == 0) {
-            return slot;
-        }
-    }
-}
-
-static void grow(struct ph_digest_count *counts)
-{
-    struct ph_digest_count larger = {.slot_count = counts->slot_count == 0 ? 1024 : counts->slot_count * 2,
-                                     .used = counts->used};
-    larger.slots = ph_zalloc(larger.slot_count * sizeof *larger.slots);
-    for (size_t i = 0; i < counts->slot_count; i++) {
-        if (counts->slots[i].count > 0) {
-            *place_of(&larger, counts->slots[i].digest) = counts->slots[i];
-        }
-    }
-    free(counts->slots);
-    *counts = larger;
-}
 
 unsigned ph_digest_count_add(struct ph_digest_count *counts, const uint8_t digest[PH_DIGEST_BYTES])
 {
-    if (counts->used * 2 >= counts->slot_count) {
-        grow(counts);
+    const uint32_t hash = ph_hash_digest(digest);
+    struct ph_hash_probe probe = ph_hash_index_probe(&counts->index, hash);
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        struct ph_digest_entry *known = &counts->entries.items[*at];
+        if (memcmp(known->digest, digest, PH_DIGEST_BYTES) == 0) {
+            return ++known->count;
+        }
     }
-    struct ph_digest_slot *slot = place_of(counts, digest);
-    if (slot->count == 0) {
-        memcpy(slot->digest, digest, PH_DIGEST_BYTES);
-        counts->used++;
-    }
-    return ++slot->count;
+    ph_array_reserve(&counts->entries, FIRST_ENTRIES);
+    ph_hash_index_reserve(&counts->index, FIRST_ENTRIES);
+    struct ph_digest_entry entry = {.count = 1};
+    memcpy(entry.digest, digest, PH_DIGEST_BYTES);
+    ph_hash_index_add(&counts->index, hash, (uint32_t)counts->entries.count);
+    ph_array_push(&counts->entries, entry);
+    return 1;
 }
 
 void ph_digest_count_fini(struct ph_digest_count *counts)
 {
-    free(counts->slots);
-    *counts = (struct ph_digest_count){0};
+    ph_array_fini(&counts->entries);
+    ph_hash_index_fini(&counts->index);
 }

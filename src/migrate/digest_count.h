@@ -3,12 +3,13 @@
 #ifndef PH_TASK_DIGEST_COUNT_H
 #define PH_TASK_DIGEST_COUNT_H
 
+#include "base/array.h"
+#include "base/hash_index.h"
 #include "migrate/message_sink.h"
 
 struct ph_digest_count {
-    struct ph_digest_slot *slots;
-    size_t slot_count; /* a power of two, or 0 */
-    size_t used;
+    PH_ARRAY(struct ph_digest_entry) entries;
+    struct ph_hash_index index;
 };
 
 void ph_digest_count_fini(struct ph_digest_count *counts);

@@ -15,6 +15,7 @@
 #include <stdatomic.h>
 #include <stddef.h>
 
+#include "base/map.h"
 #include "base/span.h"
 #include "net/listen_socket.h"
 #include "net/pool.h"
@@ -133,8 +134,6 @@ static inline ph_metrics_slot *ph_conn_slots(const struct ph_conn *conn)
     return conn->worker->shard + conn->listener->metrics_at;
 }
 
-struct ph_address_count;
-
 struct ph_pool {
     struct ph_pool_options options;
     struct ph_metrics *metrics;
@@ -147,8 +146,8 @@ struct ph_pool {
     struct ph_conn *connections;
     struct ph_guest *guests; /* both the newest first */
     unsigned connection_count;
-    struct ph_address_count **addresses; /* hash table of chains */
-    uint8_t address_hash_key[16];
+    struct ph_map addresses; /* connection counts: registry.c */
+    struct ph_hash_key address_hash_key;
     uint64_t next_id;
     uint64_t accepted;
     uint64_t refused;
@@ -219,8 +218,8 @@ bool ph_drain_round(struct ph_pool *pool, uint64_t now_ms);
 
 /* Breaks what is left. */
 void ph_registry_break(struct ph_pool *pool);
-struct ph_address_count **ph_registry_table_new(void);
-void ph_registry_table_free(struct ph_address_count ***table);
+void ph_registry_init(struct ph_pool *pool);
+void ph_registry_fini(struct ph_pool *pool);
 
 /* io.c: bytes in and out of one connection, TLS or not */
 enum ph_io {

@@ -127,9 +127,8 @@ int ph_pool_new(const struct ph_pool_options *options, struct ph_pool **out_pool
     struct ph_pool *pool = ph_zalloc(sizeof *pool);
     pool->options = *options;
     apply_defaults(&pool->options);
-    pool->addresses = ph_registry_table_new();
+    ph_registry_init(pool);
     pool->metrics = ph_metrics_new();
-    ph_rand_fill(&ph_rand_system, pool->address_hash_key, sizeof pool->address_hash_key);
     pthread_mutex_init(&pool->list_lock, NULL);
     const struct ph_scheduler_options scheduling = {pool->options.workers, pool->options.threads_max,
                                                     worker_main, pool};
@@ -161,7 +160,7 @@ void ph_pool_free(struct ph_pool **pool_ptr)
         close(pool->wake_fd);
     }
     ph_tls_context_unref(&pool->tls);
-    ph_registry_table_free(&pool->addresses);
+    ph_registry_fini(pool);
     ph_metrics_free(&pool->metrics);
     pthread_mutex_destroy(&pool->list_lock);
     free(pool);

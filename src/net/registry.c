@@ -4,7 +4,6 @@
  * in the life of a connection and by the sweep. An IPv6 peer is counted by its /64, which is what one customer
  * has.
  */
-#include <sodium.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 
@@ -14,27 +13,20 @@
 enum { TABLE_SIZE = 4096 };
 
 struct ph_address_count {
-    struct ph_address_count *next;
+    struct ph_map_node node;
     uint8_t key[16];
     unsigned count;
 };
 
-struct ph_address_count **ph_registry_table_new(void)
+void ph_registry_init(struct ph_pool *pool)
 {
-    return ph_zalloc(TABLE_SIZE * sizeof(struct ph_address_count *));
+    ph_map_init(&pool->addresses, TABLE_SIZE);
+    ph_rand_fill(&ph_rand_system, &pool->address_hash_key, sizeof pool->address_hash_key);
 }
 
-void ph_registry_table_free(struct ph_address_count ***table)
+void ph_registry_fini(struct ph_pool *pool)
 {
-    for (size_t i = 0; *table != NULL && i < TABLE_SIZE; i++) {
-        for (struct ph_address_count *entry = (*table)[i]; entry != NULL;) {
-            struct ph_address_count *next = entry->next;
-            free(entry);
-            entry = next;
-        }
-    }
-    free(*table);
-    *table = NULL;
+    ph_map_fini(&pool->addresses, free);
 }
 
 static void key_of(const struct ph_address *address, uint8_t out_key[16])
@@ -46,18 +38,15 @@ static void key_of(const struct ph_address *address, uint8_t out_key[16])
 }
 
 /* Keyed, so that nobody can choose addresses that fall into one chain. */
-static struct ph_address_count **find(struct ph_pool *pool, const uint8_t key[16])
+static uint32_t hash_of(const struct ph_pool *pool, const uint8_t key[16])
 {
-    uint64_t hash;
-    _Static_assert(sizeof hash == crypto_shorthash_BYTES, "SipHash gives 64 bits");
-    _Static_assert(sizeof pool->address_hash_key == crypto_shorthash_KEYBYTES,
-                   "SipHash has a key of 128 bits");
-    crypto_shorthash((unsigned char *)&hash, key, 16, pool->address_hash_key);
-    struct ph_address_count **at = &pool->addresses[hash % TABLE_SIZE];
-    while (*at != NULL && memcmp((*at)->key, key, 16) != 0) {
-        at = &(*at)->next;
-    }
-    return at;
+    return ph_hash_keyed(&pool->address_hash_key, ph_bytes_of(key, 16));
+}
+
+static bool has_address(const void *item, const void *key)
+{
+    const struct ph_address_count *entry = item;
+    return memcmp(entry->key, key, sizeof entry->key) == 0;
 }
 
 static const char *count_locked(struct ph_pool *pool, struct ph_conn *conn)
@@ -67,15 +56,17 @@ static const char *count_locked(struct ph_pool *pool, struct ph_conn *conn)
     }
     uint8_t key[16];
     key_of(&conn->peer, key);
-    struct ph_address_count **at = find(pool, key);
-    if (*at == NULL) {
-        *at = ph_zalloc(sizeof **at);
-        memcpy((*at)->key, key, sizeof key);
+    const uint32_t hash = hash_of(pool, key);
+    struct ph_address_count *entry = ph_map_find(&pool->addresses, hash, has_address, key);
+    if (entry == NULL) {
+        entry = ph_zalloc(sizeof *entry);
+        memcpy(entry->key, key, sizeof key);
+        ph_map_add(&pool->addresses, &entry->node, hash);
     }
-    (*at)->count++;
+    entry->count++;
     conn->is_counted = true;
     unsigned max = pool->options.connections_per_address_max;
-    return max != 0 && (*at)->count > max ? "too many connections from this address" : NULL;
+    return max != 0 && entry->count > max ? "too many connections from this address" : NULL;
 }
 
 static void uncount_locked(struct ph_pool *pool, struct ph_conn *conn)
@@ -85,11 +76,10 @@ static void uncount_locked(struct ph_pool *pool, struct ph_conn *conn)
     }
     uint8_t key[16];
     key_of(&conn->peer, key);
-    struct ph_address_count **at = find(pool, key);
-    if (*at != NULL && --(*at)->count == 0) {
-        struct ph_address_count *dead = *at;
-        *at = dead->next;
-        free(dead);
+    struct ph_address_count *entry = ph_map_find(&pool->addresses, hash_of(pool, key), has_address, key);
+    if (entry != NULL && --entry->count == 0) {
+        ph_map_remove(&pool->addresses, &entry->node);
+        free(entry);
     }
     conn->is_counted = false;
 }

@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
+#include "base/array.h"
 #include "base/buf.h"
 #include "base/mem.h"
 #include "blob/format/record.h"
@@ -21,8 +22,7 @@ struct ph_segment_files {
     struct ph_file_ops ops;
     unsigned open_max;
     pthread_mutex_t lock; /* of what follows, and of the fields of the files that are ours */
-    struct ph_segment_file *buckets[BUCKETS];
-    unsigned open_count;
+    struct ph_map open;   /* by number, which is its own hash */
     uint64_t uses;
 };
 
@@ -70,12 +70,14 @@ int ph_segment_files_open(const char *directory, const struct ph_file_ops *ops, 
     files->ops = ops == NULL ? ph_file_ops_system : *ops;
     files->open_max = open_max == 0 ? PH_SEGMENT_FILES_OPEN_MAX : open_max;
     pthread_mutex_init(&files->lock, NULL);
+    ph_map_init(&files->open, BUCKETS);
     *out_files = files;
     return PH_OK;
 }
 
-static void free_file(struct ph_segment_file *file)
+static void free_file(void *item)
 {
+    struct ph_segment_file *file = item;
     close(file->fd);
     free(file);
 }
@@ -86,13 +88,7 @@ void ph_segment_files_close(struct ph_segment_files **files)
         return;
     }
     struct ph_segment_files *f = *files;
-    for (size_t i = 0; i < BUCKETS; i++) {
-        while (f->buckets[i] != NULL) {
-            struct ph_segment_file *file = f->buckets[i];
-            f->buckets[i] = file->next;
-            free_file(file);
-        }
-    }
+    ph_map_fini(&f->open, free_file);
     close(f->directory_fd);
     pthread_mutex_destroy(&f->lock);
     free(f->directory);
@@ -145,10 +141,7 @@ int ph_segment_files_list(struct ph_segment_files *files, uint32_t **out_numbers
         if (number == 0) {
             continue;
         }
-        if (*out_count == room) {
-            room = room == 0 ? 64 : room * 2;
-            *out_numbers = ph_realloc(*out_numbers, room * sizeof **out_numbers);
-        }
+        *out_numbers = ph_array_grow(*out_numbers, &room, *out_count + 1, sizeof **out_numbers);
         (*out_numbers)[(*out_count)++] = number;
     }
     int errnum = errno;
@@ -201,32 +194,31 @@ int ph_segment_create(struct ph_segment_files *files, uint32_t number, uint64_t 
 
 /* ---- Descriptors ---- */
 
-static struct ph_segment_file **find(struct ph_segment_files *files, uint32_t number)
+static bool has_number(const void *item, const void *key)
 {
-    struct ph_segment_file **at = &files->buckets[number % BUCKETS];
-    while (*at != NULL && (*at)->number != number) {
-        at = &(*at)->next;
-    }
-    return at;
+    const struct ph_segment_file *file = item;
+    return file->number == *(const uint32_t *)key;
 }
 
-static void drop(struct ph_segment_files *files, struct ph_segment_file **at)
+static struct ph_segment_file *find(const struct ph_segment_files *files, uint32_t number)
 {
-    struct ph_segment_file *file = *at;
-    *at = file->next;
-    files->open_count--;
+    return ph_map_find(&files->open, number, has_number, &number);
+}
+
+static void drop(struct ph_segment_files *files, struct ph_segment_file *file)
+{
+    ph_map_remove(&files->open, &file->node);
     free_file(file);
 }
 
 /* Closes the descriptor that nobody holds and nobody used for longest. False: there is none. */
 static bool close_oldest(struct ph_segment_files *files)
 {
-    struct ph_segment_file **oldest = NULL;
-    for (size_t i = 0; i < BUCKETS; i++) {
-        for (struct ph_segment_file **at = &files->buckets[i]; *at != NULL; at = &(*at)->next) {
-            if ((*at)->holders == 0 && (oldest == NULL || (*at)->used_at < (*oldest)->used_at)) {
-                oldest = at;
-            }
+    struct ph_segment_file *oldest = NULL;
+    for (struct ph_segment_file *file = ph_map_first(&files->open); file != NULL;
+         file = ph_map_next(&files->open, &file->node)) {
+        if (file->holders == 0 && (oldest == NULL || file->used_at < oldest->used_at)) {
+            oldest = file;
         }
     }
     if (oldest == NULL) {
@@ -241,7 +233,7 @@ static int open_file(struct ph_segment_files *files, uint32_t number, struct ph_
 {
     char name[NAME_MAX_BYTES];
     format_name(number, name);
-    if (files->open_count >= files->open_max) {
+    if (files->open.count >= files->open_max) {
         close_oldest(files);
     }
     int fd;
@@ -255,9 +247,7 @@ static int open_file(struct ph_segment_files *files, uint32_t number, struct ph_
     struct ph_segment_file *file = ph_zalloc(sizeof *file);
     file->number = number;
     file->fd = fd;
-    struct ph_segment_file **at = find(files, number);
-    *at = file;
-    files->open_count++;
+    ph_map_add(&files->open, &file->node, number);
     *out_file = file;
     return PH_OK;
 }
@@ -267,7 +257,7 @@ int ph_segment_hold(struct ph_segment_files *files, uint32_t number, struct ph_s
 {
     pthread_mutex_lock(&files->lock);
     int result = PH_OK;
-    struct ph_segment_file *file = *find(files, number);
+    struct ph_segment_file *file = find(files, number);
     if (file == NULL) {
         result = open_file(files, number, &file, err);
     }
@@ -297,15 +287,13 @@ void ph_segment_release(struct ph_segment_files *files, struct ph_segment_file *
 /* With the lock. */
 static void forget(struct ph_segment_files *files, uint32_t number)
 {
-    struct ph_segment_file **at = find(files, number);
-    struct ph_segment_file *file = *at;
+    struct ph_segment_file *file = find(files, number);
     if (file != NULL && file->holders == 0) {
-        drop(files, at);
+        drop(files, file);
     } else if (file != NULL) {
         /* Its last holder frees it. */
         file->is_removed = true;
-        *at = file->next;
-        files->open_count--;
+        ph_map_remove(&files->open, &file->node);
     }
 }
 

@@ -15,6 +15,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/map.h"
 
 /* What a test replaces, to fail where the disk would. Results and errno as of the system calls. */
 struct ph_file_ops {
@@ -27,13 +28,13 @@ extern const struct ph_file_ops ph_file_ops_system;
 struct ph_segment_files;
 
 struct ph_segment_file {
+    struct ph_map_node node; /* private to files.c */
     uint32_t number;
     int fd;
     /* Of the files. */
     unsigned holders;
     bool is_removed;
     uint64_t used_at;
-    struct ph_segment_file *next;
 };
 
 enum { PH_SEGMENT_FILES_OPEN_MAX = 256 };

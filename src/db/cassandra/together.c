@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "base/hash_index.h"
 #include "base/mem.h"
 #include "db/cassandra/run.h"
 
@@ -20,6 +21,12 @@ struct group {
     unsigned last;
     unsigned count;
     size_t bytes;
+};
+
+/* The place of a job in its group. */
+struct link {
+    unsigned next;
+    bool is_follower; /* it is not the first */
 };
 
 static bool key_of(const struct ph_cassandra_job *job, struct ph_uuid *out_key)
@@ -61,18 +68,20 @@ static size_t bytes_of(const struct ph_plan_entry *entry)
     return bytes;
 }
 
-/* The place of KEY's group, or a free one. */
-static struct group *find(struct group *groups, unsigned room, const struct ph_uuid *key, bool is_loose)
+/* Returns the group with KEY. If there is none, adds an empty one to GROUPS, which has room for it. */
+static struct group *find(struct group *groups, struct ph_hash_index *index, const struct ph_uuid *key,
+                          bool is_loose)
 {
-    uint32_t hash = 2166136261U;
-    for (unsigned i = 0; i < PH_UUID_BYTES; i++) {
-        hash = (hash ^ key->b[i]) * 16777619U;
+    const uint32_t hash = ph_hash_bytes(ph_bytes_of(key->b, sizeof key->b));
+    struct ph_hash_probe probe = ph_hash_index_probe(index, hash);
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (groups[*at].is_loose == is_loose && ph_uuid_eq(&groups[*at].key, key)) {
+            return &groups[*at];
+        }
     }
-    unsigned at = hash & (room - 1);
-    while (groups[at].count > 0 && (groups[at].is_loose != is_loose || !ph_uuid_eq(&groups[at].key, key))) {
-        at = (at + 1) & (room - 1);
-    }
-    return &groups[at];
+    const uint32_t added = (uint32_t)index->count;
+    ph_hash_index_add(index, hash, added);
+    return &groups[added];
 }
 
 void ph_cassandra_jobs_gather(struct ph_cassandra_run *run)
@@ -81,13 +90,10 @@ void ph_cassandra_jobs_gather(struct ph_cassandra_run *run)
     if (count < 2) {
         return;
     }
-    unsigned room = 4;
-    while (room < 2 * count) {
-        room *= 2;
-    }
-    struct group *groups = ph_zalloc(room * sizeof *groups);
-    unsigned *next = ph_zalloc(count * sizeof *next);
-    bool *is_behind = ph_zalloc(count * sizeof *is_behind);
+    struct ph_hash_index index = {0};
+    ph_hash_index_reserve(&index, count);
+    struct group *groups = ph_zalloc(count * sizeof *groups);
+    struct link *links = ph_zalloc(count * sizeof *links);
     for (unsigned i = 0; i < count; i++) {
         struct ph_uuid key;
         const bool is_loose = ph_cassandra_job_is_loose(&run->jobs[i]);
@@ -95,12 +101,12 @@ void ph_cassandra_jobs_gather(struct ph_cassandra_run *run)
             continue;
         }
         size_t bytes = bytes_of(run->jobs[i].entry);
-        struct group *group = find(groups, room, &key, is_loose);
+        struct group *group = find(groups, &index, &key, is_loose);
         if (group->count == 0 || group->count == BATCH_MAX || group->bytes + bytes > BATCH_BYTES_MAX) {
             *group = (struct group){.key = key, .is_loose = is_loose, .first = i};
         } else {
-            next[group->last] = i + 1;
-            is_behind[i] = true;
+            links[group->last].next = i + 1;
+            links[i].is_follower = true;
         }
         group->last = i;
         group->count++;
@@ -110,7 +116,7 @@ void ph_cassandra_jobs_gather(struct ph_cassandra_run *run)
     unsigned at = 0;
     for (unsigned i = 0; i < count; i++) {
         unsigned first = at;
-        for (unsigned j = is_behind[i] ? 0 : i + 1; j > 0; j = next[j - 1]) {
+        for (unsigned j = links[i].is_follower ? 0 : i + 1; j > 0; j = links[j - 1].next) {
             jobs[at++] = run->jobs[j - 1];
         }
         if (at > first) {
@@ -119,7 +125,7 @@ void ph_cassandra_jobs_gather(struct ph_cassandra_run *run)
     }
     free(run->jobs);
     run->jobs = jobs;
-    free(is_behind);
-    free(next);
+    ph_hash_index_fini(&index);
+    free(links);
     free(groups);
 }

@@ -8,14 +8,15 @@
  * Step 3, the pruning, from above: a message hangs below its nearest ancestor that is a message; where there is none, below
  * the outermost dummy, if that has several, else it is a thread of its own. That is what pruning level by level comes to.
  */
-#include <sodium.h>
 #include <stdlib.h>
 
+#include "base/array.h"
 #include "base/clock.h"
+#include "base/hash_index.h"
 #include "base/mem.h"
 #include "imap/search/order.h"
 
-enum { DEPTH_MAX = 1000 };
+enum { DEPTH_MAX = 1000, FIRST_NODES = 256 };
 
 static const uint32_t NONE = UINT32_MAX;
 
@@ -23,7 +24,6 @@ struct node {
     const struct ph_imap_order_entry *entry; /* NULL: a dummy */
     struct ph_bytes id;
     uint32_t parent;     /* NONE: the root */
-    uint32_t next_same;  /* in the table of ids */
     uint32_t child_from; /* in `links`, once they are sorted */
     uint32_t child_count;
 };
@@ -37,10 +37,9 @@ struct link {
 struct forest {
     struct node *nodes;
     uint32_t count;
-    uint32_t room;
-    uint32_t *buckets;
-    uint32_t bucket_mask;
-    uint8_t key[crypto_shorthash_KEYBYTES];
+    size_t capacity;
+    struct ph_hash_index ids; /* of nodes */
+    struct ph_hash_key key;
     struct link *links;
     uint32_t link_count;
 };
@@ -50,32 +49,28 @@ struct forest {
 /* With a key: senders choose the ids. */
 static uint32_t hash(const struct forest *forest, struct ph_bytes text)
 {
-    uint32_t value[crypto_shorthash_BYTES / sizeof(uint32_t)];
-    crypto_shorthash((uint8_t *)value, text.ptr, text.len, forest->key);
-    return value[0];
+    return ph_hash_keyed(&forest->key, text);
 }
 
 static uint32_t add_node(struct forest *forest, const struct ph_imap_order_entry *entry, struct ph_bytes id)
 {
-    if (forest->count == forest->room) {
-        forest->room = forest->room == 0 ? 256 : forest->room * 2;
-        forest->nodes = ph_realloc(forest->nodes, forest->room * sizeof *forest->nodes);
-    }
-    forest->nodes[forest->count] = (struct node){.entry = entry, .id = id, .parent = NONE, .next_same = NONE};
+    const size_t wanted = forest->count == 0 ? FIRST_NODES : forest->count + (size_t)1;
+    forest->nodes = ph_array_grow(forest->nodes, &forest->capacity, wanted, sizeof *forest->nodes);
+    forest->nodes[forest->count] = (struct node){.entry = entry, .id = id, .parent = NONE};
     return forest->count++;
 }
 
 static uint32_t find_or_add(struct forest *forest, struct ph_bytes id)
 {
-    uint32_t *bucket = &forest->buckets[hash(forest, id) & forest->bucket_mask];
-    for (uint32_t at = *bucket; at != NONE; at = forest->nodes[at].next_same) {
-        if (ph_bytes_eq(forest->nodes[at].id, id)) {
-            return at;
+    const uint32_t id_hash = hash(forest, id);
+    struct ph_hash_probe probe = ph_hash_index_probe(&forest->ids, id_hash);
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (ph_bytes_eq(forest->nodes[*at].id, id)) {
+            return *at;
         }
     }
     uint32_t added = add_node(forest, NULL, id);
-    forest->nodes[added].next_same = *bucket;
-    *bucket = added;
+    ph_hash_index_add(&forest->ids, id_hash, added);
     return added;
 }
 
@@ -240,15 +235,19 @@ static bool is_dummy(const struct forest *forest, uint32_t root)
     return forest->nodes[root].entry == NULL;
 }
 
-/* An open table of roots by their subject. */
-static uint32_t *subject_slot(const struct forest *forest, uint32_t *table, uint32_t mask,
-                              struct ph_bytes subject)
+/* Returns where SUBJECTS stores the root for the subject of ROOT. If there is none yet, stores ROOT and returns NULL. */
+static uint32_t *subject_slot(const struct forest *forest, struct ph_hash_index *subjects, uint32_t root)
 {
-    uint32_t at = hash(forest, subject) & mask;
-    while (table[at] != NONE && !ph_bytes_eq(subject_entry(forest, table[at])->subject, subject)) {
-        at = (at + 1) & mask;
+    const struct ph_bytes subject = subject_entry(forest, root)->subject;
+    const uint32_t subject_hash = hash(forest, subject);
+    struct ph_hash_probe probe = ph_hash_index_probe(subjects, subject_hash);
+    for (uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (ph_bytes_eq(subject_entry(forest, *at)->subject, subject)) {
+            return at;
+        }
     }
-    return &table[at];
+    ph_hash_index_add(subjects, subject_hash, root);
+    return NULL;
 }
 
 static void adopt_children(struct forest *forest, uint32_t from, uint32_t to)
@@ -283,13 +282,9 @@ static void gather_subjects(struct forest *forest)
     uint32_t from = first_root(forest);
     uint32_t roots = forest->link_count - from;
     uint32_t nodes_before = forest->count;
-    uint32_t mask = 1;
-    while (mask < roots * (uint64_t)2) {
-        mask = mask * 2 + 1;
-    }
-    uint32_t *table = ph_alloc((mask + (size_t)1) * sizeof *table);
+    struct ph_hash_index subjects = {0};
+    ph_hash_index_reserve(&subjects, roots);
     uint32_t *made = ph_alloc((nodes_before + (size_t)1) * sizeof *made);
-    memset(table, 0xff, (mask + (size_t)1) * sizeof *table);
     memset(made, 0xff, (nodes_before + (size_t)1) * sizeof *made);
     for (uint32_t i = from; i < forest->link_count; i++) { /* (B) */
         uint32_t root = forest->links[i].node;
@@ -297,8 +292,11 @@ static void gather_subjects(struct forest *forest)
         if (subject.len == 0) {
             continue;
         }
-        uint32_t *slot = subject_slot(forest, table, mask, subject);
-        bool replaces = *slot == NONE || (!is_dummy(forest, *slot) && is_dummy(forest, root)) ||
+        uint32_t *slot = subject_slot(forest, &subjects, root);
+        if (slot == NULL) {
+            continue;
+        }
+        bool replaces = (!is_dummy(forest, *slot) && is_dummy(forest, root)) ||
                         (is_dummy(forest, *slot) == is_dummy(forest, root) && is_reply(forest, *slot) &&
                          !is_reply(forest, root));
         if (replaces) {
@@ -311,12 +309,12 @@ static void gather_subjects(struct forest *forest)
         if (subject.len == 0) {
             continue;
         }
-        uint32_t kept = *subject_slot(forest, table, mask, subject);
-        if (kept != root) {
-            merge(forest, root, kept, made);
+        const uint32_t *kept = subject_slot(forest, &subjects, root);
+        if (kept != NULL && *kept != root) {
+            merge(forest, root, *kept, made);
         }
     }
-    free(table);
+    ph_hash_index_fini(&subjects);
     free(made);
 }
 
@@ -367,17 +365,9 @@ static void put_threads(const struct forest *forest, struct ph_buf *out, const s
 void ph_imap_thread_references(const struct ph_imap_order *order, struct ph_buf *out,
                                const struct ph_view_session *view, bool is_uid)
 {
-    struct forest forest = {.nodes = NULL, .bucket_mask = 255};
-    size_t ids = order->count;
-    for (size_t i = 0; i < order->count; i++) {
-        ids += order->entries[i].parent_count;
-    }
-    ph_rand_fill(&ph_rand_system, forest.key, sizeof forest.key);
-    while (forest.bucket_mask < ids && forest.bucket_mask < (1U << 22)) {
-        forest.bucket_mask = forest.bucket_mask * 2 + 1;
-    }
-    forest.buckets = ph_alloc((forest.bucket_mask + (size_t)1) * sizeof *forest.buckets);
-    memset(forest.buckets, 0xff, (forest.bucket_mask + (size_t)1) * sizeof *forest.buckets);
+    struct forest forest = {0};
+    ph_rand_fill(&ph_rand_system, &forest.key, sizeof forest.key);
+    ph_hash_index_reserve(&forest.ids, order->count + FIRST_NODES);
     for (size_t i = 0; i < order->count; i++) {
         add_message(&forest, &order->entries[i]);
     }
@@ -387,6 +377,6 @@ void ph_imap_thread_references(const struct ph_imap_order *order, struct ph_buf 
     sort_siblings(&forest);
     put_threads(&forest, out, view, is_uid);
     free(forest.nodes);
-    free(forest.buckets);
+    ph_hash_index_fini(&forest.ids);
     free(forest.links);
 }

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "base/hash_index.h"
 #include "base/mem.h"
 #include "jmap/core/budget.h"
 #include "jmap/email/filter.h"
@@ -448,34 +449,33 @@ static int sort(struct querying *querying)
 
 /* ---- Threads, once each ---- */
 
-static uint64_t hash(const struct ph_uuid *id)
+/* Reports whether SEEN, an index of the results by thread, has THREAD. */
+static bool has_thread(const struct querying *querying, const struct ph_hash_index *seen,
+                       const struct ph_uuid *thread)
 {
-    uint64_t value;
-    memcpy(&value, id->b, sizeof value);
-    return value * UINT64_C(0x9E3779B97F4A7C15) >> 16;
+    struct ph_hash_probe probe = ph_hash_index_probe(seen, ph_hash_uuid(thread));
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (ph_uuid_eq(querying->results[*at].candidate->thread, thread)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void collapse(struct querying *querying)
 {
-    size_t room = 16;
-    while (room < 2 * querying->count) {
-        room *= 2;
-    }
-    const struct ph_uuid **seen = ph_zalloc(room * sizeof *seen);
+    struct ph_hash_index seen = {0};
+    ph_hash_index_reserve(&seen, querying->count);
     size_t kept = 0;
     for (size_t i = 0; i < querying->count; i++) {
         const struct ph_uuid *thread = querying->results[i].candidate->thread;
-        size_t at = hash(thread) & (room - 1);
-        while (seen[at] != NULL && !ph_uuid_eq(seen[at], thread)) {
-            at = (at + 1) & (room - 1);
-        }
-        if (seen[at] == NULL) {
-            seen[at] = thread;
+        if (!has_thread(querying, &seen, thread)) {
+            ph_hash_index_add(&seen, ph_hash_uuid(thread), (uint32_t)kept);
             querying->results[kept++] = querying->results[i];
         }
     }
     querying->count = kept;
-    free(seen);
+    ph_hash_index_fini(&seen);
 }
 
 /* Changes of one message say nothing of where others stand, but where threads count. */
