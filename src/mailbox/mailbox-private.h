@@ -9,8 +9,6 @@
 
 #include "mailbox/acl/rights.h"
 #include "mailbox/backend.h"
-#include "mailbox/cluster/floor.h"
-#include "mailbox/deferred/known_floors.h"
 #include "mailbox/mailbox.h"
 #include "mailbox/maildrop/ahead.h"
 #include "mailbox/maildrop/listing.h"
@@ -20,14 +18,13 @@
 #include "mailbox/uid_policy.h"
 #include "mailbox/user/vacation.h"
 
-struct ph_indexer;
 struct ph_list_cache;
-struct ph_rekey;
 struct ph_run_cache;
 struct ph_text_index;
 
 struct ph_mailboxes {
     const struct ph_mailbox_backend *backend;
+    void *backend_state;
     struct ph_mailbox_caps caps;
     struct ph_db *db;
     struct ph_blob_store *blobs;
@@ -38,34 +35,23 @@ struct ph_mailboxes {
     struct ph_path_cache *paths;
     struct ph_shares_cache *shares;
     struct ph_uid_policy *uids;
-    struct ph_rekey *rekey; /* NULL: rows have the keys that they are to have */
     struct ph_maildrop_locks *maildrop_locks;
     struct ph_views *views;
     struct ph_crew *readers;     /* who help to read a large mailbox */
     struct ph_run_cache *rows;   /* NULL: others have the store too */
     struct ph_list_cache *lists; /* the same */
-    struct ph_indexer *indexer;  /* the same */
     struct ph_feeds *feeds;
-    struct ph_threads *threads;           /* of JMAP: which message is in which */
-    struct ph_floors *floors;             /* NULL: none are kept */
-    struct ph_known_floors *known_floors; /* of lists */
+    struct ph_threads *threads; /* of JMAP: which message is in which */
     struct ph_quotas *quotas;
     struct ph_vacations *vacations;
     struct ph_text_index *texts; /* NULL: there is none */
     struct ph_history *history;  /* the same */
     struct ph_node node;
-    bool has_nodes;   /* others may have the store too */
-    bool is_deferred; /* UIDs and MODSEQs are given by who looks: mailbox/deferred/allot.h */
     unsigned news_interval_ms;
     bool shares_with_anyone;
     bool has_vault;
     struct ph_removals removals;
     atomic_uint last_uid_validity;
-    uint64_t deferred_since_ms;         /* before that the keyspace had another profile; 0: never */
-    atomic_uint_fast64_t warn_after_us; /* monotonic: the log was told that numbers wait */
-    atomic_uint_fast64_t
-        last_wait_us; /* the end of the latest wait of a mailbox; 0: numbers were given since */
-    atomic_uint_fast64_t allot_after_us; /* until then all mailboxes wait */
 };
 
 /* Finds USER's mailbox NAME (canonical). An INBOX that has no row yet has its id all the same, and *OUT_EXISTS says
@@ -205,11 +191,5 @@ int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
                       const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
                       size_t *out_found, const struct ph_value **out_modseq,
                       struct ph_error *err) PH_MUST_USE;
-/* As ph_expunge of messages whose UIDs are known, of a store that is local: nothing is read. ITEMS is the plan's arena's.
- * ONLY_MARKED: the plan fails with PH_ECONFLICT where one of them is not marked \Deleted any more. *OUT_MODSEQ is set when
- * the plan is done. */
-int ph_expunge_known(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                     const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
-                     const struct ph_value **out_modseq, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/news.h"
 
-#include "mailbox/deferred/allot.h"
 #include "mailbox/fts/text_index.h"
 #include "mailbox/name.h"
 #include "mailbox/view/views.h"
@@ -44,7 +43,7 @@ static void tell(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     if (telling->uid != NULL) {
         bool is_uid =
             telling->uid->type == PH_VALUE_I64 && telling->uid->i64 > 0 && telling->uid->i64 < UINT32_MAX;
-        if (!is_uid && !telling->mailboxes->is_deferred) {
+        if (!is_uid && !telling->mailboxes->caps.assigns_uids_on_read) {
             tell_feeds(telling); /* not one that IMAP can show: no view has it */
             return;
         }
@@ -52,9 +51,9 @@ static void tell(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
         telling->event.message.key = telling->event.message.uid;
     }
     ph_views_tell(telling->mailboxes->views, &telling->mailbox, &telling->event);
-    if (telling->event.kind == PH_VIEW_EXPUNGED && telling->mailboxes->floors != NULL) {
-        ph_floors_note(telling->mailboxes->floors, &telling->mailbox, telling->event.items,
-                       telling->event.count);
+    if (telling->event.kind == PH_VIEW_EXPUNGED && telling->mailboxes->caps.has_floors) {
+        telling->mailboxes->backend->note_expunged(telling->mailboxes, &telling->mailbox,
+                                                   telling->event.items, telling->event.count);
     }
     tell_feeds(telling); /* who hears of it looks at the view */
     if (telling->event.kind != PH_VIEW_FLAGGED) {
@@ -89,10 +88,11 @@ void ph_news_added(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const s
         .flags = row->kept == NULL ? 0U : row->kept->flags & PH_VIEW_FLAGS,
     };
     /* One that has its UID already is not found by its key. */
-    if (mailboxes->is_deferred && slots->uid->type == PH_VALUE_I64 && slots->uid->i64 < UINT32_MAX) {
+    if (mailboxes->caps.assigns_uids_on_read && slots->uid->type == PH_VALUE_I64 &&
+        slots->uid->i64 < UINT32_MAX) {
         const struct ph_news_item item = {
             .id = row->message_id, .uid = (uint64_t)slots->uid->i64, .imap_uid = (uint32_t)slots->uid->i64};
-        ph_allot_mark(mailboxes, &row->mailbox_id, &item, 1, false, plan);
+        ph_record_change(mailboxes, &row->mailbox_id, &item, 1, false, plan);
     }
     if (row->kept != NULL) {
         telling->event.keywords = ph_arena_bytes(plan->arena, row->kept->keywords);
@@ -103,7 +103,7 @@ void ph_news_flagged(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const
                      const struct ph_news_item *items, size_t count, const struct ph_value *modseq)
 {
     struct telling *telling = add_hook(mailboxes, plan, mailbox, PH_VIEW_FLAGGED, modseq);
-    ph_allot_mark(mailboxes, mailbox, items, count, false, plan);
+    ph_record_change(mailboxes, mailbox, items, count, false, plan);
     telling->event.items = items;
     telling->event.count = count;
 }
@@ -112,7 +112,7 @@ void ph_news_expunged(struct ph_mailboxes *mailboxes, struct ph_plan *plan, cons
                       const struct ph_news_item *items, size_t count, const struct ph_value *modseq)
 {
     struct telling *telling = add_hook(mailboxes, plan, mailbox, PH_VIEW_EXPUNGED, modseq);
-    ph_allot_mark(mailboxes, mailbox, items, count, true, plan);
+    ph_record_change(mailboxes, mailbox, items, count, true, plan);
     telling->event.items = items;
     telling->event.count = count;
 }

@@ -12,16 +12,13 @@
 #include "mailbox/email/threads.h"
 #include "mailbox/fts/text_index.h"
 #include "mailbox/local/backend.h"
-#include "mailbox/local/indexer.h"
 #include "mailbox/lwt/backend.h"
-#include "mailbox/lwt/rekey.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/maildrop/list_cache.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/quotas.h"
 #include "mailbox/view/run_cache.h"
 #include "mailbox/view/views.h"
-#include "store/cluster/allotment.h"
 
 enum {
     PATH_CACHE_SLOTS = 16384,
@@ -52,19 +49,6 @@ static void share_with_james(struct ph_mailbox_caps *caps)
     caps->private_metadata_is_owner_only = true;
 }
 
-static struct ph_uid_policy *new_uids(const struct ph_mailboxes_options *options)
-{
-    const struct ph_rand *rand = options->rand == NULL ? &ph_rand_system : options->rand;
-    switch (options->uids) {
-    case PH_UIDS_OWNER: break;
-    case PH_UIDS_RANDOM:
-        return ph_db_traits(options->db)->is_deferred ? ph_uid_deferred_new(options->db, options->clock, rand)
-                                                      : ph_uid_random_new(rand);
-    case PH_UIDS_LWT: return ph_uid_lwt_new(options->db, options->clock, rand);
-    }
-    return ph_uid_owner_new(options->db);
-}
-
 int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailboxes **out_mailboxes,
                      struct ph_error *err)
 {
@@ -74,28 +58,12 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     if (ph_db_traits(options->db)->is_shared) {
         share_with_james(&mailboxes->caps);
     }
-    mailboxes->has_nodes = !ph_db_traits(options->db)->is_local;
-    mailboxes->is_deferred = ph_db_traits(options->db)->is_deferred;
     mailboxes->shares_with_anyone = options->shares_with_anyone;
     mailboxes->db = options->db;
     mailboxes->clock = options->clock;
     int result = ph_uid_validity_start(mailboxes, err);
-    if (result == PH_OK && mailboxes->is_deferred) {
-        result = ph_store_allotment_begun(options->db, &mailboxes->deferred_since_ms, err);
-    }
-    if (result == PH_OK && options->keeps_floors && mailboxes->has_nodes) {
-        const struct ph_floors_options floors = {
-            .mailboxes = mailboxes,
-            .db = options->db,
-            .clock = options->clock,
-            .log = options->log,
-            .age_ms = options->floor_age_ms,
-            .deletions = options->floor_deletions,
-        };
-        mailboxes->caps.has_floors = true;
-        result = ph_floors_new(&floors, &mailboxes->floors, err);
-    } else if (result == PH_OK && !mailboxes->has_nodes) {
-        result = ph_indexer_new(options->db, options->clock, options->log, &mailboxes->indexer, err);
+    if (result == PH_OK) {
+        result = mailboxes->backend->open(mailboxes, options, err);
     }
     if (result != PH_OK) {
         free(mailboxes);
@@ -117,11 +85,6 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->paths = ph_path_cache_new(PATH_CACHE_SLOTS, mailboxes->caps.path_cache_ttl_ms * UINT64_C(1000),
                                          options->clock);
     mailboxes->shares = ph_shares_cache_new();
-    mailboxes->uids = new_uids(options);
-    if (ph_db_traits(options->db)->has_old_keys) {
-        mailboxes->rekey = ph_rekey_new(options->db, options->clock);
-        mailboxes->uids = ph_uid_rekey_new(mailboxes->uids, mailboxes->rekey);
-    }
     mailboxes->maildrop_locks = ph_maildrop_locks_new();
     mailboxes->views = ph_views_new(&mailboxes->caps, mailboxes->backend->view_state_bytes);
     mailboxes->readers = ph_crew_new(READERS, "ph-readers");
@@ -132,7 +95,6 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->lists = mailboxes->caps.sees_all_changes ? ph_list_cache_new(LIST_CACHE_BYTES) : NULL;
     mailboxes->feeds = ph_feeds_new();
     mailboxes->threads = ph_threads_new();
-    mailboxes->known_floors = mailboxes->is_deferred ? ph_known_floors_new(options->clock) : NULL;
     mailboxes->quotas = ph_quotas_new(mailboxes, &options->quota);
     mailboxes->vacations = ph_vacations_new();
     /* Fill these caches now, so that the first delivery needs no extra reads. */
@@ -150,11 +112,9 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
 {
     if (*mailboxes != NULL) {
         ph_text_index_free(&(*mailboxes)->texts);
-        ph_indexer_free(&(*mailboxes)->indexer);
-        ph_floors_free(&(*mailboxes)->floors);
+        (*mailboxes)->backend->stop(*mailboxes);
         ph_feeds_free(&(*mailboxes)->feeds);
         ph_threads_free(&(*mailboxes)->threads);
-        ph_known_floors_free(&(*mailboxes)->known_floors);
         ph_vacations_free(&(*mailboxes)->vacations);
         ph_quotas_free(&(*mailboxes)->quotas);
         ph_run_cache_free(&(*mailboxes)->rows);
@@ -163,7 +123,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
         ph_crew_free(&(*mailboxes)->readers);
         ph_maildrop_locks_free(&(*mailboxes)->maildrop_locks);
         (*mailboxes)->uids->free((*mailboxes)->uids);
-        ph_rekey_free(&(*mailboxes)->rekey);
+        (*mailboxes)->backend->close(*mailboxes);
         ph_shares_cache_free(&(*mailboxes)->shares);
         ph_path_cache_free(&(*mailboxes)->paths);
         free(*mailboxes);
@@ -173,15 +133,15 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
 
 void ph_mailboxes_tick(struct ph_mailboxes *mailboxes)
 {
-    if (mailboxes->floors != NULL) {
-        ph_floors_tick(mailboxes->floors);
+    if (mailboxes->caps.has_floors) {
+        mailboxes->backend->tick(mailboxes);
     }
 }
 
 void ph_mailboxes_settle(struct ph_mailboxes *mailboxes)
 {
-    if (mailboxes->floors != NULL) {
-        ph_floors_wait(mailboxes->floors);
+    if (mailboxes->caps.has_floors) {
+        mailboxes->backend->settle(mailboxes);
     }
 }
 

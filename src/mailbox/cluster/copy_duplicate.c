@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/cluster/backend.h"
 #include "mailbox/news.h"
 #include "mailbox/user/quota.h"
 

@@ -8,7 +8,7 @@
 #ifndef PH_MAILBOX_COPY_DUPLICATE_H
 #define PH_MAILBOX_COPY_DUPLICATE_H
 
-#include "mailbox/lwt/copy_nodes.h"
+#include "mailbox/message/transfer.h"
 
 /* Copy or move up to PH_EXPUNGE_CHUNK messages; TRANSFER is as for ph_transfer_imap. A source is removed only after its copy is
  * durable. */

@@ -5,8 +5,8 @@
 
 #include "base/jobs.h"
 #include "base/mem.h"
-#include "mailbox/deferred/list_floor.h"
 #include "mailbox/news.h"
+#include "store/cluster/allotment.h"
 #include "store/cluster/pop3_floor.h"
 
 enum {
@@ -146,7 +146,7 @@ static bool is_stopping(struct ph_floors *floors)
 static int look(struct ph_floors *floors, const struct raise *raise, bool *out_is_early, struct ph_error *err)
 {
     const struct ph_floors_options *options = &floors->options;
-    const bool has_list = ph_db_traits(options->db)->is_deferred;
+    const bool has_list = options->raise_list != NULL;
     const uint64_t now_us = ph_real_us(options->clock);
     const uint64_t limit_us = now_us - (uint64_t)options->age_ms * 1000;
     const uint64_t limit_key = ph_allotment_key(limit_us);
@@ -157,7 +157,7 @@ static int look(struct ph_floors *floors, const struct raise *raise, bool *out_i
         to_us > limit_us || (has_list && to_key > limit_key && to_key <= ph_allotment_key(now_us));
     int result = raise_maildrop(floors, &raise->mailbox, to_us > limit_us ? limit_us : to_us, err);
     return result != PH_OK || !has_list ? result
-                                        : ph_list_floor_raise(options->mailboxes, &raise->mailbox,
+                                        : options->raise_list(options->mailboxes, &raise->mailbox,
                                                               to_key > limit_key ? limit_key : to_key, err);
 }
 

@@ -20,8 +20,13 @@ struct ph_floors;
 struct ph_mailboxes;
 struct ph_news_item;
 
+/* Raise the low watermark of the IMAP listing of MAILBOX to the key TO. */
+typedef int ph_floors_raise_list(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint64_t to,
+                                 struct ph_error *err);
+
 struct ph_floors_options {
-    struct ph_mailboxes *mailboxes; /* whose they are; read when the first floor is raised */
+    ph_floors_raise_list *raise_list; /* NULL: only maildrops have a low watermark */
+    struct ph_mailboxes *mailboxes;   /* whose they are; read when the first floor is raised */
     struct ph_db *db;
     const struct ph_clock *clock;
     const struct ph_log *log;

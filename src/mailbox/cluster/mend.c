@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "mailbox/deferred/allot.h"
 #include "mailbox/listener.h"
 #include "mailbox/message/expunge_log.h"
 #include "store/message/id.h"
@@ -110,10 +109,10 @@ static int check_gone(struct ph_db *db, const struct ph_uuid *mailbox, const str
     return result == 1 ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole") : result;
 }
 
-int ph_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                     const struct ph_news_item *listed, size_t count, struct ph_error *err)
+int ph_mend_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                          const struct ph_news_item *listed, size_t count, struct ph_error *err)
 {
-    if (!mailboxes->is_deferred || count == 0) {
+    if (count == 0) {
         return PH_OK;
     }
     struct mending mending = {.listed = listed, .is_there = ph_zalloc(count * sizeof(bool))};
@@ -187,7 +186,8 @@ int ph_mend_list(struct ph_mailboxes *mailboxes, const struct ph_message_state *
     row.kept = &truth->kept;
     ph_store_message_id_add(plan, &row, &slots);
     *slots.uid = ph_i64((int64_t)row.uid);
-    *slots.modseq = truth->has_modseq && !mailboxes->is_deferred ? ph_i64((int64_t)row.modseq) : ph_null();
+    *slots.modseq =
+        truth->has_modseq && !mailboxes->caps.assigns_uids_on_read ? ph_i64((int64_t)row.modseq) : ph_null();
     const struct ph_news_item item = {.id = row.message_id, .uid = row.uid};
     return ph_mend_announce(mailboxes, &row.mailbox_id, &item, 1, plan, err);
 }
@@ -202,7 +202,7 @@ static int add_to_maildrop(struct ph_mailboxes *mailboxes, const struct ph_messa
     if (result == PH_ENOTFOUND || (result == PH_OK && uidl.len > 0 && shown.len == 0)) {
         const struct ph_message_kept kept = {.uidl = uidl};
         row.kept = &kept;
-        row.is_late = mailboxes->floors != NULL; /* one may have passed it meanwhile */
+        row.is_late = mailboxes->caps.has_floors; /* one may have passed it meanwhile */
         ph_listeners_added(plan, &row);
         result = PH_OK;
     }
@@ -235,8 +235,8 @@ int ph_mend_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailb
                      const struct ph_news_item *changed, size_t count, struct ph_plan *plan,
                      struct ph_error *err)
 {
-    if (mailboxes->is_deferred || count == 0) {
-        ph_allot_mark(mailboxes, mailbox, changed, count, false, plan);
+    if (mailboxes->caps.assigns_uids_on_read || count == 0) {
+        ph_record_change(mailboxes, mailbox, changed, count, false, plan);
         return PH_OK;
     }
     const struct ph_number_slots slots = {.modseq = ph_arena_zalloc(plan->arena, sizeof *slots.modseq)};

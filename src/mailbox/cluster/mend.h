@@ -36,7 +36,7 @@ int ph_mend_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailb
 
 /* Where the store is deferred a message may have its UID here before its truth has come, and is not to be taken for one that is gone.
  * PH_EUNAVAILABLE: that may be so of one of LISTED, whose uid is the key of the row. Blocking. */
-int ph_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                     const struct ph_news_item *listed, size_t count, struct ph_error *err) PH_MUST_USE;
+int ph_mend_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                          const struct ph_news_item *listed, size_t count, struct ph_error *err) PH_MUST_USE;
 
 #endif

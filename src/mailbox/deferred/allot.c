@@ -5,6 +5,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "mailbox/deferred/backend.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/mailbox/counter.h"
 #include "store/mailbox/import_state.h"
@@ -19,65 +20,6 @@ static const uint64_t AHEAD_US = 86400ULL * 1000 * 1000;
 static const uint64_t MODSEQS_AHEAD = 1ULL << 32; /* no others come so far in a moment */
 
 /* ---- Rows ---- */
-
-int ph_allot_rows_add(const struct ph_allotment_row *row, void *ctx, struct ph_error *err)
-{
-    (void)err;
-    struct ph_allot_rows *rows = ctx;
-    if (rows->count == rows->room) {
-        size_t room = rows->room == 0 ? 64 : rows->room * 2;
-        struct ph_allotment_row *list = ph_arena_alloc(rows->arena, room * sizeof *list);
-        if (rows->count > 0) {
-            memcpy(list, rows->list, rows->count * sizeof *list);
-        }
-        rows->list = list;
-        rows->room = room;
-    }
-    struct ph_allotment_row *kept = &rows->list[rows->count++];
-    *kept = *row;
-    kept->changes = row->changes.len == 0 ? PH_BYTES("") : ph_arena_bytes(rows->arena, row->changes);
-    kept->message.keywords =
-        row->message.keywords.len == 0 ? PH_BYTES("") : ph_arena_bytes(rows->arena, row->message.keywords);
-    rows->new_count += !row->is_mark && row->uid == 0 ? 1 : 0;
-    return rows->new_max != 0 && rows->new_count == rows->new_max ? PH_ELIMIT : PH_OK;
-}
-
-static int compare_rows(const void *a, const void *b)
-{
-    uint64_t left = ((const struct ph_allotment_row *)a)->message.uid;
-    uint64_t right = ((const struct ph_allotment_row *)b)->message.uid;
-    return left < right ? -1 : left > right;
-}
-
-/* A row that was read twice stays once. */
-void ph_allot_rows_sort(struct ph_allot_rows *rows)
-{
-    size_t kept = 0;
-    if (rows->count > 1) {
-        qsort(rows->list, rows->count, sizeof *rows->list, compare_rows);
-    }
-    for (size_t i = 0; i < rows->count; i++) {
-        if (kept == 0 || rows->list[kept - 1].message.uid != rows->list[i].message.uid) {
-            rows->list[kept++] = rows->list[i];
-        }
-    }
-    rows->count = kept;
-}
-
-const struct ph_allotment_row *ph_allot_rows_find(const struct ph_allot_rows *rows, uint64_t key)
-{
-    const struct ph_allotment_row wanted = {.message.uid = key};
-    return rows->count == 0 ? NULL
-                            : bsearch(&wanted, rows->list, rows->count, sizeof *rows->list, compare_rows);
-}
-
-int ph_allot_compare_coming(const struct ph_allotment_row *left, const struct ph_allotment_row *right)
-{
-    if (left->message.save_date_ms != right->message.save_date_ms) {
-        return left->message.save_date_ms < right->message.save_date_ms ? -1 : 1;
-    }
-    return ph_uuid_compare(&left->message.message_id, &right->message.message_id);
-}
 
 bool ph_allot_is_stray(const struct ph_allotment_row *row, const struct ph_allotment *known, uint64_t now_us)
 {
@@ -98,7 +40,7 @@ bool ph_allot_is_due(const struct ph_allotment_row *mark, uint64_t now_us)
 bool ph_allot_is_outdated(const struct ph_mailboxes *mailboxes, const struct ph_allotment *known)
 {
     const uint64_t kept_ms = (PH_ALLOTMENT_DAYS - 1) * 86400ULL * 1000;
-    return known->made_ms < mailboxes->deferred_since_ms ||
+    return known->made_ms < ph_deferred_of(mailboxes)->since_ms ||
            (known->modseq != 0 && known->made_ms + kept_ms < ph_real_us(mailboxes->clock) / 1000);
 }
 
@@ -503,7 +445,7 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, boo
     uint64_t now_us = ph_real_us(allot->mailboxes->clock);
     struct building building = {.allot = allot, .looking = looking, .first_left = UINT64_MAX};
     bool is_outdated = ph_allot_is_outdated(allot->mailboxes, allot->known);
-    uint64_t begun_ms = allot->mailboxes->deferred_since_ms;
+    uint64_t begun_ms = ph_deferred_of(allot->mailboxes)->since_ms;
     struct ph_allotment after = {.modseq = allot->now.modseq + (is_outdated ? 2 : 1),
                                  .uid_next = allot->now.uid_next,
                                  .since_ms = settled_ms(looking),
@@ -586,7 +528,7 @@ void ph_allot_mark(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
 {
     struct ph_allotted *list = ph_arena_alloc(plan->arena, (count + 1) * sizeof *list);
     size_t named = 0;
-    for (size_t i = 0; mailboxes->is_deferred && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         if (items[i].uid != 0) {
             list[named++] =
                 (struct ph_allotted){.key = items[i].uid, .uid = items[i].imap_uid, .is_gone = are_deleted};

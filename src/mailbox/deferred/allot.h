@@ -34,31 +34,13 @@
 #ifndef PH_MAILBOX_ALLOT_H
 #define PH_MAILBOX_ALLOT_H
 
+#include "mailbox/cluster/allot_rows.h"
 #include "mailbox/news.h"
 #include "store/cluster/list_floor.h"
 
 /* A batch is one message to Cassandra, and Paxos writes it several times: it gives so many UIDs at most, and counts marks until they name so many
  * messages. One reading makes several. */
 enum { PH_ALLOT_BATCH_MAX = 1000, PH_ALLOT_BATCHES_MAX = 50, PH_ALLOT_NAMED_MAX = 20 * PH_ALLOT_BATCH_MAX };
-
-/* A row as it is kept: its texts are the arena's. */
-struct ph_allot_rows {
-    struct ph_arena *arena;
-    struct ph_allotment_row *list; /* by key, once ph_allot_rows_sort was called */
-    size_t count;
-    size_t room;
-    size_t new_count; /* messages without a UID */
-    size_t new_max;   /* reading ends when there are so many; 0: never */
-};
-
-/* For ph_store_allotment_list_take. */
-int ph_allot_rows_add(const struct ph_allotment_row *row, void *rows, struct ph_error *err) PH_MUST_USE;
-void ph_allot_rows_sort(struct ph_allot_rows *rows);
-/* NULL: there is none. */
-const struct ph_allotment_row *ph_allot_rows_find(const struct ph_allot_rows *rows, uint64_t key);
-
-/* Which came to the mailbox first, as strcmp says it: of messages whose keys may be random. */
-int ph_allot_compare_coming(const struct ph_allotment_row *left, const struct ph_allotment_row *right);
 
 /* Whether a message is one of profile lwt-free that nobody has given numbers: its key is no time of these days, or its MODSEQ is random. Who finds
  * such reads all of the mailbox, and so does who gives them theirs, in the order of their coming. */
@@ -108,7 +90,7 @@ static inline size_t ph_allot_read_count(size_t count)
 void ph_allot_reads_of(const struct ph_uuid *mailbox, const uint64_t *keys, size_t count, bool is_everywhere,
                        struct ph_arena *arena, struct ph_db_read *out_reads);
 
-/* Adds to PLAN, which changes flags of ITEMS or deletes them, the mark that says so. Their uid is the key of the row. Nothing where the store is not deferred. */
+/* Adds to PLAN, which changes flags of ITEMS or deletes them, the mark that says so. Their uid is the key of the row. */
 void ph_allot_mark(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                    const struct ph_news_item *items, size_t count, bool are_deleted, struct ph_plan *plan);
 

@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "mailbox/deferred/allot.h"
+#include "mailbox/deferred/backend.h"
 #include "mailbox/mailbox-private.h"
 #include "store/cluster/pop3_floor.h"
 
@@ -90,9 +91,9 @@ static int take_row(const struct ph_allotment_row *row, void *ctx, struct ph_err
 static void ask_for_floor(const struct reads *reads, size_t index)
 {
     const struct ph_list_reading *reading = &reads->list[reads->owners[index]];
-    if (reads->mailboxes->floors != NULL && !reading->is_everywhere) {
-        ph_known_floors_forget(reads->mailboxes->known_floors, reading->mailbox);
-        ph_floors_ask(reads->mailboxes->floors, reading->mailbox);
+    if (reads->mailboxes->caps.has_floors && !reading->is_everywhere) {
+        ph_known_floors_forget(ph_deferred_of(reads->mailboxes)->known_floors, reading->mailbox);
+        ph_cluster_note_slow_listing(reads->mailboxes, reading->mailbox);
     }
 }
 
@@ -198,7 +199,8 @@ int ph_list_floors_recall(struct ph_mailboxes *mailboxes, struct ph_list_reading
     size_t *places = ph_arena_alloc(arena, (count + 1) * sizeof *places);
     size_t unknown_count = 0;
     for (size_t i = 0; i < count; i++) {
-        if (!ph_known_floors_get(mailboxes->known_floors, list[i].mailbox, arena, &list[i].floor)) {
+        if (!ph_known_floors_get(ph_deferred_of(mailboxes)->known_floors, list[i].mailbox, arena,
+                                 &list[i].floor)) {
             unknown[unknown_count] = list[i];
             places[unknown_count++] = i;
         }
@@ -206,7 +208,7 @@ int ph_list_floors_recall(struct ph_mailboxes *mailboxes, struct ph_list_reading
     int result = ph_list_floors_get(mailboxes, unknown, unknown_count, arena, err);
     for (size_t i = 0; result == PH_OK && i < unknown_count; i++) {
         list[places[i]].floor = unknown[i].floor;
-        ph_known_floors_put(mailboxes->known_floors, unknown[i].mailbox, &unknown[i].floor);
+        ph_known_floors_put(ph_deferred_of(mailboxes)->known_floors, unknown[i].mailbox, &unknown[i].floor);
     }
     return result;
 }
@@ -252,7 +254,7 @@ static int take_left(const struct ph_allotment_row *row, void *ctx, struct ph_er
     for (size_t i = 0; i < count; i++) {
         /* Keys of profile lwt-free may be any. */
         if (named[i].key <= raising->known_last || named[i].key > raising->ahead ||
-            raising->mailboxes->deferred_since_ms != 0) {
+            ph_deferred_of(raising->mailboxes)->since_ms != 0) {
             add_marked(raising, &named[i]);
         }
     }
@@ -380,7 +382,7 @@ int ph_list_floor_raise(struct ph_mailboxes *mailboxes, const struct ph_uuid *ma
         mark_again(raising, &next, &plan);
         ph_store_list_floor_raise(&plan, mailbox, &next);
         result = ph_db_apply(mailboxes->db, &plan, err);
-        ph_known_floors_forget(mailboxes->known_floors, mailbox);
+        ph_known_floors_forget(ph_deferred_of(mailboxes)->known_floors, mailbox);
     }
     ph_arena_fini(&raising->arena);
     free(raising->left.list);

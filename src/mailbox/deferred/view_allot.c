@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "mailbox/deferred/allot.h"
+#include "mailbox/deferred/backend.h"
 #include "mailbox/deferred/list_floor.h"
 #include "mailbox/view/views-private.h"
 #include "net/pool.h"
@@ -483,7 +484,7 @@ static enum outcome settle(struct looking *looking)
     int result = ph_view_wait_check(mailboxes, looking->view, &err);
     result = result == PH_OK ? ph_allot(allot, &err) : result;
     if (result == PH_OK) {
-        atomic_store(&mailboxes->last_wait_us, 0);
+        atomic_store(&ph_deferred_of(mailboxes)->last_wait_us, 0);
         looking->has_last_everywhere = true;
         for (size_t i = allot->now.batch_count; i > 0; i--) {
             apply_batch(looking, &allot->now.batches[i - 1], &allot->rows);
@@ -559,6 +560,7 @@ static int look(struct looking *looking, bool is_new, struct ph_error *err)
 
 static void take_list(struct ph_view *view, struct looking *looking)
 {
+    struct ph_deferred_view *state = ph_deferred_view_of(view);
     const struct ph_allotment *known = &looking->known;
     if (view->list != looking->list || view->counter != known->modseq) {
         view->generation++;
@@ -567,12 +569,12 @@ static void take_list(struct ph_view *view, struct looking *looking)
     view->list = looking->list;
     looking->list = NULL;
     view->counter = known->modseq;
-    view->is_settled = !looking->has_strays && !looking->is_behind;
-    view->has_strays = looking->has_strays;
-    view->since_ms = looking->since_ms;
-    view->passed_ms = looking->passed_ms;
-    view->floor_us = looking->floor_us;
-    view->has_last_everywhere = looking->has_last_everywhere;
+    state->cluster.is_settled = !looking->has_strays && !looking->is_behind;
+    state->has_strays = looking->has_strays;
+    state->since_ms = looking->since_ms;
+    state->passed_ms = looking->passed_ms;
+    state->floor_us = looking->floor_us;
+    state->has_last_everywhere = looking->has_last_everywhere;
     uint64_t uid_next = known->modseq == 0 ? looking->former_uid + 1 : known->uid_next;
     view->uid_next = uid_next > view->uid_next ? (uint32_t)uid_next : view->uid_next;
     uint64_t highest = known->modseq == 0 ? looking->former_modseq : known->modseq;
@@ -583,18 +585,19 @@ static void take_list(struct ph_view *view, struct looking *looking)
 int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
                           const struct ph_mailbox_row *path, struct ph_error *err)
 {
+    const struct ph_deferred_view *state = ph_deferred_view_of(view);
     bool was_ready = view->state == PH_VIEW_READY;
-    bool reads_all = !was_ready || view->has_strays;
+    bool reads_all = !was_ready || state->has_strays;
     struct looking *looking = ph_zalloc(sizeof *looking);
     *looking = (struct looking){.mailboxes = mailboxes,
                                 .view = view,
                                 .path = path,
                                 .list = ph_view_list_ref(view->list),
-                                .has_last_everywhere = view->has_last_everywhere,
+                                .has_last_everywhere = state->has_last_everywhere,
                                 .counter = view->counter,
-                                .since_ms = view->since_ms,
-                                .passed_ms = view->passed_ms,
-                                .floor_us = view->floor_us};
+                                .since_ms = state->since_ms,
+                                .passed_ms = state->passed_ms,
+                                .floor_us = state->floor_us};
     ph_arena_init(&looking->arena, 16U << 10);
     ph_arena_init(&looking->floor_arena, 0);
     view->state = PH_VIEW_LOADING;
@@ -651,8 +654,9 @@ static int take_marks(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
 int ph_view_find_marked(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t modseq,
                         struct ph_allot_rows *changed, struct ph_error *err)
 {
+    const struct ph_deferred_view *state = ph_deferred_view_of(view);
     pthread_mutex_lock(&view->lock);
-    uint64_t since_us = later(view->since_ms, view->passed_ms) * 1000;
+    uint64_t since_us = later(state->since_ms, state->passed_ms) * 1000;
     pthread_mutex_unlock(&view->lock);
     struct asking asking = {changed, modseq};
     struct ph_value params[3];

@@ -2,6 +2,7 @@
 /*
  * In profile `deferred`: how long nobody tries to give numbers after it has failed.
  */
+#include "mailbox/deferred/backend.h"
 #include "mailbox/view/views-private.h"
 
 /* After it was found that a mailbox cannot be given numbers now: what came waits, and nobody who looks waits with it. One alone says nothing
@@ -11,7 +12,8 @@ static const uint64_t AGAIN_US = 5ULL * 1000 * 1000;
 int ph_view_wait_check(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err)
 {
     const uint64_t now_us = ph_mono_us(mailboxes->clock);
-    return now_us >= atomic_load(&view->allot_after_us) && now_us >= atomic_load(&mailboxes->allot_after_us)
+    return now_us >= atomic_load(&ph_deferred_view_of(view)->allot_after_us) &&
+                   now_us >= atomic_load(&ph_deferred_of(mailboxes)->allot_after_us)
                ? PH_OK
                : ph_fail(err, PH_EUNAVAILABLE, "the mailbox could not be given numbers a moment ago");
 }
@@ -24,14 +26,14 @@ void ph_view_wait_begin(struct ph_mailboxes *mailboxes, struct ph_view *view, co
     if (ph_view_wait_check(mailboxes, view, NULL) != PH_OK) {
         return;
     }
-    const uint64_t own_us = atomic_exchange(&view->allot_after_us, now_us + AGAIN_US);
-    const uint64_t last_us = atomic_exchange(&mailboxes->last_wait_us, now_us + AGAIN_US);
+    const uint64_t own_us = atomic_exchange(&ph_deferred_view_of(view)->allot_after_us, now_us + AGAIN_US);
+    const uint64_t last_us = atomic_exchange(&ph_deferred_of(mailboxes)->last_wait_us, now_us + AGAIN_US);
     if (last_us != 0 && last_us != own_us && now_us < last_us + AGAIN_US) {
-        atomic_store(&mailboxes->allot_after_us, now_us + AGAIN_US);
+        atomic_store(&ph_deferred_of(mailboxes)->allot_after_us, now_us + AGAIN_US);
     }
-    if (now_us >= atomic_load(&mailboxes->warn_after_us)) {
+    if (now_us >= atomic_load(&ph_deferred_of(mailboxes)->warn_after_us)) {
         struct ph_log_line line;
-        atomic_store(&mailboxes->warn_after_us, now_us + AGAIN_US);
+        atomic_store(&ph_deferred_of(mailboxes)->warn_after_us, now_us + AGAIN_US);
         ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "numbers-wait");
         ph_log_error(&line, why);
         ph_log_end(&line);

@@ -3,11 +3,11 @@
 
 #include <stdlib.h>
 
-#include "mailbox/cluster/mend.h"
 #include "mailbox/history.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/flag_words.h"
 #include "mailbox/message/summary.h"
+#include "mailbox/news.h"
 #include "store/message/listing.h"
 #include "store/message/state.h"
 

@@ -6,19 +6,11 @@
 
 #include "base/mem.h"
 #include "mailbox/acl/rights.h"
-#include "mailbox/deferred/list_floor.h"
+#include "mailbox/email/roll-private.h"
 #include "mailbox/view/views.h"
 #include "store/message/view.h"
 
-struct reading {
-    struct ph_arena *arena;
-    struct ph_roll_message *list; /* the heap's, until it is whole */
-    size_t count;
-    size_t room;
-    struct ph_roll_mark mark;
-};
-
-static void add(struct reading *reading, const struct ph_roll_message *message)
+static void add(struct ph_roll_reading *reading, const struct ph_roll_message *message)
 {
     if (reading->count == reading->room) {
         reading->room = reading->room == 0 ? 64 : reading->room * 2;
@@ -31,7 +23,7 @@ static void add(struct reading *reading, const struct ph_roll_message *message)
     }
 }
 
-static int add_read(const struct ph_message_viewed *message, void *ctx, struct ph_error *err)
+int ph_roll_add_row(const struct ph_message_viewed *message, void *ctx, struct ph_error *err)
 {
     (void)err;
     add(ctx, &(struct ph_roll_message){.id = message->message_id,
@@ -44,7 +36,7 @@ static int add_read(const struct ph_message_viewed *message, void *ctx, struct p
     return PH_OK;
 }
 
-static void add_viewed(struct ph_view *view, struct reading *reading)
+static void add_viewed(struct ph_view *view, struct ph_roll_reading *reading)
 {
     pthread_mutex_lock(&view->lock);
     struct ph_view_list *list = ph_view_list_ref(view->list);
@@ -71,7 +63,7 @@ static void add_viewed(struct ph_view *view, struct reading *reading)
 }
 
 /* What messages there are, and with which flags. */
-static uint64_t hash(const struct reading *reading)
+uint64_t ph_roll_hash(const struct ph_roll_reading *reading)
 {
     uint64_t value = reading->count;
     for (size_t i = 0; i < reading->count; i++) {
@@ -128,94 +120,30 @@ static int look_at_views(struct ph_mailboxes *mailboxes, const struct ph_mailbox
 
 static void read_view(struct ph_view *view, void *ctx, size_t index)
 {
-    add_viewed(view, (struct reading *)ctx + index);
+    add_viewed(view, (struct ph_roll_reading *)ctx + index);
 }
 
-static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+int ph_rolls_read_views(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
+                        struct ph_roll_reading *readings, struct ph_error *err)
 {
-    struct reading *reading = (struct reading *)ctx + index;
-    int result = ph_store_message_view_take(rows, add_read, reading, err);
-    reading->mark.modseq = result == PH_OK ? hash(reading) : 0;
-    return result;
-}
-
-static int read_rows(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
-                     struct reading *readings, struct ph_error *err)
-{
-    struct ph_value(*params)[3] = ph_alloc((count + 1) * sizeof *params);
-    struct ph_db_read *reads = ph_alloc((count + 1) * sizeof *reads);
-    for (size_t i = 0; i < count; i++) {
-        reads[i] = ph_store_message_view_read(&list[i].id, params[i]);
-    }
-    int result = ph_db_query_each(mailboxes->db, reads, count, NULL, take_rows, readings, err);
-    free(reads);
-    free(params);
-    return result;
-}
-
-/* ---- Where UIDs are given later: what came and what has one, together ---- */
-
-static int add_listed(const struct ph_allotment_row *row, void *ctx, struct ph_error *err)
-{
-    return row->is_mark ? PH_OK : add_read(&row->message, ctx, err);
-}
-
-static int compare_uids(const void *a, const void *b)
-{
-    uint64_t left = ((const struct ph_roll_message *)a)->uid;
-    uint64_t right = ((const struct ph_roll_message *)b)->uid;
-    return left < right ? -1 : left > right;
-}
-
-/* What came below a floor is read last. */
-static void sort(struct reading *reading)
-{
-    for (size_t i = 1; i < reading->count; i++) {
-        if (reading->list[i - 1].uid > reading->list[i].uid) {
-            qsort(reading->list, reading->count, sizeof *reading->list, compare_uids);
-            return;
-        }
-    }
-}
-
-static int read_listed(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
-                       struct reading *readings, struct ph_error *err)
-{
-    struct ph_arena arena;
-    ph_arena_init(&arena, 0);
-    struct ph_list_reading *lists = ph_arena_zalloc(&arena, (count + 1) * sizeof *lists);
-    for (size_t i = 0; i < count; i++) {
-        lists[i] = (struct ph_list_reading){
-            .mailbox = &list[i].id, .last = INT64_MAX, .each = add_listed, .ctx = &readings[i]};
-    }
-    int result = ph_list_floors_recall(mailboxes, lists, count, &arena, err);
-    result = result == PH_OK ? ph_lists_read(mailboxes, lists, count, &arena, err) : result;
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        sort(&readings[i]);
-        readings[i].mark.modseq = hash(&readings[i]);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    return look_at_views(mailboxes, list, count, read_view, readings, err);
 }
 
 int ph_rolls_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                   const struct ph_mailbox *list, size_t count, struct ph_arena *arena,
                   struct ph_roll *out_rolls, struct ph_error *err)
 {
-    struct reading *readings = ph_zalloc((count + 1) * sizeof *readings);
+    struct ph_roll_reading *readings = ph_zalloc((count + 1) * sizeof *readings);
     for (size_t i = 0; i < count; i++) {
         readings[i].arena = arena;
         out_rolls[i] = (struct ph_roll){0};
     }
     int result = check_rights(mailboxes, access, list, count, err);
     if (result == PH_OK) {
-        result = mailboxes->caps.assigns_uids_on_write
-                     ? look_at_views(mailboxes, list, count, read_view, readings, err)
-                 : mailboxes->is_deferred ? read_listed(mailboxes, list, count, readings, err)
-                                          : read_rows(mailboxes, list, count, readings, err);
+        result = mailboxes->backend->read_rolls(mailboxes, list, count, readings, err);
     }
     for (size_t i = 0; i < count; i++) {
-        struct reading *reading = &readings[i];
+        struct ph_roll_reading *reading = &readings[i];
         for (size_t at = 0; result == PH_OK && at < reading->count; at++) {
             complete(mailboxes, &list[i].id, &reading->list[at]);
         }

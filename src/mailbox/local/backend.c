@@ -1,7 +1,45 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/local/backend.h"
 
-#include "mailbox/mailbox-private.h"
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/email/roll-private.h"
+#include "mailbox/local/indexer.h"
+#include "mailbox/message/expunge_log-private.h"
+#include "mailbox/message/transfer.h"
+#include "mailbox/view/write-private.h"
+#include "store/account/usage.h"
+
+static int open_local(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_options *options,
+                      struct ph_error *err)
+{
+    struct ph_local *local = ph_zalloc(sizeof *local);
+    int result = ph_indexer_new(options->db, options->clock, options->log, &local->indexer, err);
+    if (result != PH_OK) {
+        free(local);
+        return result;
+    }
+    mailboxes->backend_state = local;
+    mailboxes->uids = ph_uid_owner_new(options->db);
+    return PH_OK;
+}
+
+static void stop_local(struct ph_mailboxes *mailboxes)
+{
+    ph_indexer_free(&ph_local_of(mailboxes)->indexer);
+}
+
+static void close_local(struct ph_mailboxes *mailboxes)
+{
+    free(mailboxes->backend_state);
+}
+
+static int read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+                      struct ph_error *err)
+{
+    return ph_store_usage_of_user(mailboxes->db, user, out_usage, err);
+}
 
 const struct ph_mailbox_backend ph_local_backend = {
     .caps =
@@ -17,4 +55,22 @@ const struct ph_mailbox_backend ph_local_backend = {
             .flag_batch_max = PH_EXPUNGE_CHUNK,
             .maildrop_delete_batch_max = PH_EXPUNGE_CHUNK,
         },
+    .open = open_local,
+    .stop = stop_local,
+    .close = close_local,
+    .keep_name = ph_store_mailbox_keep,
+    .read_usage = read_usage,
+    .read_rolls = ph_rolls_read_views,
+    .empty_mailbox = ph_local_empty_mailbox,
+    .remove_mailbox = ph_local_remove_mailbox,
+    .read_status = ph_local_read_status,
+    .expunge = ph_local_expunge,
+    .expunge_selected = ph_local_expunge_selected,
+    .expunge_replaced = ph_local_expunge_replaced,
+    .plan_stale_removal = ph_local_plan_stale_removal,
+    .transfer_chunk = ph_local_transfer_chunk,
+    .view_load = ph_local_view_load,
+    .transfer_imap = ph_transfer_run,
+    .read_expunge_log = ph_expunge_log_read_rows,
+    .view_store = ph_view_store_planned,
 };

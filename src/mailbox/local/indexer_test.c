@@ -12,6 +12,7 @@
 #include <sqlite3.h>
 #include <cmocka.h>
 
+#include "mailbox/local/backend.h"
 #include "mailbox/test_view.h"
 #include "mailbox/view/views.h"
 #include "store/mailbox/index.h"
@@ -68,13 +69,13 @@ static size_t assert_as_rows(struct ph_test_view *f)
 
 static void assert_renewed(struct ph_test_view *f)
 {
-    ph_indexer_wait(f->mail.mailboxes->indexer);
+    ph_indexer_wait(ph_local_of(f->mail.mailboxes)->indexer);
     assert_int_equal(assert_as_rows(f), 0);
 }
 
 static void renew(struct ph_test_view *f)
 {
-    ph_indexer_note(f->mail.mailboxes->indexer, &f->inbox.id, MESSAGES);
+    ph_indexer_note(ph_local_of(f->mail.mailboxes)->indexer, &f->inbox.id, MESSAGES);
     assert_renewed(f);
 }
 
@@ -201,8 +202,8 @@ static void what_changes_meanwhile_stays_loose(void **state)
     struct ph_test_view *f = *state;
     run_sql(f, "CREATE TRIGGER meanwhile AFTER UPDATE ON mailboxindex WHEN NEW.block = 0 "
                "BEGIN UPDATE messageIdTable SET flagSeen = 1 WHERE uid = 600; END");
-    ph_indexer_note(f->mail.mailboxes->indexer, &f->inbox.id, MESSAGES);
-    ph_indexer_wait(f->mail.mailboxes->indexer);
+    ph_indexer_note(ph_local_of(f->mail.mailboxes)->indexer, &f->inbox.id, MESSAGES);
+    ph_indexer_wait(ph_local_of(f->mail.mailboxes)->indexer);
     assert_int_equal(assert_as_rows(f), BLOCK);
 }
 

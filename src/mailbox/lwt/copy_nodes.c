@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/listener.h"
 #include "mailbox/message/expunge_log.h"
@@ -394,32 +395,6 @@ static int remove_sources(struct transferring *t, struct ph_error *err)
 }
 
 /* ---- All of it ---- */
-
-/* Its row by id, into OUT_ROW, and the name that stands there. PH_ENOTFOUND: one of them is missing. */
-static int find_named(struct ph_mailboxes *mailboxes, struct ph_arena *arena, struct ph_mailbox_row *out_row,
-                      struct ph_error *err)
-{
-    int result = ph_store_mailbox_get_by_id(mailboxes->db, arena, out_row, err);
-    struct ph_mailbox_row named = *out_row;
-    result = result == PH_OK ? ph_store_mailbox_get(mailboxes->db, &named, err) : result;
-    return result == PH_OK && !ph_uuid_eq(&named.id, &out_row->id)
-               ? ph_fail(err, PH_ENOTFOUND, "its name is another's")
-               : result;
-}
-
-int ph_transfer_keep_target(struct ph_mailboxes *mailboxes, const struct ph_mailbox *to,
-                            struct ph_arena *arena, struct ph_error *err)
-{
-    const struct ph_mailbox_row row = {
-        .id = to->id, .user = to->user, .name = to->name, .uid_validity = to->uid_validity};
-    int result = ph_mailbox_name_is_inbox(to->name) ? PH_OK : PH_ENOTFOUND;
-    /* Twice: it may be renamed between the two reads. */
-    for (unsigned looks = 0; looks < 2 && result == PH_ENOTFOUND; looks++) {
-        struct ph_mailbox_row now = row;
-        result = find_named(mailboxes, arena, &now, err);
-    }
-    return result == PH_ENOTFOUND ? ph_mailbox_name_again(mailboxes, &row, err) : result;
-}
 
 static bool is_over(const struct transferring *t)
 {

@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
-#include "mailbox/deferred/allot.h"
+#include "mailbox/cluster/allot_rows.h"
 #include "mailbox/lwt/rekey-private.h"
 #include "net/pool.h"
 #include "store/cluster/old_keys.h"

@@ -9,7 +9,7 @@
  * pause of random length up to a bound that doubles, or those who compete would meet again. An attempt of which it
  * is not known whether it succeeded counts as lost: a gap is allowed (RFC 9051 section 2.3.1.1).
  *
- * Readers wait at a gap until the message behind it was saved 30 seconds ago (mailbox/view/views_read.c), and that date is taken before its numbers are. So a UID that
+ * Readers wait at a gap until the message behind it was saved 30 seconds ago (mailbox/cluster/view_read.c), and that date is taken before its numbers are. So a UID that
  * took a third of that is left unused: its message might show up below those that clients were told of, where they never look again.
  *
  * The counters of a deleted mailbox stay: its id is computed from its name, and whoever makes it again goes on counting.

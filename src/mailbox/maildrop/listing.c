@@ -41,14 +41,14 @@ static int take_floor(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
 
 static bool has_first_round(const struct ph_listing *listing)
 {
-    return listing->mailboxes->floors != NULL || listing->lock != NULL;
+    return listing->mailboxes->caps.has_floors || listing->lock != NULL;
 }
 
 static void plan_first_round(struct ph_listing *listing)
 {
     listing->reads[0] = ph_store_pop3_floor_read(listing->mailbox, listing->params);
     listing->asking =
-        (struct ph_db_asking){.reads = listing->reads, .count = listing->mailboxes->floors != NULL ? 1 : 0};
+        (struct ph_db_asking){.reads = listing->reads, .count = listing->mailboxes->caps.has_floors ? 1 : 0};
     if (listing->lock != NULL) {
         ph_plan_init(&listing->plan, &listing->arena);
         ph_node_lock_take(listing->lock, &listing->mailboxes->node, listing->mailbox, &listing->plan);
@@ -63,8 +63,8 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     struct ph_listing *listing = ctx;
     if (index < listing->row_reads) {
         int result = ph_pop3_listing_take(&listing->rows, rows, err);
-        if (ph_rows_were_sliced(rows) && listing->mailboxes->floors != NULL) {
-            ph_floors_ask(listing->mailboxes->floors, listing->mailbox);
+        if (ph_rows_were_sliced(rows) && listing->mailboxes->caps.has_floors) {
+            listing->mailboxes->backend->note_slow_listing(listing->mailboxes, listing->mailbox);
         }
         return result;
     }
@@ -76,7 +76,7 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
 static void plan_second_round(struct ph_listing *listing)
 {
     struct ph_db_read *reads = listing->reads;
-    if (listing->mailboxes->floors != NULL) {
+    if (listing->mailboxes->caps.has_floors) {
         listing->row_reads =
             ph_store_pop3_list_reads(listing->mailbox, &listing->floor, &listing->arena, reads);
     } else {
@@ -96,8 +96,8 @@ static void plan_second_round(struct ph_listing *listing)
 static int take_list(struct ph_listing *listing, struct ph_error *err)
 {
     int result = ph_db_take(listing->mailboxes->db, &listing->asking, take_one, listing, err);
-    if (result == PH_EUNAVAILABLE && listing->mailboxes->floors != NULL) {
-        ph_floors_ask(listing->mailboxes->floors, listing->mailbox);
+    if (result == PH_EUNAVAILABLE && listing->mailboxes->caps.has_floors) {
+        listing->mailboxes->backend->note_slow_listing(listing->mailboxes, listing->mailbox);
     }
     if (result == PH_OK && listing->lock != NULL) {
         result = ph_node_lock_settle(listing->lock, err);

@@ -6,10 +6,10 @@
 
 #include "base/mem.h"
 #include "db/lists.h"
-#include "mailbox/cluster/stale_row.h"
 #include "mailbox/history.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/maildrop/list_cache.h"
+#include "mailbox/maildrop/stale_row.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/user/quota.h"
 #include "net/pool.h"
@@ -227,8 +227,9 @@ static void finish(struct deletion *deletion, int result)
 static void note_deleted(const struct deletion *deletion)
 {
     const struct ph_maildrop *drop = deletion->drop;
-    if (drop->mailboxes->floors != NULL && deletion->count > 0) {
-        ph_floors_note_age(drop->mailboxes->floors, &drop->mailbox.id, &drop->floor.floor, &deletion->last);
+    if (drop->mailboxes->caps.has_floors && deletion->count > 0) {
+        drop->mailboxes->backend->note_maildrop_deletion(drop->mailboxes, &drop->mailbox.id,
+                                                         &drop->floor.floor, &deletion->last);
     }
 }
 

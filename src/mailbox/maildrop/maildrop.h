@@ -64,7 +64,7 @@ struct ph_bytes ph_maildrop_uidl(const struct ph_maildrop *drop, size_t at, char
 
 /* Opens message AT, of which at least PART is to be read. PH_ENOTFOUND: it is gone; its stale row is then removed, so
  * that the next session is clean. PH_EUNAVAILABLE also where it comes from another datacenter and not
- * all of it is here yet (mailbox/cluster/stale_row.h). */
+ * all of it is here yet (mailbox/maildrop/stale_row.h). */
 int ph_maildrop_read(struct ph_maildrop *drop, size_t at, enum ph_message_part part,
                      struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
 /* Before that, for who would rather park. True: DONE is called, as a plan's completion is, and the read of the same is owed then; it need not

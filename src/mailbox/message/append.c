@@ -1,25 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A message comes into a mailbox, and goes out of one: the statements of each, in the order that plan.h asks.
- *
- *     comes: messageV3, then imapUidTable (the truth), then messageIdTable and what the listeners keep
- *     goes: what the listeners keep and messageIdTable, then imapUidTable, then messageV3 if that was the last
- *     mailbox, and with its row the content
+ * Adds a message to a mailbox. The statements are in the order that plan.h requires: messageV3, then imapUidTable (the
+ * primary row), then messageIdTable and the listeners' tables.
  */
 #include "mailbox/history.h"
 #include "mailbox/listener.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/message/summary.h"
-#include "mailbox/message/vault.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/quota.h"
 #include "mailbox/view/views.h"
 #include "mime/preview.h"
-#include "store/cluster/catch_up.h"
-#include "store/cluster/old_keys.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/message/id.h"
 #include "store/message/message.h"
@@ -29,7 +23,7 @@
  * old: see store/cluster/pop3_floor.h. */
 static void mind_floor(struct ph_mailboxes *mailboxes, struct ph_message_row *row, struct ph_plan *plan)
 {
-    if (mailboxes->floors == NULL) {
+    if (!mailboxes->caps.has_floors) {
         return;
     }
     row->is_late = ph_pop3_is_late(row);
@@ -76,7 +70,7 @@ static int add_metadata(struct ph_mailboxes *mailboxes, struct ph_message_row *r
     mind_floor(mailboxes, row, plan);
     struct ph_plan_entry **truth = plan->last;
     ph_store_imap_uid_add(plan, row, &slots[0]);
-    (*truth)->goes_first = true; /* mailbox/cluster/stale_row.h counts on it */
+    (*truth)->goes_first = true; /* mailbox/maildrop/stale_row.h counts on it */
     if (mailboxes->uids->numbers_on_append) {
         ph_store_message_id_add(plan, row, &slots[1]);
         result = mailboxes->uids->number(mailboxes->uids, plan, &row->mailbox_id, wish, slots, 2, err);
@@ -141,7 +135,7 @@ static int add_rows(struct ph_mailboxes *mailboxes, const struct ph_append *mess
         row.preview = message->preview;
     }
     /* A store on this machine needs no row that is the message's own: each mailbox's says it all. */
-    if (!message->has_message_row && !ph_db_traits(mailboxes->db)->is_local) {
+    if (!message->has_message_row && mailboxes->caps.has_message_rows) {
         ph_store_message_add(plan, &row);
     }
     const struct ph_uid_wish wish = {origin == NULL ? 0 : origin->uid,
@@ -184,7 +178,7 @@ int ph_append_duplicate(struct ph_mailboxes *mailboxes, const struct ph_message_
 {
     struct ph_message_kept recent;
     struct ph_message_row added = row_of_copy(mailboxes, row, kept, mailbox, &recent);
-    if (mailboxes->has_nodes) {
+    if (mailboxes->caps.has_message_rows) {
         ph_store_message_add(plan, &added);
     }
     return add_metadata(mailboxes, &added, NULL, out_numbers, plan, err);
@@ -206,21 +200,6 @@ int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *
     ph_plan_date_behind(*first, source->written_us);
     ph_plan_date_behind(*first, replaced == NULL ? 0 : replaced->written_us);
     return result;
-}
-
-/* A mailbox may be deleted or renamed before the plan comes to be done. Its message is not to lie where no name leads: a
- * mailbox that was deleted is there again, and one that was renamed has its new name alone.
- *
- * On Cassandra the name is written again, so it must have been read just now. A RENAME at that moment leaves the mailbox with two
- * names: see docs/consistency.md. */
-void ph_append_path(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
-                    struct ph_plan *plan)
-{
-    if (ph_db_traits(mailboxes->db)->is_local) {
-        ph_store_mailbox_keep(plan, mailbox);
-    } else {
-        ph_store_mailbox_add(plan, mailbox, 0);
-    }
 }
 
 int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
@@ -289,196 +268,4 @@ int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     ph_history_tell(mailboxes, access, &stored, plan);
     return message->origin == NULL || is_owner ? add_rows(mailboxes, message, &mailbox.id, plan, err)
                                                : add_allowed(mailboxes, access, message, &mailbox, plan, err);
-}
-
-void ph_expunge_stale(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *id,
-                      struct ph_plan *plan)
-{
-    /* Whether it came late, its row would have said. */
-    const struct ph_message_row stale = {
-        .message_id = *id, .mailbox_id = *mailbox, .is_late = mailboxes->floors != NULL};
-    ph_listeners_expunged(plan, &stale);
-}
-
-struct expunging {
-    struct ph_mailboxes *mailboxes;
-    const struct ph_uuid *mailbox;
-    struct ph_plan *plan;
-    bool has_late;
-    bool is_exact; /* that row alone, not all that the message has in the mailbox */
-    size_t found;
-    struct ph_news_item *gone; /* as many as found */
-};
-
-/* A tombstone over all UIDs would also hide a row that is made a moment later by a slower clock, or in a datacenter that has not heard of
- * it: and with a move that is the message's last one. */
-static bool goes_by_uid(const struct expunging *expunging, const struct ph_message_row *row)
-{
-    return expunging->is_exact ||
-           (row->written_us != 0 && !row->has_twin && !expunging->mailboxes->caps.assigns_uids_on_write);
-}
-
-static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
-                       struct ph_error *err)
-{
-    (void)err;
-    struct expunging *expunging = ctx;
-    struct ph_plan *plan = expunging->plan;
-    struct ph_mailboxes *mailboxes = expunging->mailboxes;
-    if (row == NULL) {
-        ph_expunge_stale(mailboxes, expunging->mailbox, id, plan);
-        if (!ph_db_traits(mailboxes->db)->is_local && !mailboxes->has_vault) {
-            ph_store_imap_uid_remove_coming(plan, id, expunging->mailbox);
-        }
-        return PH_OK;
-    }
-    struct ph_plan_entry **first = plan->last;
-    struct ph_message_row gone = *row;
-    gone.is_late = mailboxes->floors != NULL && (expunging->has_late || ph_pop3_is_late(row));
-    ph_listeners_expunged(plan, &gone);
-    if (row->has_uid) {
-        ph_store_message_id_remove(plan, expunging->mailbox, row->uid, id);
-    }
-    if (goes_by_uid(expunging, row)) {
-        ph_store_imap_uid_remove_one(plan, id, expunging->mailbox, row->uid);
-    } else {
-        ph_store_imap_uid_remove(plan, id, expunging->mailbox);
-    }
-    ph_plan_date_behind(*first, row->written_us);
-    if (!ph_db_traits(mailboxes->db)->is_local) {
-        ph_store_message_remove_unreferenced(plan, id);
-    }
-    ph_blob_remove(mailboxes->blobs, plan, id, row->has_header_content ? &row->header_content : NULL,
-                   row->has_body_content ? &row->body_content : NULL);
-    expunging->gone[expunging->found++] =
-        (struct ph_news_item){.id = *id, .uid = row->has_uid ? row->uid : 0};
-    return PH_OK;
-}
-
-/* Content goes with the last row of imapUidTable there, and the rest is known by the id or found by the writer. */
-static void expunge_unread(const struct ph_uuid *mailbox, const struct ph_uuid *ids, size_t count,
-                           struct ph_news_item *gone, struct ph_plan *plan)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct ph_message_row row = {.message_id = ids[i], .mailbox_id = *mailbox};
-        gone[i].id = ids[i];
-        ph_listeners_expunged(plan, &row);
-        ph_store_message_id_remove_of(plan, mailbox, &ids[i]);
-        ph_store_imap_uid_remove(plan, &ids[i], mailbox);
-    }
-}
-
-static int note_gone(const struct expunging *expunging, bool has_uids, const struct ph_value **out_modseq,
-                     struct ph_error *err)
-{
-    *out_modseq = NULL;
-    if (expunging->found == 0) {
-        return PH_OK;
-    }
-    int result = ph_expunge_log_add(expunging->mailboxes, expunging->mailbox, expunging->gone,
-                                    expunging->found, has_uids, expunging->plan, out_modseq, err);
-    ph_news_expunged(expunging->mailboxes, expunging->plan, expunging->mailbox, expunging->gone,
-                     expunging->found, *out_modseq);
-    return result;
-}
-
-int ph_expunge(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
-               size_t count, bool has_late, struct ph_plan *plan, size_t *out_found, struct ph_error *err)
-{
-    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0, NULL};
-    bool is_read = out_found != NULL || mailboxes->has_nodes;
-    const struct ph_value *modseq;
-    int result = PH_OK;
-    expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
-    if (!is_read) {
-        expunge_unread(mailbox, ids, count, expunging.gone, plan);
-        expunging.found = count;
-    } else if (mailboxes->rekey != NULL) {
-        result =
-            ph_store_old_keys_seize_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
-    } else if (mailboxes->has_vault) { /* which has asked the other datacenters */
-        result = ph_store_imap_uid_get_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
-    } else {
-        result = ph_store_catch_up_each(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
-    }
-    if (out_found != NULL) {
-        *out_found = expunging.found;
-    }
-    return result == PH_OK ? note_gone(&expunging, is_read, &modseq, err) : result;
-}
-
-int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                      const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
-                      size_t *out_found, const struct ph_value **out_modseq, struct ph_error *err)
-{
-    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL};
-    *out_modseq = NULL;
-    struct ph_uuid *ids = ph_arena_alloc(plan->arena, count * sizeof *ids);
-    uint64_t *uids = ph_arena_alloc(plan->arena, count * sizeof *uids);
-    struct ph_message_state *states = ph_arena_alloc(plan->arena, count * sizeof *states);
-    expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
-    for (size_t i = 0; i < count; i++) {
-        ids[i] = items[i].id;
-        uids[i] = items[i].uid;
-    }
-    int result =
-        ph_store_message_state_get_exact(mailboxes->db, mailbox, ids, uids, count, plan->arena, states, err);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        if (states[i].exists && (!only_marked || (states[i].kept.flags & PH_FLAG_DELETED) != 0)) {
-            result = expunge_one(&ids[i], &states[i].row, &expunging, err);
-        }
-    }
-    *out_found = expunging.found;
-    return result == PH_OK ? note_gone(&expunging, true, out_modseq, err) : result;
-}
-
-int ph_expunge_known(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                     const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
-                     const struct ph_value **out_modseq, struct ph_error *err)
-{
-    for (size_t i = 0; i < count; i++) {
-        const struct ph_message_row row = {.message_id = items[i].id, .mailbox_id = *mailbox};
-        ph_listeners_expunged(plan, &row);
-        if (only_marked) {
-            ph_store_message_id_remove_marked(plan, mailbox, items[i].uid, &items[i].id);
-        } else {
-            ph_store_message_id_remove(plan, mailbox, items[i].uid, &items[i].id);
-        }
-        ph_store_imap_uid_remove(plan, &items[i].id, mailbox);
-    }
-    int result = ph_expunge_log_add(mailboxes, mailbox, items, count, true, plan, out_modseq, err);
-    ph_news_expunged(mailboxes, plan, mailbox, items, count, *out_modseq);
-    return result;
-}
-
-int ph_message_expunge(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                       const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count,
-                       struct ph_plan *plan, size_t *out_found, struct ph_error *err)
-{
-    *out_found = 0;
-    struct ph_pop3_floor floor = {0};
-    int result = ph_rights_check(mailboxes, access, mailbox, PH_RIGHT_EXPUNGE, err);
-    if (result == PH_OK) {
-        result = ph_vault_keep(mailboxes, mailbox, ids, count, err);
-    }
-    ph_quota_free_up(mailboxes, mailbox->user, plan);
-    if (result == PH_OK && mailboxes->floors != NULL) {
-        result = ph_store_pop3_floor_get(mailboxes->db, &mailbox->id, plan->arena, &floor, err);
-    }
-    for (size_t at = 0; result == PH_OK && at < count; at += PH_EXPUNGE_CHUNK) {
-        size_t size = count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK;
-        size_t found;
-        const struct ph_history_event deleted = {
-            .name = "deleted",
-            .user = mailbox->user,
-            .mailbox = mailbox->name,
-            .ids = {ids + at, sizeof ids[0], size},
-        };
-        result = ph_expunge(mailboxes, &mailbox->id, ids + at, size, floor.has_late, plan, &found, err);
-        if (found > 0) {
-            ph_history_tell(mailboxes, access, &deleted, plan);
-        }
-        *out_found += found;
-    }
-    return result;
 }

@@ -4,36 +4,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "mailbox/cluster/mend.h"
 #include "mailbox/history.h"
-#include "mailbox/lwt/copy_nodes.h"
-#include "mailbox/name.h"
-#include "mailbox/news.h"
+#include "mailbox/message/copy-private.h"
 #include "mailbox/user/quota.h"
-#include "store/message/id.h"
 #include "store/message/state.h"
 
-/* One plan's worth of messages on their way. */
 enum { TRIES_MAX = 16 };
-
-struct copying {
-    struct ph_mailboxes *mailboxes;
-    const struct ph_mailbox *from;
-    const struct ph_mailbox *to;
-    const struct ph_uuid *ids;
-    const uint64_t *keys;     /* as in struct ph_transfer */
-    struct ph_uuid *copy_ids; /* the same */
-    size_t count;
-    struct ph_arena arena;
-    struct ph_message_state *sources;
-    struct ph_message_state *targets;
-    bool *makes_row;      /* of each of ids: also where the target has one, which it replaces */
-    struct ph_uuid *done; /* those that are in the target, in the order of ids */
-    size_t done_count;
-    struct ph_numbers *numbers; /* what each of ids has in the target */
-    struct ph_usage added;
-    unsigned to_rights;
-};
 
 /* TARGETS that lie deleted where a copy would not: the next EXPUNGE there would take what was put there a moment ago. */
 int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_message_state *sources,
@@ -60,12 +36,12 @@ int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_messa
     return result;
 }
 
-static int read_states(struct copying *c, struct ph_error *err)
+static int read_states(struct ph_copying *c, struct ph_error *err)
 {
     struct ph_db *db = c->mailboxes->db;
     int result = ph_store_message_state_get_exact(db, &c->from->id, c->ids, c->keys, c->count, &c->arena,
                                                   c->sources, err);
-    if (c->copy_ids != NULL && c->mailboxes->has_nodes) {
+    if (c->copy_ids != NULL && c->steps->has_claims) {
         memset(c->targets, 0, c->count * sizeof *c->targets); /* the claim has found the target free */
         return result;
     }
@@ -79,7 +55,7 @@ static int read_states(struct copying *c, struct ph_error *err)
                : ph_store_message_state_get(db, &c->to->id, c->ids, c->count, &c->arena, c->targets, err);
 }
 
-static int read_both(struct copying *c, struct ph_error *err)
+static int read_both(struct ph_copying *c, struct ph_error *err)
 {
     const struct ph_transfer transfer = {.mailboxes = c->mailboxes,
                                          .from = c->from,
@@ -96,37 +72,8 @@ static int read_both(struct copying *c, struct ph_error *err)
     return result == PH_OK && has_revived ? read_states(c, err) : result;
 }
 
-/* Whoever expunges the source at this moment takes the content along, and whoever moves the target away the only one that a move
- * leaves: where one plan does all, it fails rather than that it counts on what is gone. Nothing of the message changes. */
-static void require(struct copying *c, const struct ph_message_state *there, struct ph_plan *plan)
-{
-    const struct ph_flag_change same = {.keywords = there->kept.keywords};
-    struct ph_number_slots slots[2];
-    ph_store_message_state_set_flags(plan, there, &same, ph_real_us(c->mailboxes->clock), slots);
-    for (unsigned i = 0; i < 2; i++) {
-        *slots[i].modseq = there->has_modseq ? ph_i64((int64_t)there->row.modseq) : ph_null();
-    }
-}
-
-/* Two who move a message to and fro at the same instant, on a store without transactions: each finds it in both mailboxes, and takes it
- * out of one. So who moves makes a row of his own in the target, also where there is one, and takes away the rows that he
- * saw, no others. Of two such rows that both go, each would have to be older than the other.
- *
- * Who copies does so where nothing lists the row that is there: a copy that broke off has left it. */
-static int choose_own_rows(struct copying *c, bool is_move, struct ph_error *err)
-{
-    const bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
-    c->makes_row = ph_arena_alloc(&c->arena, (c->count + 1) * sizeof *c->makes_row);
-    for (size_t i = 0; i < c->count; i++) {
-        c->makes_row[i] = is_move && !is_atomic;
-    }
-    return is_atomic || is_move || ph_uuid_eq(&c->from->id, &c->to->id)
-               ? PH_OK
-               : ph_mend_find_unlisted(c->mailboxes, c->targets, c->count, c->makes_row, err);
-}
-
 /* Add the message under a new id that shares the content. Local stores only. */
-static int add_duplicate(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
+static int add_duplicate(struct ph_copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
 {
     struct ph_message_row row = c->sources[at].row;
     const struct ph_message_kept kept = ph_rights_kept(c->to_rights, &c->sources[at].kept);
@@ -137,7 +84,7 @@ static int add_duplicate(struct copying *c, size_t at, struct ph_plan *plan, str
     return ph_append_duplicate(c->mailboxes, &row, &kept, &c->to->id, &c->numbers[at], plan, err);
 }
 
-static int add_copy(struct copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
+static int add_copy(struct ph_copying *c, size_t at, struct ph_plan *plan, struct ph_error *err)
 {
     const struct ph_message_state *source = &c->sources[at];
     const struct ph_message_state *target = &c->targets[at];
@@ -150,10 +97,11 @@ static int add_copy(struct copying *c, size_t at, struct ph_plan *plan, struct p
                           &c->numbers[at], plan, err);
 }
 
-static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
+static int add_copies(struct ph_copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
-    bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
-    int result = choose_own_rows(c, is_move, err);
+    const struct ph_copy_steps *steps = c->steps;
+    c->makes_row = ph_arena_zalloc(&c->arena, (c->count + 1) * sizeof *c->makes_row);
+    int result = steps->choose_own_rows == NULL ? PH_OK : steps->choose_own_rows(c, is_move, err);
     for (size_t i = 0; result == PH_OK && i < c->count; i++) {
         struct ph_message_state *source = &c->sources[i];
         if (!source->exists) {
@@ -166,8 +114,8 @@ static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, str
                 result = PH_OK;
                 continue;
             }
-            if (result == PH_OK && is_atomic) {
-                require(c, source, plan);
+            if (result == PH_OK && steps->require != NULL) {
+                steps->require(c, source, plan);
             }
             if (result == PH_OK) {
                 result = needs_new_id ? add_duplicate(c, i, plan, err) : add_copy(c, i, plan, err);
@@ -176,8 +124,8 @@ static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, str
             if (c->targets[i].row.has_uid) {
                 c->numbers[i] = (struct ph_numbers){c->targets[i].row.uid, c->targets[i].row.modseq};
             }
-            if (is_move && is_atomic) {
-                require(c, &c->targets[i], plan);
+            if (is_move && steps->require != NULL) {
+                steps->require(c, &c->targets[i], plan);
             }
         }
         c->done[c->done_count++] = c->ids[i];
@@ -185,18 +133,8 @@ static int add_copies(struct copying *c, bool is_move, struct ph_plan *plan, str
     return result;
 }
 
-/* Whoever deletes the target at this moment would have the messages lie where no name leads, and a MOVE would have lost them. */
-static void keep_target(struct copying *c, struct ph_plan *plan)
-{
-    if (c->added.messages > 0 && !ph_mailbox_name_is_inbox(c->to->name)) {
-        const struct ph_mailbox_row to = {
-            .id = c->to->id, .user = c->to->user, .name = c->to->name, .uid_validity = c->to->uid_validity};
-        ph_append_path(c->mailboxes, &to, plan);
-    }
-}
-
 /* What moves within an account needs no room. */
-static int take_room(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
+static int take_room(struct ph_copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
 {
     bool is_within = is_move && ph_bytes_eq(c->from->user, c->to->user);
     return is_within || c->added.messages == 0
@@ -205,7 +143,7 @@ static int take_room(struct copying *c, bool is_move, struct ph_plan *plan, stru
 }
 
 /* All plans of a move have one time: who moves the message back is behind its new row, and so behind the tombstone in its old maildrop. */
-static int apply_and_clear(struct copying *c, struct ph_plan *plan, struct ph_error *err)
+int ph_copying_apply(struct ph_copying *c, struct ph_plan *plan, struct ph_error *err)
 {
     int result = plan->count == 0 ? PH_OK : ph_db_apply(c->mailboxes->db, plan, err);
     const uint64_t time_us = plan->time_us;
@@ -214,95 +152,8 @@ static int apply_and_clear(struct copying *c, struct ph_plan *plan, struct ph_er
     return result;
 }
 
-/* Takes the rows of STATES out of MAILBOX, of those that are done, and no others. */
-static int expunge_seen(struct copying *c, const struct ph_mailbox *mailbox,
-                        const struct ph_message_state *states, struct ph_plan *plan, struct ph_error *err)
+static int transfer(struct ph_copying *c, bool is_move, struct ph_error *err)
 {
-    struct ph_news_item *items = ph_arena_zalloc(&c->arena, (c->count + 1) * sizeof *items);
-    size_t count = 0;
-    size_t next = 0;
-    for (size_t i = 0; i < c->count && next < c->done_count; i++) {
-        if (ph_uuid_eq(&c->done[next], &c->ids[i])) {
-            next++;
-            if (states[i].exists) {
-                items[count++] = (struct ph_news_item){.id = c->ids[i], .uid = states[i].row.uid};
-            }
-        }
-    }
-    size_t found;
-    const struct ph_value *modseq;
-    return count == 0 ? PH_OK
-                      : ph_expunge_listed(c->mailboxes, &mailbox->id, items, count, false, plan, &found,
-                                          &modseq, err);
-}
-
-/* Rows that were in the target before the one that was made now. */
-static void replace_targets(struct copying *c, struct ph_plan *plan)
-{
-    struct ph_news_item *items = ph_arena_zalloc(&c->arena, (c->count + 1) * sizeof *items);
-    size_t count = 0;
-    for (size_t i = 0; i < c->count; i++) {
-        const struct ph_message_row *row = &c->targets[i].row;
-        if (c->makes_row[i] && c->targets[i].exists && c->sources[i].exists && c->numbers[i].uid != 0) {
-            struct ph_plan_entry **first = plan->last;
-            ph_store_message_id_remove(plan, &c->to->id, row->uid, &row->message_id);
-            ph_store_imap_uid_remove_one(plan, &row->message_id, &c->to->id, row->uid);
-            ph_plan_date_behind(*first, row->written_us);
-            items[count++] = (struct ph_news_item){.id = row->message_id, .uid = row->uid};
-        }
-    }
-    if (count > 0) {
-        ph_news_expunged(c->mailboxes, plan, &c->to->id, items, count, NULL);
-    }
-}
-
-/* Whoever expunged the source meanwhile may have seen no copy, and have taken the content with it; whoever has not yet
- * removed the source's row will see the copy. */
-static int take_back_orphans(struct copying *c, bool is_move, struct ph_plan *plan, struct ph_error *err)
-{
-    /* What was seen before stays what a move takes away. */
-    struct ph_message_state *now = ph_arena_alloc(&c->arena, (c->count + 1) * sizeof *now);
-    int result =
-        ph_store_message_state_get(c->mailboxes->db, &c->from->id, c->ids, c->count, &c->arena, now, err);
-    size_t kept = 0;
-    size_t next = 0;
-    for (size_t i = 0; result == PH_OK && i < c->count && next < c->done_count; i++) {
-        if (!ph_uuid_eq(&c->done[next], &c->ids[i])) {
-            continue;
-        }
-        next++;
-        /* A row that nothing listed may have been on its way out, and holds no content. */
-        if (now[i].exists || (c->targets[i].exists && (is_move || !c->makes_row[i]))) {
-            c->done[kept++] = c->ids[i];
-        } else {
-            struct ph_news_item *item = ph_arena_zalloc(&c->arena, sizeof *item);
-            const struct ph_value *modseq;
-            size_t found;
-            *item = (struct ph_news_item){.id = c->ids[i], .uid = c->numbers[i].uid};
-            c->numbers[i] = (struct ph_numbers){0, 0};
-            ph_quota_free_up(c->mailboxes, c->to->user, plan);
-            result = ph_expunge_listed(c->mailboxes, &c->to->id, item, 1, false, plan, &found, &modseq, err);
-        }
-    }
-    c->done_count = result == PH_OK ? kept : 0;
-    return result == PH_OK ? apply_and_clear(c, plan, err) : result;
-}
-
-/* Somebody else may be putting the same message there at this moment: then one of the two plans fails, rather than that the
- * mailbox has the message under two UIDs. */
-static void require_new(struct ph_plan *plan)
-{
-    for (struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
-        if (entry->stmt == PH_STMT_IMAP_UID_INSERT_KEPT) {
-            entry->required = PH_ECONFLICT;
-            plan->has_requirements = true;
-        }
-    }
-}
-
-static int transfer(struct copying *c, bool is_move, struct ph_error *err)
-{
-    bool is_atomic = ph_db_traits(c->mailboxes->db)->is_all_or_nothing;
     struct ph_plan plan;
     ph_plan_init(&plan, &c->arena);
     c->done_count = 0;
@@ -318,50 +169,35 @@ static int transfer(struct copying *c, bool is_move, struct ph_error *err)
     if (result == PH_OK) {
         result = take_room(c, is_move, &plan, err);
     }
-    if (is_atomic) {
-        require_new(&plan);
-        keep_target(c, &plan);
-    }
-    if (result == PH_OK && !is_atomic) {
-        result = apply_and_clear(c, &plan, err);
-        if (result == PH_OK) {
-            result = take_back_orphans(c, is_move, &plan, err);
-        }
-        if (result == PH_OK && c->done_count > 0) {
-            result = ph_transfer_keep_target(c->mailboxes, c->to, &c->arena, err);
-            replace_targets(c, &plan);
-        }
+    if (result == PH_OK) {
+        result = c->steps->secure_copies(c, is_move, &plan, err);
     }
     if (result == PH_OK && is_move && c->done_count > 0) {
-        size_t found;
         ph_quota_free_up(c->mailboxes, c->from->user, &plan);
-        if (!is_atomic) {
-            result = expunge_seen(c, c->from, c->sources, &plan, err);
-        } else {
-            result = ph_expunge(c->mailboxes, &c->from->id, c->done, c->done_count, true, &plan, &found, err);
-        }
+        result = c->steps->expunge_sources(c, &plan, err);
     }
     if (result != PH_OK) {
         ph_quota_give_back(&plan);
         return result;
     }
-    return apply_and_clear(c, &plan, err);
+    return ph_copying_apply(c, &plan, err);
 }
 
-static int transfer_chunk(struct ph_transfer *some, struct ph_error *err)
+int ph_copying_run(struct ph_transfer *some, const struct ph_copy_steps *steps, struct ph_error *err)
 {
-    struct copying c = {.mailboxes = some->mailboxes,
-                        .from = some->from,
-                        .to = some->to,
-                        .ids = some->ids,
-                        .keys = some->keys,
-                        .copy_ids = some->copy_ids,
-                        .count = some->count,
-                        .sources = ph_alloc(some->count * sizeof *c.sources),
-                        .targets = ph_alloc(some->count * sizeof *c.targets),
-                        .done = ph_alloc(some->count * sizeof *c.done),
-                        .numbers = some->numbers,
-                        .to_rights = some->to_rights};
+    struct ph_copying c = {.mailboxes = some->mailboxes,
+                           .from = some->from,
+                           .to = some->to,
+                           .ids = some->ids,
+                           .keys = some->keys,
+                           .copy_ids = some->copy_ids,
+                           .count = some->count,
+                           .sources = ph_alloc(some->count * sizeof *c.sources),
+                           .targets = ph_alloc(some->count * sizeof *c.targets),
+                           .done = ph_alloc(some->count * sizeof *c.done),
+                           .numbers = some->numbers,
+                           .to_rights = some->to_rights,
+                           .steps = steps};
     ph_arena_init(&c.arena, 16U << 10);
     unsigned tries = 0;
     int result;
@@ -393,11 +229,10 @@ struct ph_transfer ph_transfer_slice(const struct ph_transfer *all, size_t at, s
 
 int ph_transfer_run(struct ph_transfer *transfer, struct ph_error *err)
 {
-    const bool has_conditions = transfer->mailboxes->caps.has_conditional_copies;
     int result = PH_OK;
     for (size_t at = 0; result == PH_OK && at < transfer->count; at += PH_EXPUNGE_CHUNK) {
         struct ph_transfer some = ph_transfer_slice(transfer, at, PH_EXPUNGE_CHUNK);
-        result = has_conditions ? ph_transfer_between_nodes(&some, err) : transfer_chunk(&some, err);
+        result = transfer->mailboxes->backend->transfer_chunk(&some, err);
         transfer->done_count += some.done_count;
     }
     return result;

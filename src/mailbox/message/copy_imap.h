@@ -11,7 +11,7 @@
 #ifndef PH_MAILBOX_COPY_IMAP_H
 #define PH_MAILBOX_COPY_IMAP_H
 
-#include "mailbox/lwt/copy_nodes.h"
+#include "mailbox/message/transfer.h"
 
 /* TRANSFER has keys, copy_ids and zeroed numbers. A source that no longer exists is skipped. After a failure the numbers show
  * what was copied before it. */

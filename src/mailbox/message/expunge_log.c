@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "store/cluster/allotment.h"
+#include "mailbox/message/expunge_log-private.h"
 #include "store/mailbox/expunged.h"
 
 /* A plan is over after half of it. */
@@ -153,20 +153,7 @@ void ph_expunge_log_remove(struct ph_mailboxes *mailboxes, const struct ph_uuid 
 
 /* ---- Reading ---- */
 
-struct reading {
-    uint64_t modseq;
-    uint64_t now_us;   /* 0: nobody else has the store, and rows have no time */
-    uint64_t known_us; /* when the latest row up to modseq was written */
-    bool is_whole;
-    bool is_too_long;
-    size_t row_count;
-    struct ph_uid_range *ranges;
-    size_t count;
-    size_t capacity;
-    uint32_t settled_uid;
-};
-
-static void add_range(struct reading *reading, const struct ph_uid_range *range)
+void ph_expunge_reading_add(struct ph_expunge_reading *reading, const struct ph_uid_range *range)
 {
     if (reading->count == reading->capacity) {
         reading->capacity = reading->capacity == 0 ? 64 : reading->capacity * 2;
@@ -176,11 +163,11 @@ static void add_range(struct reading *reading, const struct ph_uid_range *range)
     reading->is_too_long = reading->count == RANGES_MAX;
 }
 
-static void take_uids(struct reading *reading, struct ph_bytes uids, bool is_settled)
+static void take_uids(struct ph_expunge_reading *reading, struct ph_bytes uids, bool is_settled)
 {
     struct ph_uid_range range;
     while (!reading->is_too_long && ph_expunged_next(&uids, &range.first, &range.last)) {
-        add_range(reading, &range);
+        ph_expunge_reading_add(reading, &range);
         reading->settled_uid =
             is_settled && range.last > reading->settled_uid ? range.last : reading->settled_uid;
     }
@@ -188,7 +175,7 @@ static void take_uids(struct reading *reading, struct ph_bytes uids, bool is_set
 
 static bool take_row(const struct ph_expunged *row, void *ctx)
 {
-    struct reading *reading = ctx;
+    struct ph_expunge_reading *reading = ctx;
     if (reading->now_us != 0 && row->written_us + AGE_MAX_US < reading->now_us) {
         return false;
     }
@@ -226,43 +213,21 @@ static size_t join(struct ph_uid_range *ranges, size_t count)
     return kept;
 }
 
-/* Where numbers are given later, batches say what they are about: what went, and what changed and is there still. */
-static bool take_batch(const struct ph_allotment_batch *batch, void *ctx)
+int ph_expunge_log_read_rows(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                             struct ph_expunge_reading *reading, struct ph_error *err)
 {
-    struct reading *reading = ctx;
-    reading->row_count++;
-    for (size_t i = 0; i < batch->count && !reading->is_too_long; i++) {
-        const struct ph_allotted *one = &batch->list[i];
-        if (!one->is_new) {
-            add_range(reading, &(struct ph_uid_range){one->uid, one->uid});
-            reading->is_too_long = reading->is_too_long || one->uid == 0; /* nobody knew it any more */
-        }
-    }
-    return !reading->is_too_long;
-}
-
-static int read_batches(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                        struct reading *reading, struct ph_error *err)
-{
-    uint64_t latest;
-    int result = ph_store_allotment_history(mailboxes->db, mailbox, reading->modseq, take_batch, reading,
-                                            &latest, err);
-    reading->is_whole = latest >= reading->modseq && latest - reading->modseq == reading->row_count;
-    return result;
+    return ph_mailboxes_have_log(mailboxes)
+               ? ph_store_expunged_list(mailboxes->db, mailbox, take_row, reading, err)
+               : PH_OK;
 }
 
 int ph_expunge_log_read(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint64_t modseq,
                         struct ph_arena *arena, struct ph_expunge_log *out_log, struct ph_error *err)
 {
     *out_log = (struct ph_expunge_log){0};
-    if (!ph_mailboxes_have_log(mailboxes) && !mailboxes->is_deferred) {
-        return PH_OK;
-    }
-    struct reading reading = {
+    struct ph_expunge_reading reading = {
         .modseq = modseq, .now_us = mailboxes->caps.expunge_log_expires ? ph_real_us(mailboxes->clock) : 0};
-    int result = mailboxes->is_deferred
-                     ? read_batches(mailboxes, mailbox, &reading, err)
-                     : ph_store_expunged_list(mailboxes->db, mailbox, take_row, &reading, err);
+    int result = mailboxes->backend->read_expunge_log(mailboxes, mailbox, &reading, err);
     if (result == PH_OK && reading.count > 0) {
         qsort(reading.ranges, reading.count, sizeof reading.ranges[0], compare_ranges);
         out_log->count = join(reading.ranges, reading.count);

@@ -11,7 +11,6 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "mailbox/deferred/allot.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/flag_words.h"
 #include "mailbox/news.h"
@@ -89,43 +88,10 @@ static int finish_batch(struct flagging *f, struct batch *batch, struct ph_plan 
     return result;
 }
 
-/* ---- What broke off ---- */
-
-static int take_listed(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+static bool would_change(const struct ph_message_state *state, void *ctx)
 {
-    (void)index;
-    return ph_store_allotment_list_take(rows, ph_allot_rows_add, ctx, err);
-}
-
-/* Who died between truth and projection left a change that nobody is shown, and his client asks for it again. So where the truth
- * is as it is wanted, what is to be done goes by the projection. */
-static int go_by_listed(struct flagging *f, struct ph_message_state *states, size_t count,
-                        struct ph_error *err)
-{
-    uint64_t *keys = ph_arena_alloc(&f->arena, count * sizeof *keys);
-    size_t key_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct ph_flag_change change;
-        if (states[i].exists && states[i].row.has_uid && !find_change(f, &states[i], &change)) {
-            keys[key_count++] = states[i].row.uid;
-        }
-    }
-    if (key_count == 0) {
-        return PH_OK;
-    }
-    struct ph_allot_rows rows = {.arena = &f->arena};
-    const struct ph_db_read read = ph_store_allotment_list_of(f->mailbox, keys, key_count, false, &f->arena);
-    int result = ph_db_query_each(f->mailboxes->db, &read, 1, NULL, take_listed, &rows, err);
-    ph_allot_rows_sort(&rows);
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        const struct ph_allotment_row *listed =
-            states[i].exists ? ph_allot_rows_find(&rows, states[i].row.uid) : NULL;
-        if (listed != NULL && !listed->is_mark) {
-            states[i].kept.flags = listed->message.flags;
-            states[i].kept.keywords = listed->message.keywords;
-        }
-    }
-    return result;
+    struct ph_flag_change change;
+    return find_change(ctx, state, &change);
 }
 
 /* ---- A plan's worth ---- */
@@ -133,6 +99,7 @@ static int go_by_listed(struct flagging *f, struct ph_message_state *states, siz
 static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint64_t *keys, size_t count,
                        struct ph_error *err)
 {
+    const struct ph_mailbox_backend *backend = f->mailboxes->backend;
     struct ph_message_state *states = ph_alloc(count * sizeof *states);
     int result = PH_ECONFLICT;
     for (unsigned attempt = 0; attempt < TRIES_MAX && result == PH_ECONFLICT; attempt++) {
@@ -144,8 +111,9 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint
         ph_plan_init(&plan, &f->arena);
         result = ph_store_message_state_get_exact(f->mailboxes->db, f->mailbox, ids, keys, count, &f->arena,
                                                   states, err);
-        if (result == PH_OK && f->mailboxes->is_deferred) {
-            result = go_by_listed(f, states, count, err);
+        if (result == PH_OK && backend->recheck_flags != NULL) {
+            result = backend->recheck_flags(f->mailboxes, f->mailbox, states, count, would_change, f,
+                                            &f->arena, err);
         }
         struct batch batch = {
             .slots = ph_arena_alloc(&f->arena, 2 * count * sizeof *batch.slots),

@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "mailbox/cluster/mend.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/maildrop/listing.h"
+#include "mailbox/news.h"
 #include "store/message/id.h"
 #include "store/message/message.h"
 

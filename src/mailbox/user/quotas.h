@@ -54,7 +54,7 @@ struct ph_quotas {
 struct ph_quotas *ph_quotas_new(struct ph_mailboxes *mailboxes, const struct ph_quota_options *options);
 void ph_quotas_free(struct ph_quotas **quotas);
 
-/* quota_usage.c: what is in all mailboxes of USER now. */
+/* Sum the current usage of all mailboxes of USER. */
 int ph_quota_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
                         struct ph_error *err) PH_MUST_USE;
 

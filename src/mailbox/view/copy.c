@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * COPY and MOVE of a session: the view says which ids its UIDs mean, and mailbox/message/copy_imap.c does the rest.
+ * COPY and MOVE of a session: the view says which ids its UIDs mean, and mailbox/message/copy_imap.h does the rest.
  */
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "mailbox/acl/rights.h"
-#include "mailbox/cluster/mend.h"
 #include "mailbox/history.h"
 #include "mailbox/message/copy_imap.h"
 #include "mailbox/user/quota.h"
@@ -85,7 +84,7 @@ static int prepare(struct ph_view_session *session, const struct ph_uid_range *u
     if (result == PH_OK) {
         result = ph_view_check_numbers(mailboxes, &transfer->to->id, err);
     }
-    if (result == PH_OK && needs_all && mailboxes->has_nodes) {
+    if (result == PH_OK && needs_all) {
         result = ph_views_refresh(mailboxes, session->view, PH_VIEWS_LOOK_NOW, err);
     }
     if (result != PH_OK) {
@@ -97,7 +96,7 @@ static int prepare(struct ph_view_session *session, const struct ph_uid_range *u
     }
     result = check_arrived(session, picking, err);
     const bool is_within = transfer->is_move && ph_bytes_eq(transfer->to->user, transfer->from->user);
-    const bool is_one_plan = !mailboxes->has_nodes && picking->count <= PH_EXPUNGE_CHUNK;
+    const bool is_one_plan = mailboxes->caps.has_transactions && picking->count <= PH_EXPUNGE_CHUNK;
     return result == PH_OK && !is_within && !is_one_plan ? look_for_room(session, picking, transfer->to, err)
                                                          : result;
 }
@@ -132,34 +131,16 @@ static void log_history(struct ph_view_session *session, const struct ph_transfe
     free(ids);
 }
 
-/* In profile deferred, replace the row keys of the copies with their UIDs, or with 0 where none can be assigned now. */
-static void assign_uids(const struct ph_transfer *transfer)
-{
-    struct ph_error ignored = {0};
-    uint64_t *keys = ph_alloc((transfer->count + 1) * sizeof *keys);
-    for (size_t i = 0; i < transfer->count; i++) {
-        keys[i] = transfer->numbers[i].uid;
-    }
-    if (ph_view_numbers_find_exact(transfer->mailboxes, &transfer->to->id, transfer->copy_ids, keys,
-                                   transfer->count, transfer->numbers, &ignored) != PH_OK) {
-        memset(transfer->numbers, 0, transfer->count * sizeof *transfer->numbers);
-    }
-    free(keys);
-}
-
 /* Fill in WRITE's results, also for the part that was done before a failure. */
 static void report(struct ph_view_session *session, const struct ph_transfer *transfer,
                    const struct picking *picking, struct ph_view_write *write)
 {
     struct ph_mailboxes *mailboxes = session->mailboxes;
-    struct ph_error ignored = {0};
     bool is_source_current = true;
     write->count = transfer->done_count;
     log_history(session, transfer);
-    if (mailboxes->is_deferred) {
-        assign_uids(transfer);
-        is_source_current = transfer->is_move && ph_views_refresh(mailboxes, session->view,
-                                                                  PH_VIEWS_LOOK_AGAIN, &ignored) == PH_OK;
+    if (mailboxes->backend->view_finish_copy != NULL) {
+        is_source_current = mailboxes->backend->view_finish_copy(session, transfer);
     }
     if (transfer->is_move && is_source_current) {
         pthread_mutex_lock(&session->view->lock);

@@ -49,13 +49,7 @@ typedef int ph_view_pick_each(const struct ph_view_message *seen, const struct p
 int ph_view_pick(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                  ph_view_pick_each *each, void *ctx);
 
-/* view_mend.c: of COUNT messages, by their UIDs, that could not be changed again and again: what the mailbox's listing says of
- * their flags is made what is true of them. A UID becomes 0 where there is no such message any more. ROUND from 0 on counts how
- * often that did not help. Blocking. */
-int ph_view_mend(struct ph_view_session *session, uint32_t *uids, size_t count, unsigned round,
-                 struct ph_error *err) PH_MUST_USE;
-
-/* view_copy.c: as ph_check_arrived (mailbox/cluster/mend.h), of the messages that UIDS mean. */
+/* view_copy.c: as ph_check_arrived (mailbox/backend.h), of the messages that UIDS mean. */
 int ph_view_check_arrived(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
                           struct ph_error *err) PH_MUST_USE;
 

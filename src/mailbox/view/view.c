@@ -149,7 +149,7 @@ int ph_view_open_again(struct ph_mailboxes *mailboxes, const struct ph_access *a
     struct ph_mailbox_row path = {.user = user, .name = name};
     uint64_t ticket;
     /* An INBOX that is known is found without a statement. */
-    if (!mailboxes->is_deferred || name.len == 0 || !ph_rights_are_owners(access, user) ||
+    if (mailboxes->backend->view_reload == NULL || name.len == 0 || !ph_rights_are_owners(access, user) ||
         (ph_mailbox_name_is_inbox(name) && ph_path_cache_get(mailboxes->paths, &path, &ticket)) ||
         !ph_path_cache_guess(mailboxes->paths, &path)) {
         return ph_fail(err, PH_ENOTFOUND, "the mailbox is to be found first");
@@ -451,7 +451,7 @@ static void move(struct ph_view_session *session, const struct report *report, s
 /* Other nodes' changes. */
 static int look_elsewhere(struct ph_view_session *session, enum ph_view_news what, struct ph_error *err)
 {
-    return session->mailboxes->has_nodes && what != PH_VIEW_NEWS_KNOWN
+    return what != PH_VIEW_NEWS_KNOWN
                ? ph_views_refresh(session->mailboxes, session->view,
                                   what == PH_VIEW_NEWS_NOW ? PH_VIEWS_LOOK_NOW : PH_VIEWS_LOOK_RECENT, err)
                : PH_OK;

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Between the registry of views (views.c) and who reads one (views_load.c).
+ * Shared by the registry of views (views.c), the loader (views_load.c) and the backends.
  */
 #ifndef PH_MAILBOX_VIEWS_PRIVATE_H
 #define PH_MAILBOX_VIEWS_PRIVATE_H
 
 #include "mailbox/view/views.h"
+#include "store/message/view.h"
 
-/* After that long what a node was given a number for is there, or never will be. */
-enum { PH_VIEW_SETTLED_US = 30 * 1000 * 1000 };
+/* STATUS of a smaller mailbox always uses its view. */
+enum { PH_VIEW_SMALL_MESSAGES = 64 };
 
 /* An event that came while the view was read. */
 struct ph_view_missed {
@@ -29,10 +30,9 @@ struct ph_view_read {
     uint64_t highest_modseq;
 };
 
-/* Reads them, without the view's lock. KNOWN_UID: up to it nothing comes any more; 0: not known, or nobody else writes. LAST_UID:
- * the last that was given, if that is known. OUT_READ's list is to be released in any case. Blocking. */
-int ph_view_read(struct ph_mailboxes *mailboxes, struct ph_view *view, uint32_t known_uid, uint64_t last_uid,
-                 struct ph_view_read *out_read, struct ph_error *err) PH_MUST_USE;
+/* Add the message VIEWED to READ. Called without the view's lock. */
+void ph_view_read_put(struct ph_view *view, struct ph_view_read *read,
+                      const struct ph_message_viewed *viewed);
 
 /* All with the view's lock. */
 void ph_view_apply(struct ph_view *view, const struct ph_view_event *event);
@@ -40,8 +40,11 @@ void ph_view_forget_missed(struct ph_view *view);
 /* The number of the set that WORDS are; PH_KEYWORDS_UNKNOWN if there is none left. */
 uint16_t ph_view_put_keywords(struct ph_view *view, struct ph_bytes words);
 
-/* Without it. PH_EUNAVAILABLE for some seconds behind ph_view_wait_begin of this view, or of two others in a row. */
-int ph_view_wait_check(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err);
-void ph_view_wait_begin(struct ph_mailboxes *mailboxes, struct ph_view *view, const struct ph_error *why);
+/* Wait until no other thread is loading VIEW. */
+void ph_view_wait_loaded(struct ph_view *view);
+/* Move the list of LOADED into VIEW. UID and MODSEQ are the mailbox's counters from before the rows were read. */
+void ph_view_take_loaded(struct ph_view *view, struct ph_view_read *loaded, uint64_t uid, uint64_t modseq);
+/* Apply the events that arrived during a load, and wake waiting threads. With HAS_NEWS also wake the sessions. */
+void ph_view_finish_loading(struct ph_view *view, bool has_news);
 
 #endif

@@ -16,7 +16,6 @@
 #include "mailbox/view/keywords.h"
 #include "mailbox/view/list.h"
 
-struct ph_allot_rows;
 struct ph_views;
 
 /* CAPS is borrowed. Each view gets STATE_BYTES of zeroed memory for the backend. */
@@ -40,8 +39,7 @@ struct ph_view {
     size_t counted_bytes; /* while nobody uses it */
     struct ph_uuid mailbox;
     const struct ph_mailbox_caps *caps;
-    void *backend_state;                 /* allocated with the view */
-    atomic_uint_fast64_t allot_after_us; /* monotonic: numbers could not be given a moment ago */
+    void *backend_state; /* allocated with the view */
 
     pthread_mutex_t lock; /* for all below */
     pthread_cond_t loaded;
@@ -58,21 +56,10 @@ struct ph_view {
     struct ph_view_missed *missed;
     struct ph_view_missed **last_missed;
 
-    /* Of a store that other nodes have too; the times are real but looked_us. */
-    uint64_t counter;    /* the mailbox's MODSEQ up to which the list has what there was when it was read */
-    uint64_t foreign_us; /* when another node was given its last number, or later */
-    uint64_t loaded_us;  /* when the list began to be read */
-    uint64_t looked_us;  /* when the counter was read; 0: look at once */
-    bool is_doubtful;    /* something is known not to be in the list: it is to be read again */
-    bool is_settled;     /* when it was read nothing was under way that the counter does not tell of */
-    uint64_t noted;      /* the counter at which its counts were given to the store, */
-    uint64_t noted_us;   /* and when: monotonic */
-    /* Where the store is deferred (view_allot.c), beside those above. */
-    uint64_t since_ms;        /* all older rows have their numbers, */
-    uint64_t passed_ms;       /* and these */
-    uint64_t floor_us;        /* monotonic: when it was asked from where rows are read */
-    bool has_strays;          /* mailbox/deferred/allot.h: some are left without numbers */
-    bool has_last_everywhere; /* every datacenter has the batch that made the counter */
+    /* Used when other nodes write too. */
+    uint64_t counter;   /* the mailbox's MODSEQ up to which the list has what there was when it was read */
+    uint64_t looked_us; /* monotonic: when the counter was read; 0: look at once */
+    bool is_doubtful;   /* something is known not to be in the list: it is to be read again */
 };
 
 /* The view of MAILBOX, ready; to be released. Reads all of the mailbox where it has to. */
@@ -91,23 +78,13 @@ int ph_views_get_each(struct ph_mailboxes *mailboxes, const struct ph_uuid *cons
 /* Of a view that one has: reads it (again) where it is not ready. Blocking. */
 int ph_views_load(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err) PH_MUST_USE;
 
-/* Where the store is deferred: reads VIEW, or what has changed of it, and gives numbers to what has none. With the view's lock, which is
- * given up meanwhile. PATH, where VIEW is ready, or NULL: read in the same round; PH_ENOTFOUND if it is not so any more. Blocking. */
-int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
-                          const struct ph_mailbox_row *path, struct ph_error *err) PH_MUST_USE;
-
-/* There too: adds to CHANGED, by their keys alone, the messages that were changed after MODSEQ in whichever datacenter, as far as VIEW
- * may not say so yet. Fails unless all datacenters answer. Blocking. */
-int ph_view_find_marked(struct ph_mailboxes *mailboxes, struct ph_view *view, uint64_t modseq,
-                        struct ph_allot_rows *changed, struct ph_error *err) PH_MUST_USE;
-
 enum ph_views_look {
     PH_VIEWS_LOOK_RECENT, /* not if somebody has looked within half of the interval */
     PH_VIEWS_LOOK_NOW,
     PH_VIEWS_LOOK_AGAIN, /* what the view says was found not to be true: it is read again in any case */
 };
 
-/* Where other nodes have the store too: reads VIEW again where they may have changed something. Blocking. */
+/* Read VIEW again if other nodes may have changed it. Does nothing with caps.sees_all_changes. Blocking. */
 int ph_views_refresh(struct ph_mailboxes *mailboxes, struct ph_view *view, enum ph_views_look how,
                      struct ph_error *err) PH_MUST_USE;
 

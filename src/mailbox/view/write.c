@@ -10,41 +10,16 @@
 
 #include "base/mem.h"
 #include "mailbox/acl/rights.h"
-#include "mailbox/cluster/mend.h"
-#include "mailbox/deferred/allot.h"
 #include "mailbox/history.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/message/flag_words.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/news.h"
 #include "mailbox/user/quota.h"
-#include "mailbox/view/session.h"
-#include "net/pool.h"
+#include "mailbox/view/write-private.h"
 #include "store/message/state.h"
 
-enum { TRIES_MAX = 64, CHUNK = 1000, MEND_FROM = 5, PAUSE_DOUBLINGS = 5 };
-
-struct change {
-    struct ph_view_session *session;
-    struct ph_view_write *write;
-    struct ph_arena arena; /* of the plan */
-    struct ph_plan plan;
-    struct ph_view_flag_change flags; /* of a store; its keywords are memory's */
-    struct ph_allot_rows marked;      /* changed since, whatever MODSEQ the view has; the arena's */
-    unsigned rights;
-    bool only_deleted;
-    uint32_t *uids; /* all that are to be changed, by UID */
-    size_t uid_count;
-    size_t at;      /* of them: where the next plan begins */
-    size_t planned; /* by the plan under way */
-    size_t in_plan; /* messages that it changes */
-    unsigned tries;
-    uint64_t tried
-        [TRIES_MAX]; /* the MODSEQs of attempts: where each message is a statement of its own, some have them */
-    const struct ph_value *modseq;
-    char *memory;
-    bool (*build)(struct change *change, struct ph_error *err, int *out_result);
-};
+enum { CHUNK = 1000 };
 
 void ph_view_write_refuse(struct ph_view_write *write, int result)
 {
@@ -82,7 +57,7 @@ static struct ph_view_list *list_now(struct ph_view *view)
     return list;
 }
 
-static void change_free(struct change *change)
+static void change_free(struct ph_view_writer *change)
 {
     ph_arena_fini(&change->arena);
     free(change->uids);
@@ -90,7 +65,7 @@ static void change_free(struct change *change)
     free(change);
 }
 
-static void end(struct change *change, int result)
+void ph_view_writer_end(struct ph_view_writer *change, int result)
 {
     struct ph_view_write *write = change->write;
     write->own = NULL;
@@ -99,7 +74,7 @@ static void end(struct change *change, int result)
     write->done(write, result);
 }
 
-static void note_applied(struct change *change)
+static void note_applied(struct ph_view_writer *change)
 {
     struct ph_view_write *write = change->write;
     write->count += change->in_plan;
@@ -112,7 +87,7 @@ static void note_applied(struct change *change)
 }
 
 /* The next plan, or PH_OK with an empty one. */
-static int build(struct change *change)
+static int build(struct ph_view_writer *change)
 {
     struct ph_error *err = &change->write->error;
     int result = PH_OK;
@@ -129,9 +104,9 @@ static int build(struct change *change)
     return result;
 }
 
-static bool is_quicker(struct change *change, int result)
+static bool is_quicker(struct ph_view_writer *change, int result)
 {
-    if (result != PH_ECONFLICT || change->tries + 1 == TRIES_MAX) {
+    if (result != PH_ECONFLICT || change->tries + 1 == PH_VIEW_WRITE_TRIES_MAX) {
         return false;
     }
     bool has_modseq = change->modseq != NULL && change->modseq->type == PH_VALUE_I64;
@@ -139,7 +114,7 @@ static bool is_quicker(struct change *change, int result)
     return true;
 }
 
-static bool is_own(const struct change *change, uint64_t modseq)
+static bool is_own(const struct ph_view_writer *change, uint64_t modseq)
 {
     for (unsigned i = 0; i < change->tries; i++) {
         if (change->tried[i] == modseq) {
@@ -151,7 +126,7 @@ static bool is_own(const struct change *change, uint64_t modseq)
 
 static void applied(struct ph_plan *plan, int result, void *ctx);
 
-static void submit(struct change *change)
+static void submit(struct ph_view_writer *change)
 {
     ph_db_submit(change->session->mailboxes->db, &change->plan, applied, change);
 }
@@ -159,7 +134,7 @@ static void submit(struct change *change)
 /* On the store's thread: building again reads nothing. */
 static void applied(struct ph_plan *plan, int result, void *ctx)
 {
-    struct change *change = ctx;
+    struct ph_view_writer *change = ctx;
     if (result == PH_OK) {
         note_applied(change);
     } else if (is_quicker(change, result)) {
@@ -174,42 +149,10 @@ static void applied(struct ph_plan *plan, int result, void *ctx)
             result = ph_fail(&change->write->error, PH_EBUSY, "messages that others change all the time");
         }
     }
-    end(change, result);
+    ph_view_writer_end(change, result);
 }
 
-/* Who was quicker has most often told all by the next look. Where the listing stays behind, the truth is asked. */
-static int look_again(struct change *change, struct ph_error *err)
-{
-    struct ph_view_session *session = change->session;
-    int result = PH_OK;
-    if (change->tries >= MEND_FROM) {
-        result =
-            ph_view_mend(session, change->uids + change->at, change->planned, change->tries - MEND_FROM, err);
-    }
-    unsigned doublings = change->tries < PAUSE_DOUBLINGS ? change->tries : PAUSE_DOUBLINGS;
-    ph_pool_pause(1000ULL << doublings);
-    return result == PH_OK ? ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, err)
-                           : result;
-}
-
-/* What was done is shown with its numbers, if anybody can give some now. */
-static void show(struct change *change, uint64_t counter)
-{
-    struct ph_view_session *session = change->session;
-    struct ph_view_write *write = change->write;
-    struct ph_error ignored = {0};
-    if (write->count == 0 ||
-        ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, &ignored) != PH_OK) {
-        return;
-    }
-    pthread_mutex_lock(&session->view->lock);
-    uint64_t modseq = session->view->highest_modseq;
-    pthread_mutex_unlock(&session->view->lock);
-    write->modseq = modseq > counter ? modseq : 0;
-    write->first_modseq = modseq > counter ? counter + 1 : 0;
-}
-
-static uint64_t counter_now(struct ph_view *view)
+uint64_t ph_view_read_modseq(struct ph_view *view)
 {
     pthread_mutex_lock(&view->lock);
     uint64_t modseq = view->highest_modseq;
@@ -217,19 +160,19 @@ static uint64_t counter_now(struct ph_view *view)
     return modseq;
 }
 
-static void run(struct change *change)
+static void run(struct ph_view_writer *change)
 {
     struct ph_mailboxes *mailboxes = change->session->mailboxes;
     struct ph_error *err = &change->write->error;
     int result = PH_OK;
-    uint64_t counter = counter_now(change->session->view);
+    uint64_t counter = ph_view_read_modseq(change->session->view);
     while (result == PH_OK && change->at < change->uid_count) {
         result = build(change);
         bool is_last = change->at + change->planned >= change->uid_count;
         if (result != PH_OK || change->plan.count == 0) {
             break;
         }
-        if (is_last && !mailboxes->has_nodes) {
+        if (is_last && !mailboxes->caps.has_remote_reads) {
             submit(change);
             return;
         }
@@ -237,20 +180,23 @@ static void run(struct change *change)
         if (result == PH_OK) {
             note_applied(change);
         } else if (is_quicker(change, result)) {
-            result = mailboxes->has_nodes ? look_again(change, err) : PH_OK;
+            result = mailboxes->backend->view_retry == NULL
+                         ? PH_OK
+                         : mailboxes->backend->view_retry(change->session, change->uids + change->at,
+                                                          change->planned, change->tries, err);
         } else if (result == PH_ECONFLICT) {
             result = ph_fail(err, PH_EBUSY, "messages that others change all the time");
         }
     }
-    if (mailboxes->is_deferred) {
-        show(change, counter);
+    if (mailboxes->backend->view_finish_write != NULL) {
+        mailboxes->backend->view_finish_write(change->session, change->write, counter);
     }
-    end(change, result);
+    ph_view_writer_end(change, result);
 }
 
-static struct change *change_new(struct ph_view_session *session, struct ph_view_write *write)
+static struct ph_view_writer *change_new(struct ph_view_session *session, struct ph_view_write *write)
 {
-    struct change *change = ph_zalloc(sizeof *change);
+    struct ph_view_writer *change = ph_zalloc(sizeof *change);
     change->session = session;
     change->write = write;
     ph_arena_init(&change->arena, 16U << 10);
@@ -259,7 +205,7 @@ static struct change *change_new(struct ph_view_session *session, struct ph_view
     return change;
 }
 
-static void keep_uid(struct change *change, uint32_t uid)
+static void keep_uid(struct ph_view_writer *change, uint32_t uid)
 {
     if ((change->uid_count & (change->uid_count - 1)) == 0) {
         size_t capacity = change->uid_count == 0 ? 1 : change->uid_count * 2;
@@ -269,7 +215,7 @@ static void keep_uid(struct change *change, uint32_t uid)
 }
 
 /* Of those that are picked and still there; to be freed. OUT_KEYS, unless NULL, has room for the key of each. */
-static struct ph_uuid *ids_now(const struct change *change, uint64_t *out_keys, size_t *out_count)
+struct ph_uuid *ph_view_writer_ids(const struct ph_view_writer *change, uint64_t *out_keys, size_t *out_count)
 {
     struct ph_view_list *list = list_now(change->session->view);
     struct ph_uuid *ids = ph_alloc((change->uid_count + 1) * sizeof *ids);
@@ -287,64 +233,14 @@ static struct ph_uuid *ids_now(const struct change *change, uint64_t *out_keys, 
     return ids;
 }
 
-/* ---- Where numbers are given later ---- */
-
 uint64_t ph_view_count_changes(struct ph_view_session *session)
 {
     struct ph_mailboxes *mailboxes = session->mailboxes;
     struct ph_error ignored = {0};
-    return mailboxes->is_deferred &&
+    return mailboxes->caps.assigns_uids_on_read &&
                    ph_views_refresh(mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, &ignored) == PH_OK
-               ? counter_now(session->view)
+               ? ph_view_read_modseq(session->view)
                : 0;
-}
-
-/* For UNCHANGEDSINCE: a change that has no MODSEQ yet is a change. */
-static int find_changed(struct change *change, struct ph_error *err)
-{
-    struct ph_view_session *session = change->session;
-    change->marked.arena = &change->arena;
-    int result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, err);
-    return result == PH_OK ? ph_view_find_marked(session->mailboxes, session->view,
-                                                 change->flags.unchanged_since, &change->marked, err)
-                           : result;
-}
-
-/* By ids, as everybody does there. */
-static int store_by_ids(struct change *change, bool *out_has_all)
-{
-    struct ph_view_session *session = change->session;
-    size_t found = 0;
-    size_t changed = 0;
-    size_t count;
-    uint64_t *keys = ph_alloc((change->uid_count + 1) * sizeof *keys);
-    struct ph_uuid *ids = ids_now(change, keys, &count);
-    int result =
-        count == 0 ? PH_OK
-                   : ph_message_change_flags(session->mailboxes, &session->access, &session->mailbox, ids,
-                                             keys, count, change->flags.how, change->flags.flags,
-                                             change->flags.keywords, &found, &changed, &change->write->error);
-    free(ids);
-    free(keys);
-    change->write->count += changed;
-    *out_has_all = found == count;
-    return result;
-}
-
-/* What was not found is gone, or still to come, or has come this moment. */
-static void store_deferred(struct change *change, const struct ph_uid_range *uids, size_t count)
-{
-    uint64_t counter = counter_now(change->session->view);
-    bool has_all;
-    int result = store_by_ids(change, &has_all);
-    if (result == PH_OK && !has_all) {
-        result = ph_view_check_arrived(change->session, uids, count, &change->write->error);
-        result = result == PH_OK ? store_by_ids(change, &has_all) : result;
-    }
-    if (result == PH_OK) {
-        show(change, counter);
-    }
-    end(change, result);
 }
 
 /* ---- STORE ---- */
@@ -371,12 +267,13 @@ static void add_modified(struct ph_view_write *write, uint32_t uid)
 
 static int pick_for_store(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
 {
-    struct change *change = ctx;
+    struct ph_view_writer *change = ctx;
     if (now == NULL) {
         return PH_OK;
     }
-    if (change->flags.has_unchanged_since && (now->modseq > change->flags.unchanged_since ||
-                                              ph_allot_rows_find(&change->marked, now->key) != NULL)) {
+    if (change->flags.has_unchanged_since &&
+        (now->modseq > change->flags.unchanged_since ||
+         (change->has_pending_change != NULL && change->has_pending_change(change->pending_ctx, now->key)))) {
         add_modified(change->write, seen->uid);
     } else {
         keep_uid(change, seen->uid);
@@ -385,7 +282,7 @@ static int pick_for_store(const struct ph_view_message *seen, const struct ph_vi
 }
 
 /* Of one message: what it has, and what it is to have. False: the same. */
-static bool find_change(struct change *change, const struct ph_view_message *now, struct ph_bytes had,
+static bool find_change(struct ph_view_writer *change, const struct ph_view_message *now, struct ph_bytes had,
                         struct ph_flag_change *out_change, struct ph_news_item *out_item)
 {
     const struct ph_view_flag_change *flags = &change->flags;
@@ -401,7 +298,7 @@ static bool find_change(struct change *change, const struct ph_view_message *now
            out_change->removed_keywords.len > 0;
 }
 
-static bool build_store(struct change *change, struct ph_error *err, int *out_result)
+static bool build_store(struct ph_view_writer *change, struct ph_error *err, int *out_result)
 {
     struct ph_mailboxes *mailboxes = change->session->mailboxes;
     struct ph_view *view = change->session->view;
@@ -473,7 +370,7 @@ static bool build_store(struct change *change, struct ph_error *err, int *out_re
 static int stop_at_unchanged(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
 {
     (void)seen;
-    struct change *change = ctx;
+    struct ph_view_writer *change = ctx;
     struct ph_flag_change flags;
     struct ph_news_item item;
     if (now == NULL) {
@@ -481,6 +378,29 @@ static int stop_at_unchanged(const struct ph_view_message *seen, const struct ph
     }
     ph_arena_reset(&change->arena);
     return find_change(change, now, ph_view_keywords(change->session, now), &flags, &item) ? 0 : 1;
+}
+
+void ph_view_writer_pick_store(struct ph_view_writer *change, const struct ph_uid_range *uids, size_t count)
+{
+    (void)ph_view_pick(change->session, uids, count, pick_for_store, change);
+}
+
+void ph_view_store_planned(struct ph_view_writer *change, const struct ph_uid_range *uids, size_t count)
+{
+    struct ph_view_session *session = change->session;
+    int result = PH_OK;
+    if (!session->mailboxes->caps.sees_all_changes &&
+        ph_view_pick(session, uids, count, stop_at_unchanged, change) != 0) {
+        /* A write fails on its condition if the view is stale. Skipping one has no such check. */
+        result =
+            ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, &change->write->error);
+    }
+    ph_view_writer_pick_store(change, uids, count);
+    if (result == PH_OK) {
+        run(change);
+    } else {
+        ph_view_writer_end(change, result);
+    }
 }
 
 void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *uids, size_t count,
@@ -497,43 +417,28 @@ void ph_view_store(struct ph_view_session *session, const struct ph_uid_range *u
         ph_view_write_refuse(write, result);
         return;
     }
-    struct change *change = change_new(session, write);
+    struct ph_view_writer *change = change_new(session, write);
     change->flags = *flags;
     change->rights = rights;
     change->flags.flags &= ~(unsigned)PH_FLAG_RECENT;
     change->memory = ph_bytes_dup(flags->keywords);
     change->flags.keywords = ph_bytes_of(change->memory, flags->keywords.len);
     change->build = build_store;
-    bool is_deferred = session->mailboxes->is_deferred;
-    if (is_deferred && flags->has_unchanged_since) {
-        result = find_changed(change, &write->error);
-    } else if (!is_deferred && session->mailboxes->has_nodes &&
-               ph_view_pick(session, uids, count, stop_at_unchanged, change) != 0) {
-        /* A write fails on its condition if the view is stale. Skipping one has no such check. */
-        result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_NOW, &write->error);
-    }
-    (void)ph_view_pick(session, uids, count, pick_for_store, change);
-    if (result != PH_OK) {
-        end(change, result);
-    } else if (is_deferred) {
-        store_deferred(change, uids, count);
-    } else {
-        run(change);
-    }
+    session->mailboxes->backend->view_store(change, uids, count);
 }
 
 /* ---- EXPUNGE ---- */
 
 static int pick_for_expunge(const struct ph_view_message *seen, const struct ph_view_message *now, void *ctx)
 {
-    struct change *change = ctx;
+    struct ph_view_writer *change = ctx;
     if (now != NULL && (!change->only_deleted || (now->flags & PH_FLAG_DELETED) != 0)) {
         keep_uid(change, seen->uid);
     }
     return PH_OK;
 }
 
-static bool build_expunge(struct change *change, struct ph_error *err, int *out_result)
+static bool build_expunge(struct ph_view_writer *change, struct ph_error *err, int *out_result)
 {
     struct ph_mailboxes *mailboxes = change->session->mailboxes;
     struct ph_view *view = change->session->view;
@@ -549,15 +454,10 @@ static bool build_expunge(struct change *change, struct ph_error *err, int *out_
     ph_view_list_unref(&list);
     ph_quota_free_up(mailboxes, change->session->mailbox.user, &change->plan);
     size_t found = count;
-    if (count > 0 && mailboxes->has_nodes) {
-        *out_result = ph_expunge_listed(mailboxes, &view->mailbox, items, count, change->only_deleted,
-                                        &change->plan, &found, &change->modseq, err);
-        if (*out_result == PH_OK && found < count) {
-            *out_result = ph_mend_listed(mailboxes, &view->mailbox, items, count, err);
-        }
-    } else if (count > 0) {
-        *out_result = ph_expunge_known(mailboxes, &view->mailbox, items, count, change->only_deleted,
-                                       &change->plan, &change->modseq, err);
+    if (count > 0) {
+        *out_result = mailboxes->backend->expunge_selected(mailboxes, &view->mailbox, items, count,
+                                                           change->only_deleted, &change->plan, &found,
+                                                           &change->modseq, err);
     }
     const struct ph_history_event deleted = {
         .name = "deleted",
@@ -571,14 +471,14 @@ static bool build_expunge(struct change *change, struct ph_error *err, int *out_
 }
 
 /* Those that are picked, before any of them goes. */
-static int keep_in_vault(struct change *change)
+static int keep_in_vault(struct ph_view_writer *change)
 {
     struct ph_view_session *session = change->session;
     if (!session->mailboxes->has_vault) {
         return PH_OK;
     }
     size_t count;
-    struct ph_uuid *ids = ids_now(change, NULL, &count);
+    struct ph_uuid *ids = ph_view_writer_ids(change, NULL, &count);
     int result = ph_vault_keep(session->mailboxes, &session->mailbox, ids, count, &change->write->error);
     free(ids);
     return result;
@@ -589,7 +489,7 @@ void ph_view_expunge(struct ph_view_session *session, const struct ph_uid_range 
 {
     ph_view_write_begin(write);
     int result = ph_view_write_check(session, PH_RIGHT_EXPUNGE, &write->error);
-    if (result == PH_OK && session->mailboxes->is_deferred) {
+    if (result == PH_OK && session->mailboxes->caps.assigns_uids_on_read) {
         /* The look behind a STORE of \Deleted may have failed. */
         result = ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_RECENT, &write->error);
     }
@@ -597,30 +497,19 @@ void ph_view_expunge(struct ph_view_session *session, const struct ph_uid_range 
         ph_view_write_refuse(write, result);
         return;
     }
-    struct change *change = change_new(session, write);
+    struct ph_view_writer *change = change_new(session, write);
     change->only_deleted = only_deleted;
     change->build = build_expunge;
     (void)ph_view_pick(session, uids, count, pick_for_expunge, change);
     result = keep_in_vault(change);
     if (result != PH_OK) {
-        end(change, result);
+        ph_view_writer_end(change, result);
         return;
     }
     run(change);
 }
 
 /* ---- REPLACE ---- */
-
-/* Fail the plan unless the replaced UID still exists: another session may have replaced it, or moved the message out and back. */
-static void require_old(struct ph_plan *plan)
-{
-    for (struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
-        if (entry->stmt == PH_STMT_MESSAGE_ID_DELETE) {
-            entry->required = PH_ENOTFOUND;
-            plan->has_requirements = true;
-        }
-    }
-}
 
 int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_plan *plan,
                     const struct ph_value **out_modseq, struct ph_error *err)
@@ -640,12 +529,9 @@ int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_pla
         *item = (struct ph_news_item){.id = now->id, .uid = now->key, .imap_uid = now->uid};
     }
     ph_view_list_unref(&list);
-    if (found > 0 && mailboxes->has_nodes) {
-        result = ph_expunge_listed(mailboxes, &session->view->mailbox, item, 1, false, plan, &found,
-                                   out_modseq, err);
-    } else if (found > 0) {
-        result = ph_expunge_known(mailboxes, &session->view->mailbox, item, 1, false, plan, out_modseq, err);
-        require_old(plan);
+    if (found > 0) {
+        result = mailboxes->backend->expunge_replaced(mailboxes, &session->view->mailbox, item, plan, &found,
+                                                      out_modseq, err);
     }
     ph_quota_free_up(mailboxes, session->mailbox.user, plan);
     return result == PH_OK && found == 0 ? ph_fail(err, PH_ENOTFOUND, "a message that is gone") : result;

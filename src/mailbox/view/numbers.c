@@ -1,25 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * For who puts messages into a mailbox and waits for their UIDs, in profile `deferred`.
+ * Finds the UIDs and MODSEQs of messages in the view of their mailbox, for a caller that has just added them.
  */
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "mailbox/view/views.h"
-#include "store/cluster/allotment.h"
-
-int ph_view_check_numbers(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, struct ph_error *err)
-{
-    if (!mailboxes->is_deferred) {
-        return PH_OK;
-    }
-    struct ph_value params[2];
-    const struct ph_db_read own = ph_store_allotment_read(mailbox, PH_VIEW_MODSEQ_MAX, true, params);
-    struct ph_rows *rows;
-    int result = ph_db_query_values(mailboxes->db, own.stmt, own.params, own.param_count, &rows, err);
-    ph_rows_end(&rows);
-    return result;
-}
 
 static int compare_ids(const void *a, const void *b)
 {

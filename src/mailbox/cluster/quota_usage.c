@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What an account has, summed over its rows: where the store is local by one statement, elsewhere mailbox by mailbox, side by side. A maildrop
+ * Sums the usage of an account over its mailboxes, which are read in parallel. A maildrop
  * is read from its floor on, so that what was deleted long ago costs nothing; one that has rows below it is listed.
  */
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/cluster/backend.h"
 #include "mailbox/user/quotas.h"
 #include "store/cluster/pop3_floor.h"
 
@@ -69,7 +70,7 @@ static int sum(struct summing *summing, struct ph_error *err)
 {
     struct ph_db_read *reads = ph_alloc((summing->count + 1) * sizeof *reads);
     struct ph_value(*params)[2] = ph_alloc((summing->count + 1) * sizeof *params);
-    bool has_floors = summing->mailboxes->floors != NULL;
+    bool has_floors = summing->mailboxes->caps.has_floors;
     size_t count = 0;
     int result = has_floors ? read_floors(summing, reads, params, err) : PH_OK;
     for (size_t i = 0; result == PH_OK && i < summing->count; i++) {
@@ -89,12 +90,9 @@ static int sum(struct summing *summing, struct ph_error *err)
     return result;
 }
 
-int ph_quota_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
-                        struct ph_error *err)
+int ph_cluster_read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_usage *out_usage,
+                          struct ph_error *err)
 {
-    if (!mailboxes->has_nodes) {
-        return ph_store_usage_of_user(mailboxes->db, user, out_usage, err);
-    }
     struct summing summing = {.mailboxes = mailboxes};
     ph_arena_init(&summing.arena, 0);
     int result = ph_store_mailbox_list(mailboxes->db, user, note_mailbox, &summing, err);

@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A local store decides in one transaction which ids are taken (mailbox/message/copy.c). On Cassandra a claim decides it, and the messages
+ * A local store decides in one transaction which ids are taken (mailbox/local/copy.c). On Cassandra a claim decides it, and the messages
  * are then copied in runs of free and of taken ids, so that the new UIDs ascend in the order of the sources.
  */
-#include "mailbox/message/copy_imap.h"
-
+#include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/copy_claim.h"
 #include "mailbox/cluster/copy_duplicate.h"
 
@@ -29,12 +28,8 @@ static int copy_claimed(struct ph_transfer *chunk, size_t *out_handled, struct p
     return result;
 }
 
-int ph_transfer_imap(struct ph_transfer *transfer, struct ph_error *err)
+int ph_cluster_transfer_imap(struct ph_transfer *transfer, struct ph_error *err)
 {
-    memcpy(transfer->copy_ids, transfer->ids, transfer->count * sizeof *transfer->ids);
-    if (!transfer->mailboxes->has_nodes) {
-        return ph_transfer_run(transfer, err);
-    }
     const bool is_same_mailbox = ph_uuid_eq(&transfer->from->id, &transfer->to->id);
     int result = PH_OK;
     for (size_t at = 0; result == PH_OK && at < transfer->count;) {

@@ -11,10 +11,12 @@
 
 #include "base/mem.h"
 #include "mailbox/acl/rights.h"
+#include "mailbox/cluster/backend.h"
 #include "mailbox/message/flag_words.h"
 #include "mailbox/view/session.h"
+#include "net/pool.h"
 
-enum { STEP_US = 1000, ROUNDS_MAX = 14 };
+enum { STEP_US = 1000, ROUNDS_MAX = 14, MEND_FROM = 5, PAUSE_DOUBLINGS = 5 };
 
 struct mending {
     struct ph_view_session *session;
@@ -53,8 +55,10 @@ static int mend(struct mending *mending, const struct ph_view_message *const *sh
     return result == PH_OK && mending->plan.count > 0 ? ph_db_apply(db, &mending->plan, err) : result;
 }
 
-int ph_view_mend(struct ph_view_session *session, uint32_t *uids, size_t count, unsigned round,
-                 struct ph_error *err)
+/* Rewrite the listed flags of UIDS from their primary rows. A UID becomes 0 if its message is gone. ROUND counts, from 0, how
+ * often this did not help. */
+static int repair_listing(struct ph_view_session *session, uint32_t *uids, size_t count, unsigned round,
+                          struct ph_error *err)
 {
     struct ph_view *view = session->view;
     struct mending mending = {.session = session,
@@ -83,4 +87,16 @@ int ph_view_mend(struct ph_view_session *session, uint32_t *uids, size_t count, 
     free(truths);
     free(shown);
     return result;
+}
+
+/* After a conflict the next refresh usually shows the other change. If the listing stays out of date,
+ * repair it first. */
+int ph_cluster_view_retry(struct ph_view_session *session, uint32_t *uids, size_t count, unsigned tries,
+                          struct ph_error *err)
+{
+    int result = tries >= MEND_FROM ? repair_listing(session, uids, count, tries - MEND_FROM, err) : PH_OK;
+    unsigned doublings = tries < PAUSE_DOUBLINGS ? tries : PAUSE_DOUBLINGS;
+    ph_pool_pause(1000ULL << doublings);
+    return result == PH_OK ? ph_views_refresh(session->mailboxes, session->view, PH_VIEWS_LOOK_AGAIN, err)
+                           : result;
 }

@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Empties and removes a mailbox without transactions, while other nodes may add messages to it.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/acl/shares.h"
+#include "mailbox/cluster/backend.h"
+#include "mailbox/message/vault.h"
+#include "mailbox/news.h"
+#include "mailbox/tree/mailbox_delete-private.h"
+#include "store/cluster/catch_up.h"
+
+static int compare_ids(const void *a, const void *b)
+{
+    return memcmp(((const struct ph_uuid *)a)->b, ((const struct ph_uuid *)b)->b, PH_UUID_BYTES);
+}
+
+/* Expunge the messages of the IMAP listing, page by page. Set IS_GONE for those that are in LISTED, which
+ * is sorted. */
+static int expunge_pages(struct ph_mailboxes *mailboxes, const struct ph_mailbox *kept,
+                         const struct ph_uuid *mailbox, bool has_late, const struct ph_uuid *listed,
+                         size_t count, bool *is_gone, struct ph_error *err)
+{
+    struct ph_message_page *page = ph_alloc(sizeof *page);
+    struct ph_uuid ids[PH_MESSAGE_PAGE_ROWS];
+    struct ph_uuid unlisted[PH_MESSAGE_PAGE_ROWS]; /* new since LISTED; not in the vault yet */
+    struct ph_arena arena;
+    uint64_t after = 0;
+    int result;
+    ph_arena_init(&arena, 16U << 10);
+    do {
+        size_t id_count = 0;
+        size_t unlisted_count = 0;
+        ph_arena_reset(&arena);
+        result = ph_store_message_id_page(mailboxes->db, mailbox, after, &arena, page, err);
+        for (size_t i = 0; result == PH_OK && i < page->count; i++) {
+            const struct ph_uuid *id = &page->list[i].message_id;
+            const struct ph_uuid *found = bsearch(id, listed, count, sizeof *id, compare_ids);
+            after = page->list[i].uid;
+            if (found == NULL) {
+                ids[id_count++] = unlisted[unlisted_count++] = *id;
+            } else if (!is_gone[found - listed]) {
+                ids[id_count++] = *id;
+                is_gone[found - listed] = true;
+            }
+        }
+        if (result == PH_OK && kept != NULL) {
+            result = ph_vault_keep(mailboxes, kept, unlisted, unlisted_count, err);
+        }
+        if (result == PH_OK && page->count > 0) {
+            result = ph_mailbox_expunge_ids(mailboxes, mailbox, page, ids, id_count, has_late, err);
+        }
+    } while (result == PH_OK && page->count > 0);
+    ph_arena_fini(&arena);
+    free(page);
+    return result;
+}
+
+/* Read each table only once. Deletions leave tombstones, and Cassandra refuses a read that meets 100,000
+ * of them. */
+int ph_cluster_empty_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox *kept,
+                             const struct ph_uuid *mailbox, struct ph_error *err)
+{
+    struct ph_pop3_entry *entries;
+    size_t count;
+    struct ph_pop3_floor floor;
+    int result = ph_listing_read(mailboxes, mailbox, SIZE_MAX, &entries, &count, NULL, &floor, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_uuid *ids = ph_alloc((count + 1) * sizeof *ids);
+    bool *is_gone = ph_zalloc(count + 1);
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = entries[i].message_id;
+    }
+    free(entries);
+    qsort(ids, count, sizeof *ids, compare_ids);
+    result = kept == NULL ? PH_OK : ph_vault_keep(mailboxes, kept, ids, count, err);
+    if (result == PH_OK) {
+        result = expunge_pages(mailboxes, kept, mailbox, floor.has_late, ids, count, is_gone, err);
+    }
+    size_t left = 0; /* rows without a message, or one that has no UID */
+    for (size_t i = 0; i < count; i++) {
+        if (!is_gone[i]) {
+            ids[left++] = ids[i];
+        }
+    }
+    for (size_t at = 0; result == PH_OK && at < left; at += PH_EXPUNGE_CHUNK) {
+        size_t size = left - at < PH_EXPUNGE_CHUNK ? left - at : PH_EXPUNGE_CHUNK;
+        result = ph_mailbox_expunge_ids(mailboxes, mailbox, NULL, ids + at, size, floor.has_late, err);
+    }
+    free(is_gone);
+    free(ids);
+    return result;
+}
+
+static int refuse_message(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                          struct ph_error *err)
+{
+    (void)id;
+    (void)ctx;
+    return row == NULL ? PH_OK : ph_fail(err, PH_ECONFLICT, "a message has come into it");
+}
+
+/* Synchronize the mailbox's row by id across datacenters, then look for messages. PH_ECONFLICT: a
+ * datacenter has one. */
+static int find_empty(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
+{
+    struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
+    struct ph_pop3_floor floor;
+    size_t count = 0;
+    int result = ph_store_catch_up_mailbox(mailboxes->db, &row->id, err);
+    if (result == PH_OK) {
+        result = ph_mailbox_first_ids(mailboxes, &row->id, ids, &count, &floor, err);
+    }
+    if (result == PH_OK && count > 0) {
+        result = ph_store_imap_uid_get_each(mailboxes->db, &row->id, ids, count, refuse_message, NULL, err);
+    }
+    free(ids);
+    return result;
+}
+
+/* Run the first of two steps: remove the row by id. A concurrent copy then misses it, and writes it and
+ * the name again (ph_transfer_keep_target). If the name is still removed and the process dies before
+ * restoring it, the mailbox repair finds that row. */
+static int remove_by_id(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                        struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_mailbox_remove_by_id(&plan, &row->id);
+    int result = ph_db_apply(mailboxes->db, &plan, err);
+    result = result == PH_OK ? find_empty(mailboxes, row, err) : result;
+    struct ph_mailbox_row now = *row;
+    struct ph_error ignored = {0};
+    if (result != PH_OK && ph_store_mailbox_get(mailboxes->db, &now, &ignored) == PH_OK &&
+        ph_uuid_eq(&now.id, &row->id)) {
+        ph_plan_init(&plan, &arena);
+        ph_store_mailbox_set_by_id(&plan, &now);
+        (void)!ph_db_apply(mailboxes->db, &plan, &ignored); /* otherwise the repair restores it */
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* After the name is removed, restore it if a message arrived before that. */
+static int look_behind(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row, struct ph_error *err)
+{
+    int result = find_empty(mailboxes, row, err);
+    struct ph_mailbox_row now = *row;
+    struct ph_error ignored = {0};
+    if (result == PH_OK ||
+        (ph_store_mailbox_get(mailboxes->db, &now, &ignored) == PH_OK && ph_uuid_eq(&now.id, &row->id))) {
+        return PH_OK; /* empty, or created again with new messages */
+    }
+    /* Restore it also if a datacenter did not respond. It has not seen the removal, and may keep adding
+     * mail. */
+    int named = ph_mailbox_name_again(mailboxes, row, result == PH_ECONFLICT ? err : &ignored);
+    return named != PH_OK && result == PH_ECONFLICT ? named : result;
+}
+
+int ph_cluster_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                              struct ph_error *err)
+{
+    int result = remove_by_id(mailboxes, row, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    result = ph_mailbox_remove_rows(mailboxes, row, ph_store_mailbox_remove_name, &plan, err);
+    ph_arena_fini(&arena);
+    return result == PH_OK ? look_behind(mailboxes, row, err) : result;
+}
+
+/* An append during a rename leaves a mailbox with two names. Remove only this name then, keep the mail,
+ * and return 1. */
+int ph_cluster_drop_second_name(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                                struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_mailbox_rows list = {.arena = arena};
+    int result = ph_store_mailbox_list(mailboxes->db, row->user, ph_mailbox_rows_add, &list, err);
+    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+        if (ph_uuid_eq(&list.rows[i].id, &row->id) && !ph_bytes_eq(list.rows[i].name, row->name)) {
+            struct ph_plan plan;
+            ph_plan_init(&plan, arena);
+            ph_store_mailbox_set_by_id(&plan, &list.rows[i]);
+            ph_store_mailbox_remove_name(&plan, row);
+            ph_news_named(mailboxes, &plan, row->user,
+                          &(struct ph_feed_name){PH_FEED_DELETED, row->name, {0}});
+            result = ph_db_apply(mailboxes->db, &plan, err);
+            result = result == PH_OK ? 1 : result;
+            ph_path_cache_drop(mailboxes->paths, row);
+            ph_shares_forget(mailboxes);
+        }
+    }
+    free(list.rows);
+    return result;
+}

@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Empties a mailbox, and removes it in a transaction that fails if a message has arrived.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/local/backend.h"
+#include "mailbox/message/vault.h"
+#include "mailbox/tree/mailbox_delete-private.h"
+
+int ph_local_empty_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox *kept,
+                           const struct ph_uuid *mailbox, struct ph_error *err)
+{
+    struct ph_uuid *ids = ph_alloc(PH_EXPUNGE_CHUNK * sizeof *ids);
+    size_t count;
+    struct ph_pop3_floor floor;
+    int result;
+    while ((result = ph_mailbox_first_ids(mailboxes, mailbox, ids, &count, &floor, err)) == PH_OK &&
+           count > 0) {
+        result = kept != NULL ? ph_vault_keep(mailboxes, kept, ids, count, err) : PH_OK;
+        if (result == PH_OK) {
+            result = ph_mailbox_expunge_ids(mailboxes, mailbox, NULL, ids, count, floor.has_late, err);
+        }
+        if (result != PH_OK) {
+            break;
+        }
+    }
+    free(ids);
+    return result;
+}
+
+int ph_local_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
+                            struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &arena);
+    ph_store_mailbox_require_empty(&plan, row);
+    int result = ph_mailbox_remove_rows(mailboxes, row, ph_store_mailbox_remove, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The parts of expunge.c from which the backends build their expunge operations.
+ */
+#ifndef PH_MAILBOX_MESSAGE_EXPUNGE_PRIVATE_H
+#define PH_MAILBOX_MESSAGE_EXPUNGE_PRIVATE_H
+
+#include "mailbox/news.h"
+
+/* Call EACH with the primary row of each of IDS, or with NULL if there is none. */
+typedef int ph_expunge_reader(struct ph_db *db, const struct ph_uuid *mailbox, const struct ph_uuid *ids,
+                              size_t count, ph_imap_uid_each *each, void *ctx, struct ph_error *err);
+
+/* Implement ph_expunge, reading the rows with READ. */
+int ph_expunge_with(ph_expunge_reader *read, struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                    const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
+                    size_t *out_found, struct ph_error *err) PH_MUST_USE;
+/* The same with the default reader. */
+int ph_expunge_by_rows(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                       const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
+                       size_t *out_found, struct ph_error *err) PH_MUST_USE;
+
+/* Add to PLAN the log entry and the notifications for GONE. The parameters are those of ph_expunge_log_add. */
+int ph_expunge_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                        const struct ph_news_item *gone, size_t count, bool has_uids, struct ph_plan *plan,
+                        const struct ph_value **out_modseq, struct ph_error *err) PH_MUST_USE;
+
+#endif

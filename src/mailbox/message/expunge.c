@@ -1,0 +1,178 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Removes messages from a mailbox. The statements are in the order that plan.h requires: the listeners' tables and
+ * messageIdTable, then imapUidTable, then messageV3 and the content if this was the message's last mailbox.
+ */
+#include "mailbox/history.h"
+#include "mailbox/listener.h"
+#include "mailbox/message/expunge-private.h"
+#include "mailbox/message/expunge_log.h"
+#include "mailbox/message/vault.h"
+#include "mailbox/user/quota.h"
+#include "store/cluster/catch_up.h"
+#include "store/cluster/pop3_floor.h"
+#include "store/message/id.h"
+#include "store/message/message.h"
+#include "store/message/state.h"
+
+void ph_expunge_stale(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, const struct ph_uuid *id,
+                      struct ph_plan *plan)
+{
+    /* Only the missing row could tell whether the message is in pop3late. */
+    const struct ph_message_row stale = {
+        .message_id = *id, .mailbox_id = *mailbox, .is_late = mailboxes->caps.has_floors};
+    ph_listeners_expunged(plan, &stale);
+}
+
+struct expunging {
+    struct ph_mailboxes *mailboxes;
+    const struct ph_uuid *mailbox;
+    struct ph_plan *plan;
+    bool has_late;
+    bool is_exact; /* that row alone, not all that the message has in the mailbox */
+    size_t found;
+    struct ph_news_item *gone; /* as many as found */
+};
+
+/* Return whether to delete only the row with this UID. A tombstone over all UIDs would also hide a row
+ * that is written a moment later by a node with a slower clock, or in a datacenter that has not seen the
+ * deletion. After a move that is the message's last row. */
+static bool goes_by_uid(const struct expunging *expunging, const struct ph_message_row *row)
+{
+    return expunging->is_exact ||
+           (row->written_us != 0 && !row->has_twin && !expunging->mailboxes->caps.assigns_uids_on_write);
+}
+
+static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
+                       struct ph_error *err)
+{
+    (void)err;
+    struct expunging *expunging = ctx;
+    struct ph_plan *plan = expunging->plan;
+    struct ph_mailboxes *mailboxes = expunging->mailboxes;
+    if (row == NULL) {
+        ph_expunge_stale(mailboxes, expunging->mailbox, id, plan);
+        if (mailboxes->caps.writes_arrive_late && !mailboxes->has_vault) {
+            ph_store_imap_uid_remove_coming(plan, id, expunging->mailbox);
+        }
+        return PH_OK;
+    }
+    struct ph_plan_entry **first = plan->last;
+    struct ph_message_row gone = *row;
+    gone.is_late = mailboxes->caps.has_floors && (expunging->has_late || ph_pop3_is_late(row));
+    ph_listeners_expunged(plan, &gone);
+    if (row->has_uid) {
+        ph_store_message_id_remove(plan, expunging->mailbox, row->uid, id);
+    }
+    if (goes_by_uid(expunging, row)) {
+        ph_store_imap_uid_remove_one(plan, id, expunging->mailbox, row->uid);
+    } else {
+        ph_store_imap_uid_remove(plan, id, expunging->mailbox);
+    }
+    ph_plan_date_behind(*first, row->written_us);
+    if (mailboxes->caps.has_message_rows) {
+        ph_store_message_remove_unreferenced(plan, id);
+    }
+    ph_blob_remove(mailboxes->blobs, plan, id, row->has_header_content ? &row->header_content : NULL,
+                   row->has_body_content ? &row->body_content : NULL);
+    expunging->gone[expunging->found++] =
+        (struct ph_news_item){.id = *id, .uid = row->has_uid ? row->uid : 0};
+    return PH_OK;
+}
+
+int ph_expunge_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                        const struct ph_news_item *gone, size_t count, bool has_uids, struct ph_plan *plan,
+                        const struct ph_value **out_modseq, struct ph_error *err)
+{
+    *out_modseq = NULL;
+    if (count == 0) {
+        return PH_OK;
+    }
+    int result = ph_expunge_log_add(mailboxes, mailbox, gone, count, has_uids, plan, out_modseq, err);
+    ph_news_expunged(mailboxes, plan, mailbox, gone, count, *out_modseq);
+    return result;
+}
+
+int ph_expunge_with(ph_expunge_reader *read, struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                    const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
+                    size_t *out_found, struct ph_error *err)
+{
+    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0, NULL};
+    const struct ph_value *modseq;
+    expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
+    int result = read(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
+    if (out_found != NULL) {
+        *out_found = expunging.found;
+    }
+    return result == PH_OK ? ph_expunge_announce(mailboxes, mailbox, expunging.gone, expunging.found, true,
+                                                 plan, &modseq, err)
+                           : result;
+}
+
+int ph_expunge_by_rows(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                       const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
+                       size_t *out_found, struct ph_error *err)
+{
+    /* With a vault, the other datacenters were already read when the messages were put into it. */
+    ph_expunge_reader *read = mailboxes->has_vault ? ph_store_imap_uid_get_each : ph_store_catch_up_each;
+    return ph_expunge_with(read, mailboxes, mailbox, ids, count, has_late, plan, out_found, err);
+}
+
+int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                      const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
+                      size_t *out_found, const struct ph_value **out_modseq, struct ph_error *err)
+{
+    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL};
+    *out_modseq = NULL;
+    struct ph_uuid *ids = ph_arena_alloc(plan->arena, count * sizeof *ids);
+    uint64_t *uids = ph_arena_alloc(plan->arena, count * sizeof *uids);
+    struct ph_message_state *states = ph_arena_alloc(plan->arena, count * sizeof *states);
+    expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
+    for (size_t i = 0; i < count; i++) {
+        ids[i] = items[i].id;
+        uids[i] = items[i].uid;
+    }
+    int result =
+        ph_store_message_state_get_exact(mailboxes->db, mailbox, ids, uids, count, plan->arena, states, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        if (states[i].exists && (!only_marked || (states[i].kept.flags & PH_FLAG_DELETED) != 0)) {
+            result = expunge_one(&ids[i], &states[i].row, &expunging, err);
+        }
+    }
+    *out_found = expunging.found;
+    return result == PH_OK ? ph_expunge_announce(mailboxes, mailbox, expunging.gone, expunging.found, true,
+                                                 plan, out_modseq, err)
+                           : result;
+}
+
+int ph_message_expunge(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                       const struct ph_mailbox *mailbox, const struct ph_uuid *ids, size_t count,
+                       struct ph_plan *plan, size_t *out_found, struct ph_error *err)
+{
+    *out_found = 0;
+    struct ph_pop3_floor floor = {0};
+    int result = ph_rights_check(mailboxes, access, mailbox, PH_RIGHT_EXPUNGE, err);
+    if (result == PH_OK) {
+        result = ph_vault_keep(mailboxes, mailbox, ids, count, err);
+    }
+    ph_quota_free_up(mailboxes, mailbox->user, plan);
+    if (result == PH_OK && mailboxes->caps.has_floors) {
+        result = ph_store_pop3_floor_get(mailboxes->db, &mailbox->id, plan->arena, &floor, err);
+    }
+    for (size_t at = 0; result == PH_OK && at < count; at += PH_EXPUNGE_CHUNK) {
+        size_t size = count - at < PH_EXPUNGE_CHUNK ? count - at : PH_EXPUNGE_CHUNK;
+        size_t found;
+        const struct ph_history_event deleted = {
+            .name = "deleted",
+            .user = mailbox->user,
+            .mailbox = mailbox->name,
+            .ids = {ids + at, sizeof ids[0], size},
+        };
+        result = ph_expunge(mailboxes, &mailbox->id, ids + at, size, floor.has_late, plan, &found, err);
+        if (found > 0) {
+            ph_history_tell(mailboxes, access, &deleted, plan);
+        }
+        *out_found += found;
+    }
+    return result;
+}
