@@ -6,9 +6,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
-#include <xxhash.h>
 
+#include "base/array.h"
 #include "base/jobs.h"
+#include "base/map.h"
 #include "base/mem.h"
 #include "jmap/push/subscription.h"
 #include "jmap/push/watch.h"
@@ -31,8 +32,8 @@ enum {
 
 /* One subscription. The pusher's thread makes and frees it; while it is busy its sender has it. */
 struct device {
+    struct ph_map_node node;
     struct ph_job job;
-    struct device *next;
     struct ph_jmap_pusher *pusher;
     char *user;
     char *id;
@@ -66,7 +67,7 @@ struct ph_jmap_pusher {
     bool has_news;
     atomic_bool is_ending;
     struct wish *wishes;
-    struct device *devices[BUCKETS]; /* the thread's own, by user */
+    struct ph_map devices; /* the thread's own, by user */
     uint64_t looked_us;
     struct ph_duty duty; /* to look at what others did */
 };
@@ -209,7 +210,7 @@ static void send_states(struct device *device)
 
 static void run_sender(struct ph_job *job)
 {
-    struct device *device = (struct device *)job;
+    struct device *device = (void *)((char *)job - offsetof(struct device, job));
     struct ph_jmap_pusher *pusher = device->pusher;
     if (atomic_load(&pusher->is_ending)) {
         return; /* the next server tells */
@@ -234,9 +235,21 @@ static void run_sender(struct ph_job *job)
 
 /* ---- Who there is, on the pusher's thread ---- */
 
-static struct device **bucket_of(struct ph_jmap_pusher *pusher, const char *user)
+static bool has_user(const void *item, const void *key)
 {
-    return &pusher->devices[XXH3_64bits(user, strlen(user)) % BUCKETS];
+    const struct device *device = item;
+    return strcmp(device->user, key) == 0;
+}
+
+static struct device *first_device(const struct ph_jmap_pusher *pusher, const char *user)
+{
+    return ph_map_find(&pusher->devices, ph_hash_bytes(ph_bytes_str(user)), has_user, user);
+}
+
+/* Returns the next device of the same user, or NULL. */
+static struct device *next_device(const struct device *device)
+{
+    return ph_map_find_next(&device->node, has_user, device->user);
 }
 
 static void hear(void *ctx)
@@ -246,8 +259,9 @@ static void hear(void *ctx)
     wake_up(device->pusher);
 }
 
-static void free_device(struct device *device)
+static void free_device(void *item)
 {
+    struct device *device = item;
     ph_jmap_watch_free(&device->watch);
     json_decref(device->subscription);
     free(device->user);
@@ -266,9 +280,9 @@ static int take_device(const struct ph_device_entry *entry, void *ctx)
 {
     const struct reading *reading = ctx;
     struct ph_jmap_pusher *pusher = reading->pusher;
-    struct device **bucket = bucket_of(pusher, reading->user);
-    for (struct device *known = *bucket; known != NULL; known = known->next) {
-        if (ph_bytes_eq(entry->id, ph_bytes_str(known->id)) && strcmp(known->user, reading->user) == 0 &&
+    for (struct device *known = first_device(pusher, reading->user); known != NULL;
+         known = next_device(known)) {
+        if (ph_bytes_eq(entry->id, ph_bytes_str(known->id)) &&
             ph_bytes_eq(entry->text, ph_bytes_str(known->text))) {
             known->is_seen = true;
             known->is_wanted |= reading->new_id != NULL && strcmp(reading->new_id, known->id) == 0;
@@ -284,8 +298,7 @@ static int take_device(const struct ph_device_entry *entry, void *ctx)
     device->subscription = json_loadb(device->text, entry->text.len, 0, NULL);
     device->is_seen = true;
     device->is_wanted = reading->new_id != NULL && strcmp(reading->new_id, device->id) == 0;
-    device->next = *bucket;
-    *bucket = device;
+    ph_map_add(&pusher->devices, &device->node, ph_hash_bytes(ph_bytes_str(device->user)));
     return 0;
 }
 
@@ -306,13 +319,12 @@ static void read_user(struct ph_jmap_pusher *pusher, const char *user, const cha
 {
     struct reading reading = {pusher, user, new_id};
     struct ph_error err = {0};
-    struct device **bucket = bucket_of(pusher, user);
-    for (struct device *device = *bucket; device != NULL; device = device->next) {
-        device->is_seen = strcmp(device->user, user) != 0;
+    for (struct device *device = first_device(pusher, user); device != NULL; device = next_device(device)) {
+        device->is_seen = false;
     }
     bool is_read =
         ph_devices_list(pusher->jmap->mailboxes, ph_bytes_str(user), take_device, &reading, &err) == PH_OK;
-    for (struct device *device = *bucket; device != NULL; device = device->next) {
+    for (struct device *device = first_device(pusher, user); device != NULL; device = next_device(device)) {
         if (is_read && !device->is_seen) {
             atomic_store(&device->is_gone, true); /* nothing is to be removed from the store */
         }
@@ -320,15 +332,13 @@ static void read_user(struct ph_jmap_pusher *pusher, const char *user, const cha
 }
 
 struct names {
-    char **list;
-    size_t count;
+    PH_ARRAY(char *) list;
 };
 
 static int take_name(struct ph_bytes user, void *ctx)
 {
     struct names *names = ctx;
-    names->list = ph_realloc(names->list, (names->count + 1) * sizeof *names->list);
-    names->list[names->count++] = strndup((const char *)user.ptr, user.len);
+    ph_array_push(&names->list, strndup((const char *)user.ptr, user.len));
     return 0;
 }
 
@@ -340,11 +350,11 @@ static void read_all(struct ph_jmap_pusher *pusher)
         ph_log_event(pusher->jmap->log, PH_LOG_WARNING, "push-failed", "cannot list push subscribers: %s",
                      err.text);
     }
-    for (size_t i = 0; i < names.count; i++) {
-        read_user(pusher, names.list[i], NULL);
-        free(names.list[i]);
+    for (size_t i = 0; i < names.list.count; i++) {
+        read_user(pusher, names.list.items[i], NULL);
+        free(names.list.items[i]);
     }
-    free(names.list);
+    ph_array_fini(&names.list);
 }
 
 struct keeping {
@@ -382,6 +392,7 @@ static bool remove_if_over(struct device *device)
     if (!is_gone && (!is_over || remove_kept(device) != PH_OK)) {
         return false;
     }
+    ph_map_remove(&device->pusher->devices, &device->node);
     free_device(device);
     return true;
 }
@@ -399,8 +410,9 @@ static void look_if_due(struct device *device)
 /* One at a time of each user, so that nobody has all the senders. */
 static bool has_busy_one(struct ph_jmap_pusher *pusher, const char *user)
 {
-    for (const struct device *device = *bucket_of(pusher, user); device != NULL; device = device->next) {
-        if (atomic_load(&device->is_busy) && strcmp(device->user, user) == 0) {
+    for (const struct device *device = first_device(pusher, user); device != NULL;
+         device = next_device(device)) {
+        if (atomic_load(&device->is_busy)) {
             return true;
         }
     }
@@ -424,20 +436,13 @@ static void send_if_due(struct device *device)
 
 static void look_after_all(struct ph_jmap_pusher *pusher)
 {
-    for (unsigned i = 0; i < BUCKETS; i++) {
-        for (struct device **at = &pusher->devices[i]; *at != NULL;) {
-            struct device *device = *at;
-            struct device *next = device->next;
-            if (atomic_load(&device->is_busy)) {
-                at = &device->next;
-            } else if (remove_if_over(device)) {
-                *at = next;
-            } else {
-                begin_watch(device);
-                look_if_due(device);
-                send_if_due(device);
-                at = &device->next;
-            }
+    struct device *next;
+    for (struct device *device = ph_map_first(&pusher->devices); device != NULL; device = next) {
+        next = ph_map_next(&pusher->devices, &device->node);
+        if (!atomic_load(&device->is_busy) && !remove_if_over(device)) {
+            begin_watch(device);
+            look_if_due(device);
+            send_if_due(device);
         }
     }
 }
@@ -510,6 +515,7 @@ int ph_jmap_pusher_new(const struct ph_jmap *jmap, const struct ph_web_push_rule
     pusher->jmap = jmap;
     pusher->rules = *rules;
     pusher->duty.name = "push";
+    ph_map_init(&pusher->devices, BUCKETS);
     pthread_mutex_init(&pusher->lock, NULL);
     pthread_cond_init(&pusher->changed, NULL);
     int result = ph_jobs_new(SENDERS, QUEUE_MAX, "ph-push", &pusher->senders, err);
@@ -519,6 +525,7 @@ int ph_jmap_pusher_new(const struct ph_jmap *jmap, const struct ph_web_push_rule
         ph_jobs_free(&pusher->senders);
     }
     if (result != PH_OK) {
+        ph_map_fini(&pusher->devices, NULL);
         free(pusher);
         return result;
     }
@@ -540,13 +547,7 @@ void ph_jmap_pusher_free(struct ph_jmap_pusher **pusher_ptr)
     pthread_join(pusher->thread, NULL);
     ph_duty_end(&pusher->duty);
     ph_jobs_free(&pusher->senders);
-    for (unsigned i = 0; i < BUCKETS; i++) {
-        while (pusher->devices[i] != NULL) {
-            struct device *device = pusher->devices[i];
-            pusher->devices[i] = device->next;
-            free_device(device);
-        }
-    }
+    ph_map_fini(&pusher->devices, free_device);
     for (struct wish *wish = pusher->wishes; wish != NULL;) {
         struct wish *next = wish->next;
         free(wish->new_id);

@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+#include "base/array.h"
+#include "base/cache.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "store/mailbox/acl.h"
@@ -24,10 +26,15 @@ struct ph_shares {
     size_t count;
 };
 
+struct slot {
+    struct ph_cache_entry entry;
+    struct ph_shares *shares;
+};
+
 struct ph_shares_cache {
     pthread_mutex_t lock;
     uint64_t generation;
-    struct ph_shares *slots[SLOTS];
+    struct ph_cache slots; /* times in microseconds */
 };
 
 /* ---- The cache ---- */
@@ -36,7 +43,17 @@ struct ph_shares_cache *ph_shares_cache_new(void)
 {
     struct ph_shares_cache *cache = ph_zalloc(sizeof *cache);
     pthread_mutex_init(&cache->lock, NULL);
+    /* An entry of exactly PH_SHARES_KEPT_MS is still valid. */
+    ph_cache_init(&cache->slots, &(struct ph_cache_options){.entry_size = sizeof(struct slot),
+                                                            .entries_max = SLOTS,
+                                                            .ways = 1,
+                                                            .ttl = (uint64_t)PH_SHARES_KEPT_MS * 1000 + 1});
     return cache;
+}
+
+static void release_slot(void *slot)
+{
+    ph_shares_unref(&((struct slot *)slot)->shares);
 }
 
 void ph_shares_cache_free(struct ph_shares_cache **cache)
@@ -44,9 +61,8 @@ void ph_shares_cache_free(struct ph_shares_cache **cache)
     if (*cache == NULL) {
         return;
     }
-    for (unsigned i = 0; i < SLOTS; i++) {
-        ph_shares_unref(&(*cache)->slots[i]);
-    }
+    ph_cache_clear(&(*cache)->slots, release_slot);
+    ph_cache_fini(&(*cache)->slots);
     pthread_mutex_destroy(&(*cache)->lock);
     free(*cache);
     *cache = NULL;
@@ -72,13 +88,10 @@ void ph_shares_unref(struct ph_shares **shares)
     }
 }
 
-static struct ph_shares **slot_of(struct ph_shares_cache *cache, struct ph_bytes user)
+static bool has_user(const void *item, const void *key)
 {
-    uint64_t hash = 0xCBF29CE484222325U;
-    for (size_t i = 0; i < user.len; i++) {
-        hash = (hash ^ user.ptr[i]) * 0x100000001B3U; /* FNV-1a */
-    }
-    return &cache->slots[(hash ^ (hash >> 32)) % SLOTS];
+    const struct slot *slot = item;
+    return ph_bytes_eq(ph_bytes_str(slot->shares->user), *(const struct ph_bytes *)key);
 }
 
 static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes user,
@@ -87,10 +100,9 @@ static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes
     struct ph_shares_cache *cache = mailboxes->shares;
     uint64_t now_us = mailboxes->caps.sees_all_changes ? 0 : ph_mono_us(mailboxes->clock);
     pthread_mutex_lock(&cache->lock);
-    struct ph_shares *found = *slot_of(cache, user);
-    bool is_good = found != NULL && found->generation == cache->generation &&
-                   now_us <= found->read_us + (uint64_t)PH_SHARES_KEPT_MS * 1000 &&
-                   ph_bytes_eq(ph_bytes_str(found->user), user);
+    const struct slot *slot = ph_cache_get(&cache->slots, ph_hash_bytes(user), has_user, &user, now_us);
+    struct ph_shares *found = slot == NULL ? NULL : slot->shares;
+    bool is_good = found != NULL && found->generation == cache->generation;
     if (is_good) {
         atomic_fetch_add(&found->users, 1);
     }
@@ -101,13 +113,14 @@ static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes
 
 static void keep(struct ph_shares_cache *cache, struct ph_shares *shares)
 {
+    const struct ph_bytes user = ph_bytes_str(shares->user);
+    struct slot replaced;
     atomic_fetch_add(&shares->users, 1);
     pthread_mutex_lock(&cache->lock);
-    struct ph_shares **slot = slot_of(cache, ph_bytes_str(shares->user));
-    struct ph_shares *old = *slot;
-    *slot = shares;
+    ph_cache_put(&cache->slots, ph_hash_bytes(user), has_user, &user, shares->read_us,
+                 &(struct slot){.shares = shares}, &replaced);
     pthread_mutex_unlock(&cache->lock);
-    ph_shares_unref(&old);
+    release_slot(&replaced);
 }
 
 /* ---- Reading ---- */
@@ -116,14 +129,11 @@ struct ph_shares_reading {
     struct ph_mailboxes *mailboxes;
     struct ph_shares *shares;
     struct ph_value params[PH_SHARES_READS][1];
-    struct ph_uuid *ids;
-    size_t id_count;
+    PH_ARRAY(struct ph_uuid) ids;
     size_t id_max;
     /* Of the mailbox whose list and name are read. */
     struct ph_mailbox_row row;
-    struct ph_acl_entry *entries;
-    size_t entry_count;
-    size_t entry_room;
+    PH_ARRAY(struct ph_acl_entry) entries;
     struct ph_arena arena; /* of the entries */
     const struct ph_uuid *chunk;
 };
@@ -131,14 +141,10 @@ struct ph_shares_reading {
 static int add_id(const struct ph_uuid *mailbox, void *ctx)
 {
     struct ph_shares_reading *reading = ctx;
-    if (reading->id_count == reading->id_max) {
+    if (reading->ids.count == reading->id_max) {
         return ENOUGH;
     }
-    if ((reading->id_count & (reading->id_count - 1)) == 0) {
-        size_t room = reading->id_count == 0 ? 1 : reading->id_count * 2;
-        reading->ids = ph_realloc(reading->ids, room * sizeof reading->ids[0]);
-    }
-    reading->ids[reading->id_count++] = *mailbox;
+    ph_array_push(&reading->ids, *mailbox);
     return 0;
 }
 
@@ -146,7 +152,7 @@ static int add_id(const struct ph_uuid *mailbox, void *ctx)
 int ph_shares_take(struct ph_shares_reading *reading, struct ph_rows *rows, size_t index,
                    struct ph_error *err)
 {
-    reading->id_max = index == 0 ? (size_t)PH_SHARES_MAX : reading->id_count + PH_SHARES_ANYONE_MAX;
+    reading->id_max = index == 0 ? (size_t)PH_SHARES_MAX : reading->ids.count + PH_SHARES_ANYONE_MAX;
     int result = ph_store_acl_mailboxes_take(rows, add_id, reading, err);
     return result == ENOUGH ? PH_OK : result;
 }
@@ -158,28 +164,25 @@ static int compare_ids(const void *a, const void *b)
 
 static void sort_ids(struct ph_shares_reading *reading)
 {
-    if (reading->id_count == 0) {
+    if (reading->ids.count == 0) {
         return;
     }
-    qsort(reading->ids, reading->id_count, sizeof reading->ids[0], compare_ids);
+    qsort(reading->ids.items, reading->ids.count, sizeof reading->ids.items[0], compare_ids);
     size_t count = 1;
-    for (size_t i = 1; i < reading->id_count; i++) {
-        if (compare_ids(&reading->ids[i], &reading->ids[count - 1]) != 0) {
-            reading->ids[count++] = reading->ids[i];
+    for (size_t i = 1; i < reading->ids.count; i++) {
+        if (compare_ids(&reading->ids.items[i], &reading->ids.items[count - 1]) != 0) {
+            reading->ids.items[count++] = reading->ids.items[i];
         }
     }
-    reading->id_count = count;
+    reading->ids.count = count;
 }
 
 static int add_entry(const struct ph_acl_row *row, void *ctx)
 {
     struct ph_shares_reading *reading = ctx;
-    if (reading->entry_count == reading->entry_room) {
-        reading->entry_room = reading->entry_room == 0 ? 16 : reading->entry_room * 2;
-        reading->entries = ph_realloc(reading->entries, reading->entry_room * sizeof reading->entries[0]);
-    }
-    reading->entries[reading->entry_count++] = (struct ph_acl_entry){
-        ph_arena_bytes(&reading->arena, row->identifier), ph_rights_of_row(row->rights)};
+    const struct ph_acl_entry entry = {ph_arena_bytes(&reading->arena, row->identifier),
+                                       ph_rights_of_row(row->rights)};
+    ph_array_push(&reading->entries, entry);
     return 0;
 }
 
@@ -194,10 +197,10 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
         int result = ph_store_mailbox_by_id_take(rows, &shares->arena, &reading->row, err);
         return result == PH_ENOTFOUND ? PH_OK : result; /* deleted since */
     }
-    reading->entry_count = 0;
+    reading->entries.count = 0;
     ph_arena_reset(&reading->arena);
     int result = ph_store_acl_take(rows, add_entry, reading, err);
-    unsigned rights = ph_rights_by_acl(reading->entries, reading->entry_count, user);
+    unsigned rights = ph_rights_by_acl(reading->entries.items, reading->entries.count, user);
     const struct ph_mailbox_row *row = &reading->row;
     if (result == PH_OK && row->name.len > 0 && (rights & PH_RIGHTS_TO_KNOW) != 0 &&
         !ph_bytes_eq(row->user, user)) {
@@ -212,10 +215,10 @@ static int read_each(struct ph_shares_reading *reading, struct ph_error *err)
     struct ph_value params[2 * CHUNK][1];
     struct ph_db_read reads[2 * CHUNK];
     int result = PH_OK;
-    reading->shares->list = ph_alloc((reading->id_count + 1) * sizeof reading->shares->list[0]);
-    for (size_t at = 0; result == PH_OK && at < reading->id_count; at += CHUNK) {
-        size_t count = reading->id_count - at < CHUNK ? reading->id_count - at : CHUNK;
-        reading->chunk = reading->ids + at;
+    reading->shares->list = ph_alloc((reading->ids.count + 1) * sizeof reading->shares->list[0]);
+    for (size_t at = 0; result == PH_OK && at < reading->ids.count; at += CHUNK) {
+        size_t count = reading->ids.count - at < CHUNK ? reading->ids.count - at : CHUNK;
+        reading->chunk = reading->ids.items + at;
         for (size_t i = 0; i < count; i++) {
             reads[2 * i] = ph_store_mailbox_by_id_read(&reading->chunk[i], params[2 * i]);
             reads[2 * i + 1] = ph_store_acl_read(&reading->chunk[i], params[2 * i + 1]);
@@ -302,7 +305,7 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
                        struct ph_error *err)
 {
     struct ph_shares *shares = reading->shares;
-    if (result == PH_OK && reading->id_count > 0) {
+    if (result == PH_OK && reading->ids.count > 0) {
         sort_ids(reading);
         result = read_each(reading, err);
     }
@@ -316,8 +319,8 @@ static int end_reading(struct ph_shares_reading *reading, int result, struct ph_
     }
     *out_shares = shares;
     ph_arena_fini(&reading->arena);
-    free(reading->entries);
-    free(reading->ids);
+    ph_array_fini(&reading->entries);
+    ph_array_fini(&reading->ids);
     free(reading);
     return result;
 }

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "base/array.h"
+#include "base/hash_index.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/summary.h"
@@ -13,7 +15,7 @@
 #include "mime/message_ids.h"
 #include "store/message/listing.h"
 
-enum { SUBJECT_MAX = 64 * 1024, GAP_MAX = 8, RUNS_MAX = 64, NAMES_MAX = 512 };
+enum { SUBJECT_MAX = 64 * 1024, GAP_MAX = 8, RUNS_MAX = 64, NAMES_MAX = 512, FIRST_KNOWN = 512 };
 
 /* What programs of other languages write for "Re:" and "Fwd:". RFC 5256 knows only those two, and IMAP keeps to it. */
 static struct ph_bytes without_prefixes(struct ph_bytes folded)
@@ -64,14 +66,13 @@ struct ph_uuid ph_thread_id(struct ph_bytes fields, const struct ph_uuid *messag
 /* ---- What is known: by owner and message id. Half of the room is emptied at once, of what nobody asked for since the other began ---- */
 
 struct known {
-    struct ph_uuid message; /* as key_of; all 0: free */
+    struct ph_uuid message; /* as key_of */
     struct ph_uuid thread;
 };
 
 struct table {
-    struct known *places;
-    size_t place_count; /* a power of two, at least half of them free */
-    size_t count;
+    PH_ARRAY(struct known) known;
+    struct ph_hash_index index; /* by message */
 };
 
 struct ph_threads {
@@ -87,72 +88,60 @@ struct ph_threads *ph_threads_new(void)
     return threads;
 }
 
+static void table_fini(struct table *table)
+{
+    ph_array_fini(&table->known);
+    ph_hash_index_fini(&table->index);
+}
+
 void ph_threads_free(struct ph_threads **threads)
 {
     if (*threads != NULL) {
         pthread_mutex_destroy(&(*threads)->lock);
-        free((*threads)->latest.places);
-        free((*threads)->before.places);
+        table_fini(&(*threads)->latest);
+        table_fini(&(*threads)->before);
         free(*threads);
         *threads = NULL;
     }
 }
 
-static bool is_free(const struct known *place)
+static struct known *find_known(const struct table *table, const struct ph_uuid *message)
 {
-    static const struct ph_uuid none = {{0}};
-    return ph_uuid_eq(&place->message, &none);
-}
-
-/* Where MESSAGE is, or is to be. Ids are random enough in their time, whose low bits come first. */
-static struct known *place_of(const struct table *table, const struct ph_uuid *message)
-{
-    uint64_t hash;
-    memcpy(&hash, message->b, sizeof hash);
-    hash *= UINT64_C(0x9E3779B97F4A7C15);
-    size_t at = (size_t)(hash >> 20) & (table->place_count - 1);
-    while (!is_free(&table->places[at]) && !ph_uuid_eq(&table->places[at].message, message)) {
-        at = (at + 1) & (table->place_count - 1);
-    }
-    return &table->places[at];
-}
-
-static void grow(struct table *table)
-{
-    struct known *old = table->places;
-    size_t old_count = table->place_count;
-    table->place_count = old_count == 0 ? 1024 : old_count * 2;
-    table->places = ph_zalloc(table->place_count * sizeof *table->places);
-    for (size_t i = 0; i < old_count; i++) {
-        if (!is_free(&old[i])) {
-            *place_of(table, &old[i].message) = old[i];
+    struct ph_hash_probe probe = ph_hash_index_probe(&table->index, ph_hash_uuid(message));
+    for (const uint32_t *at; (at = ph_hash_probe_next(&probe)) != NULL;) {
+        if (ph_uuid_eq(&table->known.items[*at].message, message)) {
+            return &table->known.items[*at];
         }
     }
-    free(old);
+    return NULL;
 }
 
 /* With the lock. */
 static void put(struct ph_threads *threads, const struct known *known)
 {
-    if (threads->latest.count == PH_THREADS_MAX / 2) {
-        free(threads->before.places);
+    if (threads->latest.known.count == PH_THREADS_MAX / 2) {
+        table_fini(&threads->before);
         threads->before = threads->latest;
         threads->latest = (struct table){0};
     }
-    if (threads->latest.count * 2 >= threads->latest.place_count) {
-        grow(&threads->latest);
+    struct table *table = &threads->latest;
+    struct known *stored = find_known(table, &known->message);
+    if (stored != NULL) {
+        *stored = *known;
+        return;
     }
-    struct known *place = place_of(&threads->latest, &known->message);
-    threads->latest.count += is_free(place) ? 1 : 0;
-    *place = *known;
+    ph_array_reserve(&table->known, FIRST_KNOWN);
+    ph_hash_index_reserve(&table->index, FIRST_KNOWN);
+    ph_hash_index_add(&table->index, ph_hash_uuid(&known->message), (uint32_t)table->known.count);
+    ph_array_push(&table->known, *known);
 }
 
 static bool look_up(struct ph_threads *threads, const struct ph_uuid *message, struct ph_uuid *out_thread)
 {
     const struct table *tables[] = {&threads->latest, &threads->before};
     for (unsigned i = 0; i < 2; i++) {
-        const struct known *place = tables[i]->place_count == 0 ? NULL : place_of(tables[i], message);
-        if (place != NULL && !is_free(place)) {
+        const struct known *place = find_known(tables[i], message);
+        if (place != NULL) {
             const struct known found = *place;
             *out_thread = found.thread;
             if (i > 0) {

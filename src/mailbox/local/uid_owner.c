@@ -9,13 +9,14 @@
  * stands in a row that could survive a crash without its bound, and 63 of 64 deliveries to a quiet mailbox write no
  * counter. A restart goes on above the bound and leaves a gap, which is allowed (RFC 9051 section 2.3.1.1).
  *
- * Memory: some 80 octets for each mailbox that got a message since the start; they are not given back.
+ * Memory: some 100 octets for each mailbox that got a message since the start; they are not given back.
  */
 #include "mailbox/uid_policy.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/map.h"
 #include "base/mem.h"
 #include "store/mailbox/counter.h"
 
@@ -28,7 +29,7 @@ struct number {
 };
 
 struct counters {
-    struct counters *next;
+    struct ph_map_node node;
     struct ph_uuid mailbox;
     struct number uid;
     struct number modseq;
@@ -39,9 +40,7 @@ struct owner {
     struct ph_uid_policy policy;
     struct ph_db *db;
     pthread_mutex_t lock; /* for all below; held for moments */
-    struct counters **buckets;
-    size_t bucket_count; /* a power of two */
-    size_t count;
+    struct ph_map counters;
 };
 
 /* Lives in the plan's arena. */
@@ -77,54 +76,19 @@ struct removal {
 
 /* ---- The table ---- */
 
-static struct counters **place_of(const struct owner *owner, const struct ph_uuid *mailbox)
+static bool has_mailbox(const void *item, const void *key)
 {
-    /* Ids made from names are hashes, those made from time differ at the front. */
-    uint64_t a;
-    uint64_t b;
-    memcpy(&a, mailbox->b, sizeof a);
-    memcpy(&b, mailbox->b + sizeof a, sizeof b);
-    uint64_t hash = (a ^ (b * 0x9E3779B97F4A7C15U)) * 0xD6E8FEB86659FD93U;
-    return &owner->buckets[(hash >> 32) & (owner->bucket_count - 1)];
+    const struct counters *counters = item;
+    return ph_uuid_eq(&counters->mailbox, key);
 }
 
 static struct counters *find(const struct owner *owner, const struct ph_uuid *mailbox)
 {
-    struct counters *counters = *place_of(owner, mailbox);
-    while (counters != NULL && !ph_uuid_eq(&counters->mailbox, mailbox)) {
-        counters = counters->next;
-    }
-    return counters;
-}
-
-static void insert(struct owner *owner, struct counters *counters)
-{
-    struct counters **place = place_of(owner, &counters->mailbox);
-    counters->next = *place;
-    *place = counters;
-}
-
-static void grow(struct owner *owner)
-{
-    struct counters **old = owner->buckets;
-    size_t old_count = owner->bucket_count;
-    owner->bucket_count = old_count * 2;
-    owner->buckets = ph_zalloc(owner->bucket_count * sizeof(struct counters *));
-    for (size_t i = 0; i < old_count; i++) {
-        while (old[i] != NULL) {
-            struct counters *counters = old[i];
-            old[i] = counters->next;
-            insert(owner, counters);
-        }
-    }
-    free(old);
+    return ph_map_find(&owner->counters, ph_hash_uuid(mailbox), has_mailbox, mailbox);
 }
 
 static void add(struct owner *owner, const struct ph_uuid *mailbox, uint64_t uid, uint64_t modseq)
 {
-    if (owner->count == owner->bucket_count) {
-        grow(owner);
-    }
     struct counters *counters = ph_zalloc(sizeof *counters);
     counters->mailbox = *mailbox;
     counters->uid = (struct number){uid, uid, uid};
@@ -132,8 +96,7 @@ static void add(struct owner *owner, const struct ph_uuid *mailbox, uint64_t uid
      * changed since would not be told. */
     modseq = modseq == 0 ? 1 : modseq;
     counters->modseq = (struct number){modseq, modseq, modseq};
-    insert(owner, counters);
-    owner->count++;
+    ph_map_add(&owner->counters, &counters->node, ph_hash_uuid(mailbox));
 }
 
 /* ---- Giving numbers, on the writer's thread ---- */
@@ -364,14 +327,7 @@ static void remove_counters(struct ph_uid_policy *policy, struct ph_plan *plan, 
 static void free_owner(struct ph_uid_policy *policy)
 {
     struct owner *owner = (struct owner *)policy;
-    for (size_t i = 0; i < owner->bucket_count; i++) {
-        while (owner->buckets[i] != NULL) {
-            struct counters *counters = owner->buckets[i];
-            owner->buckets[i] = counters->next;
-            free(counters);
-        }
-    }
-    free(owner->buckets);
+    ph_map_fini(&owner->counters, free);
     pthread_mutex_destroy(&owner->lock);
     free(owner);
 }
@@ -387,8 +343,7 @@ struct ph_uid_policy *ph_uid_owner_new(struct ph_db *db)
                                            .remove = remove_counters,
                                            .free = free_owner};
     owner->db = db;
-    owner->bucket_count = FIRST_BUCKETS;
-    owner->buckets = ph_zalloc(owner->bucket_count * sizeof(struct counters *));
+    ph_map_init(&owner->counters, FIRST_BUCKETS);
     pthread_mutex_init(&owner->lock, NULL);
     return &owner->policy;
 }
