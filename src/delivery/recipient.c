@@ -207,7 +207,7 @@ static int find_postmaster(struct expansion *x, struct ph_bytes *out_address)
     struct postmaster postmaster = {.x = x};
     int result = ph_domain_list(x->accounts, try_domain, &postmaster, x->err);
     if (result == PH_OK && !postmaster.is_there) {
-        result = ph_fail(x->err, PH_ENOTFOUND, "no domain has a postmaster");
+        result = ph_fail(x->err, PH_ENOTFOUND, "no domain has a postmaster address");
     }
     *out_address = postmaster.address;
     return result;
@@ -272,7 +272,7 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
         return result;
     }
     if (x.users.count == 0) {
-        return ph_fail(err, PH_ENOTFOUND, "nobody has this address");
+        return ph_fail(err, PH_ENOTFOUND, "no user or alias has this address");
     }
     fill_targets(&x, out_targets);
     return PH_OK;

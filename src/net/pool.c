@@ -133,8 +133,9 @@ int ph_pool_new(const struct ph_pool_options *options, struct ph_pool **out_pool
     const struct ph_scheduler_options scheduling = {pool->options.workers, pool->options.threads_max,
                                                     worker_main, pool};
     pool->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    int result = pool->wake_fd < 0 ? ph_fail_errno(err, PH_EUNAVAILABLE, errno, "set-up of the worker pool")
-                                   : ph_scheduler_new(&scheduling, &pool->scheduler, err);
+    int result = pool->wake_fd < 0
+                     ? ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot set up the worker pool")
+                     : ph_scheduler_new(&scheduling, &pool->scheduler, err);
     if (result != PH_OK) {
         ph_pool_free(&pool);
         return result;

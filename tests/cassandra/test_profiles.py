@@ -250,7 +250,7 @@ def test_a_server_takes_over_what_is_looked_at(moving, session):
     assert_kept(before[1], seen(accounts[1]), new=1)
     # The rest is the command's, which may be given again while servers run.
     refused = one.server.cli("schema", "upgrade", "--profile", "deferred", check=False)
-    assert refused.returncode == 65 and b"still on its way to profile lwt" in refused.stderr
+    assert refused.returncode == 65 and b"unfinished change to profile lwt" in refused.stderr
     one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
     assert old_keys(session, one.keyspace) == (0, 0)
     assert_kept(now, seen(accounts[0]))
@@ -332,7 +332,7 @@ def test_who_starts_while_it_changes_waits(moving, session):
     one.server.stop()
     session.execute(f"INSERT INTO {one.keyspace}.settings (name, value) VALUES ('change', 'lwt')")
     refused = one.server.cli("serve", check=False)
-    assert refused.returncode == 69 and b"being given another profile" in refused.stderr
+    assert refused.returncode == 69 and b"unfinished profile change" in refused.stderr
     one.server.cli("schema", "upgrade", "--profile", "deferred")
     one.server.start()
 
@@ -451,7 +451,8 @@ def test_the_way_to_lwt_sends_no_more_than_may_wait(moving, session):
     one.server.config["cassandra"].update(requests_max=32, requests_waiting_max=256)
     one.configure("lwt")
     ended = one.server.cli("schema", "upgrade", "--profile", "lwt", timeout=300)
-    assert b"too much waits" not in ended.stderr and b"1024 messages in 8 mailboxes" in ended.stdout
+    assert b"too many requests are queued" not in ended.stderr and b"queue is full" not in ended.stderr
+    assert b"1024 messages in 8 mailboxes" in ended.stdout
     assert re.search(rb"mailboxes: [\d.]+ %, \d+ mailboxes, \d+ messages changed", ended.stderr), ended.stderr
     assert old_keys(session, one.keyspace) == (0, 0)
 

@@ -46,7 +46,7 @@ def test_another_profile_than_the_keyspace_remembers(make_keyspace):
 
 def test_imap_is_refused_where_uids_are_random(make_keyspace):
     text = refusal(make_keyspace(profile="lwt-free"), [{"protocol": "imap", "address": "127.0.0.1:0", "tls": "none"}])
-    assert "IMAP needs UIDs that ascend" in text and "lwt-free" in text
+    assert "IMAP needs ascending UIDs" in text and "lwt-free" in text
 
 
 def test_a_column_that_is_missing_is_named_with_the_statement_that_adds_it(make_keyspace, session):

@@ -188,11 +188,11 @@ def test_damaged_content_is_named_with_its_message_and_stays_listed(filled):
     listed = [message["id"] for message in filled.json("message", "list", USER)]
     assert findings[0]["message"] == listed[1]
     assert findings[0]["user"] == USER
-    assert "octets are damaged" in findings[0]["text"]
+    assert "data is damaged" in findings[0]["text"]
     assert len(listed) == len(MESSAGES)
     assert filled.code("message", "show", USER, listed[1]) == 74
     flip(path, offset)
-    assert "no record stands there" in check(filled, code=65)[0]["text"]
+    assert "no record at this offset" in check(filled, code=65)[0]["text"]
 
 
 def test_content_without_a_row_and_without_a_record_is_named(filled):

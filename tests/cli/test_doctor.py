@@ -153,7 +153,7 @@ def test_no_resolver(online, names):
     names.configuration.write_text("nameserver 127.77.0.54\n")
     _, wrong, notes = doctor(online, names)
     assert "dns" not in wrong
-    assert notes["dns"] == ["no resolver answers for mx.example.org"]
+    assert notes["dns"] == ["no DNS server answered the query for mx.example.org"]
 
 
 def test_a_store_of_an_older_schema(offline):

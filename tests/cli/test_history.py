@@ -181,7 +181,7 @@ def test_mail_that_was_refused_because_the_account_is_full(online):
             assert refusal.value.recipients[recipient][0] == code
     [refused] = online.json("history", USER)
     assert (refused["event"], refused["mailbox"], refused["message"]) == ("refused", "INBOX", "")
-    assert (refused["sender"], refused["reason"], refused["protocol"]) == ("bob@example.net", "the account is full", "ESMTP")
+    assert (refused["sender"], refused["reason"], refused["protocol"]) == ("bob@example.net", "the account is over quota", "ESMTP")
     logged = [(line["sender"], line["recipient"], line["reply"], line["result"]) for line in online.events("recipient")]
     assert logged == [("bob@example.net", "tea@example.org", "452", "over quota"), ("bob@example.net", "nobody@example.org", "550", "not found")]
 

@@ -186,7 +186,7 @@ def test_damage_to_a_backup_is_found_and_not_restored(filled):
     result = server.cli("--json", "backup", "--verify", directory, check=False)
     assert result.returncode == 65
     assert [wrong["path"] for wrong in json.loads(result.stdout)["wrong"]] == [str(path.relative_to(directory))]
-    with pytest.raises(AssertionError, match="not what its manifest says"):
+    with pytest.raises(AssertionError, match="does not match its manifest"):
         restored(directory)
     path.unlink()
     result = server.cli("backup", "--verify", directory, check=False)

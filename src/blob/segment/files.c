@@ -180,12 +180,12 @@ int ph_segment_create(struct ph_segment_files *files, uint32_t number, uint64_t 
     format_name(number, name);
     int fd = openat(files->directory_fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return errno == EEXIST ? ph_fail(err, PH_ECONFLICT, "segment %u exists", number)
-                               : fail_file(err, errno, "make", number);
+        return errno == EEXIST ? ph_fail(err, PH_ECONFLICT, "segment %u already exists", number)
+                               : fail_file(err, errno, "create", number);
     }
     int result = PH_OK;
     if (write_header(files, fd, number, made_us) != 0) {
-        result = fail_file(err, errno, "make", number);
+        result = fail_file(err, errno, "create", number);
         unlinkat(files->directory_fd, name, 0);
     }
     close(fd);
@@ -241,7 +241,7 @@ static int open_file(struct ph_segment_files *files, uint32_t number, struct ph_
         fd = openat(files->directory_fd, name, O_RDWR | O_CLOEXEC);
     } while (fd < 0 && (errno == EMFILE || errno == ENFILE) && close_oldest(files));
     if (fd < 0) {
-        return errno == ENOENT ? ph_fail(err, PH_ENOTFOUND, "segment %u is not there", number)
+        return errno == ENOENT ? ph_fail(err, PH_ENOTFOUND, "segment %u is missing", number)
                                : fail_file(err, errno, "open", number);
     }
     struct ph_segment_file *file = ph_zalloc(sizeof *file);
@@ -353,8 +353,9 @@ int ph_segment_read(struct ph_segment_file *file, uint64_t offset, void *out, si
     size_t got = 0;
     int result = ph_segment_read_some(file, offset, out, len, &got, err);
     if (result == PH_OK && got < len) {
-        result = ph_fail(err, PH_ECORRUPT, "segment %u ends at %llu, octets up to %llu are wanted",
-                         file->number, (unsigned long long)offset + got, (unsigned long long)offset + len);
+        result =
+            ph_fail(err, PH_ECORRUPT, "segment %u is truncated: it ends at byte %llu, expected at least %llu",
+                    file->number, (unsigned long long)offset + got, (unsigned long long)offset + len);
     }
     return result;
 }
@@ -413,7 +414,7 @@ int ph_segment_size(struct ph_segment_file *file, uint64_t *out_size, struct ph_
 {
     struct stat st;
     if (fstat(file->fd, &st) != 0) {
-        return fail_file(err, errno, "look at", file->number);
+        return fail_file(err, errno, "stat", file->number);
     }
     *out_size = (uint64_t)st.st_size;
     return PH_OK;
@@ -421,5 +422,5 @@ int ph_segment_size(struct ph_segment_file *file, uint64_t *out_size, struct ph_
 
 int ph_segment_truncate(struct ph_segment_file *file, uint64_t size, struct ph_error *err)
 {
-    return ftruncate(file->fd, (off_t)size) == 0 ? PH_OK : fail_file(err, errno, "cut", file->number);
+    return ftruncate(file->fd, (off_t)size) == 0 ? PH_OK : fail_file(err, errno, "truncate", file->number);
 }

@@ -172,7 +172,8 @@ static void keep(struct querying *querying, const struct ph_jmap_candidate *cand
 static int check_time(const struct querying *querying)
 {
     return ph_jmap_is_late(querying->call->request)
-               ? ph_jmap_refuse(querying->call, "unsupportedFilter", "it takes too long: ask for less")
+               ? ph_jmap_refuse(querying->call, "unsupportedFilter",
+                                "the request took too long: request less data")
                : PH_OK;
 }
 
@@ -270,8 +271,8 @@ static int take_sort(struct querying *querying, const json_t *comparator, struct
         i++;
     }
     if (property == NULL || i == count) {
-        return ph_jmap_refuse(call, "unsupportedSort", "sort: %.60s",
-                              property == NULL ? "no property" : property);
+        return ph_jmap_refuse(call, "unsupportedSort", "sort: unsupported property %.60s",
+                              property == NULL ? "(none given)" : property);
     }
     *out_sort = (struct sort){.by = sorts_known[i].by,
                               .is_descending = json_is_false(json_object_get(comparator, "isAscending")),
@@ -282,7 +283,7 @@ static int take_sort(struct querying *querying, const json_t *comparator, struct
     if (out_sort->by > BY_KEYWORD) {
         unsigned number = ph_jmap_add_thread_keyword(&querying->thread_keywords, out_sort->keyword);
         if (number == PH_JMAP_THREAD_KEYWORDS_MAX) {
-            return ph_jmap_refuse(call, "unsupportedSort", "sort: too many keywords of threads");
+            return ph_jmap_refuse(call, "unsupportedSort", "sort: too many thread keyword comparators");
         }
         out_sort->thread_bit = UINT32_C(1) << number;
     }
@@ -297,7 +298,7 @@ static int take_sorts(struct querying *querying)
     size_t index;
     json_t *comparator;
     if (result == PH_OK && json_array_size(given) > SORTS_MAX) {
-        result = ph_jmap_refuse(call, "unsupportedSort", "sort: by more than anybody needs");
+        result = ph_jmap_refuse(call, "unsupportedSort", "sort: too many comparators");
     }
     json_array_foreach(given, index, comparator)
     {
@@ -557,7 +558,8 @@ int ph_jmap_email_query_changes(struct ph_jmap_call *call)
         result = run(call, &results);
     }
     if (result == PH_OK && results.state == NULL) {
-        result = ph_jmap_refuse(call, "cannotCalculateChanges", "ask the query again");
+        result = ph_jmap_refuse(call, "cannotCalculateChanges",
+                                "cannot calculate the changes: run the query again");
     }
     if (result == PH_OK) {
         result = ph_jmap_find_changed(call, since, &changed, &count);

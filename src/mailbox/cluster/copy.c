@@ -106,7 +106,7 @@ static int find_named(struct ph_mailboxes *mailboxes, struct ph_arena *arena, st
     struct ph_mailbox_row named = *out_row;
     result = result == PH_OK ? ph_store_mailbox_get(mailboxes->db, &named, err) : result;
     return result == PH_OK && !ph_uuid_eq(&named.id, &out_row->id)
-               ? ph_fail(err, PH_ENOTFOUND, "its name is another's")
+               ? ph_fail(err, PH_ENOTFOUND, "the name now refers to a different mailbox")
                : result;
 }
 

@@ -31,7 +31,7 @@ static int check_gone_everywhere(struct ph_db *db, const struct ph_uuid *mailbox
     struct ph_message_state truth;
     int result = ph_store_message_state_get_sure(db, mailbox, id, NULL, 1, arena, &truth, err);
     return result == PH_OK && truth.exists
-               ? ph_fail(err, PH_EUNAVAILABLE, "the message has not arrived here as a whole")
+               ? ph_fail(err, PH_EUNAVAILABLE, "the message has not been fully replicated here yet")
                : result;
 }
 

@@ -101,7 +101,7 @@ static int refuse_message(const struct ph_uuid *id, const struct ph_message_row 
 {
     (void)id;
     (void)ctx;
-    return row == NULL ? PH_OK : ph_fail(err, PH_ECONFLICT, "a message has come into it");
+    return row == NULL ? PH_OK : ph_fail(err, PH_ECONFLICT, "a new message arrived in the mailbox");
 }
 
 /* Synchronize the mailbox's row by id across datacenters, then look for messages. PH_ECONFLICT: a

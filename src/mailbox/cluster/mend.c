@@ -106,7 +106,8 @@ static int check_gone(struct ph_db *db, const struct ph_uuid *mailbox, const str
     if (result == 1) {
         result = has_key_anywhere(db, mailbox, item, err);
     }
-    return result == 1 ? ph_fail(err, PH_EUNAVAILABLE, "a message has not arrived here as a whole") : result;
+    return result == 1 ? ph_fail(err, PH_EUNAVAILABLE, "a message has not been fully replicated here yet")
+                       : result;
 }
 
 int ph_mend_check_arrived(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,

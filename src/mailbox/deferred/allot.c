@@ -467,7 +467,7 @@ static int make_batch(struct ph_allot *allot, const struct looking *looking, boo
         /* The mailbox's own row was read before another's batch, and the rest after it. */
         return allot->has_more || allot->now.batch_count > 0
                    ? PH_OK
-                   : ph_fail(err, PH_ECONFLICT, "somebody else gave numbers");
+                   : ph_fail(err, PH_ECONFLICT, "another session assigned UIDs concurrently");
     }
     if (after.uid_next >= UINT32_MAX) {
         return ph_fail(err, PH_ELIMIT, "the mailbox has no UIDs left");
@@ -505,7 +505,7 @@ int ph_allot(struct ph_allot *allot, struct ph_error *err)
         .from = allot->since_ms == 0 || allot->has_strays ? 1 : ph_allotment_key(allot->since_ms * 1000)};
     int result = look(&looking, err);
     if (result == PH_OK && allot->now.modseq != known->modseq) {
-        result = ph_fail(err, PH_ECONFLICT, "somebody else gave numbers");
+        result = ph_fail(err, PH_ECONFLICT, "another session assigned UIDs concurrently");
     }
     if (result == PH_OK && known->modseq == 0) {
         result = begin_numbers(allot, err);

@@ -150,7 +150,7 @@ static int confirm_path(struct ph_rows *rows, const struct ph_mailbox_row *path,
     int result = ph_store_mailbox_take(rows, &now, err);
     return result != PH_OK || (ph_uuid_eq(&now.id, &path->id) && now.uid_validity == path->uid_validity)
                ? result
-               : ph_fail(err, PH_ENOTFOUND, "the name is another mailbox's now");
+               : ph_fail(err, PH_ENOTFOUND, "the name now refers to a different mailbox");
 }
 
 static int take_own(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
@@ -284,7 +284,7 @@ static int follow(struct looking *looking, struct ph_error *err)
         changes += known->batches[new_count++].count;
     }
     if (known->modseq < counter || known->modseq - counter != new_count) {
-        return ph_fail(err, PH_ELIMIT, "batches are missing");
+        return ph_fail(err, PH_ELIMIT, "UID assignment batches are missing");
     }
     looking->has_last_everywhere = looking->has_last_everywhere && new_count == 0;
     if (changes > CHANGES_MAX) {
@@ -351,7 +351,7 @@ static int look_once(struct looking *looking, bool is_new, struct ph_error *err)
     }
     result = ph_db_query_each(looking->mailboxes->db, reads, count, NULL, take_own, looking, err);
     if (result == PH_OK && is_outdated(looking)) {
-        return ph_fail(err, PH_ELIMIT, "marks may be missing");
+        return ph_fail(err, PH_ELIMIT, "change records may be missing");
     }
     return result == PH_OK ? follow(looking, err) : result;
 }
@@ -514,7 +514,7 @@ static void pause_after(unsigned tries)
 static int fail_random(struct ph_error *err)
 {
     return ph_fail(err, PH_EUNAVAILABLE,
-                   "the mailbox is on its way to another profile: try again in a minute");
+                   "the mailbox is being converted to another profile: try again in a minute");
 }
 
 static int look(struct looking *looking, bool is_new, struct ph_error *err)
@@ -605,7 +605,7 @@ int ph_view_look_deferred(struct ph_mailboxes *mailboxes, struct ph_view *view,
     pthread_mutex_unlock(&view->lock);
     int result = look(looking, reads_all, err);
     if (result == PH_OK && looking->path != NULL) {
-        result = ph_fail(err, PH_ENOTFOUND, "the name was not confirmed");
+        result = ph_fail(err, PH_ENOTFOUND, "the cached mailbox name could not be confirmed");
     }
     pthread_mutex_lock(&view->lock);
     if (result == PH_OK) {

@@ -23,7 +23,7 @@ int ph_deferred_view_reload(struct ph_mailboxes *mailboxes, struct ph_view *view
 {
     return view->state == PH_VIEW_READY && !view->is_deleted && !ph_deferred_view_of(view)->has_strays
                ? load_deferred(mailboxes, view, path, err)
-               : ph_fail(err, PH_ENOTFOUND, "nobody had the mailbox open lately");
+               : ph_fail(err, PH_ENOTFOUND, "the mailbox has not been opened recently");
 }
 
 int ph_deferred_view_refresh(struct ph_mailboxes *mailboxes, struct ph_view *view, struct ph_error *err)

@@ -15,7 +15,7 @@ int ph_view_wait_check(struct ph_mailboxes *mailboxes, struct ph_view *view, str
     return now_us >= atomic_load(&ph_deferred_view_of(view)->allot_after_us) &&
                    now_us >= atomic_load(&ph_deferred_of(mailboxes)->allot_after_us)
                ? PH_OK
-               : ph_fail(err, PH_EUNAVAILABLE, "the mailbox could not be given numbers a moment ago");
+               : ph_fail(err, PH_EUNAVAILABLE, "a recent attempt to assign UIDs in this mailbox failed");
 }
 
 /* Where two mailboxes fail one behind the other it is taken for the link, and all wait: else a list of folders would time out once

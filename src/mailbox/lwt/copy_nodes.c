@@ -413,7 +413,7 @@ int ph_transfer_between_nodes(struct ph_transfer *transfer, struct ph_error *err
     ph_arena_init(&t.arena, 16U << 10);
     for (unsigned pass = 0; result == PH_OK && !is_over(&t); pass++) {
         if (pass == PASSES_MAX) {
-            result = ph_fail(err, PH_EBUSY, "others move the same messages all the time");
+            result = ph_fail(err, PH_EBUSY, "the messages keep being moved by other sessions");
             break;
         }
         t.has_added = false;

@@ -145,7 +145,7 @@ static int reach(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct ai
             result = set_counters(uids, mailbox, aims, count, err);
         }
         if (result == PH_OK && ph_mono_ms(uids->clock) > due_ms) {
-            return ph_fail(err, PH_EBUSY, "no UID to be had for a message in time");
+            return ph_fail(err, PH_EBUSY, "timed out assigning a UID to a message");
         }
         bool is_reached = true;
         for (unsigned i = 0; i < count; i++) {
@@ -155,7 +155,8 @@ static int reach(struct lwt_uids *uids, const struct ph_uuid *mailbox, struct ai
             return result;
         }
     }
-    return ph_fail(err, PH_EBUSY, "no number to be had for a message: %d attempts lost to others", TRIES_MAX);
+    return ph_fail(err, PH_EBUSY, "cannot assign a UID or MODSEQ: %d attempts conflicted with other writers",
+                   TRIES_MAX);
 }
 
 /* From 2 on: as in uid_owner.c, 1 is what an empty mailbox says that it has. */

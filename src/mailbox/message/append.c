@@ -208,7 +208,8 @@ int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbo
     struct ph_mailbox_row now = *mailbox;
     int result = ph_store_mailbox_get(mailboxes->db, &now, err);
     if (result == PH_OK && !ph_uuid_eq(&now.id, &mailbox->id)) {
-        return ph_fail(err, PH_EBUSY, "the mailbox is gone, and another has its name");
+        return ph_fail(err, PH_EBUSY,
+                       "the mailbox was deleted and its name now refers to a different mailbox");
     }
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return result;

@@ -205,7 +205,7 @@ int ph_copying_run(struct ph_transfer *some, const struct ph_copy_steps *steps, 
         result = transfer(&c, some->is_move, err);
     } while (result == PH_ECONFLICT && ++tries < TRIES_MAX);
     if (result == PH_ECONFLICT) {
-        result = ph_fail(err, PH_EBUSY, "others put the same messages there all the time");
+        result = ph_fail(err, PH_EBUSY, "the same messages keep being copied there by other sessions");
     }
     some->done_count = result == PH_OK ? c.done_count : 0;
     ph_arena_fini(&c.arena);

@@ -303,7 +303,7 @@ int ph_expunge_log_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
     *out_count = 0;
     *out_ids = NULL;
     if (!ph_mailboxes_have_log(mailboxes)) {
-        return ph_fail(err, PH_ELIMIT, "this store has no log of what went");
+        return ph_fail(err, PH_ELIMIT, "this store has no expunge log");
     }
     int result = ph_store_expunged_list(mailboxes->db, mailbox, take_ids, &naming, err);
     /* A short log has never been cut: it begins where the mailbox does. Rows that die by themselves are the caller's to know of. */
@@ -311,7 +311,7 @@ int ph_expunge_log_ids(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
         naming.count < RANGES_MAX && !naming.is_old &&
         (naming.is_whole || mailboxes->caps.expunge_log_expires || naming.row_count < PH_EXPUNGED_ROWS);
     if (result == PH_OK && !is_whole) {
-        result = ph_fail(err, PH_ELIMIT, "the log of what went does not reach back so far");
+        result = ph_fail(err, PH_ELIMIT, "the expunge log does not go back that far");
     }
     if ((result == PH_OK || result == PH_ELIMIT) && naming.count > 0) {
         *out_ids = ph_arena_copy(arena, naming.ids, naming.count * sizeof naming.ids[0]);

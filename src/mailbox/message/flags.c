@@ -67,7 +67,7 @@ static int change_one(struct flagging *f, const struct ph_message_state *seen, s
         return PH_OK;
     }
     if (f->is_limited && ph_keywords_are_too_many(&change)) {
-        return ph_fail(err, PH_EINVALID, "a message has up to %d keywords", PH_KEYWORDS_MAX);
+        return ph_fail(err, PH_EINVALID, "a message can have at most %d keywords", PH_KEYWORDS_MAX);
     }
     ph_store_message_state_set_flags(plan, seen, &change, timestamp_for(f, seen),
                                      batch->slots + 2 * batch->count);
@@ -136,7 +136,8 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint
         f->changed += result == PH_OK ? batch.count : 0;
     }
     free(states);
-    return result == PH_ECONFLICT ? ph_fail(err, PH_EBUSY, "flags that others change all the time") : result;
+    return result == PH_ECONFLICT ? ph_fail(err, PH_EBUSY, "the flags keep being changed by other sessions")
+                                  : result;
 }
 
 int ph_message_change_flags(struct ph_mailboxes *mailboxes, const struct ph_access *access,

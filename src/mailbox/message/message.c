@@ -22,7 +22,7 @@ int ph_message_row_complete(struct ph_mailboxes *mailboxes, struct ph_message_ro
         char text[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&row->message_id, text);
         result = ph_fail(err, PH_ECORRUPT,
-                         "message %s: neither imapUidTable nor messageV3 has all its columns", text);
+                         "message %s: its rows in imapUidTable and messageV3 are both incomplete", text);
     }
     return result;
 }
@@ -149,9 +149,10 @@ static int judge_missing(struct ph_mailboxes *mailboxes, const struct ph_message
         /* What comes from another datacenter comes in any order, and late after its link was down. */
         if (mailboxes->caps.writes_arrive_late &&
             ph_real_us(mailboxes->clock) < ph_uuid_unix_us(&row->message_id) + ARRIVAL_US) {
-            return ph_fail(err, PH_EUNAVAILABLE, "message %s: its content is not here yet", text);
+            return ph_fail(err, PH_EUNAVAILABLE, "message %s: its content has not been replicated here yet",
+                           text);
         }
-        return ph_fail(err, PH_ECORRUPT, "message %s: its content is gone", text);
+        return ph_fail(err, PH_ECORRUPT, "message %s: its content is missing", text);
     }
     return result;
 }
@@ -161,7 +162,7 @@ static int init_reader(const struct ph_message_row *row, struct ph_message_reade
 {
     *out_reader = (struct ph_message_reader){.size = row->full_content_octets};
     if (row->body_start_octet > row->full_content_octets) {
-        return ph_fail(err, PH_ECORRUPT, "imapUidTable: a message that ends before its body starts");
+        return ph_fail(err, PH_ECORRUPT, "imapUidTable: the body offset is past the end of the message");
     }
     uint64_t body_octets = row->full_content_octets - row->body_start_octet;
     ph_blob_reader_init_part(&out_reader->header, &row->header_content,

@@ -123,7 +123,7 @@ static int empty_and_remove(struct ph_mailboxes *mailboxes, const struct ph_mail
             return result == PH_ENOTFOUND ? PH_OK : result; /* somebody else was quicker */
         }
     }
-    return ph_fail(err, PH_EBUSY, "messages come in all the time");
+    return ph_fail(err, PH_EBUSY, "cannot delete the mailbox: new messages keep arriving");
 }
 
 /* The history names what was in the mailbox. */
@@ -227,7 +227,8 @@ static int delete_if_empty(struct ph_mailboxes *mailboxes, const struct ph_acces
     if (result == PH_OK && count == 0) {
         result = mailboxes->backend->remove_mailbox(mailboxes, row, err);
     }
-    return result == PH_ECONFLICT || count > 0 ? ph_fail(err, PH_ECONFLICT, "messages are in it") : result;
+    return result == PH_ECONFLICT || count > 0 ? ph_fail(err, PH_ECONFLICT, "the mailbox is not empty")
+                                               : result;
 }
 
 int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_access *access,

@@ -19,10 +19,11 @@
 
 int ph_view_check_store(const struct ph_mailboxes *mailboxes, struct ph_error *err)
 {
-    return mailboxes->caps.has_uids ? PH_OK
-                                    : ph_fail(err, PH_EINVALID,
-                                              "IMAP needs UIDs that ascend, and this store gives random ones "
-                                              "(cassandra.profile lwt-free); it serves POP3");
+    return mailboxes->caps.has_uids
+               ? PH_OK
+               : ph_fail(err, PH_EINVALID,
+                         "IMAP needs ascending UIDs, but cassandra.profile lwt-free assigns random ones; "
+                         "use POP3 or another profile");
 }
 
 static char *copy_text(char **at, struct ph_bytes *text)
@@ -152,7 +153,7 @@ int ph_view_open_again(struct ph_mailboxes *mailboxes, const struct ph_access *a
     if (mailboxes->backend->view_reload == NULL || name.len == 0 || !ph_rights_are_owners(access, user) ||
         (ph_mailbox_name_is_inbox(name) && ph_path_cache_get(mailboxes->paths, &path, &ticket)) ||
         !ph_path_cache_guess(mailboxes->paths, &path)) {
-        return ph_fail(err, PH_ENOTFOUND, "the mailbox is to be found first");
+        return ph_fail(err, PH_ENOTFOUND, "the mailbox name is not cached");
     }
     const struct ph_mailbox mailbox = {path.id, user, name, path.uid_validity};
     return open_view(mailboxes, access, &mailbox, &path, is_read_only, out_session, err);

@@ -146,7 +146,8 @@ static void applied(struct ph_plan *plan, int result, void *ctx)
     } else {
         change->write->error = plan->error;
         if (result == PH_ECONFLICT) {
-            result = ph_fail(&change->write->error, PH_EBUSY, "messages that others change all the time");
+            result =
+                ph_fail(&change->write->error, PH_EBUSY, "the messages keep being changed by other sessions");
         }
     }
     ph_view_writer_end(change, result);
@@ -185,7 +186,7 @@ static void run(struct ph_view_writer *change)
                          : mailboxes->backend->view_retry(change->session, change->uids + change->at,
                                                           change->planned, change->tries, err);
         } else if (result == PH_ECONFLICT) {
-            result = ph_fail(err, PH_EBUSY, "messages that others change all the time");
+            result = ph_fail(err, PH_EBUSY, "the messages keep being changed by other sessions");
         }
     }
     if (mailboxes->backend->view_finish_write != NULL) {
@@ -322,7 +323,7 @@ static bool build_store(struct ph_view_writer *change, struct ph_error *err, int
             continue;
         }
         if (now->keywords == PH_KEYWORDS_UNKNOWN) { /* they would be written over */
-            *out_result = ph_fail(err, PH_ELIMIT, "a mailbox has up to %d different sets of keywords",
+            *out_result = ph_fail(err, PH_ELIMIT, "a mailbox can have at most %d distinct keyword sets",
                                   PH_KEYWORD_SETS_MAX);
             break;
         }
@@ -331,7 +332,8 @@ static bool build_store(struct ph_view_writer *change, struct ph_error *err, int
             continue;
         }
         if (ph_keywords_are_too_many(&flags)) {
-            *out_result = ph_fail(err, PH_EINVALID, "a message has up to %d keywords", PH_KEYWORDS_MAX);
+            *out_result =
+                ph_fail(err, PH_EINVALID, "a message can have at most %d keywords", PH_KEYWORDS_MAX);
             break;
         }
         const struct ph_message_state seen = {
@@ -534,5 +536,6 @@ int ph_view_replace(struct ph_view_session *session, uint32_t uid, struct ph_pla
                                                       out_modseq, err);
     }
     ph_quota_free_up(mailboxes, session->mailbox.user, plan);
-    return result == PH_OK && found == 0 ? ph_fail(err, PH_ENOTFOUND, "a message that is gone") : result;
+    return result == PH_OK && found == 0 ? ph_fail(err, PH_ENOTFOUND, "the message no longer exists")
+                                         : result;
 }
