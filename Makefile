@@ -1,47 +1,53 @@
 # SPDX-License-Identifier: Apache-2.0
-# The commands of this tree; each is a script under tools. `make help` lists them.
+# The commands of this tree. Each is a script in tools/. `make help` lists them.
 
-.PHONY: help run test test-long test-cluster bench bench-cluster bench-listing deb fuzz format tidy check-deps clean
+.PHONY: help run check test test-long test-cluster bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
 .DEFAULT_GOAL := help
 
-help: ## this list
+help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
 
 run: ## install what is missing, build, and start a server with a demo user and a message
 	@tools/install-packages build && exec tools/run-demo
 
-test: ## install what is missing, build, and run the tests (ARGS=--thorough: with S3 too, and more under each sanitizer)
+check: ## the fast tests, to run before each commit: format, includes, lint, and the unit, CLI and wire tests on SQLite
+	@tools/install-packages build cassandra test && exec tools/run-tests --check $(ARGS)
+
+test: ## install what is missing, build, and run the tests (ARGS=--thorough: also with S3, and more tests under each sanitizer)
 	@tools/install-packages build cassandra test deb && exec tools/run-tests $(ARGS)
 
-test-long: ## hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, a current SQLite (needs micromamba)
+test-long: ## the long tests: hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, a current SQLite (needs micromamba)
 	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only faults --only wire --only cassandra --only sqlite $(ARGS)
 
-test-cluster: ## the tests on two datacenters with three nodes of Apache Cassandra in each, and those that take minutes
+test-cluster: ## the cluster tests, including the long ones, on two datacenters of three Cassandra nodes each
 	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only unit --only cluster $(ARGS)
 
-bench: ## measure a release build beside Dovecot and Cyrus (ARGS="--quick", "--without-peers", "--million")
+bench: ## compare a release build with Dovecot and Cyrus (ARGS="--quick", "--without-peers", "--million")
 	@tools/install-packages build bench && exec tools/run-bench $(ARGS)
 
-bench-cluster: ## measure on two datacenters of Apache Cassandra, with conditional statements and without (ARGS=--short)
+bench-cluster: ## measure on two datacenters of Apache Cassandra, with and without lightweight transactions (ARGS=--short)
 	@tools/install-packages build cassandra test bench && exec bench/cluster $(ARGS)
 
 bench-listing: ## measure listings of old rows and of new ones, on Cassandra and on SQLite (ARGS="--rounds 3")
 	@tools/install-packages build cassandra test bench && exec bench/listing $(ARGS)
 
-deb: ## build the Debian package into build/deb and check it by lintian
+deb: ## build the Debian package into build/deb and check it with lintian
 	@tools/install-packages build cassandra deb && exec tools/build-deb
 
 fuzz: ## fuzz every parser for a minute each (ARGS="--seconds 600 --only NAME" for more)
 	@tools/install-packages build test && exec tools/run-fuzz $(ARGS)
 
-format: ## lay out the C sources by .clang-format
+format: ## format the C sources with clang-format
 	@tools/check-format --fix
 
-tidy: ## run clang-tidy over the C sources
-	@tools/lint
+lint: ## run the linters on every file that is not in tools/lint-exempt.txt (ARGS="FILE..." for other files)
+	@tools/install-packages build cassandra test && exec tools/lint $(ARGS)
 
-check-deps: ## say which Debian packages are missing
+tidy: ## run clang-tidy on all shipped C sources, including the exempt ones
+	@tools/lint $$(find src bench -name '*.[ch]' ! -name 'fuzz_*' ! -name '*_test.c' | sort)
+
+check-deps: ## list the missing Debian packages
 	@tools/install-packages --check build cassandra test deb && echo "Nothing is missing."
 
-clean: ## remove what was built (the demo's data stays)
+clean: ## remove the build output (keeps the demo's data)
 	@rm -rf build

@@ -6,6 +6,7 @@ import itertools
 
 import pytest
 
+from support import checkers
 from support.account import Account
 from support.posthouse import Server
 
@@ -60,10 +61,14 @@ def account(make_account):
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item):
-    """A failed test shows the end of its server's log."""
+def pytest_runtest_makereport(item, call):
+    """Adds the end of the server's log to a failed test, and marks a checker's failure for tools/run-tests."""
     outcome = yield
     report = outcome.get_result()
+    if report.failed and call.excinfo is not None and checkers.is_checker_failure(call.excinfo.value):
+        # The JUnit report takes the properties of the teardown, which is this report or a later copy of the item's.
+        item.user_properties.append((checkers.PROPERTY, call.when))
+        report.user_properties.append((checkers.PROPERTY, call.when))
     if report.failed:
         for value in getattr(item, "funcargs", {}).values():
             if isinstance(value, Server):

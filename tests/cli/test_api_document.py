@@ -13,6 +13,7 @@ SCHEMATHESIS = "schemathesis==4.32.5"
 CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(1200)
 def test_nothing_answers_otherwise_than_described():
     program = environment(SCHEMATHESIS) / "schemathesis"

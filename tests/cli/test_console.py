@@ -72,6 +72,7 @@ print(json.dumps(trouble))
 '''
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_an_operator_works_with_it(tmp_path):
     python = environment(PLAYWRIGHT) / "python"

@@ -7,7 +7,9 @@ import subprocess
 
 import pytest
 
-pytestmark = [pytest.mark.thorough, pytest.mark.timeout(1200)]
+from support import progress
+
+pytestmark = [pytest.mark.thorough, pytest.mark.timeout(300, func_only=True)]
 
 SOURCE = pathlib.Path(__file__).resolve().parent / "jmap-client"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "posthouse" / "jmap-client"
@@ -15,15 +17,16 @@ PASSWORD = "correct-horse-battery"
 USER = "alice@example.org"
 
 
-def build():
+@pytest.fixture
+def program():
     """The program; what was built of it before is taken."""
-    subprocess.run(["/usr/bin/cargo", "build", "--quiet", "--locked", "--manifest-path", SOURCE / "Cargo.toml", "--target-dir", CACHE],
-                   stdin=subprocess.DEVNULL, check=True, timeout=900)  # fmt: skip
+    command = ["/usr/bin/cargo", "build", "--quiet", "--locked", "--manifest-path", SOURCE / "Cargo.toml", "--target-dir", CACHE]
+    result = progress.run(command, 900)
+    assert result.returncode == 0, result.stderr.decode()[-4000:]
     return CACHE / "debug" / "jmap-client-test"
 
 
-def test_jmap_client(make_server):
-    program = build()
+def test_jmap_client(program, make_server):
     server = make_server(listeners=[{"protocol": "jmap", "address": "127.0.0.1:0", "tls": "none"}])
     server.user_add(USER, PASSWORD)
     url = "http://{}:{}".format(*server.address("jmap", "none"))

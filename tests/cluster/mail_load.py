@@ -18,6 +18,7 @@ import time
 import support.account  # lines of any length in poplib
 from history import ACKNOWLEDGED, REFUSED, TEMPORARY, UNKNOWN
 from history_checker import Held
+from support.checkers import verdict
 from support.octets import stuffed, without_trace
 
 assert support.account.poplib is poplib
@@ -82,7 +83,8 @@ class Load:
         for thread in self.threads:
             thread.join(3 * CLIENT_SECONDS)
             assert not thread.is_alive(), "a client hangs"
-        assert not self.errors, self.errors
+        with verdict():
+            assert not self.errors, self.errors
 
     def __enter__(self):
         return self.start()

@@ -11,6 +11,7 @@ import history_checker
 import mail_load
 import tables
 from history import History
+from support.checkers import verdict
 
 DOMAIN = "example.org"
 USERS = 5
@@ -105,7 +106,8 @@ class Scenario:
             violations += tables.check_tables(found, maildrops, self.history.events)
         counts = history_checker.summary(self.history.events)
         print(counts, {name: sum(map(len, one.values())) for name, one in readings.items()})
-        assert not violations, f"{len(violations)} violations, {self.history.path}\n" + "\n".join(map(str, violations[:SHOWN]))
+        with verdict():
+            assert not violations, f"{len(violations)} violations, {self.history.path}\n" + "\n".join(map(str, violations[:SHOWN]))
         assert counts["deliveries"].get("acknowledged", 0) >= deliveries, f"the load did not run: {counts}"
         self.assert_no_paxos()
 

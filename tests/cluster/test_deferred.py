@@ -25,6 +25,7 @@ from cluster_server import PORTS, ClusterServer
 from conftest import IS_LONG, KEYSPACES, NODES, REQUEST_TIMEOUT_MS
 from lookers import ARCHIVE, MESSAGE, ROUTES, TROUBLE, Crowd, Reader, tokens_of
 
+from support.checkers import verdict
 from support.imap import Refused, uids_of
 from support.jmap import Jmap
 from support.jmap import Refused as JmapRefused
@@ -146,7 +147,8 @@ def assert_true(crowd, places, some_broke_off=False):
     violations = look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last, crowd.appended, crowd.copies)
     print(f"{len(crowd.looks)} looks, {len(crowd.acknowledged)} messages, {len(crowd.deeds)} deeds, {len(crowd.copies)} copies, "
           f"{len(crowd.troubles)} troubles")
-    assert violations == [], "\n".join(violations[:12])
+    with verdict():
+        assert violations == [], "\n".join(violations[:12])
     return last[0]
 
 
@@ -218,7 +220,8 @@ def await_same(read, places, wanted):
     for place in places:
         while (found := persist(read, place)) != wanted and time.monotonic() < deadline:
             time.sleep(0.5)
-        assert found == wanted, place.name
+        with verdict():
+            assert found == wanted, place.name
 
 
 def by_imap(crowd, place):
@@ -628,6 +631,8 @@ def test_a_datacenter_is_lost_for_good(crowd, places, cluster):
         while not any(copy.uid for copy in crowd.copies):
             crowd.transfer(here)
         last = [crowd.look(here)]
-        assert crowd.appended and look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last, crowd.appended, crowd.copies) == []
+        assert crowd.appended
+        with verdict():
+            assert look_checker.check(crowd.looks, crowd.acknowledged, crowd.deeds, last, crowd.appended, crowd.copies) == []
     finally:
         cluster.start_datacenter("dc2")

@@ -39,7 +39,7 @@ def dump_table(session, keyspace, table):
             selectors.append(f'TTL("{column.column_name}") AS ttl{index}')
     rows = []
     for selected in session.execute(f"SELECT {', '.join(selectors)} FROM {keyspace}.{table}"):
-        row = {column.column_name: json.loads(text) for column, text in zip(columns, selected)}
+        row = {column.column_name: json.loads(text) for column, text in zip(columns, selected, strict=False)}
         cells = []
         for index, column in enumerate(others):
             if row[column.column_name] is not None:

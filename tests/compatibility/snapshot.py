@@ -46,10 +46,12 @@ def read_imap_mailbox(imap, name, has_metadata):
     mailbox = {"rights": "".join(sorted(rights))}
     if "a" in rights:
         [[_, *acl]] = untagged(imap, b"GETACL " + quoted)
-        mailbox["acl"] = {who: "".join(sorted(letters)) for who, letters in zip(acl[::2], acl[1::2])}
+        mailbox["acl"] = {who: "".join(sorted(letters)) for who, letters in zip(acl[::2], acl[1::2], strict=True)}
     if has_metadata:
         answers = untagged(imap, b"GETMETADATA %s (/private/comment /shared/comment)" % quoted)
-        mailbox["metadata"] = {key: value for _, pairs in answers for key, value in zip(pairs[::2], pairs[1::2]) if value != "NIL"}
+        mailbox["metadata"] = {
+            key: value for _, pairs in answers for key, value in zip(pairs[::2], pairs[1::2], strict=True) if value != "NIL"
+        }
     imap.select(quoted, b"EXAMINE", b" (CONDSTORE)")
     codes = dict(re.findall(r"\* OK \[(\w+) ([^]]+)\]", b"".join(line.octets for line in imap.lines).decode()))
     mailbox |= {code: int(codes[code]) for code in ("UIDVALIDITY", "UIDNEXT", "HIGHESTMODSEQ")}

@@ -92,7 +92,9 @@ def assert_unchanged(server, expected):
     may_rise = ("/HIGHESTMODSEQ",) if "cassandra" in server.config else ("/HIGHESTMODSEQ", "/UIDNEXT")
     for path in [path for path in was.keys() & now.keys() if path.endswith(may_rise)]:
         assert now.pop(path) >= was.pop(path), path
-    differences = [f"{path}: was {was.get(path)}, is {now.get(path)}" for path in sorted(was | now) if was.get(path, ...) != now.get(path, ...)]
+    differences = [
+        f"{path}: was {was.get(path)}, is {now.get(path)}" for path in sorted(was | now) if was.get(path, ...) != now.get(path, ...)
+    ]
     assert not differences, "\n".join(differences)
 
 

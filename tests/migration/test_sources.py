@@ -165,7 +165,7 @@ def test_dovecot_folders_of_one_name_stay_apart(running, user, tmp_path):
     settings = "mail_location = maildir:~/Maildir:LAYOUT=fs\nnamespace inbox {\n  separator = /\n}\n"
     with Dovecot(settings=settings) as dovecot:
         with dovecot.imap(user) as client:
-            for name, one in zip(("2024.01", "2024_01"), MESSAGES):
+            for name, one in zip(("2024.01", "2024_01"), MESSAGES[:2], strict=True):
                 client.create(name)
                 assert client.append(name, None, None, one)[0] == "OK"
         for imported in (2, 0):

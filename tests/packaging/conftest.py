@@ -18,6 +18,9 @@ import time
 
 import pytest
 
+from support import progress
+from support.process import failure
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CACHE = ROOT / "build" / "packaging"
 SUITE = "bookworm"
@@ -83,6 +86,13 @@ def run(*command, timeout=600, check=True, stdin=b""):
     result = subprocess.run([str(word) for word in command], input=stdin, capture_output=True, timeout=timeout)
     assert not check or result.returncode == 0, "{} ended with {}\n{}\n{}".format(
         " ".join(map(str, command)), result.returncode, result.stdout.decode()[-4000:], result.stderr.decode()[-4000:])
+    return result
+
+
+def run_long(*command):
+    """Runs a build or a download, with no limit on total time. Call it in a fixture: the tests' timeouts exclude fixtures."""
+    result = progress.run([str(word) for word in command], 900)
+    assert result.returncode == 0, failure(result.args, result)
     return result
 
 
@@ -156,7 +166,7 @@ def package():
     assert os.geteuid() == 0, "installing a package needs root"
     if "POSTHOUSE_DEB" in os.environ:
         return ROOT / os.environ["POSTHOUSE_DEB"]
-    output = run(ROOT / "tools" / "build-deb", timeout=1500).stdout.decode()
+    output = run_long(ROOT / "tools" / "build-deb").stdout.decode()
     return ROOT / output.split()[-1]
 
 
@@ -173,7 +183,7 @@ def base(package):
     if not directory.is_dir():
         partial = directory.with_suffix(f".{os.getpid()}")
         try:
-            run("debootstrap", "--variant=minbase", f"--include={','.join(names)}", SUITE, partial, timeout=900)
+            run_long("debootstrap", "--variant=minbase", f"--include={','.join(names)}", SUITE, partial)
             run("rm", "-rf", *(partial / "var/cache/apt/archives").glob("*.deb"))
             partial.rename(directory)
         finally:

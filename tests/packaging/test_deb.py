@@ -7,7 +7,7 @@ import pytest
 from conftest import TEMPLATE, control
 
 # The first builds the package and, once, the base system.
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = pytest.mark.timeout(1800, func_only=True)
 
 CONFIG = "/etc/posthouse/posthouse.yaml"
 DATA = "/var/lib/posthouse"

@@ -9,10 +9,10 @@ import os
 import shutil
 
 import pytest
-from conftest import ENVIRONMENT, ROOT, run
+from conftest import ENVIRONMENT, ROOT, run, run_long
 from support.documents import indented_blocks, section
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = pytest.mark.timeout(1800, func_only=True)
 
 USER, PASSWORD = "alice@example.org", "correct-horse-battery"
 MESSAGE = b"From: bob@example.net\r\nTo: alice@example.org\r\nSubject: installed\r\n\r\nfrom source\r\n"
@@ -43,8 +43,8 @@ def installed(tmp_path_factory):
     build, *rest = indented_blocks(section(clone / "README.md", "Run it for real"))
     # With these, ccache recognizes unchanged sources from the clone of an earlier run.
     ccache = [f"CCACHE_BASEDIR={clone}", "CCACHE_NOHASHDIR=true", "CCACHE_DEPEND=true"]
-    result = run("unshare", "--mount", "env", "--chdir", clone, f"PATH={ENVIRONMENT['PATH']}", *ccache,
-                 "sh", "-ec", f'mount --bind "$0" /usr/local\n{SUDO}{build}', prefix, timeout=1700)
+    result = run_long("unshare", "--mount", "env", "--chdir", clone, f"PATH={ENVIRONMENT['PATH']}", *ccache,
+                      "sh", "-ec", f'mount --bind "$0" /usr/local\n{SUDO}{build}', prefix)
     shutil.rmtree(clone)
     return prefix, (result.stdout + result.stderr).decode(), rest
 

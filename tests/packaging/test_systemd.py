@@ -7,7 +7,7 @@ import time
 import pytest
 from test_deb import CONFIG, DATA, add_alice_with_mail, alices_mail, is_serving
 
-pytestmark = pytest.mark.timeout(1800)
+pytestmark = pytest.mark.timeout(1800, func_only=True)
 
 EXPOSURE_MAX = 1.6  # as docs/security.md says
 

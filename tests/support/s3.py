@@ -11,6 +11,7 @@ import socket
 import subprocess
 import time
 
+from support import progress
 from support.process import WITH_US, end
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "posthouse" / "s3"
@@ -18,7 +19,7 @@ CRATE, VERSION = "s3s-fs", "0.17.0"
 ACCESS_KEY, SECRET_KEY = "posthouse", "secret-of-tests"
 BUCKET = "mail"
 OWNER = "posthouse-owner"
-BUILD_SECONDS = 1500
+STALL_SECONDS = 900
 # Rather built soon than fast, but for what every octet goes through.
 HASHES = [f"--config=profile.release.package.{name}.opt-level=2" for name in ("md-5", "sha2")]
 QUICKLY = {"CARGO_PROFILE_RELEASE_OPT_LEVEL": "0", "CARGO_PROFILE_RELEASE_LTO": "off",
@@ -38,10 +39,9 @@ def program():
             env = {**os.environ, **QUICKLY, "PATH": "/usr/bin:/bin:" + os.environ["PATH"], "CARGO_TARGET_DIR": str(CACHE / "target")}
             command = ["cargo", "install", CRATE, "--version", f"={VERSION}", "--features", "binary", "--locked", "--quiet",
                        "--root", directory, *HASHES]  # fmt: skip
-            result = subprocess.run(command, cwd=CACHE, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                                    timeout=BUILD_SECONDS)  # fmt: skip
+            result = progress.run(command, STALL_SECONDS, cwd=CACHE, env=env)
             if result.returncode != 0:
-                raise RuntimeError(f"cargo did not build {CRATE}:\n{result.stderr[-4000:]}")
+                raise RuntimeError(f"cargo did not build {CRATE}:\n{result.stderr.decode()[-4000:]}")
     return binary
 
 

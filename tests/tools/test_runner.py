@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Scheduling and second tries, with a real pytest on a small suite."""
+
+import dataclasses
+import json
+import runpy
+import shutil
+import sys
+
+import pytest
+from testrun import results, retry, scheduler
+from testrun import task as task_module
+from testrun.task import ROOT, Result, Task
+
+# Every test of this suite fails at its first run and passes at its second.
+SUITE = """
+import pathlib
+import pytest
+import sample_model
+from support.checkers import verdict
+
+def is_repeated(name):
+    marker = pathlib.Path(name)
+    existed = marker.exists()
+    marker.touch()
+    return existed
+
+def test_plain():
+    assert is_repeated("plain")
+
+class TestClass:
+    def test_method(self):
+        assert is_repeated("method")
+
+def test_timeout_in_a_model():
+    sample_model.wait(is_repeated("timeout"))
+
+def test_model():
+    sample_model.check(is_repeated("model"))
+
+def test_verdict():
+    with verdict():
+        assert is_repeated("verdict")
+
+def test_hidden_by_cleanup():
+    if not is_repeated("cleanup"):
+        try:
+            sample_model.check(False)
+        finally:
+            raise OSError
+
+@pytest.fixture
+def checked_afterwards():
+    yield
+    sample_model.check(is_repeated("teardown"))
+
+def test_teardown(checked_afterwards):
+    assert is_repeated("call")
+"""
+MODEL = """
+def check(is_right):
+    assert is_right
+
+def wait(is_ready):
+    if not is_ready:
+        raise TimeoutError
+"""
+
+
+@pytest.fixture(autouse=True)
+def tree(tmp_path, monkeypatch):
+    """Makes the runner work in an empty tree."""
+    monkeypatch.setattr(scheduler, "ROOT", tmp_path)
+    monkeypatch.setattr(task_module, "LOGS", tmp_path)
+    monkeypatch.setattr(results, "BUILD", tmp_path / "build")
+    return tmp_path
+
+
+def run(*tasks):
+    lanes = scheduler.Scheduler(list(tasks), 2)
+    lanes.run()
+    retry.run_again(list(tasks), lanes.execute)
+
+
+def short(names):
+    return {name.rpartition("::")[2] for name in names}
+
+
+def test_only_failures_outside_checkers_get_a_second_try(tree):
+    (tree / "tests/sample").mkdir(parents=True)
+    for name in ("conftest.py", "pytest.ini"):
+        shutil.copy(ROOT / "tests" / name, tree / "tests")
+    (tree / "tests/sample/test_sample.py").write_text(SUITE)
+    (tree / "tests/sample/sample_model.py").write_text(MODEL)
+    command = [sys.executable, "-m", "pytest", "-q", "--numprocesses=1", f"--junitxml={tree}/sample-release.xml", "tests/sample"]
+    task = Task("sample:release", command, [], results.read_pytest, env={"PYTHONPATH": str(ROOT / "tests")})
+    run(task)
+    assert short(task.result.late) == {"test_plain", "test_method", "test_timeout_in_a_model"}, task.result.tail
+    assert short(task.result.failures) == {"test_model", "test_verdict", "test_hidden_by_cleanup", "test_teardown"}
+    assert task.result.passed == 3
+
+
+@pytest.mark.parametrize(
+    ("program", "function", "again"),
+    [("queue_test", "keeps_order", ["queue_test"]), ("queue_test", "agrees_with_a_model", []), ("queue_property_test", "keeps_order", [])],
+)
+def test_a_model_test_in_c_gets_no_second_try(program, function, again):
+    task = Task("unit:release", [], [], results.read_meson)
+    results.meson_log(task).parent.mkdir(parents=True)
+    record = {"name": f"posthouse:unit / {program}", "result": "FAIL", "stdout": f"[ RUN      ] {function}\n"}
+    results.meson_log(task).write_text(json.dumps(record))
+    result = results.read_meson(task, 1, "")
+    assert (len(result.failures), result.again) == (1, again)
+
+
+def test_a_checker_failure_in_the_second_try_is_kept():
+    first = Result(failures=["a"], again=["a"])
+    assert not retry.settle(first, Result(failures=["b"]))
+    assert retry.settle(first, Result(failures=["b"], final=["b"]))
+    assert first.failures == ["a", "b"]
+
+
+def test_a_stalled_build_fails_only_the_tasks_that_need_it():
+    build = Task("build", ["sleep", "600"], [], results.read_build, stall_s=1, is_build=True)
+    dependent = Task("dependent", ["true"], ["build"], results.read_single)
+    other = Task("other", ["true"], [], results.read_single)
+    run(build, dependent, other)
+    assert "killed: no output" in build.result.tail
+    assert dependent.result.failures == ["dependent: not run, build failed"]
+    assert other.result == Result(passed=1)
+
+
+def test_a_command_that_cannot_start_fails():
+    task = Task("missing", ["./missing"], [], results.read_single)
+    run(task)
+    assert task.result.failures == ["missing"]
+
+
+def test_a_unit_test_that_hangs_is_killed_and_named(tree):
+    (tree / "meson.build").write_text("""
+project('sample')
+sh = find_program('sh')
+test('passes', sh, args: ['-c', 'echo "[ RUN      ] quick"; echo "[       OK ] quick"'], suite: 'unit')
+test('hangs', sh, args: ['-c', 'echo "[ RUN      ] endless"; sleep 600'], suite: 'unit')
+""")
+    setup = Task("build:release", ["meson", "setup", "build/release"], [], results.read_build)
+    meson_task = runpy.run_path(str(ROOT / "tools/run-tests"))["meson_task"]
+    unit = dataclasses.replace(meson_task("unit:release", [setup.name], [], 1, {}), stall_s=300)
+    scheduler.Scheduler([setup, unit], 1).run()
+    assert unit.result.passed == 1 and unit.result.failures == ["release hangs: endless"], unit.result.tail
+    assert "killed: no output" in unit.result.tail and unit.result.again == ["hangs"]
