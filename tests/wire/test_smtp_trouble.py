@@ -12,6 +12,7 @@ from maildrops import PASSWORD, make_user, without
 from pop3client import session
 from servers import WireServer
 from smtpclient import Smtp
+from support.damage import database
 
 pytestmark = pytest.mark.asan
 
@@ -92,6 +93,19 @@ def test_a_message_for_which_there_is_no_room():
         client.send(MESSAGE)
         client.expect(250)
         client.quit()
+
+
+def test_an_address_with_more_than_64_mib_of_stored_mappings_is_refused(own):
+    user = make_user(own, "other")
+    with database(own) as connection:
+        connection.executemany("INSERT INTO rrt (user, domain, mapping) VALUES ('huge', 'example.org', ?)",
+                               ((f"group:{number}{'x' * (1 << 20)}@example.org",) for number in range(65)))
+    client = Smtp(own).hello()
+    client.send(b"MAIL FROM:<a@example.net>\r\nRCPT TO:<huge@example.org>\r\n" + f"RCPT TO:<{user}>\r\n".encode())
+    client.expect(250)
+    assert client.expect(550) == "5.2.4 The address expands to too many recipients"
+    client.expect(250)
+    client.quit()
 
 
 def test_an_administrator_closes_a_session(own):
