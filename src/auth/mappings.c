@@ -98,7 +98,7 @@ static int read_mappings(struct ph_accounts *accounts, struct ph_bytes source, s
     int result = ph_store_mapping_get(accounts->db, local.len == 0 ? PH_BYTES("*") : local, domain, collect,
                                       &text, err);
     if (result == PH_OK && text.has_overflowed) {
-        result = ph_fail(err, PH_ELIMIT, "%.*s has more than %d octets of mappings", (int)source.len,
+        result = ph_fail(err, PH_ELIMIT, "the mappings of %.*s exceed %d bytes", (int)source.len,
                          (const char *)source.ptr, MAPPINGS_BYTES_MAX);
     }
     if (result == PH_OK) {

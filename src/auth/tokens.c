@@ -90,7 +90,7 @@ static int compare_name(const struct ph_admin_token_row *row, void *ctx)
 static int check_name(struct ph_db *db, struct ph_bytes name, struct ph_error *err)
 {
     if (name.len == 0 || name.len > NAME_MAX_BYTES) {
-        return ph_fail(err, PH_EINVALID, "expected a name of 1 to %d octets", NAME_MAX_BYTES);
+        return ph_fail(err, PH_EINVALID, "expected a name of 1 to %d bytes", NAME_MAX_BYTES);
     }
     struct search search = {.name = name};
     int result = ph_store_admin_token_list(db, compare_name, &search, err);

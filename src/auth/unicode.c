@@ -66,11 +66,11 @@ int ph_unicode_saslprep(struct ph_bytes text, enum ph_saslprep use, struct ph_bu
         return ph_fail(err, PH_EINVALID, "empty text");
     }
     if (text.len > out->max) {
-        return ph_fail(err, PH_ELIMIT, "text longer than %zu octets", out->max);
+        return ph_fail(err, PH_ELIMIT, "text longer than %zu bytes", out->max);
     }
     if (is_printable_ascii(text)) {
         ph_buf_bytes(out, text);
-        return out->has_overflowed ? ph_fail(err, PH_ELIMIT, "text longer than %zu octets", out->max) : PH_OK;
+        return out->has_overflowed ? ph_fail(err, PH_ELIMIT, "text longer than %zu bytes", out->max) : PH_OK;
     }
     if (!ph_utf8_is_valid(text) || ph_bytes_find(text, 0) < text.len) {
         return ph_fail(err, PH_EINVALID, "text is not valid UTF-8 or contains NUL");
@@ -89,7 +89,7 @@ int ph_unicode_saslprep(struct ph_bytes text, enum ph_saslprep use, struct ph_bu
     } else {
         ph_buf_str(out, prepared);
         if (out->has_overflowed) {
-            result = ph_fail(err, PH_ELIMIT, "text longer than %zu octets", out->max);
+            result = ph_fail(err, PH_ELIMIT, "text longer than %zu bytes", out->max);
         }
     }
     ph_wipe_free(&prepared);

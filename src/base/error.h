@@ -20,18 +20,18 @@
 /* X(NAME, number, "name", "what a caller may conclude") */
 #define PH_ERRORS(X)                                                                            \
     X(NOTFOUND, -1, "not found", "what was named does not exist")                               \
-    X(CONFLICT, -2, "conflict", "it exists already, or changed meanwhile")                      \
+    X(CONFLICT, -2, "conflict", "it already exists, or was changed concurrently")               \
     X(LIMIT, -3, "limit", "a size, count or budget is exhausted; the same request fails again") \
     X(DENIED, -4, "denied", "the caller may not do this")                                       \
     X(INVALID, -5, "invalid", "the input breaks a rule; the text says which")                   \
-    X(BUSY, -6, "busy", "somebody else holds it; later it may go")                              \
+    X(BUSY, -6, "busy", "the resource is in use; a retry may succeed")                          \
     X(UNAVAILABLE, -7, "unavailable", "a needed part does not work now; nothing was changed")   \
     X(UNKNOWN_OUTCOME, -8, "unknown outcome",                                                   \
       "a write may or may not have taken effect; repeat it unchanged")                          \
     X(CORRUPT, -9, "corrupt", "stored data breaks its own rules")                               \
     X(BUG, -10, "bug", "a state that our own code should not reach")                            \
-    X(OVERQUOTA, -11, "over quota", "the account has no room for it until mail is deleted")     \
-    X(FULL, -12, "full", "the disk has no room; the same request succeeds once it has")
+    X(OVERQUOTA, -11, "over quota", "the account is over quota until mail is deleted")          \
+    X(FULL, -12, "full", "the disk is full; the same request succeeds once space is freed")
 
 enum {
     PH_OK = 0,

@@ -154,7 +154,7 @@ def assert_true(crowd, places, some_broke_off=False):
 
 def unexcused(crowd, places, since, until):
     """Troubles of that time, but for those about a message of the other datacenter that had its UID before all its rows."""
-    early = {place.name for place in places if any("a message has not arrived" in line.get("reason", "") for line in place.events("trouble"))}
+    early = {place.name for place in places if any("a message has not been fully replicated" in line.get("reason", "") for line in place.events("trouble"))}
     return [(when, name, work, text) for when, name, work, text in crowd.troubles
             if since < when < until and not (name in early and "[UNAVAILABLE]" in text)]  # fmt: skip
 
@@ -582,7 +582,7 @@ def go_over(places, profile):
         place.reload()
     deadline = time.monotonic() + 2 * REST_SECONDS
     while (ended := places[0].cli("schema", "upgrade", "--profile", profile, check=False, timeout=1800)).returncode != 0:
-        assert b"must reload" in ended.stderr and time.monotonic() < deadline, ended.stderr
+        assert b"must first stop or reload" in ended.stderr and time.monotonic() < deadline, ended.stderr
         time.sleep(1)
     await_same(lambda place: [line["profile"] for line in place.events("serving-again")][-1:], places, [profile])
 
