@@ -22,6 +22,8 @@ C_FLAGS = [
     "-xc", "-std=gnu17", "-Isrc", "-include", "src/base/banned.h",
     "-D_GNU_SOURCE", "-D_FILE_OFFSET_BITS=64", '-DPH_VERSION="0"', "-DPH_WITH_CASSANDRA",
 ]  # fmt: skip
+# The static analyzer's budget per function. Most of clang-tidy's time goes to functions that exhaust it; the default is 225000.
+ANALYZER_FLAGS = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=50000"]
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.M)
 
 
@@ -79,7 +81,7 @@ class Linters:
         """Checks one file per run, because clang-tidy 14 carries state from one file to the next. A header has its own run."""
         version = self.version("clang-tidy")
         for path in files:
-            command = ["clang-tidy", "--quiet", "--config-file=.clang-tidy", path, "--", *C_FLAGS]
+            command = ["clang-tidy", "--quiet", "--config-file=.clang-tidy", path, "--", *C_FLAGS, *ANALYZER_FLAGS]
             inputs = [".clang-tidy", *self.with_includes(path, "src/base/banned.h")]
             yield Job(f"clang-tidy {path}", [version, *command], inputs, functools.partial(self.findings, command))
 
