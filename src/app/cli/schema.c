@@ -148,6 +148,7 @@ static const struct {
     {"OLD_KEYS_", "messages by mailbox: migration from another profile to lwt"},
     {"POP3_", "maildrops: delivery, login, deletion, repair"},
     {"MAILDROP_", "maildrop lock: POP3"},
+    {"COPY_CLAIM_", "claims of concurrent copies: IMAP, JMAP"},
     {"IMPORT", "import"},
     {"CONTENT_", "content: delivery, reading, deletion"},
     {"BLOB", "content: delivery, reading, deletion"},
