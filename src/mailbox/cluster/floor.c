@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/cache.h"
 #include "base/jobs.h"
 #include "base/mem.h"
 #include "mailbox/news.h"
@@ -18,6 +19,7 @@ enum {
 };
 
 struct slot {
+    struct ph_cache_entry entry;
     struct ph_uuid mailbox;
     size_t deleted;
     /* What was too young for the floor when it was deleted. */
@@ -35,7 +37,7 @@ struct ph_floors {
     bool is_stopping;
     bool is_asked;   /* one at a time: it may take long */
     uint64_t due_us; /* none of the slots' is earlier; 0: none has one */
-    struct slot slots[SLOTS];
+    struct ph_cache slots;
 };
 
 struct raise {
@@ -63,6 +65,10 @@ int ph_floors_new(const struct ph_floors_options *options, struct ph_floors **ou
     }
     pthread_mutex_init(&floors->lock, NULL);
     pthread_cond_init(&floors->is_idle, NULL);
+    ph_cache_init(&floors->slots, &(struct ph_cache_options){.entry_size = sizeof(struct slot),
+                                                             .entries_max = SLOTS,
+                                                             .ways = 1,
+                                                             .ttl = PH_CACHE_FOREVER});
     *out_floors = floors;
     return PH_OK;
 }
@@ -76,6 +82,7 @@ void ph_floors_free(struct ph_floors **floors)
         ph_jobs_free(&(*floors)->jobs);
         pthread_cond_destroy(&(*floors)->is_idle);
         pthread_mutex_destroy(&(*floors)->lock);
+        ph_cache_fini(&(*floors)->slots);
         free(*floors);
         *floors = NULL;
     }
@@ -83,14 +90,20 @@ void ph_floors_free(struct ph_floors **floors)
 
 /* ---- Counting ---- */
 
+static bool has_mailbox(const void *item, const void *key)
+{
+    const struct slot *slot = item;
+    return ph_uuid_eq(&slot->mailbox, key);
+}
+
 static struct slot *slot_of(struct ph_floors *floors, const struct ph_uuid *mailbox)
 {
     /* Ids of mailboxes are hashes of names. */
-    uint32_t hash;
-    memcpy(&hash, mailbox->b, sizeof hash);
-    struct slot *slot = &floors->slots[hash % SLOTS];
-    if (!ph_uuid_eq(&slot->mailbox, mailbox)) {
-        *slot = (struct slot){.mailbox = *mailbox};
+    const uint32_t hash = ph_hash_digest(mailbox->b);
+    struct slot *slot = ph_cache_get(&floors->slots, hash, has_mailbox, mailbox, 0);
+    if (slot == NULL) {
+        slot = ph_cache_put(&floors->slots, hash, has_mailbox, mailbox, 0,
+                            &(struct slot){.mailbox = *mailbox}, NULL);
     }
     return slot;
 }
@@ -267,8 +280,7 @@ void ph_floors_ask(struct ph_floors *floors, const struct ph_uuid *mailbox)
 /* The first slot from *AT on that is due. */
 static bool take_due(struct ph_floors *floors, uint64_t now_us, size_t *at, struct raise *out_raise)
 {
-    while (*at < SLOTS) {
-        struct slot *slot = &floors->slots[(*at)++];
+    for (struct slot *slot; (slot = ph_cache_next(&floors->slots, at)) != NULL;) {
         if (slot->due_us >= now_us) {
             note_due(floors, slot->due_us);
         } else if (slot->due_us != 0) {

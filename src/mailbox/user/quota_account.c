@@ -18,56 +18,46 @@ static uint64_t now_us(const struct ph_quotas *quotas)
 
 /* ---- The list ---- */
 
-static size_t bucket_of(struct ph_bytes user)
+static bool has_user(const void *item, const void *key)
 {
-    uint64_t hash = 0xCBF29CE484222325U;
-    for (size_t i = 0; i < user.len; i++) {
-        hash = (hash ^ user.ptr[i]) * 0x100000001B3U; /* FNV-1a */
-    }
-    return (size_t)((hash ^ (hash >> 32)) % PH_QUOTA_BUCKETS);
+    const struct ph_quota_account *account = item;
+    return ph_bytes_eq(ph_bytes_of(account->user, account->user_len), *(const struct ph_bytes *)key);
 }
 
 static void drop_unused(struct ph_quotas *quotas)
 {
-    size_t before = quotas->count;
-    for (size_t i = 0; i < PH_QUOTA_BUCKETS && quotas->count == before; i++) {
+    size_t before = quotas->accounts.count;
+    for (size_t i = 0; i < PH_QUOTA_BUCKETS && quotas->accounts.count == before; i++) {
         quotas->hand = (quotas->hand + 1) % PH_QUOTA_BUCKETS;
-        struct ph_quota_account **at = &quotas->buckets[quotas->hand];
-        while (*at != NULL) {
-            struct ph_quota_account *account = *at;
-            if (account->users > 0) {
-                at = &account->next;
-                continue;
+        struct ph_map_node *next;
+        for (struct ph_map_node *node = ph_map_bucket(&quotas->accounts, quotas->hand); node != NULL;
+             node = next) {
+            struct ph_quota_account *account = (struct ph_quota_account *)node;
+            next = node->next;
+            if (account->users == 0) {
+                ph_map_remove(&quotas->accounts, node);
+                free(account);
             }
-            *at = account->next;
-            free(account);
-            quotas->count--;
         }
     }
 }
 
 struct ph_quota_account *ph_quota_account_find(struct ph_quotas *quotas, struct ph_bytes user)
 {
-    struct ph_quota_account *account = quotas->buckets[bucket_of(user)];
-    while (account != NULL && !ph_bytes_eq(ph_bytes_of(account->user, account->user_len), user)) {
-        account = account->next;
-    }
-    return account;
+    return ph_map_find(&quotas->accounts, ph_hash_bytes(user), has_user, &user);
 }
 
 struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct ph_bytes user)
 {
     struct ph_quota_account *account = ph_quota_account_find(quotas, user);
     if (account == NULL) {
-        if (quotas->count >= PH_QUOTA_ACCOUNTS_MAX) {
+        if (quotas->accounts.count >= PH_QUOTA_ACCOUNTS_MAX) {
             drop_unused(quotas);
         }
         account = ph_zalloc(sizeof *account + user.len + 1);
         memcpy(account->user, user.ptr, user.len);
         account->user_len = user.len;
-        account->next = quotas->buckets[bucket_of(user)];
-        quotas->buckets[bucket_of(user)] = account;
-        quotas->count++;
+        ph_map_add(&quotas->accounts, &account->node, ph_hash_bytes(user));
     }
     account->users++;
     return account;
@@ -176,6 +166,7 @@ struct ph_quotas *ph_quotas_new(struct ph_mailboxes *mailboxes, const struct ph_
     quotas->options = *options;
     pthread_mutex_init(&quotas->lock, NULL);
     pthread_mutex_init(&quotas->watch_lock, NULL);
+    ph_map_init_fixed(&quotas->accounts, PH_QUOTA_BUCKETS);
     return quotas;
 }
 
@@ -184,13 +175,7 @@ void ph_quotas_free(struct ph_quotas **quotas)
     if (*quotas == NULL) {
         return;
     }
-    for (size_t i = 0; i < PH_QUOTA_BUCKETS; i++) {
-        while ((*quotas)->buckets[i] != NULL) {
-            struct ph_quota_account *account = (*quotas)->buckets[i];
-            (*quotas)->buckets[i] = account->next;
-            free(account);
-        }
-    }
+    ph_map_fini(&(*quotas)->accounts, free);
     pthread_mutex_destroy(&(*quotas)->watch_lock);
     pthread_mutex_destroy(&(*quotas)->lock);
     free(*quotas);

@@ -10,13 +10,14 @@
 
 #include <pthread.h>
 
+#include "base/map.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/quota.h"
 
 enum { PH_QUOTA_BUCKETS = 4096, PH_QUOTA_ACCOUNTS_MAX = 65536 };
 
 struct ph_quota_account {
-    struct ph_quota_account *next;
+    struct ph_map_node node;
     unsigned users;          /* who may touch it without the lock of the list; plans under way are some */
     struct ph_usage pending; /* of plans under way */
     struct ph_usage added;   /* all that was ever taken: by it a reader sees what came meanwhile */
@@ -42,9 +43,8 @@ struct ph_quotas {
     bool has_looked;
     uint64_t looked_us;
     uint64_t generation; /* one more with every limit that is set here */
-    size_t count;
-    size_t hand; /* where room for new entries is looked for next */
-    struct ph_quota_account *buckets[PH_QUOTA_BUCKETS];
+    uint32_t hand;       /* where room for new entries is looked for next */
+    struct ph_map accounts;
     /* Held while it is called. */
     pthread_mutex_t watch_lock;
     void (*crossed)(void *ctx, struct ph_bytes user, unsigned percent);

@@ -19,7 +19,7 @@ struct ph_views {
     const struct ph_mailbox_caps *caps;
     size_t state_bytes;
     pthread_mutex_t lock;
-    struct ph_view *buckets[BUCKETS];
+    struct ph_map by_mailbox;
     struct ph_view *oldest; /* of those without a user */
     struct ph_view *newest;
     size_t idle_bytes;
@@ -33,6 +33,7 @@ struct ph_views *ph_views_new(const struct ph_mailbox_caps *caps, size_t state_b
     views->caps = caps;
     views->state_bytes = state_bytes;
     pthread_mutex_init(&views->lock, NULL);
+    ph_map_init(&views->by_mailbox, BUCKETS);
     return views;
 }
 
@@ -47,8 +48,9 @@ void ph_view_forget_missed(struct ph_view *view)
     view->last_missed = &view->missed;
 }
 
-static void view_free(struct ph_view *view)
+static void view_free(void *item)
 {
+    struct ph_view *view = item;
     ph_view_forget_missed(view);
     ph_view_list_unref(&view->list);
     ph_keywords_fini(&view->keywords);
@@ -62,35 +64,21 @@ void ph_views_free(struct ph_views **views)
     if (*views == NULL) {
         return;
     }
-    for (unsigned i = 0; i < BUCKETS; i++) {
-        while ((*views)->buckets[i] != NULL) {
-            struct ph_view *view = (*views)->buckets[i];
-            (*views)->buckets[i] = view->next;
-            view_free(view);
-        }
-    }
+    ph_map_fini(&(*views)->by_mailbox, view_free);
     pthread_mutex_destroy(&(*views)->lock);
     free(*views);
     *views = NULL;
 }
 
-static struct ph_view **bucket_of(struct ph_views *views, const struct ph_uuid *mailbox)
+static bool has_mailbox(const void *item, const void *key)
 {
-    uint64_t a;
-    uint64_t b;
-    memcpy(&a, mailbox->b, sizeof a);
-    memcpy(&b, mailbox->b + sizeof a, sizeof b);
-    uint64_t hash = (a ^ (b * 0x9E3779B97F4A7C15U)) * 0xD6E8FEB86659FD93U;
-    return &views->buckets[(hash >> 32) % BUCKETS];
+    const struct ph_view *view = item;
+    return ph_uuid_eq(&view->mailbox, key);
 }
 
-static struct ph_view **find(struct ph_views *views, const struct ph_uuid *mailbox)
+static struct ph_view *find(const struct ph_views *views, const struct ph_uuid *mailbox)
 {
-    struct ph_view **place = bucket_of(views, mailbox);
-    while (*place != NULL && !ph_uuid_eq(&(*place)->mailbox, mailbox)) {
-        place = &(*place)->next;
-    }
-    return place;
+    return ph_map_find(&views->by_mailbox, ph_hash_uuid(mailbox), has_mailbox, mailbox);
 }
 
 /* Of the views without a user. */
@@ -114,8 +102,7 @@ static void link_idle(struct ph_views *views, struct ph_view *view)
 struct ph_view *ph_views_take(struct ph_views *views, const struct ph_uuid *mailbox, bool can_make)
 {
     pthread_mutex_lock(&views->lock);
-    struct ph_view **place = find(views, mailbox);
-    struct ph_view *view = *place;
+    struct ph_view *view = find(views, mailbox);
     if (view != NULL && view->users == 0) {
         unlink_idle(views, view);
     } else if (view == NULL && can_make) {
@@ -127,7 +114,7 @@ struct ph_view *ph_views_take(struct ph_views *views, const struct ph_uuid *mail
         pthread_cond_init(&view->loaded, NULL);
         view->list = ph_view_list_new();
         view->last_missed = &view->missed;
-        *place = view;
+        ph_map_add(&views->by_mailbox, &view->node, ph_hash_uuid(mailbox));
     }
     if (view != NULL) {
         view->users++;
@@ -139,14 +126,14 @@ struct ph_view *ph_views_take(struct ph_views *views, const struct ph_uuid *mail
 bool ph_views_have(struct ph_views *views, const struct ph_uuid *mailbox)
 {
     pthread_mutex_lock(&views->lock);
-    bool has = *find(views, mailbox) != NULL;
+    bool has = find(views, mailbox) != NULL;
     pthread_mutex_unlock(&views->lock);
     return has;
 }
 
 void ph_views_release(struct ph_views *views, struct ph_view *view)
 {
-    struct ph_view *freed = NULL;
+    struct ph_view *freed = NULL; /* linked by `older` */
     pthread_mutex_lock(&views->lock);
     if (--view->users == 0) {
         /* Nobody else has it, so its lock is not needed. */
@@ -162,16 +149,16 @@ void ph_views_release(struct ph_views *views, struct ph_view *view)
             is_kept = true;
             unlink_idle(views, victim);
             if (!victim->was_removed) {
-                *find(views, &victim->mailbox) = victim->next;
+                ph_map_remove(&views->by_mailbox, &victim->node);
             }
-            victim->next = freed;
+            victim->older = freed;
             freed = victim;
         }
     }
     pthread_mutex_unlock(&views->lock);
     while (freed != NULL) {
         struct ph_view *victim = freed;
-        freed = victim->next;
+        freed = victim->older;
         view_free(victim);
     }
 }
@@ -181,8 +168,7 @@ static void remove_from_registry(struct ph_views *views, struct ph_view *view)
 {
     pthread_mutex_lock(&views->lock);
     if (!view->was_removed) {
-        *find(views, &view->mailbox) = view->next;
-        view->next = NULL;
+        ph_map_remove(&views->by_mailbox, &view->node);
         view->was_removed = true;
     }
     pthread_mutex_unlock(&views->lock);

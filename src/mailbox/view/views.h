@@ -11,6 +11,7 @@
 
 #include <pthread.h>
 
+#include "base/map.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/news.h"
 #include "mailbox/view/keywords.h"
@@ -32,7 +33,7 @@ enum ph_view_state {
 struct ph_view_missed;
 
 struct ph_view {
-    struct ph_view *next; /* in the registry's bucket; with the next four, under its lock */
+    struct ph_map_node node; /* in the registry; with the next four, under its lock */
     struct ph_view *older;
     struct ph_view *newer;
     unsigned users;
