@@ -40,7 +40,7 @@ def installed(tmp_path_factory):
     directory = tmp_path_factory.mktemp("readme")
     clone, prefix = clone_working_tree(directory), directory / "prefix"
     prefix.mkdir(mode=0o755)
-    build, *rest = indented_blocks(section(clone / "README.md", "Run it for real"))
+    build, *rest = indented_blocks(section(clone / "README.md", "Install"))
     # With these, ccache recognizes unchanged sources from the clone of an earlier run.
     ccache = [f"CCACHE_BASEDIR={clone}", "CCACHE_NOHASHDIR=true", "CCACHE_DEPEND=true"]
     result = run_long("unshare", "--mount", "env", "--chdir", clone, f"PATH={ENVIRONMENT['PATH']}", *ccache,
