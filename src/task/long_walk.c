@@ -3,8 +3,6 @@
 
 #include <time.h>
 
-#include "store/task_progress.h"
-
 enum { TELL_MS = 1000, PAUSE_MS = 100, PATIENCE_MS = 60 * 1000, RETRY_MS = 2000, HURRY = 20 };
 /* What a slow store cost is caught up on, but not with all its hours at once. */
 static const uint64_t BEHIND_MAX_US = 1000000;
@@ -66,8 +64,8 @@ int ph_long_walk_pace(struct ph_long_walk *walk, uint64_t rows, struct ph_error 
 
 /* ---- The place ---- */
 
-/* POSITION NULL: it is forgotten. */
-static int note(struct ph_long_walk *walk, const int64_t *position, struct ph_error *err)
+int ph_long_walk_write_checkpoint(struct ph_long_walk *walk, const struct ph_bytes *position,
+                                  struct ph_error *err)
 {
     if (walk->is_dry_run) {
         return PH_OK;
@@ -79,8 +77,7 @@ static int note(struct ph_long_walk *walk, const int64_t *position, struct ph_er
     if (position == NULL) {
         ph_store_task_progress_remove(&plan, ph_bytes_str(walk->task));
     } else {
-        const struct ph_task_progress progress = {ph_bytes_of(position, sizeof *position),
-                                                  ph_bytes_str(walk->passes[walk->pass])};
+        const struct ph_task_progress progress = {*position, ph_bytes_str(walk->passes[walk->pass])};
         ph_store_task_progress_put(&plan, ph_bytes_str(walk->task), &progress,
                                    (int64_t)(ph_real_us(walk->clock) / 1000));
     }
@@ -93,7 +90,8 @@ int ph_long_walk_save(struct ph_long_walk *walk, int64_t position, struct ph_err
 {
     walk->position = position;
     walk->saved_ms = ph_mono_ms(walk->clock);
-    return note(walk, &position, err);
+    const struct ph_bytes bytes = ph_bytes_of(&position, sizeof position);
+    return ph_long_walk_write_checkpoint(walk, &bytes, err);
 }
 
 static void take_place(struct ph_long_walk *walk, const struct ph_task_progress *progress)
@@ -108,27 +106,39 @@ static void take_place(struct ph_long_walk *walk, const struct ph_task_progress 
     }
 }
 
-/* Who starts anew forgets the place at once: interrupted early, he is not to go on behind it. */
+int ph_long_walk_read_checkpoint(struct ph_long_walk *walk, struct ph_arena *arena,
+                                 struct ph_task_progress *out_checkpoint, bool *out_exists,
+                                 struct ph_error *err)
+{
+    *out_exists = false;
+    if (walk->starts_anew || walk->is_dry_run) {
+        /* Delete it now, so that a restart that is interrupted early does not resume from the old checkpoint. */
+        return ph_long_walk_write_checkpoint(walk, NULL, err);
+    }
+    struct ph_error failure = {0};
+    int result =
+        ph_store_task_progress_get(walk->db, ph_bytes_str(walk->task), arena, out_checkpoint, &failure);
+    *out_exists = result == PH_OK;
+    if (result == PH_OK || result == PH_ENOTFOUND) {
+        return PH_OK;
+    }
+    *err = failure;
+    return result;
+}
+
 static int find_place(struct ph_long_walk *walk, struct ph_error *err)
 {
     walk->pass = 0;
     walk->position = PH_WALK_START;
-    if (walk->starts_anew || walk->is_dry_run) {
-        return note(walk, NULL, err);
-    }
     struct ph_arena arena;
-    struct ph_task_progress progress;
-    struct ph_error trouble = {0};
+    struct ph_task_progress checkpoint = {0};
+    bool exists = false;
     ph_arena_init(&arena, 512);
-    int result = ph_store_task_progress_get(walk->db, ph_bytes_str(walk->task), &arena, &progress, &trouble);
-    if (result == PH_OK) {
-        take_place(walk, &progress);
+    int result = ph_long_walk_read_checkpoint(walk, &arena, &checkpoint, &exists, err);
+    if (exists) {
+        take_place(walk, &checkpoint);
     }
     ph_arena_fini(&arena);
-    if (result == PH_OK || result == PH_ENOTFOUND) {
-        return PH_OK;
-    }
-    *err = trouble;
     return result;
 }
 
@@ -140,8 +150,8 @@ static bool is_transient(int result)
 }
 
 /* Trouble lasts as long as nothing more is settled or done. */
-static int run_pass(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_error *err),
-                    struct ph_error *err)
+int ph_long_walk_retry(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_error *err),
+                       struct ph_error *err)
 {
     uint64_t trouble_ms = 0;
     int64_t from = walk->position;
@@ -173,10 +183,10 @@ int ph_long_walk_run(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_
 {
     int result = find_place(walk, err);
     while (result == PH_OK && walk->passes[walk->pass] != NULL) {
-        result = run_pass(walk, run, err);
+        result = ph_long_walk_retry(walk, run, err);
         if (result == PH_OK) {
             walk->pass++;
-            result = walk->passes[walk->pass] == NULL ? note(walk, NULL, err)
+            result = walk->passes[walk->pass] == NULL ? ph_long_walk_write_checkpoint(walk, NULL, err)
                                                       : ph_long_walk_save(walk, PH_WALK_START, err);
         }
     }

@@ -10,6 +10,7 @@
 #define PH_TASK_LONG_WALK_H
 
 #include "store/cluster/walk.h"
+#include "store/task_progress.h"
 
 struct ph_long_walk {
     /* The caller's; what is left out is 0. */
@@ -59,5 +60,18 @@ int ph_long_walk_save(struct ph_long_walk *walk, int64_t position, struct ph_err
  * was, after a failure of the store, unless that lasts for a minute without headway. */
 int ph_long_walk_run(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_error *err),
                      struct ph_error *err) PH_MUST_USE;
+
+/* The steps of ph_long_walk_run, for a task whose position is not a token. */
+
+/* Reads the checkpoint into ARENA. Finds none in a dry run, or after a restart, which deletes the checkpoint. */
+int ph_long_walk_read_checkpoint(struct ph_long_walk *walk, struct ph_arena *arena,
+                                 struct ph_task_progress *out_checkpoint, bool *out_exists,
+                                 struct ph_error *err) PH_MUST_USE;
+/* Saves POSITION in the current pass as the checkpoint; NULL deletes it. Does nothing in a dry run. */
+int ph_long_walk_write_checkpoint(struct ph_long_walk *walk, const struct ph_bytes *position,
+                                  struct ph_error *err) PH_MUST_USE;
+/* Calls RUN, and again after a transient failure. Gives up after a minute without a change of `position` or `headway`. */
+int ph_long_walk_retry(struct ph_long_walk *walk, int (*run)(void *ctx, struct ph_error *err),
+                       struct ph_error *err) PH_MUST_USE;
 
 #endif

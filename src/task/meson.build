@@ -24,6 +24,7 @@ sources = files(
   'repair/long_gone.c',
   'repair/orphans.c',
   'repair/recompute_counters.c',
+  'repair/repair.c',
 )
 needs = [jansson, openssl]
 unit_tests = files(

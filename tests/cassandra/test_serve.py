@@ -185,7 +185,7 @@ def test_status_names_keyspace_profile_and_nodes(nodes):
     assert f"keyspace      {cassandra['keyspace']}, profile lwt-free\n" in text
 
 
-@pytest.mark.parametrize("words", [["check"], ["backup", "/tmp/nowhere"], ["restore", "/tmp/nowhere"]])
+@pytest.mark.parametrize("words", [["backup", "/tmp/nowhere"], ["restore", "/tmp/nowhere"]])
 def test_what_is_for_the_embedded_store_says_what_to_use(nodes, words):
     result = nodes[0].cli(*words, check=False)
     assert result.returncode == 65

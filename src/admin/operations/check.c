@@ -113,7 +113,7 @@ static int check_text_index(struct checking *checking, bool is_repairing, struct
         result = ph_text_index_rebuild(op->admin->mailboxes, op->err);
     }
     char text[64];
-    snprintf(text, sizeof text, "%llu entries", (unsigned long long)damaged);
+    snprintf(text, sizeof text, "%llu damaged entries", (unsigned long long)damaged);
     const struct ph_check_finding finding = {
         .kind = PH_CHECK_TEXT_INDEX, .is_repaired = is_repairing, .text = text};
     counts->found++;
@@ -124,10 +124,13 @@ static int check_text_index(struct checking *checking, bool is_repairing, struct
 int ph_op_check(struct ph_operation *op)
 {
     if (!ph_db_traits(op->admin->db)->is_local) {
-        return ph_fail(
-            op->err, PH_EINVALID,
-            "check is for the embedded store. On Cassandra: `posthouse schema check` for the tables, "
-            "`nodetool repair` for the copies, `posthouse fix-pop3-inconsistencies` for maildrops; see docs/cassandra.md");
+        return ph_op_check_keyspace(op);
+    }
+    static const char *const cassandra_only[] = {"rate", "wait"};
+    for (size_t i = 0; i < sizeof cassandra_only / sizeof cassandra_only[0]; i++) {
+        if (json_object_get(op->request->arguments, cassandra_only[i]) != NULL) {
+            return ph_fail(op->err, PH_EINVALID, "check takes --%s only on Cassandra", cassandra_only[i]);
+        }
     }
     if (op->is_rehearsal) {
         return PH_OK;

@@ -52,14 +52,10 @@ ph_operation_run ph_op_backup;
 ph_operation_run ph_op_check;
 /* operations_connection.c */
 ph_operation_run ph_op_connection_list, ph_op_connection_close;
-/* operations_counters.c */
-ph_operation_run ph_op_recompute_counters;
 /* operations_denormalize.c */
 ph_operation_run ph_op_denormalize;
 /* operations_expire.c */
 ph_operation_run ph_op_expire, ph_op_mailbox_clear;
-/* operations_fix.c */
-ph_operation_run ph_op_fix_pop3;
 /* operations_health.c */
 ph_operation_run ph_op_health;
 /* operations_transfer.c */
@@ -70,14 +66,10 @@ ph_operation_run ph_op_deleted_list, ph_op_deleted_restore, ph_op_deleted_purge;
 ph_operation_run ph_op_history;
 /* operations_index.c */
 ph_operation_run ph_op_index_status, ph_op_index_rebuild;
-/* operations_listings.c */
-ph_operation_run ph_op_solve_messages;
-/* operations_orphans.c */
-ph_operation_run ph_op_remove_orphans;
 /* operations_recompute.c */
 ph_operation_run ph_op_recompute_quotas;
-/* operations_solve.c */
-ph_operation_run ph_op_solve_mailboxes;
+/* repair.c: the repair that the operation is named after, and `check` on Cassandra */
+ph_operation_run ph_op_repair, ph_op_check_keyspace;
 /* operations_metrics.c */
 ph_operation_run ph_op_metrics;
 /* operations_status.c */
@@ -104,11 +96,6 @@ int ph_op_text_or(struct ph_operation *op, const char *key, struct ph_bytes fall
 /* A number of decimal digits, up to MAX; FALLBACK where it is missing. */
 int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback, unsigned max,
                     unsigned *out_number) PH_MUST_USE;
-/* The argument "wait", in seconds: how long what seems wrong has to become right. 0 ms where it is missing. */
-int ph_op_second_look(struct ph_operation *op, unsigned *out_ms) PH_MUST_USE;
-/* How fast a walk through a table goes: by the argument "rate", rows a second; or with "scrub" slowly, and yet so that it is through before
- * it comes round again. */
-int ph_op_pace(struct ph_operation *op, unsigned *out_rows_per_second, uint64_t *out_within_ms) PH_MUST_USE;
 /* The argument "user" in canonical form; PH_ENOTFOUND where there is no such user. */
 int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user) PH_MUST_USE;
 

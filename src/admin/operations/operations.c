@@ -49,13 +49,13 @@ static const struct operation {
     {"deliver", ph_op_deliver},
     {"check", ph_op_check},
     {"expire", ph_op_expire},
-    {"fix-pop3-inconsistencies", ph_op_fix_pop3},
-    {"solve-mailbox-inconsistencies", ph_op_solve_mailboxes},
-    {"solve-message-inconsistencies", ph_op_solve_messages},
-    {"recompute-counters", ph_op_recompute_counters},
+    {"fix-pop3-inconsistencies", ph_op_repair},
+    {"solve-mailbox-inconsistencies", ph_op_repair},
+    {"solve-message-inconsistencies", ph_op_repair},
+    {"recompute-counters", ph_op_repair},
     {"recompute-quotas", ph_op_recompute_quotas},
     {"denormalize-metadata", ph_op_denormalize},
-    {"remove-orphaned-content", ph_op_remove_orphans},
+    {"remove-orphaned-content", ph_op_repair},
     {"index status", ph_op_index_status},
     {"index rebuild", ph_op_index_rebuild},
     {"history", ph_op_history},
@@ -90,7 +90,7 @@ static const struct task {
 } tasks[] = {
     {"account export", "user"},
     {"account import", "user name dry-run"},
-    {"check", "full repair scrub dry-run"},
+    {"check", "full repair scrub rate wait dry-run"},
     {"expire", "name mailbox age rate dry-run"},
     {"deleted purge", "user id days dry-run"},
     {"deleted restore", "user id origins mailbox"},
@@ -272,16 +272,6 @@ int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback,
     return PH_OK;
 }
 
-int ph_op_pace(struct ph_operation *op, unsigned *out_rows_per_second, uint64_t *out_within_ms)
-{
-    enum { ROWS_PER_SECOND = 500, SCRUB_ROWS_PER_SECOND = 100, RATE_MAX = 10000000 };
-    static const uint64_t DAY_MS = UINT64_C(24) * 3600 * 1000;
-    bool is_scrub = json_is_true(json_object_get(op->request->arguments, "scrub"));
-    *out_within_ms = is_scrub ? (op->admin->scrub_days == 0 ? 1 : op->admin->scrub_days) * DAY_MS : 0;
-    return ph_op_number_or(op, "rate", is_scrub ? SCRUB_ROWS_PER_SECOND : ROWS_PER_SECOND, RATE_MAX,
-                           out_rows_per_second);
-}
-
 int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
 {
     struct ph_bytes text = {0};
@@ -307,15 +297,6 @@ bool ph_op_is_time_to_tell(struct ph_operation *op)
     }
     op->told_ms = now_ms;
     return true;
-}
-
-int ph_op_second_look(struct ph_operation *op, unsigned *out_ms)
-{
-    enum { SECONDS_MAX = 3600 };
-    unsigned seconds = 0;
-    int result = ph_op_number_or(op, "wait", 0, SECONDS_MAX, &seconds);
-    *out_ms = seconds * 1000;
-    return result;
 }
 
 int ph_op_went_on(struct ph_operation *op, const struct ph_op_progress *progress)

@@ -367,7 +367,7 @@ const struct ph_cli_command ph_cli_commands[] = {
     {
         .name = "check",
         .arguments = "",
-        .options = OPTION(FULL) | OPTION(REPAIR),
+        .options = OPTION(FULL) | OPTION(REPAIR) | OPTION(RATE) | OPTION(WAIT),
         .output = PH_CLI_OUTPUT_FINDINGS,
         .columns = "kind state user name message content text",
         .summary = "Check the store for inconsistencies while it is in use: exit code 65 if any are found.",
@@ -376,7 +376,11 @@ const struct ph_cli_command ph_cli_commands[] = {
                 "the start of each blob. --repair fixes whatever can be derived from intact data, and "
                 "exits with 65 only if problems remain. No message in a mailbox is deleted, even if its "
                 "content is damaged. --repair also removes data that no mailbox or list refers to, which "
-                "the periodic scrub does not.",
+                "the periodic scrub does not. On Cassandra, check runs solve-mailbox-inconsistencies, "
+                "solve-message-inconsistencies, fix-pop3-inconsistencies and remove-orphaned-content, "
+                "always from the start, and as a dry run unless --repair is given. In a keyspace shared "
+                "with James, recompute-counters replaces remove-orphaned-content. --rate and --wait apply "
+                "only to Cassandra, and --full only to the embedded store.",
     },
     {
         .name = "fix-pop3-inconsistencies",

@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 
-#include "base/mem.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/deferred/list_floor.h"
@@ -12,13 +11,11 @@
 #include "store/message/id.h"
 #include "store/message/metadata_walk.h"
 #include "store/message/view.h"
-#include "task/long_walk.h"
 #include "task/repair/long_gone.h"
+#include "task/repair/repair-private.h"
 
 enum {
     BATCH = 64,
-    DOUBTS_MAX = 1024,
-    SECOND_LOOK_MS = 10 * 1000,
     ROUNDS_MAX = 6, /* of mending; what is wrong after them changes all the time */
 };
 
@@ -35,14 +32,8 @@ struct doubt {
 };
 
 struct fix {
-    const struct ph_fix_listings_options *options;
-    struct ph_fix_listings_counts *counts;
+    struct ph_repair_run run;
     struct ph_db *db;
-    struct ph_long_walk walk;
-    int64_t token; /* of the last row */
-    struct doubt *doubts;
-    size_t doubt_count;
-    uint64_t doubted_ms;       /* the last of them */
     struct doubt batch[BATCH]; /* messages whose rows in the lists are to be looked for */
     size_t batch_count;
     struct ph_long_gone gone;   /* from the mailbox at hand */
@@ -50,56 +41,18 @@ struct fix {
     struct ph_arena floor_arena;
 };
 
-static const struct {
-    const char *name;
-    const char *repair;
-} kinds[] = {{"", ""},
-#define KIND(upper, name, meaning, repair) {name, repair},
-             PH_FIX_LISTINGS_KINDS(KIND)
-#undef KIND
-};
-
-const char *ph_fix_listings_kind_name(enum ph_fix_listings_kind kind)
-{
-    return kinds[kind].name;
-}
-
-const char *ph_fix_listings_kind_repair(enum ph_fix_listings_kind kind)
-{
-    return kinds[kind].repair;
-}
-
-static int tell(void *ctx, struct ph_error *err)
-{
-    struct fix *fix = ctx;
-    return fix->options->went_on == NULL ? PH_OK : fix->options->went_on(fix->counts, fix->options->ctx, err);
-}
-
-static int settle(struct fix *fix, struct ph_error *err);
-
-static int add_doubt(struct fix *fix, const struct doubt *doubt, struct ph_error *err)
-{
-    int result = fix->doubt_count == DOUBTS_MAX ? settle(fix, err) : PH_OK;
-    if (result == PH_OK) {
-        fix->doubts[fix->doubt_count++] = *doubt;
-        fix->doubted_ms = ph_mono_ms(fix->options->clock);
-        fix->counts->doubted++;
-    }
-    return result;
-}
+static const struct ph_repair_kind kinds[] = {{"", "", ""}, PH_FIX_LISTINGS_KINDS(PH_REPAIR_KIND)};
 
 static int report(struct fix *fix, const struct doubt *doubt, struct ph_error *err)
 {
-    const struct ph_fix_listings_finding finding = {
+    const struct ph_repair_finding finding = {
         .kind = doubt->found,
-        .is_fixed = doubt->left == PH_FIX_LISTINGS_NONE,
+        .is_repaired = doubt->left == PH_FIX_LISTINGS_NONE,
         .mailbox = doubt->mailbox,
         .message = doubt->message,
-        .uid = doubt->uid,
+        .details = {(int64_t)doubt->uid},
     };
-    fix->counts->found++;
-    fix->counts->fixed += finding.is_fixed ? 1 : 0;
-    return fix->options->found == NULL ? PH_OK : fix->options->found(&finding, fix->options->ctx, err);
+    return ph_repair_report(&fix->run, &finding, err);
 }
 
 static int tell_if_returned(struct fix *fix, const struct ph_uuid *mailbox,
@@ -125,7 +78,7 @@ static int find_floor(struct fix *fix, const struct ph_uuid *mailbox, struct ph_
         return PH_OK;
     }
     ph_arena_reset(&fix->floor_arena);
-    int result = ph_list_floors_get(fix->options->mailboxes, &reading, 1, &fix->floor_arena, err);
+    int result = ph_list_floors_get(fix->run.options->mailboxes, &reading, 1, &fix->floor_arena, err);
     fix->floor = reading.floor;
     return result;
 }
@@ -169,7 +122,7 @@ static int find_hidden(struct fix *fix, struct doubt *doubts, size_t count, stru
                                             .each = note_shown,
                                             .ctx = &showing};
     return result == PH_OK && has_floor
-               ? ph_lists_read(fix->options->mailboxes, &reading, 1, &fix->floor_arena, err)
+               ? ph_lists_read(fix->run.options->mailboxes, &reading, 1, &fix->floor_arena, err)
                : result;
 }
 
@@ -236,7 +189,7 @@ static int doubt_batch(struct look *look, const struct ph_message_state *truths,
                                 ph_list_floor_hides(&look->fix->floor, listed->uid))) {
             const struct doubt doubt = {
                 .mailbox = *look->mailbox, .message = listed->message_id, .uid = listed->uid};
-            result = add_doubt(look->fix, &doubt, err);
+            result = ph_repair_suspect(&look->fix->run, &doubt, err);
         }
     }
     return result;
@@ -249,12 +202,12 @@ static uint64_t timestamp_for(const struct look *look, const struct ph_message_s
     enum { STEP_US = 1000, STEP_BITS = 3 };
     return look->round + 1 < ROUNDS_MAX
                ? truth->row.written_us + ((uint64_t)STEP_US << STEP_BITS * look->round)
-               : ph_real_us(look->fix->options->clock);
+               : ph_real_us(look->fix->run.options->clock);
 }
 
 static int mend_batch(struct look *look, const struct ph_message_state *truths, struct ph_error *err)
 {
-    struct ph_mailboxes *mailboxes = look->fix->options->mailboxes;
+    struct ph_mailboxes *mailboxes = look->fix->run.options->mailboxes;
     struct ph_news_item stale[BATCH];
     struct ph_news_item changed[BATCH];
     size_t stale_count = 0;
@@ -329,8 +282,8 @@ static int each_listed(const struct ph_message_viewed *message, void *ctx, struc
     if (result != PH_OK || look->doubts != NULL) {
         return look->is_over && result == PH_OK ? PH_ENOTFOUND : result;
     }
-    look->fix->counts->listed++;
-    return ph_long_walk_pace(&look->fix->walk, 1, err);
+    look->fix->run.counts->rows[PH_FIX_LISTINGS_LISTED_ROWS]++;
+    return ph_long_walk_pace(&look->fix->run.walk, 1, err);
 }
 
 static int look_at(struct look *look, uint64_t after, struct ph_error *err)
@@ -354,14 +307,14 @@ static int mend_listed(struct fix *fix, struct doubt *doubts, size_t count, stru
             .mailbox = &doubts[0].mailbox,
             .doubts = doubts,
             .doubt_count = count,
-            .is_mending = !fix->options->is_dry_run && round < ROUNDS_MAX,
+            .is_mending = !fix->run.options->is_dry_run && round < ROUNDS_MAX,
             .round = round,
         };
         for (size_t i = 0; i < count; i++) {
             doubts[i].left = PH_FIX_LISTINGS_NONE; /* if it is not listed any more */
         }
         /* What the second pass has listed has its mark. */
-        result = fix->walk.pass == PASS_LISTINGS ? find_hidden(fix, doubts, count, err) : PH_OK;
+        result = fix->run.walk.pass == PASS_LISTINGS ? find_hidden(fix, doubts, count, err) : PH_OK;
         result = result == PH_OK ? look_at(&look, doubts[0].uid - 1, err) : result;
         is_right = true;
         for (size_t i = 0; i < count; i++) {
@@ -407,11 +360,13 @@ static int look_for(struct fix *fix, struct doubt *doubts, size_t count, struct 
     return count == 0 ? PH_OK : ph_db_query_each(fix->db, reads, count, NULL, take_listed, doubts, err);
 }
 
-static int end_messages(struct fix *fix, struct ph_error *err)
+static int end_messages(struct ph_repair_run *run, struct ph_error *err)
 {
+    struct fix *fix = (struct fix *)run;
     int result = look_for(fix, fix->batch, fix->batch_count, err);
     for (size_t i = 0; result == PH_OK && i < fix->batch_count; i++) {
-        result = fix->batch[i].left == PH_FIX_LISTINGS_NONE ? PH_OK : add_doubt(fix, &fix->batch[i], err);
+        result =
+            fix->batch[i].left == PH_FIX_LISTINGS_NONE ? PH_OK : ph_repair_suspect(run, &fix->batch[i], err);
     }
     fix->batch_count = 0;
     return result;
@@ -441,7 +396,7 @@ static int list_message(struct fix *fix, const struct ph_message_state *truth, s
 {
     struct ph_plan plan;
     ph_plan_init(&plan, arena);
-    int result = ph_mend_list(fix->options->mailboxes, truth, &plan, err);
+    int result = ph_mend_list(fix->run.options->mailboxes, truth, &plan, err);
     return result == PH_OK ? ph_db_apply(fix->db, &plan, err) : result;
 }
 
@@ -457,7 +412,7 @@ static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error 
     result = result == PH_OK ? look_for(fix, doubt, 1, err) : result;
     doubt->found = doubt->left;
     if (result == PH_OK && truth.exists && is_of_mailbox && doubt->found != PH_FIX_LISTINGS_NONE) {
-        if (!fix->options->is_dry_run) {
+        if (!fix->run.options->is_dry_run) {
             result = list_message(fix, &truth, &arena, err);
             /* Its keywords were added to those that changes of flags had left there; and it may have been deleted meanwhile. */
             result = result == PH_OK ? mend_listed(fix, doubt, 1, err) : result;
@@ -473,52 +428,36 @@ static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error 
 
 /* ---- The second look ---- */
 
-static int settle(struct fix *fix, struct ph_error *err)
+static int verify(struct ph_repair_run *run, void *suspects, size_t total, struct ph_error *err)
 {
-    unsigned wait_ms = fix->options->second_look_ms == 0 ? SECOND_LOOK_MS : fix->options->second_look_ms;
-    int result =
-        fix->doubt_count == 0 ? PH_OK : ph_long_walk_wait(&fix->walk, fix->doubted_ms + wait_ms, err);
-    for (size_t at = 0; result == PH_OK && at < fix->doubt_count;) {
-        struct doubt *first = &fix->doubts[at];
+    struct fix *fix = (struct fix *)run;
+    struct doubt *doubts = suspects;
+    int result = PH_OK;
+    for (size_t at = 0; result == PH_OK && at < total;) {
+        struct doubt *first = &doubts[at];
         size_t count = 1;
-        if (fix->walk.pass == PASS_MESSAGES) {
+        if (fix->run.walk.pass == PASS_MESSAGES) {
             result = settle_message(fix, first, err);
         } else {
-            while (at + count < fix->doubt_count && ph_uuid_eq(&first[count].mailbox, &first->mailbox)) {
+            while (at + count < total && ph_uuid_eq(&first[count].mailbox, &first->mailbox)) {
                 count++;
             }
             result = settle_listed(fix, first, count, err);
         }
         at += count;
     }
-    fix->doubt_count = result == PH_OK ? 0 : fix->doubt_count;
     return result;
 }
 
 /* ---- The passes ---- */
 
-/* Before the first row of TOKEN. */
-static int move_to(struct fix *fix, int64_t token, struct ph_error *err)
-{
-    int result = PH_OK;
-    if (token != fix->token && ph_long_walk_wants_save(&fix->walk)) {
-        result = end_messages(fix, err);
-        result = result == PH_OK ? settle(fix, err) : result;
-        result = result == PH_OK ? ph_long_walk_save(&fix->walk, fix->token, err) : result;
-    }
-    fix->token = token;
-    fix->counts->part = ((double)fix->walk.pass + ph_walk_part(token)) / PASS_COUNT;
-    fix->walk.part = fix->counts->part;
-    return result;
-}
-
 static int each_mailbox(const struct ph_mailbox_row *row, int64_t token, void *ctx, struct ph_error *err)
 {
     struct fix *fix = ctx;
     struct look look = {.fix = fix, .mailbox = &row->id};
-    int result = move_to(fix, token, err);
-    result =
-        result == PH_OK ? ph_long_gone_find(&fix->gone, fix->db, fix->options->clock, &row->id, err) : result;
+    int result = ph_repair_advance(&fix->run, token, err);
+    result = result == PH_OK ? ph_long_gone_find(&fix->gone, fix->db, fix->run.options->clock, &row->id, err)
+                             : result;
     result = result == PH_OK ? find_floor(fix, &row->id, err) : result;
     return result == PH_OK ? look_at(&look, 0, err) : result;
 }
@@ -528,76 +467,58 @@ static int each_message(const struct ph_metadata_row *row, void *ctx, struct ph_
     struct fix *fix = ctx;
     int64_t token;
     memcpy(&token, row->position, sizeof token);
-    int result = move_to(fix, token, err);
+    int result = ph_repair_advance(&fix->run, token, err);
     if (result == PH_OK && row->row.has_uid) {
         fix->batch[fix->batch_count++] = (struct doubt){
             .mailbox = row->row.mailbox_id, .message = row->row.message_id, .uid = row->row.uid};
-        result = fix->batch_count == BATCH ? end_messages(fix, err) : PH_OK;
+        result = fix->batch_count == BATCH ? end_messages(&fix->run, err) : PH_OK;
     }
-    fix->counts->messages++;
-    return result == PH_OK ? ph_long_walk_pace(&fix->walk, 1, err) : result;
+    fix->run.counts->rows[PH_FIX_LISTINGS_MESSAGE_ROWS]++;
+    return result == PH_OK ? ph_long_walk_pace(&fix->run.walk, 1, err) : result;
 }
 
-static int run_pass(void *ctx, struct ph_error *err)
+static int scan(struct ph_repair_run *run, struct ph_error *err)
 {
-    struct fix *fix = ctx;
-    const int64_t from = fix->walk.position;
+    struct fix *fix = (struct fix *)run;
+    const int64_t from = run->walk.position;
     fix->batch_count = 0;
-    fix->doubt_count = 0;
-    fix->token = from;
-    int result = fix->walk.pass == PASS_LISTINGS
-                     ? ph_store_mailbox_walk(fix->db, from, each_mailbox, fix, err)
-                     : ph_store_metadata_walk(fix->db, PH_METADATA_TRUTH, ph_bytes_of(&from, sizeof from),
-                                              each_message, fix, err);
-    result = result == PH_OK ? end_messages(fix, err) : result;
-    return result == PH_OK ? settle(fix, err) : result;
+    return run->walk.pass == PASS_LISTINGS
+               ? ph_store_mailbox_walk(fix->db, from, each_mailbox, fix, err)
+               : ph_store_metadata_walk(fix->db, PH_METADATA_TRUTH, ph_bytes_of(&from, sizeof from),
+                                        each_message, fix, err);
 }
 
-int ph_fix_listings_check(const struct ph_fix_listings_options *options, struct ph_error *err)
+static void init(struct ph_repair_run *run)
 {
-    if (ph_db_traits(ph_mailboxes_db(options->mailboxes))->is_local) {
-        return ph_fail(err, PH_EINVALID,
-                       "lists of the embedded store change with the mail, all or nothing; "
-                       "`posthouse check --repair` looks at all of it");
-    }
-    return PH_OK;
-}
-
-int ph_fix_listings_run(const struct ph_fix_listings_options *options,
-                        struct ph_fix_listings_counts *out_counts, struct ph_error *err)
-{
-    struct ph_db *db = ph_mailboxes_db(options->mailboxes);
-    *out_counts = (struct ph_fix_listings_counts){0};
-    int result = ph_fix_listings_check(options, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    struct fix *fix = ph_zalloc(sizeof *fix);
-    fix->options = options;
-    fix->counts = out_counts;
-    fix->db = db;
+    struct fix *fix = (struct fix *)run;
+    fix->db = run->options->db;
     ph_arena_init(&fix->floor_arena, 0);
-    fix->doubts = ph_alloc(DOUBTS_MAX * sizeof *fix->doubts);
-    fix->walk = (struct ph_long_walk){
-        .clock = options->clock,
-        .rows_per_second = options->rows_per_second,
-        .within_ms = options->within_ms,
-        .tell = tell,
-        .ctx = fix,
-        .db = db,
-        /* What comes round by itself and who runs it by hand each have their place. */
-        .task =
-            options->within_ms > 0 ? "scrub-solve-message-inconsistencies" : "solve-message-inconsistencies",
-        .passes = pass_names,
-        .is_dry_run = options->is_dry_run,
-        .starts_anew = options->starts_anew,
-        .save_ms = options->save_ms,
-    };
-    result = ph_long_walk_run(&fix->walk, run_pass, err);
-    out_counts->was_resumed = fix->walk.was_resumed;
+}
+
+static void fini(struct ph_repair_run *run)
+{
+    struct fix *fix = (struct fix *)run;
     ph_arena_fini(&fix->floor_arena);
     ph_long_gone_fini(&fix->gone);
-    free(fix->doubts);
-    free(fix);
-    return result;
 }
+
+const struct ph_repair ph_repair_listings = {
+    .name = "solve-message-inconsistencies",
+    .scope = PH_REPAIR_ANY_KEYSPACE,
+    .kinds = kinds,
+    .members = PH_REPAIR_HAS_MAILBOX | PH_REPAIR_HAS_MESSAGE,
+    .detail_names = {"uid"},
+    .row_names = {"listed", "messages"},
+    .total_name = "messages",
+    .passes = pass_names,
+    .resumes_by_token = true,
+    .recheck_ms = 10 * 1000,
+    .suspects_max = 1024,
+    .suspect_bytes = sizeof(struct doubt),
+    .state_bytes = sizeof(struct fix),
+    .init = init,
+    .fini = fini,
+    .scan = scan,
+    .flush = end_messages,
+    .verify = verify,
+};

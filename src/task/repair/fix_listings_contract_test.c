@@ -26,16 +26,16 @@ enum { FINDINGS_MAX = 16 };
 
 struct repair {
     struct ph_test_mail mail;
-    struct ph_fix_listings_options options;
-    struct ph_fix_listings_counts counts;
-    struct ph_fix_listings_finding findings[FINDINGS_MAX];
+    struct ph_repair_options options;
+    struct ph_repair_counts counts;
+    struct ph_repair_finding findings[FINDINGS_MAX];
     size_t finding_count;
     size_t findings_allowed; /* then it is ended */
 };
 
 static const struct ph_test_engine *engine;
 
-static int note(const struct ph_fix_listings_finding *finding, void *ctx, struct ph_error *err)
+static int note(const struct ph_repair_finding *finding, void *ctx, struct ph_error *err)
 {
     struct repair *repair = ctx;
     assert_true(repair->finding_count < FINDINGS_MAX);
@@ -48,11 +48,12 @@ static int setup(void **state)
     struct repair *repair = calloc(1, sizeof *repair);
     ph_test_mail_init(&repair->mail, engine);
     repair->findings_allowed = FINDINGS_MAX;
-    repair->options = (struct ph_fix_listings_options){
+    repair->options = (struct ph_repair_options){
+        .db = repair->mail.store.db,
         .mailboxes = repair->mail.mailboxes,
         .clock = &ph_clock_system,
-        .second_look_ms = 1,
-        .found = note,
+        .recheck_ms = 1,
+        .on_finding = note,
         .ctx = repair,
     };
     *state = repair;
@@ -76,7 +77,7 @@ static int run(struct repair *repair)
 {
     struct ph_error err = {0};
     repair->finding_count = 0;
-    int result = ph_fix_listings_run(&repair->options, &repair->counts, &err);
+    int result = ph_repair_run(&ph_repair_listings, &repair->options, &repair->counts, &err);
     assert_true(result == err.code);
     return result;
 }
@@ -140,12 +141,12 @@ static void expect_mended(struct repair *repair, enum ph_fix_listings_kind kind,
     assert_int_equal(run(repair), PH_OK);
     assert_int_equal(repair->finding_count, 1);
     assert_int_equal(repair->findings[0].kind, kind);
-    assert_true(repair->findings[0].is_fixed);
+    assert_true(repair->findings[0].is_repaired);
     assert_true(ph_uuid_eq(&repair->findings[0].mailbox, &message->row.mailbox_id));
     assert_true(ph_uuid_eq(&repair->findings[0].message, &message->row.message_id));
-    assert_int_equal(repair->counts.fixed, 1);
+    assert_int_equal(repair->counts.repaired, 1);
     assert_int_equal(run(repair), PH_OK);
-    assert_int_equal(repair->counts.doubted, 0);
+    assert_int_equal(repair->counts.suspected, 0);
 }
 
 static void a_store_that_is_all_or_nothing_does_not_need_it(void **state)
@@ -163,9 +164,9 @@ static void what_is_right_is_left_alone(void **state)
     (void)deliver(repair, ALICE);
     (void)deliver(repair, BOB);
     assert_int_equal(run(repair), PH_OK);
-    assert_int_equal(repair->counts.listed, 2);
-    assert_int_equal(repair->counts.messages, 2);
-    assert_int_equal(repair->counts.doubted, 0);
+    assert_int_equal(repair->counts.rows[PH_FIX_LISTINGS_LISTED_ROWS], 2);
+    assert_int_equal(repair->counts.rows[PH_FIX_LISTINGS_MESSAGE_ROWS], 2);
+    assert_int_equal(repair->counts.suspected, 0);
 }
 
 static void a_message_that_is_not_there_is_not_listed(void **state)
@@ -259,7 +260,7 @@ static void what_came_below_the_floor_is_listed(void **state)
     assert_int_equal(run(repair), PH_OK);
     assert_int_equal(repair->finding_count, 1);
     assert_int_equal(repair->findings[0].kind, PH_FIX_LISTINGS_HIDDEN);
-    assert_true(repair->findings[0].is_fixed);
+    assert_true(repair->findings[0].is_repaired);
     assert_int_equal(count_in_roll(repair, ALICE), 1);
     assert_int_equal(run(repair), PH_OK);
     assert_int_equal(repair->finding_count, 0);
@@ -278,7 +279,7 @@ static void a_dry_run_writes_nothing(void **state)
     for (int i = 0; i < 2; i++) {
         assert_int_equal(run(repair), PH_OK);
         assert_int_equal(repair->finding_count, 1);
-        assert_false(repair->findings[0].is_fixed);
+        assert_false(repair->findings[0].is_repaired);
         /* Behind the first run: counters that nobody waits for are written by then. */
         before = i == 0 ? ph_test_cost(repair->mail.store.db) : before;
     }
@@ -300,16 +301,16 @@ static void it_goes_on_where_it_was_interrupted(void **state)
         ph_store_imap_uid_remove(&plan, &message.row.message_id, &message.row.mailbox_id);
         apply(repair, &plan);
     }
-    repair->options.save_ms = 1;
+    repair->options.checkpoint_ms = 1;
     repair->options.rows_per_second = 100;
     repair->findings_allowed = 2;
     assert_int_equal(run(repair), PH_EDENIED);
-    uint64_t first = repair->counts.fixed;
+    uint64_t first = repair->counts.repaired;
     repair->findings_allowed = FINDINGS_MAX;
     assert_int_equal(run(repair), PH_OK);
     assert_true(repair->counts.was_resumed);
-    assert_true(repair->counts.listed < USERS);
-    assert_int_equal(first + repair->counts.fixed, USERS);
+    assert_true(repair->counts.rows[PH_FIX_LISTINGS_LISTED_ROWS] < USERS);
+    assert_int_equal(first + repair->counts.repaired, USERS);
     assert_int_equal(run(repair), PH_OK);
     assert_false(repair->counts.was_resumed);
     assert_int_equal(repair->counts.found, 0);

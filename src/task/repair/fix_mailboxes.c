@@ -4,53 +4,26 @@
 #include <stdlib.h>
 
 #include "base/arena.h"
-#include "base/mem.h"
 #include "store/cluster/catch_up.h"
+#include "store/mailbox/path.h"
 #include "store/message/id.h"
 #include "store/message/pop3_metadata.h"
-#include "task/long_walk.h"
+#include "task/repair/repair-private.h"
 
 enum {
-    DOUBTS_MAX = 256,
-    SECOND_LOOK_MS = 10 * 1000,
     MENDS_MAX = 5, /* of one mailbox; more is a change at every look */
     SHORT_ID = 8,
 };
 
+enum pass { PASS_NAMES, PASS_MAILBOXES, PASS_COUNT };
+static const char *const pass_names[PASS_COUNT + 1] = {"names", "mailboxes"};
+
 struct fix {
-    const struct ph_fix_mailboxes_options *options;
-    struct ph_fix_mailboxes_counts *counts;
-    bool is_of_names; /* the pass: names, or mailboxes */
-    struct ph_mailbox_row doubts[DOUBTS_MAX];
-    size_t doubt_count;
-    struct ph_arena arena; /* of the doubts */
-    struct ph_long_walk walk;
+    struct ph_repair_run run;
+    struct ph_arena arena; /* holds the names of the suspects */
 };
 
-static const struct {
-    const char *name;
-    const char *repair;
-} kinds[] = {{"", ""},
-#define KIND(upper, name, meaning, repair) {name, repair},
-             PH_FIX_MAILBOXES_KINDS(KIND)
-#undef KIND
-};
-
-const char *ph_fix_mailboxes_kind_name(enum ph_fix_mailboxes_kind kind)
-{
-    return kinds[kind].name;
-}
-
-const char *ph_fix_mailboxes_kind_repair(enum ph_fix_mailboxes_kind kind)
-{
-    return kinds[kind].repair;
-}
-
-static int tell(void *ctx, struct ph_error *err)
-{
-    struct fix *fix = ctx;
-    return fix->options->went_on == NULL ? PH_OK : fix->options->went_on(fix->counts, fix->options->ctx, err);
-}
+static const struct ph_repair_kind kinds[] = {{"", "", ""}, PH_FIX_MAILBOXES_KINDS(PH_REPAIR_KIND)};
 
 /* ---- What is wrong ---- */
 
@@ -59,7 +32,7 @@ static int is_named(struct fix *fix, const struct ph_mailbox_row *row, bool *out
 {
     struct ph_mailbox_row now = {.user = row->user, .name = row->name};
     struct ph_error absent = {0};
-    int result = ph_store_mailbox_get(fix->options->db, &now, &absent);
+    int result = ph_store_mailbox_get(fix->run.options->db, &now, &absent);
     *out_is = result == PH_OK && ph_uuid_eq(&now.id, &row->id);
     if (result != PH_OK && result != PH_ENOTFOUND) {
         *err = absent;
@@ -73,7 +46,7 @@ static int read_by_id(struct fix *fix, const struct ph_uuid *id, struct ph_arena
                       struct ph_mailbox_row *out_row, struct ph_error *err)
 {
     *out_row = (struct ph_mailbox_row){.id = *id};
-    return ph_store_mailbox_get_by_id(fix->options->db, arena, out_row, err);
+    return ph_store_mailbox_get_by_id(fix->run.options->db, arena, out_row, err);
 }
 
 /* ROW is a name that leads to an id. */
@@ -122,9 +95,9 @@ static int has_messages(struct fix *fix, const struct ph_uuid *mailbox, bool *ou
     struct ph_pop3_entry *entries = NULL;
     size_t by_uid = 0;
     size_t in_maildrop = 0;
-    int result = ph_store_message_id_first(fix->options->db, mailbox, &first, 1, &by_uid, err);
+    int result = ph_store_message_id_first(fix->run.options->db, mailbox, &first, 1, &by_uid, err);
     if (result == PH_OK && by_uid == 0) {
-        result = ph_store_pop3_metadata_list(fix->options->db, mailbox, 1, &entries, &in_maildrop, err);
+        result = ph_store_pop3_metadata_list(fix->run.options->db, mailbox, 1, &entries, &in_maildrop, err);
         free(entries);
     }
     *out_has = by_uid + in_maildrop > 0;
@@ -149,7 +122,7 @@ static int judge_mailbox(struct fix *fix, const struct ph_mailbox_row *row, stru
     }
     result = is_named(fix, &now, &search.is_found, err);
     if (result == PH_OK && !search.is_found) {
-        result = ph_store_mailbox_list(fix->options->db, now.user, compare_id, &search, err);
+        result = ph_store_mailbox_list(fix->run.options->db, now.user, compare_id, &search, err);
     }
     if (result != PH_OK || search.is_found) {
         return result;
@@ -163,8 +136,8 @@ static int judge(struct fix *fix, const struct ph_mailbox_row *row, struct ph_ar
                  enum ph_fix_mailboxes_kind *out_kind, struct ph_error *err)
 {
     *out_kind = PH_FIX_MAILBOXES_NONE;
-    return fix->is_of_names ? judge_name(fix, row, arena, out_kind, err)
-                            : judge_mailbox(fix, row, arena, out_kind, err);
+    return fix->run.walk.pass == PASS_NAMES ? judge_name(fix, row, arena, out_kind, err)
+                                            : judge_mailbox(fix, row, arena, out_kind, err);
 }
 
 /* ---- What is done about it ---- */
@@ -174,7 +147,7 @@ static int give_name(struct fix *fix, const struct ph_mailbox_row *row, struct p
 {
     struct ph_mailbox_row named = *row;
     ph_store_mailbox_add(plan, &named, PH_ECONFLICT);
-    int result = ph_db_apply(fix->options->db, plan, err);
+    int result = ph_db_apply(fix->run.options->db, plan, err);
     if (result != PH_ECONFLICT) {
         return result;
     }
@@ -184,7 +157,7 @@ static int give_name(struct fix *fix, const struct ph_mailbox_row *row, struct p
                                               (const char *)row->name.ptr, SHORT_ID, id));
     ph_plan_init(plan, plan->arena);
     ph_store_mailbox_add(plan, &named, PH_ECONFLICT);
-    return ph_db_apply(fix->options->db, plan, err);
+    return ph_db_apply(fix->run.options->db, plan, err);
 }
 
 static int mend(struct fix *fix, const struct ph_mailbox_row *row, enum ph_fix_mailboxes_kind kind,
@@ -200,7 +173,7 @@ static int mend(struct fix *fix, const struct ph_mailbox_row *row, enum ph_fix_m
     case PH_FIX_MAILBOXES_NAMELESS: return give_name(fix, row, &plan, err);
     case PH_FIX_MAILBOXES_GHOST: ph_store_mailbox_remove_by_id(&plan, &row->id); break;
     }
-    return ph_db_apply(fix->options->db, &plan, err);
+    return ph_db_apply(fix->run.options->db, &plan, err);
 }
 
 /* Until nothing is wrong with it: what was made or deleted at the very moment of a repair is seen by the next look. */
@@ -209,35 +182,38 @@ static int settle_one(struct fix *fix, const struct ph_mailbox_row *row, struct 
     struct ph_arena arena;
     enum ph_fix_mailboxes_kind kind = PH_FIX_MAILBOXES_NONE;
     ph_arena_init(&arena, 0);
-    int result = ph_store_catch_up_mailbox(fix->options->db, &row->id, err);
-    result = result == PH_OK ? ph_store_catch_up_names(fix->options->db, row->user, err) : result;
+    int result = ph_store_catch_up_mailbox(fix->run.options->db, &row->id, err);
+    result = result == PH_OK ? ph_store_catch_up_names(fix->run.options->db, row->user, err) : result;
     result = result == PH_OK ? judge(fix, row, &arena, &kind, err) : result;
     const enum ph_fix_mailboxes_kind first = kind;
     for (unsigned i = 0;
-         result == PH_OK && kind != PH_FIX_MAILBOXES_NONE && !fix->options->is_dry_run && i < MENDS_MAX;
+         result == PH_OK && kind != PH_FIX_MAILBOXES_NONE && !fix->run.options->is_dry_run && i < MENDS_MAX;
          i++) {
         result = mend(fix, row, kind, &arena, err);
         result = result == PH_OK ? judge(fix, row, &arena, &kind, err) : result;
     }
     if (result == PH_OK && first != PH_FIX_MAILBOXES_NONE) {
-        const struct ph_fix_mailboxes_finding finding = {first, kind == PH_FIX_MAILBOXES_NONE, row};
-        fix->counts->found++;
-        fix->counts->fixed += finding.is_fixed ? 1 : 0;
-        result = fix->options->found == NULL ? PH_OK : fix->options->found(&finding, fix->options->ctx, err);
+        const struct ph_repair_finding finding = {
+            .kind = first,
+            .is_repaired = kind == PH_FIX_MAILBOXES_NONE,
+            .user = row->user,
+            .name = row->name,
+            .mailbox = row->id,
+        };
+        result = ph_repair_report(&fix->run, &finding, err);
     }
     ph_arena_fini(&arena);
     return result;
 }
 
-static int settle(struct fix *fix, struct ph_error *err)
+static int verify(struct ph_repair_run *run, void *suspects, size_t count, struct ph_error *err)
 {
-    unsigned wait_ms = fix->options->second_look_ms == 0 ? SECOND_LOOK_MS : fix->options->second_look_ms;
-    uint64_t due_ms = ph_mono_ms(fix->options->clock) + wait_ms;
-    int result = fix->doubt_count == 0 ? PH_OK : ph_long_walk_wait(&fix->walk, due_ms, err);
-    for (size_t i = 0; result == PH_OK && i < fix->doubt_count; i++) {
-        result = settle_one(fix, &fix->doubts[i], err);
+    struct fix *fix = (struct fix *)run;
+    const struct ph_mailbox_row *rows = suspects;
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        result = settle_one(fix, &rows[i], err);
     }
-    fix->doubt_count = 0;
     ph_arena_reset(&fix->arena);
     return result;
 }
@@ -247,62 +223,53 @@ static int settle(struct fix *fix, struct ph_error *err)
 static int each_row(const struct ph_mailbox_row *row, int64_t token, void *ctx, struct ph_error *err)
 {
     struct fix *fix = ctx;
-    enum ph_fix_mailboxes_kind kind;
+    enum ph_fix_mailboxes_kind kind = PH_FIX_MAILBOXES_NONE;
     struct ph_arena arena;
-    fix->counts->names += fix->is_of_names ? 1 : 0;
-    fix->counts->mailboxes += fix->is_of_names ? 0 : 1;
-    fix->counts->part = (ph_walk_part(token) + (fix->is_of_names ? 0 : 1)) / 2;
-    fix->walk.part = fix->counts->part;
+    fix->run.counts->rows[fix->run.walk.pass]++;
     ph_arena_init(&arena, 0);
-    int result = judge(fix, row, &arena, &kind, err);
+    int result = ph_repair_advance(&fix->run, token, err);
+    result = result == PH_OK ? judge(fix, row, &arena, &kind, err) : result;
     ph_arena_fini(&arena);
     if (result == PH_OK && kind != PH_FIX_MAILBOXES_NONE) {
-        struct ph_mailbox_row *doubt = &fix->doubts[fix->doubt_count++];
-        *doubt = *row;
-        doubt->user = ph_arena_bytes(&fix->arena, row->user);
-        doubt->name = ph_arena_bytes(&fix->arena, row->name);
-        fix->counts->doubted++;
-        result = fix->doubt_count == DOUBTS_MAX ? settle(fix, err) : PH_OK;
+        struct ph_mailbox_row suspect = *row;
+        suspect.user = ph_arena_bytes(&fix->arena, row->user);
+        suspect.name = ph_arena_bytes(&fix->arena, row->name);
+        result = ph_repair_suspect(&fix->run, &suspect, err);
     }
-    return result == PH_OK ? ph_long_walk_pace(&fix->walk, 1, err) : result;
+    return result == PH_OK ? ph_long_walk_pace(&fix->run.walk, 1, err) : result;
 }
 
-int ph_fix_mailboxes_check(const struct ph_fix_mailboxes_options *options, struct ph_error *err)
+static int scan(struct ph_repair_run *run, struct ph_error *err)
 {
-    if (ph_db_traits(options->db)->is_local) {
-        return ph_fail(
-            err, PH_EINVALID,
-            "mailboxes of the embedded store change all or nothing; `posthouse check --repair` looks "
-            "at all of it");
-    }
-    return PH_OK;
+    struct ph_db *db = run->options->db;
+    return run->walk.pass == PASS_NAMES ? ph_store_mailbox_walk_names(db, each_row, run, err)
+                                        : ph_store_mailbox_walk(db, PH_WALK_START, each_row, run, err);
 }
 
-int ph_fix_mailboxes_run(const struct ph_fix_mailboxes_options *options,
-                         struct ph_fix_mailboxes_counts *out_counts, struct ph_error *err)
+static void init(struct ph_repair_run *run)
 {
-    *out_counts = (struct ph_fix_mailboxes_counts){0};
-    int result = ph_fix_mailboxes_check(options, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    struct fix *fix = ph_zalloc(sizeof *fix);
-    fix->options = options;
-    fix->counts = out_counts;
-    fix->walk = (struct ph_long_walk){.clock = options->clock,
-                                      .rows_per_second = options->rows_per_second,
-                                      .within_ms = options->within_ms,
-                                      .tell = tell,
-                                      .ctx = fix};
-    ph_long_walk_begin(&fix->walk);
-    ph_arena_init(&fix->arena, 0);
-    fix->is_of_names = true;
-    result = ph_store_mailbox_walk_names(options->db, each_row, fix, err);
-    result = result == PH_OK ? settle(fix, err) : result;
-    fix->is_of_names = false;
-    result = result == PH_OK ? ph_store_mailbox_walk(options->db, PH_WALK_START, each_row, fix, err) : result;
-    result = result == PH_OK ? settle(fix, err) : result;
-    ph_arena_fini(&fix->arena);
-    free(fix);
-    return result;
+    ph_arena_init(&((struct fix *)run)->arena, 0);
 }
+
+static void fini(struct ph_repair_run *run)
+{
+    ph_arena_fini(&((struct fix *)run)->arena);
+}
+
+const struct ph_repair ph_repair_mailboxes = {
+    .name = "solve-mailbox-inconsistencies",
+    .scope = PH_REPAIR_ANY_KEYSPACE,
+    .kinds = kinds,
+    .members = PH_REPAIR_HAS_NAME | PH_REPAIR_HAS_MAILBOX,
+    .row_names = {[PASS_NAMES] = "names", [PASS_MAILBOXES] = "mailboxes"},
+    .total_name = "mailboxes",
+    .passes = pass_names,
+    .recheck_ms = 10 * 1000,
+    .suspects_max = 256,
+    .suspect_bytes = sizeof(struct ph_mailbox_row),
+    .state_bytes = sizeof(struct fix),
+    .init = init,
+    .fini = fini,
+    .scan = scan,
+    .verify = verify,
+};

@@ -26,14 +26,14 @@ struct ph_fix_pop3_look {
 };
 
 /* Reads what each of LOOKS wants, COUNT up to PH_FIX_POP3_BATCH, in one round. */
-int ph_fix_pop3_look_at(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *looks,
-                        size_t count, struct ph_error *err) PH_MUST_USE;
+int ph_fix_pop3_look_at(const struct ph_repair_options *options, struct ph_fix_pop3_look *looks, size_t count,
+                        struct ph_error *err) PH_MUST_USE;
 /* Reads its truth from every datacenter: the list of a message may be here before that, and gone before it. */
-int ph_fix_pop3_make_sure(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *look,
+int ph_fix_pop3_make_sure(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
                           struct ph_error *err) PH_MUST_USE;
 bool ph_fix_pop3_judge(const struct ph_fix_pop3_look *look, enum ph_fix_pop3_kind *out_kind);
 /* What KIND wants done about it, and a last look. *OUT_IS_FIXED false: nothing could be done. */
-int ph_fix_pop3_mend(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *look,
+int ph_fix_pop3_mend(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
                      enum ph_fix_pop3_kind kind, bool *out_is_fixed, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -27,9 +27,9 @@ struct repair {
     struct ph_test_mail mail;
     struct ph_clock_manual past;
     struct ph_clock past_clock;
-    struct ph_fix_pop3_options options;
-    struct ph_fix_pop3_counts counts;
-    struct ph_fix_pop3_finding findings[FINDINGS_MAX];
+    struct ph_repair_options options;
+    struct ph_repair_counts counts;
+    struct ph_repair_finding findings[FINDINGS_MAX];
     size_t finding_count;
     size_t findings_allowed;       /* then it is ended */
     struct ph_plan *between_looks; /* applied while the second look is waited for */
@@ -37,7 +37,7 @@ struct repair {
 
 static const struct ph_test_engine *engine;
 
-static int note(const struct ph_fix_pop3_finding *finding, void *ctx, struct ph_error *err)
+static int note(const struct ph_repair_finding *finding, void *ctx, struct ph_error *err)
 {
     struct repair *repair = ctx;
     assert_true(repair->finding_count < FINDINGS_MAX);
@@ -45,10 +45,10 @@ static int note(const struct ph_fix_pop3_finding *finding, void *ctx, struct ph_
     return repair->finding_count < repair->findings_allowed ? PH_OK : ph_fail(err, PH_EDENIED, "enough");
 }
 
-static int went_on(const struct ph_fix_pop3_counts *counts, void *ctx, struct ph_error *err)
+static int went_on(const struct ph_repair_counts *counts, void *ctx, struct ph_error *err)
 {
     struct repair *repair = ctx;
-    if (repair->between_looks == NULL || counts->doubted == 0) {
+    if (repair->between_looks == NULL || counts->suspected == 0) {
         return PH_OK;
     }
     int result = ph_db_apply(repair->mail.store.db, repair->between_looks, err);
@@ -61,13 +61,13 @@ static int setup(void **state)
     struct repair *repair = calloc(1, sizeof *repair);
     ph_test_mail_init(&repair->mail, engine);
     repair->findings_allowed = FINDINGS_MAX;
-    repair->options = (struct ph_fix_pop3_options){
+    repair->options = (struct ph_repair_options){
         .db = repair->mail.store.db,
         .clock = &ph_clock_system,
-        .keeps_floors = ph_mailboxes_keep_floors(repair->mail.mailboxes),
-        .second_look_ms = 1,
-        .found = note,
-        .went_on = went_on,
+        .mailboxes = repair->mail.mailboxes,
+        .recheck_ms = 1,
+        .on_finding = note,
+        .on_progress = went_on,
         .ctx = repair,
     };
     *state = repair;
@@ -91,7 +91,7 @@ static int run(struct repair *repair)
 {
     struct ph_error err = {0};
     repair->finding_count = 0;
-    int result = ph_fix_pop3_run(&repair->options, &repair->counts, &err);
+    int result = ph_repair_run(&ph_repair_maildrops, &repair->options, &repair->counts, &err);
     assert_true(result == err.code);
     return result;
 }
@@ -140,11 +140,11 @@ static void expect_mended(struct repair *repair, enum ph_fix_pop3_kind kind, con
     assert_int_equal(run(repair), PH_OK);
     assert_int_equal(repair->finding_count, 1);
     assert_int_equal(repair->findings[0].kind, kind);
-    assert_true(repair->findings[0].is_fixed);
+    assert_true(repair->findings[0].is_repaired);
     assert_true(ph_uuid_eq(&repair->findings[0].mailbox, mailbox));
     assert_true(ph_uuid_eq(&repair->findings[0].message, message));
     assert_int_equal(repair->counts.found, 1);
-    assert_int_equal(repair->counts.fixed, 1);
+    assert_int_equal(repair->counts.repaired, 1);
     assert_int_equal(run(repair), PH_OK);
     assert_int_equal(repair->finding_count, 0);
     assert_int_equal(repair->counts.found, 0);
@@ -165,9 +165,9 @@ static void what_is_right_is_left_alone(void **state)
     struct ph_uuid id = deliver(repair, ALICE);
     deliver(repair, BOB);
     assert_int_equal(run(repair), PH_OK);
-    assert_int_equal(repair->counts.maildrop_rows, 2);
-    assert_int_equal(repair->counts.message_rows, 2);
-    assert_int_equal(repair->counts.doubted, 0);
+    assert_int_equal(repair->counts.rows[PH_FIX_POP3_MAILDROP_ROWS], 2);
+    assert_int_equal(repair->counts.rows[PH_FIX_POP3_MESSAGE_ROWS], 2);
+    assert_int_equal(repair->counts.suspected, 0);
     struct ph_uuid listed[2];
     assert_int_equal(ph_test_mail_list(&repair->mail, ALICE, "INBOX", listed, 2), 1);
     assert_true(ph_uuid_eq(&listed[0], &id));
@@ -233,7 +233,7 @@ static void a_wrong_size_becomes_right(void **state)
 static void a_message_below_the_floor_is_listed_and_can_be_deleted(void **state)
 {
     struct repair *repair = *state;
-    if (!is_needed(repair) || !repair->options.keeps_floors) {
+    if (!is_needed(repair) || !ph_mailboxes_keep_floors(repair->mail.mailboxes)) {
         return;
     }
     struct ph_uuid id = deliver(repair, ALICE);
@@ -280,7 +280,7 @@ static void a_message_below_the_floor_is_listed_and_can_be_deleted(void **state)
 static void a_message_that_was_deleted_and_is_back_is_told_of(void **state)
 {
     struct repair *repair = *state;
-    if (!is_needed(repair) || !repair->options.keeps_floors) {
+    if (!is_needed(repair) || !ph_mailboxes_keep_floors(repair->mail.mailboxes)) {
         return;
     }
     make_ids_of_old(repair, 11 * 24 * 3600);
@@ -301,7 +301,7 @@ static void a_message_that_was_deleted_and_is_back_is_told_of(void **state)
     assert_int_equal(repair->finding_count, 2);
     for (size_t i = 0; i < 2; i++) {
         assert_int_equal(repair->findings[i].kind, PH_FIX_POP3_RETURNED);
-        assert_true(repair->findings[i].is_fixed);
+        assert_true(repair->findings[i].is_repaired);
     }
     assert_int_equal(ph_test_mail_list(&repair->mail, ALICE, "INBOX", NULL, 0), 2);
     assert_int_equal(run(repair), PH_OK);
@@ -324,10 +324,10 @@ static void what_is_on_its_way_is_not_judged(void **state)
     begin(repair, &plan);
     ph_store_pop3_metadata_add(&plan, &mailbox, &id, strlen(HEADER) + strlen(BODY));
     repair->between_looks = &plan;
-    repair->options.second_look_ms = 1500;
+    repair->options.recheck_ms = 1500;
     assert_int_equal(run(repair), PH_OK);
     assert_null(repair->between_looks);
-    assert_int_equal(repair->counts.doubted, 1);
+    assert_int_equal(repair->counts.suspected, 1);
     assert_int_equal(repair->counts.found, 0);
 }
 
@@ -348,7 +348,7 @@ static void a_dry_run_writes_nothing(void **state)
     for (int i = 0; i < 2; i++) {
         assert_int_equal(run(repair), PH_OK);
         assert_int_equal(repair->finding_count, 1);
-        assert_false(repair->findings[0].is_fixed);
+        assert_false(repair->findings[0].is_repaired);
         /* Behind the first run: counters that nobody waits for are written by then. */
         before = i == 0 ? ph_test_cost(repair->mail.store.db) : before;
     }
@@ -372,19 +372,19 @@ static void it_goes_on_where_it_was_interrupted(void **state)
         ph_store_pop3_metadata_add(&plan, &mailbox, &id, 1);
         apply(repair, &plan);
     }
-    repair->options.save_ms = 1;
+    repair->options.checkpoint_ms = 1;
     repair->options.rows_per_second = 100;
     repair->findings_allowed = 2;
     assert_int_equal(run(repair), PH_EDENIED);
-    uint64_t first = repair->counts.fixed;
+    uint64_t first = repair->counts.repaired;
     repair->findings_allowed = FINDINGS_MAX;
     assert_int_equal(run(repair), PH_OK);
     assert_true(repair->counts.was_resumed);
-    assert_true(repair->counts.maildrop_rows < USERS);
-    assert_int_equal(first + repair->counts.fixed, USERS);
+    assert_true(repair->counts.rows[PH_FIX_POP3_MAILDROP_ROWS] < USERS);
+    assert_int_equal(first + repair->counts.repaired, USERS);
     assert_int_equal(run(repair), PH_OK);
     assert_false(repair->counts.was_resumed);
-    assert_int_equal(repair->counts.maildrop_rows, USERS);
+    assert_int_equal(repair->counts.rows[PH_FIX_POP3_MAILDROP_ROWS], USERS);
     assert_int_equal(repair->counts.found, 0);
 }
 

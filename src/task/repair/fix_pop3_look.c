@@ -48,8 +48,8 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     return result < 0 ? result : PH_OK;
 }
 
-int ph_fix_pop3_look_at(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *looks,
-                        size_t count, struct ph_error *err)
+int ph_fix_pop3_look_at(const struct ph_repair_options *options, struct ph_fix_pop3_look *looks, size_t count,
+                        struct ph_error *err)
 {
     struct looking looking = {.looks = looks};
     struct ph_db_read reads[PH_FIX_POP3_BATCH * WANTS];
@@ -74,7 +74,7 @@ int ph_fix_pop3_look_at(const struct ph_fix_pop3_options *options, struct ph_fix
                             : ph_db_query_each(options->db, reads, reads_count, NULL, take, &looking, err);
 }
 
-int ph_fix_pop3_make_sure(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *look,
+int ph_fix_pop3_make_sure(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
                           struct ph_error *err)
 {
     struct ph_arena arena;
@@ -114,7 +114,7 @@ bool ph_fix_pop3_judge(const struct ph_fix_pop3_look *look, enum ph_fix_pop3_kin
 /* ---- Mending ---- */
 
 /* Old rows do not say how large they are. */
-static int complete_size(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *look,
+static int complete_size(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
                          struct ph_error *err)
 {
     if (look->has_size || !look->has_truth) {
@@ -129,14 +129,14 @@ static int complete_size(const struct ph_fix_pop3_options *options, struct ph_fi
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-static void plan_fix(const struct ph_fix_pop3_options *options, const struct ph_fix_pop3_look *look,
+static void plan_fix(const struct ph_repair_options *options, const struct ph_fix_pop3_look *look,
                      enum ph_fix_pop3_kind kind, struct ph_bytes uidl, struct ph_plan *plan)
 {
     const struct ph_uuid *mailbox = &look->mailbox;
     const struct ph_uuid *message = &look->message;
     if (kind == PH_FIX_POP3_STALE) {
         ph_store_pop3_metadata_remove(plan, mailbox, message);
-        if (options->keeps_floors) {
+        if (ph_mailboxes_keep_floors(options->mailboxes)) {
             ph_store_pop3_late_remove(plan, mailbox, message);
         }
         return;
@@ -149,12 +149,12 @@ static void plan_fix(const struct ph_fix_pop3_options *options, const struct ph_
     bool is_old = now_ms - (int64_t)(ph_uuid_unix_us(message) / 1000) > PH_POP3_LATE_MS;
     bool is_below = kind == PH_FIX_POP3_HIDDEN || kind == PH_FIX_POP3_RETURNED;
     bool is_for_late = is_below || (kind == PH_FIX_POP3_MISSING && is_old) || look->is_late;
-    if (options->keeps_floors && is_for_late) {
+    if (ph_mailboxes_keep_floors(options->mailboxes) && is_for_late) {
         ph_store_pop3_late_add(plan, mailbox, message, look->has_size ? look->size : look->listed_size, uidl);
     }
 }
 
-static int apply(const struct ph_fix_pop3_options *options, const struct ph_fix_pop3_look *look,
+static int apply(const struct ph_repair_options *options, const struct ph_fix_pop3_look *look,
                  enum ph_fix_pop3_kind kind, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -178,7 +178,7 @@ static int apply(const struct ph_fix_pop3_options *options, const struct ph_fix_
 }
 
 /* What was added may have been deleted at that moment. */
-static int look_once_more(const struct ph_fix_pop3_options *options, const struct ph_fix_pop3_look *look,
+static int look_once_more(const struct ph_repair_options *options, const struct ph_fix_pop3_look *look,
                           struct ph_error *err)
 {
     struct ph_fix_pop3_look again = *look;
@@ -186,7 +186,7 @@ static int look_once_more(const struct ph_fix_pop3_options *options, const struc
     return result == PH_OK && !again.has_truth ? apply(options, look, PH_FIX_POP3_STALE, err) : result;
 }
 
-int ph_fix_pop3_mend(const struct ph_fix_pop3_options *options, struct ph_fix_pop3_look *look,
+int ph_fix_pop3_mend(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
                      enum ph_fix_pop3_kind kind, bool *out_is_fixed, struct ph_error *err)
 {
     int result = complete_size(options, look, err);

@@ -6,26 +6,18 @@
 #include "task/repair/orphans.h"
 
 #include <stdlib.h>
-#include <time.h>
 
-#include "base/mem.h"
 #include "store/cluster/walk.h"
-#include "store/task_progress.h"
 #include "task/id_filter.h"
+#include "task/repair/repair-private.h"
 
-enum {
-    GRACE_MS = 24 * 3600 * 1000,
-    SECOND_LOOK_MS = 120 * 1000,
-    FILTER_BYTES = 64 << 20,
-    PORTION = 256 << 10,
-    TELL_MS = 1000,
-    PAUSE_MS = 100,
-    PATIENCE_MS = 60 * 1000,
-    RETRY_MS = 2000,
+enum { GRACE_MS = 24 * 3600 * 1000, FILTER_BYTES = 64 << 20 };
+
+static const char *const pass_names[] = {"content", NULL};
+
+static const struct ph_repair_kind kinds[] = {
+    {"content-orphaned", "no message refers to this content", "removes it"},
 };
-
-static const struct ph_bytes name = {(const uint8_t *)"remove-orphaned-content",
-                                     sizeof "remove-orphaned-content" - 1};
 
 struct doubt {
     struct ph_uuid blob;
@@ -33,105 +25,23 @@ struct doubt {
 };
 
 struct sweep {
-    const struct ph_orphans_options *options;
-    struct ph_orphans_counts *counts;
+    struct ph_repair_run run;
     struct ph_id_filter filter;
-    uint64_t oldest_us; /* what was made since then is left alone */
-    struct doubt *doubts;
+    uint64_t oldest_us;   /* what was made since then is left alone */
+    struct doubt *doubts; /* the sorted suspects being verified; NULL while the filter is filled */
     size_t doubt_count;
-    size_t portion;
-    uint64_t doubted_ms; /* the last of them */
-    bool is_second_look;
     int64_t message_token;
     uint8_t position[PH_BLOB_POSITION_MAX]; /* of the last blob */
     size_t position_len;
     bool is_portion_full;
-    uint64_t started_us;
-    uint64_t rows; /* since then */
-    uint64_t told_ms;
 };
 
-/* ---- Time ---- */
-
-static int tell(struct sweep *sweep, struct ph_error *err)
+/* Counts one row of TABLE and applies the rate limit. */
+static int end_row(struct sweep *sweep, unsigned table, struct ph_error *err)
 {
-    uint64_t now_ms = ph_mono_ms(sweep->options->clock);
-    if (sweep->options->went_on == NULL || now_ms - sweep->told_ms < TELL_MS) {
-        return PH_OK;
-    }
-    sweep->told_ms = now_ms;
-    return sweep->options->went_on(sweep->counts, sweep->options->ctx, err);
-}
-
-static int wait_until(struct sweep *sweep, uint64_t due_ms, struct ph_error *err)
-{
-    int result = PH_OK;
-    while (result == PH_OK) {
-        uint64_t now_ms = ph_mono_ms(sweep->options->clock);
-        if (now_ms >= due_ms) {
-            break;
-        }
-        uint64_t left_ms = due_ms - now_ms < PAUSE_MS ? due_ms - now_ms : PAUSE_MS;
-        const struct timespec pause = {.tv_nsec = (long)left_ms * 1000000};
-        (void)nanosleep(&pause, NULL);
-        result = tell(sweep, err);
-    }
-    return result;
-}
-
-static void begin_rows(struct sweep *sweep)
-{
-    sweep->rows = 0;
-    sweep->started_us = ph_mono_us(sweep->options->clock);
-}
-
-/* One row more, at the rate that is wanted. */
-static int end_row(struct sweep *sweep, struct ph_error *err)
-{
-    sweep->rows++;
-    if (sweep->options->rows_per_second > 0) {
-        uint64_t due_us = sweep->started_us + sweep->rows * 1000000 / sweep->options->rows_per_second;
-        int result = wait_until(sweep, due_us / 1000, err);
-        if (result != PH_OK) {
-            return result;
-        }
-    }
-    return tell(sweep, err);
-}
-
-static bool is_transient(int result)
-{
-    return result == PH_EUNAVAILABLE || result == PH_EBUSY || result == PH_EUNKNOWN_OUTCOME;
-}
-
-/* WALK again and again, from where it stopped, while Cassandra has trouble, unless that lasts. */
-static int with_patience(struct sweep *sweep, int (*walk)(struct sweep *sweep, struct ph_error *err),
-                         struct ph_error *err)
-{
-    uint64_t trouble_ms = 0;
-    uint64_t seen = 0;
-    for (;;) {
-        begin_rows(sweep);
-        int result = walk(sweep, err);
-        uint64_t now_ms = ph_mono_ms(sweep->options->clock);
-        if (!is_transient(result)) {
-            return result;
-        }
-        uint64_t rows = sweep->counts->message_rows + sweep->counts->blobs;
-        if (trouble_ms == 0 || rows != seen) {
-            trouble_ms = now_ms;
-            seen = rows;
-        }
-        if (now_ms - trouble_ms >= PATIENCE_MS) {
-            return result;
-        }
-        struct ph_error stopped = {0};
-        int waited = wait_until(sweep, now_ms + RETRY_MS, &stopped);
-        if (waited != PH_OK) {
-            *err = stopped;
-            return waited;
-        }
-    }
+    sweep->run.counts->rows[table]++;
+    sweep->run.walk.headway++;
+    return ph_long_walk_pace(&sweep->run.walk, 1, err);
 }
 
 /* ---- Messages ---- */
@@ -146,7 +56,7 @@ static void note_named(struct sweep *sweep, const struct ph_blob_id *id)
     if (!id->has_uuid) {
         return; /* not one of ours */
     }
-    if (!sweep->is_second_look) {
+    if (sweep->doubts == NULL) {
         ph_id_filter_add(&sweep->filter, &id->uuid);
         return;
     }
@@ -165,20 +75,20 @@ static int each_message(const struct ph_walk_content *row, void *ctx, struct ph_
     note_named(sweep, &row->body);
     /* Its partition may have more rows: a walk goes on from the message before. */
     sweep->message_token = row->token == INT64_MIN ? row->token : row->token - 1;
-    sweep->counts->message_rows++;
-    return end_row(sweep, err);
+    return end_row(sweep, PH_ORPHANS_MESSAGE_ROWS, err);
 }
 
-static int walk_messages(struct sweep *sweep, struct ph_error *err)
+static int walk_messages(void *ctx, struct ph_error *err)
 {
-    return ph_store_imap_uid_content_walk(sweep->options->db, sweep->message_token, each_message, sweep, err);
+    struct sweep *sweep = ctx;
+    return ph_store_imap_uid_content_walk(sweep->run.options->db, sweep->message_token, each_message, sweep,
+                                          err);
 }
 
-static int look(struct sweep *sweep, bool is_second, struct ph_error *err)
+static int scan_messages(struct sweep *sweep, struct ph_error *err)
 {
-    sweep->is_second_look = is_second;
     sweep->message_token = PH_WALK_START;
-    return with_patience(sweep, walk_messages, err);
+    return ph_long_walk_retry(&sweep->run.walk, walk_messages, err);
 }
 
 /* ---- Content ---- */
@@ -192,24 +102,23 @@ static bool is_old(const struct sweep *sweep, const struct ph_blob_seen *seen)
 static int each_blob(const struct ph_blob_seen *seen, void *ctx, struct ph_error *err)
 {
     struct sweep *sweep = ctx;
-    if (sweep->doubt_count == sweep->portion) {
+    if (sweep->run.suspect_count == sweep->run.suspects_max) {
         sweep->is_portion_full = true;
-        return ph_fail(err, PH_EDENIED, "the portion is full");
+        return ph_fail(err, PH_EDENIED, "the list of suspected orphans is full");
     }
-    sweep->counts->blobs++;
     if (is_old(sweep, seen) && !ph_id_filter_may_have(&sweep->filter, &seen->id)) {
-        sweep->doubts[sweep->doubt_count++] = (struct doubt){.blob = seen->id};
-        sweep->doubted_ms = ph_mono_ms(sweep->options->clock);
-        sweep->counts->doubted++;
+        const struct doubt suspect = {.blob = seen->id};
+        ph_repair_add_suspect(&sweep->run, &suspect);
     }
     memcpy(sweep->position, seen->position.ptr, seen->position.len);
     sweep->position_len = seen->position.len;
-    return end_row(sweep, err);
+    return end_row(sweep, PH_ORPHANS_BLOBS, err);
 }
 
-static int walk_blobs(struct sweep *sweep, struct ph_error *err)
+static int walk_blobs(void *ctx, struct ph_error *err)
 {
-    int result = ph_blob_walk(sweep->options->blobs, ph_bytes_of(sweep->position, sweep->position_len),
+    struct sweep *sweep = ctx;
+    int result = ph_blob_walk(sweep->run.options->blobs, ph_bytes_of(sweep->position, sweep->position_len),
                               each_blob, sweep, err);
     if (sweep->is_portion_full) {
         *err = (struct ph_error){0};
@@ -218,130 +127,100 @@ static int walk_blobs(struct sweep *sweep, struct ph_error *err)
     return result;
 }
 
-static int settle(struct sweep *sweep, struct ph_error *err)
+static int verify(struct ph_repair_run *run, void *suspects, size_t count, struct ph_error *err)
 {
-    unsigned second_look_ms =
-        sweep->options->second_look_ms == 0 ? SECOND_LOOK_MS : sweep->options->second_look_ms;
-    if (sweep->doubt_count == 0) {
-        return PH_OK;
-    }
-    qsort(sweep->doubts, sweep->doubt_count, sizeof *sweep->doubts, compare_doubts);
-    int result = wait_until(sweep, sweep->doubted_ms + second_look_ms, err);
-    result = result == PH_OK ? look(sweep, true, err) : result;
-    for (size_t i = 0; result == PH_OK && i < sweep->doubt_count; i++) {
+    struct sweep *sweep = (struct sweep *)run;
+    qsort(suspects, count, sizeof *sweep->doubts, compare_doubts);
+    sweep->doubts = suspects;
+    sweep->doubt_count = count;
+    int result = scan_messages(sweep, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
         const struct doubt *doubt = &sweep->doubts[i];
         /* Both tables of a blob may have shown it. */
         bool is_repeated = i > 0 && ph_uuid_eq(&doubt->blob, &doubt[-1].blob);
         if (doubt->is_named || is_repeated) {
             continue;
         }
-        struct ph_orphans_finding finding = {.blob = doubt->blob};
-        sweep->counts->found++;
-        if (!sweep->options->is_dry_run) {
-            result = ph_blob_discard(sweep->options->blobs, &doubt->blob, err);
-            finding.is_removed = result == PH_OK;
-            sweep->counts->removed += finding.is_removed ? 1 : 0;
-        }
-        if (result == PH_OK && sweep->options->found != NULL) {
-            result = sweep->options->found(&finding, sweep->options->ctx, err);
-        }
+        const struct ph_repair_finding finding = {.is_repaired = !run->options->is_dry_run,
+                                                  .blob = doubt->blob};
+        result = run->options->is_dry_run ? PH_OK : ph_blob_discard(run->options->blobs, &doubt->blob, err);
+        result = result == PH_OK ? ph_repair_report(run, &finding, err) : result;
     }
     return result;
 }
 
-/* ---- How far it is ---- */
+/* ---- The scan ---- */
 
-static int write_place(struct sweep *sweep, bool is_over, struct ph_error *err)
+/* Loads the checkpoint. It is a position in the content store, not a token, so the driver does not manage it. */
+static int resume(struct sweep *sweep, struct ph_error *err)
 {
-    if (sweep->options->is_dry_run) {
-        return PH_OK;
-    }
-    const struct ph_task_progress progress = {ph_bytes_of(sweep->position, sweep->position_len),
-                                              PH_BYTES("content")};
     struct ph_arena arena;
-    struct ph_plan plan;
+    struct ph_task_progress checkpoint = {0};
+    bool exists = false;
     ph_arena_init(&arena, 512);
-    ph_plan_init(&plan, &arena);
-    if (is_over) {
-        ph_store_task_progress_remove(&plan, name);
-    } else {
-        ph_store_task_progress_put(&plan, name, &progress,
-                                   (int64_t)(ph_real_us(sweep->options->clock) / 1000));
+    int result = ph_long_walk_read_checkpoint(&sweep->run.walk, &arena, &checkpoint, &exists, err);
+    if (exists && checkpoint.position.len <= sizeof sweep->position) {
+        memcpy(sweep->position, checkpoint.position.ptr, checkpoint.position.len);
+        sweep->position_len = checkpoint.position.len;
+        sweep->run.walk.was_resumed = true;
     }
-    int result = ph_db_apply(sweep->options->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
 }
 
-/* Who starts anew forgets the place at once: interrupted early, he is not to go on behind it. */
-static int find_place(struct sweep *sweep, struct ph_error *err)
+/* Scans content until the list of suspects is full or the content ends, verifies the suspects and saves a checkpoint. */
+static int scan_portion(struct sweep *sweep, struct ph_error *err)
 {
-    if (sweep->options->starts_anew || sweep->options->is_dry_run) {
-        return write_place(sweep, true, err);
-    }
-    struct ph_arena arena;
-    struct ph_task_progress progress;
-    struct ph_error trouble = {0};
-    ph_arena_init(&arena, 512);
-    int result = ph_store_task_progress_get(sweep->options->db, name, &arena, &progress, &trouble);
-    if (result == PH_OK && progress.position.len <= sizeof sweep->position) {
-        memcpy(sweep->position, progress.position.ptr, progress.position.len);
-        sweep->position_len = progress.position.len;
-        sweep->counts->was_resumed = true;
-    } else if (result != PH_OK && result != PH_ENOTFOUND) {
-        *err = trouble;
-    }
-    ph_arena_fini(&arena);
-    return result == PH_ENOTFOUND ? PH_OK : result;
+    sweep->is_portion_full = false;
+    int result = ph_long_walk_retry(&sweep->run.walk, walk_blobs, err);
+    result = result == PH_OK ? ph_repair_verify(&sweep->run, err) : result;
+    const struct ph_bytes position = ph_bytes_of(sweep->position, sweep->position_len);
+    return result == PH_OK ? ph_long_walk_write_checkpoint(&sweep->run.walk,
+                                                           sweep->is_portion_full ? &position : NULL, err)
+                           : result;
 }
 
-static int run_portions(struct sweep *sweep, struct ph_error *err)
+static int scan(struct ph_repair_run *run, struct ph_error *err)
 {
-    int result = PH_OK;
-    do {
-        sweep->doubt_count = 0;
-        sweep->is_portion_full = false;
-        result = with_patience(sweep, walk_blobs, err);
-        result = result == PH_OK ? settle(sweep, err) : result;
-        result = result == PH_OK ? write_place(sweep, !sweep->is_portion_full, err) : result;
-    } while (result == PH_OK && sweep->is_portion_full);
+    struct sweep *sweep = (struct sweep *)run;
+    int result = resume(sweep, err);
+    result = result == PH_OK ? scan_messages(sweep, err) : result;
+    for (bool has_more = true; result == PH_OK && has_more; has_more = sweep->is_portion_full) {
+        result = scan_portion(sweep, err);
+    }
     return result;
 }
 
-int ph_orphans_check(const struct ph_orphans_options *options, struct ph_error *err)
+static void init(struct ph_repair_run *run)
 {
-    if (ph_db_traits(options->db)->is_local) {
-        return ph_fail(err, PH_EINVALID, "the embedded store removes by itself what nothing refers to");
-    }
-    if (!ph_blob_walks(options->blobs)) {
-        return ph_fail(err, PH_EINVALID,
-                       "this content cannot be gone through; where James shares it only James knows what it "
-                       "refers to");
-    }
-    return PH_OK;
-}
-
-int ph_orphans_run(const struct ph_orphans_options *options, struct ph_orphans_counts *out_counts,
-                   struct ph_error *err)
-{
-    *out_counts = (struct ph_orphans_counts){0};
-    int result = ph_orphans_check(options, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    uint64_t grace_ms = options->grace_ms == 0 ? GRACE_MS : options->grace_ms;
-    struct sweep *sweep = ph_zalloc(sizeof *sweep);
-    sweep->options = options;
-    sweep->counts = out_counts;
-    sweep->portion = options->portion == 0 ? PORTION : options->portion;
-    sweep->doubts = ph_alloc(sweep->portion * sizeof *sweep->doubts);
+    struct sweep *sweep = (struct sweep *)run;
+    const struct ph_repair_options *options = run->options;
+    uint64_t grace_ms = options->content_age_ms == 0 ? GRACE_MS : options->content_age_ms;
     sweep->oldest_us = ph_real_us(options->clock) - grace_ms * 1000;
     ph_id_filter_init(&sweep->filter, options->filter_bytes == 0 ? FILTER_BYTES : options->filter_bytes);
-    result = find_place(sweep, err);
-    result = result == PH_OK ? look(sweep, false, err) : result;
-    result = result == PH_OK ? run_portions(sweep, err) : result;
-    ph_id_filter_fini(&sweep->filter);
-    free(sweep->doubts);
-    free(sweep);
-    return result;
 }
+
+static void fini(struct ph_repair_run *run)
+{
+    ph_id_filter_fini(&((struct sweep *)run)->filter);
+}
+
+const struct ph_repair ph_repair_orphans = {
+    .name = "remove-orphaned-content",
+    .scope = PH_REPAIR_OWN_CONTENT,
+    .kinds = kinds,
+    .members = PH_REPAIR_HAS_BLOB,
+    .row_names = {"message_rows", "blobs"},
+    .total_name = "contents",
+    .repaired_name = "removed",
+    .passes = pass_names,
+    .recheck_ms = 120 * 1000,
+    .has_fixed_recheck = true, /* a shorter delay could remove content that a copy in flight refers to */
+    .suspects_max = 256 << 10,
+    .suspect_bytes = sizeof(struct doubt),
+    .state_bytes = sizeof(struct sweep),
+    .init = init,
+    .fini = fini,
+    .scan = scan,
+    .verify = verify,
+};

@@ -23,8 +23,8 @@ enum { FINDINGS_MAX = 16, LARGE = 250 * 1024, GRACE_MS = 5000 };
 
 struct fixture {
     struct ph_test_mail mail;
-    struct ph_orphans_options options;
-    struct ph_orphans_counts counts;
+    struct ph_repair_options options;
+    struct ph_repair_counts counts;
     struct ph_uuid found[FINDINGS_MAX];
     size_t found_count;
     size_t found_allowed;          /* then it is ended */
@@ -49,19 +49,19 @@ static uint64_t mono_us(void *ctx)
 
 static const struct ph_clock ten_seconds_on = {.real_us = later_us, .mono_us = mono_us};
 
-static int note(const struct ph_orphans_finding *finding, void *ctx, struct ph_error *error)
+static int note(const struct ph_repair_finding *finding, void *ctx, struct ph_error *error)
 {
     struct fixture *f = ctx;
     assert_true(f->found_count < FINDINGS_MAX);
-    assert_int_equal(finding->is_removed, !f->options.is_dry_run);
+    assert_int_equal(finding->is_repaired, !f->options.is_dry_run);
     f->found[f->found_count++] = finding->blob;
     return f->found_count < f->found_allowed ? PH_OK : ph_fail(error, PH_EDENIED, "enough");
 }
 
-static int went_on(const struct ph_orphans_counts *counts, void *ctx, struct ph_error *error)
+static int went_on(const struct ph_repair_counts *counts, void *ctx, struct ph_error *error)
 {
     struct fixture *f = ctx;
-    if (f->between_looks == NULL || counts->doubted == 0) {
+    if (f->between_looks == NULL || counts->suspected == 0) {
         return PH_OK;
     }
     int result = ph_db_apply(f->mail.store.db, f->between_looks, error);
@@ -74,15 +74,15 @@ static int setup(void **state)
     struct fixture *f = calloc(1, sizeof *f);
     ph_test_mail_init(&f->mail, engine);
     f->found_allowed = FINDINGS_MAX;
-    f->options = (struct ph_orphans_options){
+    f->options = (struct ph_repair_options){
         .db = f->mail.store.db,
         .blobs = f->mail.blobs,
         .clock = &ten_seconds_on,
-        .grace_ms = GRACE_MS,
-        .second_look_ms = 1,
+        .content_age_ms = GRACE_MS,
+        .recheck_ms = 1,
         .filter_bytes = 4096,
-        .found = note,
-        .went_on = went_on,
+        .on_finding = note,
+        .on_progress = went_on,
         .ctx = f,
     };
     *state = f;
@@ -101,7 +101,7 @@ static int run(struct fixture *f)
 {
     err = (struct ph_error){0};
     f->found_count = 0;
-    int result = ph_orphans_run(&f->options, &f->counts, &err);
+    int result = ph_repair_run(&ph_repair_orphans, &f->options, &f->counts, &err);
     assert_int_equal(result, err.code);
     return result;
 }
@@ -173,9 +173,9 @@ static void what_a_message_refers_to_stays(void **state)
     deliver(f, ALICE);
     deliver(f, BOB);
     assert_int_equal(run(f), PH_OK);
-    assert_int_equal(f->counts.message_rows, 2);
-    assert_int_equal(f->counts.blobs, 2 * blobs_of_a_message(f));
-    assert_int_equal(f->counts.doubted, 0);
+    assert_int_equal(f->counts.rows[PH_ORPHANS_MESSAGE_ROWS], 2);
+    assert_int_equal(f->counts.rows[PH_ORPHANS_BLOBS], 2 * blobs_of_a_message(f));
+    assert_int_equal(f->counts.suspected, 0);
     assert_readable(f, ALICE, 1);
     assert_readable(f, BOB, 1);
 }
@@ -189,12 +189,12 @@ static void what_nothing_refers_to_is_removed(void **state)
     f->options.is_dry_run = true;
     assert_int_equal(run(f), PH_OK);
     assert_int_equal(f->found_count, 2);
-    assert_int_equal(f->counts.removed, 0);
+    assert_int_equal(f->counts.repaired, 0);
     assert_true(is_there(f, &small) && is_there(f, &large));
     f->options.is_dry_run = false;
     assert_int_equal(run(f), PH_OK);
     assert_int_equal(f->counts.found, 2);
-    assert_int_equal(f->counts.removed, 2);
+    assert_int_equal(f->counts.repaired, 2);
     assert_false(is_there(f, &small) || is_there(f, &large));
     assert_readable(f, ALICE, 1);
     assert_int_equal(run(f), PH_OK);
@@ -205,9 +205,9 @@ static void what_is_young_stays(void **state)
 {
     struct fixture *f = *state;
     struct ph_uuid young = put_orphan(f, 10);
-    f->options.grace_ms = 0;
+    f->options.content_age_ms = 0;
     assert_int_equal(run(f), PH_OK);
-    assert_int_equal(f->counts.doubted, 0);
+    assert_int_equal(f->counts.suspected, 0);
     assert_true(is_there(f, &young));
 }
 
@@ -231,10 +231,10 @@ static void what_gets_a_message_between_the_looks_stays(void **state)
     }
     assert_int_equal(ph_db_apply(f->mail.store.db, &content, &err), PH_OK);
     f->between_looks = &rows;
-    f->options.second_look_ms = 1500;
+    f->options.recheck_ms = 1500;
     assert_int_equal(run(f), PH_OK);
     assert_null(f->between_looks);
-    assert_int_equal(f->counts.doubted, blobs_of_a_message(f));
+    assert_int_equal(f->counts.suspected, blobs_of_a_message(f));
     assert_int_equal(f->counts.found, 0);
     assert_readable(f, ALICE, 1);
 }
@@ -251,7 +251,7 @@ static void notes_of_a_blob_that_is_gone_go_too(void **state)
                 ph_uuid_value(&message));
     assert_int_equal(ph_db_apply(f->mail.store.db, &plan, &err), PH_OK);
     assert_int_equal(run(f), PH_OK);
-    assert_int_equal(f->counts.removed, 1);
+    assert_int_equal(f->counts.repaired, 1);
     assert_true(ph_uuid_eq(&f->found[0], &blob));
     assert_int_equal(run(f), PH_OK);
     assert_int_equal(f->counts.found, 0);
@@ -264,14 +264,14 @@ static void an_interrupted_run_goes_on_behind_the_last_portion(void **state)
     for (unsigned i = 0; i < 3; i++) {
         orphans[i] = put_orphan(f, 10);
     }
-    f->options.portion = 1;
+    f->options.suspects_max = 1;
     f->found_allowed = 2;
     assert_int_equal(run(f), PH_EDENIED);
-    assert_int_equal(f->counts.removed, 2);
+    assert_int_equal(f->counts.repaired, 2);
     f->found_allowed = FINDINGS_MAX;
     assert_int_equal(run(f), PH_OK);
     assert_true(f->counts.was_resumed);
-    assert_int_equal(f->counts.removed, 1);
+    assert_int_equal(f->counts.repaired, 1);
     for (unsigned i = 0; i < 3; i++) {
         assert_false(is_there(f, &orphans[i]));
     }

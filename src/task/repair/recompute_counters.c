@@ -1,29 +1,29 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "task/repair/recompute_counters.h"
 
-#include <stdlib.h>
-
-#include "base/mem.h"
 #include "store/cluster/james_list.h"
+#include "store/mailbox/counter.h"
 #include "store/mailbox/path.h"
 #include "store/message/view.h"
-#include "task/long_walk.h"
+#include "task/repair/repair-private.h"
 
-enum { LOOKS_MAX = 4, DOUBTS_MAX = 256, SECOND_LOOK_MS = 5 * 1000 };
+enum { LOOKS_MAX = 4 };
+enum { MAILBOX_ROWS, MESSAGE_ROWS };
 
-struct recomputing {
-    const struct ph_recompute_counters_options *options;
-    struct ph_recompute_counters_counts *counts;
-    struct ph_long_walk walk;
-    struct ph_recompute_counters_finding doubts[DOUBTS_MAX];
-    size_t doubt_count;
+static const char *const pass_names[] = {"mailboxes", NULL};
+
+static const struct ph_repair_kind kinds[] = {
+    {"mailbox-counters", "James's counters or its lists of unseen and deleted messages are wrong", NULL},
 };
 
-static int tell(void *ctx, struct ph_error *err)
-{
-    struct recomputing *r = ctx;
-    return r->options->went_on == NULL ? PH_OK : r->options->went_on(r->counts, r->options->ctx, err);
-}
+/* James's counters of one mailbox, and the values they should have. */
+struct tally {
+    struct ph_uuid mailbox;
+    struct ph_james_counters counted;
+    struct ph_james_counters true_ones;
+    uint64_t looked_us; /* when it was first counted */
+    uint64_t misplaced; /* wrong or missing entries in the lists of unseen and deleted messages */
+};
 
 /* ---- One mailbox ---- */
 
@@ -48,12 +48,12 @@ static int count_message(const struct ph_message_viewed *message, void *ctx, str
 }
 
 /* Adds to *DIFFERENCES how many are in one of the two alone, and to PLAN, unless it is NULL, what makes the list as it should be. */
-static int compare_list(struct recomputing *r, const struct ph_uuid *mailbox, enum ph_james_list which,
+static int compare_list(struct ph_repair_run *run, const struct ph_uuid *mailbox, enum ph_james_list which,
                         const struct ph_james_uids *wanted, uint64_t at_us, struct ph_plan *plan,
                         uint64_t *differences, struct ph_error *err)
 {
     struct ph_james_uids listed = {0};
-    int result = ph_store_james_list_get(r->options->db, which, mailbox, &listed, err);
+    int result = ph_store_james_list_get(run->options->db, which, mailbox, &listed, err);
     for (size_t i = 0, at = 0; result == PH_OK && (i < wanted->count || at < listed.count);) {
         uint64_t uid = i < wanted->count ? wanted->list[i] : UINT64_MAX;
         uint64_t there = at < listed.count ? listed.list[at] : UINT64_MAX;
@@ -69,12 +69,11 @@ static int compare_list(struct recomputing *r, const struct ph_uuid *mailbox, en
 }
 
 /* MENDS: the lists. What is written has the time of the first look, so that whatever was on its way then, or came since, stays. */
-static int look_once(struct recomputing *r, struct ph_recompute_counters_finding *mailbox, bool mends,
-                     struct ph_error *err)
+static int look_once(struct ph_repair_run *run, struct tally *mailbox, bool mends, struct ph_error *err)
 {
-    struct ph_db *db = r->options->db;
+    struct ph_db *db = run->options->db;
     struct counting counting = {0};
-    mailbox->looked_us = mailbox->looked_us == 0 ? ph_real_us(r->options->clock) : mailbox->looked_us;
+    mailbox->looked_us = mailbox->looked_us == 0 ? ph_real_us(run->options->clock) : mailbox->looked_us;
     struct ph_arena arena;
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
@@ -85,7 +84,7 @@ static int look_once(struct recomputing *r, struct ph_recompute_counters_finding
     mailbox->misplaced = 0;
     for (unsigned i = 0; i < PH_JAMES_LIST_COUNT; i++) {
         if (result == PH_OK) {
-            result = compare_list(r, &mailbox->mailbox, (enum ph_james_list)i, &counting.lists[i],
+            result = compare_list(run, &mailbox->mailbox, (enum ph_james_list)i, &counting.lists[i],
                                   mailbox->looked_us, mends ? &plan : NULL, &mailbox->misplaced, err);
         }
         ph_james_uids_fini(&counting.lists[i]);
@@ -99,13 +98,12 @@ static int look_once(struct recomputing *r, struct ph_recompute_counters_finding
 }
 
 /* What came or went between the list and the counters would look like their fault. A mailbox that never rests is not judged. */
-static int look_at(struct recomputing *r, struct ph_recompute_counters_finding *mailbox, bool mends,
-                   struct ph_error *err)
+static int look_at(struct ph_repair_run *run, struct tally *mailbox, bool mends, struct ph_error *err)
 {
-    int result = ph_store_james_counters_get(r->options->db, &mailbox->mailbox, &mailbox->counted, err);
+    int result = ph_store_james_counters_get(run->options->db, &mailbox->mailbox, &mailbox->counted, err);
     for (unsigned looks = 0; result == PH_OK && looks < LOOKS_MAX; looks++) {
         const struct ph_james_counters before = mailbox->counted;
-        result = look_once(r, mailbox, mends, err);
+        result = look_once(run, mailbox, mends, err);
         if (before.messages == mailbox->counted.messages && before.unseen == mailbox->counted.unseen) {
             return result;
         }
@@ -115,20 +113,19 @@ static int look_at(struct recomputing *r, struct ph_recompute_counters_finding *
     return result;
 }
 
-static struct ph_james_counters difference_of(const struct ph_recompute_counters_finding *mailbox)
+static struct ph_james_counters difference_of(const struct tally *mailbox)
 {
     return (struct ph_james_counters){mailbox->true_ones.messages - mailbox->counted.messages,
                                       mailbox->true_ones.unseen - mailbox->counted.unseen};
 }
 
-static bool is_right(const struct ph_recompute_counters_finding *mailbox)
+static bool is_right(const struct tally *mailbox)
 {
     const struct ph_james_counters difference = difference_of(mailbox);
     return difference.messages == 0 && difference.unseen == 0 && mailbox->misplaced == 0;
 }
 
-static int mend(struct recomputing *r, const struct ph_recompute_counters_finding *mailbox,
-                struct ph_error *err)
+static int mend(struct ph_repair_run *run, const struct tally *mailbox, struct ph_error *err)
 {
     const struct ph_james_counters difference = difference_of(mailbox);
     struct ph_arena arena;
@@ -136,62 +133,57 @@ static int mend(struct recomputing *r, const struct ph_recompute_counters_findin
     ph_arena_init(&arena, 512);
     ph_plan_init(&plan, &arena);
     ph_store_james_counters_add(&plan, &mailbox->mailbox, &difference);
-    int result = ph_db_apply(r->options->db, &plan, err);
+    int result = ph_db_apply(run->options->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
 }
 
 /* ---- Later looks ---- */
 
-/* What is as wrong as it was stays in the doubts, and is mended. */
-static int look_again(struct recomputing *r, struct ph_error *err)
+/* Recounts *COUNT suspects. Keeps those whose difference is unchanged, and fixes them unless this is a dry run. */
+static int recount(struct ph_repair_run *run, struct tally *tallies, size_t *count, struct ph_error *err)
 {
     size_t kept = 0;
     int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < r->doubt_count; i++) {
-        struct ph_recompute_counters_finding now = r->doubts[i];
+    for (size_t i = 0; result == PH_OK && i < *count; i++) {
+        struct tally now = tallies[i];
         const struct ph_james_counters before = difference_of(&now);
-        result = look_at(r, &now, !r->options->is_dry_run, err);
+        result = look_at(run, &now, !run->options->is_dry_run, err);
         const struct ph_james_counters after = difference_of(&now);
         if (result == PH_OK && !is_right(&now) && before.messages == after.messages &&
             before.unseen == after.unseen) {
-            r->doubts[kept++] = now;
-            result = r->options->is_dry_run ? PH_OK : mend(r, &now, err);
+            tallies[kept++] = now;
+            result = run->options->is_dry_run ? PH_OK : mend(run, &now, err);
         }
     }
-    r->doubt_count = kept;
+    *count = kept;
     return result;
 }
 
-static int report(struct recomputing *r, struct ph_recompute_counters_finding *finding, struct ph_error *err)
+static int report(struct ph_repair_run *run, const struct tally *tally, struct ph_error *err)
 {
-    struct ph_recompute_counters_finding now = *finding;
-    int result = look_at(r, &now, false, err);
-    finding->is_fixed = !r->options->is_dry_run && is_right(&now);
-    r->counts->found++;
-    r->counts->fixed += finding->is_fixed ? 1 : 0;
-    return result != PH_OK || r->options->found == NULL ? result
-                                                        : r->options->found(finding, r->options->ctx, err);
+    struct tally now = *tally;
+    int result = look_at(run, &now, false, err);
+    const struct ph_repair_finding finding = {
+        .is_repaired = !run->options->is_dry_run && is_right(&now),
+        .mailbox = tally->mailbox,
+        .details = {tally->true_ones.messages, tally->true_ones.unseen, tally->counted.messages,
+                    tally->counted.unseen, (int64_t)tally->misplaced},
+    };
+    return result == PH_OK ? ph_repair_report(run, &finding, err) : result;
 }
 
-static int wait_a_little(struct recomputing *r, struct ph_error *err)
+static int verify(struct ph_repair_run *run, void *suspects, size_t count, struct ph_error *err)
 {
-    return r->doubt_count == 0
-               ? PH_OK
-               : ph_long_walk_wait(&r->walk, ph_mono_ms(r->options->clock) + SECOND_LOOK_MS, err);
-}
-
-static int settle(struct recomputing *r, struct ph_error *err)
-{
-    int result = wait_a_little(r, err);
-    result = result == PH_OK ? look_again(r, err) : result;
-    if (result == PH_OK && !r->options->is_dry_run) {
-        result = wait_a_little(r, err); /* nobody waits for a counter to be written */
+    struct tally *tallies = suspects;
+    int result = recount(run, tallies, &count, err);
+    if (result == PH_OK && count > 0 && !run->options->is_dry_run) {
+        /* Counters are written in the background, so wait before reading them back. */
+        result = ph_long_walk_wait(&run->walk, ph_mono_ms(run->options->clock) + run->recheck_ms, err);
     }
-    for (size_t i = 0; result == PH_OK && i < r->doubt_count; i++) {
-        result = report(r, &r->doubts[i], err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        result = report(run, &tallies[i], err);
     }
-    r->doubt_count = 0;
     return result;
 }
 
@@ -199,52 +191,38 @@ static int settle(struct recomputing *r, struct ph_error *err)
 
 static int each_mailbox(const struct ph_mailbox_row *row, int64_t token, void *ctx, struct ph_error *err)
 {
-    struct recomputing *r = ctx;
-    struct ph_recompute_counters_finding *mailbox = &r->doubts[r->doubt_count];
-    *mailbox = (struct ph_recompute_counters_finding){.mailbox = row->id};
-    int result = look_at(r, mailbox, false, err);
+    struct ph_repair_run *run = ctx;
+    struct tally tally = {.mailbox = row->id};
+    int result = ph_repair_advance(run, token, err);
+    result = result == PH_OK ? look_at(run, &tally, false, err) : result;
     if (result != PH_OK) {
         return result;
     }
-    uint64_t rows = 1 + (uint64_t)mailbox->true_ones.messages;
-    r->counts->mailboxes++;
-    r->counts->messages += (uint64_t)mailbox->true_ones.messages;
-    r->counts->part = ph_walk_part(token);
-    r->walk.part = r->counts->part;
-    r->doubt_count += is_right(mailbox) ? 0 : 1;
-    result = r->doubt_count == DOUBTS_MAX ? settle(r, err) : PH_OK;
-    return result == PH_OK ? ph_long_walk_pace(&r->walk, rows, err) : result;
+    const uint64_t messages = (uint64_t)tally.true_ones.messages;
+    run->counts->rows[MAILBOX_ROWS]++;
+    run->counts->rows[MESSAGE_ROWS] += messages;
+    result = is_right(&tally) ? PH_OK : ph_repair_suspect(run, &tally, err);
+    return result == PH_OK ? ph_long_walk_pace(&run->walk, 1 + messages, err) : result;
 }
 
-int ph_recompute_counters_check(const struct ph_recompute_counters_options *options, struct ph_error *err)
+static int scan(struct ph_repair_run *run, struct ph_error *err)
 {
-    if (!ph_db_traits(options->db)->is_shared) {
-        return ph_fail(err, PH_EINVALID,
-                       "counters are Apache James's, and this store is not shared with it: "
-                       "here messages are counted when somebody asks");
-    }
-    return PH_OK;
+    return ph_store_mailbox_walk(run->options->db, PH_WALK_START, each_mailbox, run, err);
 }
 
-int ph_recompute_counters_run(const struct ph_recompute_counters_options *options,
-                              struct ph_recompute_counters_counts *out_counts, struct ph_error *err)
-{
-    *out_counts = (struct ph_recompute_counters_counts){0};
-    int result = ph_recompute_counters_check(options, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    struct recomputing *r = ph_zalloc(sizeof *r);
-    r->options = options;
-    r->counts = out_counts;
-    r->walk = (struct ph_long_walk){.clock = options->clock,
-                                    .rows_per_second = options->rows_per_second,
-                                    .within_ms = options->within_ms,
-                                    .tell = tell,
-                                    .ctx = r};
-    ph_long_walk_begin(&r->walk);
-    result = ph_store_mailbox_walk(options->db, PH_WALK_START, each_mailbox, r, err);
-    result = result == PH_OK ? settle(r, err) : result;
-    free(r);
-    return result;
-}
+const struct ph_repair ph_repair_counters = {
+    .name = "recompute-counters",
+    .scope = PH_REPAIR_JAMES_KEYSPACE,
+    .kinds = kinds,
+    .members = PH_REPAIR_HAS_MAILBOX,
+    .detail_names = {"messages", "unseen", "counted_messages", "counted_unseen", "misplaced"},
+    .row_names = {[MAILBOX_ROWS] = "mailboxes", [MESSAGE_ROWS] = "messages"},
+    .passes = pass_names,
+    .recheck_ms = 5 * 1000,
+    .has_fixed_recheck = true,
+    .suspects_max = 256,
+    .suspect_bytes = sizeof(struct tally),
+    .state_bytes = sizeof(struct ph_repair_run),
+    .scan = scan,
+    .verify = verify,
+};
