@@ -35,7 +35,7 @@ def test_a_check_that_there_is_not(online):
 def test_without_a_server(offline):
     code, found = health(offline)
     assert code == 69
-    assert found == {"server": ("unhealthy", "no server runs")}
+    assert found == {"server": ("unhealthy", "the server is not running")}
     assert not (offline.data_dir / "posthouse.db").exists(), "nothing was opened to say so"
 
 
