@@ -42,7 +42,7 @@ _posthouse() {
         ["export"]=" --password-stdin --mailbox --format --map --dry-run --password-file --master --ca --no-tls --timeout"
         ["account import"]=" --dry-run"
         ["deliver"]=" --sender"
-        ["check"]=" --full --repair"
+        ["check"]=" --rate --wait --full --repair"
         ["fix-pop3-inconsistencies"]=" --dry-run --rate --wait --restart"
         ["solve-mailbox-inconsistencies"]=" --dry-run --rate --wait"
         ["solve-message-inconsistencies"]=" --dry-run --rate --wait --restart"
