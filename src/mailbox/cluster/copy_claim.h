@@ -3,7 +3,7 @@
  * Decides on Cassandra, without consensus, which message ids an IMAP copy may keep in its target mailbox.
  *
  * The caller writes a claim for each id, then reads the claims of that id, then the target's rows, both from every datacenter. It
- * removes the claims only after its rows are written. Of two concurrent copies at least one therefore sees the other's claim or row,
+ * removes the claims only after its rows are written. If two copies run concurrently, at least one therefore sees the other's claim or row,
  * and uses a new id. Nothing waits for a claim: one that a crashed server left only causes new ids until its TTL ends.
  *
  * Claims are rows of maildroplock (store/cluster/maildrop_node.h): the partition is the message id, `node` is the claim's own id, and `session`

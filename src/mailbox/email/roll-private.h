@@ -18,7 +18,7 @@ struct ph_roll_reading {
 
 /* Add MESSAGE to CTX, which is a struct ph_roll_reading. */
 int ph_roll_add_row(const struct ph_message_viewed *message, void *ctx, struct ph_error *err) PH_MUST_USE;
-/* Hash the ids and flags of the messages. The result stands in for a MODSEQ. */
+/* Hash the ids and flags of the messages. The result serves as a MODSEQ. */
 uint64_t ph_roll_hash(const struct ph_roll_reading *reading);
 /* Fill READINGS from the views of the mailboxes. */
 int ph_rolls_read_views(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
