@@ -3,6 +3,7 @@
 `make_server` gives a test a server of its own, to stop, kill or configure as it likes."""
 
 import itertools
+import os
 
 import pytest
 
@@ -12,6 +13,14 @@ from support.posthouse import Server
 
 DOMAIN = "example.org"
 numbers = itertools.count(1)
+
+
+def pytest_collection_modifyitems(config, items):
+    """Deselects the tests marked `long` unless this is a long run."""
+    long = [item for item in items if item.get_closest_marker("long")]
+    if long and "POSTHOUSE_TEST_LONG" not in os.environ:
+        config.hook.pytest_deselected(items=long)
+        items[:] = [item for item in items if item not in long]
 
 
 @pytest.fixture(scope="session")

@@ -2,7 +2,6 @@
 """`posthouse check [--repair]` on Cassandra. The tests damage tables through the Python driver while the server runs."""
 
 import json
-import os
 import struct
 import time
 import uuid
@@ -137,7 +136,7 @@ def test_options_for_the_other_engine_are_refused(make_store):
             assert result.returncode == 65 and f"{option} only on Cassandra".encode() in result.stderr
 
 
-@pytest.mark.skipif("POSTHOUSE_TEST_LONG" not in os.environ, reason="each run waits two minutes; see `make test-long`")
+@pytest.mark.long  # each run waits two minutes
 def test_only_repair_removes_old_unreferenced_content(make_store):
     store = make_store()
     old, new = uuid_from_time(time.time() - 2 * 86400), uuid.uuid1()

@@ -22,16 +22,7 @@ KEYSPACE = "mail"
 KEYSPACES = {"lwt-free": KEYSPACE, "deferred": "deferred"}
 
 
-def pytest_configure(config):
-    config.addinivalue_line("markers", "long: takes minutes; run by `make test-cluster`")
-
-
-def pytest_collection_modifyitems(config, items):
-    if not IS_LONG:
-        late = [item for item in items if item.get_closest_marker("long")]
-        if late:
-            config.hook.pytest_deselected(items=late)
-            items[:] = [item for item in items if item not in late]
+def pytest_collection_modifyitems(items):
     # Those with clusters of their own come before the one that stays: addresses are the same. Last comes what leaves rounds of Paxos behind:
     # the others say that there was none, and a node that is restarted writes them again.
     order = ["test_operations.py", "", "test_deferred.py"]
