@@ -207,7 +207,9 @@ static void who_stood_still_says_nothing_of_the_time_behind_his_reads(void **sta
     ph_test_nodes_deliver(f);
     struct ph_test_node *node = ph_test_node_start(f, 0);
     const uint64_t begun_us = node->manual.real_us;
-    struct ph_mailboxes slow = {.db = f->mail.store.db,
+    struct ph_mailboxes slow = {.backend = node->mailboxes->backend,
+                                .backend_state = node->mailboxes->backend_state,
+                                .db = f->mail.store.db,
                                 .clock =
                                     &(struct ph_clock){.real_us = an_hour_later_us, .ctx = &node->manual}};
     struct ph_allot allot = {
