@@ -27,7 +27,7 @@ with sync_playwright() as playwright:
     page.goto(address)
     page.get_by_label("Token").fill("posthouse_wrong")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("status")).to_contain_text("no such token")
+    expect(page.get_by_role("status")).to_contain_text("unknown token")
     trouble.clear()  # the browser tells of the 401
     page.get_by_label("Token").fill(token)
     page.keyboard.press("Enter")
