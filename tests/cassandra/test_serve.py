@@ -195,7 +195,7 @@ def test_what_is_for_the_embedded_store_says_what_to_use(nodes, words):
 def test_a_data_directory_has_one_server(nodes):
     result = nodes[0].cli("serve", check=False)
     assert result.returncode == 75
-    assert b"another posthouse serves from here" in result.stderr
+    assert b"another posthouse server is using this data directory" in result.stderr
 
 
 def test_nothing_of_it_was_conditional(nodes):
