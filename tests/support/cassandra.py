@@ -13,6 +13,7 @@ import fcntl
 import hashlib
 import os
 import pathlib
+import random
 import shutil
 import signal
 import socket
@@ -148,14 +149,19 @@ def java():
 
 
 def free_ports(count):
-    probes = [socket.socket() for _ in range(count)]
-    try:
-        for probe in probes:
-            probe.bind(("127.0.0.1", 0))
-        return [probe.getsockname()[1] for probe in probes]
-    finally:
-        for probe in probes:
-            probe.close()
+    """Ports below the ephemeral range. A node binds them seconds later, and until then the kernel could give an ephemeral
+    port to another test's server."""
+    ports = []
+    for port in random.SystemRandom().sample(range(10000, 32768), 1000):
+        with socket.socket() as probe:
+            try:
+                probe.bind(("127.0.0.1", port))
+            except OSError:
+                continue
+        ports.append(port)
+        if len(ports) == count:
+            return ports
+    raise RuntimeError("no free ports for a Cassandra node")
 
 
 class Node:
