@@ -222,7 +222,8 @@ def test_the_newest_segment_is_missing(server, accounts, is_torn):
         path.unlink()
     server.start()
     said = server.events("segment-away")[0]
-    assert said["segment"] == "1" and said["directory"] == str(path.parent) and "missing" in said["reason"]
+    assert said["segment"] == "1" and said["directory"] == str(path.parent)
+    assert ("truncated" if is_torn else "missing") in said["reason"]
     assert away_segments(server) == 1
     assert "missing       1 segments" in server.cli("status").stdout.decode()
     assert kinds_found(server, "--full", "--repair") == {"content-away", "segment-away"}
