@@ -2,11 +2,11 @@
 /*
  * Makes mailboxes list the messages they have, in a store that several nodes write to: messageIdTable, by which a mailbox is
  * listed, against imapUidTable, the truth. A delivery, a deletion or a change of flags that was cut in two leaves a message listed that
- * is not there, one that is there and not listed, or flags that are behind.
+ * is not there, one that is there and not listed, or stale flags.
  *
  * All mailboxes' lists are read, then all messages, both from the last place that was settled when the task ran before. Traffic looks like
- * inconsistency, so what seems wrong is read again some time later, from every datacenter, and only what is wrong then is reported and mended; and it is
- * read once more before it is called repaired. Maildrops are task/repair/fix_pop3.h's, names of mailboxes task/repair/fix_mailboxes.h's.
+ * inconsistency, so a suspect row is reread later from every datacenter. Only confirmed faults are reported and fixed. A fix is
+ * verified before it counts as repaired. Maildrops are task/repair/fix_pop3.h's, names of mailboxes task/repair/fix_mailboxes.h's.
  *
  * Threads: any; it may run on several nodes at once. Blocking: for as long as it takes.
  */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The two looks of a portion are two walks over all messages. A walk that fails for the moment goes on behind the last message
- * that it has read: what it notes of messages only grows.
+ * The check and the recheck of a portion each scan all messages. After a temporary failure a scan resumes from the last message
+ * it read. That is safe because a scan only adds references.
  */
 #include "task/repair/orphans.h"
 
@@ -21,7 +21,7 @@ static const struct ph_repair_kind kinds[] = {
 
 struct doubt {
     struct ph_uuid blob;
-    bool is_named; /* by a message, at the second look */
+    bool is_named; /* the recheck found a message that refers to it */
 };
 
 struct sweep {
@@ -73,7 +73,7 @@ static int each_message(const struct ph_walk_content *row, void *ctx, struct ph_
     struct sweep *sweep = ctx;
     note_named(sweep, &row->header);
     note_named(sweep, &row->body);
-    /* Its partition may have more rows: a walk goes on from the message before. */
+    /* Its partition may have more rows: a scan resumes from the previous message. */
     sweep->message_token = row->token == INT64_MIN ? row->token : row->token - 1;
     return end_row(sweep, PH_ORPHANS_MESSAGE_ROWS, err);
 }
@@ -93,7 +93,7 @@ static int scan_messages(struct sweep *sweep, struct ph_error *err)
 
 /* ---- Content ---- */
 
-/* By the clock of who made it, and by that of where it lies. */
+/* Require the minimum age by both the writer's clock and the store's clock. */
 static bool is_old(const struct sweep *sweep, const struct ph_blob_seen *seen)
 {
     return ph_uuid_unix_us(&seen->id) < sweep->oldest_us && seen->since_us < sweep->oldest_us;
