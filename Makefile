@@ -16,8 +16,8 @@ check: ## the fast tests, to run before each commit: format, includes, lint, and
 test: ## install what is missing, build, and run the tests (ARGS=--thorough: also with S3, and more tests under each sanitizer)
 	@tools/install-packages build cassandra test deb && exec tools/run-tests $(ARGS)
 
-test-long: ## the long tests: hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, a current SQLite (needs micromamba)
-	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only faults --only wire --only cassandra --only sqlite $(ARGS)
+test-long: ## the long tests: hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, the installation from source, a current SQLite (needs micromamba)
+	@tools/install-packages build cassandra test deb && exec tools/run-tests --quick --long --only faults --only wire --only cassandra --only sqlite --only packaging $(ARGS)
 
 test-cluster: ## the cluster tests, including the long ones, on two datacenters of three Cassandra nodes each
 	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only unit --only cluster $(ARGS)

@@ -278,6 +278,7 @@ def test_what_pop3_deletes_while_it_is_taken_over_is_in_no_list(moving, session)
     assert [row.uid for row in session.execute(f"SELECT uid, messageid FROM {one.keyspace}.messageidtable") if row.messageid] == []
 
 
+@pytest.mark.long
 def test_a_floor_of_an_earlier_time_hides_nothing(moving, session):
     """From where on lists are read is a key, and those of lwt are others."""
     one = moving("deferred")
@@ -294,6 +295,7 @@ def test_a_floor_of_an_earlier_time_hides_nothing(moving, session):
     assert_kept(before, seen(account), new=1)
 
 
+@pytest.mark.long
 def test_there_and_back_at_once_nobody_waits_for_what_was_expunged(moving):
     """Young mail behind a gap in the UIDs is held back, unless the log explains the gap; and the change empties that."""
     one = moving("lwt")
@@ -327,6 +329,7 @@ def test_nobody_may_have_it_open_meanwhile(moving, session):
     assert one.server.cli("schema", "upgrade", "--dry-run", check=False).returncode == 64
 
 
+@pytest.mark.long
 def test_who_starts_while_it_changes_waits(moving, session):
     one = moving("deferred")
     one.server.stop()
@@ -411,6 +414,7 @@ def test_servers_follow_without_a_restart(moving, session):
     assert old_keys(session, one.keyspace) == (0, 0)
 
 
+@pytest.mark.long
 def test_who_was_called_away_in_vain_comes_back_or_stops(moving, session):
     one = moving("deferred")
     account = new_account(one.server, "vain")
@@ -442,6 +446,7 @@ def test_who_was_called_away_in_vain_comes_back_or_stops(moving, session):
     assert sorted(seen(account).messages) == [1]
 
 
+@pytest.mark.long
 def test_the_way_to_lwt_sends_no_more_than_may_wait(moving, session):
     one = moving("deferred")
     with ThreadPoolExecutor() as pool:
@@ -584,6 +589,7 @@ class User(threading.Thread):
             self.flagged[subjects[uid]] = sign == b"+"
 
 
+@pytest.mark.long
 def test_killed_again_and_again_while_mail_comes_and_goes(moving, session):
     one = moving("deferred")
     accounts = [new_account(one.server, f"used{number}") for number in range(4)]

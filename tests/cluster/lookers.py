@@ -82,7 +82,7 @@ class Crowd:
         self.looks, self.acknowledged, self.deeds, self.troubles = [], set(), [], []
         self.appended = {}  # UID -> token
         self.copies = []
-        self.routes = {place: itertools.cycle(ROUTES) for place in places}
+        self.routes = {place: itertools.cycle(random.sample(ROUTES, len(ROUTES))) for place in places}
         self.errors = []  # that no failure excuses
         self.readers = {}  # place -> the session that lasts there
         self.is_over = threading.Event()
@@ -143,9 +143,9 @@ class Crowd:
             self.acknowledged.add(token)
             assert not said or self.appended.setdefault(int(said[1]), token) == token, f"{said[0]} was said twice"
 
-    def transfer(self, place):
+    def transfer(self, place, route=None):
         """COPY or MOVE one message. Half the time it is one of the two oldest, so that nodes compete for it."""
-        verb, source, target = next(self.routes[place])
+        verb, source, target = route or next(self.routes[place])
         with self.connect(place) as client:
             client.select(source.encode())
             tokens = tokens_of(client) if client.mailbox.messages else {}

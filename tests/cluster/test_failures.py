@@ -42,6 +42,7 @@ def test_the_load_alone(scenario):
     scenario.judge()
 
 
+@pytest.mark.long
 def test_a_cassandra_node_is_killed(scenario, cluster):
     victim = cluster.nodes_of("dc2")[-1]
     nodes = scenario.nodes_in(*living(cluster, victim))
@@ -61,6 +62,7 @@ def test_a_cassandra_node_is_killed(scenario, cluster):
     scenario.judge(is_repaired=True)
 
 
+@pytest.mark.long
 def test_a_cassandra_node_is_paused(scenario, cluster):
     """It takes requests and answers none: nobody is told that it is gone."""
     victim = cluster.nodes_of("dc2")[-1]
@@ -78,7 +80,7 @@ def test_a_cassandra_node_is_paused(scenario, cluster):
     scenario.judge()
 
 
-@pytest.mark.parametrize("profile", ["lwt-free", "deferred"])
+@pytest.mark.parametrize("profile", ["lwt-free", pytest.param("deferred", marks=pytest.mark.long)])
 def test_the_link_between_datacenters_is_cut(scenario, cluster):
     with scenario.load:
         scenario.steady(BEFORE)

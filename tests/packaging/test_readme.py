@@ -12,7 +12,7 @@ import pytest
 from conftest import ENVIRONMENT, ROOT, run, run_long
 from support.documents import indented_blocks, section
 
-pytestmark = pytest.mark.timeout(1800, func_only=True)
+pytestmark = [pytest.mark.timeout(1800, func_only=True), pytest.mark.long]
 
 USER, PASSWORD = "alice@example.org", "correct-horse-battery"
 MESSAGE = b"From: bob@example.net\r\nTo: alice@example.org\r\nSubject: installed\r\n\r\nfrom source\r\n"
