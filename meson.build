@@ -101,6 +101,7 @@ gnutls = dependency('gnutls', version: '>=3.7')
 systemd = dependency('libsystemd')
 seccomp = dependency('libseccomp', version: '>=2.5')
 resolv = cc.find_library('resolv')
+unbound = cc.find_library('unbound', has_headers: 'unbound.h')
 idn = dependency('libidn')
 idn2 = dependency('libidn2')
 
@@ -133,7 +134,10 @@ layers = [
   'store',
   'auth',
   'mailbox',
+  'mailauth',
+  'queue',
   'delivery',
+  'outbound',
   'migrate',
   'task',
   'pop3',

@@ -40,6 +40,9 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     X(PH_CONFIG_TLS_IMPLICIT, "implicit")
 #define PH_CONFIG_CHOICES_bare_newline(X) \
     X(PH_CONFIG_BARE_NEWLINE_REJECT, "reject") X(PH_CONFIG_BARE_NEWLINE_ACCEPT, "accept")
+#define PH_CONFIG_CHOICES_outbound_mode(X) \
+    X(PH_CONFIG_OUTBOUND_OFF, "off")       \
+    X(PH_CONFIG_OUTBOUND_DIRECT, "direct") X(PH_CONFIG_OUTBOUND_RELAY, "relay")
 #define PH_CONFIG_CHOICES_quota_reply(X) \
     X(PH_CONFIG_QUOTA_TEMPORARY, "temporary") X(PH_CONFIG_QUOTA_PERMANENT, "permanent")
 #define PH_CONFIG_CHOICES_page_bytes(X) \
@@ -67,6 +70,7 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     SET(listener_tls)              \
     SET(tls_version)               \
     SET(bare_newline)              \
+    SET(outbound_mode)             \
     SET(page_bytes)                \
     SET(seccomp) SET(store_engine) SET(content) SET(cassandra_profile) SET(jmap_push) SET(quota_reply)
 

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * DKIM signing of outgoing mail, with the keys in the store. The signer has its own threads, because an RSA signature
+ * costs several times as much as a delivery.
+ */
+#ifndef PH_MAILAUTH_SIGNER_H
+#define PH_MAILAUTH_SIGNER_H
+
+#include "blob/blob.h"
+
+struct ph_signer;
+
+/* The caller's memory, borrowed until `done` is called. */
+struct ph_sign_request {
+    struct ph_blob_content content; /* the whole message, as it will be sent */
+    const char *domain;             /* whose keys to use, in lower case */
+    /* FIELDS are the DKIM-Signature fields to put first, valid during the call; empty if the domain has no key. After
+     * an error (the store failed, or too many requests wait) the message must be refused temporarily. May block. */
+    void (*done)(struct ph_sign_request *request, int result, struct ph_bytes fields);
+    struct ph_error error;
+};
+
+/* Calls `done` once: before returning if there is nothing to sign, otherwise on a thread of the signer. It may block to
+ * read the domain's keys, which it caches. */
+void ph_signer_sign(struct ph_signer *signer, struct ph_sign_request *request);
+
+#endif

@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Where mail for a domain goes, and how the connection must be secured: configured routes and relays, MX records,
+ * DANE, MTA-STS and mandatory TLS.
+ *
+ * Threads: any. No function blocks. A route is immutable and reference-counted.
+ */
+#ifndef PH_OUTBOUND_ROUTE_H
+#define PH_OUTBOUND_ROUTE_H
+
+#include "net/address.h"
+#include "queue/message.h"
+
+enum ph_tls_level {
+    PH_TLS_LEVEL_NONE,
+    PH_TLS_LEVEL_MAY,     /* STARTTLS if offered; clear text if it fails */
+    PH_TLS_LEVEL_ENCRYPT, /* TLS with any certificate */
+    PH_TLS_LEVEL_VERIFY,  /* a certificate for the host's name from a trusted CA */
+    PH_TLS_LEVEL_DANE,    /* a certificate that matches one of the TLSA records */
+};
+
+/* One address to try. */
+struct ph_route_host {
+    const char *name;
+    struct ph_address address;
+    unsigned preference; /* hosts of equal preference are equivalent */
+    enum ph_tls_level tls_level;
+    bool is_implicit_tls;
+    const struct ph_bytes *tlsa; /* the RDATA of each usable record */
+    unsigned tlsa_count;
+    const char *const *tls_names; /* the names that the certificate may have; the first is sent as SNI */
+    unsigned tls_name_count;
+    const char *user; /* for AUTH; NULL for none */
+    const char *password;
+};
+
+struct ph_route {
+    const char *key;                   /* equal for routes with the same hosts, TLS policy and credentials */
+    const struct ph_route_host *hosts; /* by preference */
+    unsigned host_count;               /* at least 1 */
+    bool is_relay;
+};
+
+struct ph_route *ph_route_ref(struct ph_route *route);
+void ph_route_unref(struct ph_route **route);
+
+struct ph_router;
+
+/* Gets a reference to ROUTE, or NULL and the reason: PH_QUEUE_PENDING to defer, PH_QUEUE_FAILED to bounce. FAILURE is
+ * valid during the call. It must not block. */
+typedef void ph_route_done(void *ctx, struct ph_route *route, const struct ph_queue_result *failure);
+
+/* SENDER is the envelope sender. DOMAIN is a recipient's domain, in any letter case, in UTF-8, or an address literal.
+ * DONE is called once, on any thread, possibly before this returns. Lookups of one domain are shared and cached. */
+void ph_router_find(struct ph_router *router, const char *sender, const char *domain, ph_route_done *done,
+                    void *ctx);
+
+#endif

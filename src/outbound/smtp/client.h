@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One outgoing SMTP connection, on the worker pool. It holds no thread while it waits for the peer.
+ *
+ * After ph_smtp_client_open, events arrive one at a time on workers: `ready`, then any number of `result`, then `closed`.
+ * After `ready` and after each `result` the client waits until its owner calls ph_smtp_client_send or ph_smtp_client_quit.
+ * The owner may do that at any later time and on any thread, while holding its own lock: neither function blocks or calls an
+ * event. The peer may close a waiting connection; the client stays valid until `closed` returns.
+ */
+#ifndef PH_OUTBOUND_SMTP_CLIENT_H
+#define PH_OUTBOUND_SMTP_CLIENT_H
+
+#include "net/pool.h"
+#include "outbound/route.h"
+#include "queue/queue.h"
+
+struct ph_smtp_client;
+struct ph_smtp_clients; /* what all clients share: the pool, TLS set-up, timeouts and the EHLO name */
+
+/* The owner's memory, borrowed until `result` or `closed`. */
+struct ph_smtp_transaction {
+    struct ph_queue_item *item;
+    const unsigned *recipients; /* indexes in the message */
+    unsigned recipient_count;
+};
+
+/* Valid during the event. */
+struct ph_smtp_result {
+    const struct ph_queue_outcome *outcomes; /* one for each recipient of the transaction, in its order */
+    bool has_dsn; /* the remote server got the DSN parameters, so it reports success itself */
+    bool
+        is_host_fault; /* the connection broke or timed out, or the reply was 421: another host may do better */
+    bool is_reusable; /* if false, `closed` follows and the owner calls nothing */
+    const char *tls;  /* "TLSv1.3 dane"; empty for clear text */
+};
+
+struct ph_smtp_client_events {
+    /* The greeting, EHLO, TLS and AUTH are done. */
+    void (*ready)(void *ctx, struct ph_smtp_client *client);
+    void (*result)(void *ctx, struct ph_smtp_client *client, const struct ph_smtp_result *result);
+    /* The last event. FAILURE says why `ready` never came, and is NULL otherwise. A transaction that has had no `result`
+     * was not started, so it can be sent elsewhere. */
+    void (*closed)(void *ctx, const struct ph_queue_result *failure);
+};
+
+/* Connects to ROUTE's host number HOST. On an error there are no events. If the handshake fails at PH_TLS_LEVEL_MAY, the
+ * client connects again in clear text by itself. */
+int ph_smtp_client_open(struct ph_smtp_clients *clients, struct ph_route *route, unsigned host,
+                        const struct ph_smtp_client_events *events, void *ctx,
+                        struct ph_error *err) PH_MUST_USE;
+void ph_smtp_client_send(struct ph_smtp_client *client, const struct ph_smtp_transaction *transaction);
+void ph_smtp_client_quit(struct ph_smtp_client *client);
+
+#endif

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A queued message: its envelope, and the delivery state of each recipient. Texts are NUL-terminated and never NULL.
+ */
+#ifndef PH_QUEUE_MESSAGE_H
+#define PH_QUEUE_MESSAGE_H
+
+#include "base/uuid.h"
+
+/* The NOTIFY parameter of RFC 3461. No bit set means the default: failure and delay. */
+enum ph_notify {
+    PH_NOTIFY_NEVER = 1,
+    PH_NOTIFY_SUCCESS = 2,
+    PH_NOTIFY_FAILURE = 4,
+    PH_NOTIFY_DELAY = 8,
+};
+
+/* The RET parameter of RFC 3461. */
+enum ph_return { PH_RETURN_DEFAULT, PH_RETURN_FULL, PH_RETURN_HEADERS };
+
+enum ph_queue_state {
+    PH_QUEUE_PENDING,
+    PH_QUEUE_SENT,
+    PH_QUEUE_FAILED,   /* refused or expired */
+    PH_QUEUE_CANCELED, /* by the sender or an administrator */
+};
+
+enum { PH_QUEUE_STATUS_MAX = 12, PH_QUEUE_REPLY_MAX = 512 };
+
+/* The result of the last attempt. All texts are empty before the first one. */
+struct ph_queue_result {
+    enum ph_queue_state state;
+    char status[PH_QUEUE_STATUS_MAX]; /* RFC 3463: "4.4.1" */
+    const char *remote_host;
+    const char *reply;    /* one printable line, shorter than PH_QUEUE_REPLY_MAX */
+    bool is_remote_reply; /* the reply is the remote server's, not a local reason */
+};
+
+struct ph_queue_recipient {
+    const char *address;
+    const char *original; /* ORCPT, with its type: "rfc822;user@example.org" */
+    unsigned notify;      /* of enum ph_notify */
+    struct ph_queue_result result;
+};
+
+struct ph_queue_message {
+    struct ph_uuid id;
+    const char *sender;      /* empty for the null sender */
+    const char *user;        /* the account that submitted it, or empty */
+    const char *envelope_id; /* ENVID */
+    enum ph_return ret;
+    bool is_8bit;    /* the content has bytes above 127 */
+    bool needs_utf8; /* an address or the header needs SMTPUTF8 */
+    bool is_held;
+    bool has_delay_warning; /* it was sent already */
+    unsigned attempts;
+    uint64_t size;
+    uint64_t queued_us;     /* Unix time, like the next two */
+    uint64_t not_before_us; /* delayed send; 0 for none */
+    uint64_t next_attempt_us;
+    struct ph_queue_recipient *recipients;
+    unsigned recipient_count;
+};
+
+#endif
