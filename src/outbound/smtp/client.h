@@ -17,6 +17,31 @@
 struct ph_smtp_client;
 struct ph_smtp_clients; /* what all clients share: the pool, TLS set-up, timeouts and the EHLO name */
 
+/* Each is the time for one whole reply or step, however slowly the peer sends (RFC 5321 section 4.5.3.2). */
+struct ph_smtp_timeouts {
+    unsigned connect_ms;
+    unsigned command_ms; /* the greeting, the TLS handshake, and the reply to each command */
+    unsigned content_ms; /* for the peer to read the next block of content */
+    unsigned final_ms;   /* the reply to the final dot */
+};
+
+/* Texts are copied. */
+struct ph_smtp_clients_options {
+    struct ph_pool *pool;
+    struct ph_queue *queue;
+    const char *hostname;    /* for EHLO */
+    const char *ca_file;     /* trusted in addition to the system's CAs; NULL or empty for none */
+    const char *source_ipv4; /* the address to connect from; NULL or empty for any */
+    const char *source_ipv6;
+    struct ph_smtp_timeouts timeouts; /* 0 selects the default */
+};
+
+/* PH_EINVALID: the CA file or a source address is unusable. */
+int ph_smtp_clients_new(const struct ph_smtp_clients_options *options, struct ph_smtp_clients **out_clients,
+                        struct ph_error *err) PH_MUST_USE;
+/* Call when every client has had `closed`, which is so after ph_pool_run or ph_pool_end_sessions. */
+void ph_smtp_clients_free(struct ph_smtp_clients **clients);
+
 /* The owner's memory, borrowed until `result` or `closed`. */
 struct ph_smtp_transaction {
     struct ph_queue_item *item;
@@ -44,7 +69,9 @@ struct ph_smtp_client_events {
 };
 
 /* Connects to ROUTE's host number HOST. On an error there are no events. If the handshake fails at PH_TLS_LEVEL_MAY, the
- * client connects again in clear text by itself. */
+ * client connects again in clear text automatically. The client takes its own reference to ROUTE. Any thread may call this;
+ * it does not block or call an event. A refused connection is reported by `closed`. PH_EBUSY is no fault of the host: the
+ * pool is stopping or held, or file descriptors are short. */
 int ph_smtp_client_open(struct ph_smtp_clients *clients, struct ph_route *route, unsigned host,
                         const struct ph_smtp_client_events *events, void *ctx,
                         struct ph_error *err) PH_MUST_USE;
