@@ -1,0 +1,100 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The interface between the schedule in memory (queue/queue.h) and the engine that makes it durable.
+ *
+ * The journal stores snapshots. A snapshot is the whole state of one message, encoded by queue/record.h. Of two snapshots
+ * of a message the higher version wins, and a removal wins over every snapshot. The queue has at most one update or removal
+ * of a message in flight. It submits the plans itself, and after a failure builds a new plan with the current state.
+ *
+ * Threads: any. The queue holds no lock while it calls the journal.
+ */
+#ifndef PH_QUEUE_JOURNAL_H
+#define PH_QUEUE_JOURNAL_H
+
+#include "queue/queue.h"
+
+struct ph_journal_entry {
+    struct ph_uuid id;
+    uint64_t version; /* starts at 1 */
+    struct ph_blob_id content;
+    struct ph_bytes record; /* also contains the three fields above */
+    /* For the journal's own use, such as the bucket of the last snapshot. The queue passes the last durable value, and
+     * remembers the value that add or update leaves here once their plan has succeeded. */
+    uint64_t position;
+};
+
+/* ENTRY is valid during the call. OWNER is a host name. Any result but PH_OK ends the walk and is returned. */
+typedef int ph_journal_each(const struct ph_journal_entry *entry, const char *owner, void *ctx,
+                            struct ph_error *err);
+
+struct ph_journal;
+
+struct ph_journal_ops {
+    /* Loads this server's messages with ph_queue_adopt and starts background work. Not called in a brief process. */
+    int (*start)(struct ph_journal *journal, struct ph_error *err);
+    /* Stops background work. The queue still writes afterwards. May be NULL. */
+    void (*stop)(struct ph_journal *journal);
+    /* Frees the journal. No write is in flight. IS_COMPLETE: every change of state was written. */
+    void (*close)(struct ph_journal *journal, bool is_complete);
+
+    /* Adds the first snapshot to the caller's PLAN, which already puts the content into the blob store. May block. The plan
+     * may never be submitted. In a brief process the queue does not schedule the message: the journal passes it to a server. */
+    int (*add)(struct ph_journal *journal, struct ph_plan *plan, struct ph_journal_entry *entry,
+               struct ph_error *err);
+    /* These two add statements and hooks to PLAN. They may run in a plan's completion, so they must not block. After an
+     * error the queue tries again later. A removal also frees the content; its entry has no record. */
+    int (*update)(struct ph_journal *journal, struct ph_plan *plan, struct ph_journal_entry *entry,
+                  struct ph_error *err);
+    int (*remove)(struct ph_journal *journal, struct ph_plan *plan, struct ph_journal_entry *entry,
+                  struct ph_error *err);
+
+    /* Reports whether this process may acknowledge and send its messages now. Must not block. While it is false,
+     * ph_queue_take returns nothing and asks to be called again in a second. */
+    bool (*is_owner)(struct ph_journal *journal);
+
+    /* As ph_queue_list and ph_queue_get: the newest stored snapshots of all servers, including this one. Only the id and
+     * the record of an entry need to be set. */
+    int (*list)(struct ph_journal *journal, const struct ph_uuid *after, unsigned max, ph_journal_each *each,
+                void *ctx, struct ph_error *err);
+    int (*get)(struct ph_journal *journal, const struct ph_uuid *id, ph_journal_each *each, void *ctx,
+               struct ph_error *err);
+    /* As ph_queue_act, for a message that is not in this process's memory. */
+    int (*act)(struct ph_journal *journal, const struct ph_uuid *id, enum ph_queue_action action,
+               struct ph_error *err);
+};
+
+/* The first member of an engine's own struct. */
+struct ph_journal {
+    const struct ph_journal_ops *ops;
+};
+
+/* ph_queue_open chooses one of these. OPTIONS stays valid until the journal is closed. */
+int ph_sqlite_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
+                           struct ph_journal **out_journal, struct ph_error *err) PH_MUST_USE;
+int ph_cassandra_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
+                              struct ph_journal **out_journal, struct ph_error *err) PH_MUST_USE;
+
+/* ---- What a journal calls ---- */
+
+/* Schedules a message that this server now owns durably. Only the id, record and position of ENTRY are read. A message that
+ * is in memory already is left unchanged. PH_ECORRUPT: the record cannot be decoded; the queue has logged that. */
+int ph_queue_adopt(struct ph_queue *queue, const struct ph_journal_entry *entry,
+                   struct ph_error *err) PH_MUST_USE;
+
+/* Forgets all messages, because another server has taken them over. Messages that the runner holds can no longer be sent.
+ * A message whose first plan was built before this call and succeeds after it is kept and written again with update;
+ * ph_queue_confirm fails until that write is durable. */
+void ph_queue_drop_all(struct ph_queue *queue);
+
+/* Calls EACH, without a lock, with the current snapshot of every message in memory whose position is below BELOW. Skips
+ * messages whose removal has begun. A message may be updated or removed while EACH runs. */
+int ph_queue_each_owned(struct ph_queue *queue, uint64_t below, ph_journal_each *each, void *ctx,
+                        struct ph_error *err) PH_MUST_USE;
+/* Raises the position of a message that the journal has rewritten. Ignores an unknown id. */
+void ph_queue_raise_position(struct ph_queue *queue, const struct ph_uuid *id, uint64_t position);
+
+/* Carries out a request from another process. Blocks until it is durable. PH_ENOTFOUND: not in this process's memory. */
+int ph_queue_act_owned(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue_action action,
+                       struct ph_error *err) PH_MUST_USE;
+
+#endif
