@@ -257,6 +257,8 @@ static void remove_victims(struct recovery *r, struct victim *victims, size_t co
         ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_LOST_MESSAGE_ID_DELETE, message);
         ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_LOST_IMAP_UID_DELETE, message);
         ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_LOST_MESSAGE_DELETE, message);
+        ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_QUEUE_CONTENT_DELETE, message);
+        ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_QUEUE_DELETE, message);
         r->store->removed_lost++;
     }
 }

@@ -8,18 +8,28 @@
  * alone come to mean something that an older program does not know. Since 5: header and body of a message may be one blob, a message needs
  * no row of its own in messageV3, and what changes of it stands in messageIdTable alone.
  *
+ * The tables of schema_added.def are created at every opening if they are missing, and do not change the version. Version 6 is version 5
+ * with mail in the outbound queue: an older program would take that content for unreferenced. The queue sets it with its first message
+ * and resets it when it closes empty (queue/sqlite_journal.c).
+ *
  * Triggers are no data: where a store's are of another text than ours, ours replace them, and those that we have no more go. Nor is
  * the index of mailboxes, which is made where it is missing, and emptied with any such trigger: nobody may have kept it true.
  */
 #include "db/sqlite/engine.h"
 
-enum { APPLICATION_ID = 0x506F7374 /* "Post" */, SCHEMA_VERSION = 5 };
+enum { APPLICATION_ID = 0x506F7374 /* "Post" */, SCHEMA_VERSION = 5, QUEUED_MAIL_VERSION = 6 };
 
 static const char *const tables[] = {
 #define X(sql) sql,
 #include "db/sqlite/schema_account.def"
 #include "db/sqlite/schema_blob.def"
 #include "db/sqlite/schema_message.def"
+#undef X
+};
+
+static const char *const added_tables[] = {
+#define X(sql) sql,
+#include "db/sqlite/schema_added.def"
 #undef X
 };
 
@@ -38,6 +48,25 @@ static int read_number(struct ph_sqlite_connection *connection, const char *sql,
     return result;
 }
 
+static int add_tables(struct ph_sqlite_connection *connection, struct ph_error *err)
+{
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < sizeof added_tables / sizeof added_tables[0]; i++) {
+        result = ph_sqlite_exec(connection, added_tables[i], err);
+    }
+    return result;
+}
+
+/* Writes nothing if no table is missing. */
+static int add_missing_tables(struct ph_sqlite_connection *connection, struct ph_error *err)
+{
+    int result = ph_sqlite_exec(connection, "BEGIN", err);
+    if (result == PH_OK) {
+        result = add_tables(connection, err);
+    }
+    return result == PH_OK ? ph_sqlite_exec(connection, "COMMIT", err) : result;
+}
+
 static int make_tables(struct ph_sqlite_connection *connection, struct ph_error *err)
 {
     char ids[96];
@@ -46,6 +75,9 @@ static int make_tables(struct ph_sqlite_connection *connection, struct ph_error 
     int result = ph_sqlite_exec(connection, "BEGIN IMMEDIATE", err);
     for (size_t i = 0; result == PH_OK && i < sizeof tables / sizeof tables[0]; i++) {
         result = ph_sqlite_exec(connection, tables[i], err);
+    }
+    if (result == PH_OK) {
+        result = add_tables(connection, err);
     }
     if (result == PH_OK) {
         result = ph_sqlite_exec(connection, ids, err);
@@ -186,7 +218,7 @@ static int look_for_lacking(struct ph_sqlite_connection *connection, int64_t ver
             result = ph_sqlite_exec(connection, statement, err);
         }
     }
-    if (result == PH_OK && version != SCHEMA_VERSION) {
+    if (result == PH_OK && version < SCHEMA_VERSION) {
         char text[64];
         char statement[64];
         snprintf(text, sizeof text, "schema version %lld", (long long)version);
@@ -221,11 +253,11 @@ static int read_version(struct ph_sqlite_connection *connection, bool *out_is_em
     if (application_id != APPLICATION_ID) {
         return ph_fail(err, PH_EINVALID, "the file is not a Posthouse database");
     }
-    return *out_version >= 1 && *out_version <= SCHEMA_VERSION
+    return *out_version >= 1 && *out_version <= QUEUED_MAIL_VERSION
                ? PH_OK
                : ph_fail(err, PH_EINVALID,
                          "the database has schema version %lld, but this program supports version %d",
-                         (long long)*out_version, SCHEMA_VERSION);
+                         (long long)*out_version, QUEUED_MAIL_VERSION);
 }
 
 int ph_sqlite_schema_look(struct ph_sqlite_connection *connection, bool is_upgrade,
@@ -293,6 +325,9 @@ int ph_sqlite_schema(struct ph_sqlite_connection *connection, struct ph_error *e
     }
     if (result == PH_OK) {
         result = ph_sqlite_exec(connection, text_of("CREATE TABLE IF NOT EXISTS mailboxindex"), err);
+    }
+    if (result == PH_OK) {
+        result = add_missing_tables(connection, err);
     }
     return result == PH_OK ? renew_triggers(connection, err) : result;
 }

@@ -65,6 +65,7 @@ static const struct ph_check_pass blobs = {.page = PH_STMT_CHECK_BLOB_PAGE, .key
 static const struct ph_check_pass messages[] = {
     {.page = PH_STMT_CHECK_REFERENCE_PAGE, .key_count = 1, .columns = "uuu"},
     {.page = PH_STMT_CHECK_OWN_REFERENCE_PAGE, .key_count = 1, .columns = "uuu"},
+    {.page = PH_STMT_CHECK_QUEUE_PAGE, .key_count = 1, .columns = "uuu"},
 };
 static const struct ph_uuid lowest_id;
 
