@@ -6,7 +6,7 @@
  * every recipient's mailbox in one plan: content once, rows for each. Its completion with PH_OK means: on disk, in
  * every mailbox. It adds the trace header: Return-Path and Delivered-To for each mailbox, Received once
  * (RFC 5321 section 4.4). A delivery to very many mailboxes takes several plans (submit.c); after a failure, some of
- * those mailboxes may have the message.
+ * those mailboxes may have the message. For outside recipients, see delivery/sending.h.
  *
  * Life: ph_delivery_new for a transaction; ph_delivery_add_recipient for each RCPT; ph_delivery_write as content arrives;
  * ph_delivery_submit; ph_delivery_free after its completion (or instead of submit: the message is forgotten).
@@ -21,6 +21,17 @@
 
 struct ph_deliveries; /* what all deliveries share */
 struct ph_delivery;
+struct ph_queue;
+struct ph_signer;
+
+/* See delivery/sending.h. */
+struct ph_sending_options {
+    struct ph_queue *queue;   /* NULL: sending is off */
+    struct ph_signer *signer; /* NULL: nothing is signed */
+    const struct ph_rand *rand;
+    unsigned user_limit_per_hour; /* outside recipients; 0 for no limit */
+    unsigned user_limit_per_day;
+};
 
 struct ph_deliveries_options {
     struct ph_mailboxes *mailboxes;
@@ -39,6 +50,8 @@ struct ph_deliveries_options {
     const char
         *postmaster; /* a local address: mail for the postmaster of a local domain that has none, and for
                                   the bare <postmaster> of RFC 5321 section 4.5.1; NULL for none */
+    bool checks_from_header; /* of PH_SUBMITTER_USER */
+    struct ph_sending_options sending;
 };
 
 int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_deliveries **out_deliveries,
@@ -55,6 +68,7 @@ struct ph_trace {
     bool is_submission;            /* add Date and Message-ID where they are missing (RFC 6409 section 8) */
     bool has_reply_each;           /* LMTP: a recipient whose account is full is left out, and told of */
     uint64_t session;              /* as the log has it, for the history; 0: none */
+    const char *comment;           /* "from userid 33"; NULL for none. Printable, without parentheses */
 };
 
 struct ph_delivery *ph_delivery_new(struct ph_deliveries *deliveries, struct ph_bytes sender);
