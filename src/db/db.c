@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "db/db-private.h"
+#include "db/sending.h"
 #include "net/pool.h"
 
 void ph_db_count(struct ph_db *db, enum ph_stmt stmt, const struct ph_span *span, uint64_t spent_us,
@@ -38,6 +39,11 @@ void ph_db_count_round(struct ph_db *db)
 const struct ph_db_traits *ph_db_traits(const struct ph_db *db)
 {
     return &db->engine->traits;
+}
+
+bool ph_db_has_sending_tables(const struct ph_db *db)
+{
+    return !db->lacks_sending_tables;
 }
 
 uint64_t ph_db_rounds(const struct ph_db *db)

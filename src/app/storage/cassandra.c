@@ -249,11 +249,17 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
         break;
     case PH_APP_SCHEMA_RESTORED: result = take_up(session, &request->keyspace, each, ctx, err); break;
     }
+    size_t reported = 0;
     for (size_t i = 0; i < findings.count; i++) {
-        each(findings.list[i].text, findings.list[i].statement, ctx);
+        if (request->work != PH_APP_SCHEMA_CHECK ||
+            ph_schema_finding_matters(&findings.list[i], &request->keyspace)) {
+            each(findings.list[i].text, findings.list[i].statement, ctx);
+            reported++;
+        }
     }
-    if (result == PH_OK && request->work == PH_APP_SCHEMA_CHECK && findings.count == 0) {
+    if (result == PH_OK && request->work == PH_APP_SCHEMA_CHECK && reported == 0) {
         struct ph_cassandra_keyspace keyspace = request->keyspace;
+        ph_schema_findings_free(&findings);
         result = ph_cassandra_schema_verify(session, &keyspace, &findings, err);
     }
     ph_schema_findings_free(&findings);

@@ -96,6 +96,7 @@ static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struc
         .name = section->keyspace,
         .profile = ph_app_cassandra_profile_of(section->profile),
         .is_shared = section->shared_with_james,
+        .is_sending = config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,
     };
 }
 

@@ -34,6 +34,7 @@ struct ph_cassandra_keyspace {
     /* Of profile lwt, and it was of another: some rows still have keys that are no UIDs (mailbox/lwt/rekey.h). Who opens the keyspace finds it
      * out. */
     bool has_old_keys;
+    bool is_sending; /* this process sends mail, so the tables for sending are required */
 };
 
 /* Lower case letters, digits and _, a letter first, 48 at most: what needs no quotes. */

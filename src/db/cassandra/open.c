@@ -146,7 +146,11 @@ static int verify(const struct ph_cassandra_options *options, struct ph_cassandr
     if (result == PH_OK) {
         result = ph_cassandra_schema_verify(engine->session, &engine->keyspace, &findings, err);
     }
+    engine->db.lacks_sending_tables = findings.count > 0;
     for (size_t i = 0; result != PH_OK && i < findings.count; i++) {
+        if (!ph_schema_finding_matters(&findings.list[i], &engine->keyspace)) {
+            continue;
+        }
         struct ph_log_line line;
         ph_log_begin(&line, options->log, PH_LOG_ERROR, "schema-lacks");
         ph_log_str(&line, "what", findings.list[i].text);
@@ -191,7 +195,7 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     engine->db.engine = functions_of(&engine->keyspace);
     ph_cassandra_prepared_init(&engine->prepared, session, &engine->keyspace);
     if (result == PH_OK && !options->prepares_when_used) {
-        result = ph_cassandra_prepare_all(&engine->prepared, err);
+        result = ph_cassandra_prepare_all(&engine->prepared, !engine->db.lacks_sending_tables, err);
     }
     if (result == PH_OK) {
         result = ph_cassandra_removals_new(engine, &engine->removals, err);

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "db/cassandra/engine.h"
+#include "db/cassandra/schema.h"
 #include "net/pool.h"
 
 void ph_cassandra_prepared_init(struct ph_cassandra_prepared *prepared, struct ph_cql_session *session,
@@ -114,6 +115,12 @@ static int prepare_text(struct ph_cassandra_prepared *prepared, enum ph_cql_id i
             statement->handle = NULL;
             result = ph_cassandra_fail(err, status, false, info->name, error);
         }
+        if (result == PH_EINVALID && ph_cassandra_schema_is_for_sending(info->text)) {
+            result = ph_fail(
+                err, result,
+                "keyspace %s lacks the tables for sending mail: run `posthouse schema upgrade` (%.100s)",
+                prepared->keyspace, error);
+        }
     }
     if (result == PH_OK) {
         result = read_types(statement, err);
@@ -167,11 +174,23 @@ int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt st
     return result;
 }
 
-int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, struct ph_error *err)
+static bool is_for_sending(const struct ph_cassandra_texts *texts)
+{
+    for (unsigned i = 0; i < texts->count; i++) {
+        if (ph_cassandra_schema_is_for_sending(ph_cql_info((enum ph_cql_id)texts->ids[i])->text)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, bool has_sending_tables,
+                             struct ph_error *err)
 {
     int result = PH_OK;
     for (unsigned stmt = 0; stmt < PH_STMT_COUNT && result == PH_OK; stmt++) {
-        if (prepared->texts[stmt].count > 0) {
+        const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
+        if (texts->count > 0 && (has_sending_tables || !is_for_sending(texts))) {
             result = ph_cassandra_prepare(prepared, (enum ph_stmt)stmt, err);
         }
     }

@@ -281,7 +281,9 @@ int ph_cassandra_schema_restored(struct ph_cql_session *session, const struct ph
     };
     size_t count = sizeof counters / sizeof counters[0];
     struct ph_cassandra_keyspace verified = *keyspace;
-    int result = ph_cassandra_schema_verify(session, &verified, &(struct ph_schema_findings){0}, err);
+    struct ph_schema_findings findings;
+    int result = ph_cassandra_schema_verify(session, &verified, &findings, err);
+    ph_schema_findings_free(&findings);
     *out_mailboxes = 0;
     if (result == PH_OK && keyspace->profile == PH_CASSANDRA_LWT_FREE) {
         return PH_OK; /* nothing is counted */

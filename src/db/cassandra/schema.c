@@ -21,6 +21,8 @@ enum {
     JAMES = PH_CASSANDRA_LWT_JAMES | PH_CASSANDRA_FREE_JAMES,
     ALL = OWN | JAMES,
     LWT_OWN = PH_CASSANDRA_LWT_OWN,
+    IS_FOR_SENDING = 1 << 16, /* no variant has this bit */
+    SENDING = ALL | IS_FOR_SENDING,
 };
 
 enum part_kind { TABLE, TYPE, PARTITION, CLUSTERING, STATIC, COLUMN, THEIRS, FIELD };
@@ -70,6 +72,24 @@ static const struct part *end_of(const struct part *head)
         part++;
     }
     return part;
+}
+
+bool ph_cassandra_schema_is_for_sending(const char *text)
+{
+    static const char *const keywords[] = {"FROM", "INTO", "UPDATE"};
+    struct ph_bytes rest = ph_bytes_str(text);
+    struct ph_bytes table = {0};
+    for (struct ph_bytes word; table.len == 0 && (word = ph_bytes_next_word(&rest)).len > 0;) {
+        for (size_t i = 0; i < sizeof keywords / sizeof keywords[0]; i++) {
+            table = ph_bytes_eq(word, ph_bytes_str(keywords[i])) ? ph_bytes_next_word(&rest) : table;
+        }
+    }
+    for (const struct part *head = parts; head < parts + PART_COUNT; head = end_of(head)) {
+        if (ph_bytes_ieq(table, ph_bytes_str(head->name))) {
+            return (head->where & IS_FOR_SENDING) != 0;
+        }
+    }
+    return false;
 }
 
 /* ---- Statements ---- */
@@ -377,32 +397,36 @@ static void compare(const char *keyspace, const struct presence *presence, const
     add_finding(findings, &text, &statement);
 }
 
+static void compare_owner(const struct ph_cassandra_keyspace *keyspace, const struct presence *presence,
+                          const struct part *head, struct ph_schema_findings *findings)
+{
+    if (!owner_is_there(presence, head)) {
+        struct ph_buf text = PH_BUF(STATEMENT_MAX);
+        struct ph_buf statement = PH_BUF(STATEMENT_MAX);
+        ph_buf_printf(&text, "no %s %s", head->kind == TABLE ? "table" : "type", head->name);
+        write_create(keyspace, head, &statement);
+        add_finding(findings, &text, &statement);
+        return;
+    }
+    int32_t positions[FIELD + 1] = {0};
+    for (const struct part *part = head + 1; part < end_of(head); part++) {
+        if (is_wanted(part, ph_cassandra_variant(keyspace))) {
+            compare(keyspace->name, presence, head, part, positions[part->kind]++, findings);
+        }
+    }
+}
+
 static void compare_all(const struct ph_cassandra_keyspace *keyspace, const struct presence *presence,
                         struct ph_schema_findings *findings)
 {
-    const struct part *head = parts;
-    while (head < parts + PART_COUNT) {
-        const struct part *end = end_of(head);
-        if ((head->where & ph_cassandra_variant(keyspace)) == 0) {
-            head = end;
-            continue;
+    for (const struct part *head = parts; head < parts + PART_COUNT; head = end_of(head)) {
+        size_t first = findings->count;
+        if ((head->where & ph_cassandra_variant(keyspace)) != 0) {
+            compare_owner(keyspace, presence, head, findings);
         }
-        if (!owner_is_there(presence, head)) {
-            struct ph_buf text = PH_BUF(STATEMENT_MAX);
-            struct ph_buf statement = PH_BUF(STATEMENT_MAX);
-            ph_buf_printf(&text, "no %s %s", head->kind == TABLE ? "table" : "type", head->name);
-            write_create(keyspace, head, &statement);
-            add_finding(findings, &text, &statement);
-            head = end;
-            continue;
+        for (size_t i = first; i < findings->count; i++) {
+            findings->list[i].is_for_sending = (head->where & IS_FOR_SENDING) != 0;
         }
-        int32_t positions[FIELD + 1] = {0};
-        for (const struct part *part = head + 1; part < end; part++) {
-            if (is_wanted(part, ph_cassandra_variant(keyspace))) {
-                compare(keyspace->name, presence, head, part, positions[part->kind]++, findings);
-            }
-        }
-        head = end;
     }
 }
 
@@ -549,11 +573,18 @@ int ph_cassandra_schema_verify(struct ph_cql_session *session, struct ph_cassand
     if (result != PH_OK) {
         return result;
     }
-    if (out_findings->count > 0) {
+    size_t missing = 0;
+    const char *first = NULL;
+    for (size_t i = 0; i < out_findings->count; i++) {
+        if (ph_schema_finding_matters(&out_findings->list[i], keyspace) && missing++ == 0) {
+            first = out_findings->list[i].text;
+        }
+    }
+    if (missing > 0) {
         return ph_fail(err, PH_EINVALID,
                        "keyspace %s lacks %zu tables or columns (first: %.60s); list them with "
                        "`posthouse schema check`, add them with `posthouse schema upgrade`",
-                       keyspace->name, out_findings->count, out_findings->list[0].text);
+                       keyspace->name, missing, first);
     }
     return known == PH_OK ? ph_cassandra_remembered_agree(&remembered, keyspace, err) : known;
 }

@@ -19,6 +19,7 @@
 struct ph_schema_finding {
     const char *text;      /* "table pop3metadata: no column uidl" */
     const char *statement; /* what adds it; NULL: nothing can */
+    bool is_for_sending;   /* only a process that sends mail needs it */
 };
 struct ph_schema_findings {
     struct ph_schema_finding *list;
@@ -27,7 +28,17 @@ struct ph_schema_findings {
 };
 void ph_schema_findings_free(struct ph_schema_findings *findings);
 
-/* Of the tables that KEYSPACE's variant needs. PH_EINVALID: there is no such keyspace. */
+/* Whether FINDING keeps a process with these settings from starting. */
+static inline bool ph_schema_finding_matters(const struct ph_schema_finding *finding,
+                                             const struct ph_cassandra_keyspace *keyspace)
+{
+    return !finding->is_for_sending || keyspace->is_sending;
+}
+
+/* Whether the CQL TEXT of a statement (db/cassandra/cql.h) uses a table that only sending needs. */
+bool ph_cassandra_schema_is_for_sending(const char *text);
+
+/* Of the tables that KEYSPACE's variant needs, including those for sending. PH_EINVALID: there is no such keyspace. */
 int ph_cassandra_schema_check(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                               struct ph_schema_findings *out_findings, struct ph_error *err) PH_MUST_USE;
 
@@ -50,7 +61,8 @@ int ph_cassandra_schema_add(struct ph_cql_session *session, const struct ph_cass
                             struct ph_schema_findings *out_done, struct ph_error *err) PH_MUST_USE;
 
 /* For a start: everything is there, and the keyspace is what KEYSPACE says, which learns whether it has_old_keys. PH_EINVALID otherwise;
- * OUT_FINDINGS says what is missing, if that is it. PH_EUNAVAILABLE: it is being given another profile. */
+ * OUT_FINDINGS says what is missing, if that is it. PH_EUNAVAILABLE: it is being given another profile.
+ * Unless KEYSPACE is_sending, the tables for sending may be missing: the result is then PH_OK, and OUT_FINDINGS lists them. */
 int ph_cassandra_schema_verify(struct ph_cql_session *session, struct ph_cassandra_keyspace *keyspace,
                                struct ph_schema_findings *out_findings, struct ph_error *err) PH_MUST_USE;
 
