@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * DKIM signing of outgoing mail, with the keys in the store. The signer has its own threads, because an RSA signature
- * costs several times as much as a delivery.
+ * costs several times as much as a delivery. They start with the first signature.
+ *
+ * A domain without an active key uses the keys of its closest parent that has one, which relaxed DMARC alignment
+ * accepts. Keys are cached for PH_SIGNER_CACHE_SECONDS, and so is their absence. Threads: any.
  */
 #ifndef PH_MAILAUTH_SIGNER_H
 #define PH_MAILAUTH_SIGNER_H
@@ -10,10 +13,20 @@
 
 struct ph_signer;
 
+enum { PH_SIGNER_CACHE_SECONDS = 10 };
+
+/* DB and CLOCK are borrowed. */
+struct ph_signer *ph_signer_new(struct ph_db *db, const struct ph_clock *clock);
+/* Completes the waiting requests first. */
+void ph_signer_free(struct ph_signer **signer);
+
+/* Empties the cache, after a key was changed. */
+void ph_signer_forget_keys(struct ph_signer *signer);
+
 /* The caller's memory, borrowed until `done` is called. */
 struct ph_sign_request {
     struct ph_blob_content content; /* the whole message, as it will be sent */
-    const char *domain;             /* whose keys to use, in lower case */
+    const char *domain;             /* whose keys to use, in U-labels or A-labels */
     /* FIELDS are the DKIM-Signature fields to put first, valid during the call; empty if the domain has no key. After
      * an error (the store failed, or too many requests wait) the message must be refused temporarily. May block. */
     void (*done)(struct ph_sign_request *request, int result, struct ph_bytes fields);

@@ -5,6 +5,7 @@ sources = files(
   'task_progress.c',
   'task_row.c',
   'account/admin_token.c',
+  'account/dkim_key.c',
   'account/domain.c',
   'account/mapping.c',
   'account/quota_limit.c',

@@ -14,6 +14,7 @@
 #include "blob/cassandra/store.h"
 #include "blob/segment/store.h"
 #include "db/sqlite/sqlite.h"
+#include "mailauth/signer.h"
 #include "task/check/history_last.h"
 
 char *ph_layers_path(const struct ph_config *config, const char *name)
@@ -269,6 +270,7 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
 static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
 {
     const struct ph_config_root *root = layers->config->root;
+    layers->signer = ph_signer_new(layers->db, &ph_clock_system);
     const struct ph_deliveries_options options = {
         .mailboxes = layers->mailboxes,
         .blobs = layers->blobs,
@@ -284,6 +286,7 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .hops_max = root->limits.hops,
         .subaddress_separator = root->smtp.subaddress_separator[0],
         .postmaster = root->smtp.postmaster[0] == '\0' ? NULL : root->smtp.postmaster,
+        .sending.signer = layers->signer,
     };
     return ph_deliveries_new(&options, &layers->deliveries, err);
 }
@@ -319,6 +322,7 @@ void ph_layers_close(struct ph_layers *layers)
     if (layers->deliveries != NULL) {
         ph_deliveries_free(&layers->deliveries);
     }
+    ph_signer_free(&layers->signer);
     if (layers->mailboxes != NULL) {
         ph_mailboxes_free(&layers->mailboxes);
     }
