@@ -2,6 +2,7 @@
 
 sources = files(
   'dns.c',
+  'endpoint.c',
 )
 needs = [resolv]
 fuzzers = files(

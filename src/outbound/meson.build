@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
+  'route/domain.c',
 )

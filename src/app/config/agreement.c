@@ -183,6 +183,9 @@ static void check_history(struct ph_config_document *document)
 
 void ph_config_check_agreement(struct ph_config_document *document)
 {
+    if (says(document, "outbound", "mode", "relay")) {
+        need(document, "outbound", "relay_host", "outbound.mode: relay");
+    }
     check_history(document);
     check_cassandra(document);
     check_content(document);

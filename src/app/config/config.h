@@ -43,6 +43,15 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
 #define PH_CONFIG_CHOICES_outbound_mode(X) \
     X(PH_CONFIG_OUTBOUND_OFF, "off")       \
     X(PH_CONFIG_OUTBOUND_DIRECT, "direct") X(PH_CONFIG_OUTBOUND_RELAY, "relay")
+#define PH_CONFIG_CHOICES_dnssec(X) \
+    X(PH_CONFIG_DNSSEC_AUTO, "auto") X(PH_CONFIG_DNSSEC_REQUIRE, "require") X(PH_CONFIG_DNSSEC_OFF, "off")
+#define PH_CONFIG_CHOICES_tls_level(X)        \
+    X(PH_CONFIG_TLS_LEVEL_NONE, "none")       \
+    X(PH_CONFIG_TLS_LEVEL_MAY, "may")         \
+    X(PH_CONFIG_TLS_LEVEL_ENCRYPT, "encrypt") \
+    X(PH_CONFIG_TLS_LEVEL_VERIFY, "verify")
+#define PH_CONFIG_CHOICES_ip_versions(X) \
+    X(PH_CONFIG_IP_ALL, "all") X(PH_CONFIG_IP_V4, "ipv4") X(PH_CONFIG_IP_V6, "ipv6")
 #define PH_CONFIG_CHOICES_quota_reply(X) \
     X(PH_CONFIG_QUOTA_TEMPORARY, "temporary") X(PH_CONFIG_QUOTA_PERMANENT, "permanent")
 #define PH_CONFIG_CHOICES_page_bytes(X) \
@@ -71,6 +80,9 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     SET(tls_version)               \
     SET(bare_newline)              \
     SET(outbound_mode)             \
+    SET(dnssec)                    \
+    SET(tls_level)                 \
+    SET(ip_versions)               \
     SET(page_bytes)                \
     SET(seccomp) SET(store_engine) SET(content) SET(cassandra_profile) SET(jmap_push) SET(quota_reply)
 

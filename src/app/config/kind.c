@@ -3,7 +3,8 @@
 
 #include <sys/un.h>
 
-#include "net/address.h"
+#include "dns/endpoint.h"
+#include "outbound/route/domain.h"
 
 static bool is_hostname(struct ph_bytes text)
 {
@@ -157,6 +158,24 @@ static bool is_percent(struct ph_bytes text)
     return ph_bytes_to_u64(text, &number) && number >= 1 && number <= 100;
 }
 
+static bool is_relay(struct ph_bytes text)
+{
+    struct ph_endpoint endpoint;
+    return text.len == 0 || ph_endpoint_parse(text, &endpoint);
+}
+
+static bool is_resolver(struct ph_bytes text)
+{
+    struct ph_endpoint endpoint;
+    return ph_endpoint_parse(text, &endpoint) && endpoint.is_ip;
+}
+
+static bool is_domain_pattern(struct ph_bytes text)
+{
+    struct ph_domain_pattern pattern;
+    return ph_domain_pattern_parse(text, &pattern);
+}
+
 static const struct {
     bool (*is_valid)(struct ph_bytes text);
     const char *what;
@@ -175,6 +194,12 @@ static const struct {
     [PH_CONFIG_KIND_NODE] = {is_node, "a node such as 192.0.2.1, db1.example.org:9042 or [2001:db8::1]:9042"},
     [PH_CONFIG_KIND_KEYSPACE] = {is_keyspace,
                                  "a keyspace name: lowercase letters, digits and _, starting with a letter"},
+    [PH_CONFIG_KIND_RELAY] = {is_relay,
+                              "a host such as smtp.example.net:587, 192.0.2.1:25 or \"[2001:db8::1]:25\""},
+    [PH_CONFIG_KIND_RESOLVER] = {is_resolver,
+                                 "an address such as 192.0.2.1, 192.0.2.1:53 or \"[2001:db8::1]:53\""},
+    [PH_CONFIG_KIND_DOMAINS] = {is_domain_pattern,
+                                "a domain such as example.org, .example.org for its subdomains, or \"*\""},
     [PH_CONFIG_KIND_PERCENT] = {is_percent, "a percentage from 1 to 100"},
 };
 

@@ -34,6 +34,9 @@ enum ph_config_kind {
     PH_CONFIG_KIND_FILE,      /* absolute, or nothing */
     PH_CONFIG_KIND_NODE,      /* HOST, HOST:PORT, [IPv6]:PORT */
     PH_CONFIG_KIND_KEYSPACE,  /* of Cassandra: lower case letters, digits and _ */
+    PH_CONFIG_KIND_RELAY,     /* HOST, HOST:PORT, [HOST]:PORT, or nothing */
+    PH_CONFIG_KIND_RESOLVER,  /* IP, IP:PORT, [IPv6]:PORT */
+    PH_CONFIG_KIND_DOMAINS,   /* example.org, .example.org, or an asterisk */
     PH_CONFIG_KIND_PERCENT,   /* 1 to 100 */
 };
 
