@@ -15,17 +15,16 @@
 
 struct ph_journal_entry {
     struct ph_uuid id;
-    uint64_t version; /* starts at 1 */
-    struct ph_blob_id content;
-    struct ph_bytes record; /* also contains the three fields above */
-    /* For the journal's own use, such as the bucket of the last snapshot. The queue passes the last durable value, and
-     * remembers the value that add or update leaves here once their plan has succeeded. */
-    uint64_t position;
+    uint64_t version;          /* starts at 1, and continues after an adoption */
+    struct ph_blob_id content; /* zero if the journal stores the content itself */
+    struct ph_bytes record;    /* also contains the three fields above */
 };
 
 /* ENTRY is valid during the call. OWNER is a host name. Any result but PH_OK ends the walk and is returned. */
 typedef int ph_journal_each(const struct ph_journal_entry *entry, const char *owner, void *ctx,
                             struct ph_error *err);
+
+enum { PH_JOURNAL_CHUNK_BYTES = 128 * 1024 };
 
 struct ph_journal;
 
@@ -37,7 +36,15 @@ struct ph_journal_ops {
     /* Frees the journal. No write is in flight. IS_COMPLETE: every change of state was written. */
     void (*close)(struct ph_journal *journal, bool is_complete);
 
-    /* Adds the first snapshot to the caller's PLAN, which already puts the content into the blob store. May block. The plan
+    /* Both NULL if content is in the blob store. put_content is called just before add, with the same plan. */
+    int (*put_content)(struct ph_journal *journal, struct ph_plan *plan, const struct ph_uuid *id,
+                       const struct ph_blob_content *content, struct ph_error *err);
+    /* Appends the whole chunk at OFFSET, a multiple of PH_JOURNAL_CHUNK_BYTES below the size. Blocks. PH_ENOTFOUND: another
+     * process has finished or deleted the message; the queue then removes it without a bounce. */
+    int (*read_content)(struct ph_journal *journal, const struct ph_uuid *id, uint64_t offset,
+                        struct ph_buf *out, struct ph_error *err);
+
+    /* Adds the first snapshot to the caller's PLAN, which already has the content and the queue's hook. May block. The plan
      * may never be submitted. In a brief process the queue does not schedule the message: the journal passes it to a server. */
     int (*add)(struct ph_journal *journal, struct ph_plan *plan, struct ph_journal_entry *entry,
                struct ph_error *err);
@@ -61,6 +68,9 @@ struct ph_journal_ops {
     /* As ph_queue_act, for a message that is not in this process's memory. */
     int (*act)(struct ph_journal *journal, const struct ph_uuid *id, enum ph_queue_action action,
                struct ph_error *err);
+    /* The same for several messages, as ph_queue_act_each. If NULL, the queue calls act for each. */
+    void (*act_each)(struct ph_journal *journal, const struct ph_uuid *ids, size_t count,
+                     enum ph_queue_action action, int *out_results, struct ph_error *err);
 };
 
 /* The first member of an engine's own struct. */
@@ -76,25 +86,26 @@ int ph_cassandra_journal_open(struct ph_queue *queue, const struct ph_queue_opti
 
 /* ---- What a journal calls ---- */
 
-/* Schedules a message that this server now owns durably. Only the id, record and position of ENTRY are read. A message that
+/* Schedules a message that this server now owns durably. Only the id and record of ENTRY are read. A message that
  * is in memory already is left unchanged. PH_ECORRUPT: the record cannot be decoded; the queue has logged that. */
 int ph_queue_adopt(struct ph_queue *queue, const struct ph_journal_entry *entry,
                    struct ph_error *err) PH_MUST_USE;
 
 /* Forgets all messages, because another server has taken them over. Messages that the runner holds can no longer be sent.
- * A message whose first plan was built before this call and succeeds after it is kept and written again with update;
- * ph_queue_confirm fails until that write is durable. */
+ * If the runner still completes one, the queue tries its removal once. No plan that adds a message may be in flight. */
 void ph_queue_drop_all(struct ph_queue *queue);
 
-/* Calls EACH, without a lock, with the current snapshot of every message in memory whose position is below BELOW. Skips
- * messages whose removal has begun. A message may be updated or removed while EACH runs. */
-int ph_queue_each_owned(struct ph_queue *queue, uint64_t below, ph_journal_each *each, void *ctx,
+struct ph_journal *ph_queue_journal(struct ph_queue *queue);
+
+/* Applies HOLD, RELEASE or RETRY to a decoded message, and only checks DELETE and CANCEL. Pure. Errors as ph_queue_act. */
+int ph_queue_record_act(struct ph_queue_message *message, enum ph_queue_action action, uint64_t now_us,
                         struct ph_error *err) PH_MUST_USE;
-/* Raises the position of a message that the journal has rewritten. Ignores an unknown id. */
-void ph_queue_raise_position(struct ph_queue *queue, const struct ph_uuid *id, uint64_t position);
 
 /* Carries out a request from another process. Blocks until it is durable. PH_ENOTFOUND: not in this process's memory. */
 int ph_queue_act_owned(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue_action action,
                        struct ph_error *err) PH_MUST_USE;
+/* The same for several messages, with one wait. */
+void ph_queue_act_each_owned(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
+                             enum ph_queue_action action, int *out_results, struct ph_error *err);
 
 #endif

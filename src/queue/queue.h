@@ -12,6 +12,7 @@
 #include "blob/blob.h"
 #include "queue/message.h"
 
+struct ph_journal;
 struct ph_queue;
 
 struct ph_queue_options {
@@ -21,11 +22,17 @@ struct ph_queue_options {
     const struct ph_clock *clock;
     const struct ph_log *log;
     const char *hostname;
-    bool is_brief; /* for one command: it may add and manage messages, but a server sends them */
+    bool is_brief;   /* for one command: it may add and manage messages, but a server sends them */
+    bool is_sending; /* outbound.mode is not off */
+    /* For tests: opens a journal other than the engine's. */
+    int (*open_journal)(struct ph_queue *queue, const struct ph_queue_options *options,
+                        struct ph_journal **out_journal, struct ph_error *err);
 };
 
+/* PH_ENOTFOUND: the store has no tables for the queue. */
 int ph_queue_open(const struct ph_queue_options *options, struct ph_queue **out_queue,
                   struct ph_error *err) PH_MUST_USE;
+/* Writes outstanding changes first. Also frees the items that are still taken. */
 void ph_queue_close(struct ph_queue **queue);
 
 /* ---- Adding ---- */
@@ -50,9 +57,11 @@ void ph_queue_set_wake(struct ph_queue *queue, void (*wake)(void *ctx), void *ct
 struct ph_queue_item *ph_queue_take(struct ph_queue *queue, uint64_t *out_next_us);
 /* The envelope does not change. The results change only in ph_queue_record. */
 const struct ph_queue_message *ph_queue_item_message(const struct ph_queue_item *item);
+/* Reports whether the item is due because of PH_QUEUE_RETRY or PH_QUEUE_RELEASE. */
+bool ph_queue_item_is_forced(const struct ph_queue_item *item);
 
 /* Call before the final dot. False: the message is held, deleted, or no longer this server's, so do not send it. After
- * true, it cannot be canceled until the next ph_queue_record. */
+ * true, it cannot be canceled until ph_queue_record reports a sent recipient, or until ph_queue_finish. */
 bool ph_queue_begin_commit(struct ph_queue *queue, struct ph_queue_item *item);
 /* The same test without the effect, for use before a transaction. */
 bool ph_queue_may_send(struct ph_queue *queue, const struct ph_queue_item *item);
@@ -67,11 +76,12 @@ struct ph_queue_outcome {
 void ph_queue_record(struct ph_queue *queue, struct ph_queue_item *item,
                      const struct ph_queue_outcome *outcomes, unsigned count,
                      void (*done)(void *ctx, int result), void *ctx);
-/* Ends the attempt. A message without pending recipients is removed; any other is due again at NEXT_ATTEMPT_US. */
+/* Ends the attempt, and counts it if it had an outcome. A message without pending recipients is removed; any other is due again at NEXT_ATTEMPT_US. */
 void ph_queue_finish(struct ph_queue *queue, struct ph_queue_item *item, uint64_t next_attempt_us,
                      bool has_delay_warning);
 
-/* The content of a taken message. Reading may block on the store. */
+/* The content of a taken message. Reading may block on the store. PH_ENOTFOUND: the message has been deleted, or was sent to
+ * all recipients and needs no DSN. Other errors are logged. */
 struct ph_queue_reader;
 int ph_queue_reader_open(struct ph_queue *queue, const struct ph_queue_item *item,
                          struct ph_queue_reader **out_reader, struct ph_error *err) PH_MUST_USE;
@@ -97,9 +107,9 @@ int ph_queue_get_content(struct ph_queue *queue, const struct ph_uuid *id, size_
                          struct ph_error *err) PH_MUST_USE;
 
 enum ph_queue_action {
-    PH_QUEUE_RETRY,
+    PH_QUEUE_RETRY, /* also ends a delayed send; PH_ECONFLICT if the message is held */
     PH_QUEUE_HOLD,
-    PH_QUEUE_RELEASE,
+    PH_QUEUE_RELEASE, /* raises not_before_us to the present, so that time on hold does not expire the message */
     PH_QUEUE_DELETE,
     PH_QUEUE_CANCEL, /* as DELETE, but PH_ECONFLICT if any recipient has been sent to */
 };
@@ -108,6 +118,9 @@ enum ph_queue_action {
  * being handed to a remote server right now. */
 int ph_queue_act(struct ph_queue *queue, const struct ph_uuid *id, enum ph_queue_action action,
                  struct ph_error *err) PH_MUST_USE;
+/* The same for COUNT messages, which share their syncs. ERR describes one of the failures. */
+void ph_queue_act_each(struct ph_queue *queue, const struct ph_uuid *ids, size_t count,
+                       enum ph_queue_action action, int *out_results, struct ph_error *err);
 
 /* Of this server's messages, from memory. */
 struct ph_queue_stats {

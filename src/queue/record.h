@@ -19,11 +19,13 @@ enum {
 struct ph_queue_snapshot {
     struct ph_queue_message message;
     uint64_t version;
-    struct ph_blob_id content;
+    struct ph_blob_id content; /* may be zero */
 };
 
-/* Appends the record to OUT. Stored replies are shortened if a message has thousands of different ones. */
+/* Replaces the contents of OUT with the record. Stored replies are shortened if a message has thousands of different ones. */
 void ph_queue_record_encode(const struct ph_queue_snapshot *snapshot, struct ph_buf *out);
+/* Appends the checksum. Exposed for tests. */
+void ph_queue_record_seal(struct ph_buf *record);
 
 /* The texts of the result point into RECORD. The caller frees message.recipients, which is NULL after a failure.
  * PH_ECORRUPT: the record is damaged or has a newer format. */

@@ -15,6 +15,7 @@
 #include "blob/segment/store.h"
 #include "db/sqlite/sqlite.h"
 #include "mailauth/signer.h"
+#include "queue/queue.h"
 #include "task/check/history_last.h"
 
 char *ph_layers_path(const struct ph_config *config, const char *name)
@@ -267,6 +268,31 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
     return result;
 }
 
+static bool is_sending(const struct ph_layers *layers)
+{
+    return layers->config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF;
+}
+
+/* Also when sending is off, so that leftover mail can be listed and deleted. */
+static int open_queue(struct ph_layers *layers, struct ph_error *err)
+{
+    const struct ph_queue_options options = {
+        .db = layers->db,
+        .blobs = layers->blobs,
+        .ids = &layers->ids,
+        .clock = &ph_clock_system,
+        .log = layers->log,
+        .hostname = layers->config->root->hostname,
+        .is_brief = layers->is_brief,
+        .is_sending = is_sending(layers),
+    };
+    struct ph_error reason = {0};
+    int result = ph_queue_open(&options, &layers->queue, &reason);
+    return result == PH_OK || (result == PH_ENOTFOUND && !options.is_sending)
+               ? PH_OK
+               : ph_fail(err, result, "cannot open the outbound queue: %.200s", reason.text);
+}
+
 static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
 {
     const struct ph_config_root *root = layers->config->root;
@@ -286,6 +312,7 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .hops_max = root->limits.hops,
         .subaddress_separator = root->smtp.subaddress_separator[0],
         .postmaster = root->smtp.postmaster[0] == '\0' ? NULL : root->smtp.postmaster,
+        .sending.queue = is_sending(layers) ? layers->queue : NULL,
         .sending.signer = layers->signer,
     };
     return ph_deliveries_new(&options, &layers->deliveries, err);
@@ -309,6 +336,9 @@ int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, con
     }
     if (result == PH_OK) {
         ph_mailboxes_attend_logins(layers->mailboxes, layers->auth);
+        result = open_queue(layers, err);
+    }
+    if (result == PH_OK) {
         result = open_deliveries(layers, err);
     }
     if (result != PH_OK) {
@@ -323,6 +353,7 @@ void ph_layers_close(struct ph_layers *layers)
         ph_deliveries_free(&layers->deliveries);
     }
     ph_signer_free(&layers->signer);
+    ph_queue_close(&layers->queue);
     if (layers->mailboxes != NULL) {
         ph_mailboxes_free(&layers->mailboxes);
     }

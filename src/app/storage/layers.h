@@ -27,6 +27,7 @@ struct ph_layers {
     struct ph_history *history; /* NULL: none is kept */
     struct ph_peers peers;      /* who has more of it */
     struct ph_mailboxes *mailboxes;
+    struct ph_queue *queue; /* NULL if sending is off and the keyspace has no queue tables */
     struct ph_signer *signer;
     struct ph_deliveries *deliveries;
 };

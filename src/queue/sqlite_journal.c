@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The journal on SQLite: one row for each message, replaced by each snapshot. One process owns the store, so there is no takeover.
+ *
+ * The first message raises the schema version in its own transaction, so that an older program refuses a store with queued content.
+ * Closing an empty queue lowers it again.
+ */
+#include "base/mem.h"
+#include "queue/queue-private.h"
+
+enum { LOAD_PAGE_ROWS = 1024, QUEUED_MAIL_VERSION = 6 };
+
+struct sqlite_journal {
+    struct ph_journal base;
+    struct ph_queue *queue;
+    const struct ph_queue_options *options;
+    _Atomic bool is_version_raised;
+    _Atomic bool may_be_raised; /* also by a plan whose outcome is unknown */
+    pthread_mutex_t act_lock;   /* so that a request cannot adopt a row that another has just deleted */
+};
+
+/* ---- Reading ---- */
+
+/* Calls EACH for all ROWS and ends them. */
+static int visit_rows(struct sqlite_journal *journal, struct ph_rows *rows, ph_journal_each *each, void *ctx,
+                      unsigned *out_count, struct ph_error *err)
+{
+    unsigned count = 0;
+    int result = PH_OK;
+    while (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
+        struct ph_journal_entry entry = {0};
+        (void)ph_row_bytes(rows, 1, &entry.record);
+        result = ph_row_uuid(rows, 0, &entry.id)
+                     ? each(&entry, journal->options->hostname, ctx, err)
+                     : ph_fail(err, PH_ECORRUPT, "a row of table outboundQueue has no id");
+        count++;
+    }
+    ph_rows_end(&rows);
+    *out_count = count;
+    return result;
+}
+
+static int visit_page(struct sqlite_journal *journal, const struct ph_uuid *after, unsigned max,
+                      ph_journal_each *each, void *ctx, unsigned *out_count, struct ph_error *err)
+{
+    static const struct ph_uuid lowest_id;
+    struct ph_rows *rows = NULL;
+    *out_count = 0;
+    int result = ph_db_query(journal->options->db, &rows, err, PH_STMT_QUEUE_PAGE,
+                             ph_uuid_value(after == NULL ? &lowest_id : after), ph_i64(max));
+    return result == PH_OK ? visit_rows(journal, rows, each, ctx, out_count, err) : result;
+}
+
+static int list(struct ph_journal *base, const struct ph_uuid *after, unsigned max, ph_journal_each *each,
+                void *ctx, struct ph_error *err)
+{
+    unsigned count = 0;
+    return visit_page((struct sqlite_journal *)base, after, max, each, ctx, &count, err);
+}
+
+static int get(struct ph_journal *base, const struct ph_uuid *id, ph_journal_each *each, void *ctx,
+               struct ph_error *err)
+{
+    struct sqlite_journal *journal = (struct sqlite_journal *)base;
+    struct ph_rows *rows = NULL;
+    unsigned count = 0;
+    int result = ph_db_query(journal->options->db, &rows, err, PH_STMT_QUEUE_GET, ph_uuid_value(id));
+    if (result == PH_OK) {
+        result = visit_rows(journal, rows, each, ctx, &count, err);
+    }
+    return result == PH_OK && count == 0 ? ph_queue_fail_not_found(id, err) : result;
+}
+
+struct load {
+    struct ph_queue *queue;
+    struct ph_uuid last;
+    int adopted; /* the result for the last row */
+    struct ph_error reason;
+};
+
+/* A damaged record is logged and stays in the table. It does not keep the other messages from being sent. */
+static int load_row(const struct ph_journal_entry *entry, const char *owner, void *ctx, struct ph_error *err)
+{
+    (void)owner;
+    (void)err;
+    struct load *load = ctx;
+    load->last = entry->id;
+    load->adopted = ph_queue_adopt(load->queue, entry, &load->reason);
+    return PH_OK;
+}
+
+static int start(struct ph_journal *base, struct ph_error *err)
+{
+    struct sqlite_journal *journal = (struct sqlite_journal *)base;
+    struct load load = {.queue = journal->queue};
+    unsigned count = LOAD_PAGE_ROWS;
+    int result = PH_OK;
+    while (result == PH_OK && count == LOAD_PAGE_ROWS) {
+        result = visit_page(journal, &load.last, LOAD_PAGE_ROWS, load_row, &load, &count, err);
+    }
+    return result;
+}
+
+/* ---- Writing ---- */
+
+struct version_hook {
+    struct ph_plan_hook hook;
+    struct sqlite_journal *journal;
+};
+
+static void note_version(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
+{
+    (void)plan;
+    if (result == PH_OK) {
+        ((struct version_hook *)hook)->journal->is_version_raised = true;
+    }
+}
+
+static int add(struct ph_journal *base, struct ph_plan *plan, struct ph_journal_entry *entry,
+               struct ph_error *err)
+{
+    (void)err;
+    struct sqlite_journal *journal = (struct sqlite_journal *)base;
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_QUEUE_INSERT, ph_uuid_value(&entry->id),
+                ph_blob_id_value(&entry->content), ph_blob(entry->record));
+    if (!journal->is_version_raised) {
+        struct version_hook *hook = ph_arena_alloc(plan->arena, sizeof *hook);
+        *hook = (struct version_hook){{.done = note_version}, journal};
+        journal->may_be_raised = true;
+        ph_plan_add_values(plan, PH_STAGE_END, PH_STMT_QUEUE_VERSION_RAISE, 0, NULL, 0);
+        ph_plan_hook_add(plan, &hook->hook);
+    }
+    return PH_OK;
+}
+
+static int update(struct ph_journal *base, struct ph_plan *plan, struct ph_journal_entry *entry,
+                  struct ph_error *err)
+{
+    (void)base;
+    (void)err;
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_QUEUE_UPDATE, ph_uuid_value(&entry->id),
+                ph_blob(entry->record));
+    return PH_OK;
+}
+
+static void add_removal(struct ph_plan *plan, const struct ph_uuid *id)
+{
+    ph_plan_add(plan, PH_STAGE_REMOVE_PROJECTION, PH_STMT_QUEUE_CONTENT_DELETE, ph_uuid_value(id));
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_QUEUE_DELETE, ph_uuid_value(id));
+}
+
+static int remove_entry(struct ph_journal *base, struct ph_plan *plan, struct ph_journal_entry *entry,
+                        struct ph_error *err)
+{
+    (void)base;
+    (void)err;
+    add_removal(plan, &entry->id);
+    return PH_OK;
+}
+
+static int delete_damaged(struct ph_db *db, const struct ph_uuid *id, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    add_removal(&plan, id);
+    int result = ph_db_apply(db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* A row is not in memory if the process is brief, if its record is damaged, or if the outcome of its plan was unknown. */
+static int act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_action action,
+               struct ph_error *err)
+{
+    struct sqlite_journal *journal = (struct sqlite_journal *)base;
+    struct load load = {.queue = journal->queue};
+    pthread_mutex_lock(&journal->act_lock);
+    int result = get(base, id, load_row, &load, err);
+    if (result == PH_OK && load.adopted == PH_OK) {
+        result = ph_queue_act_owned(journal->queue, id, action, err);
+    } else if (result == PH_OK && action == PH_QUEUE_DELETE) {
+        result = delete_damaged(journal->options->db, id, err);
+    } else if (result == PH_OK) {
+        result = ph_fail(err, load.adopted, "%.200s; the message can only be deleted", load.reason.text);
+    }
+    pthread_mutex_unlock(&journal->act_lock);
+    return result;
+}
+
+/* ---- Opening and closing ---- */
+
+static bool is_owner(struct ph_journal *base)
+{
+    (void)base;
+    return true;
+}
+
+static int ignore_row(const struct ph_journal_entry *entry, const char *owner, void *ctx,
+                      struct ph_error *err)
+{
+    (void)entry;
+    (void)owner;
+    (void)ctx;
+    (void)err;
+    return PH_OK;
+}
+
+/* After a failure the version stays raised, which is safe; the next close tries again. */
+static void lower_version_if_empty(struct sqlite_journal *journal)
+{
+    struct ph_error ignored = {0};
+    unsigned count = 0;
+    if (visit_page(journal, NULL, 1, ignore_row, NULL, &count, &ignored) != PH_OK || count > 0) {
+        return;
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_plan_add_values(&plan, PH_STAGE_END, PH_STMT_QUEUE_VERSION_LOWER, 0, NULL, 0);
+    (void)!ph_db_apply(journal->options->db, &plan, &ignored);
+    ph_arena_fini(&arena);
+}
+
+static void close_journal(struct ph_journal *base, bool is_complete)
+{
+    (void)is_complete;
+    struct sqlite_journal *journal = (struct sqlite_journal *)base;
+    if (journal->may_be_raised) {
+        lower_version_if_empty(journal);
+    }
+    pthread_mutex_destroy(&journal->act_lock);
+    free(journal);
+}
+
+static const struct ph_journal_ops ops = {
+    .start = start,
+    .close = close_journal,
+    .add = add,
+    .update = update,
+    .remove = remove_entry,
+    .is_owner = is_owner,
+    .list = list,
+    .get = get,
+    .act = act,
+};
+
+int ph_sqlite_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
+                           struct ph_journal **out_journal, struct ph_error *err)
+{
+    struct ph_rows *rows = NULL;
+    int64_t version = 0;
+    int result = ph_db_query_values(options->db, PH_STMT_QUEUE_VERSION_GET, NULL, 0, &rows, err);
+    if (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
+        (void)ph_row_i64(rows, 0, &version);
+        result = PH_OK;
+    }
+    ph_rows_end(&rows);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct sqlite_journal *journal = ph_zalloc(sizeof *journal);
+    journal->base.ops = &ops;
+    journal->queue = queue;
+    journal->options = options;
+    journal->is_version_raised = version == QUEUED_MAIL_VERSION;
+    journal->may_be_raised = version == QUEUED_MAIL_VERSION;
+    pthread_mutex_init(&journal->act_lock, NULL);
+    *out_journal = &journal->base;
+    return PH_OK;
+}
