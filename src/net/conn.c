@@ -58,7 +58,7 @@ static void finish(struct ph_conn *conn)
     if (conn->user != NULL) {
         ph_conn_set_user(conn, NULL); /* the text goes with the session */
     }
-    if (conn->is_open) {
+    if (conn->is_open || ph_conn_is_outgoing(conn)) {
         conn->listener->options.service->closed(conn, conn->close_reason);
         ph_conn_count(conn, PH_COUNT_SESSION_ENDS + (unsigned)conn->close_reason, 1);
         ph_arena_reset(&conn->worker->arena);
@@ -74,6 +74,7 @@ static void finish(struct ph_conn *conn)
     free(conn->out_left);
     free(conn->peer_text);
     free(conn->span);
+    free(conn->listener->client);
     free(conn);
 }
 
@@ -88,7 +89,8 @@ void ph_conn_ask_close(struct ph_conn *conn, enum ph_close_reason reason)
 {
     unsigned char before = atomic_load(&conn->close_request);
     bool is_first = false;
-    while (!is_first && (before == 0 || before == PH_CLOSE_AT_REST)) {
+    while (!is_first && (before == 0 || before == PH_CLOSE_AT_REST ||
+                         (before == PH_CLOSE_PROTECTED && reason == PH_CLOSE_TIMEOUT))) {
         is_first = atomic_compare_exchange_weak(&conn->close_request, &before, (unsigned char)(1 + reason));
     }
     if (!is_first && reason != PH_CLOSE_TIMEOUT) {
@@ -121,11 +123,17 @@ static void set_deadline(struct ph_conn *conn)
     const struct ph_pool_options *options = &conn->listener->pool->options;
     uint64_t now_ms = ph_mono_ms(options->clock);
     uint64_t deadline = conn->timeout_ms == 0 ? 0 : now_ms + conn->timeout_ms;
+    const struct ph_client *client = conn->listener->client;
+    unsigned handshake_ms = options->tls_handshake_ms;
+    if (client != NULL) {
+        deadline = client->deadline_ms != 0 ? client->deadline_ms : deadline;
+        handshake_ms = client->handshake_ms != 0 ? client->handshake_ms : handshake_ms;
+    }
     bool is_late = has_no_patience(atomic_load(&conn->close_request));
     bool is_orderly = conn->close_reason == PH_CLOSE_SERVICE || conn->close_reason == PH_CLOSE_PEER;
     switch (conn->next_action) {
     case PH_NEXT_PROXY:
-    case PH_NEXT_HANDSHAKE: deadline = phase_end(conn, now_ms, options->tls_handshake_ms); break;
+    case PH_NEXT_HANDSHAKE: deadline = phase_end(conn, now_ms, handshake_ms); break;
     case PH_NEXT_DRAIN: deadline = phase_end(conn, now_ms, PH_CONN_DRAIN_MS); break;
     case PH_NEXT_CLOSE: deadline = is_orderly ? deadline : now_ms + PH_CONN_DRAIN_MS; break;
     default: deadline = is_late ? now_ms + PH_CONN_DRAIN_MS : deadline; break;
@@ -167,8 +175,9 @@ static void take_input(struct ph_conn *conn)
 static bool is_at_rest(struct ph_conn *conn)
 {
     const struct ph_service *service = conn->listener->options.service;
-    return conn->next_action == PH_NEXT_INPUT && conn->worker->in_at == conn->worker->in_len &&
-           conn->out_left == NULL && (service->is_engaged == NULL || !service->is_engaged(conn));
+    return !ph_conn_is_outgoing(conn) && conn->next_action == PH_NEXT_INPUT &&
+           conn->worker->in_at == conn->worker->in_len && conn->out_left == NULL &&
+           (service->is_engaged == NULL || !service->is_engaged(conn));
 }
 
 static void note_rest(struct ph_conn *conn)
@@ -204,6 +213,9 @@ static bool watch(struct ph_conn *conn, uint32_t events)
 /* False: it is still ours, and cannot be served. */
 static bool arm(struct ph_conn *conn, uint32_t events)
 {
+    if (ph_conn_is_outgoing(conn) && conn->listener->client->is_interruptible) {
+        events |= EPOLLIN;
+    }
     if (!watch(conn, events)) {
         ph_conn_log_refused(conn, "cannot watch more file descriptors: raise fs.epoll.max_user_watches");
         return false;
@@ -211,7 +223,7 @@ static bool arm(struct ph_conn *conn, uint32_t events)
     note_rest(conn);
     set_deadline(conn);
     if (events == EPOLLIN && may_idle(conn)) {
-        if (conn->was_woken && conn->deadline_before_ms != 0 &&
+        if (conn->was_woken && conn->deadline_before_ms != 0 && !ph_conn_is_outgoing(conn) &&
             conn->bytes_in + conn->bytes_out == conn->bytes_before) {
             atomic_store_explicit(&conn->deadline_ms, conn->deadline_before_ms, memory_order_relaxed);
         }
@@ -234,18 +246,21 @@ static void obey_close_request(struct ph_conn *conn)
 {
     unsigned request = atomic_load_explicit(&conn->close_request, memory_order_acquire);
     enum ph_conn_next next = (enum ph_conn_next)conn->next_action;
-    if (request == 0 || next == PH_NEXT_CLOSE || next == PH_NEXT_DRAIN || next == PH_NEXT_RESUME) {
+    if (request == 0 || request == PH_CLOSE_PROTECTED) {
+        return;
+    }
+    if (next == PH_NEXT_CLOSE || next == PH_NEXT_DRAIN || next == PH_NEXT_RESUME) {
         return; /* a resume() is owed to whoever parked */
     }
     const struct ph_service *service = conn->listener->options.service;
     enum ph_close_reason reason = (enum ph_close_reason)(request - 1);
     bool is_answering = next == PH_NEXT_PRODUCE || conn->out_left != NULL;
-    if (is_answering && reason != PH_CLOSE_TIMEOUT) {
+    if (is_answering && reason != PH_CLOSE_TIMEOUT && !ph_conn_is_outgoing(conn)) {
         return; /* as long as the pool's grace lasts, or the peer goes on reading */
     }
     if (is_answering) {
         /* The peer did not read; a last line would only wait behind the rest, or stand inside an answer. */
-        reason = PH_CLOSE_OUTPUT;
+        reason = reason == PH_CLOSE_TIMEOUT ? PH_CLOSE_OUTPUT : reason;
         shutdown(conn->pollable.fd, SHUT_RDWR);
     } else if ((next == PH_NEXT_OPEN || next == PH_NEXT_INPUT) && service->goodbye != NULL) {
         service->goodbye(conn, reason);
@@ -327,8 +342,8 @@ static bool is_sent_away(struct ph_conn *conn)
 static bool is_cut_off(struct ph_conn *conn, uint32_t events)
 {
     const unsigned request = atomic_load(&conn->close_request);
-    return (events & BROKEN) != 0 && conn->next_action == PH_NEXT_PRODUCE && request != 0 &&
-           request != 1 + PH_CLOSE_TIMEOUT;
+    return !ph_conn_is_outgoing(conn) && (events & BROKEN) != 0 && conn->next_action == PH_NEXT_PRODUCE &&
+           request != 0 && request != 1 + PH_CLOSE_TIMEOUT;
 }
 
 void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events)
@@ -342,6 +357,9 @@ void ph_conn_run(struct ph_conn *conn, struct ph_worker *worker, uint32_t events
     uint64_t began_ms = ph_mono_ms(&ph_clock_system);
     for (unsigned turns = 0;; turns++) {
         obey_close_request(conn);
+        if (ph_conn_is_outgoing(conn)) {
+            ph_client_check_interruption(conn);
+        }
         enum ph_turn turn = write_what_was_left(conn);
         if (turn == PH_TURN_GO_ON) {
             turn = ph_conn_turn(conn);

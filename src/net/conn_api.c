@@ -141,12 +141,16 @@ void ph_conn_log(struct ph_conn *conn, struct ph_log_line *line, enum ph_log_lev
 
 void ph_conn_count(struct ph_conn *conn, unsigned what, uint64_t more)
 {
-    ph_metrics_add(ph_conn_slots(conn) + what, more);
+    if (!ph_conn_is_outgoing(conn)) {
+        ph_metrics_add(ph_conn_slots(conn) + what, more);
+    }
 }
 
 void ph_conn_observe(struct ph_conn *conn, unsigned what, uint64_t spent_us)
 {
-    ph_metrics_observe(ph_conn_slots(conn) + what, spent_us);
+    if (!ph_conn_is_outgoing(conn)) {
+        ph_metrics_observe(ph_conn_slots(conn) + what, spent_us);
+    }
 }
 
 void ph_conn_end_span(struct ph_conn *conn, const char *name, bool has_failed, uint64_t spent_us)
@@ -167,6 +171,9 @@ void ph_conn_end_span(struct ph_conn *conn, const char *name, bool has_failed, u
 
 void ph_conn_count_command(struct ph_conn *conn, unsigned number, bool has_failed, uint64_t spent_us)
 {
+    if (ph_conn_is_outgoing(conn)) {
+        return;
+    }
     ph_metrics_add_command(ph_conn_slots(conn), number, has_failed, spent_us);
     if (conn->span != NULL) {
         const char *name = number == 0 ? "unknown" : conn->listener->options.service->command_name(number);

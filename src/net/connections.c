@@ -18,7 +18,7 @@ enum { DRAIN_CLOSES_MAX = 100 }; /* a round: their clients turn to the other ser
 
 static bool is_session(const struct ph_conn *conn)
 {
-    return !conn->listener->options.service->is_for_operators;
+    return !conn->listener->options.service->is_for_operators && !ph_conn_is_outgoing(conn);
 }
 
 /* ---- The list ---- */

@@ -37,6 +37,9 @@ static void log_tls_failure(struct ph_conn *conn, const char *what)
 
 int ph_io_start_tls(struct ph_conn *conn)
 {
+    if (ph_conn_is_outgoing(conn)) {
+        return ph_client_start_tls(conn);
+    }
     struct ph_pool *pool = conn->listener->pool;
     pthread_mutex_lock(&pool->list_lock);
     conn->tls = pool->tls == NULL ? NULL : ph_tls_context_ref(pool->tls);
@@ -66,6 +69,8 @@ enum ph_io ph_io_handshake(struct ph_conn *conn)
     enum ph_io io = result == 1 ? PH_IO_OK : of_ssl(conn, result);
     if (io == PH_IO_OK) {
         ph_tls_session_forget_exchange(conn->ssl);
+    } else if (io == PH_IO_END && ph_conn_is_outgoing(conn)) {
+        ph_client_note_tls_failure(conn);
     } else if (io == PH_IO_END) {
         log_tls_failure(conn, "the peer closed the connection");
     }

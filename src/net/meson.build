@@ -2,6 +2,7 @@
 
 sources = files(
   'address.c',
+  'client.c',
   'compress.c',
   'conn.c',
   'conn_api.c',
@@ -23,6 +24,7 @@ needs = [openssl, zlib]
 test_support = files('test_client.c', 'test_echo.c', 'test_support.c')
 unit_tests = files(
   'address_test.c',
+  'client_test.c',
   'listener_test.c',
   'pool_compress_test.c',
   'pool_connections_test.c',

@@ -32,6 +32,7 @@ enum {
     PH_CONN_STINT_MS = 20,                               /* and for steps that take long */
 };
 
+struct ph_client;
 struct ph_compress;
 struct ph_compress_tools;
 
@@ -60,9 +61,22 @@ struct ph_listener {
     atomic_bool is_paused; /* out of descriptors, or the pool is held: the housekeeper arms it again */
     atomic_bool is_closed;
     _Atomic uint64_t complained_ms;
+    struct ph_client *client; /* not NULL: this is the private listener of an outgoing connection */
+};
+
+/* The state that only an outgoing connection has (net/client.h). */
+struct ph_client {
+    struct ph_listener listener;
+    SSL *(*new_tls)(struct ph_conn *conn, struct ph_error *err);
+    unsigned handshake_ms;
+    uint64_t deadline_ms; /* monotonic; 0: none */
+    bool is_interruptible;
+    bool has_lost_output;
+    struct ph_error failure;
 };
 
 enum ph_conn_next {
+    PH_NEXT_CONNECT,
     PH_NEXT_PROXY,
     PH_NEXT_HANDSHAKE,
     PH_NEXT_OPEN,
@@ -78,6 +92,8 @@ enum ph_conn_next {
 /* The close_request of a connection that waits for its peer between two commands, with nothing begun: whoever swaps it for a
  * reason ends it there, before the owner-to-be has looked at another octet. */
 enum { PH_CLOSE_AT_REST = 255 };
+/* The close_request of an outgoing connection that only a timeout or the end of the grace period may close. */
+enum { PH_CLOSE_PROTECTED = 254 };
 
 struct ph_conn {
     struct ph_pollable pollable;
@@ -97,7 +113,7 @@ struct ph_conn {
     unsigned timeout_ms;
     uint64_t phase_end_ms;        /* of a PROXY header, handshake or drain as a whole; 0: not begun */
     _Atomic uint64_t deadline_ms; /* monotonic; 0: none */
-    atomic_uchar close_request;   /* 0, PH_CLOSE_AT_REST, or 1 + enum ph_close_reason */
+    atomic_uchar close_request;   /* 0, one of the two values above, or 1 + enum ph_close_reason */
     atomic_bool has_tls;          /* for others than the owner, who looks at ssl */
     /* Here, so that the bits below, which are read as a word, share none with the atomics above. */
     unsigned tick_ms;
@@ -128,6 +144,11 @@ struct ph_conn {
     _Alignas(max_align_t) uint8_t session[];
 };
 
+static inline bool ph_conn_is_outgoing(const struct ph_conn *conn)
+{
+    return conn->listener->client != NULL;
+}
+
 /* Where the worker that has CONN counts what its protocol does. */
 static inline ph_metrics_slot *ph_conn_slots(const struct ph_conn *conn)
 {
@@ -144,9 +165,10 @@ struct ph_pool {
     /* Connections. */
     pthread_mutex_t list_lock;
     struct ph_conn *connections;
-    struct ph_guest *guests; /* both the newest first */
-    unsigned connection_count;
-    struct ph_map addresses; /* connection counts: registry.c */
+    struct ph_guest *guests;   /* both the newest first */
+    unsigned connection_count; /* incoming */
+    unsigned client_count;     /* outgoing */
+    struct ph_map addresses;   /* connection counts: registry.c */
     struct ph_hash_key address_hash_key;
     uint64_t next_id;
     uint64_t accepted;
@@ -165,7 +187,13 @@ struct ph_pool {
     atomic_uint accepting; /* workers that may still add a connection, though is_stopping was set meanwhile */
     atomic_uint busy;
     _Atomic uint64_t rounds; /* of the housekeeper */
+    _Atomic uint64_t next_client_warning_ms;
 };
+
+static inline bool ph_pool_refuses_clients(const struct ph_pool *pool)
+{
+    return atomic_load(&pool->is_stopping) || atomic_load(&pool->is_held);
+}
 
 /* What became of a handshake, in the order of base/metrics.def. VERSION as TLS writes it. */
 enum ph_tls_outcome { PH_TLS_12, PH_TLS_13, PH_TLS_OTHER, PH_TLS_FAILED };
@@ -208,6 +236,8 @@ void ph_conn_log_refused(struct ph_conn *conn, const char *why);
 /* registry.c: the list of connections and the count per address */
 /* NULL, or why this one is too many. Puts CONN into the list in any case. */
 const char *ph_registry_add(struct ph_pool *pool, struct ph_conn *conn);
+/* Adds an outgoing connection, unless there are too many (PH_ELIMIT) or the pool is stopping or held (PH_EBUSY). */
+int ph_registry_add_client(struct ph_pool *pool, struct ph_conn *conn);
 /* Counts the address that a PROXY header gave; NULL, or why it is too many. */
 const char *ph_registry_count_address(struct ph_pool *pool, struct ph_conn *conn);
 void ph_registry_remove(struct ph_pool *pool, struct ph_conn *conn);
@@ -235,6 +265,17 @@ enum ph_io ph_io_read(struct ph_conn *conn);
 enum ph_io ph_io_flush(struct ph_conn *conn);
 int ph_io_start_tls(struct ph_conn *conn);
 void ph_io_stop_tls(struct ph_conn *conn);
+
+/* client.c */
+/* Returns the number of descriptors that incoming connections leave free, but at least a quarter of all. */
+unsigned ph_clients_default_max(unsigned connections_max);
+enum ph_io ph_client_finish_connect(struct ph_conn *conn);
+int ph_client_start_tls(struct ph_conn *conn);
+void ph_client_note_tls_failure(struct ph_conn *conn);
+/* Discards all unwritten output, and continues with input. */
+void ph_client_drop_output(struct ph_conn *conn);
+/* Does that if the connection is interruptible and the peer has sent something. */
+void ph_client_check_interruption(struct ph_conn *conn);
 
 /* listener.c */
 void ph_listener_close(struct ph_listener *listener);

@@ -117,6 +117,9 @@ static void apply_defaults(struct ph_pool_options *options)
     if (options->connections_max == 0) {
         options->connections_max = DEFAULT_CONNECTIONS;
     }
+    if (options->clients_max == 0) {
+        options->clients_max = ph_clients_default_max(options->connections_max);
+    }
     if (options->tls_handshake_ms == 0) {
         options->tls_handshake_ms = DEFAULT_HANDSHAKE_MS;
     }
@@ -202,10 +205,10 @@ static int start_workers(struct ph_pool *pool, struct ph_error *err)
     return result;
 }
 
-static unsigned count_connections(struct ph_pool *pool)
+static unsigned count_connections(struct ph_pool *pool, bool with_outgoing)
 {
     pthread_mutex_lock(&pool->list_lock);
-    unsigned count = pool->connection_count;
+    unsigned count = pool->connection_count + (with_outgoing ? pool->client_count : 0);
     pthread_mutex_unlock(&pool->list_lock);
     return count;
 }
@@ -218,7 +221,7 @@ void ph_pool_hold(struct ph_pool *pool, bool is_held)
 void ph_pool_await_sessions(struct ph_pool *pool, unsigned wait_ms)
 {
     const uint64_t end_ms = ph_mono_ms(pool->options.clock) + wait_ms;
-    while ((atomic_load(&pool->accepting) > 0 || count_connections(pool) > 0) &&
+    while ((atomic_load(&pool->accepting) > 0 || count_connections(pool, false) > 0) &&
            ph_mono_ms(pool->options.clock) < end_ms) {
         poll(NULL, 0, 10);
     }
@@ -231,7 +234,7 @@ void ph_pool_end_sessions(struct ph_pool *pool, unsigned grace_ms)
         poll(NULL, 0, 1); /* from here on nobody is added: each is told below */
     }
     ph_registry_sweep(pool, 0, true);
-    while (count_connections(pool) > 0) {
+    while (count_connections(pool, true) > 0) {
         uint64_t now_ms = ph_mono_ms(pool->options.clock);
         if (now_ms >= give_up_ms) {
             ph_registry_break(pool);
@@ -266,7 +269,7 @@ int ph_pool_run(struct ph_pool *pool, struct ph_error *err)
     }
     ph_pool_end_sessions(pool, pool->options.stop_grace_ms);
     ph_scheduler_stop(pool->scheduler);
-    assert(count_connections(pool) == 0);
+    assert(count_connections(pool, true) == 0);
     return result;
 }
 

@@ -26,6 +26,7 @@ struct ph_pool_options {
     unsigned threads_max; /* with those that wait in the store; 0: 64 */
     unsigned connections_max;
     unsigned connections_per_address_max; /* 0: no limit; unix sockets are not counted */
+    unsigned clients_max; /* outgoing connections (net/client.h); 0: derived from the descriptor limit */
     unsigned tls_handshake_ms;
     unsigned stop_grace_ms; /* how long sessions may take to finish what they are at when the pool stops */
     const struct ph_network *proxy_networks; /* who may send a PROXY header; borrowed */

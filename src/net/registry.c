@@ -84,9 +84,8 @@ static void uncount_locked(struct ph_pool *pool, struct ph_conn *conn)
     conn->is_counted = false;
 }
 
-const char *ph_registry_add(struct ph_pool *pool, struct ph_conn *conn)
+static void link_locked(struct ph_pool *pool, struct ph_conn *conn)
 {
-    pthread_mutex_lock(&pool->list_lock);
     conn->id = ++pool->next_id;
     conn->next = pool->connections;
     conn->previous = &pool->connections;
@@ -94,6 +93,28 @@ const char *ph_registry_add(struct ph_pool *pool, struct ph_conn *conn)
         conn->next->previous = &conn->next;
     }
     pool->connections = conn;
+}
+
+int ph_registry_add_client(struct ph_pool *pool, struct ph_conn *conn)
+{
+    int result = PH_OK;
+    pthread_mutex_lock(&pool->list_lock);
+    if (ph_pool_refuses_clients(pool)) {
+        result = PH_EBUSY;
+    } else if (pool->client_count >= pool->options.clients_max) {
+        result = PH_ELIMIT;
+    } else {
+        link_locked(pool, conn);
+        pool->client_count++;
+    }
+    pthread_mutex_unlock(&pool->list_lock);
+    return result;
+}
+
+const char *ph_registry_add(struct ph_pool *pool, struct ph_conn *conn)
+{
+    pthread_mutex_lock(&pool->list_lock);
+    link_locked(pool, conn);
     pool->connection_count++;
     pool->accepted++;
     const char *trouble =
@@ -124,7 +145,11 @@ void ph_registry_remove(struct ph_pool *pool, struct ph_conn *conn)
     if (conn->next != NULL) {
         conn->next->previous = conn->previous;
     }
-    pool->connection_count--;
+    if (ph_conn_is_outgoing(conn)) {
+        pool->client_count--;
+    } else {
+        pool->connection_count--;
+    }
     pthread_mutex_unlock(&pool->list_lock);
 }
 

@@ -52,11 +52,17 @@ static enum ph_turn blocked(const struct ph_conn *conn)
 
 enum ph_turn ph_conn_flush(struct ph_conn *conn)
 {
-    switch (ph_io_flush(conn)) {
+    const struct ph_client *client = conn->listener->client;
+    switch (client != NULL && client->has_lost_output ? PH_IO_END : ph_io_flush(conn)) {
     case PH_IO_OK: return PH_TURN_GO_ON;
     case PH_IO_AGAIN: return blocked(conn);
-    default: return broken(conn, PH_CLOSE_PEER);
+    default: break;
     }
+    if (client != NULL && (conn->next_action == PH_NEXT_INPUT || conn->next_action == PH_NEXT_PRODUCE)) {
+        ph_client_drop_output(conn); /* the peer may have sent its reason before it closed */
+        return PH_TURN_GO_ON;
+    }
+    return broken(conn, PH_CLOSE_PEER);
 }
 
 /* ---- Before the service ---- */
@@ -65,6 +71,16 @@ static enum ph_turn refuse(struct ph_conn *conn, const char *why)
 {
     ph_conn_log_refused(conn, why);
     return broken(conn, PH_CLOSE_REFUSED);
+}
+
+static enum ph_turn turn_connect(struct ph_conn *conn)
+{
+    const bool is_implicit = conn->listener->options.tls == PH_LISTENER_TLS_IMPLICIT;
+    switch (ph_client_finish_connect(conn)) {
+    case PH_IO_OK: return go_to(conn, is_implicit ? PH_NEXT_START_TLS : PH_NEXT_OPEN);
+    case PH_IO_AGAIN: return PH_TURN_WAIT_OUTPUT;
+    default: return broken(conn, PH_CLOSE_PEER);
+    }
 }
 
 static enum ph_turn turn_proxy(struct ph_conn *conn)
@@ -124,7 +140,8 @@ static enum ph_turn turn_start_tls(struct ph_conn *conn)
         return broken(conn, PH_CLOSE_TLS);
     }
     (void)go_to(conn, PH_NEXT_HANDSHAKE);
-    return conn->worker->is_dry ? PH_TURN_WAIT_INPUT : PH_TURN_GO_ON; /* the client speaks first */
+    /* The client speaks first. */
+    return conn->worker->is_dry && !ph_conn_is_outgoing(conn) ? PH_TURN_WAIT_INPUT : PH_TURN_GO_ON;
 }
 
 enum ph_tls_outcome ph_tls_outcome_of(int version)
@@ -211,7 +228,8 @@ static void find_span(struct ph_conn *conn)
 {
     const struct ph_log *log = conn->listener->pool->options.log;
     /* What operators ask is recorded where it is done, whichever way it came. */
-    if (conn->span == NULL && !conn->listener->options.service->is_for_operators && ph_span_is_due(log)) {
+    if (conn->span == NULL && !conn->listener->options.service->is_for_operators &&
+        !ph_conn_is_outgoing(conn) && ph_span_is_due(log)) {
         conn->span = ph_alloc(sizeof *conn->span);
         *conn->span = ph_span_first(log);
         ph_span_set(conn->span);
@@ -271,6 +289,9 @@ static enum ph_turn turn_close(struct ph_conn *conn)
         (void)SSL_shutdown(conn->ssl); /* a notice; nobody waits for the answer */
         ERR_clear_error();
     }
+    if (ph_conn_is_outgoing(conn)) {
+        return PH_TURN_FINISH; /* a client owes no reply that a reset could overtake */
+    }
     uint8_t octet;
     if (recv(conn->pollable.fd, &octet, 1, MSG_PEEK | MSG_DONTWAIT) <= 0 &&
         conn->worker->in_at == conn->worker->in_len) {
@@ -297,6 +318,7 @@ static enum ph_turn turn_drain(struct ph_conn *conn)
 static enum ph_turn take_turn(struct ph_conn *conn)
 {
     switch ((enum ph_conn_next)conn->next_action) {
+    case PH_NEXT_CONNECT: return turn_connect(conn);
     case PH_NEXT_PROXY: return turn_proxy(conn);
     case PH_NEXT_START_TLS: return turn_start_tls(conn);
     case PH_NEXT_START_COMPRESS: return turn_start_compress(conn);
