@@ -248,10 +248,34 @@ static bool is_cassandra(const struct ph_config *config)
     return config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA;
 }
 
+static bool sends_mail(const struct ph_config *config)
+{
+    return config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF;
+}
+
 /* Whether the server connects to others by itself. */
 static bool may_connect(const struct ph_config *config)
 {
-    return is_cassandra(config) || config->root->jmap.push != PH_CONFIG_PUSH_OFF;
+    return is_cassandra(config) || sends_mail(config) || config->root->jmap.push != PH_CONFIG_PUSH_OFF;
+}
+
+/* Allows a file that the configuration names; an empty PATH means none. */
+static void add_configured(struct path_list *list, const char *path)
+{
+    if (path[0] != '\0') {
+        add_narrowly(list, path);
+        add_target(list, path);
+    }
+}
+
+/* Allows the files for sending mail: relay credentials and the DNSSEC trust anchors. */
+static void add_outbound(struct path_list *readable, const struct ph_config_root *root)
+{
+    add_configured(readable, root->outbound.relay_credentials_file);
+    for (unsigned i = 0; i < root->outbound.routes_count; i++) {
+        add_configured(readable, root->outbound.routes[i].relay_credentials_file);
+    }
+    add_configured(readable, root->dns.trust_anchor_file);
 }
 
 /* Allows what outgoing connections need: name resolution, trusted CAs and credentials. */
@@ -277,10 +301,7 @@ static void add_remote(struct path_list *readable, const struct ph_config_root *
         add(readable, of_system[i]); /* a link is followed */
     }
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
-        if (files[i][0] != '\0') {
-            add_narrowly(readable, files[i]);
-            add_target(readable, files[i]);
-        }
+        add_configured(readable, files[i]);
     }
 }
 
@@ -331,6 +352,9 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
     if (may_connect(config)) {
         add_remote(&readable, root);
         ph_resolver_snapshot();
+    }
+    if (sends_mail(config)) {
+        add_outbound(&readable, root);
     }
     const struct ph_paths paths = {
         .writable = (const char *const *)writable.paths,

@@ -1,0 +1,280 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The life of an SMTP client: its connection, the dispatch of replies, and the owner's requests.
+ *
+ * The client is not the connection's session memory, because it outlives a first connection whose TLS handshake failed.
+ */
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "outbound/smtp/client-private.h"
+
+static int connect_to_host(struct ph_smtp_client *client, struct ph_error *err);
+
+static bool is_sending(const struct ph_smtp_client *client)
+{
+    return client->stage > PH_CLIENT_IDLE && client->stage < PH_CLIENT_CLOSING;
+}
+
+/* ---- Steps ---- */
+
+enum ph_step ph_smtp_client_expect(struct ph_smtp_client *client, enum ph_smtp_stage stage)
+{
+    client->stage = stage;
+    ph_client_set_deadline(client->conn, client->clients->timeouts.command_ms);
+    return PH_STEP_AGAIN;
+}
+
+/* Like Postfix, the client does not wait for the reply to QUIT. */
+enum ph_step ph_smtp_client_leave(struct ph_smtp_client *client)
+{
+    ph_buf_str(ph_conn_out(client->conn), "QUIT\r\n");
+    (void)ph_smtp_client_expect(client, PH_CLIENT_CLOSING);
+    return PH_STEP_CLOSE;
+}
+
+enum ph_step ph_smtp_client_give_up(struct ph_smtp_client *client, struct ph_queue_result failure)
+{
+    client->failure = failure;
+    return ph_smtp_client_leave(client);
+}
+
+/* Serves the owner's requests while the client is idle. A request made during an event needs no wake-up. */
+static enum ph_step serve_requests(struct ph_smtp_client *client, enum ph_step step)
+{
+    while (client->stage == PH_CLIENT_IDLE) {
+        pthread_mutex_lock(&client->lock);
+        const struct ph_smtp_transaction request = client->request;
+        const bool wants_quit = client->wants_quit;
+        client->request.item = NULL;
+        client->is_waiting = request.item == NULL && !wants_quit;
+        pthread_mutex_unlock(&client->lock);
+        if (request.item != NULL) {
+            step = ph_smtp_sending_begin(client, &request);
+        } else if (wants_quit) {
+            step = ph_smtp_client_leave(client);
+        } else {
+            ph_client_set_deadline(client->conn, 0);
+            return PH_STEP_AGAIN;
+        }
+    }
+    return step;
+}
+
+enum ph_step ph_smtp_client_become_ready(struct ph_smtp_client *client)
+{
+    pthread_mutex_lock(&client->lock);
+    client->waker = ph_conn_waker(client->conn);
+    pthread_mutex_unlock(&client->lock);
+    ph_conn_expect_wakes(client->conn, true, 0);
+    client->stage = PH_CLIENT_IDLE;
+    client->events.ready(client->ctx, client);
+    return PH_STEP_AGAIN;
+}
+
+/* ---- The service ---- */
+
+static enum ph_step on_open(struct ph_conn *conn)
+{
+    struct ph_smtp_client *client = ph_conn_context(conn);
+    client->conn = conn;
+    return ph_smtp_client_expect(client, PH_CLIENT_GREETING);
+}
+
+static enum ph_step reject_reply(struct ph_smtp_client *client, enum ph_remote_parse parsed)
+{
+    const struct ph_queue_result result =
+        ph_smtp_protocol_result(client, parsed == PH_REMOTE_TOO_LONG ? "oversized reply" : "malformed reply");
+    return is_sending(client) ? ph_smtp_sending_abort(client, result, true)
+                              : ph_smtp_client_give_up(client, result);
+}
+
+static enum ph_step on_input(struct ph_conn *conn, struct ph_bytes input, size_t *out_consumed)
+{
+    struct ph_smtp_client *client = ph_conn_context(conn);
+    if (client->stage == PH_CLIENT_IDLE) {
+        return ph_smtp_client_leave(client); /* only a 421 may come unasked */
+    }
+    const enum ph_remote_parse parsed = ph_remote_reply_parse(&client->reply, input, out_consumed);
+    if (parsed == PH_REMOTE_INCOMPLETE) {
+        return PH_STEP_READ;
+    }
+    if (parsed != PH_REMOTE_COMPLETE) {
+        if (client->stage == PH_CLIENT_AUTH) {
+            client->reply.text[0] = '\0'; /* it may be an echo of the credentials */
+        }
+        return reject_reply(client, parsed);
+    }
+    client->has_more_input = *out_consumed < input.len;
+    const enum ph_step step =
+        is_sending(client) ? ph_smtp_sending_reply(client) : ph_smtp_hello_reply(client);
+    client->reply = (struct ph_remote_reply){0};
+    return serve_requests(client, step);
+}
+
+static enum ph_step on_produce(struct ph_conn *conn)
+{
+    return ph_smtp_sending_produce(ph_conn_context(conn));
+}
+
+static enum ph_step on_woken(struct ph_conn *conn)
+{
+    return serve_requests(ph_conn_context(conn), PH_STEP_AGAIN);
+}
+
+static SSL *new_tls(struct ph_conn *conn, struct ph_error *err)
+{
+    struct ph_smtp_client *client = ph_conn_context(conn);
+    client->stage = PH_CLIENT_HANDSHAKE;
+    return ph_smtp_clients_new_tls(client->clients, client->host, client->tls_level, err);
+}
+
+static void on_tls_started(struct ph_conn *conn)
+{
+    ph_smtp_hello_secured(ph_conn_context(conn));
+}
+
+static void on_goodbye(struct ph_conn *conn, enum ph_close_reason reason)
+{
+    (void)reason;
+    const struct ph_smtp_client *client = ph_conn_context(conn);
+    if (client->stage == PH_CLIENT_IDLE) {
+        ph_buf_str(ph_conn_out(conn), "QUIT\r\n");
+    }
+}
+
+static void free_client(struct ph_smtp_client *client)
+{
+    ph_waker_unref(&client->waker);
+    ph_route_unref(&client->route);
+    ph_arena_fini(&client->arena);
+    pthread_mutex_destroy(&client->lock);
+    free(client);
+}
+
+/* In TLS 1.3, a server's rejection of the handshake arrives only after the client has sent EHLO. */
+static bool may_retry_in_clear(const struct ph_smtp_client *client, enum ph_close_reason reason)
+{
+    const bool has_tls_failed =
+        client->stage == PH_CLIENT_HANDSHAKE ||
+        (reason == PH_CLOSE_PEER && client->stage == PH_CLIENT_STARTTLS) ||
+        (reason == PH_CLOSE_PEER && client->stage == PH_CLIENT_EHLO && ph_conn_is_tls(client->conn));
+    return client->tls_level == PH_TLS_LEVEL_MAY && has_tls_failed && reason != PH_CLOSE_SHUTDOWN;
+}
+
+/* After true, another worker may own the client already. */
+static bool retry_in_clear(struct ph_smtp_client *client)
+{
+    const struct ph_queue_result failure = client->failure;
+    struct ph_log_line line;
+    ph_conn_log(client->conn, &line, PH_LOG_INFO, "tls-fallback");
+    ph_log_str(&line, "reason", failure.reply);
+    ph_log_end(&line);
+    client->tls_level = PH_TLS_LEVEL_NONE;
+    client->tls[0] = '\0';
+    client->failure = (struct ph_queue_result){0};
+    client->reply = (struct ph_remote_reply){0};
+    if (connect_to_host(client, NULL) == PH_OK) {
+        return true;
+    }
+    client->failure = failure;
+    return false;
+}
+
+static void on_closed(struct ph_conn *conn, enum ph_close_reason reason)
+{
+    struct ph_smtp_client *client = ph_conn_context(conn);
+    client->conn = conn;
+    if (is_sending(client)) {
+        (void)ph_smtp_sending_abort(client, ph_smtp_closed_result(client, reason),
+                                    reason != PH_CLOSE_SHUTDOWN);
+    } else if (client->stage < PH_CLIENT_IDLE) {
+        client->failure = ph_smtp_closed_result(client, reason);
+        if (may_retry_in_clear(client, reason) && retry_in_clear(client)) {
+            return;
+        }
+    }
+    client->events.closed(client->ctx, client->failure.status[0] != '\0' ? &client->failure : NULL);
+    free_client(client);
+}
+
+static const struct ph_service service = {
+    .name = "smtp-client",
+    .open = on_open,
+    .input = on_input,
+    .produce = on_produce,
+    .woken = on_woken,
+    .tls_started = on_tls_started,
+    .goodbye = on_goodbye,
+    .closed = on_closed,
+};
+
+/* ---- For the owner ---- */
+
+static int connect_to_host(struct ph_smtp_client *client, struct ph_error *err)
+{
+    const struct ph_smtp_clients *clients = client->clients;
+    const bool is_ipv4 = ph_address_is_ipv4(&client->host->address);
+    const struct ph_client_options options = {
+        .address = client->host->address,
+        .source = clients->has_source[is_ipv4] ? &clients->sources[is_ipv4] : NULL,
+        .connect_ms = clients->timeouts.connect_ms,
+        .handshake_ms = clients->timeouts.command_ms,
+        .is_implicit_tls = client->host->is_implicit_tls,
+        .new_tls = new_tls,
+        .service = &service,
+        .context = client,
+    };
+    client->stage = PH_CLIENT_CONNECT;
+    return ph_client_connect(clients->pool, &options, err);
+}
+
+/* Credentials go in clear text only at PH_TLS_LEVEL_NONE, which the operator must choose. */
+static enum ph_tls_level level_of(const struct ph_route_host *host)
+{
+    const bool needs_tls =
+        host->is_implicit_tls || (host->user != NULL && host->tls_level != PH_TLS_LEVEL_NONE);
+    return needs_tls && host->tls_level < PH_TLS_LEVEL_ENCRYPT ? PH_TLS_LEVEL_ENCRYPT : host->tls_level;
+}
+
+int ph_smtp_client_open(struct ph_smtp_clients *clients, struct ph_route *route, unsigned host,
+                        const struct ph_smtp_client_events *events, void *ctx, struct ph_error *err)
+{
+    struct ph_smtp_client *client = ph_zalloc(sizeof *client);
+    client->clients = clients;
+    client->route = ph_route_ref(route);
+    client->host = &route->hosts[host];
+    client->tls_level = level_of(client->host);
+    client->events = *events;
+    client->ctx = ctx;
+    pthread_mutex_init(&client->lock, NULL);
+    ph_arena_init(&client->arena, 0);
+    const int result = connect_to_host(client, err);
+    if (result != PH_OK) {
+        free_client(client);
+    }
+    return result;
+}
+
+static void wake_and_unlock(struct ph_smtp_client *client)
+{
+    if (client->is_waiting) {
+        client->is_waiting = false;
+        ph_conn_wake(client->waker);
+    }
+    pthread_mutex_unlock(&client->lock);
+}
+
+void ph_smtp_client_send(struct ph_smtp_client *client, const struct ph_smtp_transaction *transaction)
+{
+    pthread_mutex_lock(&client->lock);
+    client->request = *transaction;
+    wake_and_unlock(client);
+}
+
+void ph_smtp_client_quit(struct ph_smtp_client *client)
+{
+    pthread_mutex_lock(&client->lock);
+    client->wants_quit = true;
+    wake_and_unlock(client);
+}
