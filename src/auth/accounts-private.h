@@ -15,6 +15,7 @@ struct ph_accounts {
     const struct ph_rand *rand;
     struct ph_password_cost cost;
     bool is_shared_with_james;
+    bool can_send;
     struct ph_name_cache *names;
 };
 

@@ -22,6 +22,7 @@ struct ph_accounts_options {
     unsigned argon2_memory_kib;
     unsigned argon2_passes;
     bool is_shared_with_james; /* passwords are set in a form that James verifies, and never renewed */
+    bool can_send;             /* mappings may have outside targets */
 };
 
 int ph_accounts_new(const struct ph_accounts_options *options, struct ph_accounts **out_accounts,
@@ -63,7 +64,7 @@ struct ph_mapping {
     enum ph_mapping_type type;
 };
 enum { PH_MAPPING_TARGETS_MAX = 10000 }; /* of one source */
-/* Targets must be addresses of local domains: PH_EDENIED otherwise. A mapping onto itself alone is PH_EINVALID.
+/* An outside target needs can_send, and cannot be a whole domain: PH_EDENIED otherwise. A mapping onto itself alone is PH_EINVALID.
  * Returns PH_ELIMIT if the source already has PH_MAPPING_TARGETS_MAX other targets. */
 int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                    struct ph_error *err) PH_MUST_USE;

@@ -168,8 +168,7 @@ static bool is_dot_string(struct ph_bytes text)
     return is_atom_open;
 }
 
-/* What a Quoted-string means, without quotes and backslashes; false where it is none. */
-static bool unquote(struct ph_bytes quoted, struct ph_arena *arena, struct ph_bytes *out_content)
+bool ph_local_part_unquote(struct ph_bytes quoted, struct ph_arena *arena, struct ph_bytes *out_content)
 {
     if (quoted.len < 2 || quoted.ptr[0] != '"' || quoted.ptr[quoted.len - 1] != '"') {
         return false;
@@ -194,8 +193,11 @@ static bool unquote(struct ph_bytes quoted, struct ph_arena *arena, struct ph_by
     return true;
 }
 
-static struct ph_bytes quote(struct ph_bytes content, struct ph_arena *arena)
+struct ph_bytes ph_local_part_quote(struct ph_bytes content, struct ph_arena *arena)
 {
+    if (is_dot_string(content)) {
+        return content;
+    }
     uint8_t *quoted = ph_arena_alloc(arena, content.len * 2 + 2);
     size_t len = 0;
     quoted[len++] = '"';
@@ -209,6 +211,13 @@ static struct ph_bytes quote(struct ph_bytes content, struct ph_arena *arena)
     return ph_bytes_of(quoted, len);
 }
 
+bool ph_local_part_is_valid(struct ph_bytes local, struct ph_arena *arena)
+{
+    struct ph_bytes content;
+    return ph_utf8_is_valid(local) && !ph_unicode_has_unsafe(local) &&
+           (is_dot_string(local) || ph_local_part_unquote(local, arena, &content));
+}
+
 /* LOCAL is in normalization form C. */
 static int local_canonical(struct ph_bytes local, struct ph_arena *arena, struct ph_bytes *out_local,
                            struct ph_error *err)
@@ -220,11 +229,11 @@ static int local_canonical(struct ph_bytes local, struct ph_arena *arena, struct
         return ph_fail(err, PH_EINVALID, "local part contains a control character");
     }
     struct ph_bytes content = local;
-    if (local.ptr[0] == '"' ? !unquote(local, arena, &content) : !is_dot_string(local)) {
+    if (local.ptr[0] == '"' ? !ph_local_part_unquote(local, arena, &content) : !is_dot_string(local)) {
         return ph_fail(err, PH_EINVALID, "local part is neither a dot-string nor a quoted string");
     }
     content = ph_unicode_nfc(lower(content, arena), arena);
-    *out_local = is_dot_string(content) ? content : quote(content, arena);
+    *out_local = ph_local_part_quote(content, arena);
     if (out_local->len > PH_ADDRESS_LOCAL_MAX) {
         return ph_fail(err, PH_EINVALID, "local part longer than %d octets", PH_ADDRESS_LOCAL_MAX);
     }

@@ -17,4 +17,11 @@ enum { PH_ADDRESS_MAX = PH_ADDRESS_LOCAL_MAX + 1 + PH_ADDRESS_DOMAIN_MAX };
 int ph_domain_canonical(struct ph_bytes domain, struct ph_arena *arena, struct ph_bytes *out_domain,
                         struct ph_error *err) PH_MUST_USE;
 
+/* Removes the quotes and backslashes of a quoted string. Returns false if QUOTED is none. */
+bool ph_local_part_unquote(struct ph_bytes quoted, struct ph_arena *arena, struct ph_bytes *out_content);
+/* Returns CONTENT as a local part, quoted if that is necessary. */
+struct ph_bytes ph_local_part_quote(struct ph_bytes content, struct ph_arena *arena);
+/* Checks the syntax of a local part, but not its length. */
+bool ph_local_part_is_valid(struct ph_bytes local, struct ph_arena *arena);
+
 #endif

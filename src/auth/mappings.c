@@ -334,8 +334,12 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
     }
     int result = ph_accounts_check_domain(accounts, domain, err);
     if (result == PH_ENOTFOUND) {
-        return ph_fail(err, PH_EDENIED, "%.*s is not a local address or domain", (int)mapping->target.len,
-                       (const char *)mapping->target.ptr);
+        const bool is_address = !is_domain(mapping->target);
+        return is_address && accounts->can_send
+                   ? PH_OK
+                   : ph_fail(err, PH_EDENIED, "%.*s is not a local address or domain%s",
+                             (int)mapping->target.len, (const char *)mapping->target.ptr,
+                             is_address ? "; to forward to outside addresses, set outbound.mode" : "");
     }
     if (result == PH_OK && ph_bytes_eq(mapping->source, mapping->target)) {
         bool keeps_a_copy = false;

@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "delivery/delivery.h"
+#include "delivery/outgoing.h"
 #include "delivery/targets.h"
 #include "mime/header.h"
 #include "mime/summary.h"
@@ -18,6 +19,14 @@ struct ph_delivery_recipient {
     struct ph_bytes address;
     unsigned *targets; /* indexes */
     unsigned target_count;
+    struct ph_remote **remotes;
+    unsigned remote_count;
+    bool is_direct;                         /* it is itself its one remote address */
+    bool is_loop;                           /* it has forwarded this message before */
+    char loop_token[PH_SRS_DIGEST_LEN + 1]; /* empty unless it is mapped to outside addresses */
+    struct ph_bytes domain;                 /* the local domain that forwards it; else empty */
+    unsigned notify;                        /* of enum ph_notify */
+    const char *original;                   /* ORCPT; NULL: none */
 };
 
 struct ph_jobs;
@@ -30,6 +39,7 @@ struct ph_deliveries {
     unsigned idle_count;
     struct ph_jobs *letters;                /* delivery/letter.h; NULL: none are written */
     atomic_uint_least64_t letters_until_us; /* no more are written from then on; 0: no end */
+    struct ph_sending *sending;             /* NULL: sending is off */
 };
 
 struct ph_delivery {
@@ -52,6 +62,7 @@ struct ph_delivery {
     int failure;               /* why it cannot be stored, or PH_OK */
     struct ph_error error;
     struct ph_vacation_answer *answers; /* delivery/vacation.h */
+    struct ph_outgoing outgoing;
     struct ph_uuid id;
     char id_text[PH_UUID_TEXT_LEN + 1];
     struct ph_plan plan;
@@ -63,6 +74,12 @@ struct ph_delivery {
 static inline uint64_t ph_delivery_header_bytes(const struct ph_delivery *delivery)
 {
     return delivery->is_all_body ? 0 : delivery->header_end.offset;
+}
+
+/* Reports whether the message goes to the queue and to no mailbox. */
+static inline bool ph_delivery_is_only_queued(const struct ph_delivery *delivery)
+{
+    return delivery->targets.count == 0 && delivery->outgoing.remotes.count > 0;
 }
 
 /* A mailbox that no address names. */

@@ -35,7 +35,10 @@ int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_del
         return ph_fail_errno(err, PH_EUNAVAILABLE, rc, "cannot create a mutex");
     }
     *out_deliveries = deliveries;
-    rc = ph_letters_start(deliveries, err);
+    rc = ph_sending_start(deliveries, err);
+    if (rc == PH_OK) {
+        rc = ph_letters_start(deliveries, err);
+    }
     if (rc != PH_OK) {
         ph_deliveries_free(out_deliveries);
         return rc;
@@ -62,6 +65,7 @@ void ph_deliveries_free(struct ph_deliveries **deliveries)
     }
     ph_quota_warnings_stop(*deliveries);
     ph_letters_stop(*deliveries);
+    ph_sending_stop(*deliveries);
     struct ph_delivery *next = (*deliveries)->idle;
     while (next != NULL) {
         struct ph_delivery *one = next;
@@ -117,6 +121,12 @@ void ph_delivery_free(struct ph_delivery **delivery)
     }
     *delivery = NULL;
     ph_vacations_end(one, false);
+    ph_report_end(one, false);
+    if (one->outgoing.normalized != NULL) {
+        ph_spool_fini(one->outgoing.normalized);
+        free(one->outgoing.normalized);
+    }
+    one->outgoing = (struct ph_outgoing){0};
     struct ph_deliveries *shared = one->shared;
     if (one->spool.memory.cap > SPOOL_KEPT_BYTES) {
         ph_spool_fini(&one->spool);
@@ -151,30 +161,6 @@ void ph_delivery_free(struct ph_delivery **delivery)
 
 /* ---- Recipients ---- */
 
-static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets *out_targets,
-                  struct ph_error *err)
-{
-    const struct ph_deliveries_options *options = &delivery->shared->options;
-    return ph_recipient_expand(options->accounts, options->subaddress_separator, address, &delivery->lookup,
-                               out_targets, err);
-}
-
-/* The configured postmaster has the bare <postmaster>, and those of domains that have none. */
-static int resolve(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets *out_targets,
-                   struct ph_error *err)
-{
-    const char *postmaster = delivery->shared->options.postmaster;
-    bool is_bare = ph_bytes_ieq(address, PH_BYTES("postmaster"));
-    if (postmaster != NULL && is_bare) {
-        return expand(delivery, ph_bytes_str(postmaster), out_targets, err);
-    }
-    int rc = expand(delivery, address, out_targets, err);
-    if (rc == PH_ENOTFOUND && postmaster != NULL && ph_bytes_istarts(address, PH_BYTES("postmaster@"))) {
-        rc = expand(delivery, ph_bytes_str(postmaster), out_targets, err);
-    }
-    return rc;
-}
-
 /* A mailbox of the delivery, once, with a name that lives as long. */
 static unsigned keep_target(struct ph_delivery *delivery, const struct ph_target *target)
 {
@@ -188,10 +174,13 @@ static unsigned keep_target(struct ph_delivery *delivery, const struct ph_target
     return index;
 }
 
-static int keep_recipient(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets targets,
-                          unsigned *out_index, struct ph_error *err)
+static int keep_recipient(struct ph_delivery *delivery, struct ph_bytes address,
+                          const struct ph_resolved *resolved, unsigned *out_index, struct ph_error *err)
 {
-    if (delivery->recipient_count > 0 && (uint64_t)delivery->targets.count + targets.count > TARGETS_MAX) {
+    const struct ph_targets targets = resolved->targets;
+    const uint64_t total = (uint64_t)delivery->targets.count + delivery->outgoing.remotes.count +
+                           targets.count + targets.outside_count;
+    if (delivery->recipient_count > 0 && total > TARGETS_MAX) {
         return ph_fail(err, PH_EBUSY, "more than %d mailboxes in one delivery", TARGETS_MAX);
     }
     if (delivery->recipient_count == delivery->recipient_capacity) {
@@ -201,7 +190,8 @@ static int keep_recipient(struct ph_delivery *delivery, struct ph_bytes address,
             ph_realloc(delivery->recipients, delivery->recipient_capacity * sizeof *delivery->recipients);
     }
     struct ph_delivery_recipient *recipient = &delivery->recipients[delivery->recipient_count];
-    recipient->address = ph_arena_bytes(&delivery->arena, address);
+    *recipient = (struct ph_delivery_recipient){.address = ph_arena_bytes(&delivery->arena, address)};
+    ph_remotes_keep(delivery, resolved, recipient);
     recipient->target_count = targets.count;
     recipient->targets = ph_arena_alloc(&delivery->arena, targets.count * sizeof *recipient->targets);
     for (unsigned i = 0; i < targets.count; i++) {
@@ -216,13 +206,18 @@ static int keep_recipient(struct ph_delivery *delivery, struct ph_bytes address,
 int ph_delivery_add_recipient(struct ph_delivery *delivery, struct ph_bytes address, unsigned *out_index,
                               struct ph_error *err)
 {
-    struct ph_targets targets = {NULL, 0};
-    int rc = resolve(delivery, address, &targets, err);
-    if (rc == PH_OK) {
-        rc = ph_delivery_look_for_room(delivery, targets, err);
+    struct ph_resolved resolved;
+    int rc = ph_delivery_resolve(delivery, address, &resolved, err);
+    if (rc == PH_OK && delivery->outgoing.not_before_us != 0 && resolved.direct.len == 0) {
+        /* It is expanded again when the message is due. */
+        resolved.direct = ph_bytes_find(address, '@') < address.len ? address : resolved.targets.address;
+        resolved.targets.count = 0;
+    }
+    if (rc == PH_OK && !delivery->is_exempt) {
+        rc = ph_delivery_look_for_room(delivery, resolved.targets, err);
     }
     if (rc == PH_OK) {
-        rc = keep_recipient(delivery, address, targets, out_index, err);
+        rc = keep_recipient(delivery, address, &resolved, out_index, err);
     }
     ph_arena_reset(&delivery->lookup);
     return rc;
@@ -232,7 +227,8 @@ int ph_delivery_add_target(struct ph_delivery *delivery, const struct ph_target 
 {
     struct ph_target one = *target;
     unsigned index;
-    return keep_recipient(delivery, target->user, (struct ph_targets){&one, 1}, &index, err);
+    return keep_recipient(delivery, target->user,
+                          &(struct ph_resolved){.targets = {.list = &one, .count = 1}}, &index, err);
 }
 
 void ph_delivery_set_by(struct ph_delivery *delivery, const struct ph_by *by)
@@ -248,7 +244,7 @@ unsigned ph_delivery_recipient_count(const struct ph_delivery *delivery)
 int ph_delivery_recipient_result(const struct ph_delivery *delivery, unsigned index)
 {
     const struct ph_delivery_recipient *recipient = &delivery->recipients[index];
-    int result = PH_ECONFLICT;
+    int result = recipient->remote_count > 0 && !recipient->is_loop ? PH_OK : PH_ECONFLICT;
     for (unsigned i = 0; i < recipient->target_count; i++) {
         const struct ph_delivery_target *target = &delivery->targets.list[recipient->targets[i]];
         if (!ph_delivery_target_is_out(target)) {
@@ -298,7 +294,9 @@ int ph_delivery_write(struct ph_delivery *delivery, struct ph_bytes bytes, struc
     if (rc != PH_OK) {
         return give_up(delivery, rc == PH_EFULL ? PH_EFULL : PH_EUNAVAILABLE, err);
     }
-    ph_summary_feed(&delivery->summary, bytes);
+    if (!ph_delivery_is_only_queued(delivery)) {
+        ph_summary_feed(&delivery->summary, bytes);
+    }
     if (!delivery->is_all_body) {
         ph_header_end_feed(&delivery->header_end, bytes);
         if (delivery->header_end.offset > options->header_max_bytes) {

@@ -2,20 +2,28 @@
 
 sources = files(
   'delivery.c',
+  'enqueue.c',
+  'from.c',
   'header_text.c',
   'letter.c',
   'newline.c',
   'original.c',
+  'queued_copy.c',
   'quota_warning.c',
   'recipient.c',
+  'remote.c',
+  'report.c',
   'room.c',
   'sender.c',
+  'sending.c',
+  'sending_limits.c',
+  'srs.c',
   'submit.c',
   'targets.c',
   'trace.c',
   'vacation.c',
 )
-needs = [idn2]
+needs = [idn2, openssl]
 unit_tests = files(
   'newline_test.c',
   'recipient_test.c',

@@ -8,8 +8,7 @@
  *     the domain's catch-all        its targets; of a domain that is another's alias, the same name there
  *
  * Targets are looked up the same way, breadth first. Each address is looked up once, so a loop ends by itself;
- * what it leads to besides is delivered. A target whose domain is not local (any more) is passed over: nothing
- * leaves this server here.
+ * what it leads to besides is delivered. A target whose domain is not local is an outside target.
  *
  * Expansion has no limit on depth or width, because a limit here would refuse mail for mappings that were accepted. Its
  * cost is bounded by the stored mappings, and their number per address is limited when they are added.
@@ -22,6 +21,9 @@ struct item {
     struct ph_map_node node;
     struct item *next;
     struct ph_bytes address;
+    struct ph_bytes forwarder;
+    bool has_given_local_part; /* it came through a domain alias, so the client chose its local part */
+    bool is_outside;
 };
 
 struct expansion {
@@ -35,6 +37,7 @@ struct expansion {
     struct ph_map users;
     struct item *found; /* the users, in the order found */
     struct item **last_found;
+    unsigned outside_count;
     /* Of the address at hand. */
     struct ph_bytes local;
     struct ph_bytes user; /* whose forwards are read; empty while aliases are */
@@ -60,27 +63,33 @@ static struct item *add_item(struct expansion *x, struct ph_map *set, uint32_t h
 
 /* ---- The way from address to users ---- */
 
-/* Appends ADDRESS to the list that ends at *LAST, unless SET has it already. */
-static void add_once(struct expansion *x, struct ph_map *set, struct item ***last, struct ph_bytes address)
+/* Appends ADDRESS to the list that ends at *LAST, unless SET has it already. Returns the new item, or NULL. */
+static struct item *add_once(struct expansion *x, struct ph_map *set, struct item ***last,
+                             struct ph_bytes address)
 {
     const uint32_t hash = ph_hash_bytes(address);
     if (ph_map_find(set, hash, has_address, &address) != NULL) {
-        return;
+        return NULL;
     }
     struct item *item = add_item(x, set, hash, ph_arena_bytes(x->arena, address));
     **last = item;
     *last = &item->next;
+    return item;
 }
 
-static int push(struct expansion *x, struct ph_bytes address)
+static int push(struct expansion *x, struct ph_bytes address, bool has_given_local_part)
 {
-    add_once(x, &x->seen, &x->last, address);
+    struct item *item = add_once(x, &x->seen, &x->last, address);
+    if (item != NULL) {
+        item->forwarder = x->user;
+        item->has_given_local_part = has_given_local_part;
+    }
     return PH_OK;
 }
 
 static int deliver_to(struct expansion *x, struct ph_bytes user)
 {
-    add_once(x, &x->users, &x->last_found, user);
+    (void)add_once(x, &x->users, &x->last_found, user);
     return PH_OK;
 }
 
@@ -96,10 +105,12 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
         return deliver_to(x, x->user);
     }
     return mapping->target.ptr[0] != '@'
-               ? push(x, mapping->target)
-               : push(x, ph_bytes_str(ph_arena_printf(x->arena, "%.*s%.*s", (int)x->local.len,
-                                                      (const char *)x->local.ptr, (int)mapping->target.len,
-                                                      (const char *)mapping->target.ptr)));
+               ? push(x, mapping->target, false)
+               : push(x,
+                      ph_bytes_str(ph_arena_printf(x->arena, "%.*s%.*s", (int)x->local.len,
+                                                   (const char *)x->local.ptr, (int)mapping->target.len,
+                                                   (const char *)mapping->target.ptr)),
+                      true);
 }
 
 /* Follows the forwards of USER, or with an empty USER the aliases of SOURCE. */
@@ -217,12 +228,30 @@ static int find_postmaster(struct expansion *x, struct ph_bytes *out_address)
 
 static void fill_targets(const struct expansion *x, struct ph_targets *out_targets)
 {
-    out_targets->count = 0;
     out_targets->list = ph_arena_alloc(x->arena, x->users.count * sizeof out_targets->list[0]);
     for (const struct item *item = x->found; item != NULL; item = item->next) {
         out_targets->list[out_targets->count++] =
             (struct ph_target){.user = item->address, .mailbox = PH_BYTES("INBOX")};
     }
+    if (x->outside_count == 0) {
+        return;
+    }
+    out_targets->outside = ph_arena_alloc(x->arena, x->outside_count * sizeof out_targets->outside[0]);
+    for (const struct item *item = x->first; item != NULL; item = item->next) {
+        if (item->is_outside) {
+            out_targets->outside[out_targets->outside_count++] =
+                (struct ph_outside_target){item->address, item->forwarder};
+        }
+    }
+}
+
+/* The next server may trust us and follow a route in the local part, so a client must not be able to put one there. */
+static bool has_given_route(const struct item *item)
+{
+    const struct ph_bytes address = item->address;
+    return item->has_given_local_part &&
+           (address.ptr[0] == '"' || ph_bytes_find(address, '%') < address.len ||
+            ph_bytes_find(address, '!') < address.len);
 }
 
 /* Prefetches the next addresses of the queue, from FIRST on. Returns how many those are. */
@@ -265,15 +294,18 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
         prefetched = (prefetched > 0 ? prefetched : prefetch(&x, item)) - 1;
         result = resolve(&x, item->address);
         if (result == PH_EDENIED) {
+            item->is_outside = !has_given_route(item);
+            x.outside_count += item->is_outside ? 1 : 0;
             result = PH_OK;
         }
     }
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return result;
     }
-    if (x.users.count == 0) {
+    if (x.users.count == 0 && x.outside_count == 0) {
         return ph_fail(err, PH_ENOTFOUND, "no user or alias has this address");
     }
+    *out_targets = (struct ph_targets){.address = canonical};
     fill_targets(&x, out_targets);
     return PH_OK;
 }

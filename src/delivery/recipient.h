@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Which mailboxes an address means: aliases, groups, forwards to local addresses, subaddresses, catch-all.
+ * Which mailboxes an address means: aliases, groups, forwards, subaddresses, catch-all.
  */
 #ifndef PH_DELIVERY_RECIPIENT_H
 #define PH_DELIVERY_RECIPIENT_H
@@ -13,13 +13,22 @@ struct ph_target {
     struct ph_bytes mailbox; /* "INBOX" */
 };
 
+/* A target of a mapping whose domain is not local. */
+struct ph_outside_target {
+    struct ph_bytes address;
+    struct ph_bytes forwarder; /* the user whose forward it is; empty for an alias or a group */
+};
+
 struct ph_targets {
     struct ph_target *list; /* the arena's; without duplicates */
     unsigned count;
+    struct ph_outside_target *outside; /* the same */
+    unsigned outside_count;
+    struct ph_bytes address; /* that was expanded, canonical */
 };
 
 /* Expands ADDRESS, to any depth and width. Errors as ph_delivery_add_recipient says. A loop among aliases is passed over
- * where another way leads to a user, else PH_ENOTFOUND. */
+ * where another way leads to a user or an outside address, else PH_ENOTFOUND. */
 int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address,
                         struct ph_arena *arena, struct ph_targets *out_targets,
                         struct ph_error *err) PH_MUST_USE;

@@ -109,6 +109,16 @@ static unsigned count_copies(const struct ph_delivery *delivery)
     return count;
 }
 
+static bool has_purely_remote_recipient(const struct ph_delivery *delivery)
+{
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        if (delivery->recipients[i].target_count == 0 && !delivery->recipients[i].is_loop) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int take_room(struct ph_delivery *delivery, bool has_reply_each, uint64_t octets)
 {
     enum ph_quota_how how = delivery->is_exempt ? PH_QUOTA_PASS : PH_QUOTA_KEEP;
@@ -124,7 +134,7 @@ static int take_room(struct ph_delivery *delivery, bool has_reply_each, uint64_t
     if (result != PH_OK || count_full(delivery) == 0) {
         return result;
     }
-    if (count_copies(delivery) == 0) {
+    if (count_copies(delivery) == 0 && !has_purely_remote_recipient(delivery)) {
         return PH_EOVERQUOTA;
     }
     for (unsigned i = 0; result == PH_OK && i < delivery->recipient_count; i++) {

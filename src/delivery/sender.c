@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/sender.h"
 
+#include "delivery/from.h"
 #include "delivery/recipient.h"
 
 /* ADDRESS without "+tag"; itself where it has none. */
@@ -17,6 +18,17 @@ static struct ph_bytes without_subaddress(struct ph_bytes address, char separato
     }
     return ph_bytes_str(ph_arena_printf(arena, "%.*s@%.*s", (int)at, (const char *)local.ptr, (int)domain.len,
                                         (const char *)domain.ptr));
+}
+
+/* Reports whether all TARGETS are USER's mailbox or USER's own forwards. */
+static bool is_only_for(const struct ph_targets *targets, struct ph_bytes user)
+{
+    for (unsigned i = 0; i < targets->outside_count; i++) {
+        if (!ph_bytes_eq(targets->outside[i].forwarder, user)) {
+            return false;
+        }
+    }
+    return targets->count == 0 || (targets->count == 1 && ph_bytes_eq(targets->list[0].user, user));
 }
 
 int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
@@ -41,10 +53,52 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     if (rc == PH_ENOTFOUND) {
         rc = ph_recipient_expand(accounts, subaddress_separator, canonical, arena, &targets, err);
     }
-    if (rc == PH_OK && targets.count == 1 && ph_bytes_eq(targets.list[0].user, user)) {
+    if (rc == PH_OK && is_only_for(&targets, user)) {
         return PH_OK;
     }
     bool is_answer =
         rc == PH_OK || rc == PH_ENOTFOUND || rc == PH_EDENIED || rc == PH_EINVALID || rc == PH_ELIMIT;
     return is_answer ? ph_fail(err, PH_EDENIED, "the sender address does not belong to this user") : rc;
+}
+
+struct author {
+    struct ph_accounts *accounts;
+    char subaddress_separator;
+    struct ph_bytes user;
+    struct ph_arena *arena;
+    struct ph_error *err;
+};
+
+static int check_address(struct ph_bytes address, void *ctx)
+{
+    const struct author *author = ctx;
+    return ph_sender_check(author->accounts, author->subaddress_separator, author->user, address,
+                           author->arena, author->err);
+}
+
+/* A display name may mention an outside address, but not a local one of another user. */
+static int check_mention(struct ph_bytes address, void *ctx)
+{
+    const struct author *author = ctx;
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    if (!ph_address_split(address, &local, &domain) || local.len == 0) {
+        return PH_OK;
+    }
+    const int result = ph_domain_check(author->accounts, domain, author->err);
+    if (result == PH_OK) {
+        return check_address(address, ctx);
+    }
+    return result == PH_ENOTFOUND || result == PH_EINVALID ? PH_OK : result;
+}
+
+int ph_sender_check_header(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
+                           struct ph_bytes header, struct ph_arena *arena, struct ph_error *err)
+{
+    struct author author = {accounts, subaddress_separator, user, arena, err};
+    const struct ph_from_rules rules = {check_address, check_mention, &author};
+    const int result = ph_from_check(header, &rules, arena);
+    return result == PH_EDENIED
+               ? ph_fail(err, result, "the From or Sender header field is not an address of this user")
+               : result;
 }

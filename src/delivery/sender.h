@@ -12,5 +12,8 @@
 /* PH_OK; PH_EDENIED: the address is not USER's. Blocks in the store. */
 int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
                     struct ph_bytes sender, struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
+/* Applies that check to the From and Sender fields of HEADER, as ph_from_check describes. */
+int ph_sender_check_header(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
+                           struct ph_bytes header, struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -24,6 +24,9 @@ enum ph_submitter {
 /* Reports whether outbound.mode is not off. */
 bool ph_deliveries_can_send(const struct ph_deliveries *deliveries);
 
+/* Returns how many messages a sending limit has put on hold since the start. */
+uint64_t ph_deliveries_held_by_limit(const struct ph_deliveries *deliveries);
+
 /* ACCOUNT becomes ph_queue_message.user. It is a canonical user name for PH_SUBMITTER_USER; otherwise it is any label, or
  * empty. If the From check fails, the delivery completes with PH_EDENIED. */
 void ph_delivery_set_submitter(struct ph_delivery *delivery, enum ph_submitter submitter,

@@ -10,6 +10,7 @@
  */
 #include "base/mem.h"
 #include "delivery/delivery-private.h"
+#include "delivery/sender.h"
 #include "delivery/trace.h"
 #include "delivery/vacation.h"
 #include "mailbox/tree/inbox_prefetch.h"
@@ -92,6 +93,11 @@ static int check_loops(struct ph_delivery *delivery, const struct header_facts *
     }
     for (unsigned i = 0; i < delivery->targets.count; i++) {
         if (!delivery->targets.list[i].is_loop) {
+            return PH_OK;
+        }
+    }
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        if (delivery->recipients[i].remote_count > 0 && !delivery->recipients[i].is_loop) {
             return PH_OK;
         }
     }
@@ -215,8 +221,9 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
             continue;
         }
         /* The first copy has the id of the delivery, so that the log leads to the message. Checking the quotas of a
-         * large group can take so long that this id would expire. */
-        if (copies->added++ > 0 || is_id_older(delivery, 2 * (uint64_t)ID_AGE_MAX_US)) {
+         * large group can take so long that this id would expire. A queued copy takes precedence. */
+        if (copies->added++ > 0 || delivery->outgoing.remotes.count > 0 ||
+            is_id_older(delivery, 2 * (uint64_t)ID_AGE_MAX_US)) {
             copies->append.message_id = ph_uuid_gen_next(options->ids);
         }
         unsigned body_references = !has_one_body ? 1 : i == 0 ? count : 0;
@@ -295,7 +302,7 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
  * message, its NOTFOUND and CONFLICT are races with an administrator: none may become a bounce. */
 static int trouble_of_store(struct ph_delivery *delivery, int rc)
 {
-    if (rc == PH_ELIMIT || rc == PH_ENOTFOUND || rc == PH_ECONFLICT) {
+    if (rc == PH_ELIMIT || rc == PH_ENOTFOUND || rc == PH_ECONFLICT || rc == PH_EDENIED) {
         rc = PH_EUNAVAILABLE;
     }
     delivery->error.code = rc;
@@ -307,11 +314,8 @@ static int prepare(struct ph_delivery *delivery, const struct ph_trace *trace)
     struct ph_bytes header;
     struct header_facts facts;
     uint64_t now_us = ph_real_us(delivery->shared->options.clock);
-    if (delivery->failure != PH_OK) {
-        return delivery->failure;
-    }
     delivery->by = (struct ph_by){trace->protocol, trace->session, trace->peer};
-    if (delivery->targets.count == 0) {
+    if (delivery->recipient_count == 0) {
         return ph_fail(&delivery->error, PH_EBUG, "the delivery has no recipient");
     }
     int rc = trouble_of_store(delivery, read_header(delivery, &header));
@@ -331,12 +335,16 @@ static int prepare(struct ph_delivery *delivery, const struct ph_trace *trace)
              : trouble_of_store(delivery, ph_delivery_take_room(delivery, trace->has_reply_each,
                                                                 common.len + delivery->spool.size -
                                                                     facts.return_path_end));
-    if (rc == PH_OK) {
+    if (rc == PH_OK && delivery->targets.count > 0) {
         rc = trouble_of_store(
             delivery, make_plan(delivery, ph_buf_view(&common), added, facts.return_path_end, now_us));
     }
+    if (rc == PH_OK && delivery->outgoing.remotes.count > 0) {
+        rc = trouble_of_store(delivery, ph_enqueue(delivery));
+    }
     if (rc == PH_OK) {
         ph_vacations_prepare(delivery, header);
+        ph_report_prepare(delivery, header);
     }
     ph_buf_fini(&common);
     return rc;
@@ -347,8 +355,11 @@ static void on_stored(struct ph_plan *plan, int result, void *ctx)
     struct ph_delivery *delivery = ctx;
     if (result != PH_OK) {
         delivery->error = plan->error;
+    } else {
+        result = ph_enqueue_confirm(delivery);
     }
     ph_vacations_end(delivery, result == PH_OK);
+    ph_report_end(delivery, result == PH_OK);
     delivery->done(delivery->done_ctx, trouble_of_store(delivery, result));
 }
 
@@ -378,6 +389,41 @@ static void renew_id(struct ph_delivery *delivery)
     }
 }
 
+static int check_from_header(struct ph_delivery *delivery)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_bytes header;
+    if (!options->checks_from_header || delivery->outgoing.submitter != PH_SUBMITTER_USER) {
+        return PH_OK;
+    }
+    if (delivery->is_all_body) {
+        return ph_fail(&delivery->error, PH_EDENIED,
+                       "the message has no header in which From can be checked");
+    }
+    int rc = read_header(delivery, &header);
+    if (rc == PH_OK) {
+        rc = ph_sender_check_header(options->accounts, options->subaddress_separator,
+                                    ph_bytes_str(delivery->outgoing.account), header, &delivery->lookup,
+                                    &delivery->error);
+        ph_arena_reset(&delivery->lookup);
+    }
+    return rc == PH_EDENIED ? rc : trouble_of_store(delivery, rc);
+}
+
+/* Builds and submits the plan, unless RC says that the delivery has failed. */
+static void store(struct ph_delivery *delivery, const struct ph_trace *trace, int rc)
+{
+    if (rc == PH_OK) {
+        rc = prepare(delivery, trace);
+    }
+    if (rc != PH_OK) {
+        ph_quota_give_back(&delivery->plan);
+        delivery->done(delivery->done_ctx, rc);
+        return;
+    }
+    ph_db_submit(ph_mailboxes_db(delivery->shared->options.mailboxes), &delivery->plan, on_stored, delivery);
+}
+
 void ph_delivery_submit(struct ph_delivery *delivery, const struct ph_trace *trace,
                         void (*done)(void *ctx, int result), void *ctx)
 {
@@ -387,12 +433,11 @@ void ph_delivery_submit(struct ph_delivery *delivery, const struct ph_trace *tra
     int rc = check_users(delivery);
     if (rc == PH_OK) {
         renew_id(delivery);
-        rc = prepare(delivery, trace);
+        rc = delivery->failure != PH_OK ? delivery->failure : check_from_header(delivery);
     }
-    if (rc != PH_OK) {
-        ph_quota_give_back(&delivery->plan);
-        done(ctx, rc);
-        return;
+    if (rc == PH_OK && delivery->outgoing.remotes.count > 0) {
+        ph_queued_copy_prepare(delivery, trace, store);
+    } else {
+        store(delivery, trace, rc);
     }
-    ph_db_submit(ph_mailboxes_db(delivery->shared->options.mailboxes), &delivery->plan, on_stored, delivery);
 }

@@ -52,6 +52,9 @@ void ph_trace_put_received(struct ph_buf *out, const struct ph_trace *trace, con
     }
     ph_buf_str(out, "by ");
     ph_buf_str(out, hostname);
+    if (trace->comment != NULL) {
+        ph_buf_printf(out, " (%s)", trace->comment);
+    }
     ph_buf_str(out, " with ");
     ph_buf_str(out, trace->protocol);
     if (trace->tls[0] != '\0') {

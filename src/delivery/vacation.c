@@ -163,6 +163,9 @@ static bool find_reader(const struct ph_vacation_answer *answer, const struct ph
 {
     *out_reader =
         delivery->targets.count == 1 ? delivery->targets.list[0].target.user : (struct ph_bytes){NULL, 0};
+    if (delivery->targets.count == 0 && delivery->outgoing.remotes.count == 1) {
+        *out_reader = delivery->recipients[0].remotes[0]->key;
+    }
     return out_reader->len > 0 && !ph_bytes_eq(*out_reader, answer->user);
 }
 
@@ -178,6 +181,7 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
                                  answer->address, &answer->arena, err);
     /* Nobody answers an answer: it has no sender. */
     struct ph_delivery *delivery = ph_delivery_new(answer->deliveries, (struct ph_bytes){NULL, 0});
+    ph_delivery_set_submitter(delivery, PH_SUBMITTER_LOCAL, (struct ph_bytes){NULL, 0});
     result = result == PH_OK ? ph_delivery_add_recipient(delivery, answer->sender, &index, err) : result;
     if (result == PH_OK && !find_reader(answer, delivery, &reader)) {
         result = ph_fail(err, PH_EDENIED, "the sender does not resolve to exactly one other user");
@@ -190,6 +194,7 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
         ph_delivery_free(&delivery);
         return result;
     }
+    ph_delivery_set_recipient_dsn(delivery, 0, PH_NOTIFY_NEVER, (struct ph_bytes){NULL, 0});
     struct ph_buf text = PH_BUF(LETTER_MAX);
     const char *boundary = ph_arena_printf(&answer->arena, "=_%s", ph_delivery_id(delivery));
     put_letter(&text, answer, vacation, boundary);
@@ -202,7 +207,7 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
 
 static void log_answer(const struct ph_vacation_answer *answer, int result, const struct ph_error *err)
 {
-    /* Whoever has no mailbox here cannot be answered: that is no trouble. */
+    /* A sender who cannot be reached, such as an outsider while sending is off, is no error. */
     bool is_elsewhere =
         result == PH_EDENIED || result == PH_ENOTFOUND || result == PH_EINVALID || result == PH_EOVERQUOTA;
     struct ph_log_line line;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Answers for users who are away (mailbox/user/vacation.h): RFC 3834, with the care of RFC 5230 section 4.6. Whoever wrote is answered once a
- * week, if he is a person as far as can be told, if he wrote to the user himself, and if this server has mail for him.
+ * week, if he is a person as far as can be told, if he wrote to the user himself, and if this server can reach him.
  */
 #ifndef PH_DELIVERY_VACATION_H
 #define PH_DELIVERY_VACATION_H

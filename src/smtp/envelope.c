@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "delivery/sender.h"
+#include "delivery/sending.h"
 #include "smtp/parameters.h"
 #include "smtp/path.h"
 #include "smtp/session.h"
@@ -28,6 +29,24 @@ static enum ph_smtp_reply reply_to_bad_parameter(int rc)
     return rc == PH_ENOTFOUND ? PH_SMTP_REPLY_UNKNOWN_PARAMETER : PH_SMTP_REPLY_BAD_PARAMETER;
 }
 
+/* Reports whether PATH is too long. SRS addresses may be, but only a server that sends mail has a use for them. */
+static bool is_too_long(struct ph_conn *conn, const struct ph_smtp_path *path)
+{
+    return path->is_long && !ph_deliveries_can_send(ph_smtp_context_of(conn)->deliveries);
+}
+
+static enum ph_submitter submitter_of(struct ph_conn *conn, const struct ph_smtp_session *session)
+{
+    const struct ph_smtp_context *context = ph_smtp_context_of(conn);
+    if (session->user != NULL) {
+        return PH_SUBMITTER_USER;
+    }
+    const bool is_trusted =
+        session->protocol == PH_SMTP_SMTP &&
+        ph_networks_have(context->relay_networks, context->relay_network_count, ph_conn_peer(conn));
+    return is_trusted ? PH_SUBMITTER_NETWORK : PH_SUBMITTER_STRANGER;
+}
+
 static void begin_transaction(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes sender,
                               bool is_utf8)
 {
@@ -36,6 +55,8 @@ static void begin_transaction(struct ph_conn *conn, struct ph_smtp_session *sess
     const struct ph_by by = {session->protocol == PH_SMTP_LMTP ? "LMTP" : "ESMTP", ph_conn_id(conn),
                              ph_conn_peer(conn)};
     ph_delivery_set_by(transaction->delivery, &by);
+    ph_delivery_set_submitter(transaction->delivery, submitter_of(conn, session),
+                              ph_bytes_str(session->user));
     transaction->sender = ph_bytes_dup(sender);
     transaction->is_utf8 = is_utf8;
     transaction->begun_us = ph_mono_us(ph_conn_clock(conn));
@@ -63,7 +84,7 @@ enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session,
     if (!ph_smtp_take_keyword(&argument, PH_BYTES("FROM:"))) {
         return ph_smtp_refuse_syntax(conn);
     }
-    if (ph_smtp_parse_reverse_path(&argument, &path) != PH_OK) {
+    if (ph_smtp_parse_reverse_path(&argument, &path) != PH_OK || is_too_long(conn, &path)) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_BAD_SENDER);
     }
     int rc = ph_smtp_parse_mail_parameters(argument, session->protocol == PH_SMTP_SUBMISSION, &parameters);
@@ -83,6 +104,8 @@ enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session,
     }
     begin_transaction(conn, session, ph_smtp_path_address(&path), parameters.is_utf8);
     ph_delivery_expect(session->transaction->delivery, parameters.size);
+    ph_delivery_set_dsn(session->transaction->delivery, parameters.ret,
+                        ph_smtp_xtext_decode(parameters.envelope_id, ph_conn_arena(conn)));
     return ph_smtp_respond(conn, PH_SMTP_REPLY_SENDER_OK);
 }
 
@@ -107,14 +130,15 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
     struct ph_smtp_transaction *transaction = session->transaction;
     struct ph_smtp_path path;
     struct ph_error err = {0};
+    struct ph_smtp_rcpt_parameters parameters;
     unsigned index;
     if (!ph_smtp_take_keyword(&argument, PH_BYTES("TO:"))) {
         return ph_smtp_refuse_syntax(conn);
     }
-    if (ph_smtp_parse_forward_path(&argument, &path) != PH_OK) {
+    if (ph_smtp_parse_forward_path(&argument, &path) != PH_OK || is_too_long(conn, &path)) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_BAD_RECIPIENT);
     }
-    int rc = ph_smtp_parse_rcpt_parameters(argument, transaction->is_utf8);
+    int rc = ph_smtp_parse_rcpt_parameters(argument, transaction->is_utf8, &parameters);
     if (rc != PH_OK) {
         return ph_smtp_refuse(conn, reply_to_bad_parameter(rc));
     }
@@ -140,6 +164,8 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
         log_refused(conn, session, &path, &err);
         return step;
     }
+    ph_delivery_set_recipient_dsn(transaction->delivery, index, parameters.notify,
+                                  ph_smtp_xtext_decode(parameters.original, ph_conn_arena(conn)));
     session->state = PH_SMTP_RCPT;
     return ph_smtp_respond(conn, PH_SMTP_REPLY_RECIPIENT_OK);
 }

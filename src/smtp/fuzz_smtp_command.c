@@ -47,7 +47,7 @@ static void parse_line(struct ph_bytes line)
     if (ph_smtp_take_keyword(&rest, PH_BYTES("TO:")) && ph_smtp_parse_forward_path(&rest, &path) == PH_OK) {
         check(path.len > 0);
         check_path(&path);
-        (void)!ph_smtp_parse_rcpt_parameters(rest, path.is_utf8);
+        (void)!ph_smtp_parse_rcpt_parameters(rest, path.is_utf8, &(struct ph_smtp_rcpt_parameters){0});
     }
 }
 

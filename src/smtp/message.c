@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "delivery/sending.h"
 #include "smtp/session.h"
 
 enum { TEMPORARY = 400, PERMANENT = 500 };
@@ -75,8 +76,9 @@ enum ph_step ph_smtp_refuse_message(struct ph_conn *conn, struct ph_smtp_session
 
 static void put_stored(struct ph_conn *conn, struct ph_smtp_session *session)
 {
-    ph_buf_printf(ph_conn_out(conn), "250 2.0.0 Stored as %s\r\n",
-                  ph_delivery_id(session->transaction->delivery));
+    const struct ph_delivery *delivery = session->transaction->delivery;
+    ph_buf_printf(ph_conn_out(conn), "250 2.0.0 %s as %s\r\n",
+                  ph_delivery_queue_id(delivery) == NULL ? "Stored" : "Queued", ph_delivery_id(delivery));
     session->last_code = 250;
 }
 

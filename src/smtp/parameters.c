@@ -49,6 +49,22 @@ static bool is_xtext(struct ph_bytes text)
     return true;
 }
 
+struct ph_bytes ph_smtp_xtext_decode(struct ph_bytes text, struct ph_arena *arena)
+{
+    if (ph_bytes_find(text, '+') == text.len) {
+        return text;
+    }
+    uint8_t *decoded = ph_arena_alloc(arena, text.len);
+    size_t len = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        const bool is_escape = text.ptr[i] == '+' && i + 2 < text.len;
+        decoded[len++] =
+            is_escape ? (uint8_t)(hex_digit(text.ptr[i + 1]) * 16 + hex_digit(text.ptr[i + 2])) : text.ptr[i];
+        i += is_escape ? 2 : 0;
+    }
+    return ph_bytes_of(decoded, len);
+}
+
 /* RFC 6533 section 3: text with \x{HEX} for what could not stand as it is; octets above 127 only where the
  * transaction is internationalized. */
 static bool is_utf8_address(struct ph_bytes text, bool is_utf8)
@@ -114,13 +130,14 @@ static bool read_smtputf8(struct ph_bytes value, void *object)
 
 static bool read_ret(struct ph_bytes value, void *object)
 {
-    (void)object;
-    return ph_bytes_ieq(value, PH_BYTES("FULL")) || ph_bytes_ieq(value, PH_BYTES("HDRS"));
+    struct ph_smtp_mail_parameters *mail = object;
+    mail->ret = ph_bytes_ieq(value, PH_BYTES("FULL")) ? PH_RETURN_FULL : PH_RETURN_HEADERS;
+    return mail->ret == PH_RETURN_FULL || ph_bytes_ieq(value, PH_BYTES("HDRS"));
 }
 
 static bool read_envid(struct ph_bytes value, void *object)
 {
-    (void)object;
+    ((struct ph_smtp_mail_parameters *)object)->envelope_id = value;
     return value.len <= ENVID_MAX && is_xtext(value);
 }
 
@@ -140,13 +157,16 @@ static const struct parameter mail_parameters[] = {
 
 struct rcpt {
     bool is_utf8;
+    struct ph_smtp_rcpt_parameters *out;
 };
 
 static bool read_notify(struct ph_bytes value, void *object)
 {
-    (void)object;
+    const struct rcpt *rcpt = object;
+    static const unsigned bits[] = {PH_NOTIFY_SUCCESS, PH_NOTIFY_FAILURE, PH_NOTIFY_DELAY};
     static const struct ph_bytes words[] = {PH_BYTES("SUCCESS"), PH_BYTES("FAILURE"), PH_BYTES("DELAY")};
     if (ph_bytes_ieq(value, PH_BYTES("NEVER"))) {
+        rcpt->out->notify = PH_NOTIFY_NEVER;
         return true;
     }
     /* RFC 822's 1#: commas between, and none may be missing. */
@@ -155,7 +175,10 @@ static bool read_notify(struct ph_bytes value, void *object)
         struct ph_bytes word = ph_bytes_first(rest, comma);
         bool is_known = false;
         for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-            is_known = is_known || ph_bytes_ieq(word, words[i]);
+            if (ph_bytes_ieq(word, words[i])) {
+                is_known = true;
+                rcpt->out->notify |= bits[i];
+            }
         }
         if (!is_known || comma == rest.len) {
             return is_known;
@@ -178,6 +201,7 @@ static bool read_orcpt(struct ph_bytes value, void *object)
             return false;
         }
     }
+    rcpt->out->original = value;
     return ph_bytes_ieq(type, PH_BYTES("utf-8")) ? is_utf8_address(address, rcpt->is_utf8)
                                                  : is_xtext(address);
 }
@@ -248,8 +272,10 @@ int ph_smtp_parse_mail_parameters(struct ph_bytes rest, bool has_auth,
     return parse(rest, mail_parameters, has_auth ? count : count - 1, out_parameters);
 }
 
-int ph_smtp_parse_rcpt_parameters(struct ph_bytes rest, bool is_utf8)
+int ph_smtp_parse_rcpt_parameters(struct ph_bytes rest, bool is_utf8,
+                                  struct ph_smtp_rcpt_parameters *out_parameters)
 {
-    struct rcpt rcpt = {is_utf8};
+    struct rcpt rcpt = {is_utf8, out_parameters};
+    *out_parameters = (struct ph_smtp_rcpt_parameters){0};
     return parse(rest, rcpt_parameters, sizeof rcpt_parameters / sizeof *rcpt_parameters, &rcpt);
 }

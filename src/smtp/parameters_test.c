@@ -136,18 +136,26 @@ static void test_rcpt_parameters(void **state)
         " ORCPT=utf-8;j\xC3\xBCrgen",
     };
     for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
-        if (ph_smtp_parse_rcpt_parameters(ph_bytes_str(good[i]), false) != PH_OK) {
+        if (ph_smtp_parse_rcpt_parameters(ph_bytes_str(good[i]), false,
+                                          &(struct ph_smtp_rcpt_parameters){0}) != PH_OK) {
             fail_msg("%s is refused", good[i]);
         }
     }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        if (ph_smtp_parse_rcpt_parameters(ph_bytes_str(bad[i]), false) == PH_OK) {
+        if (ph_smtp_parse_rcpt_parameters(ph_bytes_str(bad[i]), false,
+                                          &(struct ph_smtp_rcpt_parameters){0}) == PH_OK) {
             fail_msg("%s is taken", bad[i]);
         }
     }
-    assert_int_equal(ph_smtp_parse_rcpt_parameters(PH_BYTES(" ORCPT=utf-8;j\xC3\xBCrgen"), true), PH_OK);
-    assert_int_equal(ph_smtp_parse_rcpt_parameters(PH_BYTES(" ORCPT=utf-8;\xC3"), true), PH_EINVALID);
-    assert_int_equal(ph_smtp_parse_rcpt_parameters(PH_BYTES(" SIZE=1"), false), PH_ENOTFOUND);
+    assert_int_equal(ph_smtp_parse_rcpt_parameters(PH_BYTES(" ORCPT=utf-8;j\xC3\xBCrgen"), true,
+                                                   &(struct ph_smtp_rcpt_parameters){0}),
+                     PH_OK);
+    assert_int_equal(ph_smtp_parse_rcpt_parameters(PH_BYTES(" ORCPT=utf-8;\xC3"), true,
+                                                   &(struct ph_smtp_rcpt_parameters){0}),
+                     PH_EINVALID);
+    assert_int_equal(
+        ph_smtp_parse_rcpt_parameters(PH_BYTES(" SIZE=1"), false, &(struct ph_smtp_rcpt_parameters){0}),
+        PH_ENOTFOUND);
 }
 
 static void test_orcpt_may_have_500_characters(void **state)
@@ -158,9 +166,13 @@ static void test_orcpt_may_have_500_characters(void **state)
     for (size_t i = strlen("rfc822;"); i < 500; i++) {
         ph_buf_byte(&text, 'x');
     }
-    assert_int_equal(ph_smtp_parse_rcpt_parameters(ph_buf_view(&text), false), PH_OK);
+    assert_int_equal(
+        ph_smtp_parse_rcpt_parameters(ph_buf_view(&text), false, &(struct ph_smtp_rcpt_parameters){0}),
+        PH_OK);
     ph_buf_byte(&text, 'x');
-    assert_int_equal(ph_smtp_parse_rcpt_parameters(ph_buf_view(&text), false), PH_EINVALID);
+    assert_int_equal(
+        ph_smtp_parse_rcpt_parameters(ph_buf_view(&text), false, &(struct ph_smtp_rcpt_parameters){0}),
+        PH_EINVALID);
     ph_buf_fini(&text);
 }
 

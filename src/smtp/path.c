@@ -128,7 +128,7 @@ static bool take_literal(struct cursor *c)
 }
 
 /* Reads a quoted string into OUT without its quoting: at most what a local part may hold. */
-static bool take_quoted(struct cursor *c, uint8_t out[PH_SMTP_LOCAL_MAX], size_t *out_len)
+static bool take_quoted(struct cursor *c, size_t max, uint8_t out[PH_SRS_LOCAL_MAX], size_t *out_len)
 {
     size_t raw = 2;
     *out_len = 0;
@@ -142,7 +142,7 @@ static bool take_quoted(struct cursor *c, uint8_t out[PH_SMTP_LOCAL_MAX], size_t
             return false;
         }
         raw += is_escaped ? 2 : 1;
-        if (raw > PH_SMTP_LOCAL_MAX) {
+        if (raw > max) {
             return false;
         }
         out[(*out_len)++] = (uint8_t)octet;
@@ -177,13 +177,14 @@ static bool put_local(struct cursor *c, struct ph_bytes local)
 
 static bool take_local(struct cursor *c)
 {
+    const size_t max = ph_srs_is_address(c->in) ? PH_SRS_LOCAL_MAX : PH_SMTP_LOCAL_MAX;
     if (peek(c) == '"') {
-        uint8_t text[PH_SMTP_LOCAL_MAX];
+        uint8_t text[PH_SRS_LOCAL_MAX];
         size_t len = 0;
-        return take_quoted(c, text, &len) && put_local(c, (struct ph_bytes){text, len});
+        return take_quoted(c, max, text, &len) && put_local(c, (struct ph_bytes){text, len});
     }
     size_t len = dot_string_len(c->in);
-    if (len == 0 || len > PH_SMTP_LOCAL_MAX || !put(c, c->in.ptr, len)) {
+    if (len == 0 || len > max || !put(c, c->in.ptr, len)) {
         return false;
     }
     c->in = ph_bytes_from(c->in, len);
@@ -210,6 +211,7 @@ static bool take_mailbox(struct cursor *c)
     if (!take_source_route(c) || !take_local(c) || !take(c, '@') || !put(c, "@", 1)) {
         return false;
     }
+    c->out->is_long = c->out->len - 1 > PH_SMTP_LOCAL_MAX;
     return peek(c) == '[' ? take_literal(c) : take_domain(c);
 }
 
@@ -234,6 +236,7 @@ int ph_smtp_parse_reverse_path(struct ph_bytes *rest, struct ph_smtp_path *out_p
 {
     struct cursor c = {*rest, out_path};
     out_path->len = 0;
+    out_path->is_long = false;
     if (!take(&c, '<') || (peek(&c) != '>' && !take_mailbox(&c)) || !take_end(&c)) {
         return PH_EINVALID;
     }
@@ -245,6 +248,7 @@ int ph_smtp_parse_forward_path(struct ph_bytes *rest, struct ph_smtp_path *out_p
     const struct ph_bytes postmaster = PH_BYTES("postmaster");
     struct cursor c = {*rest, out_path};
     out_path->len = 0;
+    out_path->is_long = false;
     if (!take(&c, '<')) {
         return PH_EINVALID;
     }

@@ -9,17 +9,17 @@
 #ifndef PH_SMTP_PATH_H
 #define PH_SMTP_PATH_H
 
-#include "base/bytes.h"
-#include "base/error.h"
+#include "delivery/srs.h"
 
 /* RFC 5321 section 4.5.3.1; in octets, as RFC 6531 counts too. */
 enum { PH_SMTP_LOCAL_MAX = 64, PH_SMTP_DOMAIN_MAX = 255, PH_SMTP_LABEL_MAX = 63 };
-enum { PH_SMTP_ADDRESS_MAX = PH_SMTP_LOCAL_MAX + 1 + PH_SMTP_DOMAIN_MAX };
+enum { PH_SMTP_ADDRESS_MAX = PH_SRS_LOCAL_MAX + 1 + PH_SMTP_DOMAIN_MAX };
 
 struct ph_smtp_path {
     uint8_t address[PH_SMTP_ADDRESS_MAX];
     size_t len;   /* 0 for the null path */
     bool is_utf8; /* octets above 127, valid UTF-8 */
+    bool is_long; /* the local part exceeds PH_SMTP_LOCAL_MAX, which only that of an SRS address may */
 };
 
 static inline struct ph_bytes ph_smtp_path_address(const struct ph_smtp_path *path)

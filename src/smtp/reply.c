@@ -65,6 +65,7 @@ static const struct {
         .class = PH_EDENIED,
         .at_sender = PH_SMTP_REPLY_NOT_YOUR_ADDRESS,
         .at_recipient = PH_SMTP_REPLY_RELAYING,
+        .at_message = PH_SMTP_REPLY_NOT_YOUR_FROM,
         .at_login = PH_SMTP_REPLY_LOGIN_DENIED,
     },
     {

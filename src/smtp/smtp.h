@@ -3,8 +3,8 @@
  * Mail coming in: SMTP as on port 25, submission with login, and LMTP. One set of commands; a table says which of
  * the three has which (smtp/commands.h).
  *
- * A 250 behind the end of a message means: on disk, in every recipient's mailbox. Recipients are local; for other
- * domains the answer is a refusal. LMTP answers once for each recipient.
+ * A 250 behind the end of a message means: on disk, in every recipient's mailbox or in the outbound queue.
+ * With sending on, submission relays for its users and SMTP for relay_networks; LMTP never does. LMTP answers once for each recipient.
  *
  * Each service takes a struct ph_smtp_context, which stays unchanged while it serves; one may serve all three. All
  * pointers are borrowed.
@@ -44,6 +44,8 @@ struct ph_smtp_context {
     /* Submission without TLS is for these alone. */
     const struct ph_network *plaintext_networks;
     size_t plaintext_network_count;
+    const struct ph_network *relay_networks;
+    size_t relay_network_count;
     enum ph_smtp_bare_newline bare_newline;
     bool may_talk_early; /* false: input behind a command that must end a pipelined group ends the session */
     bool refuses_full_for_good; /* a full mailbox: 552 5.2.2, not 452 4.2.2 */

@@ -10,6 +10,7 @@ sources = files(
   'account/mapping.c',
   'account/quota_limit.c',
   'account/secret.c',
+  'account/sent_count.c',
   'account/submission.c',
   'account/usage.c',
   'account/user.c',

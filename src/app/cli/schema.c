@@ -162,6 +162,7 @@ static const struct {
     {"EXPUNGED_", "expunged messages: IMAP, deletion"},
     {"QUOTA_", "quota limits: delivery, IMAP, administration"},
     {"USAGE_", "quota usage: delivery, IMAP, administration"},
+    {"SENT_COUNT_", "sending limits: submission"},
     {"SUBMISSION_", "EmailSubmission objects: JMAP, sending, user removal"},
     {"SUBSCRIPTION_", "subscriptions: IMAP, user removal"},
 };

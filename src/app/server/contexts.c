@@ -55,6 +55,10 @@ int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err)
         result = parse_networks(root->proxy_protocol.networks, root->proxy_protocol.networks_count,
                                 &server->proxy_networks, err);
     }
+    if (result == PH_OK) {
+        result = parse_networks(root->outbound.relay_networks, root->outbound.relay_networks_count,
+                                &server->relay_networks, err);
+    }
     if (result != PH_OK) {
         return result;
     }
@@ -113,6 +117,8 @@ void ph_server_fill_contexts(struct ph_server *server)
         .message_timeout_ms = root->smtp.message_seconds * 1000U,
         .plaintext_networks = server->plaintext_networks.list,
         .plaintext_network_count = server->plaintext_networks.count,
+        .relay_networks = server->relay_networks.list,
+        .relay_network_count = server->relay_networks.count,
         .bare_newline = root->smtp.bare_newline == PH_CONFIG_BARE_NEWLINE_ACCEPT
                             ? PH_SMTP_BARE_NEWLINE_ACCEPT
                             : PH_SMTP_BARE_NEWLINE_REJECT,

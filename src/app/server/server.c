@@ -418,6 +418,7 @@ static void undo(struct ph_server *server)
         ph_layers_close(&server->layers);
     }
     free(server->plaintext_networks.list);
+    free(server->relay_networks.list);
     free(server->proxy_networks.list);
     if (server->lock_fd >= 0) {
         close(server->lock_fd);

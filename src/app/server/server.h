@@ -44,6 +44,7 @@ struct ph_server {
     int lock_fd; /* of the data directory, where the store has no lock; -1: none */
     struct ph_layers layers;
     struct ph_networks plaintext_networks;
+    struct ph_networks relay_networks;
     struct ph_networks proxy_networks;
     struct ph_login_delays *login_delays;
     struct ph_pop3_context pop3;

@@ -173,6 +173,7 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
         .argon2_memory_kib = config->argon2_memory_kib,
         .argon2_passes = config->argon2_passes,
         .is_shared_with_james = is_cassandra(layers) && layers->config->root->cassandra.shared_with_james,
+        .can_send = layers->config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,
     };
     int result = ph_accounts_new(&accounts, &layers->accounts, err);
     if (result != PH_OK) {
@@ -314,6 +315,10 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .postmaster = root->smtp.postmaster[0] == '\0' ? NULL : root->smtp.postmaster,
         .sending.queue = is_sending(layers) ? layers->queue : NULL,
         .sending.signer = layers->signer,
+        .sending.rand = &ph_rand_system,
+        .sending.user_limit_per_hour = root->outbound.user_limit_per_hour,
+        .sending.user_limit_per_day = root->outbound.user_limit_per_day,
+        .checks_from_header = root->smtp.check_from_header && !root->smtp.send_as_others,
     };
     return ph_deliveries_new(&options, &layers->deliveries, err);
 }

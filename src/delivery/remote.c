@@ -1,0 +1,235 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Relay control. Only the domain after the last "@" decides whether an address is local, and no local part is ever
+ * interpreted as a route. An outside address is reached in three ways: a trusted submitter names it, a stored mapping names it,
+ * or it is the reverse of an SRS address that we created.
+ *
+ * A forwarded copy has an X-Loop field for each recipient that forwarded it. The field holds a keyed hash, because Delivered-To
+ * would show the recipients of one message to each other.
+ */
+#include "auth/address.h"
+#include "delivery/delivery-private.h"
+
+static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets *out_targets,
+                  struct ph_error *err)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    return ph_recipient_expand(options->accounts, options->subaddress_separator, address, &delivery->lookup,
+                               out_targets, err);
+}
+
+/* The configured postmaster has the bare <postmaster>, and those of domains that have none. */
+static int resolve_local(struct ph_delivery *delivery, struct ph_bytes address,
+                         struct ph_targets *out_targets, struct ph_error *err)
+{
+    const char *postmaster = delivery->shared->options.postmaster;
+    bool is_bare = ph_bytes_ieq(address, PH_BYTES("postmaster"));
+    if (postmaster != NULL && is_bare) {
+        return expand(delivery, ph_bytes_str(postmaster), out_targets, err);
+    }
+    int rc = expand(delivery, address, out_targets, err);
+    if (rc == PH_ENOTFOUND && postmaster != NULL && ph_bytes_istarts(address, PH_BYTES("postmaster@"))) {
+        rc = expand(delivery, ph_bytes_str(postmaster), out_targets, err);
+    }
+    return rc;
+}
+
+static struct ph_bytes domain_of(struct ph_bytes address)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain = {0};
+    (void)ph_address_split(address, &local, &domain);
+    return domain;
+}
+
+static bool is_plain_domain(struct ph_bytes domain)
+{
+    for (size_t i = 0; i < domain.len; i++) {
+        const char c = ph_ascii_lower((char)domain.ptr[i]);
+        if ((c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-') {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Validates an outside ADDRESS. Its spelling is kept, because only its own server may fold the case of a local part. */
+static int outside_form(struct ph_bytes address, struct ph_arena *arena, struct ph_bytes *out_address,
+                        struct ph_error *err)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    struct ph_bytes checked = address;
+    if (ph_address_split(address, &local, &domain) && ph_srs_is_address(local) &&
+        local.len <= PH_SRS_LOCAL_MAX && ph_local_part_is_valid(local, arena)) {
+        checked = ph_bytes_str(ph_arena_printf(arena, "srs@%s", ph_arena_strdup(arena, domain)));
+    }
+    const int result = ph_address_canonical(checked, arena, &checked, err);
+    *out_address = address;
+    if (result == PH_OK && !is_plain_domain(domain) && domain.ptr[0] != '[') {
+        *out_address = ph_bytes_str(ph_arena_printf(arena, "%s@%s", ph_arena_strdup(arena, local),
+                                                    ph_arena_strdup(arena, domain_of(checked))));
+    }
+    return result;
+}
+
+/* Accepts the senders of bounces, and of Postfix's address verification. */
+static bool is_bounce_sender(struct ph_bytes sender)
+{
+    return sender.len == 0 || ph_bytes_istarts(sender, PH_BYTES("mailer-daemon@")) ||
+           ph_bytes_istarts(sender, PH_BYTES("postmaster@")) ||
+           ph_bytes_istarts(sender, PH_BYTES("double-bounce@"));
+}
+
+static int check_local(struct ph_delivery *delivery, struct ph_bytes address, struct ph_error *err)
+{
+    return ph_deliveries_check_local(delivery->shared, ph_arena_strdup(&delivery->lookup, address), err);
+}
+
+static int resolve_srs(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets *out_targets,
+                       struct ph_error *err)
+{
+    const struct ph_srs_key key = ph_sending_key(delivery->shared);
+    if (!is_bounce_sender(delivery->sender) && delivery->outgoing.submitter == PH_SUBMITTER_STRANGER) {
+        return ph_fail(err, PH_ENOTFOUND, "an SRS address accepts only bounces");
+    }
+    int result;
+    do { /* each turn shortens the address */
+        result =
+            ph_srs_reverse(&key, ph_sending_day(delivery->shared), address, &delivery->lookup, &address, err);
+        if (result != PH_OK) {
+            return result;
+        }
+        result = check_local(delivery, address, err);
+    } while (result == PH_OK && ph_srs_is_address(address));
+    if (result != PH_ENOTFOUND) {
+        return result == PH_OK ? resolve_local(delivery, address, out_targets, err) : result;
+    }
+    out_targets->outside = ph_arena_zalloc(&delivery->lookup, sizeof *out_targets->outside);
+    out_targets->outside_count = 1;
+    return outside_form(address, &delivery->lookup, &out_targets->outside->address, err);
+}
+
+static int resolve_without_sending(struct ph_delivery *delivery, struct ph_bytes address,
+                                   struct ph_targets *out_targets, struct ph_error *err)
+{
+    const int result = resolve_local(delivery, address, out_targets, err);
+    if (result != PH_OK || out_targets->outside_count == 0) {
+        return result;
+    }
+    return ph_fail(
+        err, PH_EUNAVAILABLE,
+        "%.70s is mapped to the outside address %.70s, but outbound.mode is off: set it, or remove the mapping",
+        ph_arena_strdup(&delivery->lookup, address),
+        ph_arena_strdup(&delivery->lookup, out_targets->outside[0].address));
+}
+
+int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address,
+                        struct ph_resolved *out_resolved, struct ph_error *err)
+{
+    struct ph_targets *targets = &out_resolved->targets;
+    *out_resolved = (struct ph_resolved){0};
+    if (!ph_deliveries_can_send(delivery->shared)) {
+        return resolve_without_sending(delivery, address, targets, err);
+    }
+    const bool is_srs = ph_srs_is_address(address);
+    int result = is_srs ? PH_EDENIED : resolve_local(delivery, address, targets, err);
+    if (result != PH_EDENIED) {
+        out_resolved->domain = domain_of(targets->address);
+        return result;
+    }
+    result = check_local(delivery, address, err);
+    if (result == PH_OK && is_srs) {
+        out_resolved->domain = domain_of(address);
+        return resolve_srs(delivery, address, targets, err);
+    }
+    if (result == PH_OK ||
+        (result == PH_ENOTFOUND && delivery->outgoing.submitter == PH_SUBMITTER_STRANGER)) {
+        return ph_fail(err, PH_EDENIED, "the domain is not local");
+    }
+    return result == PH_ENOTFOUND ? outside_form(address, &delivery->lookup, &out_resolved->direct, err)
+                                  : result;
+}
+
+/* ---- The set of a delivery ---- */
+
+static bool has_key(const void *item, const void *key)
+{
+    return ph_bytes_eq(((const struct ph_remote *)item)->key, *(const struct ph_bytes *)key);
+}
+
+static struct ph_remote *keep_remote(struct ph_delivery *delivery, struct ph_bytes address)
+{
+    struct ph_map *remotes = &delivery->outgoing.remotes;
+    struct ph_bytes key;
+    if (ph_address_canonical(address, &delivery->lookup, &key, NULL) != PH_OK) {
+        key = address; /* a long SRS address */
+    }
+    const uint32_t hash = ph_hash_bytes(key);
+    struct ph_remote *remote = ph_map_find(remotes, hash, has_key, &key);
+    if (remote == NULL) {
+        remote = ph_arena_zalloc(&delivery->arena, sizeof *remote);
+        remote->key = ph_arena_bytes(&delivery->arena, key);
+        remote->address = ph_arena_strdup(&delivery->arena, address);
+        remotes->arena = &delivery->arena;
+        ph_map_add(remotes, &remote->node, hash);
+    }
+    return remote;
+}
+
+void ph_remotes_keep(struct ph_delivery *delivery, const struct ph_resolved *resolved,
+                     struct ph_delivery_recipient *recipient)
+{
+    const struct ph_targets *targets = &resolved->targets;
+    recipient->is_direct = resolved->direct.len > 0;
+    recipient->remote_count = recipient->is_direct ? 1 : targets->outside_count;
+    if (recipient->remote_count == 0) {
+        return;
+    }
+    recipient->remotes =
+        ph_arena_alloc(&delivery->arena, recipient->remote_count * sizeof(struct ph_remote *));
+    if (recipient->is_direct) {
+        recipient->remotes[0] = keep_remote(delivery, resolved->direct);
+        recipient->remotes[0]->is_local = resolved->domain.len > 0 && targets->outside_count == 0;
+        return;
+    }
+    for (unsigned i = 0; i < targets->outside_count; i++) {
+        recipient->remotes[i] = keep_remote(delivery, targets->outside[i].address);
+    }
+    recipient->domain = ph_arena_bytes(&delivery->arena, resolved->domain);
+    if (targets->address.len > 0) {
+        const struct ph_srs_key key = ph_sending_key(delivery->shared);
+        const char *text = ph_arena_printf(&delivery->lookup, "loop=%s",
+                                           ph_arena_strdup(&delivery->lookup, targets->address));
+        ph_srs_digest(&key, ph_bytes_str(text), &delivery->lookup, recipient->loop_token);
+    }
+}
+
+/* Sets is_loop of the mailboxes of all recipients whose own is_loop has that value. */
+static void mark_mailboxes(struct ph_delivery *delivery, bool is_loop)
+{
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
+        for (unsigned k = 0; recipient->is_loop == is_loop && k < recipient->target_count; k++) {
+            delivery->targets.list[recipient->targets[k]].is_loop = is_loop;
+        }
+    }
+}
+
+void ph_remotes_mark_loops(struct ph_delivery *delivery, struct ph_bytes header)
+{
+    struct ph_header_field field;
+    while (ph_header_next(&header, &field)) {
+        const struct ph_bytes token = ph_bytes_trim(field.value);
+        if (token.len != PH_SRS_DIGEST_LEN || !ph_header_is(&field, PH_BYTES("X-Loop"))) {
+            continue;
+        }
+        for (unsigned i = 0; i < delivery->recipient_count; i++) {
+            struct ph_delivery_recipient *recipient = &delivery->recipients[i];
+            recipient->is_loop =
+                recipient->is_loop || ph_bytes_eq(token, ph_bytes_str(recipient->loop_token));
+        }
+    }
+    mark_mailboxes(delivery, true);
+    mark_mailboxes(delivery, false);
+}
