@@ -119,6 +119,12 @@ static void put_head(struct ph_log_line *line, const struct ph_history *history,
     if (event->has_sender) {
         ph_log_bytes(line, "sender", event->sender);
     }
+    if (event->recipient != NULL) {
+        ph_log_str(line, "recipient", event->recipient);
+        if (event->remote_host[0] != '\0') {
+            ph_log_str(line, "remote", event->remote_host);
+        }
+    }
     if (event->size > 0) {
         ph_log_u64(line, "octets", event->size);
     }

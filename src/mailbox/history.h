@@ -38,14 +38,16 @@ struct ph_history_same {
 void ph_history_same_fini(struct ph_history_same *same);
 
 struct ph_history_event {
-    const char *name;            /* "stored", "read", "copied", "moved", "deleted", "refused" */
+    const char *name; /* "stored", "read", "copied", "moved", "deleted", "refused", or an outbound result */
     struct ph_bytes user;        /* whose mailbox it is */
     struct ph_bytes mailbox;     /* its name */
     const struct ph_mailbox *to; /* of a copy or a move; else NULL */
     uint64_t size;               /* octets; 0: not said */
     bool has_sender;             /* of a delivery */
     struct ph_bytes sender;
-    const char *reason; /* of mail that was refused, and has no id; else NULL */
+    const char *reason;      /* of mail that was refused and has no id, or a remote reply; else NULL */
+    const char *recipient;   /* of outbound mail; else NULL */
+    const char *remote_host; /* of outbound mail; may be empty */
     struct ph_history_ids ids;
     struct ph_history_same *same; /* NULL: of a line by itself */
 };

@@ -2,6 +2,17 @@
 
 sources = files(
   'route/domain.c',
+  'runner/attempt.c',
+  'runner/batch.c',
+  'runner/connection.c',
+  'runner/destination.c',
+  'runner/dsn.c',
+  'runner/hosts.c',
+  'runner/local.c',
+  'runner/notice.c',
+  'runner/report.c',
+  'runner/runner.c',
+  'runner/schedule.c',
   'smtp/client.c',
   'smtp/clients.c',
   'smtp/envelope.c',
@@ -15,6 +26,8 @@ sources = files(
 )
 needs = [idn2, openssl]
 unit_tests = files(
+  'runner/dsn_test.c',
+  'runner/schedule_test.c',
   'smtp/wire_test.c',
 )
 fuzzers = files(

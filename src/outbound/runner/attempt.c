@@ -1,0 +1,284 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One attempt at a message: the route lookups at its start, and the DSN and the next due time at its end.
+ *
+ * Recipients whose routes are known immediately are grouped across domains. A slow lookup delays only its own domain.
+ */
+#include "base/mem.h"
+#include "outbound/runner/runner-private.h"
+
+bool ph_attempt_is_tracked(const struct ph_attempt *attempt)
+{
+    const struct ph_runner_tracker *tracker = &attempt->runner->options.tracker;
+    return tracker->is_tracked != NULL && tracker->is_tracked(attempt->message);
+}
+
+void ph_attempt_record(struct ph_attempt *attempt, const struct ph_queue_outcome *outcomes, size_t count,
+                       void (*done)(void *ctx, int result), void *ctx)
+{
+    const struct ph_runner_options *options = &attempt->runner->options;
+    struct ph_error err = {0};
+    if (ph_attempt_is_tracked(attempt) && !attempt->runner->is_ended &&
+        options->tracker.track(options->tracker.ctx, attempt->message, outcomes, (unsigned)count, &err) !=
+            PH_OK) {
+        ph_report_error(attempt, "delivery-status-failed", &err);
+    }
+    ph_queue_record(options->queue, attempt->item, outcomes, (unsigned)count, done, ctx);
+}
+
+/* ---- Routing ---- */
+
+static const char *domain_of(const struct ph_queue_message *message, unsigned recipient)
+{
+    const char *at = strrchr(message->recipients[recipient].address, '@');
+    return at == NULL ? "" : at + 1;
+}
+
+static int compare_domains(const void *one_ptr, const void *other_ptr, void *message)
+{
+    const unsigned one = *(const unsigned *)one_ptr;
+    const unsigned other = *(const unsigned *)other_ptr;
+    const int order = strcasecmp(domain_of(message, one), domain_of(message, other));
+    return order != 0 ? order : (one > other) - (one < other);
+}
+
+static void on_route(void *ctx, struct ph_route *route, const struct ph_queue_result *failure)
+{
+    struct ph_batch *batch = ctx;
+    struct ph_attempt *attempt = batch->attempt;
+    struct ph_runner *runner = attempt->runner;
+    batch->route = route;
+    runner->references++;
+    ph_runner_lock(runner);
+    const bool is_stopping = runner->is_stopping;
+    if (is_stopping) {
+        attempt->is_skipped = true;
+    } else if (route == NULL) {
+        ph_batch_give_up(batch, failure);
+    } else if (attempt->is_routing) {
+        ph_list_append(&attempt->routed, &batch->link);
+    } else {
+        ph_destination_add(batch, route, NULL);
+    }
+    ph_runner_unlock(runner);
+    if (is_stopping) {
+        ph_batch_end(batch);
+    }
+    ph_runner_unref(runner);
+}
+
+void ph_attempt_route(struct ph_attempt *attempt, unsigned *recipients, size_t count)
+{
+    struct ph_runner *runner = attempt->runner;
+    const struct ph_queue_message *message = attempt->message;
+    qsort_r(recipients, count, sizeof *recipients, compare_domains, (void *)message);
+    for (size_t at = 0; at < count;) {
+        const char *domain = domain_of(message, recipients[at]);
+        struct ph_batch *batch = ph_batch_new(attempt);
+        do {
+            ph_array_push(&batch->recipients, recipients[at++]);
+        } while (at < count && strcasecmp(domain, domain_of(message, recipients[at])) == 0);
+        ph_router_find(runner->options.router, message->sender, domain, on_route, batch);
+    }
+    ph_runner_lock(runner);
+    attempt->is_routing = false;
+    for (struct ph_link *link; (link = ph_list_pop(&attempt->routed)) != NULL;) {
+        struct ph_batch *batch = PH_OWNER(link, struct ph_batch, link);
+        ph_destination_add(batch, batch->route, NULL);
+    }
+    ph_runner_unlock(runner);
+    ph_attempt_release(attempt);
+}
+
+unsigned *ph_attempt_list_pending(const struct ph_attempt *attempt, size_t *out_count)
+{
+    const struct ph_queue_message *message = attempt->message;
+    unsigned *pending = ph_alloc((message->recipient_count + 1U) * sizeof *pending);
+    *out_count = 0;
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        if (message->recipients[i].result.state == PH_QUEUE_PENDING) {
+            pending[(*out_count)++] = i;
+        }
+    }
+    return pending;
+}
+
+void ph_attempt_begin(struct ph_runner *runner, struct ph_queue_item *item)
+{
+    const struct ph_queue_message *message = ph_queue_item_message(item);
+    struct ph_attempt *attempt =
+        ph_zalloc(sizeof *attempt + message->recipient_count * sizeof attempt->recipients[0]);
+    runner->references++;
+    attempt->runner = runner;
+    attempt->item = item;
+    attempt->message = message;
+    attempt->parts = 1;
+    attempt->is_routing = true;
+    attempt->is_fresh = message->attempts == 0;
+    attempt->is_last =
+        ph_real_us(runner->options.clock) >= ph_retry_expiry_us(&runner->options.schedule, message);
+    attempt->is_forced = attempt->is_last || ph_queue_item_is_forced(item);
+    attempt->has_warned = message->has_delay_warning;
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        attempt->recipients[i].last_reply = ph_report_hash_reply(&message->recipients[i].result);
+    }
+    /* Only a delayed message can have local recipients. */
+    attempt->job.run = ph_attempt_deliver_local;
+    if (message->not_before_us == 0 || !ph_runner_submit(runner, &attempt->job, attempt->is_fresh)) {
+        size_t count;
+        unsigned *pending = ph_attempt_list_pending(attempt, &count);
+        ph_attempt_route(attempt, pending, count);
+        free(pending);
+    }
+}
+
+/* ---- The end ---- */
+
+static void free_attempt(struct ph_attempt *attempt)
+{
+    struct ph_runner *runner = attempt->runner;
+    free(attempt);
+    ph_runner_unref(runner);
+}
+
+/* A message that was not fully tried is due again as soon as the queue allows it. */
+static void finish(struct ph_attempt *attempt)
+{
+    const struct ph_runner_options *options = &attempt->runner->options;
+    if (!attempt->runner->is_ended) {
+        const uint64_t now_us = ph_real_us(options->clock);
+        const uint64_t next_us = attempt->is_skipped
+                                     ? now_us + PH_RETRY_SECOND_US
+                                     : ph_retry_next_us(&options->schedule, attempt->message, now_us);
+        ph_queue_finish(options->queue, attempt->item, next_us, attempt->has_warned);
+    }
+    free_attempt(attempt);
+}
+
+static void on_failures_recorded(void *ctx, int result)
+{
+    (void)result;
+    struct ph_attempt *attempt = ctx;
+    struct ph_runner *runner = attempt->runner;
+    runner->references++;
+    finish(attempt);
+    ph_runner_end_write(runner);
+    ph_runner_unref(runner);
+}
+
+static bool is_warning_due(const struct ph_attempt *attempt)
+{
+    const struct ph_runner_options *options = &attempt->runner->options;
+    return !attempt->is_skipped &&
+           ph_retry_is_warning_due(&options->schedule, attempt->message, ph_real_us(options->clock));
+}
+
+/* Returns false if there is nothing to conclude about the recipient. */
+static bool find_action(const struct ph_attempt *attempt, unsigned recipient, bool is_late,
+                        enum ph_dsn_action *out_action)
+{
+    if (attempt->message->recipients[recipient].result.state != PH_QUEUE_PENDING) {
+        return false;
+    }
+    if (attempt->recipients[recipient].has_failed) {
+        *out_action = PH_DSN_FAILED;
+        return true;
+    }
+    if (attempt->is_last && !attempt->is_skipped) {
+        *out_action = PH_DSN_EXPIRED;
+        return true;
+    }
+    *out_action = PH_DSN_DELAYED;
+    return is_late && ph_notice_is_wanted(attempt->message, recipient, PH_DSN_DELAYED);
+}
+
+static bool store_notice(struct ph_attempt *attempt, bool is_late)
+{
+    const struct ph_queue_message *message = attempt->message;
+    PH_ARRAY(struct ph_dsn_entry) entries = {0};
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        enum ph_dsn_action action;
+        if (find_action(attempt, i, is_late, &action) && ph_notice_is_wanted(message, i, action)) {
+            ph_array_push(&entries, (struct ph_dsn_entry){i, action, &message->recipients[i].result});
+        }
+    }
+    const bool is_stored = entries.count == 0 || ph_notice_send(attempt, entries.items, entries.count);
+    ph_array_fini(&entries);
+    return is_stored;
+}
+
+/* Makes the failures final, and finishes the attempt once that is durable. */
+static void record_failures(struct ph_attempt *attempt)
+{
+    const struct ph_queue_message *message = attempt->message;
+    PH_ARRAY(struct ph_queue_outcome) outcomes = {0};
+    struct ph_arena arena; /* the queue replaces the texts that these outcomes repeat */
+    ph_arena_init(&arena, 0);
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        enum ph_dsn_action action;
+        if (!find_action(attempt, i, false, &action)) {
+            continue;
+        }
+        struct ph_queue_outcome outcome = {i, message->recipients[i].result};
+        outcome.result.state = PH_QUEUE_FAILED;
+        outcome.result.remote_host = ph_arena_strdup(&arena, ph_bytes_str(outcome.result.remote_host));
+        outcome.result.reply = ph_arena_strdup(&arena, ph_bytes_str(outcome.result.reply));
+        if (action == PH_DSN_EXPIRED) {
+            ph_report_outcome(attempt, &outcome, true, NULL);
+        }
+        ph_array_push(&outcomes, outcome);
+    }
+    if (outcomes.count > 0) {
+        ph_attempt_record(attempt, outcomes.items, outcomes.count, on_failures_recorded, attempt);
+    } else {
+        on_failures_recorded(attempt, PH_OK);
+    }
+    ph_array_fini(&outcomes);
+    ph_arena_fini(&arena);
+}
+
+/* If the DSN cannot be stored, the recipients stay pending, and a later attempt reports them. */
+static void conclude(struct ph_job *job)
+{
+    struct ph_attempt *attempt = PH_OWNER(job, struct ph_attempt, job);
+    const struct ph_runner *runner = attempt->runner;
+    const bool is_late = is_warning_due(attempt);
+    if (!runner->is_ended && ph_queue_may_send(runner->options.queue, attempt->item) &&
+        store_notice(attempt, is_late)) {
+        attempt->has_warned |= is_late;
+        record_failures(attempt);
+    } else {
+        on_failures_recorded(attempt, PH_OK);
+    }
+}
+
+static bool needs_conclusion(const struct ph_attempt *attempt)
+{
+    const bool is_late = is_warning_due(attempt);
+    for (unsigned i = 0; i < attempt->message->recipient_count; i++) {
+        enum ph_dsn_action action;
+        if (find_action(attempt, i, is_late, &action)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void ph_attempt_release(struct ph_attempt *attempt)
+{
+    if (--attempt->parts > 0) {
+        return;
+    }
+    struct ph_runner *runner = attempt->runner;
+    runner->references++;
+    if (!ph_runner_begin_write(runner)) {
+        free_attempt(attempt);
+    } else {
+        attempt->job.run = conclude;
+        if (!needs_conclusion(attempt) || !ph_runner_submit(runner, &attempt->job, attempt->is_fresh)) {
+            finish(attempt);
+        }
+        ph_runner_end_write(runner);
+    }
+    ph_runner_unref(runner);
+}

@@ -1,0 +1,330 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A DSN has three parts: an explanation, the report for programs, and the original message or its header. Every text
+ * that comes from a peer passes through put_text or put_wrapped, so it cannot start a line, a field or a part.
+ */
+#include "outbound/runner/dsn.h"
+
+#include "base/utf8.h"
+#include "delivery/original.h"
+#include "mime/date.h"
+
+enum { LINE_COLUMNS = 76, TEXT_BYTES_MAX = 900 };
+
+static const struct {
+    const char *name;
+    const char *subject;
+    const char *explanation;
+    const char *status; /* if the result has none */
+} actions[] = {
+    [PH_DSN_FAILED] = {"failed", "Undelivered mail returned to sender",
+                       "Your message could not be delivered to the following recipients.\r\n"
+                       "The error is permanent, so there will be no further attempt.",
+                       "5.0.0"},
+    [PH_DSN_EXPIRED] = {"failed", "Undelivered mail returned to sender",
+                        "Your message could not be delivered to the following recipients in the time\r\n"
+                        "allowed. There will be no further attempt. The last error is shown.",
+                        "4.4.7"},
+    [PH_DSN_DELAYED] = {"delayed", "Delayed mail (still being retried)",
+                        "Your message has not yet been delivered to the following recipients.\r\n"
+                        "You do not need to send it again. The server will keep trying until",
+                        "4.0.0"},
+    [PH_DSN_RELAYED] = {"relayed", "Successful mail delivery report",
+                        "Your message was accepted by the mail server of the following recipients.\r\n"
+                        "That server does not send delivery reports, so this is the last one.",
+                        "2.0.0"},
+};
+
+struct writer {
+    const struct ph_dsn *dsn;
+    struct ph_buf *out;
+    char id[PH_UUID_TEXT_LEN + 1];
+    bool is_utf8;
+    bool is_8bit;
+    bool is_whole;            /* the whole message is returned, not only its header */
+    struct ph_bytes returned; /* empty: no third part */
+};
+
+bool ph_dsn_is_requested(unsigned notify, enum ph_dsn_action action)
+{
+    if (notify == 0) {
+        notify = PH_NOTIFY_FAILURE | PH_NOTIFY_DELAY;
+    }
+    if (action <= PH_DSN_EXPIRED) {
+        return (notify & PH_NOTIFY_FAILURE) != 0;
+    }
+    return (notify & (action == PH_DSN_DELAYED ? PH_NOTIFY_DELAY : PH_NOTIFY_SUCCESS)) != 0;
+}
+
+enum ph_dsn_action ph_dsn_most_serious(const struct ph_dsn *dsn)
+{
+    enum ph_dsn_action action = PH_DSN_RELAYED;
+    for (size_t i = 0; i < dsn->entry_count; i++) {
+        action = dsn->entries[i].action < action ? dsn->entries[i].action : action;
+    }
+    return action;
+}
+
+/* ---- Untrusted text ---- */
+
+static void put_bytes(const struct writer *writer, struct ph_bytes text)
+{
+    text = ph_bytes_first(text, TEXT_BYTES_MAX);
+    while (text.len > 0) {
+        const uint8_t *start = text.ptr;
+        const size_t before = text.len;
+        uint32_t code = 0;
+        bool is_valid = ph_utf8_next(&text, &code);
+        if (is_valid && ((code >= ' ' && code < 0x7F) || (writer->is_utf8 && code >= 0xA0))) {
+            ph_buf_append(writer->out, start, before - text.len);
+        } else {
+            ph_buf_byte(writer->out, '?');
+        }
+    }
+}
+
+static void put_text(const struct writer *writer, const char *text)
+{
+    put_bytes(writer, ph_bytes_str(text));
+}
+
+/* Writes each word after a space, starting at COLUMN, and ends the line. Further lines are indented. */
+static void put_wrapped(const struct writer *writer, const char *text, size_t column)
+{
+    static const char indent[] = "\r\n   ";
+    const size_t margin = sizeof indent - 3;
+    struct ph_bytes rest = ph_bytes_first(ph_bytes_str(text), TEXT_BYTES_MAX);
+    bool is_first = true;
+    for (struct ph_bytes word; (word = ph_bytes_next_word(&rest)).len > 0; is_first = false) {
+        if (!is_first && column + 1 + word.len > LINE_COLUMNS) {
+            ph_buf_str(writer->out, indent);
+            column = margin;
+        }
+        ph_buf_byte(writer->out, ' ');
+        put_bytes(writer, word);
+        column += 1 + word.len;
+    }
+    ph_buf_str(writer->out, "\r\n");
+}
+
+static void put_field(const struct writer *writer, const char *start, const char *text)
+{
+    ph_buf_str(writer->out, start);
+    put_text(writer, text);
+    ph_buf_str(writer->out, "\r\n");
+}
+
+static void put_date(const struct writer *writer, const char *start, uint64_t unix_us)
+{
+    ph_buf_str(writer->out, start);
+    ph_date_put(writer->out, unix_us);
+    ph_buf_str(writer->out, "\r\n");
+}
+
+/* ---- The original ---- */
+
+/* Returns the complete fields at the start of CONTENT. IS_COMPLETE: no content follows. */
+static struct ph_bytes header_of(struct ph_bytes content, bool is_complete)
+{
+    size_t field = 0;
+    for (size_t at = 0; at < content.len;) {
+        struct ph_bytes rest = ph_bytes_from(content, at);
+        size_t len = ph_bytes_find_crlf(rest);
+        if (len == 0) {
+            return ph_bytes_first(content, at);
+        }
+        if (rest.ptr[0] != ' ' && rest.ptr[0] != '\t') {
+            field = at;
+        }
+        at += len + 2;
+    }
+    return is_complete ? content : ph_bytes_first(content, field);
+}
+
+static bool is_ascii(const char *text)
+{
+    return ph_utf8_is_ascii(ph_bytes_str(text));
+}
+
+static bool needs_utf8(const struct ph_dsn *dsn)
+{
+    bool has_utf8 = dsn->message->needs_utf8 || !is_ascii(dsn->message->sender);
+    for (size_t i = 0; !has_utf8 && i < dsn->entry_count; i++) {
+        has_utf8 = !is_ascii(dsn->message->recipients[dsn->entries[i].recipient].address);
+    }
+    return has_utf8;
+}
+
+/* Only a failure returns the body (RFC 3461 section 4.3), and only all of it. */
+static void choose_form(struct writer *writer)
+{
+    const struct ph_dsn *dsn = writer->dsn;
+    const bool is_complete = dsn->original.len >= dsn->message->size;
+    writer->is_whole =
+        is_complete && dsn->message->ret != PH_RETURN_HEADERS && ph_dsn_most_serious(dsn) <= PH_DSN_EXPIRED;
+    writer->returned = writer->is_whole ? dsn->original : header_of(dsn->original, is_complete);
+    writer->is_utf8 = needs_utf8(dsn);
+    writer->is_8bit = writer->is_utf8 || !ph_utf8_is_ascii(writer->returned);
+}
+
+/* ---- The parts ---- */
+
+static void put_encoding(const struct writer *writer)
+{
+    ph_buf_str(writer->out, writer->is_8bit ? "Content-Transfer-Encoding: 8bit\r\n\r\n" : "\r\n");
+}
+
+static void begin_part(const struct writer *writer, const char *type)
+{
+    ph_buf_printf(writer->out, "\r\n--%s\r\nContent-Type: %s\r\n", writer->id, type);
+    put_encoding(writer);
+}
+
+static const char *report_type(const struct writer *writer)
+{
+    return writer->is_utf8 ? "message/global-delivery-status" : "message/delivery-status";
+}
+
+/* Lets a mail client show the DSN in the thread of the original. */
+static void put_references(const struct writer *writer)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_original original;
+    ph_original_read(header_of(writer->returned, true), &arena, &original);
+    static const char *const names[] = {"In-Reply-To: ", "References: "};
+    for (size_t i = 0; original.message_id.len > 0 && i < 2; i++) {
+        ph_buf_str(writer->out, names[i]);
+        put_bytes(writer, original.message_id);
+        ph_buf_str(writer->out, "\r\n");
+    }
+    ph_arena_fini(&arena);
+}
+
+static void put_header(const struct writer *writer)
+{
+    const struct ph_dsn *dsn = writer->dsn;
+    struct ph_buf *out = writer->out;
+    put_date(writer, "Date: ", dsn->now_us);
+    ph_buf_printf(out, "From: Mail Delivery System <MAILER-DAEMON@%s>\r\nTo: <", dsn->hostname);
+    put_text(writer, dsn->message->sender);
+    ph_buf_printf(out, ">\r\nSubject: %s\r\nMessage-ID: <%s@%s>\r\n",
+                  actions[ph_dsn_most_serious(dsn)].subject, writer->id, dsn->hostname);
+    put_references(writer);
+    ph_buf_printf(out,
+                  "Auto-Submitted: auto-replied\r\nMIME-Version: 1.0\r\n"
+                  "Content-Type: multipart/report; report-type=%s;\r\n boundary=\"%s\"\r\n",
+                  report_type(writer) + strlen("message/"), writer->id);
+    put_encoding(writer);
+    ph_buf_str(out, "This is a delivery status notification in MIME format.\r\n");
+}
+
+static void explain_entry(const struct writer *writer, const struct ph_dsn_entry *entry)
+{
+    const struct ph_queue_result *result = entry->result;
+    put_field(writer, "\r\n  ", writer->dsn->message->recipients[entry->recipient].address);
+    if (result->is_remote_reply && result->remote_host[0] != '\0') {
+        ph_buf_str(writer->out, "    The server ");
+        put_text(writer, result->remote_host);
+        ph_buf_str(writer->out, " replied:\r\n");
+    }
+    if (result->reply[0] != '\0') {
+        ph_buf_str(writer->out, "   ");
+        put_wrapped(writer, result->reply, 3);
+    }
+}
+
+static void explain_action(const struct writer *writer, enum ph_dsn_action action)
+{
+    const struct ph_dsn *dsn = writer->dsn;
+    bool has_begun = false;
+    for (size_t i = 0; i < dsn->entry_count; i++) {
+        if (dsn->entries[i].action != action) {
+            continue;
+        }
+        if (!has_begun) {
+            has_begun = true;
+            ph_buf_printf(writer->out, "\r\n%s\r\n", actions[action].explanation);
+            if (action == PH_DSN_DELAYED) {
+                ph_date_put(writer->out, dsn->expiry_us);
+                ph_buf_str(writer->out, ".\r\n");
+            }
+        }
+        explain_entry(writer, &dsn->entries[i]);
+    }
+}
+
+static void put_explanation(const struct writer *writer)
+{
+    begin_part(writer, "text/plain; charset=utf-8");
+    ph_buf_printf(writer->out, "This is the mail server %s.\r\n", writer->dsn->hostname);
+    for (unsigned action = PH_DSN_FAILED; action <= PH_DSN_RELAYED; action++) {
+        explain_action(writer, action);
+    }
+    if (writer->returned.len > 0) {
+        ph_buf_printf(writer->out, "\r\n%s message is attached.\r\n",
+                      writer->is_whole ? "Your" : "The header of your");
+    }
+}
+
+/* The fields are in the order of RFC 3464 section 2.3. */
+static void report_entry(const struct writer *writer, const struct ph_dsn_entry *entry)
+{
+    const struct ph_queue_recipient *recipient = &writer->dsn->message->recipients[entry->recipient];
+    const struct ph_queue_result *result = entry->result;
+    ph_buf_str(writer->out, "\r\n");
+    if (recipient->original[0] != '\0') {
+        put_field(writer, "Original-Recipient: ", recipient->original);
+    }
+    put_field(writer, is_ascii(recipient->address) ? "Final-Recipient: rfc822; " : "Final-Recipient: utf-8; ",
+              recipient->address);
+    put_field(writer, "Action: ", actions[entry->action].name);
+    put_field(writer, "Status: ", result->status[0] != '\0' ? result->status : actions[entry->action].status);
+    if (result->remote_host[0] != '\0') {
+        put_field(writer, "Remote-MTA: dns; ", result->remote_host);
+    }
+    if (result->reply[0] != '\0') {
+        const char *start =
+            result->is_remote_reply ? "Diagnostic-Code: smtp;" : "Diagnostic-Code: X-Posthouse;";
+        ph_buf_str(writer->out, start);
+        put_wrapped(writer, result->reply, strlen(start));
+    }
+    put_date(writer, "Last-Attempt-Date: ", writer->dsn->now_us);
+    if (entry->action == PH_DSN_DELAYED) {
+        put_date(writer, "Will-Retry-Until: ", writer->dsn->expiry_us);
+    }
+}
+
+static void put_report(const struct writer *writer)
+{
+    const struct ph_dsn *dsn = writer->dsn;
+    begin_part(writer, report_type(writer));
+    if (dsn->message->envelope_id[0] != '\0') {
+        put_field(writer, "Original-Envelope-Id: ", dsn->message->envelope_id);
+    }
+    put_field(writer, "Reporting-MTA: dns; ", dsn->hostname);
+    put_date(writer, "Arrival-Date: ", dsn->message->queued_us);
+    char queue_id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&dsn->message->id, queue_id);
+    put_field(writer, "X-Posthouse-Queue-ID: ", queue_id);
+    for (size_t i = 0; i < dsn->entry_count; i++) {
+        report_entry(writer, &dsn->entries[i]);
+    }
+}
+
+void ph_dsn_write(const struct ph_dsn *dsn, struct ph_buf *out)
+{
+    static const char *const original_types[2][2] = {{"text/rfc822-headers", "message/rfc822"},
+                                                     {"message/global-headers", "message/global"}};
+    struct writer writer = {.dsn = dsn, .out = out};
+    ph_uuid_format(&dsn->id, writer.id);
+    choose_form(&writer);
+    put_header(&writer);
+    put_explanation(&writer);
+    put_report(&writer);
+    if (writer.returned.len > 0) {
+        begin_part(&writer, original_types[writer.is_utf8][writer.is_whole]);
+        ph_buf_bytes(out, writer.returned);
+    }
+    ph_buf_printf(out, "\r\n--%s--\r\n", writer.id);
+}

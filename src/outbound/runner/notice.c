@@ -1,0 +1,129 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Storing a DSN. It goes through the delivery layer like any message: into a local mailbox, or into the queue. Its
+ * sender is empty, so it never causes another DSN (RFC 5321 section 4.5.5).
+ */
+#include "base/wait.h"
+#include "delivery/sending.h"
+#include "outbound/runner/runner-private.h"
+
+enum { ENTRIES_MAX = 1000 }; /* per DSN, which keeps it under the message size limit */
+
+bool ph_notice_is_wanted(const struct ph_queue_message *message, unsigned recipient,
+                         enum ph_dsn_action action)
+{
+    return message->sender[0] != '\0' && ph_dsn_is_requested(message->recipients[recipient].notify, action);
+}
+
+/* Unreadable content must not prevent the DSN, which may be reporting exactly that. */
+static void read_original(const struct ph_attempt *attempt, struct ph_buf *out)
+{
+    const struct ph_runner_options *options = &attempt->runner->options;
+    struct ph_queue_reader *reader = NULL;
+    struct ph_error err = {0};
+    int result = ph_queue_reader_open(options->queue, attempt->item, &reader, &err);
+    while (result == PH_OK && out->len < options->limits.bounce_bytes) {
+        const size_t before = out->len;
+        result = ph_queue_read(reader, options->limits.bounce_bytes - before, out, &err);
+        if (out->len == before) {
+            break;
+        }
+    }
+    if (reader != NULL) {
+        ph_queue_reader_close(&reader);
+    }
+    if (result != PH_OK) {
+        ph_buf_clear(out);
+    }
+}
+
+static void on_stored(void *ctx, int result)
+{
+    ph_wait_done(ctx, result);
+}
+
+static int submit(struct ph_delivery *delivery, const struct ph_dsn *dsn, struct ph_error *err)
+{
+    static const struct ph_trace trace = {
+        .protocol = "local", .tls = "", .is_utf8 = true, .is_submission = true};
+    struct ph_buf text = PH_BUF(SIZE_MAX / 2);
+    ph_dsn_write(dsn, &text);
+    int result = ph_delivery_write(delivery, ph_buf_view(&text), err);
+    ph_buf_fini(&text);
+    if (result == PH_OK) {
+        struct ph_wait wait;
+        ph_wait_init(&wait);
+        ph_delivery_submit(delivery, &trace, on_stored, &wait);
+        result = ph_wait_end(&wait);
+        *err = *ph_delivery_error(delivery);
+    }
+    return result;
+}
+
+static int deliver(struct ph_attempt *attempt, const struct ph_dsn *dsn, struct ph_error *err)
+{
+    static const enum ph_runner_notice notices[] = {
+        [PH_DSN_FAILED] = PH_RUNNER_NOTICE_FAILURE,
+        [PH_DSN_EXPIRED] = PH_RUNNER_NOTICE_FAILURE,
+        [PH_DSN_DELAYED] = PH_RUNNER_NOTICE_DELAY,
+        [PH_DSN_RELAYED] = PH_RUNNER_NOTICE_RELAYED,
+    };
+    struct ph_delivery *delivery = ph_delivery_new(attempt->runner->options.deliveries, PH_BYTES(""));
+    ph_delivery_set_submitter(delivery, PH_SUBMITTER_SERVER, PH_BYTES(""));
+    unsigned index;
+    int result = ph_delivery_add_recipient(delivery, ph_bytes_str(dsn->message->sender), &index, err);
+    if (result == PH_OK) {
+        result = submit(delivery, dsn, err);
+    }
+    if (result == PH_OK) {
+        ph_report_notice(attempt, notices[ph_dsn_most_serious(dsn)], ph_delivery_id(delivery), NULL);
+    }
+    ph_delivery_free(&delivery);
+    return result;
+}
+
+static bool is_permanent(int result)
+{
+    return result == PH_ENOTFOUND || result == PH_EINVALID || result == PH_EDENIED ||
+           result == PH_ECONFLICT || result == PH_ELIMIT;
+}
+
+static bool send_one(struct ph_attempt *attempt, struct ph_dsn dsn)
+{
+    struct ph_error err = {0};
+    dsn.id = ph_uuid_gen_next(attempt->runner->options.ids);
+    int result = deliver(attempt, &dsn, &err);
+    if (result == PH_ELIMIT && dsn.original.len > 0) {
+        dsn.original.len = 0;
+        result = deliver(attempt, &dsn, &err);
+    }
+    if (is_permanent(result)) {
+        ph_report_notice(attempt, PH_RUNNER_NOTICE_DROPPED, NULL, err.text);
+    } else if (result != PH_OK) {
+        ph_report_error(attempt, "dsn-deferred", &err);
+        return false;
+    }
+    return true;
+}
+
+bool ph_notice_send(struct ph_attempt *attempt, const struct ph_dsn_entry *entries, size_t count)
+{
+    const struct ph_runner_options *options = &attempt->runner->options;
+    struct ph_buf original = PH_BUF(SIZE_MAX / 2);
+    read_original(attempt, &original);
+    struct ph_dsn dsn = {
+        .hostname = options->hostname,
+        .now_us = ph_real_us(options->clock),
+        .expiry_us = ph_retry_expiry_us(&options->schedule, attempt->message),
+        .message = attempt->message,
+        .original = ph_buf_view(&original),
+    };
+    bool is_done = true;
+    for (size_t at = 0; is_done && at < count; at += ENTRIES_MAX) {
+        dsn.entries = entries + at;
+        dsn.entry_count = count - at < ENTRIES_MAX ? count - at : ENTRIES_MAX;
+        is_done = send_one(attempt, dsn);
+    }
+    ph_buf_fini(&original);
+    return is_done;
+}
