@@ -4,7 +4,9 @@
  */
 #include "app/config/check.h"
 
+#include <arpa/inet.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { KEY_PATH_MAX = 256 };
 
@@ -181,8 +183,27 @@ static void check_history(struct ph_config_document *document)
     }
 }
 
+static void check_source(struct ph_config_document *document, const char *key, int family)
+{
+    int node = find_key(document, "outbound", key);
+    if (is_empty(document, node)) {
+        return;
+    }
+    char *text = ph_bytes_dup(ph_config_node_text(document, node));
+    struct in6_addr address;
+    if (inet_pton(family, text, &address) != 1) {
+        char path[KEY_PATH_MAX];
+        snprintf(path, sizeof path, "outbound.%s", key);
+        ph_config_document_problem(document, node, path, "expected an IPv%d address, found %.60s",
+                                   family == AF_INET ? 4 : 6, text);
+    }
+    free(text);
+}
+
 void ph_config_check_agreement(struct ph_config_document *document)
 {
+    check_source(document, "source_ipv4", AF_INET);
+    check_source(document, "source_ipv6", AF_INET6);
     if (says(document, "outbound", "mode", "relay")) {
         need(document, "outbound", "relay_host", "outbound.mode: relay");
     }

@@ -268,13 +268,14 @@ static void add_configured(struct path_list *list, const char *path)
     }
 }
 
-/* Allows the files for sending mail: relay credentials and the DNSSEC trust anchors. */
+/* Allows the files for sending mail: relay credentials, CAs and the DNSSEC trust anchors. */
 static void add_outbound(struct path_list *readable, const struct ph_config_root *root)
 {
     add_configured(readable, root->outbound.relay_credentials_file);
     for (unsigned i = 0; i < root->outbound.routes_count; i++) {
         add_configured(readable, root->outbound.routes[i].relay_credentials_file);
     }
+    add_configured(readable, root->outbound.ca_file);
     add_configured(readable, root->dns.trust_anchor_file);
 }
 
