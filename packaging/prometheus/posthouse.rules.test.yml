@@ -33,6 +33,10 @@ tests:
       - {series: 'posthouse_cassandra_node_requests_total{instance="mx1",datacenter="dc1",node="192.0.2.1"}', values: '0+60x120'}
       - {series: 'posthouse_cassandra_node_errors_total{instance="mx1",datacenter="dc1",node="192.0.2.1"}', values: '0+6x120'}
       - {series: 'posthouse_cassandra_refused_total{instance="mx1"}', values: '0+1x120'}
+      - {series: 'posthouse_outbound_messages{instance="mx1",state="deferred"}', values: '2000+0x120'}
+      - {series: 'posthouse_outbound_messages{instance="mx1",state="held"}', values: '5+0x120'}
+      - {series: 'posthouse_outbound_oldest_age_seconds{instance="mx1"}', values: '20000+60x120'}
+      - {series: 'posthouse_outbound_held_by_limit_total{instance="mx1"}', values: '0+0x10 5+0x110'}
     promql_expr_test:
       - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
         eval_time: 2h
@@ -48,9 +52,13 @@ tests:
           - {labels: '{alertname="PosthouseDiskFull",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseDown",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseLoginsUnavailable",severity="critical"}', value: 1}
+          - {labels: '{alertname="PosthouseOutboundMailHeld",severity="warning"}', value: 1}
+          - {labels: '{alertname="PosthouseOutboundQueueLarge",severity="warning"}', value: 1}
+          - {labels: '{alertname="PosthouseOutboundQueueOld",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthousePasswordsGuessed",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseSegmentsAway",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseSegmentsDamaged",severity="warning"}', value: 1}
+          - {labels: '{alertname="PosthouseSendingLimitExceeded",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseStatementsFail",severity="warning"}', value: 1}
           - {labels: '{alertname="PosthouseStoreBroken",severity="critical"}', value: 1}
           - {labels: '{alertname="PosthouseStoreDisagrees",severity="warning"}', value: 1}
@@ -91,6 +99,10 @@ tests:
       - {series: 'posthouse_cassandra_node_up{instance="mx1",datacenter="dc1",node="192.0.2.1"}', values: '0+0x120'}
       - {series: 'posthouse_cassandra_node_up{instance="mx2",datacenter="dc1",node="192.0.2.1"}', values: '1+0x120'}
       - {series: 'posthouse_cassandra_refused_total{instance="mx1"}', values: '0+0x120'}
+      - {series: 'posthouse_outbound_messages{instance="mx1",state="deferred"}', values: '40+0x120'}
+      - {series: 'posthouse_outbound_messages{instance="mx1",state="held"}', values: '0+0x10 5+0x20 0+0x90'}
+      - {series: 'posthouse_outbound_oldest_age_seconds{instance="mx1"}', values: '0+60x120'}
+      - {series: 'posthouse_outbound_held_by_limit_total{instance="mx1"}', values: '0+0x10 5+0x110'}
     promql_expr_test:
       - expr: ALERTS
         eval_time: 2h

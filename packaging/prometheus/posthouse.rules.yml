@@ -32,6 +32,43 @@ groups:
           summary: "The 99th percentile delivery time on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           action: "Check the disk or Cassandra. `posthouse_statement_duration_seconds` shows which statements are slow"
 
+      # ---- Outbound mail ----
+
+      - alert: PosthouseOutboundQueueLarge
+        expr: sum by (instance) (posthouse_outbound_messages{state!="held"}) > 1000
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} messages in its outbound queue"
+          action: "Run `posthouse queue list` to see who sends them and what the remote servers reply"
+
+      - alert: PosthouseOutboundQueueOld
+        expr: posthouse_outbound_oldest_age_seconds > 6 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A message on {{ $labels.instance }} has been queued for {{ $value | humanizeDuration }}"
+          action: "Run `posthouse queue list --state deferred` to see the last remote replies"
+
+      # It lasts while mail is held, for up to a day after the last message that exceeded a limit.
+      - alert: PosthouseSendingLimitExceeded
+        expr: |
+          (increase(posthouse_outbound_held_by_limit_total[1d]) > 0
+            or posthouse_outbound_held_by_limit_total > 0 unless posthouse_outbound_held_by_limit_total offset 1h)
+            and on (instance) posthouse_outbound_messages{state="held"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} holds mail because a sender exceeded a sending limit"
+          action: "The account may be compromised. Run `posthouse queue list --state held`, then `queue release` or `queue delete` with --user"
+
+      - alert: PosthouseOutboundMailHeld
+        expr: posthouse_outbound_messages{state="held"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} messages on hold"
+          action: "Held mail is not sent. Run `posthouse queue list --state held`, then release or delete it"
+
       # ---- Users ----
 
       - alert: PosthouseLoginsUnavailable
