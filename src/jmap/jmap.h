@@ -34,6 +34,8 @@ struct ph_jmap {
     struct ph_accounts *accounts;
     struct ph_auth *auth;
     struct ph_deliveries *deliveries;
+    struct ph_db *db; /* these two are used only if the deliveries can send */
+    struct ph_queue *queue;
     const struct ph_clock *clock;
     const struct ph_log *log;
     struct ph_metrics *metrics; /* with the protocol "jmap"; NULL: nothing is counted */

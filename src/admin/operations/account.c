@@ -3,6 +3,7 @@
 #include "admin/operations/operations-private.h"
 #include "auth/address.h"
 #include "base/mem.h"
+#include "jmap/account/submission_track.h"
 #include "mailbox/hidden.h"
 
 enum { PASSWORD_MAX = 4096 };
@@ -163,6 +164,9 @@ int ph_op_user_remove(struct ph_operation *op)
     }
     if (result == PH_OK) {
         result = ph_op_quota_remove(op, PH_QUOTA_USER, user);
+    }
+    if (result == PH_OK) {
+        result = ph_submission_remove_user(op->admin->db, user, op->err);
     }
     return result == PH_OK ? delete_mail(op, user) : result; /* what was delivered between the two */
 }

@@ -148,6 +148,8 @@ void ph_server_fill_contexts(struct ph_server *server)
         .accounts = server->layers.accounts,
         .auth = server->layers.auth,
         .deliveries = server->layers.deliveries,
+        .db = server->layers.db,
+        .queue = server->layers.queue,
         .clock = &ph_clock_system,
         .log = &server->log,
         .metrics = ph_pool_metrics(server->pool),

@@ -1,63 +1,27 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Sending (RFC 8621 sections 6 and 7): to recipients on this server, at once. Mail for elsewhere is refused, as the submission port refuses it. A
- * submission is over when it is answered, so there is none to be found afterwards.
+ * Checks and sends the message of an EmailSubmission (RFC 8621 section 7.5). Local recipients get it immediately, unless it is
+ * delayed. Other recipients go through the outbound queue, and are refused if sending is off.
  */
+#include "jmap/account/submission.h"
+
+#include "base/utf8.h"
 #include "base/wait.h"
+#include "delivery/sending.h"
 #include "jmap/account/identity.h"
+#include "jmap/account/submission_log.h"
 #include "jmap/blob/blobs.h"
-#include "jmap/core/budget.h"
-#include "jmap/core/query.h"
-#include "jmap/email/compose.h"
 #include "jmap/email/email.h"
 #include "jmap/email/mail.h"
-#include "jmap/methods.h"
 
-#define STATE "0" /* nothing of it changes */
 #define FROM "header:From:asAddresses:all"
 #define SENDER "header:Sender:asAddresses:all"
 
 enum { FROM_MAX = 100 }; /* addresses of one field that are looked up */
 
-int ph_jmap_submission_get(struct ph_jmap_call *call)
-{
-    return ph_jmap_answer_get(call, STATE, json_array());
-}
-
-static int check_state(struct ph_jmap_call *call, const char *name)
-{
-    const char *since;
-    int result = ph_jmap_string(call, name, &since);
-    return result != PH_OK || (since != NULL && strcmp(since, STATE) == 0)
-               ? result
-               : ph_jmap_refuse(call, "cannotCalculateChanges", "%s is not a valid EmailSubmission state",
-                                name);
-}
-
-int ph_jmap_submission_changes(struct ph_jmap_call *call)
-{
-    json_object_update_new(call->answer,
-                           json_pack("{s:s, s:s, s:b, s:[], s:[], s:[]}", "oldState", STATE, "newState",
-                                     STATE, "hasMoreChanges", 0, "created", "updated", "destroyed"));
-    return check_state(call, "sinceState");
-}
-
-static const struct ph_jmap_results none = {.state = STATE};
-
-int ph_jmap_submission_query(struct ph_jmap_call *call)
-{
-    return ph_jmap_answer_query(call, &none);
-}
-
-int ph_jmap_submission_query_changes(struct ph_jmap_call *call)
-{
-    int result = check_state(call, "sinceQueryState");
-    return result == PH_OK ? ph_jmap_answer_query_changes(call, &none, NULL, 0) : result;
-}
-
 /* ---- Recipients ---- */
 
-/* Of the envelope, or of the message's To, Cc and Bcc: the names of an object, a new reference. */
+/* Returns {address: parameters} from the envelope, or else from To, Cc and Bcc, as a new reference. */
 static json_t *recipients_of(const json_t *record, const json_t *header)
 {
     static const char *const fields[] = {"to", "cc", "bcc"};
@@ -69,14 +33,15 @@ static json_t *recipients_of(const json_t *record, const json_t *header)
     json_array_foreach(given, index, address)
     {
         const char *email = json_string_value(json_object_get(address, "email"));
+        json_t *parameters = json_object_get(address, "parameters");
         if (email != NULL) {
-            json_object_set_new(all, email, json_true());
+            json_object_set(all, email, parameters == NULL ? json_null() : parameters);
         }
     }
     for (size_t i = 0; given == NULL && i < sizeof fields / sizeof fields[0]; i++) {
         json_array_foreach(json_object_get(header, fields[i]), index, address)
         {
-            json_object_set_new(all, json_string_value(json_object_get(address, "email")), json_true());
+            json_object_set_new(all, json_string_value(json_object_get(address, "email")), json_null());
         }
     }
     return all;
@@ -150,32 +115,93 @@ static int write_message(struct ph_jmap_message *message, struct ph_delivery *de
     return refuse_lines(refusal, result, &outgoing);
 }
 
+/* Lists EMAIL among the invalid recipients. */
+static void refuse_recipient(struct ph_jmap_call *call, const char *email, int result,
+                             struct ph_jmap_refusal *refusal)
+{
+    if (refusal->missing_blobs == NULL) {
+        const char *text = result == PH_EDENIED ? "this server delivers only to local users" : "no such user";
+        bool is_malformed = result == PH_EINVALID && ph_deliveries_can_send(call->request->jmap->deliveries);
+        (void)refuse(refusal, "invalidRecipients", NULL, is_malformed ? "invalid address" : text);
+        refusal->missing_blobs = json_array();
+    }
+    json_array_append_new(refusal->missing_blobs, json_string(email));
+}
+
+/* The recipients get their indexes in the order of RECIPIENTS. */
 static int add_recipients(struct ph_jmap_call *call, struct ph_delivery *delivery, const json_t *recipients,
                           struct ph_jmap_refusal *refusal)
 {
     const char *email;
-    json_t *ignored;
+    json_t *parameters;
     if (json_object_size(recipients) == 0) {
         return refuse(refusal, "noRecipients", NULL, "the message has no recipients");
     }
     if (json_object_size(recipients) > call->request->jmap->recipients_max) {
         return refuse(refusal, "tooManyRecipients", NULL, "the message has too many recipients");
     }
-    json_object_foreach((json_t *)(uintptr_t)recipients, email, ignored)
+    json_object_foreach((json_t *)(uintptr_t)recipients, email, parameters)
     {
         unsigned index;
         int result = ph_delivery_add_recipient(delivery, ph_bytes_str(email), &index, call->err);
         if (result == PH_EDENIED || result == PH_ENOTFOUND || result == PH_EINVALID) {
-            (void)refuse(refusal, "invalidRecipients", NULL,
-                         result == PH_EDENIED ? "this server delivers only to local users" : "no such user");
-            refusal->missing_blobs = json_pack("[s]", email);
-            return PH_EINVALID;
-        }
-        if (result != PH_OK) {
+            refuse_recipient(call, email, result, refusal);
+        } else if (refusal->type == NULL && result != PH_OK) {
             return result;
+        } else if (refusal->type == NULL && ph_deliveries_can_send(call->request->jmap->deliveries)) {
+            const char *wrong = ph_submission_apply_recipient(parameters, delivery, index);
+            if (wrong != NULL) {
+                return refuse(refusal, "invalidProperties", "envelope", wrong);
+            }
         }
     }
-    return PH_OK;
+    return refusal->type == NULL ? PH_OK : PH_EINVALID;
+}
+
+static bool needs_utf8(const char *sender, json_t *recipients)
+{
+    bool is_ascii = ph_utf8_is_ascii(ph_bytes_str(sender));
+    const char *email;
+    json_t *ignored;
+    json_object_foreach(recipients, email, ignored)
+    {
+        is_ascii = is_ascii && ph_utf8_is_ascii(ph_bytes_str(email));
+    }
+    return !is_ascii;
+}
+
+/* Returns the first event of a submission whose DELIVERY succeeded. Its member "created" has only the envelope so far. */
+static json_t *first_event(const struct ph_submission *submission, const struct ph_delivery *delivery,
+                           const char *sender, json_t *recipients)
+{
+    json_t *outcomes = json_object();
+    json_t *listed = json_array();
+    unsigned index = 0;
+    const char *email;
+    json_t *parameters;
+    json_object_foreach(recipients, email, parameters)
+    {
+        const char *queued = ph_delivery_queued_address(delivery, index);
+        json_array_append_new(listed, json_pack("{s:s, s:O}", "email", email, "parameters", parameters));
+        if (queued != NULL) {
+            json_object_set_new(outcomes, email, json_string(queued));
+        } else if (ph_delivery_recipient_result(delivery, index) == PH_OK) {
+            json_object_set_new(outcomes, email, ph_submission_status("250 2.0.0 Delivered", "yes"));
+        } else {
+            json_object_set_new(outcomes, email, ph_submission_status("554 5.4.6 Mail loop detected", "no"));
+        }
+        index++;
+    }
+    json_t *given = json_object_get(json_object_get(submission->given, "envelope"), "mailFrom");
+    json_t *event = json_pack("{s:o, s:{s:{s:{s:s, s:O?}, s:o}}}", "recipients", outcomes, "created",
+                              "envelope", "mailFrom", "email", sender, "parameters",
+                              json_object_get(given, "parameters"), "rcptTo", listed);
+    if (ph_delivery_queue_id(delivery) != NULL) {
+        char id[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(ph_delivery_queue_id(delivery), id);
+        json_object_set_new(event, "queueId", json_string(id));
+    }
+    return event;
 }
 
 /* What fails here the user is told at once: nobody comes again by himself. */
@@ -189,17 +215,22 @@ static void count(const struct ph_jmap *jmap, const struct ph_delivery *delivery
     }
 }
 
-static int deliver(struct ph_jmap_call *call, struct ph_jmap_message *message, const char *sender,
-                   const json_t *recipients, struct ph_jmap_refusal *refusal)
+static int deliver(struct ph_jmap_message *message, struct ph_submission *submission, const char *sender,
+                   json_t *recipients, struct ph_jmap_refusal *refusal)
 {
+    struct ph_jmap_call *call = message->call;
     const struct ph_jmap *jmap = call->request->jmap;
+    const bool can_send = ph_deliveries_can_send(jmap->deliveries);
     struct ph_delivery *delivery = ph_delivery_new(jmap->deliveries, ph_bytes_str(sender));
     const struct ph_trace trace = {.protocol = "JMAP",
                                    .helo = PH_BYTES("jmap"),
                                    .peer = call->request->by.peer,
                                    .tls = "",
+                                   .is_utf8 = can_send && needs_utf8(sender, recipients),
                                    .is_submission = true};
-    int result = add_recipients(call, delivery, recipients, refusal);
+    const char *wrong = can_send ? ph_submission_apply_sender(call, submission, delivery) : NULL;
+    int result = wrong != NULL ? refuse(refusal, "invalidProperties", "envelope", wrong)
+                               : add_recipients(call, delivery, recipients, refusal);
     if (result == PH_OK) {
         result = write_message(message, delivery, refusal);
     }
@@ -212,6 +243,9 @@ static int deliver(struct ph_jmap_call *call, struct ph_jmap_message *message, c
         if (result != PH_OK) {
             (void)ph_fail(call->err, result, "%s", ph_delivery_error(delivery)->text);
         }
+    }
+    if (result == PH_OK && can_send) {
+        submission->event = first_event(submission, delivery, sender, recipients);
     }
     ph_delivery_free(&delivery);
     return result;
@@ -250,8 +284,10 @@ static int refuse_sender(struct ph_jmap_call *call, int result, struct ph_jmap_r
     return refuse(refusal, type, NULL, "the sender address does not belong to this user");
 }
 
-static int submit(struct ph_jmap_call *call, const json_t *record, struct ph_jmap_refusal *refusal)
+int ph_submission_send(struct ph_jmap_call *call, struct ph_submission *submission,
+                       struct ph_jmap_refusal *refusal)
 {
+    const json_t *record = submission->given;
     const char *email_id = json_string_value(json_object_get(record, "emailId"));
     const char *identity = json_string_value(json_object_get(record, "identityId"));
     const char *real = email_id == NULL ? NULL : ph_jmap_real_id(call, email_id);
@@ -279,7 +315,7 @@ static int submit(struct ph_jmap_call *call, const json_t *record, struct ph_jma
     struct ph_jmap_message message;
     const struct ph_jmap_body_request request = {0};
     json_t *header = NULL;
-    json_t *names = json_pack("[s, s, s, s, s]", FROM, SENDER, "to", "cc", "bcc");
+    json_t *names = json_pack("[s, s, s, s, s, s, s]", FROM, SENDER, "to", "cc", "bcc", "id", "threadId");
     ph_jmap_message_init(&message, call, email, NULL);
     result = result == PH_OK ? ph_jmap_email_object(&message, "", names, &request, &header) : result;
     if (result == PH_OK) {
@@ -294,121 +330,20 @@ static int submit(struct ph_jmap_call *call, const json_t *record, struct ph_jma
                                "forbiddenFrom");
     }
     json_t *recipients = recipients_of(record, header);
-    result = result == PH_OK ? deliver(call, &message, sender, recipients, refusal) : result;
+    if (result == PH_OK) {
+        result = refuse_sender(call, deliver(&message, submission, sender, recipients, refusal), refusal,
+                               "forbiddenFrom");
+    }
+    if (submission->event != NULL) {
+        json_object_update_new(json_object_get(submission->event, "created"),
+                               json_pack("{s:s, s:O, s:O, s:o}", "identityId", identity, "emailId",
+                                         json_object_get(header, "id"), "threadId",
+                                         json_object_get(header, "threadId"), "sendAt",
+                                         ph_jmap_date((int64_t)(submission->send_at_us / 1000))));
+    }
     ph_jmap_message_fini(&message);
     json_decref(recipients);
     json_decref(header);
     json_decref(names);
-    return result;
-}
-
-/* ---- EmailSubmission/set ---- */
-
-/* What was asked for in case that it went out: an Email/set of its own, behind this answer. */
-static void follow_up(struct ph_jmap_call *call, const json_t *sent, json_t **out_update,
-                      json_t **out_destroy)
-{
-    const json_t *updates = json_object_get(call->arguments, "onSuccessUpdateEmail");
-    const json_t *destroys = json_object_get(call->arguments, "onSuccessDestroyEmail");
-    const char *id;
-    json_t *email_id;
-    *out_update = json_object();
-    *out_destroy = json_array();
-    json_object_foreach((json_t *)(uintptr_t)sent, id, email_id)
-    {
-        json_t *patch = json_object_get(updates, id);
-        size_t index;
-        json_t *wanted;
-        if (patch != NULL) {
-            json_object_set(*out_update, json_string_value(email_id), patch);
-        }
-        json_array_foreach(destroys, index, wanted)
-        {
-            if (json_is_string(wanted) && strcmp(json_string_value(wanted), id) == 0) {
-                json_array_append(*out_destroy, email_id);
-            }
-        }
-    }
-}
-
-static int create_all(struct ph_jmap_call *call, json_t *sent)
-{
-    const char *id;
-    json_t *record;
-    json_object_foreach(json_object_get(call->arguments, "create"), id, record)
-    {
-        struct ph_jmap_refusal refusal = {0};
-        /* Before the submission has a creation id, which may be the message's too. */
-        const char *email_id = json_string_value(json_object_get(record, "emailId"));
-        email_id = email_id == NULL ? NULL : ph_jmap_real_id(call, email_id);
-        json_t *real_id = email_id == NULL ? NULL : json_string(email_id);
-        int result =
-            ph_jmap_is_late(call->request) ? ph_jmap_refuse_late(&refusal) : submit(call, record, &refusal);
-        if (result != PH_OK) {
-            ph_jmap_set_error(call, "notCreated", id,
-                              refusal.type != NULL ? refusal.type : ph_jmap_set_error_type(call, result),
-                              refusal.property,
-                              refusal.type != NULL ? refusal.text : "cannot send the message");
-            if (refusal.missing_blobs != NULL) {
-                json_object_set_new(json_object_get(json_object_get(call->answer, "notCreated"), id),
-                                    "invalidRecipients", refusal.missing_blobs);
-            }
-            if (refusal.type != NULL && strcmp(refusal.type, "tooManyRecipients") == 0) {
-                json_object_set_new(json_object_get(json_object_get(call->answer, "notCreated"), id),
-                                    "maxRecipients", json_integer(call->request->jmap->recipients_max));
-            }
-            *call->err = (struct ph_error){0};
-            json_decref(real_id);
-            continue;
-        }
-        struct ph_uuid made = ph_uuid_gen_next(ph_mailboxes_ids(call->request->jmap->mailboxes));
-        char made_id[PH_UUID_TEXT_LEN + 1];
-        ph_jmap_uuid(&made, made_id);
-        ph_jmap_created(call, id, made_id);
-        ph_jmap_set_done(call, "created", id,
-                         json_pack("{s:s, s:s, s:o}", "id", made_id, "undoStatus", "final", "sendAt",
-                                   ph_jmap_date((int64_t)(ph_real_us(call->request->jmap->clock) / 1000))));
-        json_object_set_new(sent, ph_arena_printf(&call->arena, "#%s", id), real_id);
-    }
-    return PH_OK;
-}
-
-int ph_jmap_submission_set(struct ph_jmap_call *call)
-{
-    const char *id;
-    json_t *ignored;
-    size_t index;
-    json_t *sent = json_object();
-    int result = ph_jmap_set_begin(call, STATE);
-    if (result == PH_OK) {
-        result = create_all(call, sent);
-    }
-    json_object_foreach(json_object_get(call->arguments, "update"), id, ignored)
-    {
-        ph_jmap_set_error(call, "notUpdated", id, "notFound", NULL,
-                          "no such submission: submissions are not kept after delivery");
-    }
-    json_array_foreach(json_object_get(call->arguments, "destroy"), index, ignored)
-    {
-        if (json_is_string(ignored)) {
-            ph_jmap_set_error(call, "notDestroyed", json_string_value(ignored), "notFound", NULL,
-                              "no such submission: submissions are not kept after delivery");
-        }
-    }
-    json_object_set_new(call->answer, "newState", json_string(STATE));
-    if (result == PH_OK && json_object_size(sent) > 0) {
-        ph_jmap_forget_mail(call->request); /* some may be the user's own */
-        json_t *update;
-        json_t *destroy;
-        follow_up(call, sent, &update, &destroy);
-        if (json_object_size(update) > 0 || json_array_size(destroy) > 0) {
-            call->next_name = "Email/set";
-            call->next_arguments = json_pack("{s:s, s:O, s:O}", "accountId", call->request->account, "update",
-                                             update, "destroy", destroy);
-        }
-        json_decref(update);
-        json_decref(destroy);
-    }
-    json_decref(sent);
     return result;
 }

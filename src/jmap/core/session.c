@@ -2,6 +2,8 @@
 /* The session resource (RFC 8620 section 2): what there is, and where. It is the same for every request but for who asks. */
 #include <xxhash.h>
 
+#include "delivery/sending.h"
+#include "jmap/account/submission_log.h"
 #include "jmap/core/accounts.h"
 #include "mailbox/name.h"
 
@@ -57,6 +59,18 @@ static json_t *core(const struct ph_jmap *jmap)
                      "i;unicode-casemap", "i;ascii-casemap");
 }
 
+static json_t *submission(const struct ph_jmap *jmap)
+{
+    if (!ph_deliveries_can_send(jmap->deliveries)) {
+        return json_pack("{s:i, s:{}}", "maxDelayedSend", 0, "submissionExtensions");
+    }
+    int64_t latest_ms =
+        (int64_t)(ph_real_us(jmap->clock) / 1000) + INT64_C(1000) * PH_SUBMISSION_DELAY_SECONDS_MAX;
+    return json_pack("{s:i, s:{s:[o, o], s:[]}}", "maxDelayedSend", PH_SUBMISSION_DELAY_SECONDS_MAX,
+                     "submissionExtensions", "FUTURERELEASE",
+                     json_sprintf("%d", PH_SUBMISSION_DELAY_SECONDS_MAX), ph_jmap_date(latest_ms), "DSN");
+}
+
 static json_t *account_capability(const struct ph_jmap *jmap, enum ph_jmap_capability capability, bool is_own)
 {
     switch (capability) {
@@ -67,7 +81,7 @@ static json_t *account_capability(const struct ph_jmap *jmap, enum ph_jmap_capab
                          "emailQuerySortOptions", "receivedAt", "size", "from", "to", "subject", "sentAt",
                          "hasKeyword", "allInThreadHaveKeyword", "someInThreadHaveKeyword",
                          "mayCreateTopLevelMailbox", is_own);
-    case PH_JMAP_SUBMISSION: return json_pack("{s:i, s:{}}", "maxDelayedSend", 0, "submissionExtensions");
+    case PH_JMAP_SUBMISSION: return submission(jmap);
     case PH_JMAP_BLOB:
         return json_pack("{s:I, s:i, s:[s, s, s], s:[s, s]}", "maxSizeBlobSet",
                          (json_int_t)jmap->message_max_bytes, "maxDataSources", PH_JMAP_SOURCES_MAX,

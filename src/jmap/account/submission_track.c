@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "jmap/account/submission_track.h"
+
+#include <stdlib.h>
+
+#include "db/sending.h"
+#include "jmap/jmap-private.h"
+#include "store/account/submission.h"
+
+int ph_submission_append(const struct ph_submission_store *store, struct ph_bytes user,
+                         const struct ph_uuid *id, json_t *event, struct ph_uuid *out_event_id,
+                         struct ph_error *err)
+{
+    char *text = json_dumps(event, JSON_COMPACT);
+    json_decref(event);
+    if (text == NULL) {
+        return ph_fail(err, PH_EBUG, "cannot encode a submission event as JSON");
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    const struct ph_submission_event row = {ph_uuid_gen_next(store->ids), *id, ph_bytes_str(text)};
+    ph_store_submission_add(&plan, user, &row);
+    int result = ph_db_apply(store->db, &plan, err);
+    if (result == PH_OK && out_event_id != NULL) {
+        *out_event_id = row.id;
+    }
+    ph_arena_fini(&arena);
+    free(text);
+    return result;
+}
+
+bool ph_submission_of(const struct ph_queue_message *message, struct ph_uuid *out_id)
+{
+    const struct ph_bytes prefix = PH_BYTES(PH_SUBMISSION_ENVID_PREFIX);
+    const struct ph_bytes envelope_id = ph_bytes_str(message->envelope_id);
+    return message->user[0] != '\0' && ph_bytes_starts(envelope_id, prefix) &&
+           ph_uuid_parse(ph_bytes_from(envelope_id, prefix.len), out_id) == PH_OK && ph_uuid_is_time(out_id);
+}
+
+bool ph_submission_is_tracked(const struct ph_queue_message *message)
+{
+    struct ph_uuid id;
+    return ph_submission_of(message, &id);
+}
+
+/* Returns the remote reply, or a local reason in the form that RFC 8621 section 7 prescribes. */
+static json_t *reply_of(const struct ph_queue_result *result)
+{
+    static const char *const codes[] = {[PH_QUEUE_PENDING] = "451",
+                                        [PH_QUEUE_SENT] = "250",
+                                        [PH_QUEUE_FAILED] = "554",
+                                        [PH_QUEUE_CANCELED] = "554"};
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    if (!result->is_remote_reply) {
+        const char *code = codes[result->state];
+        bool has_status = result->status[0] != '\0';
+        ph_buf_printf(&text, "%s %c%s ", code, code[0], has_status ? result->status + 1 : ".0.0");
+    }
+    ph_buf_str(&text, result->reply);
+    json_t *reply = ph_jmap_text(ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return reply;
+}
+
+static const char *delivered_of(const struct ph_queue_result *result)
+{
+    if (result->state == PH_QUEUE_SENT) {
+        return result->remote_host[0] == '\0' && !result->is_remote_reply ? "yes" : "unknown";
+    }
+    return result->state == PH_QUEUE_PENDING ? "queued" : "no";
+}
+
+int ph_submission_track(void *ctx, const struct ph_queue_message *message,
+                        const struct ph_queue_outcome *outcomes, unsigned count, struct ph_error *err)
+{
+    struct ph_uuid id;
+    if (count == 0 || !ph_submission_of(message, &id)) {
+        return PH_OK;
+    }
+    json_t *statuses = json_object();
+    for (unsigned i = 0; i < count; i++) {
+        const struct ph_queue_result *result = &outcomes[i].result;
+        json_object_set_new(
+            statuses, message->recipients[outcomes[i].recipient].address,
+            json_pack("{s:o, s:s}", "smtpReply", reply_of(result), "delivered", delivered_of(result)));
+    }
+    return ph_submission_append(ctx, ph_bytes_str(message->user), &id, json_pack("{s:o}", "status", statuses),
+                                NULL, err);
+}
+
+int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,
+                                 const struct ph_uuid *id, struct ph_error *err)
+{
+    return ph_submission_append(store, user, id, json_pack("{s:b}", "deleted", 1), NULL, err);
+}
+
+int ph_submission_remove_user(struct ph_db *db, struct ph_bytes user, struct ph_error *err)
+{
+    if (!ph_db_has_sending_tables(db)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_submission_remove_user(&plan, user);
+    int result = ph_db_apply(db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
