@@ -127,6 +127,10 @@ ph_api_handler ph_api_tasks, ph_api_task_get, ph_api_task_await, ph_api_task_can
 /* deleted.c */
 ph_api_handler ph_api_deleted, ph_api_deleted_find, ph_api_deleted_restore, ph_api_deleted_purge,
     ph_api_deleted_purge_user, ph_api_deleted_purge_one;
+/* queue.c */
+ph_api_handler ph_api_queues, ph_api_queue_get, ph_api_queue_mails, ph_api_queue_mails_delete,
+    ph_api_queue_mails_act, ph_api_queue_flush, ph_api_queue_mail_get, ph_api_queue_mail_delete,
+    ph_api_queue_mail_act;
 /* vacation.c */
 ph_api_handler ph_api_vacation_get, ph_api_vacation_put, ph_api_vacation_delete;
 /* server.c */

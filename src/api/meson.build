@@ -10,6 +10,7 @@ sources = files(
   'mail.c',
   'mappings.c',
   'openapi.c',
+  'queue.c',
   'quotas.c',
   'routes.c',
   'server.c',
@@ -18,7 +19,7 @@ sources = files(
 )
 sources += custom_target(
   'console_files.c',
-  input: files('console/index.html', 'console/console.css', 'console/console.js', 'console/page.js', 'console/server.js', 'console/views.js'),
+  input: files('console/index.html', 'console/console.css', 'console/console.js', 'console/page.js', 'console/queue.js', 'console/server.js', 'console/views.js'),
   output: 'console_files.c',
   command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
 )

@@ -99,6 +99,7 @@ static const struct {
     {"target", "alice@example.org", NULL},
     {"part", "size", "^(count|size)$"},
     {"check", "store", NULL},
+    {"queue", "outgoing", NULL},
 
     {"id", "f5ba2a10-dc4a-11f0-8000-000000000001", "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$"},
     {"task", "f5ba2a10-dc4a-11f0-8000-000000000001", "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$"},

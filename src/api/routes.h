@@ -29,7 +29,7 @@
     X(TIMEOUT, "timeout", "string", "how long to wait, such as 30s, 5m or 2h")                         \
     X(TASK, "task", "string", "name of the task to run")                                               \
     X(SCOPE, "scope", "string", "what to remove: unreferenced or expired")                             \
-    X(ACTION, "action", "string", "restore, export or import")                                         \
+    X(ACTION, "action", "string", "restore, export or import; for the queue: retry, hold or release")  \
     X(TEXT, "text", "string", "only messages whose sender or subject contains this")                   \
     X(NEWEST, "newest", "flag", "list the newest first")                                               \
     X(REPAIR, "repair", "flag", "for check: repair what can be derived from intact data")              \
@@ -46,6 +46,12 @@
     X(USER, "user", "string", "only this user")                                                        \
     X(HERE, "here", "flag", "only events recorded by this server")                                     \
     X(RELOAD, "reload-certificate", "flag", "reload the certificates")                                 \
+    X(SENDER, "sender", "string", "only messages from this envelope sender; <> for the null sender")   \
+    X(RECIPIENT, "recipient", "string", "only messages with this pending recipient")                   \
+    X(STATE, "state", "string", "only messages in this state: new, deferred, scheduled or held")       \
+    X(NAME, "name", "string", "only the queued message with this name")                                \
+    X(AFTER, "after", "string", "start after the queued message with this name")                       \
+    X(DELAYED, "delayed", "flag", "required, as in James")                                             \
     X(MIN_RATIO, "minOccupationRatio", "number", "minimum fraction of the quota in use")               \
     X(MAX_RATIO, "maxOccupationRatio", "number", "maximum fraction of the quota in use")
 

@@ -12,6 +12,7 @@ sources = files(
   'cli/input.c',
   'cli/operation.c',
   'cli/output.c',
+  'cli/output_queue.c',
   'cli/progress.c',
   'cli/remote.c',
   'cli/schema.c',

@@ -70,6 +70,9 @@ ph_operation_run ph_op_index_status, ph_op_index_rebuild;
 ph_operation_run ph_op_recompute_quotas;
 /* repair.c: the repair that the operation is named after, and `check` on Cassandra */
 ph_operation_run ph_op_repair, ph_op_check_keyspace;
+/* queue_list.c, queue_act.c */
+ph_operation_run ph_op_queue_list, ph_op_queue_show;
+ph_operation_run ph_op_queue_retry, ph_op_queue_hold, ph_op_queue_release, ph_op_queue_delete;
 /* operations_metrics.c */
 ph_operation_run ph_op_metrics;
 /* operations_status.c */

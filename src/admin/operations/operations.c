@@ -47,6 +47,12 @@ static const struct operation {
     {"export messages", ph_op_export_messages},
     {"message delete", ph_op_message_delete},
     {"deliver", ph_op_deliver},
+    {"queue list", ph_op_queue_list},
+    {"queue show", ph_op_queue_show},
+    {"queue retry", ph_op_queue_retry},
+    {"queue hold", ph_op_queue_hold},
+    {"queue release", ph_op_queue_release},
+    {"queue delete", ph_op_queue_delete},
     {"check", ph_op_check},
     {"expire", ph_op_expire},
     {"fix-pop3-inconsistencies", ph_op_repair},
@@ -104,6 +110,10 @@ static const struct task {
     {"denormalize-metadata", "rate anew dry-run"},
     {"remove-orphaned-content", "rate age anew dry-run"},
     {"index rebuild", "user"},
+    {"queue retry", "id all user sender recipient domain state"},
+    {"queue hold", "id all user sender recipient domain state"},
+    {"queue release", "id all user sender recipient domain state"},
+    {"queue delete", "id all user sender recipient domain state"},
 };
 
 enum { OPERATION_COUNT = sizeof operations / sizeof operations[0] };

@@ -25,6 +25,7 @@
 
 struct ph_health;
 struct ph_peers;
+struct ph_queue;
 struct ph_tasks;
 
 /* The layers that operations work on; all borrowed. */
@@ -35,6 +36,7 @@ struct ph_admin {
     struct ph_auth *auth;
     struct ph_mailboxes *mailboxes;
     struct ph_deliveries *deliveries;
+    struct ph_queue *queue; /* NULL: the store lacks its tables */
     struct ph_pool *pool;   /* NULL: no server, the command line has the store open */
     struct ph_tasks *tasks; /* what the server does by itself (admin/tasks.h); NULL: no server */
     const struct ph_clock *clock;

@@ -1,6 +1,7 @@
 // Which view the address names, signing in and out, and what went wrong.
 
 import { element, form } from "./page.js";
+import { queue } from "./queue.js";
 import { token } from "./server.js";
 import * as views from "./views.js";
 
@@ -17,6 +18,7 @@ const ROUTES = [
   [/^#\/users\/(.+)$/, views.user],
   [/^#\/history\/(.+)$/, views.history],
   [/^#\/connections$/, views.connections],
+  [/^#\/queue(?:\/(.*))?$/, queue],
   [/^#\/tasks$/, views.tasks],
   [/^#\/store$/, views.store],
 ];

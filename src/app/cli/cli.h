@@ -17,61 +17,67 @@
 #include "base/error.h"
 
 /* X(NAME, "--long", 'short', "VALUE" or NULL, "what it does") */
-#define PH_CLI_OPTIONS(X)                                                                                    \
-    X(CONFIG, "--config", 'c', "FILE", "configuration file; default /etc/posthouse/posthouse.yaml")          \
-    X(SET, "--set", 's', "KEY=VALUE", "override a key of the configuration file")                            \
-    X(JSON, "--json", 'j', NULL, "print JSON on standard output")                                            \
-    X(HELP, "--help", 'h', NULL, "show this help")                                                           \
-    X(PASSWORD_STDIN, "--password-stdin", 0, NULL,                                                           \
-      "read the password from the first line of standard input")                                             \
-    X(TYPE, "--type", 't', "TYPE", "alias (default), group or forward")                                      \
-    X(MAILBOX, "--mailbox", 'm', "NAME", "mailbox name; default INBOX")                                      \
-    X(SENDER, "--sender", 'f', "SENDER", "envelope sender; default: your login at this host; \"\" for none") \
-    X(MESSAGES, "--messages", 0, "NUMBER",                                                                   \
-      "message limit; none for unlimited, default to inherit the limit")                                     \
-    X(OCTETS, "--bytes", 0, "SIZE",                                                                          \
-      "size limit, such as 500M or 10G; none for unlimited, default to inherit")                             \
-    X(YES, "--yes", 'y', NULL, "do not ask for confirmation")                                                \
-    X(FORMAT, "--format", 0, "FORMAT", "mbox, maildir, or eml (import only)")                                \
-    X(UIDL_FORMAT, "--uidl-format", 0, "TEXT",                                                               \
-      "UIDL format of the source, as in Dovecot's pop3_uidl_format; or none")                                \
-    X(MAP, "--map", 0, "FILE", "process many accounts; each line of FILE has a user and a path")             \
-    X(VERIFY, "--verify", 0, NULL, "read the stored data and compare it with its digests")                   \
-    X(DRY_RUN, "--dry-run", 'n', NULL, "report what would be done, but change nothing")                      \
-    X(RATE, "--rate", 0, "ROWS", "maximum rows per second; default 500, 0 for no limit")                     \
-    X(WAIT, "--wait", 0, "SECONDS", "seconds to wait before rechecking an inconsistency; default 10")        \
-    X(AGE, "--age", 0, "TIME", "minimum age: days for expire, otherwise hours (default 24)")                 \
-    X(ANEW, "--restart", 0, NULL, "start from the beginning instead of resuming")                            \
-    X(FULL, "--full", 0, NULL, "read all message content, not only its start")                               \
-    X(REPAIR, "--repair", 0, NULL, "repair what can be derived from intact data")                            \
-    X(INCREMENTAL, "--incremental", 0, NULL, "add a generation to an existing backup")                       \
-    X(GENERATION, "--generation", 0, "NAME",                                                                 \
-      "backup generation; default: the newest (restore) or all (verify)")                                    \
-    X(TO, "--to", 0, "DATA_DIR", "target data directory; default: data_dir of the configuration")            \
-    X(HOSTNAME, "--hostname", 0, "NAME", "DNS name of this host")                                            \
-    X(DOMAIN, "--domain", 0, "DOMAIN", "domain to accept mail for")                                          \
-    X(USER, "--user", 0, "USER", "first user of the domain (init), or owner of the token")                   \
-    X(PORTS, "--ports", 0, "PORTS",                                                                          \
-      "NAME=PORT,... for smtp, submission, submissions, pop3, pop3s, imap, imaps; PORT may be none")         \
-    X(ADDRESS, "--address", 0, "IPS", "IP addresses to listen on; default all")                              \
-    X(CERTIFICATE, "--certificate", 0, "FILE", "existing certificate (PEM)")                                 \
-    X(KEY, "--key", 0, "FILE", "private key of the certificate (PEM)")                                       \
-    X(DATA_DIR, "--data-dir", 0, "DIRECTORY", "data directory; default /var/lib/posthouse")                  \
-    X(REPLICATION, "--replication", 0, "DCS", "replication factor of each datacenter, such as dc1=3,dc2=3")  \
-    X(PROFILE, "--profile", 0, "PROFILE", "lwt, lwt-free or deferred; overrides the configuration")          \
-    X(DELETE, "--delete", 0, NULL, "delete imported messages that are no longer at the source")              \
-    X(PASSWORD_FILE, "--password-file", 0, "FILE", "read the password from the first line of FILE")          \
-    X(MASTER, "--master", 0, "NAME", "master user that logs in as the user on the remote server")            \
-    X(CA, "--ca", 0, "FILE", "trusted CA certificates (PEM); default: the system's")                         \
-    X(NO_TLS, "--no-tls", 0, NULL, "connect without TLS and send the password unencrypted")                  \
-    X(TIMEOUT, "--timeout", 0, "SECONDS",                                                                    \
-      "timeout for a remote server (default 120) or for drain (default 60)")                                 \
-    X(DELAY, "--delay", 0, "SECONDS", "seconds to keep accepting new sessions; default 0")                   \
-    X(SCOPE, "--scope", 0, "SCOPES", "metrics, read, accounts, mail, server or all; default read")           \
-    X(DAYS, "--days", 0, "DAYS", "token lifetime (default 365, 0 for no expiry), or age to purge")           \
-    X(SUBJECT, "--subject", 0, "TEXT", "subject of the auto-reply")                                          \
-    X(FROM, "--from", 0, "DATE", "start date, such as 2026-12-24 or 2026-12-24T12:00:00Z; default now")      \
-    X(UNTIL, "--until", 0, "DATE", "end date; default: until vacation end is run")                           \
+#define PH_CLI_OPTIONS(X)                                                                                   \
+    X(CONFIG, "--config", 'c', "FILE", "configuration file; default /etc/posthouse/posthouse.yaml")         \
+    X(SET, "--set", 's', "KEY=VALUE", "override a key of the configuration file")                           \
+    X(JSON, "--json", 'j', NULL, "print JSON on standard output")                                           \
+    X(HELP, "--help", 'h', NULL, "show this help")                                                          \
+    X(PASSWORD_STDIN, "--password-stdin", 0, NULL,                                                          \
+      "read the password from the first line of standard input")                                            \
+    X(TYPE, "--type", 't', "TYPE", "alias (default), group or forward")                                     \
+    X(MAILBOX, "--mailbox", 'm', "NAME", "mailbox name; default INBOX")                                     \
+    X(SENDER, "--sender", 'f', "SENDER",                                                                    \
+      "envelope sender, or <> for none; for deliver, default: your login at this host")                     \
+    X(MESSAGES, "--messages", 0, "NUMBER",                                                                  \
+      "message limit; none for unlimited, default to inherit the limit")                                    \
+    X(OCTETS, "--bytes", 0, "SIZE",                                                                         \
+      "size limit, such as 500M or 10G; none for unlimited, default to inherit")                            \
+    X(YES, "--yes", 'y', NULL, "do not ask for confirmation")                                               \
+    X(FORMAT, "--format", 0, "FORMAT", "mbox, maildir, or eml (import only)")                               \
+    X(UIDL_FORMAT, "--uidl-format", 0, "TEXT",                                                              \
+      "UIDL format of the source, as in Dovecot's pop3_uidl_format; or none")                               \
+    X(MAP, "--map", 0, "FILE", "process many accounts; each line of FILE has a user and a path")            \
+    X(VERIFY, "--verify", 0, NULL, "read the stored data and compare it with its digests")                  \
+    X(DRY_RUN, "--dry-run", 'n', NULL, "report what would be done, but change nothing")                     \
+    X(RATE, "--rate", 0, "ROWS", "maximum rows per second; default 500, 0 for no limit")                    \
+    X(WAIT, "--wait", 0, "SECONDS", "seconds to wait before rechecking an inconsistency; default 10")       \
+    X(AGE, "--age", 0, "TIME", "minimum age: days for expire, otherwise hours (default 24)")                \
+    X(ANEW, "--restart", 0, NULL, "start from the beginning instead of resuming")                           \
+    X(FULL, "--full", 0, NULL, "read all message content, not only its start")                              \
+    X(REPAIR, "--repair", 0, NULL, "repair what can be derived from intact data")                           \
+    X(INCREMENTAL, "--incremental", 0, NULL, "add a generation to an existing backup")                      \
+    X(GENERATION, "--generation", 0, "NAME",                                                                \
+      "backup generation; default: the newest (restore) or all (verify)")                                   \
+    X(TO, "--to", 0, "DATA_DIR", "target data directory; default: data_dir of the configuration")           \
+    X(HOSTNAME, "--hostname", 0, "NAME", "DNS name of this host")                                           \
+    X(DOMAIN, "--domain", 0, "DOMAIN", "domain to accept mail for (init), or recipient domain (queue)")     \
+    X(USER, "--user", 0, "USER", "first user (init), owner of the token, or submitting user (queue)")       \
+    X(PORTS, "--ports", 0, "PORTS",                                                                         \
+      "NAME=PORT,... for smtp, submission, submissions, pop3, pop3s, imap, imaps; PORT may be none")        \
+    X(ADDRESS, "--address", 0, "IPS", "IP addresses to listen on; default all")                             \
+    X(CERTIFICATE, "--certificate", 0, "FILE", "existing certificate (PEM)")                                \
+    X(KEY, "--key", 0, "FILE", "private key of the certificate (PEM)")                                      \
+    X(DATA_DIR, "--data-dir", 0, "DIRECTORY", "data directory; default /var/lib/posthouse")                 \
+    X(REPLICATION, "--replication", 0, "DCS", "replication factor of each datacenter, such as dc1=3,dc2=3") \
+    X(PROFILE, "--profile", 0, "PROFILE", "lwt, lwt-free or deferred; overrides the configuration")         \
+    X(DELETE, "--delete", 0, NULL, "delete imported messages that are no longer at the source")             \
+    X(PASSWORD_FILE, "--password-file", 0, "FILE", "read the password from the first line of FILE")         \
+    X(MASTER, "--master", 0, "NAME", "master user that logs in as the user on the remote server")           \
+    X(CA, "--ca", 0, "FILE", "trusted CA certificates (PEM); default: the system's")                        \
+    X(NO_TLS, "--no-tls", 0, NULL, "connect without TLS and send the password unencrypted")                 \
+    X(TIMEOUT, "--timeout", 0, "SECONDS",                                                                   \
+      "timeout for a remote server (default 120) or for drain (default 60)")                                \
+    X(DELAY, "--delay", 0, "SECONDS", "seconds to keep accepting new sessions; default 0")                  \
+    X(SCOPE, "--scope", 0, "SCOPES", "metrics, read, accounts, mail, server or all; default read")          \
+    X(DAYS, "--days", 0, "DAYS", "token lifetime (default 365, 0 for no expiry), or age to purge")          \
+    X(SUBJECT, "--subject", 0, "TEXT", "subject of the auto-reply")                                         \
+    X(FROM, "--from", 0, "DATE", "start date, such as 2026-12-24 or 2026-12-24T12:00:00Z; default now")     \
+    X(UNTIL, "--until", 0, "DATE", "end date; default: until vacation end is run")                          \
+    X(ALL, "--all", 0, NULL, "select all queued messages")                                                  \
+    X(RECIPIENT, "--recipient", 0, "ADDRESS", "select messages with this pending recipient")                \
+    X(STATE, "--state", 0, "STATE", "select messages that are new, deferred, scheduled or held")            \
+    X(LIMIT, "--limit", 0, "NUMBER", "list at most this many messages")                                     \
+    X(AFTER, "--after", 0, "ID", "start after this message")                                                \
     X(FORCE, "--force", 0, NULL, "replace an existing configuration, keeping it as FILE.old")
 
 enum ph_cli_option {
@@ -112,6 +118,8 @@ enum ph_cli_output {
     PH_CLI_OUTPUT_RESULT,   /* what was done, a line for each figure */
     PH_CLI_OUTPUT_VALUE,    /* the one figure alone, to be put into a file */
     PH_CLI_OUTPUT_HEALTH,   /* a list; exit code 69 where something is unhealthy */
+    PH_CLI_OUTPUT_QUEUE,    /* a list of queued messages */
+    PH_CLI_OUTPUT_QUEUED,   /* one of them */
     PH_CLI_OUTPUT_FINDINGS, /* a list of what is wrong: exit code 65 where something of it stays */
 };
 

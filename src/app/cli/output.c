@@ -5,21 +5,24 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "app/cli/output_queue.h"
 #include "base/bytes.h"
 
 static bool is_list_of(const struct ph_cli_command *command)
 {
     return command->output == PH_CLI_OUTPUT_LIST || command->output == PH_CLI_OUTPUT_FINDINGS ||
-           command->output == PH_CLI_OUTPUT_HEALTH;
+           command->output == PH_CLI_OUTPUT_HEALTH || command->output == PH_CLI_OUTPUT_QUEUE;
 }
 
 void ph_output_begin(struct ph_output *output, const struct ph_cli_call *call, FILE *out, bool is_terminal)
 {
-    bool is_list = is_list_of(call->command);
+    bool is_queue = call->command->output == PH_CLI_OUTPUT_QUEUE;
+    bool is_for_people = is_list_of(call->command) && is_terminal && !ph_cli_has(call, PH_CLI_JSON);
     *output = (struct ph_output){
         .call = call,
         .out = out,
-        .is_table = is_list && is_terminal && !ph_cli_has(call, PH_CLI_JSON),
+        .is_table = is_for_people && !is_queue,
+        .is_mailq = is_for_people && is_queue,
     };
     output->rows = output->is_table ? json_array() : NULL;
 }
@@ -27,6 +30,13 @@ void ph_output_begin(struct ph_output *output, const struct ph_cli_call *call, F
 static bool is_json(const struct ph_output *output)
 {
     return ph_cli_has(output->call, PH_CLI_JSON);
+}
+
+/* Queued mail has text from strangers. Escaping keeps its C1 controls from a terminal. */
+static size_t json_flags(const struct ph_output *output)
+{
+    enum ph_cli_output kind = output->call->command->output;
+    return kind == PH_CLI_OUTPUT_QUEUE || kind == PH_CLI_OUTPUT_QUEUED ? JSON_ENSURE_ASCII : 0;
 }
 
 /* ---- Lists ---- */
@@ -97,7 +107,11 @@ static int print_item(void *ctx, json_t *item, struct ph_error *err)
     }
     if (is_json(output)) {
         fputs(output->count == 0 ? "[\n" : ",\n", output->out);
-        json_dumpf(item, output->out, JSON_COMPACT);
+        json_dumpf(item, output->out, JSON_COMPACT | json_flags(output));
+    } else if (output->is_mailq) {
+        ph_output_queue_entry(output->out, item, output->count == 0);
+    } else if (output->call->command->output == PH_CLI_OUTPUT_QUEUE) {
+        ph_output_queue_line(output->out, item);
     } else {
         print_line(output, item);
     }
@@ -345,8 +359,12 @@ void ph_output_end(struct ph_output *output, const json_t *result)
     } else if (output->is_table && json_array_size(output->rows) > 0) {
         print_table(output);
     } else if (result != NULL && is_json(output) && kind != PH_CLI_OUTPUT_OCTETS) {
-        json_dumpf(result, output->out, JSON_INDENT(2));
+        json_dumpf(result, output->out, JSON_INDENT(2) | json_flags(output));
         fputc('\n', output->out);
+    } else if (result != NULL && output->is_mailq) {
+        ph_output_queue_total(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_QUEUED) {
+        ph_output_queue_message(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_STATUS) {
         print_status(output, result);
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {

@@ -13,6 +13,7 @@ struct ph_output {
     const struct ph_cli_call *call;
     FILE *out;
     bool is_table; /* a list for people: held until the widths are known */
+    bool is_mailq; /* the queue, on a terminal */
     json_t *rows;
     size_t count;
     bool has_progress; /* a line of it stands on the terminal */

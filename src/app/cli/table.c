@@ -18,6 +18,9 @@ const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT] = {
     (OPTION(PASSWORD_FILE) | OPTION(PASSWORD_STDIN) | OPTION(MASTER) | OPTION(CA) | OPTION(NO_TLS) | \
      OPTION(TIMEOUT))
 
+#define QUEUE_FILTERS \
+    (OPTION(ALL) | OPTION(USER) | OPTION(SENDER) | OPTION(RECIPIENT) | OPTION(DOMAIN) | OPTION(STATE))
+
 /* Those of the commands that may be tasks. */
 #define TASK_OPTIONS                                                                                \
     (OPTION(DRY_RUN) | OPTION(RATE) | OPTION(WAIT) | OPTION(AGE) | OPTION(ANEW) | OPTION(MAILBOX) | \
@@ -365,6 +368,56 @@ const struct ph_cli_command ph_cli_commands[] = {
                 "exist, and 75 a temporary failure.",
     },
     {
+        .name = "queue list",
+        .arguments = "",
+        .options = QUEUE_FILTERS | OPTION(LIMIT) | OPTION(AFTER),
+        .output = PH_CLI_OUTPUT_QUEUE,
+        .summary = "List the outbound queue, with the last reply for each pending recipient.",
+        .text = "Lists the messages of all servers, oldest first. In a pipe, each message is one line: id, "
+                "state, size, time and sender, then one field for each pending recipient. A message must "
+                "match every filter that is given.",
+    },
+    {
+        .name = "queue show",
+        .arguments = "ID",
+        .output = PH_CLI_OUTPUT_QUEUED,
+        .summary = "Show a queued message: its envelope, all its recipients and its header.",
+    },
+    {
+        .name = "queue retry",
+        .arguments = "[ID...]",
+        .options = QUEUE_FILTERS,
+        .output = PH_CLI_OUTPUT_RESULT,
+        .summary = "Retry queued messages now.",
+        .text = "Give ids, filters or --all. Held and scheduled messages are not retried.",
+    },
+    {
+        .name = "queue hold",
+        .arguments = "[ID...]",
+        .options = QUEUE_FILTERS,
+        .output = PH_CLI_OUTPUT_RESULT,
+        .summary = "Put queued messages on hold.",
+        .text = "Give ids, filters or --all. A held message is not sent until it is released.",
+    },
+    {
+        .name = "queue release",
+        .arguments = "[ID...]",
+        .options = QUEUE_FILTERS,
+        .output = PH_CLI_OUTPUT_RESULT,
+        .summary = "Release held messages.",
+        .text = "Give ids, filters or --all. This includes mail that a sending limit has held.",
+    },
+    {
+        .name = "queue delete",
+        .arguments = "[ID...]",
+        .options = QUEUE_FILTERS | OPTION(YES),
+        .output = PH_CLI_OUTPUT_RESULT,
+        .warning = "This deletes the selected messages from the queue. Their senders are not notified.",
+        .summary = "Delete queued messages without a bounce.",
+        .text = "Give ids, filters or --all. If a message cannot be deleted, the others still are. The "
+                "exit code is then 67 if it is not in the queue, and 75 if it is being sent right now.",
+    },
+    {
         .name = "check",
         .arguments = "",
         .options = OPTION(FULL) | OPTION(REPAIR) | OPTION(RATE) | OPTION(WAIT),
@@ -489,11 +542,12 @@ const struct ph_cli_command ph_cli_commands[] = {
     {
         .name = "task submit",
         .arguments = "COMMAND [ARGUMENT...]",
-        .options = TASK_OPTIONS,
+        .options = TASK_OPTIONS | QUEUE_FILTERS,
         .kind = PH_CLI_KIND_TASK,
         .summary = "Run a long command as a background task on the server, and print the task id.",
         .text = "COMMAND is check, deleted purge, denormalize-metadata, expire, fix-pop3-inconsistencies, "
-                "index rebuild, mailbox clear, recompute-counters, recompute-quotas, "
+                "index rebuild, mailbox clear, queue delete, queue hold, queue release, queue retry, "
+                "recompute-counters, recompute-quotas, "
                 "remove-orphaned-content, solve-mailbox-inconsistencies or solve-message-inconsistencies, "
                 "with its usual arguments and options. The task continues after you log out and after a "
                 "server restart. On Cassandra, another server takes it over if this one is down for two "

@@ -413,6 +413,7 @@ struct ph_admin ph_layers_admin(const struct ph_layers *layers)
         .auth = layers->auth,
         .mailboxes = layers->mailboxes,
         .deliveries = layers->deliveries,
+        .queue = layers->queue,
         .clock = &ph_clock_system,
         .log = layers->log,
         .engine = ph_layers_engine(layers->config),

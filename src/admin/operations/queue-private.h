@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the operations on the outbound queue share: the selection of messages. */
+#ifndef PH_ADMIN_QUEUE_PRIVATE_H
+#define PH_ADMIN_QUEUE_PRIVATE_H
+
+#include "admin/operations/operations-private.h"
+#include "queue/queue.h"
+
+enum { PH_OP_QUEUE_PAGE = 500 }; /* messages read from the queue at a time */
+
+/* A message matches if it meets every condition that is not empty. */
+struct ph_op_queue_filter {
+    struct ph_bytes user;
+    struct ph_bytes sender;    /* "<>" for the null sender */
+    struct ph_bytes recipient; /* a pending recipient */
+    struct ph_bytes domain;    /* of a pending recipient */
+    struct ph_bytes state;
+    bool has_conditions;
+    uint64_t now_us;
+};
+
+/* Fails if the store has no queue. */
+int ph_op_queue_check(struct ph_operation *op) PH_MUST_USE;
+/* Reads the filter from the arguments. An empty value is an error, so that an unset shell variable selects nothing. */
+int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_filter) PH_MUST_USE;
+bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
+/* Returns "held", "scheduled", "deferred" or "new". */
+const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t now_us);
+
+/* A position in the queue. Zeroed, it is before the oldest message. */
+struct ph_op_queue_cursor {
+    struct ph_uuid after;
+    bool has_after;
+    bool is_at_end;
+};
+
+/* Calls EACH for the matching messages of the next page, and advances CURSOR. */
+int ph_op_queue_next_page(struct ph_operation *op, const struct ph_op_queue_filter *filter,
+                          struct ph_op_queue_cursor *cursor, ph_queue_each *each, void *ctx) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,147 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `queue list` and `queue show`. A page is collected before it is written, so a slow reader does not hold up the queue. */
+#include <limits.h>
+
+#include "admin/operations/queue-private.h"
+#include "mime/header.h"
+
+enum { HEADER_BYTES_MAX = 64 * 1024 };
+
+static json_t *text_of(const char *text)
+{
+    return ph_op_string(ph_bytes_str(text));
+}
+
+static json_t *date_or_null(uint64_t unix_us)
+{
+    return unix_us == 0 ? json_null() : ph_op_date((int64_t)(unix_us / 1000));
+}
+
+static json_t *recipient_item(const struct ph_queue_recipient *recipient)
+{
+    static const char *const states[] = {[PH_QUEUE_PENDING] = "pending",
+                                         [PH_QUEUE_SENT] = "sent",
+                                         [PH_QUEUE_FAILED] = "failed",
+                                         [PH_QUEUE_CANCELED] = "canceled"};
+    const struct ph_queue_result *result = &recipient->result;
+    return json_pack("{s:o, s:s, s:o, s:o, s:o, s:b}", "address", text_of(recipient->address), "state",
+                     states[result->state], "status", text_of(result->status), "remote_host",
+                     text_of(result->remote_host), "reply", text_of(result->reply), "is_remote_reply",
+                     (int)result->is_remote_reply);
+}
+
+static json_t *message_item(const struct ph_queue_message *message, const char *owner, uint64_t now_us)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&message->id, id);
+    json_t *recipients = json_array();
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        json_array_append_new(recipients, recipient_item(&message->recipients[i]));
+    }
+    uint64_t next_us =
+        message->next_attempt_us > message->not_before_us ? message->next_attempt_us : message->not_before_us;
+    return json_pack("{s:s, s:s, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "id", id, "state",
+                     ph_op_queue_state(message, now_us), "size", (json_int_t)message->size, "queued",
+                     date_or_null(message->queued_us), "next_attempt",
+                     date_or_null(message->is_held ? 0 : next_us), "attempts", (json_int_t)message->attempts,
+                     "sender", text_of(message->sender), "user", text_of(message->user), "server",
+                     text_of(owner), "recipients", recipients);
+}
+
+/* ---- queue list ---- */
+
+struct listing {
+    json_t *page; /* NULL: only count */
+    uint64_t now_us;
+    uint64_t limit;
+    uint64_t messages;
+    uint64_t bytes;
+};
+
+static int collect(const struct ph_queue_message *message, const char *owner, void *ctx, struct ph_error *err)
+{
+    struct listing *listing = ctx;
+    (void)err;
+    if (listing->messages < listing->limit) {
+        listing->messages++;
+        listing->bytes += message->size;
+        if (listing->page != NULL) {
+            json_array_append_new(listing->page, message_item(message, owner, listing->now_us));
+        }
+    }
+    return PH_OK;
+}
+
+static int write_page(struct ph_operation *op, json_t *page)
+{
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(page); i++) {
+        result = ph_op_item(op, json_incref(json_array_get(page, i)));
+    }
+    json_array_clear(page);
+    return result;
+}
+
+int ph_op_queue_list(struct ph_operation *op)
+{
+    const json_t *after = json_object_get(op->request->arguments, "after");
+    struct ph_op_queue_filter filter = {0};
+    struct ph_op_queue_cursor cursor = {.has_after = after != NULL};
+    unsigned limit = 0;
+    int result = ph_op_queue_check(op);
+    result = result == PH_OK ? ph_op_queue_filter(op, &filter) : result;
+    result = result == PH_OK ? ph_op_number_or(op, "limit", UINT_MAX, UINT_MAX, &limit) : result;
+    if (result == PH_OK && after != NULL) {
+        result = ph_op_id(op, after, &cursor.after);
+    }
+    bool only_counts = json_is_true(json_object_get(op->request->arguments, "count"));
+    struct listing listing = {
+        .page = only_counts ? NULL : json_array(), .now_us = filter.now_us, .limit = limit};
+    while (result == PH_OK && !cursor.is_at_end && listing.messages < listing.limit) {
+        result = ph_op_queue_next_page(op, &filter, &cursor, collect, &listing);
+        result = result == PH_OK ? write_page(op, listing.page) : result;
+    }
+    json_decref(listing.page);
+    json_object_set_new(op->result, "messages", json_integer((json_int_t)listing.messages));
+    json_object_set_new(op->result, "bytes", json_integer((json_int_t)listing.bytes));
+    return result;
+}
+
+/* ---- queue show ---- */
+
+static int describe(const struct ph_queue_message *message, const char *owner, void *ctx,
+                    struct ph_error *err)
+{
+    struct ph_operation *op = ctx;
+    (void)err;
+    json_object_update_new(op->result, message_item(message, owner, ph_real_us(op->admin->clock)));
+    return PH_OK;
+}
+
+static int add_header(struct ph_operation *op, const struct ph_uuid *id)
+{
+    struct ph_buf content = PH_BUF(HEADER_BYTES_MAX);
+    int result = ph_queue_get_content(op->admin->queue, id, HEADER_BYTES_MAX, &content, op->err);
+    if (result == PH_OK) {
+        struct ph_header_end end = {0};
+        ph_header_end_feed(&end, ph_buf_view(&content));
+        size_t len = end.is_found ? (size_t)end.offset - 2 : content.len;
+        json_object_set_new(op->result, "header", ph_op_string(ph_bytes_first(ph_buf_view(&content), len)));
+    }
+    ph_buf_fini(&content);
+    return result == PH_ECORRUPT ? PH_OK : result; /* the envelope of a damaged message is still shown */
+}
+
+int ph_op_queue_show(struct ph_operation *op)
+{
+    const json_t *given = json_object_get(op->request->arguments, "id");
+    struct ph_uuid id;
+    int result = ph_op_queue_check(op);
+    result = result == PH_OK ? ph_op_id(op, given, &id) : result;
+    result = result == PH_OK ? ph_queue_get(op->admin->queue, &id, describe, op, op->err) : result;
+    result = result == PH_OK ? add_header(op, &id) : result;
+    if (result == PH_ENOTFOUND) {
+        return ph_fail(op->err, result, "%s: no such message in the queue", json_string_value(given));
+    }
+    return result;
+}

@@ -1,0 +1,187 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The outbound queue under James's /mailQueues routes. There is one queue, named as in James: "outgoing". */
+#include "api/api-private.h"
+
+#define QUEUE_NAME "outgoing"
+
+/* Checks the queue's name and removes it from the operation's arguments. */
+static int take_queue(struct ph_api_call *call)
+{
+    json_object_del(call->arguments, "queue");
+    if (!ph_bytes_eq(ph_api_path_value(call, "queue"), PH_BYTES(QUEUE_NAME))) {
+        return ph_fail(call->err, PH_ENOTFOUND, "no such queue; the only queue is " QUEUE_NAME);
+    }
+    return PH_OK;
+}
+
+/* Passes the filter parameters to the operation. Returns whether there are any. */
+static bool put_filter(struct ph_api_call *call)
+{
+    static const enum ph_api_parameter filters[] = {PH_API_USER, PH_API_SENDER, PH_API_RECIPIENT,
+                                                    PH_API_DOMAIN, PH_API_STATE};
+    bool has_any = false;
+    for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
+        if (call->parameters[filters[i]] != NULL) {
+            ph_api_put(call, ph_api_parameters[filters[i]].name, call->parameters[filters[i]]);
+            has_any = true;
+        }
+    }
+    return has_any;
+}
+
+static void put_one_id(struct ph_api_call *call, struct ph_bytes id)
+{
+    json_object_set_new(call->arguments, "id", json_pack("[s]", ph_arena_strdup(&call->arena, id)));
+}
+
+/* Selects the message of the parameter "name", the messages of the filter, or else all messages. */
+static void put_selection(struct ph_api_call *call)
+{
+    bool has_filter = put_filter(call);
+    if (call->parameters[PH_API_NAME] != NULL) {
+        put_one_id(call, ph_bytes_str(call->parameters[PH_API_NAME]));
+    } else if (!has_filter) {
+        json_object_set_new(call->arguments, "all", json_true());
+    }
+}
+
+static int find_action(struct ph_api_call *call, const char **out_operation)
+{
+    const char *action = call->parameters[PH_API_ACTION];
+    if (action == NULL ||
+        (strcmp(action, "retry") != 0 && strcmp(action, "hold") != 0 && strcmp(action, "release") != 0)) {
+        return ph_fail(call->err, PH_EINVALID, "action: expected retry, hold or release");
+    }
+    *out_operation = ph_arena_printf(&call->arena, "queue %s", action);
+    return PH_OK;
+}
+
+/* ---- Reading ---- */
+
+static json_t *delivery_of(const json_t *recipient)
+{
+    return json_pack("{s:O, s:O, s:O, s:O, s:O}", "recipient", json_object_get(recipient, "address"), "state",
+                     json_object_get(recipient, "state"), "status", json_object_get(recipient, "status"),
+                     "remoteHost", json_object_get(recipient, "remote_host"), "reply",
+                     json_object_get(recipient, "reply"));
+}
+
+static json_t *mail_of(struct ph_api_call *call, const json_t *item)
+{
+    const json_t *recipients = json_object_get(item, "recipients");
+    json_t *pending = json_array();
+    json_t *deliveries = json_array();
+    (void)call;
+    for (size_t i = 0; i < json_array_size(recipients); i++) {
+        const json_t *recipient = json_array_get(recipients, i);
+        json_array_append_new(deliveries, delivery_of(recipient));
+        if (strcmp(json_string_value(json_object_get(recipient, "state")), "pending") == 0) {
+            json_array_append(pending, json_object_get(recipient, "address"));
+        }
+    }
+    return json_pack("{s:O, s:O, s:o, s:O, s:O, s:O, s:O, s:O, s:O, s:O, s:o, s:O*}", "name",
+                     json_object_get(item, "id"), "sender", json_object_get(item, "sender"), "recipients",
+                     pending, "nextDelivery", json_object_get(item, "next_attempt"), "state",
+                     json_object_get(item, "state"), "size", json_object_get(item, "size"), "queuedDate",
+                     json_object_get(item, "queued"), "attempts", json_object_get(item, "attempts"), "user",
+                     json_object_get(item, "user"), "server", json_object_get(item, "server"), "deliveries",
+                     deliveries, "header", json_object_get(item, "header"));
+}
+
+int ph_api_queues(struct ph_api_call *call)
+{
+    return ph_api_json(call, PH_HTTP_OK, json_pack("[s]", QUEUE_NAME));
+}
+
+int ph_api_queue_get(struct ph_api_call *call)
+{
+    json_t *total = NULL;
+    int result = take_queue(call);
+    (void)put_filter(call);
+    json_object_set_new(call->arguments, "count", json_true());
+    result = result == PH_OK ? ph_api_run(call, "queue list", NULL, NULL, &total) : result;
+    if (result == PH_OK) {
+        result = ph_api_json(call, PH_HTTP_OK,
+                             json_pack("{s:s, s:O, s:O}", "name", QUEUE_NAME, "size",
+                                       json_object_get(total, "messages"), "bytes",
+                                       json_object_get(total, "bytes")));
+    }
+    json_decref(total);
+    return result;
+}
+
+int ph_api_queue_mails(struct ph_api_call *call)
+{
+    int result = take_queue(call);
+    (void)put_filter(call);
+    if (call->parameters[PH_API_AFTER] != NULL) {
+        ph_api_put(call, "after", call->parameters[PH_API_AFTER]);
+    }
+    if (call->parameters[PH_API_LIMIT] == NULL) {
+        call->parameters[PH_API_LIMIT] = "100"; /* James's default */
+    }
+    return result == PH_OK ? ph_api_list(call, "queue list", mail_of) : result;
+}
+
+int ph_api_queue_mail_get(struct ph_api_call *call)
+{
+    json_t *item = NULL;
+    int result = take_queue(call);
+    result = result == PH_OK ? ph_api_run(call, "queue show", NULL, NULL, &item) : result;
+    result = result == PH_OK ? ph_api_json(call, PH_HTTP_OK, mail_of(call, item)) : result;
+    json_decref(item);
+    return result;
+}
+
+/* ---- Changing ---- */
+
+static int submit_for_selection(struct ph_api_call *call, const char *operation)
+{
+    int result = take_queue(call);
+    put_selection(call);
+    return result == PH_OK ? ph_api_submit(call, operation) : result;
+}
+
+int ph_api_queue_mails_delete(struct ph_api_call *call)
+{
+    return submit_for_selection(call, "queue delete");
+}
+
+int ph_api_queue_mails_act(struct ph_api_call *call)
+{
+    const char *operation = NULL;
+    int result = find_action(call, &operation);
+    return result == PH_OK ? submit_for_selection(call, operation) : result;
+}
+
+int ph_api_queue_flush(struct ph_api_call *call)
+{
+    int result = take_queue(call);
+    if (result == PH_OK &&
+        (!ph_api_flag(call, PH_API_DELAYED) || !json_is_false(json_object_get(call->content, "delayed")))) {
+        result = ph_fail(call->err, PH_EINVALID, "expected ?delayed=true and the body {\"delayed\": false}");
+    }
+    json_object_set_new(call->arguments, "all", json_true());
+    result = result == PH_OK ? ph_api_run(call, "queue retry", NULL, NULL, NULL) : result;
+    return result == PH_OK ? ph_api_no_content(call) : result;
+}
+
+static int run_for_one(struct ph_api_call *call, const char *operation)
+{
+    int result = take_queue(call);
+    put_one_id(call, ph_api_path_value(call, "id"));
+    result = result == PH_OK ? ph_api_run(call, operation, NULL, NULL, NULL) : result;
+    return result == PH_OK ? ph_api_no_content(call) : result;
+}
+
+int ph_api_queue_mail_delete(struct ph_api_call *call)
+{
+    return run_for_one(call, "queue delete");
+}
+
+int ph_api_queue_mail_act(struct ph_api_call *call)
+{
+    const char *operation = NULL;
+    int result = find_action(call, &operation);
+    return result == PH_OK ? run_for_one(call, operation) : result;
+}
