@@ -72,6 +72,15 @@ static unsigned list_recipients(struct ph_delivery *delivery, bool is_direct,
     return outside;
 }
 
+/* A local command may give a sender without a domain. */
+static const char *qualified_sender(struct ph_delivery *delivery)
+{
+    const char *sender = ph_arena_strdup(&delivery->arena, delivery->sender);
+    return sender[0] == '\0' || strchr(sender, '@') != NULL
+               ? sender
+               : ph_arena_printf(&delivery->arena, "%s@%s", sender, delivery->shared->options.hostname);
+}
+
 /* Rewrites an outside sender of a message that is only forwarded. */
 static int rewrite_sender(struct ph_delivery *delivery, struct ph_queue_message *message)
 {
@@ -86,8 +95,8 @@ static int rewrite_sender(struct ph_delivery *delivery, struct ph_queue_message 
     }
     const struct ph_srs_key key = ph_sending_key(delivery->shared);
     struct ph_bytes rewritten;
-    if (ph_srs_forward(&key, ph_sending_day(delivery->shared), delivery->sender, forwarder->domain,
-                       &delivery->arena, &rewritten)) {
+    if (ph_srs_forward(&key, ph_sending_day(delivery->shared), ph_bytes_str(message->sender),
+                       forwarder->domain, &delivery->arena, &rewritten)) {
         message->sender = ph_arena_strdup(&delivery->arena, rewritten);
     }
     return PH_OK;
@@ -113,7 +122,7 @@ int ph_enqueue(struct ph_delivery *delivery)
     struct ph_outgoing *outgoing = &delivery->outgoing;
     struct ph_queue_message message = {
         .id = delivery->id,
-        .sender = ph_arena_strdup(&delivery->arena, delivery->sender),
+        .sender = qualified_sender(delivery),
         .user = or_empty(outgoing->account),
         .envelope_id = or_empty(outgoing->envelope_id),
         .ret = outgoing->ret,

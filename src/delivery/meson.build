@@ -27,9 +27,10 @@ needs = [idn2, openssl]
 unit_tests = files(
   'newline_test.c',
   'recipient_test.c',
+  'srs_test.c',
   'targets_test.c',
   'trace_test.c',
 )
 contract_tests = files('delivery_contract_test.c', 'refusal_contract_test.c')
 test_support = files('test_delivery.c')
-fuzzers = files('fuzz_header_text.c', 'fuzz_original.c')
+fuzzers = files('fuzz_from.c', 'fuzz_header_text.c', 'fuzz_original.c', 'fuzz_srs.c')

@@ -86,6 +86,23 @@ static int check_local(struct ph_delivery *delivery, struct ph_bytes address, st
     return ph_deliveries_check_local(delivery->shared, ph_arena_strdup(&delivery->lookup, address), err);
 }
 
+/* We write only "=" after the tag, so a local name such as srs1-alerts stays an ordinary address. */
+static bool has_our_srs_form(struct ph_bytes address)
+{
+    return ph_srs_is_address(address) && address.ptr[sizeof "SRS0" - (address.ptr[0] == '"' ? 0 : 1)] == '=';
+}
+
+/* IDNA mapping drops some characters, so an address can be canonical and yet unfit for a command line. */
+static bool has_control(struct ph_bytes address)
+{
+    for (size_t i = 0; i < address.len; i++) {
+        if (address.ptr[i] < ' ' || address.ptr[i] == 0x7F) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int resolve_srs(struct ph_delivery *delivery, struct ph_bytes address, struct ph_targets *out_targets,
                        struct ph_error *err)
 {
@@ -101,7 +118,7 @@ static int resolve_srs(struct ph_delivery *delivery, struct ph_bytes address, st
             return result;
         }
         result = check_local(delivery, address, err);
-    } while (result == PH_OK && ph_srs_is_address(address));
+    } while (result == PH_OK && has_our_srs_form(address));
     if (result != PH_ENOTFOUND) {
         return result == PH_OK ? resolve_local(delivery, address, out_targets, err) : result;
     }
@@ -132,6 +149,9 @@ int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address,
     if (!ph_deliveries_can_send(delivery->shared)) {
         return resolve_without_sending(delivery, address, targets, err);
     }
+    if (has_control(address) || has_control(delivery->sender)) {
+        return ph_fail(err, PH_EINVALID, "the sender or recipient address contains a control character");
+    }
     const bool is_srs = ph_srs_is_address(address);
     int result = is_srs ? PH_EDENIED : resolve_local(delivery, address, targets, err);
     if (result != PH_EDENIED) {
@@ -141,7 +161,8 @@ int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address,
     result = check_local(delivery, address, err);
     if (result == PH_OK && is_srs) {
         out_resolved->domain = domain_of(address);
-        return resolve_srs(delivery, address, targets, err);
+        return has_our_srs_form(address) ? resolve_srs(delivery, address, targets, err)
+                                         : resolve_local(delivery, address, targets, err);
     }
     if (result == PH_OK ||
         (result == PH_ENOTFOUND && delivery->outgoing.submitter == PH_SUBMITTER_STRANGER)) {
