@@ -92,8 +92,8 @@ void ph_queue_item_set_result(struct ph_queue_item *item, const struct ph_queue_
 {
     assert(outcome->recipient < item->message.recipient_count);
     struct ph_queue_result *stored = &item->message.recipients[outcome->recipient].result;
-    if (stored->state != PH_QUEUE_PENDING) {
-        return; /* a final result never changes */
+    if (stored->state != PH_QUEUE_PENDING || ph_queue_is_same_result(stored, &outcome->result)) {
+        return; /* a final result never changes, and a repeated one needs no second copy */
     }
     struct ph_bytes host = ph_bytes_first(ph_bytes_str(outcome->result.remote_host), PH_QUEUE_REPLY_MAX - 1);
     struct ph_bytes reply = ph_bytes_first(ph_bytes_str(outcome->result.reply), PH_QUEUE_REPLY_MAX - 1);

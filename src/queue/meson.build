@@ -12,3 +12,7 @@ sources = files(
   'sqlite_journal.c',
   'writer.c',
 )
+unit_tests = files('record_test.c', 'schedule_test.c')
+contract_tests = files('queue_contract_test.c')
+test_support = files('test_queue.c')
+fuzzers = files('fuzz_queue_record.c')

@@ -43,7 +43,7 @@ static void put_text(struct ph_buf *out, const char *text, size_t max)
     ph_buf_byte(out, 0);
 }
 
-static bool is_same_result(const struct ph_queue_result *a, const struct ph_queue_result *b)
+bool ph_queue_is_same_result(const struct ph_queue_result *a, const struct ph_queue_result *b)
 {
     return a->state == b->state && a->is_remote_reply == b->is_remote_reply &&
            strcmp(a->status, b->status) == 0 &&
@@ -56,7 +56,8 @@ static size_t result_text_max(const struct ph_queue_message *message)
 {
     size_t results = 1;
     for (unsigned i = 1; i < message->recipient_count; i++) {
-        results += !is_same_result(&message->recipients[i - 1].result, &message->recipients[i].result);
+        results +=
+            !ph_queue_is_same_result(&message->recipients[i - 1].result, &message->recipients[i].result);
     }
     return RESULT_TEXT_BYTES_MAX / results;
 }
@@ -72,7 +73,7 @@ static void put_recipients(struct ph_buf *out, const struct ph_queue_message *me
     for (unsigned i = 0; i < message->recipient_count; i++) {
         const struct ph_queue_recipient *recipient = &message->recipients[i];
         const struct ph_queue_result *result = &recipient->result;
-        bool is_new = !is_same_result(previous, result);
+        bool is_new = !ph_queue_is_same_result(previous, result);
         put_text(out, recipient->address, SIZE_MAX);
         put_text(out, recipient->original, SIZE_MAX);
         put_number(out, recipient->notify & ALL_NOTIFY);

@@ -22,6 +22,8 @@ struct ph_queue_snapshot {
     struct ph_blob_id content; /* may be zero */
 };
 
+bool ph_queue_is_same_result(const struct ph_queue_result *a, const struct ph_queue_result *b);
+
 /* Replaces the contents of OUT with the record. Stored replies are shortened if a message has thousands of different ones. */
 void ph_queue_record_encode(const struct ph_queue_snapshot *snapshot, struct ph_buf *out);
 /* Appends the checksum. Exposed for tests. */

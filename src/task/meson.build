@@ -16,6 +16,7 @@ sources = files(
   'check/lost.c',
   'check/mailboxes.c',
   'check/messages.c',
+  'check/queue.c',
   'check/segments.c',
   'repair/fix_listings.c',
   'repair/fix_mailboxes.c',

@@ -87,6 +87,8 @@ int ph_check_mailboxes(struct ph_check *check) PH_MUST_USE;
 int ph_check_messages(struct ph_check *check) PH_MUST_USE;
 /* check_lost.c: */
 int ph_check_lost_content(struct ph_check *check) PH_MUST_USE;
+/* queue.c: */
+int ph_check_queue(struct ph_check *check) PH_MUST_USE;
 /* check_content.c: */
 int ph_check_content(struct ph_check *check) PH_MUST_USE;
 /* check_segments.c: */

@@ -36,6 +36,7 @@ struct chunk {
     uint64_t *balances;   /* by bucket */
     bool *has_unreadable; /* by bucket */
     bool is_incomplete;   /* a page of messages could not be read */
+    bool is_in_queue;     /* the messages being screened are those of the outbound queue */
     struct item *items;   /* by id */
     size_t count;
     uint64_t unpaid_bytes; /* read since the last pause */
@@ -132,19 +133,19 @@ static bool find_mailbox(struct ph_check *check, const struct ph_uuid *message, 
 }
 
 static int report_unreadable(struct ph_check *check, const struct ph_uuid *message,
-                             const struct ph_uuid *content)
+                             const struct ph_uuid *content, bool is_queued)
 {
     struct ph_error reason = {0};
     struct ph_segment_look seen;
     struct ph_uuid mailbox;
     int result =
         ph_segment_store_verify(check->options->blobs, content, check->options->is_full, &seen, &reason);
-    if (result != PH_ECORRUPT || !find_mailbox(check, message, &mailbox)) {
+    if (result != PH_ECORRUPT || (!is_queued && !find_mailbox(check, message, &mailbox))) {
         return PH_OK; /* deleted since */
     }
     const struct ph_check_finding finding = {
         .kind = seen.is_away ? PH_CHECK_CONTENT_AWAY : PH_CHECK_CONTENT_DAMAGED,
-        .mailbox = &mailbox,
+        .mailbox = is_queued ? NULL : &mailbox,
         .message = message,
         .content = content,
         .text = reason.text,
@@ -164,7 +165,8 @@ static int screen_message(struct chunk *chunk, const struct ph_check_row *row)
         uint64_t hash = hash_of(contents[i]);
         chunk->balances[hash % chunk->bucket_count] -= hash;
         if (chunk->has_unreadable[hash % chunk->bucket_count]) {
-            result = report_unreadable(chunk->check, &row->cells[MESSAGE_ID].uuid, contents[i]);
+            result = report_unreadable(chunk->check, &row->cells[MESSAGE_ID].uuid, contents[i],
+                                       chunk->is_in_queue);
         }
     }
     return result;
@@ -180,6 +182,7 @@ static int screen(struct chunk *chunk)
     /* Damage in these tables was reported when the messages themselves were checked. */
     struct ph_error damage = {0};
     for (size_t i = 0; i < sizeof messages / sizeof messages[0] && result == PH_OK; i++) {
+        chunk->is_in_queue = messages[i].page == PH_STMT_CHECK_QUEUE_PAGE;
         result = visit(chunk, &messages[i], screen_message, &damage);
     }
     chunk->is_incomplete = damage.code != PH_OK;

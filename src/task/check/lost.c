@@ -16,13 +16,16 @@ enum { LOST_MESSAGE, LOST_MAILBOX, LOST_HEADER, LOST_HAS_HEADER, LOST_BODY, LOST
 static const struct ph_check_pass pass = {
     .page = PH_STMT_CHECK_CONTENT_LOST_PAGE, .key_count = 2, .columns = "uuuiui"};
 
+static const struct ph_uuid no_mailbox;
+
 struct list {
     struct ph_segment_lost *lost;
     size_t count;
     size_t room;
 };
 
-static void add(struct list *list, const struct ph_check_row *row, unsigned content, unsigned has_content)
+static void add(struct list *list, const struct ph_check_row *row, const struct ph_uuid *mailbox,
+                unsigned content, unsigned has_content)
 {
     const struct ph_uuid *id = ph_check_uuid(row, content);
     if (id == NULL || ph_check_number(row, has_content) != 0) {
@@ -35,7 +38,7 @@ static void add(struct list *list, const struct ph_check_row *row, unsigned cont
     list->lost[list->count++] = (struct ph_segment_lost){
         .content = *id,
         .message = row->cells[LOST_MESSAGE].uuid,
-        .mailbox = row->cells[LOST_MAILBOX].uuid,
+        .mailbox = *mailbox,
     };
 }
 
@@ -52,8 +55,8 @@ static int collect(struct ph_check *check, struct list *list)
         ph_arena_reset(&arena);
         result = ph_check_page(check, &pass, key, PH_CHECK_PAGE_ROWS, &arena, rows, &count, check->err);
         for (size_t i = 0; i < count; i++) {
-            add(list, &rows[i], LOST_HEADER, LOST_HAS_HEADER);
-            add(list, &rows[i], LOST_BODY, LOST_HAS_BODY);
+            add(list, &rows[i], &rows[i].cells[LOST_MAILBOX].uuid, LOST_HEADER, LOST_HAS_HEADER);
+            add(list, &rows[i], &rows[i].cells[LOST_MAILBOX].uuid, LOST_BODY, LOST_HAS_BODY);
         }
         if (count > 0) {
             memcpy(key, rows[count - 1].cells, sizeof key);
@@ -65,6 +68,28 @@ static int collect(struct ph_check *check, struct list *list)
     return result == PH_ECORRUPT ? PH_OK : result;
 }
 
+/* Adds the content of queued messages. They have no mailbox. */
+static int collect_queued(struct ph_check *check, struct list *list)
+{
+    enum { QUEUE_ID, QUEUE_CONTENT, QUEUE_HAS_CONTENT = 3 };
+    static const struct ph_check_pass queued = {
+        .page = PH_STMT_CHECK_QUEUE_PAGE, .key_count = 1, .columns = "uuui"};
+    struct ph_check_row *rows = ph_alloc(PH_CHECK_PAGE_ROWS * sizeof *rows);
+    static const struct ph_uuid lowest_id;
+    struct ph_value key = ph_uuid_value(&lowest_id);
+    int result = PH_OK;
+    size_t count = PH_CHECK_PAGE_ROWS;
+    while (result == PH_OK && count == PH_CHECK_PAGE_ROWS && list->count < LOST_MAX) {
+        result = ph_check_page(check, &queued, &key, PH_CHECK_PAGE_ROWS, NULL, rows, &count, check->err);
+        for (size_t i = 0; i < count; i++) {
+            key = rows[i].cells[QUEUE_ID];
+            add(list, &rows[i], &no_mailbox, QUEUE_CONTENT, QUEUE_HAS_CONTENT);
+        }
+    }
+    free(rows);
+    return result == PH_ECORRUPT ? PH_OK : result;
+}
+
 int ph_check_lost_content(struct ph_check *check)
 {
     if (!check->options->is_repairing) {
@@ -72,6 +97,9 @@ int ph_check_lost_content(struct ph_check *check)
     }
     struct list list = {0};
     int result = collect(check, &list);
+    if (result == PH_OK) {
+        result = collect_queued(check, &list);
+    }
     if (result == PH_OK) {
         result = ph_segment_store_salvage(check->options->blobs, list.lost, list.count, check->err);
     }
@@ -81,7 +109,7 @@ int ph_check_lost_content(struct ph_check *check)
             const struct ph_check_finding finding = {
                 .kind = PH_CHECK_CONTENT_GONE,
                 .is_repaired = true,
-                .mailbox = &lost->mailbox,
+                .mailbox = ph_uuid_eq(&lost->mailbox, &no_mailbox) ? NULL : &lost->mailbox,
                 .message = &lost->message,
                 .content = &lost->content,
                 .text = ph_check_kind_meaning(PH_CHECK_CONTENT_GONE),

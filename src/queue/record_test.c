@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "queue/record.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+/* Format 1 as it is stored, without the checksum. Stored records must stay readable. */
+static const char stored[] = "\001"
+                             "0123456789abcdef"
+                             "\003"
+                             "8f3b6a40-c3a1-11f1-8000-010203040506\0"
+                             "a@example.org\0user\0ENV\0"
+                             "\002\011\002\254\002\001\002\003"
+                             "\002"
+                             "b@example.net\0\0\000\001\000\001"
+                             "4.2.1\0mx\0"
+                             "450 Later\0"
+                             "c@example.net\0rfc822;d@example.net\0\006\000";
+
+static struct ph_buf sealed(size_t len)
+{
+    struct ph_buf record = PH_BUF(SIZE_MAX);
+    ph_buf_append(&record, stored, len);
+    ph_queue_record_seal(&record);
+    return record;
+}
+
+static void format_1_is_read_and_written(void **state)
+{
+    (void)state;
+    struct ph_buf record = sealed(sizeof stored - 1);
+    struct ph_buf again = PH_BUF(SIZE_MAX);
+    struct ph_queue_snapshot snapshot;
+    const struct ph_queue_message *message = &snapshot.message;
+    assert_int_equal(ph_queue_record_decode(ph_buf_view(&record), &snapshot, NULL), PH_OK);
+    assert_true(snapshot.version == 3 && snapshot.content.has_uuid && message->ret == PH_RETURN_HEADERS);
+    assert_true(message->is_8bit && !message->needs_utf8 && !message->is_held && message->has_delay_warning);
+    assert_true(message->attempts == 2 && message->size == 300 && message->queued_us == 1);
+    assert_true(message->not_before_us == 2 && message->next_attempt_us == 3 &&
+                message->recipient_count == 2);
+    assert_string_equal(message->user, "user");
+    assert_int_equal(message->recipients[1].notify, PH_NOTIFY_SUCCESS | PH_NOTIFY_FAILURE);
+    assert_string_equal(message->recipients[1].result.status, "4.2.1");
+    assert_string_equal(message->recipients[1].result.reply, "450 Later");
+    ph_queue_record_encode(&snapshot, &again);
+    assert_true(ph_bytes_eq(ph_buf_view(&again), ph_buf_view(&record)));
+    free(message->recipients);
+    ph_buf_fini(&again);
+    ph_buf_fini(&record);
+}
+
+static void assert_refused(struct ph_buf *record, const char *reason)
+{
+    struct ph_queue_snapshot snapshot;
+    struct ph_error err = {0};
+    assert_int_equal(ph_queue_record_decode(ph_buf_view(record), &snapshot, &err), PH_ECORRUPT);
+    assert_non_null(strstr(err.text, reason));
+    assert_null(snapshot.message.recipients);
+    ph_buf_fini(record);
+}
+
+static void damaged_truncated_and_newer_records_are_refused(void **state)
+{
+    (void)state;
+    for (size_t at = 0; at < sizeof stored - 1; at++) {
+        struct ph_buf record = sealed(sizeof stored - 1);
+        record.ptr[at] ^= 4;
+        assert_refused(&record, "checksum");
+        record = sealed(at);
+        assert_refused(&record, at <= 1 + PH_UUID_BYTES ? "length" : "malformed");
+    }
+    struct ph_buf newer = PH_BUF(SIZE_MAX);
+    ph_buf_append(&newer, stored, sizeof stored - 1);
+    newer.ptr[0] = 2;
+    ph_queue_record_seal(&newer);
+    assert_refused(&newer, "format 2");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(format_1_is_read_and_written),
+        cmocka_unit_test(damaged_truncated_and_newer_records_are_refused),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
