@@ -211,7 +211,7 @@ static void loops_are_passed_over(void **state)
     assert_fails("alice@example.org", PH_ENOTFOUND);
 }
 
-static void targets_whose_domain_went_are_passed_over(void **state)
+static void targets_in_a_removed_domain_are_outside(void **state)
 {
     (void)state;
     add_domain("example.net");
@@ -220,7 +220,11 @@ static void targets_whose_domain_went_are_passed_over(void **state)
     add(PH_MAPPING_GROUP, "away@example.org", "x@example.net");
     assert_int_equal(ph_domain_remove(accounts, PH_BYTES("example.net"), &f.err), PH_OK);
     assert_users("all@example.org", "bob ");
-    assert_fails("away@example.org", PH_ENOTFOUND);
+    struct ph_targets targets;
+    assert_int_equal(expand("away@example.org", &targets), PH_OK);
+    assert_int_equal(targets.count, 0);
+    assert_int_equal(targets.outside_count, 1);
+    assert_true(ph_bytes_eq(targets.outside[0].address, PH_BYTES("x@example.net")));
 }
 
 static void a_long_chain_of_aliases_is_followed(void **state)
@@ -320,7 +324,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_catch_all_comes_last, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_domain_may_be_another_name_of_one, set_up, tear_down),
         cmocka_unit_test_setup_teardown(loops_are_passed_over, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(targets_whose_domain_went_are_passed_over, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(targets_in_a_removed_domain_are_outside, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_long_chain_of_aliases_is_followed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nested_groups_may_exceed_the_member_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(members_that_do_not_exist_do_not_block_a_group, set_up, tear_down),
