@@ -217,6 +217,8 @@ if not fuzz
     install_dir: get_option('datadir') / 'doc/posthouse/examples',
   )
   installed_binary = get_option('prefix') / get_option('bindir') / 'posthouse'
+  # Not in sbin, where it would conflict with another mail server.
+  install_symlink('sendmail', pointing_to: installed_binary, install_dir: get_option('libexecdir') / 'posthouse')
   configure_file(
     input: 'packaging/posthouse.service.in',
     output: 'posthouse.service',

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "delivery/sender.h"
 #include "delivery/sending.h"
+#include "smtp/local.h"
 #include "smtp/parameters.h"
 #include "smtp/path.h"
 #include "smtp/session.h"
@@ -55,8 +56,12 @@ static void begin_transaction(struct ph_conn *conn, struct ph_smtp_session *sess
     const struct ph_by by = {session->protocol == PH_SMTP_LMTP ? "LMTP" : "ESMTP", ph_conn_id(conn),
                              ph_conn_peer(conn)};
     ph_delivery_set_by(transaction->delivery, &by);
-    ph_delivery_set_submitter(transaction->delivery, submitter_of(conn, session),
-                              ph_bytes_str(session->user));
+    if (ph_smtp_context_of(conn)->local != NULL) {
+        ph_smtp_local_set_submitter(conn, transaction->delivery);
+    } else {
+        ph_delivery_set_submitter(transaction->delivery, submitter_of(conn, session),
+                                  ph_bytes_str(session->user));
+    }
     transaction->sender = ph_bytes_dup(sender);
     transaction->is_utf8 = is_utf8;
     transaction->begun_us = ph_mono_us(ph_conn_clock(conn));

@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "smtp/local.h"
 #include "smtp/session.h"
 
 static void greet(struct ph_smtp_session *session, struct ph_bytes name, bool is_extended)
@@ -41,9 +42,17 @@ enum ph_step ph_smtp_ehlo(struct ph_conn *conn, struct ph_smtp_session *session,
     if (!ph_smtp_is_hello_name(argument)) {
         return ph_smtp_refuse_syntax(conn);
     }
+    struct ph_error err = {0};
+    const char *local = ph_smtp_context_of(conn)->local == NULL ? "" : ph_smtp_local_extension(conn, &err);
+    if (local == NULL) {
+        return ph_smtp_fail(conn, PH_SMTP_AT_RECIPIENT, &err);
+    }
     greet(session, argument, true);
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_printf(out, "250-%s\r\n", ph_smtp_context_of(conn)->hostname);
+    if (local[0] != '\0') {
+        ph_buf_printf(out, "250-%s\r\n", local);
+    }
     put_extensions(conn, session, out);
     session->last_code = 250;
     ph_smtp_count_useless(conn);

@@ -7,6 +7,8 @@ sources = files(
   'envelope.c',
   'greeting.c',
   'line.c',
+  'local.c',
+  'local_message.c',
   'login.c',
   'message.c',
   'parameters.c',
@@ -23,4 +25,4 @@ unit_tests = files(
   'path_test.c',
   'reply_test.c',
 )
-fuzzers = files('fuzz_smtp_command.c', 'fuzz_smtp_data.c')
+fuzzers = files('fuzz_local_message.c', 'fuzz_smtp_command.c', 'fuzz_smtp_data.c')

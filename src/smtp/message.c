@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "delivery/sending.h"
+#include "smtp/local.h"
 #include "smtp/session.h"
 
 enum { TEMPORARY = 400, PERMANENT = 500 };
@@ -169,6 +170,9 @@ enum ph_step ph_smtp_finish_message(struct ph_conn *conn, struct ph_smtp_session
         .is_submission = session->protocol == PH_SMTP_SUBMISSION,
         .has_reply_each = session->protocol == PH_SMTP_LMTP,
     };
+    if (ph_smtp_context_of(conn)->local != NULL) {
+        ph_smtp_local_trace(conn, &trace);
+    }
     transaction->complete_us = ph_mono_us(ph_conn_clock(conn));
     session->resume = message_stored;
     ph_delivery_submit(transaction->delivery, &trace, stored, conn);

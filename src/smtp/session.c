@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+#include "smtp/local.h"
+
 enum {
     TIMEOUT_MS = 300 * 1000,
     FAILED = 400,         /* replies from there on */
@@ -44,6 +46,17 @@ static enum ph_step open_submission(struct ph_conn *conn)
 static enum ph_step open_lmtp(struct ph_conn *conn)
 {
     return open_session(conn, PH_SMTP_LMTP);
+}
+
+static enum ph_step open_sendmail(struct ph_conn *conn)
+{
+    if (!ph_smtp_local_admit(conn)) {
+        struct ph_smtp_session *session = ph_conn_session(conn);
+        session->opened_us = ph_mono_us(ph_conn_clock(conn));
+        session->end = "denied";
+        return PH_STEP_CLOSE;
+    }
+    return open_session(conn, PH_SMTP_SMTP);
 }
 
 /* ---- Commands ---- */
@@ -338,3 +351,4 @@ static void service_closed(struct ph_conn *conn, enum ph_close_reason reason)
 const struct ph_service ph_smtp_service = PH_SMTP_SERVICE("smtp", open_smtp);
 const struct ph_service ph_submission_service = PH_SMTP_SERVICE("submission", open_submission);
 const struct ph_service ph_lmtp_service = PH_SMTP_SERVICE("lmtp", open_lmtp);
+const struct ph_service ph_sendmail_service = PH_SMTP_SERVICE("sendmail", open_sendmail);

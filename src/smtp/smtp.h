@@ -26,6 +26,8 @@ enum ph_smtp_bare_newline {
     PH_SMTP_BARE_NEWLINE_ACCEPT, /* store it as it came */
 };
 
+struct ph_smtp_local;
+
 struct ph_smtp_context {
     struct ph_deliveries *deliveries;
     struct ph_accounts *accounts;
@@ -46,6 +48,7 @@ struct ph_smtp_context {
     size_t plaintext_network_count;
     const struct ph_network *relay_networks;
     size_t relay_network_count;
+    const struct ph_smtp_local *local; /* of the sendmail socket (smtp/local.h); otherwise NULL */
     enum ph_smtp_bare_newline bare_newline;
     bool may_talk_early; /* false: input behind a command that must end a pipelined group ends the session */
     bool refuses_full_for_good; /* a full mailbox: 552 5.2.2, not 452 4.2.2 */

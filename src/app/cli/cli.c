@@ -12,7 +12,7 @@
 
 _Static_assert(PH_CLI_OPTION_COUNT <= sizeof(uint64_t) * CHAR_BIT, "an option is a bit of a uint64_t");
 
-static const char DEFAULT_CONFIG[] = "/etc/posthouse/posthouse.yaml";
+static const char SENDMAIL[] = "sendmail";
 
 /* ---- Arguments of a command ---- */
 
@@ -154,15 +154,37 @@ static int find_command(struct ph_cli_call *call, struct ph_error *err)
                : ph_fail(err, PH_EINVALID, "%s: expected a subcommand", call->words[0]);
 }
 
+/* Tests whether the program was called through a link named sendmail. */
+static bool is_named_sendmail(const char *program)
+{
+    const char *slash = strrchr(program, '/');
+    return strcmp(slash == NULL ? program : slash + 1, SENDMAIL) == 0;
+}
+
+/* sendmail parses its short options and "--" itself, so they are words here. */
+static bool is_option(const struct ph_cli_call *call, const char *text)
+{
+    if (call->word_count > 0 && strcmp(call->words[0], SENDMAIL) == 0) {
+        return strncmp(text, "--", 2) == 0 && text[2] != '\0';
+    }
+    return text[0] == '-' && text[1] != '\0';
+}
+
 int ph_cli_parse(int argc, char **argv, struct ph_cli_call *out_call, struct ph_error *err)
 {
     *out_call = (struct ph_cli_call){0};
     bool has_ended = false; /* after "--" */
+    if (argc > 0 && is_named_sendmail(argv[0])) {
+        out_call->words[out_call->word_count++] = SENDMAIL;
+    }
     for (int i = 1; i < argc; i++) {
         const char *text = argv[i];
-        if (!has_ended && strcmp(text, "--") == 0) {
-            has_ended = true;
-        } else if (!has_ended && text[0] == '-' && text[1] != '\0') {
+        const bool is_ours = !has_ended && is_option(out_call, text);
+        has_ended = has_ended || strcmp(text, "--") == 0;
+        if (is_ours && has_ended) {
+            continue;
+        }
+        if (is_ours) {
             bool takes_next = false;
             int result = parse_option(out_call, text, i + 1 < argc ? argv[i + 1] : NULL, &takes_next, err);
             if (result != PH_OK) {
@@ -196,7 +218,7 @@ int ph_cli_inner(const struct ph_cli_call *call, struct ph_cli_call *out_inner, 
 
 const char *ph_cli_config_path(const struct ph_cli_call *call)
 {
-    return call->values[PH_CLI_CONFIG] == NULL ? DEFAULT_CONFIG : call->values[PH_CLI_CONFIG];
+    return call->values[PH_CLI_CONFIG] == NULL ? PH_CLI_DEFAULT_CONFIG : call->values[PH_CLI_CONFIG];
 }
 
 /* ---- Help ---- */

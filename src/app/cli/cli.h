@@ -138,6 +138,7 @@ enum ph_cli_kind {
     PH_CLI_KIND_SCHEMA,
     PH_CLI_KIND_TASK,
     PH_CLI_KIND_DOCTOR,
+    PH_CLI_KIND_SENDMAIL,
     PH_CLI_KIND_COUNT
 };
 
@@ -192,6 +193,8 @@ int ph_cli_exit_code(int class);
 /* Says on standard error what failed (as JSON where that was asked for) and returns the exit code. */
 int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err);
 
+#define PH_CLI_DEFAULT_CONFIG "/etc/posthouse/posthouse.yaml"
+
 /* Where the configuration is: --config, else the default. */
 const char *ph_cli_config_path(const struct ph_cli_call *call);
 
@@ -214,5 +217,6 @@ int ph_cli_restore(const struct ph_cli_call *call);
 int ph_cli_schema(const struct ph_cli_call *call);
 int ph_cli_task(const struct ph_cli_call *call);
 int ph_cli_doctor(const struct ph_cli_call *call);
+int ph_cli_sendmail(const struct ph_cli_call *call);
 
 #endif

@@ -368,6 +368,17 @@ const struct ph_cli_command ph_cli_commands[] = {
                 "exist, and 75 a temporary failure.",
     },
     {
+        .name = "sendmail",
+        .arguments = "[ARGUMENT...]",
+        .kind = PH_CLI_KIND_SENDMAIL,
+        .summary = "Submit the message on standard input, as any local user.",
+        .text = "The arguments are recipients and the options of sendmail: -t reads recipients from the "
+                "header, -i ignores lines with only a dot, -f sets the sender, -F sets their name, and -bs "
+                "speaks SMTP on standard input and output. A link named sendmail runs this command too. "
+                "Exit code 0 means the message is on disk, 67 that some recipients were refused, and 75 "
+                "that the server is not running or has a temporary failure.",
+    },
+    {
         .name = "queue list",
         .arguments = "",
         .options = QUEUE_FILTERS | OPTION(LIMIT) | OPTION(AFTER),

@@ -127,6 +127,7 @@ void ph_server_fill_contexts(struct ph_server *server)
         .may_send_as_others = root->smtp.send_as_others,
         .subaddress_separator = root->smtp.subaddress_separator[0],
     };
+    ph_sendmail_listener_fill(server);
     server->admin = ph_layers_admin(&server->layers);
     server->admin.started_us = server->started_us;
     server->admin.pool = server->pool;

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "app/config/sendmail_socket.h"
 #include "app/server/sandbox_resolver.h"
 #include "base/mem.h"
 #include "mime/charset.h"
@@ -349,6 +350,11 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
         if (strncmp(address, "unix:", 5) == 0) {
             add_directory_of(&sockets, address + 5);
         }
+    }
+    if (ph_sendmail_socket_is_enabled(config)) {
+        char *path = ph_sendmail_socket_path(root->sendmail.socket, config_path);
+        add_directory_of(&sockets, path);
+        free(path);
     }
     if (may_connect(config)) {
         add_remote(&readable, root);

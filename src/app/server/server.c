@@ -187,7 +187,7 @@ static int open_pool(struct ph_server *server, struct ph_error *err)
     for (unsigned i = 0; result == PH_OK && i < root->listeners_count; i++) {
         result = listen_one(server, &root->listeners[i], err);
     }
-    return result;
+    return result == PH_OK ? ph_sendmail_listener_open(server, err) : result;
 }
 
 static int open_health(struct ph_server *server, struct ph_error *err)
@@ -367,6 +367,9 @@ static int start(struct ph_server *server, struct ph_error *err)
         result = ph_privileges_find(server->config, &server->privileges, err);
     }
     if (result == PH_OK) {
+        result = ph_sendmail_listener_prepare(server, err);
+    }
+    if (result == PH_OK) {
         result = ph_privileges_lower(&server->privileges, server->config, err);
     }
     if (result == PH_OK) {
@@ -417,6 +420,7 @@ static void undo(struct ph_server *server)
     if (server->layers.config != NULL) {
         ph_layers_close(&server->layers);
     }
+    ph_sendmail_listener_fini(&server->sendmail);
     free(server->plaintext_networks.list);
     free(server->relay_networks.list);
     free(server->proxy_networks.list);

@@ -19,6 +19,7 @@
 #include "app/config/config.h"
 #include "app/server/http_services.h"
 #include "app/server/sandbox.h"
+#include "app/server/sendmail_listener.h"
 #include "app/server/signals.h"
 #include "app/storage/layers.h"
 #include "imap/imap.h"
@@ -50,6 +51,7 @@ struct ph_server {
     struct ph_pop3_context pop3;
     struct ph_imap_context imap;
     struct ph_smtp_context smtp;
+    struct ph_sendmail_listener sendmail;
     struct ph_admin admin;
     struct ph_admin_context admin_context;
     struct ph_health *health;

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Any input of `sendmail` gives CRLF lines, a header without Bcc, and addresses that cannot end an SMTP command. */
+#include "mime/header.h"
+#include "smtp/local_message.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void require(bool condition)
+{
+    if (!condition) {
+        abort();
+    }
+}
+
+static void check_lines(struct ph_bytes text)
+{
+    bool is_after_cr = false;
+    for (size_t i = 0; i < text.len; i++) {
+        require((text.ptr[i] == '\n') == is_after_cr);
+        is_after_cr = text.ptr[i] == '\r';
+    }
+    require(text.len == 0 || text.ptr[text.len - 1] == '\n');
+}
+
+static void check_header(struct ph_bytes fields, const char *full_name, struct ph_arena *arena)
+{
+    const struct ph_local_names names = {"example.org", "mx.example.org"};
+    struct ph_local_addresses addresses = {0};
+    ph_local_header_recipients(fields, &names, arena, &addresses);
+    ph_local_addresses_add(&addresses, ph_bytes_str(full_name), &names, arena);
+    for (size_t i = 0; i < addresses.list.count; i++) {
+        require(strpbrk(addresses.list.items[i].text, "\r\n") == NULL);
+    }
+    ph_array_fini(&addresses.list);
+
+    struct ph_buf header = PH_BUF(SIZE_MAX);
+    struct ph_bytes value;
+    ph_local_header_write(fields, &names, full_name, "root@example.org", arena, &header);
+    check_lines(ph_buf_view(&header));
+    require(!ph_header_find(ph_buf_view(&header), PH_BYTES("Bcc"), &value));
+    require(ph_header_find(ph_buf_view(&header), PH_BYTES("From"), &value));
+    ph_buf_fini(&header);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct ph_bytes input = ph_bytes_of(data, size);
+    struct ph_local_lines lines = {.stops_at_dot = size % 2 == 0};
+    struct ph_buf message = PH_BUF(2 * size + 4);
+    ph_local_lines_feed(&lines, ph_bytes_first(input, size / 2), &message);
+    ph_local_lines_feed(&lines, ph_bytes_from(input, size / 2), &message);
+    ph_local_lines_finish(&lines, &message);
+    require(!message.has_overflowed);
+    check_lines(ph_buf_view(&message));
+
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct ph_local_header header = ph_local_header_find(ph_buf_view(&message));
+    require(header.body_at <= message.len);
+    check_header(header.fields, ph_arena_strdup(&arena, ph_bytes_first(input, 40)), &arena);
+    ph_arena_fini(&arena);
+    ph_buf_fini(&message);
+    return 0;
+}

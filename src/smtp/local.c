@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Users are known by number only, because the sandbox does not allow the name service to load its modules. */
+#include "smtp/local.h"
+
+#include <idn2.h>
+
+#include "delivery/sending.h"
+#include "smtp/session.h"
+
+/* An admitted peer always has a uid. */
+static unsigned uid_of(const struct ph_conn *conn)
+{
+    uid_t uid = (uid_t)-1;
+    (void)ph_conn_peer_uid(conn, &uid);
+    return (unsigned)uid;
+}
+
+bool ph_smtp_local_admit(struct ph_conn *conn)
+{
+    const struct ph_smtp_local *local = ph_smtp_context_of(conn)->local;
+    uid_t uid = (uid_t)-1;
+    bool has_uid = ph_conn_peer_uid(conn, &uid);
+    bool is_allowed = has_uid && local->allows_all;
+    for (size_t i = 0; has_uid && i < local->allowed_count; i++) {
+        is_allowed = is_allowed || local->allowed[i] == uid;
+    }
+    if (!is_allowed) {
+        struct ph_log_line line;
+        ph_conn_log(conn, &line, PH_LOG_WARNING, "sendmail-denied");
+        ph_log_u64(&line, "uid", uid);
+        ph_log_end(&line);
+        ph_buf_str(ph_conn_out(conn), "554 5.7.1 This user is not listed in sendmail.users\r\n");
+    }
+    return is_allowed;
+}
+
+/* ---- The domain of bare names ---- */
+
+struct first_domain {
+    struct ph_arena *arena;
+    const char *name;
+};
+
+static int keep_first(struct ph_bytes domain, void *ctx)
+{
+    struct first_domain *first = ctx;
+    const char *name = ph_arena_strdup(first->arena, domain);
+    if (first->name == NULL || strcmp(name, first->name) < 0) {
+        first->name = name;
+    }
+    return PH_OK;
+}
+
+/* Returns NAME with A-labels, so that mail from it does not need SMTPUTF8. */
+static const char *to_ascii(const char *name, struct ph_arena *arena)
+{
+    char *ascii = NULL;
+    if (idn2_to_ascii_8z(name, &ascii, IDN2_NONTRANSITIONAL) == IDN2_OK) {
+        name = ph_arena_strdup(arena, ph_bytes_str(ascii));
+        idn2_free(ascii);
+    }
+    return name;
+}
+
+/* Finds the nearest parent of the host name that is a local domain, or else the first local domain, or else the host name. */
+static int choose_domain(struct ph_conn *conn, const char **out_domain, struct ph_error *err)
+{
+    const struct ph_smtp_context *context = ph_smtp_context_of(conn);
+    for (const char *dot = strchr(context->hostname, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
+        int result = ph_domain_check(context->accounts, ph_bytes_str(dot + 1), err);
+        if (result != PH_ENOTFOUND && result != PH_EINVALID) {
+            *out_domain = dot + 1;
+            return result;
+        }
+    }
+    struct first_domain first = {.arena = ph_conn_arena(conn)};
+    int result = ph_domain_list(context->accounts, keep_first, &first, err);
+    *out_domain = first.name == NULL ? context->hostname : to_ascii(first.name, first.arena);
+    return result;
+}
+
+const char *ph_smtp_local_extension(struct ph_conn *conn, struct ph_error *err)
+{
+    const struct ph_smtp_context *context = ph_smtp_context_of(conn);
+    const char *domain = context->local->domain;
+    int result = ph_domain_check(context->accounts, ph_bytes_str(context->hostname), err);
+    if (result == PH_OK) {
+        return ph_arena_printf(ph_conn_arena(conn), "XDOMAIN %s",
+                               domain[0] == '\0' ? context->hostname : domain);
+    }
+    if (result != PH_ENOTFOUND && result != PH_EINVALID) {
+        return NULL;
+    }
+    if (domain[0] == '\0' && choose_domain(conn, &domain, err) != PH_OK) {
+        return NULL;
+    }
+    return ph_arena_printf(ph_conn_arena(conn), "XDOMAIN %s %s", domain, context->hostname);
+}
+
+/* ---- A message ---- */
+
+void ph_smtp_local_set_submitter(struct ph_conn *conn, struct ph_delivery *delivery)
+{
+    const char *account = ph_arena_printf(ph_conn_arena(conn), "uid:%u", uid_of(conn));
+    ph_delivery_set_submitter(delivery, PH_SUBMITTER_LOCAL, ph_bytes_str(account));
+}
+
+void ph_smtp_local_trace(struct ph_conn *conn, struct ph_trace *trace)
+{
+    trace->protocol = "local";
+    trace->helo = (struct ph_bytes){0};
+    trace->is_submission = true;
+    trace->comment = ph_arena_printf(ph_conn_arena(conn), "from userid %u", uid_of(conn));
+}

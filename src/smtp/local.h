@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The sendmail socket: SMTP for local programs, which the kernel identifies by their uid. Such a client may relay, is subject to the
+ * sending limits as the account "uid:N", and can do nothing but submit mail.
+ *
+ * The EHLO reply has the line "XDOMAIN DOMAIN [HOSTNAME]". The client appends DOMAIN to bare user names, and uses it instead of
+ * HOSTNAME. HOSTNAME is missing if it is a local domain itself.
+ */
+#ifndef PH_SMTP_LOCAL_H
+#define PH_SMTP_LOCAL_H
+
+#include "smtp/smtp.h"
+
+struct ph_smtp_local {
+    const char *domain; /* empty: choose one of the local domains */
+    bool allows_all;
+    uid_t *allowed; /* otherwise only these users */
+    size_t allowed_count;
+};
+
+/* Its context must have `local`. */
+extern const struct ph_service ph_sendmail_service;
+
+/* ---- For the session; the context has `local` ---- */
+
+/* Returns false, after writing a refusal, if the peer may not submit mail. */
+bool ph_smtp_local_admit(struct ph_conn *conn);
+/* Returns the XDOMAIN line of the EHLO reply, without its code; NULL if the store fails. May block. */
+const char *ph_smtp_local_extension(struct ph_conn *conn, struct ph_error *err);
+/* Makes the peer the submitter of DELIVERY. */
+void ph_smtp_local_set_submitter(struct ph_conn *conn, struct ph_delivery *delivery);
+/* Makes TRACE that of a local submission, with the peer's uid. */
+void ph_smtp_local_trace(struct ph_conn *conn, struct ph_trace *trace);
+
+#endif

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The rules follow the traditional sendmail interface. Resent- fields are defined in RFC 5322 section 3.6.6. */
+#include "smtp/local_message.h"
+
+#include "base/utf8.h"
+#include "delivery/header_text.h"
+#include "mime/address.h"
+#include "mime/header.h"
+
+/* ---- Lines ---- */
+
+static void feed_byte(struct ph_local_lines *lines, uint8_t byte, struct ph_buf *out)
+{
+    if (byte == '\r') {
+        lines->has_cr = true;
+        return;
+    }
+    if (byte == '\n') {
+        lines->has_ended = lines->has_dot;
+        ph_buf_str(out, lines->has_ended ? "" : "\r\n");
+        lines->is_in_line = lines->has_dot = lines->has_cr = false;
+        return;
+    }
+    if (lines->has_dot) {
+        ph_buf_byte(out, '.');
+    }
+    if (lines->has_cr) {
+        ph_buf_byte(out, ' ');
+    }
+    lines->has_dot = lines->stops_at_dot && byte == '.' && !lines->is_in_line && !lines->has_cr;
+    if (!lines->has_dot) {
+        ph_buf_byte(out, byte);
+    }
+    lines->has_cr = false;
+    lines->is_in_line = true;
+}
+
+void ph_local_lines_feed(struct ph_local_lines *lines, struct ph_bytes text, struct ph_buf *out)
+{
+    for (size_t i = 0; i < text.len && !lines->has_ended; i++) {
+        feed_byte(lines, text.ptr[i], out);
+    }
+}
+
+void ph_local_lines_finish(struct ph_local_lines *lines, struct ph_buf *out)
+{
+    if (lines->is_in_line) {
+        feed_byte(lines, '\n', out);
+    }
+}
+
+/* ---- Addresses ---- */
+
+/* Tests whether TEXT consists of atoms (RFC 5322 section 3.2.3) with one SEPARATOR between them. */
+static bool is_atoms(struct ph_bytes text, uint8_t separator)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t byte = text.ptr[i];
+        bool is_atext = byte > ' ' && byte != 0x7F && strchr("()<>[]:;@\\,.\"", byte) == NULL;
+        bool separates = byte == separator && i > 0 && i + 1 < text.len && text.ptr[i - 1] != separator;
+        if (!is_atext && !separates) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Appends TEXT, quoted unless it consists of atoms. Control characters become spaces. */
+static void put_word(struct ph_buf *out, struct ph_bytes text, uint8_t separator)
+{
+    if (is_atoms(text, separator)) {
+        ph_buf_bytes(out, text);
+        return;
+    }
+    ph_buf_byte(out, '"');
+    for (size_t i = 0; i < text.len; i++) {
+        uint8_t byte = text.ptr[i];
+        ph_buf_str(out, byte == '"' || byte == '\\' ? "\\" : "");
+        ph_buf_byte(out, byte < ' ' || byte == 0x7F ? ' ' : byte);
+    }
+    ph_buf_byte(out, '"');
+}
+
+static void put_phrase(struct ph_buf *out, struct ph_bytes name)
+{
+    if (!ph_utf8_is_ascii(name) && ph_utf8_is_valid(name)) {
+        ph_header_put_encoded(out, name);
+    } else {
+        put_word(out, name, ' ');
+    }
+}
+
+static bool is_mailbox(const struct ph_mime_address *address)
+{
+    return address->kind == PH_MIME_ADDRESS_MAILBOX && address->mailbox.len + address->host.len > 0;
+}
+
+static bool needs_domain(const struct ph_mime_address *address, const struct ph_local_names *names)
+{
+    return is_mailbox(address) &&
+           (address->host.len == 0 || ph_bytes_ieq(address->host, ph_bytes_str(names->hostname)) ||
+            ph_bytes_has_word(PH_BYTES("localhost localhost.localdomain"), address->host));
+}
+
+static void put_address(struct ph_buf *out, const struct ph_mime_address *address,
+                        const struct ph_local_names *names)
+{
+    put_word(out, address->mailbox, '.');
+    ph_buf_byte(out, '@');
+    ph_buf_bytes(out, needs_domain(address, names) ? ph_bytes_str(names->domain) : address->host);
+}
+
+void ph_local_addresses_add(struct ph_local_addresses *addresses, struct ph_bytes value,
+                            const struct ph_local_names *names, struct ph_arena *arena)
+{
+    struct ph_mime_address_reader reader = ph_mime_addresses(value);
+    struct ph_mime_address address;
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    while (ph_mime_address_next(&reader, arena, &address)) {
+        if (is_mailbox(&address)) {
+            ph_buf_clear(&text);
+            put_address(&text, &address, names);
+            bool is_root = needs_domain(&address, names) && ph_bytes_eq(address.mailbox, PH_BYTES("root"));
+            ph_array_push(&addresses->list,
+                          (struct ph_local_address){ph_arena_strdup(arena, ph_buf_view(&text)), is_root});
+        }
+    }
+    ph_buf_fini(&text);
+}
+
+/* ---- The header ---- */
+
+struct ph_local_header ph_local_header_find(struct ph_bytes start)
+{
+    struct ph_bytes rest = start;
+    struct ph_header_field field;
+    size_t begin = 0;
+    if (ph_bytes_starts(start, PH_BYTES("From ")) && ph_header_next(&rest, &field) && field.name.len == 0) {
+        /* It is an mbox separator only if a field follows. Otherwise it is the first line of a text. */
+        size_t line_len = field.whole.len;
+        begin = ph_header_next(&rest, &field) && field.name.len > 0 ? line_len : 0;
+    }
+    size_t end = begin;
+    rest = ph_bytes_from(start, begin);
+    while (ph_header_next(&rest, &field) && field.name.len > 0) {
+        end += field.whole.len;
+    }
+    bool has_empty_line = ph_bytes_starts(ph_bytes_from(start, end), PH_BYTES("\r\n"));
+    return (struct ph_local_header){ph_bytes_first(ph_bytes_from(start, begin), end - begin),
+                                    has_empty_line ? end + 2 : end};
+}
+
+/* Returns the first run of Resent- fields, up to the start of an older block. Empty if there is none. */
+static struct ph_bytes newest_resent_block(struct ph_bytes fields)
+{
+    struct ph_bytes block = {0};
+    struct ph_header_field field;
+    unsigned dates = 0;
+    unsigned authors = 0;
+    while (ph_header_next(&fields, &field)) {
+        dates += ph_header_is(&field, PH_BYTES("Resent-Date"));
+        authors += ph_header_is(&field, PH_BYTES("Resent-From"));
+        if (ph_bytes_istarts(field.name, PH_BYTES("Resent-")) && dates < 2 && authors < 2) {
+            block = ph_bytes_of(block.len == 0 ? field.whole.ptr : block.ptr, block.len + field.whole.len);
+        } else if (block.len > 0) {
+            break;
+        }
+    }
+    return block;
+}
+
+void ph_local_header_recipients(struct ph_bytes fields, const struct ph_local_names *names,
+                                struct ph_arena *arena, struct ph_local_addresses *addresses)
+{
+    struct ph_bytes resent = newest_resent_block(fields);
+    struct ph_bytes wanted =
+        resent.len > 0 ? PH_BYTES("Resent-To Resent-Cc Resent-Bcc") : PH_BYTES("To Cc Bcc");
+    struct ph_bytes rest = resent.len > 0 ? resent : fields;
+    struct ph_header_field field;
+    while (ph_header_next(&rest, &field)) {
+        if (ph_bytes_has_word(wanted, field.name)) {
+            ph_local_addresses_add(addresses, field.value, names, arena);
+        }
+    }
+}
+
+static bool has_unqualified(const struct ph_header_field *field, const struct ph_local_names *names,
+                            struct ph_arena *arena)
+{
+    struct ph_mime_address_reader reader = ph_mime_addresses(field->value);
+    struct ph_mime_address address;
+    if (!ph_bytes_has_word(
+            PH_BYTES("From Sender Reply-To To Cc Resent-From Resent-Sender Resent-To Resent-Cc"),
+            field->name)) {
+        return false;
+    }
+    while (ph_mime_address_next(&reader, arena, &address)) {
+        if (needs_domain(&address, names)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void put_mailbox(struct ph_buf *out, const struct ph_mime_address *address,
+                        const struct ph_local_names *names)
+{
+    if (address->name.len == 0) {
+        put_address(out, address, names);
+        return;
+    }
+    put_phrase(out, address->name);
+    ph_buf_str(out, " <");
+    put_address(out, address, names);
+    ph_buf_byte(out, '>');
+}
+
+/* Writes the field again with qualified addresses, one on each line. */
+static void put_qualified(struct ph_buf *out, const struct ph_header_field *field,
+                          const struct ph_local_names *names, struct ph_arena *arena)
+{
+    struct ph_mime_address_reader reader = ph_mime_addresses(field->value);
+    struct ph_mime_address address;
+    const char *separator = ": ";
+    ph_buf_bytes(out, field->name);
+    while (ph_mime_address_next(&reader, arena, &address)) {
+        if (address.kind == PH_MIME_ADDRESS_GROUP) {
+            ph_buf_str(out, separator);
+            put_phrase(out, address.mailbox);
+            ph_buf_byte(out, ':');
+            separator = " ";
+        } else if (address.kind == PH_MIME_ADDRESS_GROUP_END) {
+            ph_buf_byte(out, ';');
+            separator = ",\r\n ";
+        } else if (is_mailbox(&address)) {
+            ph_buf_str(out, separator);
+            put_mailbox(out, &address, names);
+            separator = ",\r\n ";
+        }
+    }
+    ph_buf_str(out, "\r\n");
+}
+
+void ph_local_header_write(struct ph_bytes fields, const struct ph_local_names *names, const char *full_name,
+                           const char *author, struct ph_arena *arena, struct ph_buf *out)
+{
+    struct ph_header_field field;
+    bool has_from = false;
+    while (ph_header_next(&fields, &field)) {
+        has_from = has_from || ph_header_is(&field, PH_BYTES("From"));
+        if (has_unqualified(&field, names, arena)) {
+            put_qualified(out, &field, names, arena);
+        } else if (!ph_bytes_has_word(PH_BYTES("Bcc Resent-Bcc Return-Path"), field.name)) {
+            ph_buf_bytes(out, field.whole);
+        }
+    }
+    if (!has_from && full_name[0] == '\0') {
+        ph_buf_printf(out, "From: %s\r\n", author);
+    } else if (!has_from) {
+        ph_buf_str(out, "From: ");
+        put_phrase(out, ph_bytes_str(full_name));
+        ph_buf_printf(out, " <%s>\r\n", author);
+    }
+    ph_buf_str(out, "\r\n");
+}
