@@ -34,6 +34,7 @@ sources = files(
   'server/notify.c',
   'server/profile_change.c',
   'server/reload.c',
+  'server/router.c',
   'server/sandbox.c',
   'server/sandbox_landlock.c',
   'server/sandbox_resolver.c',

@@ -1,7 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
+  'route/address_check.c',
+  'route/credentials.c',
+  'route/direct.c',
+  'route/direct_select.c',
   'route/domain.c',
+  'route/exchanger.c',
+  'route/relay.c',
+  'route/route.c',
+  'route/router.c',
+  'route/sts_policy.c',
   'runner/attempt.c',
   'runner/batch.c',
   'runner/connection.c',
@@ -24,7 +33,7 @@ sources = files(
   'smtp/stuffing.c',
   'smtp/transaction.c',
 )
-needs = [idn2, openssl]
+needs = [idn2, openssl, sodium]
 unit_tests = files(
   'runner/dsn_test.c',
   'runner/schedule_test.c',

@@ -44,7 +44,10 @@ struct ph_route {
 struct ph_route *ph_route_ref(struct ph_route *route);
 void ph_route_unref(struct ph_route **route);
 
-struct ph_router;
+struct ph_router; /* created by outbound/route/router.h */
+
+/* Calls every outstanding `done` before it returns, with PH_QUEUE_PENDING if the search was cut short. It may block. */
+void ph_router_free(struct ph_router **router);
 
 /* Gets a reference to ROUTE, or NULL and the reason: PH_QUEUE_PENDING to defer, PH_QUEUE_FAILED to bounce. FAILURE is
  * valid during the call. It must not block. */

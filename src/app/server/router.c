@@ -1,0 +1,202 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/server/router.h"
+
+#include <netdb.h>
+
+#include "base/mem.h"
+
+static struct ph_resolver_options resolver_options(const struct ph_config_dns *dns, const struct ph_log *log)
+{
+    static const enum ph_dnssec modes[] = {[PH_CONFIG_DNSSEC_AUTO] = PH_DNSSEC_AUTO,
+                                           [PH_CONFIG_DNSSEC_REQUIRE] = PH_DNSSEC_REQUIRE,
+                                           [PH_CONFIG_DNSSEC_OFF] = PH_DNSSEC_OFF};
+    return (struct ph_resolver_options){
+        .servers = (const char *const *)dns->resolvers,
+        .server_count = dns->resolvers_count,
+        .dnssec = modes[dns->dnssec],
+        .trust_anchor_file = dns->trust_anchor_file,
+        .insecure_domains = (const char *const *)dns->insecure_domains,
+        .insecure_domain_count = dns->insecure_domains_count,
+        .log = log,
+    };
+}
+
+int ph_app_resolver_new(const struct ph_config *config, const struct ph_log *log,
+                        struct ph_resolver **out_resolver, struct ph_error *err)
+{
+    const struct ph_resolver_options options = resolver_options(&config->root->dns, log);
+    return ph_resolver_new(&options, out_resolver, err);
+}
+
+/* SECTION is the start of the keys' names in errors. */
+static int read_relay(const struct ph_config_route *route, const char *section, struct ph_relay *relay,
+                      struct ph_error *err)
+{
+    static const uint16_t ports[] = {
+        [PH_CONFIG_TLS_NONE] = 25, [PH_CONFIG_TLS_STARTTLS] = 587, [PH_CONFIG_TLS_IMPLICIT] = 465};
+    if (!ph_endpoint_parse(ph_bytes_str(route->relay_host), &relay->endpoint)) {
+        return ph_fail(err, PH_EINVALID, "%s.relay_host: expected a host, found \"%.100s\"", section,
+                       route->relay_host);
+    }
+    relay->endpoint.port = relay->endpoint.port != 0 ? relay->endpoint.port : ports[route->relay_tls];
+    relay->is_implicit_tls = route->relay_tls == PH_CONFIG_TLS_IMPLICIT;
+    if (route->relay_tls != PH_CONFIG_TLS_NONE) {
+        relay->tls_level = route->relay_tls_verify ? PH_TLS_LEVEL_VERIFY : PH_TLS_LEVEL_ENCRYPT;
+    }
+    struct ph_error reason = {0};
+    if (route->relay_credentials_file[0] != '\0' &&
+        ph_credentials_read(route->relay_credentials_file, &relay->endpoint, &relay->credentials, &reason) !=
+            PH_OK) {
+        return ph_fail(err, PH_EINVALID, "%s.relay_credentials_file: %s", section, reason.text);
+    }
+    return PH_OK;
+}
+
+/* The mode becomes the last rule, which matches everything. */
+static int read_rules(const struct ph_config_outbound *outbound, struct ph_arena *arena,
+                      struct ph_router_options *options, struct ph_error *err)
+{
+    struct ph_route_rule *rules = ph_arena_zalloc(arena, (outbound->routes_count + 1) * sizeof *rules);
+    options->rules = rules;
+    options->rule_count = outbound->routes_count + 1;
+    for (unsigned i = 0; i < outbound->routes_count; i++) {
+        const struct ph_config_route *route = &outbound->routes[i];
+        (void)ph_domain_pattern_parse(ph_bytes_str(route->sender_domain), &rules[i].sender);
+        (void)ph_domain_pattern_parse(ph_bytes_str(route->recipient_domain), &rules[i].recipient);
+        rules[i].has_relay = strcmp(route->relay_host, "direct") != 0;
+        if (rules[i].has_relay && read_relay(route, ph_arena_printf(arena, "outbound.routes.%u", i),
+                                             &rules[i].relay, err) != PH_OK) {
+            return PH_EINVALID;
+        }
+    }
+    struct ph_route_rule *last = &rules[outbound->routes_count];
+    last->has_relay = outbound->mode == PH_CONFIG_OUTBOUND_RELAY;
+    const struct ph_config_route relay = {.relay_host = outbound->relay_host,
+                                          .relay_tls = outbound->relay_tls,
+                                          .relay_tls_verify = outbound->relay_tls_verify,
+                                          .relay_credentials_file = outbound->relay_credentials_file};
+    return last->has_relay ? read_relay(&relay, "outbound", &last->relay, err) : PH_OK;
+}
+
+static int read_policies(const struct ph_config_outbound *outbound, struct ph_arena *arena,
+                         struct ph_router_options *options, struct ph_error *err)
+{
+    static const enum ph_tls_level levels[] = {[PH_CONFIG_TLS_LEVEL_NONE] = PH_TLS_LEVEL_NONE,
+                                               [PH_CONFIG_TLS_LEVEL_MAY] = PH_TLS_LEVEL_MAY,
+                                               [PH_CONFIG_TLS_LEVEL_ENCRYPT] = PH_TLS_LEVEL_ENCRYPT,
+                                               [PH_CONFIG_TLS_LEVEL_VERIFY] = PH_TLS_LEVEL_VERIFY};
+    struct ph_tls_policy *policies =
+        ph_arena_zalloc(arena, (outbound->tls_policies_count + 1) * sizeof *policies);
+    options->policies = policies;
+    options->policy_count = outbound->tls_policies_count;
+    for (unsigned i = 0; i < outbound->tls_policies_count; i++) {
+        struct ph_domain_pattern *pattern = &policies[i].domain;
+        (void)ph_domain_pattern_parse(ph_bytes_str(outbound->tls_policies[i].domain), pattern);
+        policies[i].level = levels[outbound->tls_policies[i].policy];
+        for (unsigned j = 0; j < i; j++) {
+            if (policies[j].level != policies[i].level &&
+                policies[j].domain.is_subdomains == pattern->is_subdomains &&
+                strcmp(policies[j].domain.domain, pattern->domain) == 0) {
+                return ph_fail(err, PH_EINVALID,
+                               "outbound.tls_policies.%u: %.100s already has another policy in item %u", i,
+                               outbound->tls_policies[i].domain, j);
+            }
+        }
+    }
+    return PH_OK;
+}
+
+static void read_addresses(const struct ph_config_root *root, struct ph_arena *arena,
+                           struct ph_router_options *options)
+{
+    struct ph_network *networks =
+        ph_arena_alloc(arena, (root->outbound.allowed_networks_count + 1) * sizeof *networks);
+    options->allowed_networks = networks;
+    for (unsigned i = 0; i < root->outbound.allowed_networks_count; i++) {
+        if (ph_network_parse(root->outbound.allowed_networks[i], &networks[options->allowed_network_count],
+                             NULL) == PH_OK) {
+            options->allowed_network_count++;
+        }
+    }
+    struct ph_address *listeners = ph_arena_alloc(arena, (root->listeners_count + 1) * sizeof *listeners);
+    options->listeners = listeners;
+    for (unsigned i = 0; i < root->listeners_count; i++) {
+        struct ph_endpoint endpoint;
+        if (ph_endpoint_parse(ph_bytes_str(root->listeners[i].address), &endpoint) && endpoint.is_ip) {
+            endpoint.address.port = endpoint.port;
+            listeners[options->listener_count++] = endpoint.address;
+        }
+    }
+}
+
+static int read_options(const struct ph_config_root *root, struct ph_arena *arena,
+                        struct ph_router_options *options, struct ph_error *err)
+{
+    static const enum ph_ip_versions versions[] = {
+        [PH_CONFIG_IP_ALL] = PH_IP_ALL, [PH_CONFIG_IP_V4] = PH_IP_V4, [PH_CONFIG_IP_V6] = PH_IP_V6};
+    ph_arena_init(arena, 0);
+    *options = (struct ph_router_options){
+        .hostname = root->hostname,
+        .hosts_path = _PATH_HOSTS,
+        .ca_file = root->outbound.ca_file,
+        .ip_versions = versions[root->outbound.ip_versions],
+        .uses_dane = root->outbound.dane,
+        .uses_mta_sts = root->outbound.mta_sts,
+        .clock = &ph_clock_system,
+    };
+    read_addresses(root, arena, options);
+    const int result = read_rules(&root->outbound, arena, options, err);
+    return result == PH_OK ? read_policies(&root->outbound, arena, options, err) : result;
+}
+
+static void release_options(const struct ph_router_options *options, struct ph_arena *arena)
+{
+    ph_wipe((void *)options->rules, options->rule_count * sizeof *options->rules);
+    ph_arena_fini(arena);
+}
+
+static bool delivers_directly(const struct ph_router_options *options)
+{
+    for (unsigned i = 0; i < options->rule_count; i++) {
+        if (!options->rules[i].has_relay) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int ph_app_router_new(const struct ph_config *config, struct ph_db *db, const struct ph_log *log,
+                      struct ph_router **out_router, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_router_options options;
+    struct ph_resolver *resolver = NULL;
+    int result = read_options(config->root, &arena, &options, err);
+    if (result == PH_OK) {
+        struct ph_resolver_options dns = resolver_options(&config->root->dns, log);
+        if (!delivers_directly(&options)) {
+            dns.dnssec = PH_DNSSEC_OFF;
+            options.uses_mta_sts = false;
+        }
+        result = ph_resolver_new(&dns, &resolver, err);
+    }
+    if (result == PH_OK) {
+        options.db = db;
+        options.log = log;
+        result = ph_router_new(&options, resolver, out_router, err);
+    }
+    release_options(&options, &arena);
+    return result;
+}
+
+int ph_app_router_check(const struct ph_config *config, struct ph_error *err)
+{
+    if (config->root->outbound.mode == PH_CONFIG_OUTBOUND_OFF) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_router_options options;
+    const int result = read_options(config->root, &arena, &options, err);
+    release_options(&options, &arena);
+    return result;
+}

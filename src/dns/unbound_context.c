@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <errno.h>
+#include <resolv.h>
+#include <stdio.h>
+
+#include "dns/unbound-private.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static const char *const settings[][2] = {
+    /* Each unanswered query holds a socket, and further queries wait for a free one. The default is 16. */
+    {"outgoing-range:", "4096"},
+    {"outgoing-num-tcp:", "32"},
+    /* libunbound blames the forwarder for every timeout: it doubles the timeout, and finally stops asking. Dead domains
+     * would then block all others. With no memory of servers, each of a query's five tries gets three seconds. */
+    {"infra-host-ttl:", "0"},
+    {"infra-cache-min-rtt:", "3000"},
+    {"infra-keep-probing:", "yes"},
+    {"do-not-query-localhost:", "no"},
+    {"unblock-lan-zones:", "yes"},
+    {"trust-anchor-signaling:", "no"},
+    /* Split-horizon resolvers serve names that cached NSEC records deny. */
+    {"aggressive-nsec:", "no"},
+    {"harden-below-nxdomain:", "no"},
+    {"cache-max-negative-ttl:", "300"},
+};
+
+/* libunbound answers these itself unless they are removed. */
+static const char *const built_in_zones[] = {"test.", "invalid.", "home.arpa."};
+
+/* The public root proves that these do not exist, so an intranet's answers for them would be bogus. */
+static const char *const private_zones[] = {"test.",     "example.",  "invalid.",     "home.arpa.",
+                                            "internal.", "intranet.", "local.",       "lan.",
+                                            "corp.",     "home.",     "localdomain.", "private."};
+
+int ph_trust_anchor_read(const char *path, struct ph_trust_anchor *out_anchor, struct ph_error *err)
+{
+    *out_anchor = (struct ph_trust_anchor){0};
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "dns.trust_anchor_file: %.160s",
+                             path);
+    }
+    char line[4096];
+    while (fgets(line, sizeof line, file) != NULL) {
+        const size_t len = strcspn(line, " \t\r\n;");
+        if (out_anchor->zone[0] == '\0' && line[0] != '$' && len < sizeof out_anchor->zone) {
+            memcpy(out_anchor->zone, line, len);
+        }
+        /* The key tags of the root's KSK-2017 and KSK-2024, in a DS record or in the comment of a DNSKEY record. */
+        out_anchor->is_public_root |=
+            line[0] == '.' && (strstr(line, " 20326") != NULL || strstr(line, " 38696") != NULL);
+    }
+    (void)fclose(file);
+    return out_anchor->zone[0] != '\0'
+               ? PH_OK
+               : ph_fail(err, PH_EINVALID, "dns.trust_anchor_file: %.160s has no DS or DNSKEY record", path);
+}
+
+static int add_servers(struct ub_ctx *context, const struct ph_resolver_options *options)
+{
+    if (options->server_count == 0) {
+        /* Like libc, use the local machine if the file is missing or lists no server. */
+        return ub_ctx_resolvconf(context, _PATH_RESCONF) == UB_NOERROR ? UB_NOERROR
+                                                                       : ub_ctx_set_fwd(context, "127.0.0.1");
+    }
+    int status = UB_NOERROR;
+    for (unsigned i = 0; i < options->server_count && status == UB_NOERROR; i++) {
+        struct ph_endpoint server;
+        char text[PH_HOST_NAME_MAX + 8];
+        if (!ph_endpoint_parse(ph_bytes_str(options->servers[i]), &server)) {
+            return UB_SYNTAX;
+        }
+        snprintf(text, sizeof text, "%s@%d", server.host, server.port == 0 ? NAMESERVER_PORT : server.port);
+        status = ub_ctx_set_fwd(context, text);
+    }
+    return status;
+}
+
+static int add_insecure_domains(struct ub_ctx *context, const char *const *domains, size_t count)
+{
+    int status = UB_NOERROR;
+    for (size_t i = 0; i < count && status == UB_NOERROR; i++) {
+        status = ub_ctx_set_option(context, "domain-insecure:", domains[i]);
+    }
+    return status;
+}
+
+static int add_validation(struct ub_ctx *context, const struct ph_resolver_options *options,
+                          const struct ph_trust_anchor *anchor)
+{
+    int status = ub_ctx_add_ta_file(context, options->trust_anchor_file);
+    if (status == UB_NOERROR && anchor->is_public_root) {
+        status = add_insecure_domains(context, private_zones, COUNT(private_zones));
+    }
+    if (status == UB_NOERROR && anchor->is_public_root) {
+        status = ub_ctx_set_option(context, "insecure-lan-zones:", "yes");
+    }
+    return status != UB_NOERROR
+               ? status
+               : add_insecure_domains(context, options->insecure_domains, options->insecure_domain_count);
+}
+
+static int configure(struct ub_ctx *context, const struct ph_resolver_options *options,
+                     const struct ph_trust_anchor *anchor)
+{
+    (void)ub_ctx_debugout(context, NULL);
+    int status = ub_ctx_async(context, 1); /* a thread; the default is to fork */
+    for (size_t i = 0; i < COUNT(settings) && status == UB_NOERROR; i++) {
+        status = ub_ctx_set_option(context, settings[i][0], settings[i][1]);
+    }
+    if (status == UB_NOERROR) {
+        status = add_servers(context, options);
+    }
+    if (status != UB_NOERROR) {
+        return status;
+    }
+    return anchor == NULL ? ub_ctx_set_option(context, "module-config:", "iterator")
+                          : add_validation(context, options, anchor);
+}
+
+static void discard_result(void *ctx, int status, struct ub_result *result)
+{
+    (void)ctx;
+    (void)status;
+    ub_resolve_free(result);
+}
+
+/* Applies the configuration, which reads the trust anchors, and starts the thread with a query that is answered locally. */
+static int start(struct ub_ctx *context)
+{
+    int status = UB_NOERROR;
+    for (size_t i = 0; i < COUNT(built_in_zones) && status == UB_NOERROR; i++) {
+        status = ub_ctx_zone_remove(context, built_in_zones[i]);
+    }
+    return status != UB_NOERROR
+               ? status
+               : ub_resolve_async(context, "localhost", PH_RR_A, ns_c_in, NULL, discard_result, NULL);
+}
+
+int ph_unbound_open(const struct ph_resolver_options *options, const struct ph_trust_anchor *anchor,
+                    struct ub_ctx **out_context, struct ph_error *err)
+{
+    struct ub_ctx *context = ub_ctx_create();
+    if (context == NULL) {
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot start the DNS resolver");
+    }
+    int status = configure(context, options, anchor);
+    status = status == UB_NOERROR ? start(context) : status;
+    if (status == UB_NOERROR) {
+        *out_context = context;
+        return PH_OK;
+    }
+    ub_ctx_delete(context);
+    if (status == UB_INITFAIL && anchor != NULL) {
+        return ph_fail(err, PH_EINVALID,
+                       "dns.trust_anchor_file: %.160s: expected DS or DNSKEY records in zone file format",
+                       options->trust_anchor_file);
+    }
+    return ph_fail(err, PH_EUNAVAILABLE, "cannot start the DNS resolver: %s", ub_strerror(status));
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "outbound/route/credentials.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <unistd.h>
+
+#include "base/buf.h"
+#include "base/mem.h"
+
+enum { FILE_BYTES_MAX = 256 * 1024 };
+
+/* Returns the next line that is not blank, or empty bytes at the end. */
+static struct ph_bytes next_line(struct ph_bytes *rest, bool skips_comments)
+{
+    while (rest->len > 0) {
+        struct ph_bytes line = ph_bytes_first(*rest, ph_bytes_find(*rest, '\n'));
+        *rest = ph_bytes_from(*rest, line.len + 1);
+        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r' ? 1 : 0;
+        line = ph_bytes_trim(line);
+        if (line.len > 0 && !(skips_comments && line.ptr[0] == '#')) {
+            return line;
+        }
+    }
+    return ph_bytes_of(NULL, 0);
+}
+
+/* Splits a sasl_passwd line. "user:pass word" is not one, because its first word does not end in a port. */
+static bool split_table_line(struct ph_bytes line, struct ph_endpoint *out_host, struct ph_bytes *out_login)
+{
+    const struct ph_bytes key =
+        ph_bytes_first(ph_bytes_first(line, ph_bytes_find(line, ' ')), ph_bytes_find(line, '\t'));
+    *out_login = ph_bytes_trim(ph_bytes_from(line, key.len));
+    return ph_bytes_find(*out_login, ':') < out_login->len && ph_endpoint_parse(key, out_host);
+}
+
+/* Prefers the line with the relay's host and port to one with only its host. Returns whether TEXT is such a table. */
+static bool find_in_table(struct ph_bytes text, const struct ph_endpoint *relay, struct ph_bytes *out_login)
+{
+    bool is_table = false;
+    for (struct ph_bytes line; (line = next_line(&text, true)).len > 0;) {
+        struct ph_endpoint host;
+        struct ph_bytes login;
+        if (split_table_line(line, &host, &login)) {
+            is_table = true;
+            if (strcmp(host.host, relay->host) == 0 && (out_login->len == 0 || host.port == relay->port)) {
+                *out_login = login;
+            }
+        }
+    }
+    return is_table;
+}
+
+static int store(struct ph_bytes user, struct ph_bytes password, struct ph_credentials *out,
+                 struct ph_error *err)
+{
+    if (user.len == 0 || password.len == 0) {
+        return ph_fail(err, PH_EINVALID, "expected one line with user:password");
+    }
+    if (user.len >= sizeof out->user || password.len >= sizeof out->password) {
+        return ph_fail(err, PH_EINVALID, "the user name or the password is too long");
+    }
+    memcpy(out->user, user.ptr, user.len);
+    memcpy(out->password, password.ptr, password.len);
+    return PH_OK;
+}
+
+static int store_login(struct ph_bytes login, struct ph_credentials *out, struct ph_error *err)
+{
+    const size_t colon = ph_bytes_find(login, ':');
+    return store(ph_bytes_first(login, colon), ph_bytes_from(login, colon + 1), out, err);
+}
+
+int ph_credentials_parse(struct ph_bytes text, const struct ph_endpoint *relay,
+                         struct ph_credentials *out_credentials, struct ph_error *err)
+{
+    memset(out_credentials, 0, sizeof *out_credentials);
+    if (ph_bytes_find(text, 0) < text.len) {
+        return ph_fail(err, PH_EINVALID, "expected a text file, found a NUL byte");
+    }
+    text = ph_bytes_starts(text, PH_BYTES("\xEF\xBB\xBF")) ? ph_bytes_from(text, 3) : text;
+    struct ph_bytes rest = text;
+    const struct ph_bytes first = next_line(&rest, true);
+    if (ph_bytes_find(first, ':') == first.len) {
+        const struct ph_bytes password = next_line(&rest, false);
+        return store(first, next_line(&rest, true).len == 0 ? password : PH_BYTES(""), out_credentials, err);
+    }
+    struct ph_bytes login = {NULL, 0};
+    if (find_in_table(text, relay, &login)) {
+        return login.len > 0 ? store_login(login, out_credentials, err)
+                             : ph_fail(err, PH_EINVALID, "no line for the relay %.100s", relay->host);
+    }
+    return store_login(next_line(&rest, true).len == 0 ? first : PH_BYTES(""), out_credentials, err);
+}
+
+int ph_credentials_read(const char *path, const struct ph_endpoint *relay,
+                        struct ph_credentials *out_credentials, struct ph_error *err)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.120s", path);
+    }
+    struct ph_buf text = PH_BUF(FILE_BYTES_MAX);
+    uint8_t *space = ph_buf_reserve(&text, FILE_BYTES_MAX);
+    ssize_t len = 0;
+    while ((len = read(fd, space + text.len, FILE_BYTES_MAX - text.len)) > 0) {
+        text.len += (size_t)len;
+    }
+    struct ph_error reason = {0};
+    int result = PH_OK;
+    if (len < 0) {
+        result = ph_fail_errno(&reason, PH_EUNAVAILABLE, errno, "cannot read it");
+    } else if (text.len == FILE_BYTES_MAX) {
+        result = ph_fail(&reason, PH_EINVALID, "the file is too large");
+    } else {
+        result = ph_credentials_parse(ph_buf_view(&text), relay, out_credentials, &reason);
+    }
+    close(fd);
+    ph_buf_wipe(&text);
+    return result == PH_OK ? PH_OK : ph_fail(err, result, "%.120s: %s", path, reason.text);
+}

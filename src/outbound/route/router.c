@@ -1,0 +1,262 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Chooses the rule and the TLS policy for a message, and shares and caches the searches. Failures are not cached here,
+ * because the resolver caches the answers that caused them.
+ */
+#include <stdio.h>
+
+#include "base/mem.h"
+#include "outbound/route/router-private.h"
+//STS-INCLUDE
+
+enum { CACHE_ENTRIES = 4096, CACHE_WAYS = 8, CACHE_SECONDS_MAX = 60 };
+
+struct cached_route {
+    struct ph_cache_entry entry;
+    char key[PH_ROUTE_LOOKUP_KEY_MAX];
+    struct ph_route *route;
+};
+
+static bool cached_has_key(const void *item, const void *key)
+{
+    return strcmp(((const struct cached_route *)item)->key, key) == 0;
+}
+
+static bool lookup_has_key(const void *item, const void *key)
+{
+    return strcmp(((const struct ph_route_lookup *)item)->key, key) == 0;
+}
+
+/* ---- Ending a lookup ---- */
+
+static void finish(struct ph_route_lookup *lookup, struct ph_route *route, uint32_t ttl_seconds,
+                   const struct ph_queue_result *failure)
+{
+    struct ph_router *router = lookup->router;
+    const uint64_t now = ph_mono_ms(router->options.clock);
+    struct cached_route replaced = {0};
+    pthread_mutex_lock(&router->lock);
+    ph_map_remove(&router->lookups, &lookup->node);
+    if (route != NULL && ttl_seconds > 0) {
+        struct cached_route fresh = {.route = ph_route_ref(route)};
+        memcpy(fresh.key, lookup->key, sizeof fresh.key);
+        struct cached_route *stored =
+            ph_cache_put(&router->routes, ph_hash_keyed(&router->hash_key, ph_bytes_str(fresh.key)),
+                         cached_has_key, fresh.key, now, &fresh, &replaced);
+        if (ttl_seconds < CACHE_SECONDS_MAX) {
+            stored->entry.expires = now + (uint64_t)ttl_seconds * 1000;
+        }
+    }
+    pthread_mutex_unlock(&router->lock);
+
+    for (size_t i = 0; i < lookup->waiters.count; i++) {
+        const struct ph_route_waiter *waiter = &lookup->waiters.items[i];
+        waiter->done(waiter->ctx, route == NULL ? NULL : ph_route_ref(route), failure);
+    }
+    ph_route_unref(&replaced.route);
+    ph_route_unref(&route);
+    ph_array_fini(&lookup->waiters);
+    free(lookup);
+
+    pthread_mutex_lock(&router->lock);
+    if (--router->lookup_count == 0) {
+        pthread_cond_broadcast(&router->idle);
+    }
+    pthread_mutex_unlock(&router->lock);
+}
+
+void ph_route_lookup_succeed(struct ph_route_lookup *lookup, struct ph_route *route, uint32_t ttl_seconds)
+{
+    finish(lookup, route, ttl_seconds, NULL);
+}
+
+static struct ph_queue_result failure_of(const char *status, const char *reply)
+{
+    struct ph_queue_result failure = {
+        .state = status[0] == '5' ? PH_QUEUE_FAILED : PH_QUEUE_PENDING, .remote_host = "", .reply = reply};
+    snprintf(failure.status, sizeof failure.status, "%s", status);
+    return failure;
+}
+
+void ph_route_lookup_fail(struct ph_route_lookup *lookup, const char *status, const char *fmt, ...)
+{
+    char reply[PH_QUEUE_REPLY_MAX];
+    va_list arguments;
+    va_start(arguments, fmt);
+    vsnprintf(reply, sizeof reply, fmt, arguments);
+    va_end(arguments);
+    for (char *c = reply; *c != '\0'; c++) {
+        if (*c < ' ' || *c > '~') {
+            *c = '?';
+        }
+    }
+    const struct ph_queue_result failure = failure_of(status, reply);
+    finish(lookup, NULL, 0, &failure);
+}
+
+/* ---- Starting a lookup ---- */
+
+static const struct ph_relay *find_relay(const struct ph_router_options *options, const char *sender,
+                                         const char *domain)
+{
+    char sender_domain[PH_HOST_NAME_MAX] = "";
+    const char *at = strrchr(sender, '@');
+    if (at != NULL) {
+        (void)ph_domain_to_ascii(ph_bytes_str(at + 1), sender_domain);
+    }
+    for (unsigned i = 0; i < options->rule_count; i++) {
+        const struct ph_route_rule *rule = &options->rules[i];
+        if (ph_domain_pattern_matches(&rule->sender, sender_domain) &&
+            ph_domain_pattern_matches(&rule->recipient, domain)) {
+            return rule->has_relay ? &rule->relay : NULL;
+        }
+    }
+    return NULL;
+}
+
+/* The longest matching domain is the most specific. */
+static const struct ph_tls_policy *find_policy(const struct ph_router_options *options, const char *domain)
+{
+    const struct ph_tls_policy *best = NULL;
+    for (unsigned i = 0; i < options->policy_count; i++) {
+        const struct ph_tls_policy *policy = &options->policies[i];
+        if (ph_domain_pattern_matches(&policy->domain, domain) &&
+            (best == NULL || strlen(policy->domain.domain) > strlen(best->domain.domain))) {
+            best = policy;
+        }
+    }
+    return best;
+}
+
+static bool parse_destination(const char *domain, struct ph_route_lookup *lookup)
+{
+    const struct ph_bytes text = ph_bytes_str(domain);
+    lookup->is_literal = domain[0] == '[';
+    if (!lookup->is_literal) {
+        return ph_domain_to_ascii(text, lookup->domain);
+    }
+    struct ph_endpoint literal;
+    if (!ph_endpoint_parse(text, &literal) || !literal.is_ip || literal.port != 0) {
+        return false;
+    }
+    memcpy(lookup->domain, literal.host, sizeof lookup->domain);
+    return true;
+}
+
+/* Returns a cached route, or adds WAITER to a lookup. *OUT_NEW is set if the caller must start that lookup. */
+static struct ph_route *join(struct ph_router *router, const struct ph_route_lookup *wanted,
+                             struct ph_route_waiter waiter, struct ph_route_lookup **out_new)
+{
+    const uint32_t hash = ph_hash_keyed(&router->hash_key, ph_bytes_str(wanted->key));
+    const uint64_t now = ph_mono_ms(router->options.clock);
+    pthread_mutex_lock(&router->lock);
+    const struct cached_route *cached = ph_cache_get(&router->routes, hash, cached_has_key, wanted->key, now);
+    struct ph_route *route = cached == NULL ? NULL : ph_route_ref(cached->route);
+    if (route == NULL) {
+        struct ph_route_lookup *lookup = ph_map_find(&router->lookups, hash, lookup_has_key, wanted->key);
+        if (lookup == NULL) {
+            lookup = ph_alloc(sizeof *lookup);
+            *lookup = *wanted;
+            ph_map_add(&router->lookups, &lookup->node, hash);
+            router->lookup_count++;
+            *out_new = lookup;
+        }
+        ph_array_push(&lookup->waiters, waiter);
+    }
+    pthread_mutex_unlock(&router->lock);
+    return route;
+}
+
+void ph_router_find(struct ph_router *router, const char *sender, const char *domain, ph_route_done *done,
+                    void *ctx)
+{
+    struct ph_route_lookup wanted = {.router = router};
+    if (!parse_destination(domain, &wanted)) {
+        const struct ph_queue_result failure =
+            failure_of("5.1.3", "the recipient's domain is not a valid domain name or address literal");
+        done(ctx, NULL, &failure);
+        return;
+    }
+    wanted.relay = find_relay(&router->options, sender, wanted.domain);
+    wanted.policy = find_policy(&router->options, wanted.domain);
+    if (wanted.relay != NULL) {
+        snprintf(wanted.key, sizeof wanted.key, "%p %d", (const void *)wanted.relay,
+                 wanted.policy == NULL ? -1 : (int)wanted.policy->level);
+    } else {
+        snprintf(wanted.key, sizeof wanted.key, "%s%s", wanted.is_literal ? "[" : "", wanted.domain);
+    }
+    struct ph_route_lookup *lookup = NULL;
+    struct ph_route *route = join(router, &wanted, (struct ph_route_waiter){done, ctx}, &lookup);
+    if (route != NULL) {
+        done(ctx, route, NULL);
+    } else if (lookup != NULL && wanted.relay != NULL) {
+        ph_route_find_relay(lookup);
+    } else if (lookup != NULL) {
+        ph_route_find_direct(lookup);
+    }
+}
+
+/* ---- Life cycle ---- */
+
+static void *copy_array(struct ph_arena *arena, const void *items, size_t count, size_t size)
+{
+    return count == 0 ? NULL : ph_arena_copy(arena, items, count * size);
+}
+
+int ph_router_new(const struct ph_router_options *options, struct ph_resolver *resolver,
+                  struct ph_router **out_router, struct ph_error *err)
+{
+    struct ph_router *router = ph_zalloc(sizeof *router);
+    struct ph_router_options *own = &router->options;
+    ph_arena_init(&router->arena, 0);
+    *own = *options;
+    own->rules = copy_array(&router->arena, own->rules, own->rule_count, sizeof *own->rules);
+    own->policies = copy_array(&router->arena, own->policies, own->policy_count, sizeof *own->policies);
+    own->allowed_networks = copy_array(&router->arena, own->allowed_networks, own->allowed_network_count,
+                                       sizeof *own->allowed_networks);
+    own->listeners = copy_array(&router->arena, own->listeners, own->listener_count, sizeof *own->listeners);
+    router->resolver = resolver;
+    router->system_names = ph_system_names_new(resolver, options->hosts_path);
+    ph_rand_fill(&ph_rand_system, &router->hash_key, sizeof router->hash_key);
+    pthread_mutex_init(&router->lock, NULL);
+    pthread_cond_init(&router->idle, NULL);
+    ph_cache_init(&router->routes, &(struct ph_cache_options){.entry_size = sizeof(struct cached_route),
+                                                              .entries_max = CACHE_ENTRIES,
+                                                              .ways = CACHE_WAYS,
+                                                              .ttl = (uint64_t)CACHE_SECONDS_MAX * 1000});
+    *out_router = router;
+    (void)err;
+    return PH_OK; //STS-NEW
+}
+
+static void release_cached(void *entry)
+{
+    ph_route_unref(&((struct cached_route *)entry)->route);
+}
+
+void ph_router_free(struct ph_router **router)
+{
+    struct ph_router *self = *router;
+    if (self == NULL) {
+        return;
+    }
+    ph_resolver_stop(self->resolver);
+    //STS-STOP
+    pthread_mutex_lock(&self->lock);
+    while (self->lookup_count > 0) {
+        pthread_cond_wait(&self->idle, &self->lock);
+    }
+    pthread_mutex_unlock(&self->lock);
+    //STS-FREE
+    ph_system_names_free(&self->system_names);
+    ph_resolver_free(&self->resolver);
+    ph_cache_clear(&self->routes, release_cached);
+    ph_cache_fini(&self->routes);
+    ph_map_fini(&self->lookups, NULL);
+    ph_wipe((void *)self->options.rules, self->options.rule_count * sizeof *self->options.rules);
+    ph_arena_fini(&self->arena);
+    pthread_cond_destroy(&self->idle);
+    pthread_mutex_destroy(&self->lock);
+    free(self);
+    *router = NULL;
+}
