@@ -19,6 +19,7 @@ sources = files(
   'operations/connection.c',
   'operations/deliver.c',
   'operations/denormalize.c',
+  'operations/dkim.c',
   'operations/drain.c',
   'operations/expire.c',
   'operations/export.c',

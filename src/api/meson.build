@@ -7,6 +7,7 @@ sources = files(
   'call.c',
   'console.c',
   'deleted.c',
+  'dkim.c',
   'mail.c',
   'mappings.c',
   'openapi.c',

@@ -13,7 +13,7 @@
     X(LIMIT, "limit", "integer", "maximum number of items")                                            \
     X(OFFSET, "offset", "integer", "number of items to skip")                                          \
     X(DOMAIN, "domain", "string", "only items of this domain")                                         \
-    X(FORCE, "force", "flag", "if the user exists, set their password")                                \
+    X(FORCE, "force", "flag", "replace a user's password, or skip a DNS check")                        \
     X(STRICT, "strict", "flag", "treat degraded as unhealthy")                                         \
     X(CHECK, "check", "list", "run only these checks")                                                 \
     X(STATUS, "status", "string", "only tasks in this state")                                          \

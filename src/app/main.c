@@ -18,6 +18,7 @@ static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) =
     [PH_CLI_KIND_RESTORE] = ph_cli_restore,
     [PH_CLI_KIND_SCHEMA] = ph_cli_schema,
     [PH_CLI_KIND_TASK] = ph_cli_task,
+    [PH_CLI_KIND_DNS] = ph_cli_dns,
     [PH_CLI_KIND_DOCTOR] = ph_cli_doctor,
     [PH_CLI_KIND_SENDMAIL] = ph_cli_sendmail,
 };

@@ -12,6 +12,8 @@
 
 #include "auth/address.h"
 #include "base/mem.h"
+#include "db/sending.h"
+#include "store/account/dkim_key.h"
 #include "store/account/domain.h"
 #include "store/account/mapping.h"
 
@@ -109,6 +111,9 @@ int ph_domain_remove(struct ph_accounts *accounts, struct ph_bytes domain, struc
     if (result == PH_OK) {
         ph_plan_init(&plan, &arena);
         ph_store_mapping_remove_domain(&plan, domain);
+        if (ph_db_has_sending_tables(accounts->db)) {
+            ph_store_dkim_key_remove_domain(&plan, domain);
+        }
         ph_store_domain_remove(&plan, domain);
         result = ph_db_apply(accounts->db, &plan, err);
         ph_name_cache_clear(accounts->names);

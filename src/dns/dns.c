@@ -3,27 +3,49 @@
 
 #include <arpa/inet.h>
 #include <arpa/nameser.h>
+#include <errno.h>
 #include <netdb.h>
+#include <resolv.h>
+#include <semaphore.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
-enum { PATIENCE_SECONDS = 2, TRIES = 2 };
+#include "base/mem.h"
+#include "dns/unbound-private.h"
 
-int ph_dns_open(struct ph_dns *dns, struct ph_error *err)
+enum { PATIENCE_SECONDS = 2, TRIES = 2, DEADLINE_SECONDS = 10, STRING_MAX = 255 };
+
+struct ph_dns {
+    struct ph_resolver *resolver; /* NULL: `state` is used */
+    bool has_answered;
+    struct __res_state state;
+    uint8_t answer[PH_DNS_ANSWER_MAX];
+};
+
+int ph_dns_open(struct ph_resolver *resolver, struct ph_dns **out_dns, struct ph_error *err)
 {
-    *dns = (struct ph_dns){0};
-    if (res_ninit(&dns->state) != 0) {
+    struct ph_dns *dns = ph_zalloc(sizeof *dns);
+    dns->resolver = resolver;
+    if (resolver == NULL && res_ninit(&dns->state) != 0) {
+        free(dns);
         return ph_fail(err, PH_EUNAVAILABLE, "cannot initialize the DNS resolver: check /etc/resolv.conf");
     }
     dns->state.retrans = PATIENCE_SECONDS;
     dns->state.retry = TRIES;
+    *out_dns = dns;
     return PH_OK;
 }
 
-void ph_dns_close(struct ph_dns *dns)
+void ph_dns_close(struct ph_dns **dns)
 {
-    res_nclose(&dns->state);
+    if (*dns != NULL && (*dns)->resolver != NULL) {
+        ph_resolver_free(&(*dns)->resolver);
+    } else if (*dns != NULL) {
+        res_nclose(&(*dns)->state);
+    }
+    free(*dns);
+    *dns = NULL;
 }
 
 /* Character strings, each behind its length, as one text. */
@@ -48,21 +70,26 @@ static void put_hex(const uint8_t *data, size_t len, char *out)
 }
 
 /* False: it says nothing that can be shown. */
-static bool describe(const ns_msg *message, const ns_rr *record, char *out)
+static bool describe(struct ph_bytes message, enum ph_dns_type type, struct ph_bytes rdata, char *out)
 {
-    const uint8_t *data = ns_rr_rdata(*record);
-    size_t len = ns_rr_rdlen(*record);
-    size_t name_at = ns_rr_type(*record) == ns_t_mx ? 2 : 0;
+    const uint8_t *data = rdata.ptr;
+    size_t len = rdata.len;
+    size_t name_at = type == PH_DNS_MX ? 2 : type == PH_DNS_SRV ? 6 : 0;
     out[0] = '\0';
-    switch ((int)ns_rr_type(*record)) {
+    switch (type) {
     case PH_DNS_A: return len == 4 && inet_ntop(AF_INET, data, out, PH_DNS_TEXT_MAX) != NULL;
     case PH_DNS_AAAA: return len == 16 && inet_ntop(AF_INET6, data, out, PH_DNS_TEXT_MAX) != NULL;
     case PH_DNS_TXT: put_strings(data, len, out); return true;
     case PH_DNS_TLSA: put_hex(data, len, out); return true;
-    default:
-        return len > name_at && dn_expand(ns_msg_base(*message), ns_msg_end(*message), data + name_at, out,
-                                          PH_DNS_TEXT_MAX) >= 0;
+    default: break;
     }
+    if (len <= name_at) {
+        return false;
+    }
+    int used =
+        type == PH_DNS_SRV ? snprintf(out, PH_DNS_TEXT_MAX, "%u ", (unsigned)(data[4] << 8 | data[5])) : 0;
+    return dn_expand(message.ptr, message.ptr + message.len, data + name_at, out + used,
+                     PH_DNS_TEXT_MAX - used) >= 0;
 }
 
 int ph_dns_read(const uint8_t *answer, size_t len, enum ph_dns_type type, struct ph_dns_records *out_records,
@@ -76,17 +103,99 @@ int ph_dns_read(const uint8_t *answer, size_t len, enum ph_dns_type type, struct
     for (int i = 0; i < ns_msg_count(message, ns_s_an) && out_records->count < PH_DNS_RECORDS_MAX; i++) {
         ns_rr record;
         if (ns_parserr(&message, ns_s_an, i, &record) == 0 && (int)ns_rr_type(record) == (int)type &&
-            describe(&message, &record, out_records->list[out_records->count])) {
+            describe(ph_bytes_of(answer, len), type, ph_bytes_of(ns_rr_rdata(record), ns_rr_rdlen(record)),
+                     out_records->list[out_records->count])) {
             out_records->count++;
         }
     }
     return PH_OK;
 }
 
+struct lookup {
+    sem_t done;
+    struct ph_arena *arena;
+    struct ph_dns_answer answer;
+};
+
+static void on_answer(void *ctx, const struct ph_dns_answer *answer)
+{
+    struct lookup *lookup = ctx;
+    lookup->answer = ph_dns_answer_copy(answer, lookup->arena);
+    sem_post(&lookup->done);
+}
+
+/* Like ph_resolver_wait, with a shorter timeout, because a person is waiting. The resolver is stopped after it. */
+static int ask_resolver(struct ph_dns *dns, const char *name, int type, struct ph_arena *arena,
+                        struct ph_dns_answer *out_answer, struct ph_error *err)
+{
+    struct lookup lookup = {.arena = arena};
+    struct timespec deadline;
+    clock_gettime(CLOCK_REALTIME, &deadline);
+    deadline.tv_sec += DEADLINE_SECONDS;
+    sem_init(&lookup.done, 0, 0);
+    ph_resolver_find(dns->resolver, name, (enum ph_rr_type)type, on_answer, &lookup);
+    int waited;
+    do {
+        waited = sem_timedwait(&lookup.done, &deadline);
+    } while (waited != 0 && errno == EINTR);
+    if (waited != 0) {
+        ph_resolver_stop(dns->resolver);
+        dns->has_answered = false;
+    }
+    sem_destroy(&lookup.done);
+    *out_answer = lookup.answer;
+    if (lookup.answer.status == PH_DNS_FAILED) {
+        return dns->has_answered
+                   ? ph_fail(err, PH_EBUSY, "the DNS lookup of %.160s failed: %s", name, lookup.answer.reason)
+                   : ph_fail(err, PH_EUNAVAILABLE, "no DNS server answered the query for %.160s", name);
+    }
+    dns->has_answered = waited == 0;
+    return lookup.answer.status == PH_DNS_BOGUS
+               ? ph_fail(err, PH_ECORRUPT, "DNSSEC validation of %.100s failed: %s", name,
+                         lookup.answer.reason)
+               : PH_OK;
+}
+
+static int find_by_resolver(struct ph_dns *dns, const char *name, enum ph_dns_type type,
+                            struct ph_dns_records *out_records, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_dns_answer answer;
+    ph_arena_init(&arena, 0);
+    int result = ask_resolver(dns, name, (int)type, &arena, &answer, err);
+    for (unsigned i = 0; i < answer.record_count && out_records->count < PH_DNS_RECORDS_MAX; i++) {
+        const struct ph_bytes rdata = answer.records[i];
+        out_records->count += describe(rdata, type, rdata, out_records->list[out_records->count]) ? 1 : 0;
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_dns_check_dnssec(struct ph_dns *dns, const char *trust_anchor_file, struct ph_error *err)
+{
+    struct ph_trust_anchor anchor;
+    struct ph_arena arena;
+    struct ph_dns_answer answer = {0};
+    ph_arena_init(&arena, 0);
+    int result = ph_trust_anchor_read(trust_anchor_file, &anchor, err);
+    if (result == PH_OK && dns->resolver != NULL) {
+        result = ask_resolver(dns, anchor.zone, PH_RR_DNSKEY, &arena, &answer, err);
+    }
+    if (result == PH_OK && !answer.is_secure) {
+        result = ph_fail(err, PH_ECORRUPT, "the resolver does not return valid keys for the zone \"%.100s\"",
+                         anchor.zone);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
 int ph_dns_find(struct ph_dns *dns, const char *name, enum ph_dns_type type,
                 struct ph_dns_records *out_records, struct ph_error *err)
 {
     out_records->count = 0;
+    if (dns->resolver != NULL) {
+        return find_by_resolver(dns, name, type, out_records, err);
+    }
     int len = res_nquery(&dns->state, name, ns_c_in, (int)type, dns->answer, sizeof dns->answer);
     if (len < 0) {
         int why = dns->state.res_h_errno;
@@ -114,4 +223,21 @@ int ph_dns_find_names(struct ph_dns *dns, const char *address, struct ph_dns_rec
         snprintf(name + at, sizeof name - at, "ip6.arpa");
     }
     return ph_dns_find(dns, name, PH_DNS_PTR, out_records, err);
+}
+
+void ph_dns_quote_text(struct ph_bytes text, struct ph_buf *out)
+{
+    ph_buf_byte(out, '"');
+    for (size_t i = 0; i < text.len; i++) {
+        const uint8_t c = text.ptr[i];
+        if (i > 0 && i % STRING_MAX == 0) {
+            ph_buf_str(out, "\" \"");
+        }
+        if (c < ' ' || c > '~' || c == '"' || c == '\\') {
+            ph_buf_printf(out, "\\%03u", c);
+        } else {
+            ph_buf_byte(out, c);
+        }
+    }
+    ph_buf_byte(out, '"');
 }

@@ -9,8 +9,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const enum ph_dns_type types[] = {PH_DNS_A,   PH_DNS_PTR,  PH_DNS_MX,
-                                             PH_DNS_TXT, PH_DNS_AAAA, PH_DNS_TLSA};
+    static const enum ph_dns_type types[] = {PH_DNS_A,    PH_DNS_PTR,  PH_DNS_MX, PH_DNS_TXT,
+                                             PH_DNS_AAAA, PH_DNS_TLSA, PH_DNS_SRV};
     static struct ph_dns_records records;
     if (size == 0) {
         return 0;

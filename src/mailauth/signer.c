@@ -40,10 +40,10 @@ struct cached {
 struct ph_signer {
     struct ph_db *db;
     const struct ph_clock *clock;
+    pthread_mutex_t change_lock;
     pthread_mutex_t lock; /* for the rest */
     struct ph_cache cache;
-    uint64_t
-        generation; /* counts ph_signer_forget_keys, so that a read that overlaps a change is not cached */
+    uint64_t generation; /* counts changes, so that a read that overlaps a change is not cached */
     struct ph_jobs *jobs;
 };
 
@@ -140,12 +140,18 @@ static int find_set(struct ph_signer *signer, const char *domain, struct key_set
     return result;
 }
 
-void ph_signer_forget_keys(struct ph_signer *signer)
+void ph_signer_begin_change(struct ph_signer *signer)
+{
+    pthread_mutex_lock(&signer->change_lock);
+}
+
+void ph_signer_end_change(struct ph_signer *signer)
 {
     pthread_mutex_lock(&signer->lock);
     signer->generation++;
     ph_cache_clear(&signer->cache, release_cached);
     pthread_mutex_unlock(&signer->lock);
+    pthread_mutex_unlock(&signer->change_lock);
 }
 
 /* ---- Signing ---- */
@@ -270,6 +276,7 @@ struct ph_signer *ph_signer_new(struct ph_db *db, const struct ph_clock *clock)
     struct ph_signer *signer = ph_zalloc(sizeof *signer);
     signer->db = db;
     signer->clock = clock;
+    pthread_mutex_init(&signer->change_lock, NULL);
     pthread_mutex_init(&signer->lock, NULL);
     ph_cache_init(&signer->cache, &options);
     return signer;
@@ -286,6 +293,7 @@ void ph_signer_free(struct ph_signer **signer)
     }
     ph_cache_clear(&(*signer)->cache, release_cached);
     ph_cache_fini(&(*signer)->cache);
+    pthread_mutex_destroy(&(*signer)->change_lock);
     pthread_mutex_destroy(&(*signer)->lock);
     free(*signer);
     *signer = NULL;

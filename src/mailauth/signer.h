@@ -20,8 +20,9 @@ struct ph_signer *ph_signer_new(struct ph_db *db, const struct ph_clock *clock);
 /* Completes the waiting requests first. */
 void ph_signer_free(struct ph_signer **signer);
 
-/* Empties the cache, after a key was changed. */
-void ph_signer_forget_keys(struct ph_signer *signer);
+/* Call these around a change of keys. Changes run one at a time, signing continues, and the end empties the cache. */
+void ph_signer_begin_change(struct ph_signer *signer);
+void ph_signer_end_change(struct ph_signer *signer);
 
 /* The caller's memory, borrowed until `done` is called. */
 struct ph_sign_request {

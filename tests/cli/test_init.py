@@ -75,6 +75,16 @@ def test_what_it_writes_works(setup):
         server.close()
 
 
+def test_it_prepares_sending_and_the_postmaster(setup):
+    printed = setup.full().stdout.decode()
+    settings = yaml.safe_load(setup.config.read_text())
+    assert (settings["outbound"], settings["smtp"]["check_from_header"]) == ({"mode": "direct"}, True)
+    assert setup.cli("dns", "example.org") in printed
+    subprocess.run([BINARY, "--config", setup.config, "deliver", "postmaster@example.org"], input=b"Subject: a\r\n\r\n",
+                   timeout=60, check=True)
+    assert len(setup.cli("message", "list", "alice@example.org").splitlines()) == 1
+
+
 def test_records(setup):
     answer = json.loads(setup.full("--json").stdout)
     der = ssl.PEM_cert_to_DER_cert(setup.certificate.read_text())
@@ -84,12 +94,18 @@ def test_records(setup):
     assert fixed == [
         "example.org. IN MX 10 mx.example.org.",
         'example.org. IN TXT "v=spf1 mx -all"',
+        'mx.example.org. IN TXT "v=spf1 a -all"',
+        json.loads(setup.cli("--json", "dkim", "list"))[0]["record"],
+        '_dmarc.example.org. IN TXT "v=DMARC1; p=none; rua=mailto:postmaster@example.org"',
+        '_mta-sts.example.org. IN TXT "v=STSv1; id=1"',
+        "mta-sts.example.org. IN CNAME mx.example.org.",
         "_submission._tcp.example.org. IN SRV 0 0 0 .",
         "_submissions._tcp.example.org. IN SRV 0 1 0 mx.example.org.",
         "_pop3._tcp.example.org. IN SRV 0 0 0 .",
         "_pop3s._tcp.example.org. IN SRV 0 1 0 mx.example.org.",
         "_imap._tcp.example.org. IN SRV 0 0 0 .",
         "_imaps._tcp.example.org. IN SRV 0 1 0 mx.example.org.",
+        "_jmap._tcp.example.org. IN SRV 0 0 0 .",
         f"_0._tcp.mx.example.org. IN TLSA 3 1 1 {hashlib.sha256(spki).hexdigest()}",
     ]
     assert len(answer["records"]) > len(fixed)
@@ -130,6 +146,7 @@ def test_nothing_is_overwritten(setup):
     # What exists already is as it should be.
     assert json.loads(forced.stdout)["certificate_is_new"] is False
     assert setup.key.read_bytes() == key
+    assert len(setup.cli("dkim", "list").splitlines()) == 1
     assert setup.cli("user", "list") == "alice@example.org\n"
 
 

@@ -28,6 +28,9 @@ int ph_op_domain_remove(struct ph_operation *op)
     if (result == PH_OK) {
         result = ph_domain_canonical(domain, &op->arena, &canonical, op->err);
     }
+    if (result == PH_OK) {
+        ph_op_dkim_forget_domain(op, canonical);
+    }
     return result == PH_OK ? ph_op_quota_remove(op, PH_QUOTA_DOMAIN, canonical) : result;
 }
 

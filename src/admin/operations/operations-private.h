@@ -35,6 +35,11 @@ int ph_op_quota_remove(struct ph_operation *op, enum ph_quota_scope scope, struc
 /* operations_import.c */
 ph_operation_run ph_op_import_begin, ph_op_import_put, ph_op_import_look, ph_op_import_sweep,
     ph_op_import_subscribe;
+/* dkim.c */
+ph_operation_run ph_op_dkim_generate, ph_op_dkim_import, ph_op_dkim_activate, ph_op_dkim_remove,
+    ph_op_dkim_list, ph_op_domain_describe;
+/* Stops signing for a domain that was removed. */
+void ph_op_dkim_forget_domain(struct ph_operation *op, struct ph_bytes domain);
 /* operations_drain.c */
 ph_operation_run ph_op_drain;
 /* operations_export.c */

@@ -26,6 +26,7 @@
 struct ph_health;
 struct ph_peers;
 struct ph_queue;
+struct ph_signer;
 struct ph_tasks;
 
 /* The layers that operations work on; all borrowed. */
@@ -36,6 +37,7 @@ struct ph_admin {
     struct ph_auth *auth;
     struct ph_mailboxes *mailboxes;
     struct ph_deliveries *deliveries;
+    struct ph_signer *signer;
     struct ph_queue *queue; /* NULL: the store lacks its tables */
     struct ph_pool *pool;   /* NULL: no server, the command line has the store open */
     struct ph_tasks *tasks; /* what the server does by itself (admin/tasks.h); NULL: no server */
@@ -51,6 +53,8 @@ struct ph_admin {
     const struct ph_peers *peers;                /* the other servers of the store; NULL: none are known */
     struct ph_health *health;                    /* NULL: no server */
     json_t *(*describe_store)(struct ph_db *db); /* of a store that is not on this machine; else NULL */
+    const char *const *dns_servers;              /* dns.resolvers */
+    unsigned dns_server_count;
 };
 
 struct ph_admin_request {

@@ -78,7 +78,9 @@
     X(STATE, "--state", 0, "STATE", "select messages that are new, deferred, scheduled or held")            \
     X(LIMIT, "--limit", 0, "NUMBER", "list at most this many messages")                                     \
     X(AFTER, "--after", 0, "ID", "start after this message")                                                \
-    X(FORCE, "--force", 0, NULL, "replace an existing configuration, keeping it as FILE.old")
+    X(SELECTOR, "--selector", 0, "NAME", "DKIM selector; default: the algorithm and the date")              \
+    X(ALGORITHM, "--algorithm", 0, "NAME", "rsa (2048 bits, the default) or ed25519")                       \
+    X(FORCE, "--force", 0, NULL, "init: replace the configuration; dkim activate: skip the DNS check")
 
 enum ph_cli_option {
 #define PH_CLI_OPTION_ENUM(name, text, letter, value, doc) PH_CLI_##name,
@@ -106,6 +108,7 @@ enum ph_cli_content {
     PH_CLI_CONTENT_NONE,
     PH_CLI_CONTENT_NEW_PASSWORD, /* asked twice on a terminal */
     PH_CLI_CONTENT_PASSWORD,
+    PH_CLI_CONTENT_KEY,     /* the file that the last argument names */
     PH_CLI_CONTENT_MESSAGE, /* standard input */
 };
 
@@ -117,6 +120,7 @@ enum ph_cli_output {
     PH_CLI_OUTPUT_STATUS,
     PH_CLI_OUTPUT_RESULT,   /* what was done, a line for each figure */
     PH_CLI_OUTPUT_VALUE,    /* the one figure alone, to be put into a file */
+    PH_CLI_OUTPUT_DKIM_KEY, /* its DNS record, and its state as a comment */
     PH_CLI_OUTPUT_HEALTH,   /* a list; exit code 69 where something is unhealthy */
     PH_CLI_OUTPUT_QUEUE,    /* a list of queued messages */
     PH_CLI_OUTPUT_QUEUED,   /* one of them */
@@ -138,6 +142,7 @@ enum ph_cli_kind {
     PH_CLI_KIND_SCHEMA,
     PH_CLI_KIND_TASK,
     PH_CLI_KIND_DOCTOR,
+    PH_CLI_KIND_DNS,
     PH_CLI_KIND_SENDMAIL,
     PH_CLI_KIND_COUNT
 };
@@ -216,6 +221,7 @@ int ph_cli_backup(const struct ph_cli_call *call);
 int ph_cli_restore(const struct ph_cli_call *call);
 int ph_cli_schema(const struct ph_cli_call *call);
 int ph_cli_task(const struct ph_cli_call *call);
+int ph_cli_dns(const struct ph_cli_call *call);
 int ph_cli_doctor(const struct ph_cli_call *call);
 int ph_cli_sendmail(const struct ph_cli_call *call);
 

@@ -2,11 +2,13 @@
 #include "app/cli/input.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <termios.h>
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "mailauth/key.h"
 
 enum { PASSWORD_MAX = 4096, PIECE_BYTES = 65536 };
 
@@ -112,12 +114,34 @@ static int read_message(struct ph_spool *content, struct ph_error *err)
     return result;
 }
 
+/* Reads a private key from PATH, or from standard input for "-". It is too small to be spooled to a file. */
+static int read_key(const char *path, struct ph_spool *content, struct ph_error *err)
+{
+    const int fd = strcmp(path, "-") == 0 ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return ph_fail_errno(err, ph_error_class_of_errno(errno), errno, "%.160s", path);
+    }
+    uint8_t pem[PH_DKIM_PEM_BYTES_MAX + 1]; /* the operation refuses what is too long */
+    size_t len = 0;
+    ssize_t got = 1;
+    while (len < sizeof pem && (got > 0 || (got < 0 && errno == EINTR))) {
+        got = read(fd, pem + len, sizeof pem - len);
+        len += got > 0 ? (size_t)got : 0;
+    }
+    const int result = got < 0 ? ph_fail_errno(err, PH_EINVALID, errno, "%.160s", path)
+                               : ph_spool_write(content, ph_bytes_of(pem, len), err);
+    ph_wipe(pem, len);
+    close(fd);
+    return result;
+}
+
 int ph_input_content(const struct ph_cli_call *call, struct ph_spool *content, struct ph_error *err)
 {
     switch (call->command->content) {
     case PH_CLI_CONTENT_NEW_PASSWORD:
     case PH_CLI_CONTENT_PASSWORD: return read_password(call, content, err);
     case PH_CLI_CONTENT_MESSAGE: return read_message(content, err);
+    case PH_CLI_CONTENT_KEY: return read_key(call->words[call->word_count - 1], content, err);
     case PH_CLI_CONTENT_NONE: break;
     }
     return PH_OK;

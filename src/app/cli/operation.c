@@ -117,13 +117,29 @@ static const struct {
     enum ph_cli_option option;
     const char *key;
 } texts[] = {
-    {PH_CLI_TYPE, "type"},       {PH_CLI_MAILBOX, "mailbox"},     {PH_CLI_MESSAGES, "messages"},
-    {PH_CLI_OCTETS, "octets"},   {PH_CLI_RATE, "rate"},           {PH_CLI_WAIT, "wait"},
-    {PH_CLI_AGE, "age"},         {PH_CLI_USER, "user"},           {PH_CLI_SCOPE, "scope"},
-    {PH_CLI_DAYS, "days"},       {PH_CLI_TIMEOUT, "timeout"},     {PH_CLI_DELAY, "delay"},
-    {PH_CLI_SUBJECT, "subject"}, {PH_CLI_FROM, "from"},           {PH_CLI_UNTIL, "until"},
-    {PH_CLI_SENDER, "sender"},   {PH_CLI_RECIPIENT, "recipient"}, {PH_CLI_DOMAIN, "domain"},
-    {PH_CLI_STATE, "state"},     {PH_CLI_LIMIT, "limit"},         {PH_CLI_AFTER, "after"},
+    {PH_CLI_TYPE, "type"},
+    {PH_CLI_MAILBOX, "mailbox"},
+    {PH_CLI_MESSAGES, "messages"},
+    {PH_CLI_OCTETS, "octets"},
+    {PH_CLI_RATE, "rate"},
+    {PH_CLI_WAIT, "wait"},
+    {PH_CLI_AGE, "age"},
+    {PH_CLI_USER, "user"},
+    {PH_CLI_SCOPE, "scope"},
+    {PH_CLI_DAYS, "days"},
+    {PH_CLI_TIMEOUT, "timeout"},
+    {PH_CLI_DELAY, "delay"},
+    {PH_CLI_SUBJECT, "subject"},
+    {PH_CLI_FROM, "from"},
+    {PH_CLI_UNTIL, "until"},
+    {PH_CLI_SELECTOR, "selector"},
+    {PH_CLI_ALGORITHM, "algorithm"},
+    {PH_CLI_SENDER, "sender"},
+    {PH_CLI_RECIPIENT, "recipient"},
+    {PH_CLI_DOMAIN, "domain"},
+    {PH_CLI_STATE, "state"},
+    {PH_CLI_LIMIT, "limit"},
+    {PH_CLI_AFTER, "after"},
 };
 
 int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config *config, json_t *object,
@@ -138,6 +154,7 @@ int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config 
     put_flag(call, PH_CLI_ALL, object, "all");
     put_flag(call, PH_CLI_DRY_RUN, object, "dry-run");
     put_flag(call, PH_CLI_ANEW, object, "anew");
+    put_flag(call, PH_CLI_FORCE, object, "force");
     put_flag(call, PH_CLI_FULL, object, "full");
     put_flag(call, PH_CLI_REPAIR, object, "repair");
     put_flag(call, PH_CLI_INCREMENTAL, object, "incremental");

@@ -343,6 +343,21 @@ static void print_result(const struct ph_output *output, const json_t *result)
     }
 }
 
+static void print_dkim_key(FILE *out, const json_t *key)
+{
+    const char *state = json_string_value(json_object_get(key, "state"));
+    fprintf(out, "%s\n", json_string_value(json_object_get(key, "record")));
+    if (state != NULL && strcmp(state, "active") == 0) {
+        fputs("; This key is active. Receivers need the record above to verify its signatures.\n", out);
+        return;
+    }
+    fprintf(out,
+            "; This key is pending, and the previous key still signs.\n"
+            "; Publish the record above, then run: posthouse dkim activate %s %s\n",
+            json_string_value(json_object_get(key, "domain")),
+            json_string_value(json_object_get(key, "selector")));
+}
+
 /* ---- The end ---- */
 
 struct ph_admin_sink ph_output_sink(struct ph_output *output)
@@ -365,6 +380,8 @@ void ph_output_end(struct ph_output *output, const json_t *result)
         ph_output_queue_total(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_QUEUED) {
         ph_output_queue_message(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_DKIM_KEY) {
+        print_dkim_key(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_STATUS) {
         print_status(output, result);
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {

@@ -53,8 +53,9 @@ const struct ph_cli_command ph_cli_commands[] = {
         .summary = "Write a working configuration and print the DNS records to create.",
         .text = "On a terminal, prompts for any value not given as an option. Without --certificate, "
                 "creates a key and a self-signed certificate in tls/ next to the configuration file. Also "
-                "creates the domain and the first user. An existing configuration is replaced only with "
-                "--force. An existing key is never replaced.",
+                "creates the domain, its DKIM key and the first user, who receives the postmaster's mail. "
+                "Sets outbound.mode to direct. An existing configuration is replaced only with "
+                "--force, and is kept as FILE.old. An existing key is never replaced.",
     },
     {
         .name = "domain add",
@@ -64,7 +65,7 @@ const struct ph_cli_command ph_cli_commands[] = {
     {
         .name = "domain remove",
         .arguments = "DOMAIN",
-        .summary = "Remove a domain. It must have no users.",
+        .summary = "Remove a domain and its DKIM keys. It must have no users.",
     },
     {
         .name = "domain list",
@@ -72,6 +73,59 @@ const struct ph_cli_command ph_cli_commands[] = {
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "domain",
         .summary = "List the domains.",
+    },
+    {
+        .name = "dns",
+        .arguments = "DOMAIN",
+        .kind = PH_CLI_KIND_DNS,
+        .summary = "Print the DNS records to publish for a domain.",
+        .text =
+            "Prints the MX, SPF, DKIM, DMARC, MTA-STS, SRV and TLSA records that fit the configuration, "
+            "in zone file format, and the MTA-STS policy as a comment. doctor checks the published records.",
+    },
+    {
+        .name = "dkim generate",
+        .arguments = "DOMAIN",
+        .options = OPTION(SELECTOR) | OPTION(ALGORITHM),
+        .output = PH_CLI_OUTPUT_DKIM_KEY,
+        .summary = "Generate a DKIM key and print its DNS record.",
+        .text =
+            "If the domain has no active key of that algorithm, the new key signs immediately. Otherwise it "
+            "is pending until dkim activate. With an RSA and an Ed25519 key, mail gets two signatures.",
+    },
+    {
+        .name = "dkim import",
+        .arguments = "DOMAIN SELECTOR FILE",
+        .content = PH_CLI_CONTENT_KEY,
+        .output = PH_CLI_OUTPUT_DKIM_KEY,
+        .summary = "Import an existing DKIM key and print its DNS record.",
+        .text =
+            "FILE is an unencrypted private key in PEM format, or - for standard input: RSA of 1024 to 4096 "
+            "bits, or Ed25519. The key is active or pending, as with dkim generate.",
+    },
+    {
+        .name = "dkim activate",
+        .arguments = "DOMAIN [SELECTOR]",
+        .options = OPTION(FORCE),
+        .output = PH_CLI_OUTPUT_DKIM_KEY,
+        .summary = "Sign with a pending DKIM key, and retire the previous one.",
+        .text = "Fails with exit code 73 if the DNS does not have the key's record, unless --force is given. "
+                "SELECTOR can be omitted if only one key is pending. A retired key can be activated again.",
+    },
+    {
+        .name = "dkim list",
+        .arguments = "[DOMAIN]",
+        .output = PH_CLI_OUTPUT_LIST,
+        .columns = "domain selector algorithm state created",
+        .summary = "List the DKIM keys of all domains, or of one.",
+    },
+    {
+        .name = "dkim remove",
+        .arguments = "DOMAIN SELECTOR",
+        .options = OPTION(YES),
+        .warning = "This deletes the private DKIM key:",
+        .summary = "Remove a DKIM key.",
+        .text = "If the key is active, no other key takes its place.",
     },
     {
         .name = "user add",

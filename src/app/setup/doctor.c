@@ -81,6 +81,11 @@ void ph_doctor_note(struct ph_doctor *doctor, const char *fmt, ...)
     say(doctor, "note", what, "", "");
 }
 
+void ph_doctor_advise(struct ph_doctor *doctor, const char *why, const char *remedy, const char *what)
+{
+    say(doctor, "note", what, why, remedy);
+}
+
 /* ---- Who serves ---- */
 
 void ph_doctor_find_user(const struct ph_doctor *doctor, struct ph_doctor_user *out_user)

@@ -30,6 +30,8 @@ struct ph_doctor {
 void ph_doctor_wrong(struct ph_doctor *doctor, const char *why, const char *remedy, const char *fmt, ...)
     PH_PRINTF(4, 5);
 void ph_doctor_note(struct ph_doctor *doctor, const char *fmt, ...) PH_PRINTF(2, 3);
+/* A note with a reason and a remedy. */
+void ph_doctor_advise(struct ph_doctor *doctor, const char *why, const char *remedy, const char *what);
 
 /* Whom the server runs as: `user` of the configuration, else whose the data directory is, else who asks. */
 struct ph_doctor_user {

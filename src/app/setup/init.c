@@ -9,6 +9,9 @@
 
 #include <jansson.h>
 
+#include "app/cli/ask.h"
+#include "app/config/check_config.h"
+#include "app/setup/zone.h"
 #include "base/mem.h"
 
 /* ---- Doing ---- */
@@ -64,6 +67,27 @@ static int run_operation(const struct ph_cli_call *call, const char *command, co
     return code == EX_CANTCREAT ? EX_OK : code;
 }
 
+/* Generates a DKIM key unless the domain has one. *OUT_DOMAINS is as from ph_zone_read_domains, with that key. */
+static int make_dkim_key(const struct ph_config *config, const char *domain, json_t **out_domains,
+                         struct ph_error *err)
+{
+    int result = ph_zone_read_domains(config, domain, out_domains, err);
+    if (result != PH_OK || json_array_size(json_object_get(json_array_get(*out_domains, 0), "keys")) > 0) {
+        return result;
+    }
+    json_t *arguments = json_pack("{s:s}", "domain", domain);
+    json_t *key = NULL;
+    const struct ph_admin_request request = {.operation = "dkim generate", .arguments = arguments};
+    const struct ph_admin_sink sink = {0};
+    result = ph_ask(config, &request, &sink, false, &key, err);
+    if (result == PH_OK) {
+        json_array_append(json_object_get(json_array_get(*out_domains, 0), "keys"), key);
+    }
+    json_decref(key);
+    json_decref(arguments);
+    return result;
+}
+
 /* ---- Telling ---- */
 
 static void add_steps(const struct ph_init_plan *plan, struct ph_buf *steps)
@@ -91,15 +115,20 @@ static void add_steps(const struct ph_init_plan *plan, struct ph_buf *steps)
     }
     if (plan->domain[0] == '\0') {
         ph_buf_str(steps, "Add a domain: posthouse domain add example.org\n");
+        ph_buf_str(steps, "Create its DKIM key: posthouse dkim generate example.org\n");
+        ph_buf_str(steps, "Print its DNS records: posthouse dns example.org\n");
     }
     if (plan->user[0] == '\0') {
         ph_buf_str(steps, "Add a user: posthouse user add alice@example.org\n");
+        ph_buf_str(steps, "Give that user the postmaster's mail: posthouse alias add postmaster@example.org "
+                          "alice@example.org\n");
     }
     ph_buf_printf(steps,
                   "Start the server: systemctl restart posthouse (without systemd: posthouse "
                   "--config %s serve)\n",
                   plan->config_path);
     ph_buf_str(steps, "Check the server: posthouse status\n");
+    ph_buf_str(steps, "Check the DNS records: posthouse doctor\n");
 }
 
 static json_t *lines_of(const struct ph_buf *text)
@@ -114,34 +143,69 @@ static json_t *lines_of(const struct ph_buf *text)
     return list;
 }
 
-static void tell(const struct ph_cli_call *call, const struct ph_init_plan *plan, bool is_new)
+static json_t *record_lines(const json_t *zone, const char *hostname)
 {
-    char digest[PH_INIT_DIGEST_TEXT] = "";
-    if (ph_init_key_digest(plan->certificate, digest, NULL) != PH_OK) {
-        digest[0] = '\0';
+    const json_t *records = json_object_get(zone, "records");
+    json_t *lines = json_array();
+    if (ph_zone_find(zone, "address") == NULL) {
+        json_array_append_new(lines, json_sprintf(PH_ZONE_ADDRESS_NOTE, hostname));
     }
-    struct ph_buf records = PH_BUF(PH_INIT_TEXT_MAX);
-    struct ph_buf steps = PH_BUF(PH_INIT_TEXT_MAX);
-    ph_init_records(plan, digest, &records);
-    add_steps(plan, &steps);
+    for (size_t i = 0; i < json_array_size(records); i++) {
+        json_array_append(lines, json_object_get(json_array_get(records, i), "record"));
+    }
+    return lines;
+}
+
+static void tell(const struct ph_cli_call *call, const struct ph_init_plan *plan, bool is_new,
+                 const json_t *zone, struct ph_buf *steps)
+{
     if (ph_cli_has(call, PH_CLI_JSON)) {
         json_t *all = json_pack("{s:s, s:s, s:s, s:b, s:o, s:o}", "config", plan->config_path, "certificate",
                                 plan->certificate, "key", plan->key, "certificate_is_new", is_new ? 1 : 0,
-                                "records", lines_of(&records), "next", lines_of(&steps));
+                                "records", record_lines(zone, plan->hostname), "next", lines_of(steps));
         json_dumpf(all, stdout, JSON_INDENT(2));
         fputc('\n', stdout);
         json_decref(all);
     } else {
         printf("Configuration written: %s\n", plan->config_path);
         printf("%s %s\n\n", is_new ? "Self-signed certificate created:" : "Certificate:", plan->certificate);
-        printf("Create these DNS records (TLSA only if the zone uses DNSSEC; update it whenever "
-               "the key changes):\n\n"
-               "%s\n",
-               ph_buf_cstr(&records));
-        printf("Next:\n\n%s", ph_buf_cstr(&steps));
+        printf("Create these DNS records:\n\n");
+        ph_zone_print(zone, plan->hostname, stdout);
+        printf("\nNext:\n\n%s", ph_buf_cstr(steps));
     }
+    (void)fflush(stdout);
+}
+
+/* Creates the domain and its key, and prints the result. Returns an exit code. */
+static int make_domain(const struct ph_cli_call *call, const struct ph_init_plan *plan, bool is_new)
+{
+    struct ph_config *config = NULL;
+    int code = ph_cli_load_config(call, &config);
+    if (code != EX_OK) {
+        return code;
+    }
+    /* These come first, because root gives up its privileges to open the store. */
+    char digest[PH_INIT_DIGEST_TEXT] = "";
+    if (ph_init_key_digest(plan->certificate, digest, NULL) != PH_OK) {
+        digest[0] = '\0';
+    }
+    struct ph_buf steps = PH_BUF(PH_INIT_TEXT_MAX);
+    add_steps(plan, &steps);
+    json_t *domains = NULL;
+    struct ph_error err = {0};
+    if (plan->domain[0] != '\0') {
+        code = run_operation(call, "domain add", plan->domain);
+        if (code == EX_OK && make_dkim_key(config, plan->domain, &domains, &err) != PH_OK) {
+            code = ph_cli_report(call, &err);
+        }
+    }
+    json_t *zone = ph_zone_new(config, json_array_get(domains, 0), digest);
+    tell(call, plan, is_new, zone, &steps);
+    json_decref(zone);
+    json_decref(domains);
     ph_buf_fini(&steps);
-    ph_buf_fini(&records);
+    ph_config_free(&config);
+    return code;
 }
 
 int ph_cli_init(const struct ph_cli_call *call)
@@ -153,15 +217,7 @@ int ph_cli_init(const struct ph_cli_call *call)
     if (result == PH_OK) {
         result = make_files(call, &plan, &is_new, &err);
     }
-    int code = result == PH_OK ? EX_OK : ph_cli_report(call, &err);
-    if (result == PH_OK) {
-        /* First: to make a user, root becomes the owner of the store for good. */
-        tell(call, &plan, is_new);
-        (void)fflush(stdout);
-    }
-    if (code == EX_OK && plan.domain[0] != '\0') {
-        code = run_operation(call, "domain add", plan.domain);
-    }
+    int code = result == PH_OK ? make_domain(call, &plan, is_new) : ph_cli_report(call, &err);
     if (code == EX_OK && plan.user[0] != '\0') {
         code = run_operation(call, "user add", plan.user);
     }

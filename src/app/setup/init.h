@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * `posthouse init`: from a few answers to a configuration that works, a certificate, the first domain and user, and the
- * records for the DNS.
+ * `posthouse init`: from a few answers to a configuration that works, a certificate, the first domain with its DKIM key, the
+ * first user, and the records for the DNS.
  *
  * The answers are the command's options; on a terminal the rest is asked for. Nothing that exists is overwritten: a
  * configuration only with --force, and then the old one stays as FILE.old; certificate and key never.
@@ -18,18 +18,18 @@
 /* Whom the Debian package makes, and the unit runs as. */
 #define PH_INIT_SERVER_USER "posthouse"
 
-/* X(NAME, "name in --ports", "protocol", "tls", port, "service in the DNS" or NULL) */
-#define PH_INIT_SERVICES(X)                                                      \
-    X(SMTP, "smtp", "smtp", "starttls", 25, NULL)                                \
-    X(SUBMISSION, "submission", "submission", "starttls", 587, "_submission")    \
-    X(SUBMISSIONS, "submissions", "submission", "implicit", 465, "_submissions") \
-    X(POP3, "pop3", "pop3", "starttls", 110, "_pop3")                            \
-    X(POP3S, "pop3s", "pop3", "implicit", 995, "_pop3s")                         \
-    X(IMAP, "imap", "imap", "starttls", 143, "_imap")                            \
-    X(IMAPS, "imaps", "imap", "implicit", 993, "_imaps")
+/* X(NAME, "name in --ports", "protocol", "tls", port) */
+#define PH_INIT_SERVICES(X)                                      \
+    X(SMTP, "smtp", "smtp", "starttls", 25)                      \
+    X(SUBMISSION, "submission", "submission", "starttls", 587)   \
+    X(SUBMISSIONS, "submissions", "submission", "implicit", 465) \
+    X(POP3, "pop3", "pop3", "starttls", 110)                     \
+    X(POP3S, "pop3s", "pop3", "implicit", 995)                   \
+    X(IMAP, "imap", "imap", "starttls", 143)                     \
+    X(IMAPS, "imaps", "imap", "implicit", 993)
 
 enum ph_init_service {
-#define PH_INIT_ENUM(name, word, protocol, tls, port, record) PH_INIT_##name,
+#define PH_INIT_ENUM(name, word, protocol, tls, port) PH_INIT_##name,
     PH_INIT_SERVICES(PH_INIT_ENUM)
 #undef PH_INIT_ENUM
         PH_INIT_SERVICE_COUNT
@@ -40,7 +40,6 @@ struct ph_init_service_info {
     const char *protocol;
     const char *tls;
     unsigned port;
-    const char *record;
 };
 extern const struct ph_init_service_info ph_init_services[PH_INIT_SERVICE_COUNT];
 
@@ -90,7 +89,7 @@ int ph_init_make_certificate(const struct ph_init_plan *plan, bool *out_is_new,
 int ph_init_key_digest(const char *certificate_path, char out_hex[PH_INIT_DIGEST_TEXT],
                        struct ph_error *err) PH_MUST_USE;
 
-/* The records to set, one a line, as in a zone file; DIGEST may be "" (init_dns.c). */
-void ph_init_records(const struct ph_init_plan *plan, const char *digest, struct ph_buf *lines);
+/* Calls EACH with "A" or "AAAA" for every public address of this machine (init_dns.c). */
+void ph_init_public_addresses(void (*each)(void *ctx, const char *type, const char *address), void *ctx);
 
 #endif

@@ -10,8 +10,26 @@
 #include <unistd.h>
 
 #include "app/config/check_config.h"
+#include "app/config/kind.h"
 #include "app/setup/init.h"
 #include "base/mem.h"
+
+/* The first user receives postmaster mail, if the name can be written between quotes. */
+static void put_sending(const struct ph_init_plan *plan, struct ph_buf *text)
+{
+    ph_buf_str(text,
+               "\n# direct delivers to each recipient's MX, and needs outgoing port 25. The others are relay "
+               "and off.\noutbound:\n  mode: direct\n\n"
+               "smtp:\n  # Users may put only their own addresses in the From header.\n"
+               "  check_from_header: true\n"
+               "  # Receives mail for postmaster@ in every domain that has no such address.\n");
+    if (plan->user[0] != '\0' && strpbrk(plan->user, "\"\\") == NULL &&
+        ph_config_kind_has(PH_CONFIG_KIND_MAILBOX, ph_bytes_str(plan->user))) {
+        ph_buf_printf(text, "  postmaster: \"%s\"\n", plan->user);
+    } else {
+        ph_buf_str(text, "  # postmaster: alice@example.org\n");
+    }
+}
 
 void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
 {
@@ -42,6 +60,7 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
                      "mode: \"0660\"}\n");
     ph_buf_printf(text, "\ntls:\n  certificates:\n    - certificate: \"%s\"\n      key: \"%s\"\n",
                   plan->certificate, plan->key);
+    put_sending(plan, text);
 }
 
 int ph_init_directories(const char *path, struct ph_error *err)

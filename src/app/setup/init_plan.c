@@ -12,8 +12,7 @@
 #include "base/mem.h"
 
 const struct ph_init_service_info ph_init_services[PH_INIT_SERVICE_COUNT] = {
-#define SERVICE_INFO(name, word, protocol, tls, port, record) \
-    [PH_INIT_##name] = {word, protocol, tls, port, record},
+#define SERVICE_INFO(name, word, protocol, tls, port) [PH_INIT_##name] = {word, protocol, tls, port},
     PH_INIT_SERVICES(SERVICE_INFO)
 #undef SERVICE_INFO
 };

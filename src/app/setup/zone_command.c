@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `posthouse dns DOMAIN`. Everything that is not a record of the domain's zone is printed as a comment. */
+#include <sysexits.h>
+
+#include "app/cli/ask.h"
+#include "app/config/check_config.h"
+#include "app/setup/init.h"
+#include "app/setup/zone.h"
+
+static int keep_item(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)err;
+    json_array_append(ctx, item);
+    return PH_OK;
+}
+
+int ph_zone_read_domains(const struct ph_config *config, const char *name, json_t **out_domains,
+                         struct ph_error *err)
+{
+    *out_domains = json_array();
+    json_t *arguments = json_pack("{s:s*}", "domain", name);
+    if (name != NULL && json_object_get(arguments, "domain") == NULL) {
+        json_decref(arguments);
+        return ph_fail(err, PH_EINVALID, "domain: expected UTF-8, found invalid bytes");
+    }
+    json_t *answer = NULL;
+    const struct ph_admin_request request = {.operation = "domain describe", .arguments = arguments};
+    const struct ph_admin_sink sink = {.ctx = *out_domains, .item = keep_item};
+    const int result = ph_ask(config, &request, &sink, false, &answer, err);
+    json_decref(answer);
+    json_decref(arguments);
+    return result;
+}
+
+static void print_policy(const json_t *mta_sts, FILE *out)
+{
+    fprintf(
+        out,
+        "\n; The MTA-STS policy. Posthouse does not serve it. Serve it as text/plain, with a trusted certificate, at\n"
+        "; %s\n"
+        "; Change the mode to enforce once all MX hosts are listed and have trusted certificates.\n",
+        ph_zone_text(mta_sts, "url"));
+    for (struct ph_bytes rest = ph_bytes_str(ph_zone_text(mta_sts, "policy")); rest.len > 0;) {
+        const size_t end = ph_bytes_find_crlf(rest);
+        fprintf(out, ";     %.*s\n", (int)end, (const char *)rest.ptr);
+        rest = ph_bytes_from(rest, end + 2);
+    }
+}
+
+void ph_zone_print(const json_t *zone, const char *hostname, FILE *out)
+{
+    const json_t *records = json_object_get(zone, "records");
+    const char *comment = "";
+    if (ph_zone_find(zone, "address") == NULL) {
+        fprintf(out, PH_ZONE_ADDRESS_NOTE "\n", hostname);
+        comment = "-";
+    }
+    for (size_t i = 0; i < json_array_size(records); i++) {
+        const json_t *record = json_array_get(records, i);
+        if (strcmp(comment, ph_zone_text(record, "comment")) != 0) {
+            fprintf(out, "%s; %s\n", comment[0] == '\0' ? "" : "\n", ph_zone_text(record, "comment"));
+            comment = ph_zone_text(record, "comment");
+        }
+        fprintf(out, "%s%s\n", json_is_true(json_object_get(record, "in_zone")) ? "" : "; In another zone: ",
+                ph_zone_text(record, "record"));
+    }
+    if (json_object_get(zone, "domain") == NULL) {
+        return;
+    }
+    if (ph_zone_find(zone, "dkim") == NULL) {
+        fprintf(out, "\n; The domain has no DKIM key. Create one with: posthouse dkim generate %s\n",
+                ph_zone_text(zone, "domain"));
+    }
+    print_policy(json_object_get(zone, "mta_sts"), out);
+}
+
+int ph_cli_dns(const struct ph_cli_call *call)
+{
+    struct ph_config *config = NULL;
+    int code = ph_cli_load_config(call, &config);
+    if (code != EX_OK) {
+        return code;
+    }
+    /* Read the certificate first: root gives up its privileges to open the store. */
+    const struct ph_config_tls *tls = &config->root->tls;
+    char digest[PH_INIT_DIGEST_TEXT] = "";
+    if (tls->certificates_count > 0 &&
+        ph_init_key_digest(tls->certificates[0].certificate, digest, NULL) != PH_OK) {
+        digest[0] = '\0';
+    }
+    struct ph_error err = {0};
+    json_t *domains = NULL;
+    if (ph_zone_read_domains(config, call->words[0], &domains, &err) == PH_OK) {
+        json_t *zone = ph_zone_new(config, json_array_get(domains, 0), digest);
+        if (ph_cli_has(call, PH_CLI_JSON)) {
+            json_dumpf(zone, stdout, JSON_INDENT(2));
+            fputc('\n', stdout);
+        } else {
+            ph_zone_print(zone, config->root->hostname, stdout);
+        }
+        json_decref(zone);
+    } else {
+        code = ph_cli_report(call, &err);
+    }
+    json_decref(domains);
+    ph_config_free(&config);
+    return code;
+}
