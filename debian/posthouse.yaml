@@ -1,6 +1,6 @@
 # Posthouse configuration. posthouse.yaml(5) lists all keys.
 #
-# As installed, only programs on this machine can reach the server. To receive mail from the network:
+# As installed, only programs on this machine can reach the server, and it sends no mail. To receive and send mail:
 #
 #     posthouse init --force        prompts for names and ports, replaces this file and keeps the old one
 #     posthouse check-config        validates this file after a manual change

@@ -39,6 +39,16 @@ tls:
       key: /etc/posthouse/tls/mx.example.org.key
   min_version: "1.2"
 
+# direct delivers to each recipient's MX, and needs outgoing port 25. The others are relay and off: see docs/sending.md.
+outbound:
+  mode: direct
+
+smtp:
+  # Users may put only their own addresses in the From header.
+  check_from_header: true
+  # Receives mail for postmaster@ in every domain that has no such address.
+  # postmaster: alice@example.org
+
 auth:
   # Clients in these networks may send a plaintext password without TLS.
   plaintext_networks: ["127.0.0.0/8", "::1/128"]
