@@ -22,7 +22,7 @@ test-long: ## the long tests: hundreds of kills, every fault of a loop, an old k
 test-cluster: ## the cluster tests, including the long ones, on two datacenters of three Cassandra nodes each
 	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only unit --only cluster $(ARGS)
 
-bench: ## compare a release build with Dovecot and Cyrus (ARGS="--quick", "--without-peers", "--million")
+bench: ## compare a release build with Dovecot, Cyrus and Postfix (ARGS="--quick", "--without-peers", "--million")
 	@tools/install-packages build bench && exec tools/run-bench $(ARGS)
 
 bench-cluster: ## measure on two datacenters of Apache Cassandra, with and without lightweight transactions (ARGS=--short)
