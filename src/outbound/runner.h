@@ -59,7 +59,6 @@ struct ph_runner_options {
 
 int ph_runner_new(const struct ph_runner_options *options, struct ph_runner **out_runner,
                   struct ph_error *err) PH_MUST_USE;
-struct ph_queue *ph_runner_queue(const struct ph_runner *runner);
 void ph_runner_start(struct ph_runner *runner);
 /* Starts no further transaction. Does not block. */
 void ph_runner_stop(struct ph_runner *runner);

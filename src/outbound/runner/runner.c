@@ -212,11 +212,6 @@ int ph_runner_new(const struct ph_runner_options *options, struct ph_runner **ou
     return result;
 }
 
-struct ph_queue *ph_runner_queue(const struct ph_runner *runner)
-{
-    return runner->options.queue;
-}
-
 void ph_runner_start(struct ph_runner *runner)
 {
     ph_runner_lock(runner);
