@@ -29,6 +29,7 @@ sources = files(
   'operations/index.c',
   'operations/mailbox.c',
   'operations/metrics.c',
+  'operations/metrics_outbound.c',
   'operations/metrics_store.c',
   'operations/metrics_task.c',
   'operations/operations.c',

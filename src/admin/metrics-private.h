@@ -55,4 +55,7 @@ void ph_scrape_tasks_end(struct ph_scrape *scrape);
 /* operations_metrics_task.c */
 ph_scrape_put ph_scrape_tasks, ph_scrape_task, ph_scrape_looks;
 
+/* operations/metrics_outbound.c */
+ph_scrape_put ph_scrape_outbound_queue, ph_scrape_outbound;
+
 #endif

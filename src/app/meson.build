@@ -32,6 +32,7 @@ sources = files(
   'server/contexts.c',
   'server/http_services.c',
   'server/notify.c',
+  'server/outbound.c',
   'server/profile_change.c',
   'server/reload.c',
   'server/router.c',

@@ -209,7 +209,7 @@ def test_all_are_in_the_documentation(server):
     documented = set(re.findall(r"^\| `(\w+)`", (ROOT / "docs/reference/metrics.md").read_text(), re.M))
     written = set(re.findall(r"^# TYPE (\w+)", server.cli("metrics").stdout.decode(), re.M))
     assert written <= documented
-    elsewhere = {name for name in documented if name.startswith(("posthouse_cassandra_", "posthouse_task_"))}
+    elsewhere = {name for name in documented if name.startswith(("posthouse_cassandra_", "posthouse_outbound_", "posthouse_task_"))}
     not_yet = {"posthouse_tls_handshakes_total", "posthouse_logins_total"}
     assert documented - written - elsewhere <= not_yet
 

@@ -97,6 +97,15 @@ static ph_scrape_put *const asked[PH_METRIC_COUNT] = {
     [PH_METRIC_WORKER_EVENTS] = put_pool,
     [PH_METRIC_QUEUE] = put_queues,
     [PH_METRIC_SESSIONS_OPEN] = put_sessions,
+    [PH_METRIC_OUTBOUND_MESSAGES] = ph_scrape_outbound_queue,
+    [PH_METRIC_OUTBOUND_BYTES] = ph_scrape_outbound_queue,
+    [PH_METRIC_OUTBOUND_AGE] = ph_scrape_outbound_queue,
+    [PH_METRIC_OUTBOUND_LIMITED] = ph_scrape_outbound,
+    [PH_METRIC_OUTBOUND_ATTEMPTS] = ph_scrape_outbound,
+    [PH_METRIC_OUTBOUND_TLS] = ph_scrape_outbound,
+    [PH_METRIC_OUTBOUND_NOTICES] = ph_scrape_outbound,
+    [PH_METRIC_OUTBOUND_CONNECTIONS] = ph_scrape_outbound,
+    [PH_METRIC_OUTBOUND_CONNECTS] = ph_scrape_outbound,
     [PH_METRIC_STATEMENTS] = ph_scrape_statements,
     [PH_METRIC_STATEMENT_DURATION] = ph_scrape_statements,
     [PH_METRIC_CONDITIONAL] = ph_scrape_statements,
@@ -133,9 +142,7 @@ static void put_all(struct ph_scrape *scrape)
 {
     for (unsigned metric = 0; metric < PH_METRIC_COUNT; metric++) {
         if (ph_metric_infos[metric].source == PH_METRIC_SOURCE_ASKED) {
-            if (asked[metric] != NULL) {
-                asked[metric](scrape, metric);
-            }
+            asked[metric](scrape, metric);
         } else {
             ph_metrics_put_counted(&scrape->text, metric, scrape->metrics, scrape->sums);
         }

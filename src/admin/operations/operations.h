@@ -25,6 +25,7 @@
 
 struct ph_health;
 struct ph_peers;
+struct ph_runner;
 struct ph_queue;
 struct ph_signer;
 struct ph_tasks;
@@ -38,9 +39,10 @@ struct ph_admin {
     struct ph_mailboxes *mailboxes;
     struct ph_deliveries *deliveries;
     struct ph_signer *signer;
-    struct ph_queue *queue; /* NULL: the store lacks its tables */
-    struct ph_pool *pool;   /* NULL: no server, the command line has the store open */
-    struct ph_tasks *tasks; /* what the server does by itself (admin/tasks.h); NULL: no server */
+    struct ph_queue *queue;   /* NULL: the store lacks its tables */
+    struct ph_pool *pool;     /* NULL: no server, the command line has the store open */
+    struct ph_tasks *tasks;   /* what the server does by itself (admin/tasks.h); NULL: no server */
+    struct ph_runner *runner; /* NULL: no server, or sending is off */
     const struct ph_clock *clock;
     const struct ph_log *log;
     const char *engine; /* "sqlite", "cassandra" */

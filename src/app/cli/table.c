@@ -312,12 +312,14 @@ const struct ph_cli_command ph_cli_commands[] = {
         .name = "history",
         .arguments = "USER [ID]",
         .output = PH_CLI_OUTPUT_LIST,
-        .columns = "time event mailbox message protocol remote session server sender reason",
+        .columns = "time event mailbox message protocol remote session server sender recipient reason",
         .summary = "Show who stored, read, moved or deleted a user's messages, or one message.",
-        .text = "Mail refused because the account was over quota is listed too, without an id. "
-                "`history.days` sets the retention period. In a cluster, each server records its own "
-                "events, and the servers in `history.servers` are queried too. With an ID, the last line "
-                "shows where the message is now. --json adds details, such as the destination of a move.",
+        .text =
+            "Mail refused because the account was over quota is listed too, without an id. Outbound mail is "
+            "listed with the remote reply for each recipient. "
+            "`history.days` sets the retention period. In a cluster, each server records its own "
+            "events, and the servers in `history.servers` are queried too. With an ID, the last line "
+            "shows where the message is now. --json adds details, such as the destination of a move.",
     },
     {
         .name = "message delete",

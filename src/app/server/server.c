@@ -217,6 +217,7 @@ static void stop_by_signal(void *ctx, int number)
     if (has_store) {
         ph_tasks_stop(server->tasks);
     }
+    ph_server_outbound_stop(&server->outbound);
     ph_pool_stop(server->pool);
     if (has_store) {
         ph_auth_hurry(server->layers.auth); /* sessions that wait for a login are waited for */
@@ -253,7 +254,13 @@ static int serve(struct ph_server *server, struct ph_error *err)
         .is_alive = is_alive,
         .tick = server->root.store.engine == PH_CONFIG_ENGINE_CASSANDRA ? tick : NULL,
     };
+    /* A profile change on the signal thread replaces the runner, but only after a reload. */
+    pthread_mutex_lock(&server->reload_lock);
     int result = ph_signals_start(&server->signals, err);
+    if (result == PH_OK) {
+        ph_server_outbound_start(&server->outbound);
+    }
+    pthread_mutex_unlock(&server->reload_lock);
     if (result != PH_OK) {
         return result;
     }
@@ -344,7 +351,11 @@ static int open_tasks(struct ph_server *server, struct ph_error *err)
 int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
 {
     ph_server_fill_contexts(server);
-    int result = open_health(server, err);
+    int result = ph_server_outbound_open(&server->outbound, &server->layers, server->pool, err);
+    server->admin.runner = server->outbound.runner;
+    if (result == PH_OK) {
+        result = open_health(server, err);
+    }
     if (result == PH_OK) {
         result = open_tasks(server, err);
     }
@@ -357,6 +368,7 @@ void ph_server_end_work(struct ph_server *server)
     ph_health_free(&server->health); /* it looks at all that follows */
     ph_schedule_free(&server->schedule);
     ph_tasks_free(&server->tasks);
+    ph_server_outbound_close(&server->outbound);
 }
 
 static int start(struct ph_server *server, struct ph_error *err)

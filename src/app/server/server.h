@@ -18,6 +18,7 @@
 #include "app/cli/cli.h"
 #include "app/config/config.h"
 #include "app/server/http_services.h"
+#include "app/server/outbound.h"
 #include "app/server/sandbox.h"
 #include "app/server/sendmail_listener.h"
 #include "app/server/signals.h"
@@ -56,6 +57,7 @@ struct ph_server {
     struct ph_admin_context admin_context;
     struct ph_health *health;
     struct ph_http_services http;
+    struct ph_server_outbound outbound;
     struct ph_tasks *tasks;
     struct ph_schedule *schedule;
     struct ph_pool *pool;
@@ -77,7 +79,7 @@ int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err) P
 /* Each time that the layers were opened, before the first session. */
 void ph_server_fill_contexts(struct ph_server *server);
 
-/* What stands on the layers and is not the pool's: contexts, health, tasks, HTTP. To be ended after a failure too. */
+/* What stands on the layers and is not the pool's: contexts, sending, health, tasks, HTTP. To be ended after a failure too. */
 int ph_server_begin_work(struct ph_server *server, struct ph_error *err) PH_MUST_USE;
 void ph_server_end_work(struct ph_server *server);
 

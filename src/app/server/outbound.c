@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/server/outbound.h"
+
+#include <sys/resource.h>
+
+#include "app/server/router.h"
+
+/* Stalled destinations must leave file descriptors for incoming connections and the store. */
+static unsigned connections_max(unsigned configured)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur / 2 < configured) {
+        return (unsigned)(limit.rlim_cur / 2);
+    }
+    return configured;
+}
+
+static int open_clients(struct ph_server_outbound *outbound, const struct ph_layers *layers,
+                        struct ph_pool *pool, struct ph_error *err)
+{
+    const struct ph_config_root *root = layers->config->root;
+    const struct ph_config_outbound *config = &root->outbound;
+    const struct ph_smtp_clients_options options = {
+        .pool = pool,
+        .queue = layers->queue,
+        .hostname = root->hostname,
+        .ca_file = config->ca_file,
+        .source_ipv4 = config->source_ipv4,
+        .source_ipv6 = config->source_ipv6,
+        .timeouts = {.connect_ms = config->connect_seconds * 1000U,
+                     .command_ms = config->command_seconds * 1000U,
+                     .content_ms = config->content_seconds * 1000U,
+                     .final_ms = config->final_reply_seconds * 1000U},
+    };
+    return ph_smtp_clients_new(&options, &outbound->clients, err);
+}
+
+static struct ph_runner_limits limits_of(const struct ph_config_outbound *config)
+{
+    const unsigned most = config->destination_connections;
+    return (struct ph_runner_limits){
+        .connections = connections_max(config->connections),
+        .destination_initial = config->initial_connections < most ? config->initial_connections : most,
+        .destination_connections = most,
+        .recipients = config->transaction_recipients,
+        .idle_seconds = config->idle_seconds,
+        .reuse_seconds = config->reuse_seconds,
+        .bounce_bytes = (size_t)config->bounce_bytes,
+    };
+}
+
+static int open_runner(struct ph_server_outbound *outbound, struct ph_layers *layers, struct ph_pool *pool,
+                       struct ph_error *err)
+{
+    const struct ph_config_root *root = layers->config->root;
+    const struct ph_config_outbound *config = &root->outbound;
+    outbound->submissions = (struct ph_submission_store){layers->db, &layers->ids};
+    const struct ph_runner_options options = {
+        .queue = layers->queue,
+        .router = outbound->router,
+        .clients = outbound->clients,
+        .pool = pool,
+        .deliveries = layers->deliveries,
+        .mailboxes = layers->mailboxes,
+        .ids = &layers->ids,
+        .clock = &ph_clock_system,
+        .log = layers->log,
+        .hostname = root->hostname,
+        .schedule = {.first_seconds = config->retry_seconds,
+                     .max_seconds = config->retry_max_seconds,
+                     .warning_seconds = config->delay_warning_seconds,
+                     .lifetime_seconds = config->lifetime_seconds},
+        .limits = limits_of(config),
+        .tracker = {ph_submission_is_tracked, ph_submission_track, &outbound->submissions},
+    };
+    return ph_runner_new(&options, &outbound->runner, err);
+}
+
+int ph_server_outbound_open(struct ph_server_outbound *outbound, struct ph_layers *layers,
+                            struct ph_pool *pool, struct ph_error *err)
+{
+    if (layers->config->root->outbound.mode == PH_CONFIG_OUTBOUND_OFF) {
+        return PH_OK;
+    }
+    int result = ph_app_router_new(layers->config, layers->db, layers->log, &outbound->router, err);
+    if (result == PH_OK) {
+        result = open_clients(outbound, layers, pool, err);
+    }
+    return result == PH_OK ? open_runner(outbound, layers, pool, err) : result;
+}
+
+void ph_server_outbound_start(struct ph_server_outbound *outbound)
+{
+    if (outbound->runner != NULL) {
+        ph_runner_start(outbound->runner);
+    }
+}
+
+void ph_server_outbound_stop(struct ph_server_outbound *outbound)
+{
+    if (outbound->runner != NULL) {
+        ph_runner_stop(outbound->runner);
+    }
+}
+
+void ph_server_outbound_close(struct ph_server_outbound *outbound)
+{
+    ph_runner_free(&outbound->runner);
+    if (outbound->router != NULL) {
+        ph_router_free(&outbound->router);
+    }
+    if (outbound->clients != NULL) {
+        ph_smtp_clients_free(&outbound->clients);
+    }
+}

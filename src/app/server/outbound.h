@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The parts of a server that send mail. They are opened and closed with its layers. When sending is off they do not
+ * exist, and the functions do nothing. Threads: one at a time.
+ */
+#ifndef PH_APP_SERVER_OUTBOUND_H
+#define PH_APP_SERVER_OUTBOUND_H
+
+#include "app/storage/layers.h"
+#include "jmap/account/submission_track.h"
+#include "outbound/runner.h"
+
+struct ph_server_outbound {
+    struct ph_router *router;
+    struct ph_smtp_clients *clients;
+    struct ph_submission_store submissions;
+    struct ph_runner *runner;
+};
+
+/* Call ph_server_outbound_close after a failure too. */
+int ph_server_outbound_open(struct ph_server_outbound *outbound, struct ph_layers *layers,
+                            struct ph_pool *pool, struct ph_error *err) PH_MUST_USE;
+/* Call when the pool is certain to run, so that it closes every connection. */
+void ph_server_outbound_start(struct ph_server_outbound *outbound);
+/* Call before the pool ends its connections. */
+void ph_server_outbound_stop(struct ph_server_outbound *outbound);
+/* Call after the pool has ended its connections, and before the layers are closed. */
+void ph_server_outbound_close(struct ph_server_outbound *outbound);
+
+#endif
