@@ -27,6 +27,7 @@ needs = [idn2, openssl]
 unit_tests = files(
   'newline_test.c',
   'recipient_test.c',
+  'sending_limits_test.c',
   'srs_test.c',
   'targets_test.c',
   'trace_test.c',
