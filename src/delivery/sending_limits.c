@@ -198,6 +198,15 @@ static void undo_if_failed(struct ph_plan *plan, struct ph_plan_hook *hook, int 
     pthread_mutex_unlock(&undo->limits->lock);
 }
 
+void ph_sending_limits_give_back(struct ph_plan *plan)
+{
+    for (struct ph_plan_hook *hook = plan->hooks; hook != NULL; hook = hook->next) {
+        if (hook->done == undo_if_failed) {
+            undo_if_failed(plan, hook, PH_EUNAVAILABLE);
+        }
+    }
+}
+
 int ph_sending_limits_take(struct ph_sending_limits *limits, const char *account, unsigned recipients,
                            struct ph_plan *plan, const char **out_limit, struct ph_error *err)
 {

@@ -28,5 +28,7 @@ void ph_sending_limits_free(struct ph_sending_limits **limits);
  * sets *OUT_LIMIT to its configuration key; otherwise sets it to NULL. May block on the store. */
 int ph_sending_limits_take(struct ph_sending_limits *limits, const char *account, unsigned recipients,
                            struct ph_plan *plan, const char **out_limit, struct ph_error *err) PH_MUST_USE;
+/* Takes the count back from a PLAN that will not be submitted. */
+void ph_sending_limits_give_back(struct ph_plan *plan);
 
 #endif

@@ -100,7 +100,7 @@ static void a_failed_plan_does_not_count(void **state)
     const char *limit;
     ph_plan_init(&plan, &f.arena);
     assert_int_equal(ph_sending_limits_take(servers[0], "alice", PER_HOUR, &plan, &limit, &f.err), PH_OK);
-    plan.hooks->done(&plan, plan.hooks, PH_EFULL);
+    ph_sending_limits_give_back(&plan);
     assert_string_equal(submit(0, PER_HOUR), "");
 }
 

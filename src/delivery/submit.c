@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "delivery/delivery-private.h"
 #include "delivery/sender.h"
+#include "delivery/sending_limits.h"
 #include "delivery/trace.h"
 #include "delivery/vacation.h"
 #include "mailbox/tree/inbox_prefetch.h"
@@ -418,6 +419,7 @@ static void store(struct ph_delivery *delivery, const struct ph_trace *trace, in
     }
     if (rc != PH_OK) {
         ph_quota_give_back(&delivery->plan);
+        ph_sending_limits_give_back(&delivery->plan);
         delivery->done(delivery->done_ctx, rc);
         return;
     }

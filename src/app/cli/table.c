@@ -171,7 +171,7 @@ const struct ph_cli_command ph_cli_commands[] = {
         .name = "alias add",
         .arguments = "ADDRESS TARGET",
         .options = OPTION(TYPE),
-        .summary = "Add an alias, group member or forward with a local target.",
+        .summary = "Add an alias, group member or forward. Outside targets need outbound.mode.",
         .text = "An alias delivers to its target. A group delivers to all its targets; add them one at a "
                 "time. A forward redirects a user's own mail; to keep a copy, add the user as a target "
                 "too. The address @example.org is a catch-all for that domain. If its target is "
@@ -231,8 +231,8 @@ const struct ph_cli_command ph_cli_commands[] = {
         .content = PH_CLI_CONTENT_MESSAGE,
         .summary = "Set a user's vacation (out-of-office) auto-reply from standard input.",
         .text = "Replaces any earlier auto-reply, including one set through JMAP. Each sender who "
-                "addresses the user directly gets at most one reply a week. Automated mail, mailing lists "
-                "and senders without a local account get no reply.",
+                "addresses the user directly gets at most one reply a week. Automated mail and mailing lists "
+                "get no reply. Outside senders get one unless outbound.mode is off.",
     },
     {
         .name = "vacation end",
