@@ -282,7 +282,8 @@ static void the_schedule_agrees_with_a_model(void **state)
     struct model model = {.test = *state, .random = 28};
     model_restart(&model, 0);
     for (unsigned step = 0; step < STEPS; step++) {
-        const uint64_t now_us = model.test->time.real_us += (uint64_t)pick(&model, 2) * SECOND_US;
+        model.test->time.real_us += (uint64_t)pick(&model, 2) * SECOND_US;
+        const uint64_t now_us = ph_real_us(&model.test->clock);
         struct slot *slot = &model.slots[pick(&model, SLOTS)];
         const unsigned choice = pick(&model, 10);
         if (choice < 3) {
