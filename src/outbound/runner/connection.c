@@ -321,6 +321,18 @@ static enum ph_batch_next choose_next(const struct ph_outgoing *connection,
     return PH_BATCH_DONE;
 }
 
+/* Such mail is sent as soon as the server runs again, not after a retry interval. */
+static bool is_cut_by_shutdown(const struct ph_smtp_result *result, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_queue_result *one = &result->outcomes[i].result;
+        if (!one->is_remote_reply && strcmp(one->status, "4.3.2") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void on_result(void *ctx, struct ph_smtp_client *client, const struct ph_smtp_result *result)
 {
     (void)client;
@@ -332,6 +344,7 @@ static void on_result(void *ctx, struct ph_smtp_client *client, const struct ph_
     connection->state = RECORDING;
     connection->is_reusable = result->is_reusable;
     batch->connection = connection;
+    batch->attempt->is_skipped |= is_cut_by_shutdown(result, count);
     batch->next = choose_next(connection, result);
     runner->writing++;
     runner->stats.transactions[tls_of(connection, result)]++;
