@@ -76,15 +76,22 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
                         const struct ph_queue_outcome *outcomes, unsigned count, struct ph_error *err)
 {
     struct ph_uuid id;
-    if (count == 0 || !ph_submission_of(message, &id)) {
+    if (!ph_submission_of(message, &id)) {
         return PH_OK;
     }
     json_t *statuses = json_object();
     for (unsigned i = 0; i < count; i++) {
         const struct ph_queue_result *result = &outcomes[i].result;
+        if (result->state == PH_QUEUE_PENDING && result->status[0] == '5') {
+            continue; /* a refusal, which is reported again as final once its bounce is stored */
+        }
         json_object_set_new(
             statuses, message->recipients[outcomes[i].recipient].address,
             json_pack("{s:o, s:s}", "smtpReply", reply_of(result), "delivered", delivered_of(result)));
+    }
+    if (json_object_size(statuses) == 0) {
+        json_decref(statuses);
+        return PH_OK;
     }
     return ph_submission_append(ctx, ph_bytes_str(message->user), &id, json_pack("{s:o}", "status", statuses),
                                 NULL, err);

@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`sendmail`, run as `nobody`, who can read neither the store nor the configuration."""
+
+import email
+import email.policy
+import os
+import pwd
+import shutil
+import subprocess
+import tempfile
+
+import pytest
+from sending import PASSWORD, USER, inbox, wait_for_inbox
+
+from support.posthouse import BINARY, SANITIZER_REPORT
+from support.queue_admin import queued
+
+NOBODY = pwd.getpwnam("nobody")
+BOB = "bob@example.net"
+
+
+@pytest.fixture(scope="module")
+def program():
+    """A copy of the binary under the name sendmail, where `nobody` can run it."""
+    with tempfile.TemporaryDirectory(prefix="posthouse-bin-") as directory:
+        os.chmod(directory, 0o755)
+        yield shutil.copy(BINARY, f"{directory}/sendmail")
+
+
+@pytest.fixture
+def sendmail(program):
+    def run(server, *words, stdin=b"Subject: hi\n\nHello.\n", code=0):
+        server.directory.chmod(0o711)
+        server.config_path.chmod(0o600)
+        result = subprocess.run([program, "-C", server.config_path, *words], input=stdin, capture_output=True, timeout=120, check=False,
+                                user=NOBODY.pw_uid, group=NOBODY.pw_gid, extra_groups=[], cwd="/")  # fmt: skip
+        assert not SANITIZER_REPORT.search(result.stderr.decode(errors="replace")), result.stderr
+        assert result.returncode == code, (words, result.stderr)
+        return result
+
+    return run
+
+
+@pytest.fixture
+def sink(make_sink):
+    return make_sink()
+
+
+@pytest.fixture
+def sender(make_sender, sink):
+    return make_sender(relay=sink.address)
+
+
+def parsed(message):
+    return email.message_from_bytes(message, policy=email.policy.default)
+
+
+@pytest.mark.asan
+def test_as_php_calls_it(sender, sink, sendmail):
+    message = (b"To: team: bob@example.net, \"Eve, E.\" <eve@example.com>;\r\nCc: alice\nBcc: dan@example.com,\n (hidden) fay@example.com\n"
+               b"Return-Path: <x@example.com>\nSubject: order\n\nfirst\n.\n..\nlast")  # fmt: skip
+    sendmail(sender, "-t", "-i", "-fshop@example.org", "-F", "Café, Ltd", stdin=message)
+    [received] = sink.wait()
+    assert received.sender == "shop@example.org"
+    assert sorted(received.recipients) == [BOB, "dan@example.com", "eve@example.com", "fay@example.com"]
+    assert received.data.endswith(b"\r\n\r\nfirst\r\n.\r\n..\r\nlast\r\n")
+    [local] = inbox(sender)
+    for found in (received.parsed, parsed(local)):
+        assert (found["From"].addresses[0].display_name, found["From"].addresses[0].addr_spec) == ("Café, Ltd", "shop@example.org")
+        assert (found["Cc"], found["Bcc"]) == (USER, None)
+        assert found["Date"] and found["Message-ID"]
+        assert f"(from userid {NOBODY.pw_uid})" in found["Received"]
+    assert received.parsed["Return-Path"] is None
+
+
+def test_as_cron_calls_it(sender, sendmail):
+    cron = ["-FCronDaemon", "-i", "-B8BITMIME", "-oem", "root"]
+    output = b"From: root (Cron Daemon)\nTo: root\nSubject: Cron <root@mx> job\n\n10%\r100%\n\xe9\n" + b"x" * 5000 + b"\n"
+    assert b"root@example.org" in sendmail(sender, *cron, stdin=output, code=67).stderr
+    sender.user_add("carol@example.org", PASSWORD)
+    sender.alias_add("postmaster@example.org", "carol@example.org")
+    sendmail(sender, *cron, stdin=output)
+    assert len(inbox(sender, "carol@example.org")) == 1
+    sender.alias_add("root@example.org", USER)
+    sendmail(sender, *cron, stdin=output)
+    [message] = inbox(sender)
+    assert message.startswith(b"Return-Path: <nobody@example.org>\r\n")
+    assert b"From: Cron Daemon <root@example.org>\r\nTo: root@example.org\r\n" in message
+    assert message.endswith(b"\r\n\r\n10% 100%\r\n\xe9\r\n" + b"x" * 5000 + b"\r\n")
+
+
+def test_options_and_inputs(sender, sink, sendmail):
+    def sent(*words, **options):
+        count = len(sink.messages())
+        sendmail(sender, *words, **options)
+        return sink.wait(count + 1)[count]
+
+    mutt = sent("-oem", "-oi", "-odb", "-v", "-bm", "-N", "failure,delay", "-Rhdrs", "-V", "a+b", "-r", "<>", "--", "-odd@example.net")
+    assert (mutt.sender, mutt.rcpt_args[0].split()[0]) == ("", "<-odd@example.net>")
+    assert {"RET=HDRS", "ENVID=a+2Bb", "NOTIFY=FAILURE,DELAY"} <= {*mutt.mail_args.split(), *mutt.rcpt_args[0].split()}
+    assert sent(BOB, stdin=b"From here on, no header\n.\nignored\n").data.endswith(b"\r\n\r\nFrom here on, no header\r\n")
+    assert sent(BOB, stdin=b"").parsed["From"].addresses[0].addr_spec == "nobody@example.org"
+    assert b"From x" not in sent(BOB, stdin=b"From x Thu Jan  1 00:00:00 2026\nSubject: mbox\n\n.\n").data
+    listed = sent(f"Bob <{BOB}>, eve@example.com", "-f", "www@localhost")
+    assert (listed.sender, sorted(listed.recipients)) == ("www@example.org", [BOB, "eve@example.com"])
+    assert sent("-F", "x\nBcc: eve@example.com", BOB).parsed["Bcc"] is None
+    resent = sent("-ti", "dan@example.com", stdin=b"Resent-From: a@example.org\nResent-To: eve@example.com\nResent-Bcc: fay@example.com\n"
+                  b"Received: by mx\nResent-To: old@example.com\nFrom: b@example.net\nTo: older@example.com\n\nText\n")  # fmt: skip
+    assert sorted(resent.recipients) == ["dan@example.com", "eve@example.com", "fay@example.com"]
+    assert b"fay@" not in resent.data
+    large = b"Subject: large\n\n" + b"0123456789abcde\n" * 600_000
+    assert sent(BOB, stdin=large).data.endswith(large[15:].replace(b"\n", b"\r\n"))
+    sender.cli("sendmail", "-t", "-f", "admin", stdin=b"To: alice@mx.example.org\n\nAs a subcommand.\n")
+    assert inbox(sender)[0].startswith(b"Return-Path: <admin@example.org>\r\n")
+
+
+def test_exit_codes(make_sender, sink, sendmail):
+    server = make_sender(relay=sink.address, limits={"message_bytes": 100_000})
+    for words in ([], ["-Z", BOB], ["-f"], ["-bp"], ["-N", "often", BOB], ["-R", "x", BOB], ["-f", "a, b", BOB]):
+        sendmail(server, *words, code=64)
+    sendmail(server, "-t", code=65)
+    sendmail(server, BOB, stdin=b"x\n" * 100_000, code=65)
+    sendmail(server, "-C", "/nonexistent/posthouse.yaml", BOB, code=78)
+    assert b"ghost@example.org: 550" in sendmail(server, "ghost", "alice", code=67).stderr
+    assert len(inbox(server)) == 1
+    server.stop()
+    sendmail(server, BOB, code=75)
+    sendmail(server, "-bs", code=75)
+    assert sink.messages() == []
+
+
+def test_smtp_on_standard_input(sender, sink, sendmail):
+    session = f"EHLO php\nMAIL FROM:<shop@example.org>\nRCPT TO:<{BOB}>\nDATA\nSubject: bs\n\n..dot\n.\nQUIT\n"
+    replies = sendmail(sender, "-bs", stdin=session.encode()).stdout.decode().splitlines()
+    assert [line[:3] for line in replies if line[3] == " "] == ["220", "250", "250", "250", "354", "250", "221"]
+    [received] = sink.wait()
+    assert received.data.endswith(b"\r\n\r\n.dot\r\n")
+    assert f"(from userid {NOBODY.pw_uid})" in received.parsed["Received"]
+    refused = sendmail(sender, "-bs", stdin=b'{"operation":"user list","arguments":{}}\nQUIT\n').stdout
+    assert refused.splitlines()[1].startswith(b"500 ")
+
+
+def test_the_sending_limits_count_the_uid(make_sender, sink, sendmail):
+    server = make_sender(relay=sink.address, outbound={"user_limit_per_hour": 1})
+    sendmail(server, "-f", "one@example.org", BOB)
+    sendmail(server, "-f", "two@example.org", BOB)
+    assert [item["user"] for item in queued(server, "--state", "held")] == [f"uid:{NOBODY.pw_uid}"]
+    server.cli("queue", "release", "--user", f"uid:{NOBODY.pw_uid}")
+    assert sorted(message.sender for message in sink.wait(2)) == ["one@example.org", "two@example.org"]
+
+
+def test_restricting_and_disabling(make_sender, make_server, sink, sendmail):
+    server = make_sender(relay=sink.address, sendmail={"users": ["root", "33"], "domain": "example.com"})
+    assert b"sendmail.users" in sendmail(server, BOB, code=77).stderr
+    sendmail(server, "-bs", code=77)
+    server.cli("sendmail", "bob", stdin=b"Hello.\n")
+    assert [(message.sender, message.recipients) for message in sink.wait()] == [("root@example.com", ["bob@example.com"])]
+    for disabled in (make_sender(relay=sink.address, sendmail={"users": []}), make_server()):
+        sendmail(disabled, BOB, code=75)
+        assert [path.name for path in disabled.directory.glob("*.sock")] == ["lmtp.sock"]
+
+
+def test_a_configured_socket_works_with_sending_off(make_server, sendmail):
+    with tempfile.TemporaryDirectory(prefix="posthouse-run-") as directory:
+        os.chmod(directory, 0o755)
+        server = make_server(settings={"sendmail": {"socket": f"{directory}/s.sock"}})
+        server.user_add(USER, PASSWORD)
+        sendmail(server, "--set", f"sendmail.socket={directory}/s.sock", "alice", BOB, code=67)
+        wait_for_inbox(server)
+        server.stop()
