@@ -35,6 +35,7 @@ sources = files(
   'operations/operations.c',
   'operations/queue_act.c',
   'operations/queue_filter.c',
+  'operations/queue_lanes.c',
   'operations/queue_list.c',
   'operations/quota.c',
   'operations/recompute.c',

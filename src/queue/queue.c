@@ -34,7 +34,7 @@ static int open_journal(struct ph_queue *queue, struct ph_error *err)
     if (ph_db_traits(queue->options.db)->is_local) {
         return ph_sqlite_journal_open(queue, &queue->options, &queue->journal, err);
     }
-    return ph_fail(err, PH_ENOTFOUND, "the keyspace has no tables for the outbound queue");
+    return ph_cassandra_journal_open(queue, &queue->options, &queue->journal, err);
 }
 
 int ph_queue_open(const struct ph_queue_options *options, struct ph_queue **out_queue, struct ph_error *err)

@@ -24,6 +24,10 @@ struct ph_queue_options {
     const char *hostname;
     bool is_brief;   /* for one command: it may add and manage messages, but a server sends them */
     bool is_sending; /* outbound.mode is not off */
+    /* On Cassandra only. */
+    const char *datacenter;
+    const char *data_directory; /* tells the servers of one machine apart */
+    unsigned takeover_seconds;
     /* For tests: opens a journal other than the engine's. */
     int (*open_journal)(struct ph_queue *queue, const struct ph_queue_options *options,
                         struct ph_journal **out_journal, struct ph_error *err);

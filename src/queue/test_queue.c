@@ -22,7 +22,10 @@ void ph_test_queue_init(struct ph_test_queue *test, const struct ph_test_engine 
                                               .clock = &test->clock,
                                               .log = &test->mail.store.log,
                                               .hostname = "mx.example.org",
-                                              .is_sending = true};
+                                              .is_sending = true,
+                                              .datacenter = "dc1",
+                                              .data_directory = "",
+                                              .takeover_seconds = 600};
 }
 
 void ph_test_queue_fini(struct ph_test_queue *test)

@@ -78,6 +78,8 @@ ph_operation_run ph_op_repair, ph_op_check_keyspace;
 /* queue_list.c, queue_act.c */
 ph_operation_run ph_op_queue_list, ph_op_queue_show;
 ph_operation_run ph_op_queue_retry, ph_op_queue_hold, ph_op_queue_release, ph_op_queue_delete;
+/* queue_lanes.c */
+ph_operation_run ph_op_queue_lanes, ph_op_queue_takeover;
 /* operations_metrics.c */
 ph_operation_run ph_op_metrics;
 /* operations_status.c */

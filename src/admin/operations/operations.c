@@ -59,6 +59,8 @@ static const struct operation {
     {"queue hold", ph_op_queue_hold},
     {"queue release", ph_op_queue_release},
     {"queue delete", ph_op_queue_delete},
+    {"queue lanes", ph_op_queue_lanes},
+    {"queue takeover", ph_op_queue_takeover},
     {"check", ph_op_check},
     {"expire", ph_op_expire},
     {"fix-pop3-inconsistencies", ph_op_repair},

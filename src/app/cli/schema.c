@@ -148,6 +148,7 @@ static const struct {
     {"LIST_FLOOR_", "low watermark of a mailbox listing: IMAP, JMAP, deletion"},
     {"OLD_KEYS_", "messages by mailbox: migration from another profile to lwt"},
     {"POP3_", "maildrops: delivery, login, deletion, repair"},
+    {"LANE_", "outbound queue: submission, sending, takeover, administration"},
     {"MAILDROP_", "maildrop lock: POP3"},
     {"COPY_CLAIM_", "claims of concurrent copies: IMAP, JMAP"},
     {"IMPORT", "import"},

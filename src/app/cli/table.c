@@ -485,6 +485,25 @@ const struct ph_cli_command ph_cli_commands[] = {
                 "exit code is then 67 if it is not in the queue, and 75 if it is being sent right now.",
     },
     {
+        .name = "queue lanes",
+        .arguments = "",
+        .output = PH_CLI_OUTPUT_LIST,
+        .columns = "lane server datacenter state messages heartbeat",
+        .summary = "List which server owns which part of the outbound queue on Cassandra.",
+        .text =
+            "A lane is the share of the queue that one run of a server owns. Its state is active, silent (no heartbeat), released (its server has stopped), assigned or moved (by `queue takeover`). The number of messages is that of the last heartbeat.",
+    },
+    {
+        .name = "queue takeover",
+        .arguments = "DATACENTER",
+        .options = OPTION(YES),
+        .output = PH_CLI_OUTPUT_RESULT,
+        .warning = "If the servers of that datacenter are only cut off, both sides send its queued mail.",
+        .summary = "Send the queued mail of a lost datacenter from this one.",
+        .text =
+            "The servers of this datacenter take the mail over in the background; `queue lanes` shows their progress. The command is refused while a server of DATACENTER sends heartbeats. It can be repeated.",
+    },
+    {
         .name = "check",
         .arguments = "",
         .options = OPTION(FULL) | OPTION(REPAIR) | OPTION(RATE) | OPTION(WAIT),

@@ -286,6 +286,9 @@ static int open_queue(struct ph_layers *layers, struct ph_error *err)
         .hostname = layers->config->root->hostname,
         .is_brief = layers->is_brief,
         .is_sending = is_sending(layers),
+        .datacenter = layers->config->root->cassandra.local_datacenter,
+        .data_directory = layers->config->root->data_dir,
+        .takeover_seconds = layers->config->root->outbound.takeover_seconds,
     };
     struct ph_error reason = {0};
     int result = ph_queue_open(&options, &layers->queue, &reason);

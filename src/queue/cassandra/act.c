@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Hold, release, retry, delete and cancel for a message of another process. A running owner gets a request. Without one, this
+ * process changes the record itself and then reads the claims. A takeover writes its claim and then reads the record, so
+ * either it sees the change, or this process sees the takeover and repeats the action with the new owner.
+ */
+#include "net/pool.h"
+#include "queue/cassandra/journal-private.h"
+#include "queue/record.h"
+
+enum {
+    AGAIN = 1, /* a result: find the owner again */
+    PATIENCE_MS = 20000,
+    POLL_MS_MIN = 2,
+    POLL_MS_MAX = 200,
+    SILENT_TICKS = 3,
+};
+
+struct acting {
+    struct ph_lane_journal *journal;
+    struct ph_uuid id;
+    enum ph_queue_action action;
+    uint64_t deadline_ms;
+    bool may_be_done; /* an earlier attempt may have taken effect */
+    struct ph_lanes lanes;
+};
+
+static void sleep_ms(unsigned ms)
+{
+    ph_pool_blocking_begin();
+    usleep(ms * 1000);
+    ph_pool_blocking_end();
+}
+
+static bool is_removal(enum ph_queue_action action)
+{
+    return action == PH_QUEUE_DELETE || action == PH_QUEUE_CANCEL;
+}
+
+static bool is_claimed(const struct acting *acting, const struct ph_uuid *lane)
+{
+    for (size_t i = 0; i < acting->lanes.all.count; i++) {
+        const struct ph_lane *other = &acting->lanes.all.items[i];
+        if (ph_lane_is_claiming(other) && ph_uuid_eq(&other->claim, lane) && !ph_lane_is_given_up(other) &&
+            !ph_lane_is_stale(acting->journal, other)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_server(const struct acting *acting, const char *datacenter)
+{
+    for (size_t i = 0; i < acting->lanes.all.count; i++) {
+        const struct ph_lane *lane = &acting->lanes.all.items[i];
+        if (strcmp(lane->datacenter, datacenter) == 0 && !ph_lane_is_given_up(lane) &&
+            !ph_lane_is_stale(acting->journal, lane)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int fail_remote(const struct ph_lane *lane, struct ph_error *err)
+{
+    return ph_fail(
+        err, PH_EUNAVAILABLE,
+        "the message's server %.50s is stopped or unreachable: run this command in datacenter %.30s, or run "
+        "`posthouse queue takeover %.30s` if that datacenter is lost",
+        lane->host, lane->datacenter, lane->datacenter);
+}
+
+/* ---- Without an owner ---- */
+
+static int change_record(const struct acting *acting, const struct ph_lane_message *message,
+                         const struct ph_lane *owner, struct ph_error *err)
+{
+    struct ph_lane_journal *journal = acting->journal;
+    struct ph_queue_snapshot snapshot = {0};
+    int result = PH_OK;
+    if (acting->action != PH_QUEUE_DELETE) {
+        result = ph_queue_record_decode(message->record, &snapshot, err);
+        if (result == PH_OK) {
+            result = ph_queue_record_act(&snapshot.message, acting->action,
+                                         ph_real_us(journal->options->clock), err);
+        }
+    }
+    if (result == PH_OK && is_removal(acting->action)) {
+        const struct ph_uuid segment =
+            ph_lane_segment(&message->owner, owner == NULL ? 0 : owner->last_segment);
+        result = ph_lane_messages_delete(journal->db, &acting->id, 1, owner == NULL ? NULL : &segment, err);
+    } else if (result == PH_OK) {
+        struct ph_buf record = PH_BUF(PH_QUEUE_RECORD_BYTES_MAX);
+        snapshot.version++;
+        ph_queue_record_encode(&snapshot, &record);
+        result =
+            record.has_overflowed
+                ? ph_fail(err, PH_ELIMIT, "the message's record is too large")
+                : ph_lane_write(journal->db, err, PH_STMT_LANE_MESSAGE_UPDATE, ph_uuid_value(&acting->id),
+                                ph_blob(ph_buf_view(&record)), ph_i64((int64_t)snapshot.version));
+        ph_buf_fini(&record);
+    }
+    free(snapshot.message.recipients);
+    return result;
+}
+
+/* OWNER is NULL if the lane was purged. */
+static int act_directly(struct acting *acting, const struct ph_lane_message *message,
+                        const struct ph_lane *owner, struct ph_error *err)
+{
+    const struct ph_lane before = owner == NULL ? (struct ph_lane){0} : *owner;
+    int result = change_record(acting, message, owner, err);
+    if (result == PH_OK) {
+        acting->may_be_done = true;
+        result = ph_lanes_read(acting->journal->db, &acting->lanes, err);
+    }
+    const struct ph_lane *after = ph_lanes_find(&acting->lanes, &message->owner);
+    if (result != PH_OK || after == NULL) {
+        return result;
+    }
+    const bool is_untouched = !is_claimed(acting, &after->id) && ph_uuid_eq(&after->closed, &before.closed) &&
+                              ph_uuid_eq(&after->fetched, &before.fetched);
+    return is_untouched ? PH_OK : AGAIN;
+}
+
+/* ---- Through the owner ---- */
+
+/* Checks on an owner that has not answered yet. BEFORE is its row from when the request was posted. */
+static int check_owner(struct acting *acting, const struct ph_lane *before, struct ph_error *err)
+{
+    struct ph_lane_journal *journal = acting->journal;
+    int result = ph_lanes_read(journal->db, &acting->lanes, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    const struct ph_lane *lane = ph_lanes_find(&acting->lanes, &before->id);
+    if (lane == NULL || ph_lane_is_given_up(lane)) {
+        return AGAIN;
+    }
+    if (lane->heartbeat != before->heartbeat || !ph_lane_is_stale(journal, lane)) {
+        return PH_OK;
+    }
+    if (!ph_lane_is_local(journal, lane)) {
+        return fail_remote(lane, err);
+    }
+    /* The owner's lease has expired. The release keeps it from resuming with an outdated schedule. */
+    const struct ph_uuid release = ph_uuid_gen_next(journal->options->ids);
+    result = ph_lane_mark(journal->db, &lane->id, &(struct ph_lane_marks){.released = &release}, err);
+    return result == PH_OK ? AGAIN : result;
+}
+
+static int ask_owner(struct acting *acting, const struct ph_lane *owner, struct ph_error *err)
+{
+    struct ph_lane_journal *journal = acting->journal;
+    const struct ph_lane before = *owner;
+    struct ph_lane_request request = {.lane = owner->id, .message = acting->id, .action = acting->action};
+    uint64_t check_ms = ph_lane_now_ms() + (uint64_t)SILENT_TICKS * journal->tick_ms;
+    int result = ph_lane_request_post(journal, &request, err);
+    for (unsigned pause_ms = POLL_MS_MIN; result == PH_OK && !request.is_answered;) {
+        sleep_ms(pause_ms);
+        pause_ms = pause_ms < POLL_MS_MAX ? pause_ms + pause_ms / 2 : pause_ms;
+        result = ph_lane_request_poll(journal, &request, err);
+        const uint64_t now_ms = ph_lane_now_ms();
+        if (result != PH_OK || request.is_answered || now_ms < check_ms) {
+            continue;
+        }
+        check_ms = now_ms + journal->tick_ms;
+        result =
+            now_ms < acting->deadline_ms
+                ? check_owner(acting, &before, err)
+                : ph_fail(
+                      err, PH_EUNKNOWN_OUTCOME,
+                      "the message's server %.80s has not answered; if it is down, repeat the command after "
+                      "outbound.takeover_seconds",
+                      before.host);
+    }
+    if (!request.is_answered) {
+        acting->may_be_done = true;
+        return result;
+    }
+    *err = request.answer;
+    return request.answer.code == PH_ENOTFOUND ? AGAIN : request.answer.code;
+}
+
+/* ---- Choosing ---- */
+
+static int route(struct acting *acting, const struct ph_lane_message *message, struct ph_error *err)
+{
+    struct ph_lane_journal *journal = acting->journal;
+    struct ph_uuid own;
+    if (ph_lane_is_owned(journal, &own) && ph_uuid_eq(&own, &message->owner) && !journal->options->is_brief) {
+        int result = ph_lane_act_here(journal, &acting->id, acting->action, err);
+        return result == PH_ENOTFOUND ? AGAIN : result;
+    }
+    const struct ph_lane *owner = ph_lanes_find(&acting->lanes, &message->owner);
+    if (owner != NULL && !ph_lane_is_given_up(owner)) {
+        return ask_owner(acting, owner, err);
+    }
+    if (owner != NULL && !ph_lane_is_local(journal, owner) &&
+        strcmp(owner->assigned_to, journal->options->datacenter) != 0) {
+        return has_server(acting, owner->datacenter) ? AGAIN : fail_remote(owner, err);
+    }
+    return is_claimed(acting, &message->owner) ? AGAIN : act_directly(acting, message, owner, err);
+}
+
+static int report_gone(const struct acting *acting, struct ph_error *err)
+{
+    if (!acting->may_be_done || !is_removal(acting->action)) {
+        return ph_fail(err, PH_ENOTFOUND, "no such message in the queue");
+    }
+    return acting->action == PH_QUEUE_DELETE
+               ? PH_OK
+               : ph_fail(err, PH_EUNKNOWN_OUTCOME,
+                         "the message left the queue during a takeover and may have been sent");
+}
+
+static int check_record(const struct ph_lane_message *message, struct ph_error *err)
+{
+    struct ph_queue_snapshot snapshot;
+    int result = ph_queue_record_decode(message->record, &snapshot, err);
+    free(result == PH_OK ? snapshot.message.recipients : NULL);
+    return result;
+}
+
+/* Reads the lanes first: a takeover that has begun by the time the message is read then shows in a later read. */
+static int attempt(struct acting *acting, struct ph_error *err)
+{
+    struct ph_db *db = acting->journal->db;
+    struct ph_lane_message message;
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    int result = ph_lanes_read(db, &acting->lanes, err);
+    if (result == PH_OK) {
+        result = ph_lane_messages_read(db, &acting->id, 1, &arena, &message, err);
+    }
+    if (result == PH_OK && !message.exists) {
+        result = report_gone(acting, err);
+    } else if (result == PH_OK) {
+        result = acting->action == PH_QUEUE_DELETE ? PH_OK : check_record(&message, err);
+        if (result == PH_OK && ph_lanes_find(&acting->lanes, &message.owner) == NULL) {
+            result = ph_lanes_read(db, &acting->lanes, err); /* the owner may be a new lane */
+        }
+        result = result == PH_OK ? route(acting, &message, err) : result;
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_action action,
+                struct ph_error *err)
+{
+    struct ph_lane_journal *journal = (struct ph_lane_journal *)base;
+    struct acting acting = {journal, *id, action, ph_lane_now_ms() + PATIENCE_MS};
+    struct ph_error reason = {0};
+    int result = ph_uuid_is_time(id) ? attempt(&acting, &reason) : report_gone(&acting, &reason);
+    while (result == AGAIN && ph_lane_now_ms() < acting.deadline_ms) {
+        sleep_ms(POLL_MS_MAX);
+        result = attempt(&acting, &reason);
+    }
+    ph_array_fini(&acting.lanes.all);
+    if (result == AGAIN) {
+        return ph_fail(err, PH_EBUSY, "the message is moving to another server; try again");
+    }
+    return result == PH_OK ? PH_OK : ph_fail(err, result, "%s", reason.text);
+}

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The life cycle and the threads of the Cassandra journal. */
+#include <errno.h>
+
+#include "base/mem.h"
+#include "db/sending.h"
+#include "queue/cassandra/journal-private.h"
+
+enum {
+    TICK_MS_MAX = 1000,
+    TICKS_PER_TAKEOVER_MIN = 8,
+    COMPLAIN_EVERY_MS = 10000,
+};
+
+/* ---- Threads ---- */
+
+bool ph_lane_pause(struct ph_lane_thread *thread, unsigned ms)
+{
+    struct ph_lane_journal *journal = thread->journal;
+    const uint64_t until_us = ph_mono_us(&ph_clock_system) + (uint64_t)ms * 1000;
+    const struct timespec until = {(time_t)(until_us / 1000000), (long)(until_us % 1000000) * 1000};
+    pthread_mutex_lock(&journal->lock);
+    for (int waited = 0; !thread->is_stopping && waited != ETIMEDOUT;) {
+        waited = pthread_cond_timedwait(&journal->changed, &journal->lock, &until);
+    }
+    const bool continues = !thread->is_stopping;
+    pthread_mutex_unlock(&journal->lock);
+    return continues;
+}
+
+static void *run_thread(void *ctx)
+{
+    struct ph_lane_thread *thread = ctx;
+    for (unsigned pause_ms = 0; ph_lane_pause(thread, pause_ms);) {
+        pause_ms = thread->step(thread->journal);
+    }
+    return NULL;
+}
+
+static int start_thread(struct ph_lane_thread *thread, const char *name, struct ph_error *err)
+{
+    int errnum = pthread_create(&thread->thread, NULL, run_thread, thread);
+    if (errnum != 0) {
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start thread %s", name);
+    }
+    pthread_setname_np(thread->thread, name);
+    thread->is_running = true;
+    return PH_OK;
+}
+
+static void stop_thread(struct ph_lane_thread *thread)
+{
+    pthread_mutex_lock(&thread->journal->lock);
+    thread->is_stopping = true;
+    pthread_cond_broadcast(&thread->journal->changed);
+    pthread_mutex_unlock(&thread->journal->lock);
+    if (thread->is_running) {
+        pthread_join(thread->thread, NULL);
+        thread->is_running = false;
+    }
+}
+
+void ph_lane_complain(struct ph_lane_journal *journal, const char *step, const struct ph_error *err)
+{
+    const uint64_t now_ms = ph_lane_now_ms();
+    pthread_mutex_lock(&journal->lock);
+    const bool is_due = journal->complained_ms == 0 || now_ms - journal->complained_ms >= COMPLAIN_EVERY_MS;
+    journal->complained_ms = is_due ? now_ms : journal->complained_ms;
+    pthread_mutex_unlock(&journal->lock);
+    if (is_due) {
+        struct ph_log_line line;
+        ph_log_begin(&line, journal->options->log, PH_LOG_WARNING, "queue-lane-failed");
+        ph_log_str(&line, "step", step);
+        ph_log_error(&line, err);
+        ph_log_end(&line);
+    }
+}
+
+/* ---- Maintenance ---- */
+
+/* Replaces a fenced lane. Releasing it makes some server read its log again, which finds the messages that this process
+ * added while the first takeover was running. */
+static int replace_lane(struct ph_lane_journal *journal, struct ph_error *err)
+{
+    pthread_mutex_lock(&journal->lock);
+    const enum ph_lane_state state = journal->state;
+    const bool is_adding = journal->adding > 0;
+    pthread_mutex_unlock(&journal->lock);
+    if (state == PH_LANE_OWNED || is_adding) {
+        return PH_OK;
+    }
+    int result = PH_OK;
+    if (state == PH_LANE_FENCED) {
+        ph_queue_drop_all(journal->queue);
+        result = ph_lane_release(journal, err);
+    }
+    return result == PH_OK ? ph_lane_open(journal, err) : result;
+}
+
+static unsigned maintenance_step(struct ph_lane_journal *journal)
+{
+    static const struct {
+        const char *name;
+        int (*run)(struct ph_lane_journal *journal, struct ph_error *err);
+    } chores[] = {
+        {"cleanup", ph_lane_collect_garbage},
+        {"checkpoint", ph_lane_checkpoint},
+        {"purge", ph_lane_purge},
+    };
+    struct ph_error err = {0};
+    unsigned pause_ms = journal->tick_ms;
+    if (replace_lane(journal, &err) != PH_OK) {
+        ph_lane_complain(journal, "open", &err);
+    }
+    if (ph_lane_has_lease(journal) && ph_lane_take_over(journal, &pause_ms, &err) != PH_OK) {
+        ph_lane_complain(journal, "takeover", &err);
+    }
+    for (size_t i = 0; i < sizeof chores / sizeof chores[0]; i++) {
+        if (ph_lane_has_lease(journal) && chores[i].run(journal, &err) != PH_OK) {
+            ph_lane_complain(journal, chores[i].name, &err);
+        }
+    }
+    return pause_ms;
+}
+
+/* ---- Life cycle ---- */
+
+int ph_lane_begin(struct ph_lane_journal *journal, struct ph_error *err)
+{
+    int result = PH_OK;
+    pthread_mutex_lock(&journal->opening);
+    if (!journal->heartbeat.is_running) {
+        result = ph_lane_is_owned(journal, NULL) ? PH_OK : ph_lane_open(journal, err);
+        if (result == PH_OK) {
+            result = start_thread(&journal->heartbeat, "ph-lane-beat", err);
+        }
+    }
+    pthread_mutex_unlock(&journal->opening);
+    return result;
+}
+
+static int start(struct ph_journal *base, struct ph_error *err)
+{
+    struct ph_lane_journal *journal = (struct ph_lane_journal *)base;
+    if (!journal->options->is_sending) {
+        return PH_OK;
+    }
+    int result = ph_lane_begin(journal, err);
+    if (result == PH_OK) {
+        result = start_thread(&journal->maintenance, "ph-lane", err);
+    }
+    return result == PH_OK ? start_thread(&journal->requests, "ph-lane-request", err) : result;
+}
+
+static void stop(struct ph_journal *base)
+{
+    struct ph_lane_journal *journal = (struct ph_lane_journal *)base;
+    stop_thread(&journal->maintenance);
+    stop_thread(&journal->requests);
+}
+
+/* A lane is released even if some outcome was not stored: waiting would not bring that outcome back. */
+static void close_journal(struct ph_journal *base, bool is_complete)
+{
+    (void)is_complete;
+    struct ph_lane_journal *journal = (struct ph_lane_journal *)base;
+    struct ph_error err = {0};
+    stop(base);
+    stop_thread(&journal->heartbeat);
+    if (journal->state != PH_LANE_NONE) {
+        (void)!ph_lane_collect_garbage(journal, &err); /* the lane's log still lists what is left */
+        if (ph_lane_release(journal, &err) != PH_OK) {
+            journal->complained_ms = 0;
+            ph_lane_complain(journal, "release", &err);
+        }
+    }
+    ph_map_fini(&journal->members, free);
+    ph_map_fini(&journal->watches, free);
+    ph_array_fini(&journal->lanes.all);
+    ph_array_fini(&journal->garbage.all);
+    pthread_cond_destroy(&journal->changed);
+    pthread_mutex_destroy(&journal->lock);
+    pthread_mutex_destroy(&journal->opening);
+    free(journal);
+}
+
+static bool is_owner(struct ph_journal *base)
+{
+    return ph_lane_has_lease((struct ph_lane_journal *)base);
+}
+
+static const struct ph_journal_ops ops = {
+    .start = start,
+    .stop = stop,
+    .close = close_journal,
+    .put_content = ph_lane_put_content,
+    .read_content = ph_lane_read_content,
+    .add = ph_lane_add,
+    .update = ph_lane_update,
+    .remove = ph_lane_remove,
+    .is_owner = is_owner,
+    .list = ph_lane_list,
+    .get = ph_lane_get,
+    .act = ph_lane_act,
+};
+
+int ph_cassandra_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,
+                              struct ph_journal **out_journal, struct ph_error *err)
+{
+    if (!ph_db_has_sending_tables(options->db)) {
+        return ph_fail(err, PH_ENOTFOUND,
+                       "the keyspace lacks the tables for sending mail: run `posthouse schema upgrade`");
+    }
+    const unsigned seconds = options->takeover_seconds;
+    const unsigned tick_ms = seconds * 1000 / TICKS_PER_TAKEOVER_MIN;
+    struct ph_lane_journal *journal = ph_alloc(sizeof *journal);
+    *journal = (struct ph_lane_journal){
+        .base.ops = &ops,
+        .queue = queue,
+        .options = options,
+        .db = options->db,
+        .tick_ms = tick_ms < TICK_MS_MAX ? tick_ms : TICK_MS_MAX,
+        .takeover_ms = (uint64_t)seconds * 1000,
+        .heartbeat = {journal, ph_lane_heartbeat_step},
+        .maintenance = {journal, maintenance_step},
+        .requests = {journal, ph_lane_requests_step},
+    };
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init(&journal->changed, &attributes);
+    pthread_condattr_destroy(&attributes);
+    pthread_mutex_init(&journal->lock, NULL);
+    pthread_mutex_init(&journal->opening, NULL);
+    *out_journal = &journal->base;
+    return PH_OK;
+}
