@@ -71,12 +71,14 @@ def test_only_smtp_relays_for_the_configured_networks(make_sender, make_sink):
 
 def test_the_address_of_the_proxy_protocol_decides(make_sender, make_sink):
     server = make_sender(
-        relay=make_sink().address, outbound={"relay_networks": ["127.0.0.0/8", "192.0.2.7/32"]}, proxy_protocol={"networks": ["127.0.0.1/32"]},
+        relay=make_sink().address, outbound={"relay_networks": ["127.0.0.0/8", "192.0.2.7/32"]},
+        proxy_protocol={"networks": ["127.0.0.1/32"]},
         listeners=[{"protocol": "smtp", "address": "127.0.0.1:0", "tls": "starttls", "proxy_protocol": True}])  # fmt: skip
     host, port = server.address("smtp")
     for source, reply in (("192.0.2.7", b"250 2.1.5"), ("192.0.2.8", b"550 5.7.1")):
-        result = run("swaks", "--server", host, "--port", port, "--helo", "client.example.net", "--from", STRANGER, "--to", "bob@example.net",
-                     "--quit-after", "RCPT", "--proxy", f"TCP4 {source} 192.0.2.9 4321 25", check=False)  # fmt: skip
+        result = run("swaks", "--server", host, "--port", port, "--helo", "client.example.net", "--from", STRANGER,
+                     "--to", "bob@example.net", "--quit-after", "RCPT",
+                     "--proxy", f"TCP4 {source} 192.0.2.9 4321 25", check=False)  # fmt: skip
         assert reply in result.stdout
 
 
@@ -86,8 +88,9 @@ def test_swaks_submits_to_local_and_outside_recipients(make_sender, make_sink, t
     path = tmp_path / "data"
     path.write_bytes(b"Return-Path: <x@example.com>\r\nBcc: secret@example.net,\r\n more@example.net\r\n" + letter(body="..dot\r\n."))
     host, port = server.address("submission")
-    run("swaks", "--server", host, "--port", port, "--tls", "--helo", "laptop.example.org", "--auth-user", USER, "--auth-password", PASSWORD,
-        "--from", USER, "--to", f"Bob@example.net,bob@EXAMPLE.net,secret@example.net,{USER}", "--no-data-fixup", "--data", f"@{path}")  # fmt: skip
+    run("swaks", "--server", host, "--port", port, "--tls", "--helo", "laptop.example.org", "--auth-user", USER,
+        "--auth-password", PASSWORD, "--from", USER, "--to", f"Bob@example.net,bob@EXAMPLE.net,secret@example.net,{USER}",
+        "--no-data-fixup", "--data", f"@{path}")  # fmt: skip
     [message] = sink.wait()
     assert (message.sender, message.recipients) == (USER, ["Bob@example.net", "secret@example.net"])
     assert message.parsed.keys() == ["Received", "Message-ID", "Date", "From", "To", "Subject"]
@@ -145,7 +148,8 @@ def test_dsn_parameters_are_passed_on_or_answered(make_sender, make_sink):
 
 
 OWN_FROM = [
-    "From: Alice <ALICE+x@example.org>", "From: info@example.org\r\nSender: alice@example.org", 'From: "alice@example.org" <alice@example.org>',
+    "From: Alice <ALICE+x@example.org>", "From: info@example.org\r\nSender: alice@example.org",
+    'From: "alice@example.org" <alice@example.org>',
     "From: =?utf-8?q?Al=C3=AFce?=\r\n <alice@example.org>", 'From: "carol@example.com via Alice" <alice@example.org>',
     "From: Us: alice@example.org, info@example.org;", "X-No-From: at all",
 ]  # fmt: skip
@@ -154,7 +158,8 @@ FOREIGN_FROM = [
     "From: alice@example.org\r\nFrom: dave@example.org", "From: alice@example.org\r\nSender: dave@example.org",
     "From: dave@example.org\r\nSender: alice@example.org", "From: Boss: dave@example.org;", "From: Boss:;", "From:", "From: dave",
     "From: =?utf-8?q?dave=40example.org?=", "From: =?utf-8?b?ZGF2ZUBleGFtcGxlLm9yZw==?= <alice@example.org>",
-    'From: "dave@example.org" <alice@example.org>', "From: <alice@example.org> <dave@example.org>", "From: alice@example.org <dave@example.org>",
+    'From: "dave@example.org" <alice@example.org>', "From: <alice@example.org> <dave@example.org>",
+    "From: alice@example.org <dave@example.org>",
     "From: alice@example.org\r\nX: y\nFrom: dave@example.org", "From: alice@example.org\r\nno field\r\nFrom: dave@example.org",
 ]  # fmt: skip
 

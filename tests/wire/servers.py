@@ -51,6 +51,7 @@ SERVERS = {
         },
     ),
     "lenient": ({"smtp": {"bare_newline": "accept", "early_talkers": True, "send_as_others": True}}, {}),
+    "from-check": ({"smtp": {"check_from_header": True}}, {}),
     "idle": ({"limits": {"errors": 3}, "smtp": {"useless_commands": 4}}, {}),
     "small": ({"limits": {"message_bytes": 2000, "recipients": 2, "hops": 3}}, {}),
     # Without warnings, which are messages too.
