@@ -133,7 +133,8 @@ def test_records_fit_the_listeners_and_the_mode(offline):
     offline.config["listeners"] = [
         {"protocol": protocol, "address": address, "tls": tls}
         for protocol, address, tls in [("smtp", "0.0.0.0:25", "starttls"), ("submission", "0.0.0.0:465", "implicit"),
-                                       ("imap", "127.0.0.1:1143", "starttls"), ("imap", "[::]:143", "starttls"), ("jmap", "0.0.0.0:8443", "implicit")]
+                                       ("imap", "127.0.0.1:1143", "starttls"), ("imap", "[::]:143", "starttls"),
+                                       ("jmap", "0.0.0.0:8443", "implicit")]
     ]
     offline.write_config()
     offline.domain_add(DOMAIN)

@@ -135,6 +135,14 @@ def test_rotation_waits_for_the_dns(server, sink, dns):
     assert selectors() == ["old"]
 
 
+def test_a_server_that_does_not_send_explains_why_it_cannot_check_the_dns(make_sender):
+    server = make_sender(outbound={"mode": "off"})
+    server.cli("dkim", "generate", DOMAIN, "--algorithm", "ed25519")
+    server.cli("dkim", "generate", DOMAIN, "--algorithm", "ed25519")
+    result = server.cli("dkim", "activate", DOMAIN, check=False)
+    assert (result.returncode, b"outbound.mode off" in result.stderr) == (69, True)
+
+
 def test_a_subdomain_uses_the_key_of_its_parent(server, sink, dns):
     user = "carol@sales.example.org"
     server.domain_add("sales.example.org")

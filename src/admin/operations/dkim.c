@@ -4,6 +4,7 @@
 #include "auth/address.h"
 #include "base/mem.h"
 #include "db/sending.h"
+#include "delivery/sending.h"
 #include "dns/dns.h"
 #include "dns/resolver.h"
 #include "mailauth/keys.h"
@@ -209,6 +210,11 @@ static int check_published(struct ph_operation *op, const char *name, struct ph_
         result = ph_dns_find(dns, name, PH_DNS_TXT, records, op->err);
     }
     ph_dns_close(&dns);
+    if (result != PH_OK && op->admin->pool != NULL && !ph_deliveries_can_send(op->admin->deliveries)) {
+        return ph_fail(op->err, PH_EUNAVAILABLE,
+                       "cannot look up the key: with outbound.mode off, the server's sandbox may block DNS "
+                       "queries; stop the server first, or use --force");
+    }
     if (result != PH_OK) {
         return ph_fail(op->err, PH_EUNAVAILABLE, "%.200s; --force skips the DNS check", op->err->text);
     }
