@@ -162,6 +162,52 @@ static void test_outgoing_connections_do_not_open_all_of_etc(void **state)
     assert_int_equal(status, 0);
 }
 
+/* Applies the server's own rules for MODE, with a CA file outside the configuration's directory. */
+static int try_outbound_mode(const char *directory, const char *mode, bool sends)
+{
+    char path[128];
+    snprintf(path, sizeof path, "%s/etc/file", directory);
+    FILE *file = fopen(path, "we");
+    CHECK(file != NULL);
+    fprintf(file,
+            "hostname: mx.example.org\ndata_dir: %s/data\n"
+            "outbound: {mode: \"%s\", relay_host: relay.example.net, ca_file: %s/outside/file}\n",
+            directory, mode, directory);
+    CHECK(fclose(file) == 0);
+    struct ph_buf problems = PH_BUF(PH_CONFIG_PROBLEMS_MAX);
+    struct ph_config *config = NULL;
+    CHECK(ph_config_load(&(struct ph_config_source){.path = path}, &config, &problems, NULL) == PH_OK);
+    int version = 0;
+    CHECK(ph_sandbox_paths(config, path, &version, NULL) == PH_OK);
+    CHECK(ph_sandbox_calls(config, NULL) == PH_OK);
+    CHECK(can_open(directory, "outside/file", O_RDONLY) == (sends || version == 0));
+    CHECK(version == 0 || !can_open(directory, "run/file", O_RDONLY));
+    CHECK((socket(AF_INET, SOCK_STREAM, 0) >= 0) == (sends || !ph_sandbox_is_possible()));
+    return 0;
+}
+
+static int try_mode_off(const char *directory)
+{
+    return try_outbound_mode(directory, "off", false);
+}
+
+static int try_mode_relay(const char *directory)
+{
+    return try_outbound_mode(directory, "relay", true);
+}
+
+static void test_only_a_server_that_sends_may_connect(void **state)
+{
+    (void)state;
+    char directory[64];
+    make_tree(directory);
+    int off = in_child(try_mode_off, directory);
+    int relay = in_child(try_mode_relay, directory);
+    remove_tree(directory);
+    assert_int_equal(off, 0);
+    assert_int_equal(relay, 0);
+}
+
 static void *touch_memory(void *arg)
 {
     free(malloc(1 << 20));
@@ -381,6 +427,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_files_outside_are_out_of_reach),
         cmocka_unit_test(test_outgoing_connections_do_not_open_all_of_etc),
+        cmocka_unit_test(test_only_a_server_that_sends_may_connect),
         cmocka_unit_test(test_calls_that_a_server_never_makes_are_refused),
         cmocka_unit_test(test_connections_to_elsewhere_are_made_where_the_store_is_there),
         cmocka_unit_test(test_or_end_the_process),
