@@ -140,7 +140,7 @@ def test_a_server_that_does_not_send_explains_why_it_cannot_check_the_dns(make_s
     server.cli("dkim", "generate", DOMAIN, "--algorithm", "ed25519")
     server.cli("dkim", "generate", DOMAIN, "--algorithm", "ed25519")
     result = server.cli("dkim", "activate", DOMAIN, check=False)
-    assert (result.returncode, b"outbound.mode off" in result.stderr) == (69, True)
+    assert (result.returncode, b"outbound.mode off" in result.stderr) == (73, True)
 
 
 def test_a_subdomain_uses_the_key_of_its_parent(server, sink, dns):

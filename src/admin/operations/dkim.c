@@ -211,7 +211,7 @@ static int check_published(struct ph_operation *op, const char *name, struct ph_
     }
     ph_dns_close(&dns);
     if (result != PH_OK && op->admin->pool != NULL && !ph_deliveries_can_send(op->admin->deliveries)) {
-        return ph_fail(op->err, PH_EUNAVAILABLE,
+        return ph_fail(op->err, PH_ECONFLICT,
                        "cannot look up the key: with outbound.mode off, the server's sandbox may block DNS "
                        "queries; stop the server first, or use --force");
     }
