@@ -13,4 +13,8 @@ sources = files(
 needs = [resolv, unbound]
 fuzzers = files(
   'fuzz_dns.c',
+  'fuzz_rdata.c',
+)
+test_support = files(
+  'test_resolver.c',
 )

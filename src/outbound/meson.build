@@ -10,6 +10,8 @@ sources = files(
   'route/relay.c',
   'route/route.c',
   'route/router.c',
+  'route/sts.c',
+  'route/sts_fetch.c',
   'route/sts_policy.c',
   'runner/attempt.c',
   'runner/batch.c',
@@ -35,10 +37,15 @@ sources = files(
 )
 needs = [idn2, openssl, sodium]
 unit_tests = files(
+  'route/parsers_test.c',
   'runner/dsn_test.c',
   'runner/schedule_test.c',
   'smtp/wire_test.c',
 )
 fuzzers = files(
+  'route/fuzz_sts_policy.c',
   'smtp/fuzz_remote_reply.c',
+)
+contract_tests = files(
+  'route/router_contract_test.c',
 )

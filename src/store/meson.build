@@ -1,9 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
-  'page.c',
-  'task_progress.c',
-  'task_row.c',
   'account/admin_token.c',
   'account/dkim_key.c',
   'account/domain.c',
@@ -43,6 +40,10 @@ sources = files(
   'message/pop3_metadata.c',
   'message/state.c',
   'message/view.c',
+  'page.c',
+  'queue/sts_policy.c',
+  'task_progress.c',
+  'task_row.c',
 )
 needs = [zstd]
 unit_tests = files(

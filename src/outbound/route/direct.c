@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "dns/rdata.h"
 #include "outbound/route/direct-private.h"
-//STS-INCLUDE
+#include "outbound/route/sts.h"
 
 struct record {
     struct ph_rdata_mx mx;
@@ -30,7 +30,17 @@ static void release(void *ctx)
     free(direct);
 }
 
-//STS-DONE
+static void on_sts_policy(void *ctx, const struct ph_sts_policy *policy, const struct ph_error *failure)
+{
+    struct ph_direct *direct = ctx;
+    direct->sts = *policy;
+    direct->sts.text = ph_arena_bytes(&direct->arena, policy->text);
+    if (failure != NULL) {
+        direct->sts_failure = *failure;
+    }
+    release(direct);
+}
+
 static void resolve_hosts(struct ph_route_lookup *lookup, const struct ph_dns_answer *answer,
                           const struct record *records, unsigned count)
 {
@@ -59,8 +69,11 @@ static void resolve_hosts(struct ph_route_lookup *lookup, const struct ph_dns_an
         exchanger->ctx = direct;
         ph_exchanger_resolve(exchanger, router->options.ip_versions);
     }
-    //STS-FIND
-    release(direct);
+    if (follows_domain && router->sts != NULL) {
+        ph_sts_find(router->sts, lookup->domain, on_sts_policy, direct);
+    } else {
+        release(direct);
+    }
 }
 
 static void use_domain_as_host(struct ph_route_lookup *lookup, const struct ph_dns_answer *answer)

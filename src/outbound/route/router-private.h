@@ -27,6 +27,7 @@ struct ph_router {
     struct ph_system_names *system_names;
     struct ph_sts *sts; /* NULL: MTA-STS is off */
     struct ph_hash_key hash_key;
+    atomic_bool is_stopping;
 
     pthread_mutex_t lock;
     pthread_cond_t idle;

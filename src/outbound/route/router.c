@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "outbound/route/router-private.h"
-//STS-INCLUDE
+#include "outbound/route/sts.h"
 
 enum { CACHE_ENTRIES = 4096, CACHE_WAYS = 8, CACHE_SECONDS_MAX = 60 };
 
@@ -67,6 +67,12 @@ static void finish(struct ph_route_lookup *lookup, struct ph_route *route, uint3
 
 void ph_route_lookup_succeed(struct ph_route_lookup *lookup, struct ph_route *route, uint32_t ttl_seconds)
 {
+    /* A search that was cut short may have missed a TLS policy. */
+    if (atomic_load(&lookup->router->is_stopping)) {
+        ph_route_unref(&route);
+        ph_route_lookup_fail(lookup, "4.3.2", "the server is stopping");
+        return;
+    }
     finish(lookup, route, ttl_seconds, NULL);
 }
 
@@ -225,8 +231,11 @@ int ph_router_new(const struct ph_router_options *options, struct ph_resolver *r
                                                               .ways = CACHE_WAYS,
                                                               .ttl = (uint64_t)CACHE_SECONDS_MAX * 1000});
     *out_router = router;
-    (void)err;
-    return PH_OK; //STS-NEW
+    const int result = options->uses_mta_sts ? ph_sts_new(own, resolver, &router->sts, err) : PH_OK;
+    if (result != PH_OK) {
+        ph_router_free(out_router);
+    }
+    return result;
 }
 
 static void release_cached(void *entry)
@@ -240,14 +249,14 @@ void ph_router_free(struct ph_router **router)
     if (self == NULL) {
         return;
     }
+    atomic_store(&self->is_stopping, true);
     ph_resolver_stop(self->resolver);
-    //STS-STOP
+    ph_sts_free(&self->sts);
     pthread_mutex_lock(&self->lock);
     while (self->lookup_count > 0) {
         pthread_cond_wait(&self->idle, &self->lock);
     }
     pthread_mutex_unlock(&self->lock);
-    //STS-FREE
     ph_system_names_free(&self->system_names);
     ph_resolver_free(&self->resolver);
     ph_cache_clear(&self->routes, release_cached);

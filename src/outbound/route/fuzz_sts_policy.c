@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Any bytes as an MTA-STS record and policy, and as the router's other texts: a domain pattern and a credentials file. */
+#include <stdlib.h>
+
+#include "outbound/route/credentials.h"
+#include "outbound/route/domain.h"
+#include "outbound/route/sts_policy.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct ph_bytes input = ph_bytes_of(data, size);
+    char id[PH_STS_ID_MAX];
+    const bool has_id = ph_sts_record_parse(input, id);
+    if (has_id != (strlen(id) > 0)) {
+        abort();
+    }
+    struct ph_sts_policy policy;
+    if (ph_sts_policy_parse(input, &policy, NULL) == PH_OK) {
+        (void)ph_sts_policy_lists(&policy, "mx.example.net");
+        if (policy.max_age_seconds > PH_STS_MAX_AGE_MAX) {
+            abort();
+        }
+    }
+    struct ph_domain_pattern pattern;
+    if (ph_domain_pattern_parse(input, &pattern) &&
+        ph_domain_pattern_matches(&pattern, pattern.domain) == pattern.is_subdomains) {
+        abort();
+    }
+    const struct ph_endpoint relay = {.host = "smtp.example.net", .port = 587};
+    struct ph_credentials credentials;
+    if (ph_credentials_parse(input, &relay, &credentials, NULL) == PH_OK &&
+        (strlen(credentials.user) == 0 || strlen(credentials.password) == 0)) {
+        abort();
+    }
+    return 0;
+}

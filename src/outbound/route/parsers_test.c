@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The texts that the router reads: endpoints, RDATA, credentials, and MTA-STS records and policies. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "dns/rdata.h"
+#include "outbound/route/credentials.h"
+#include "outbound/route/sts_policy.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+static void test_endpoints(void **state)
+{
+    static const struct {
+        const char *text;
+        const char *host;
+        unsigned port;
+    } valid[] = {
+        {"Smtp.Example.NET.", "smtp.example.net", 0},
+        {"[smtp.example.net]:submission", "smtp.example.net", 587},
+        {"192.0.2.1:2525", "192.0.2.1", 2525},
+        {"2001:db8::25", "2001:db8::25", 0},
+        {"[IPv6:2001:DB8::1]:25", "2001:db8::1", 25},
+    };
+    static const char *const invalid[] = {"",        "[",     "[]",   ":25",     "a:",       "a:0",
+                                          "a:65536", "[a]25", "a..b", "192.0.2", "smtp://a", "a b"};
+    struct ph_endpoint endpoint;
+    (void)state;
+    for (size_t i = 0; i < COUNT(valid); i++) {
+        assert_true(ph_endpoint_parse(ph_bytes_str(valid[i].text), &endpoint));
+        assert_string_equal(endpoint.host, valid[i].host);
+        assert_int_equal(endpoint.port, valid[i].port);
+    }
+    for (size_t i = 0; i < COUNT(invalid); i++) {
+        assert_false(ph_endpoint_parse(ph_bytes_str(invalid[i]), &endpoint));
+    }
+}
+
+static void test_rdata(void **state)
+{
+    struct ph_rdata_mx mx;
+    struct ph_buf text = PH_BUF(4);
+    (void)state;
+    assert_true(ph_rdata_mx(PH_BYTES("\1\2\2MX\3net\0"), &mx));
+    assert_int_equal(mx.preference, 258);
+    assert_string_equal(mx.host, "mx.net");
+    assert_false(ph_rdata_mx(PH_BYTES("\0\1\2mx"), &mx));
+    assert_false(ph_rdata_mx(PH_BYTES("\0\1\3m.x\0"), &mx));
+    assert_false(ph_rdata_mx(PH_BYTES("\0\1\3m\nx\0"), &mx));
+    assert_false(ph_rdata_mx(PH_BYTES("\0\1\300\14"), &mx));
+    assert_true(ph_rdata_txt(PH_BYTES("\2xy\0\1z"), &text));
+    assert_true(ph_bytes_eq(ph_buf_view(&text), PH_BYTES("xyz")));
+    assert_false(ph_rdata_txt(PH_BYTES("\3xy"), &text));
+    assert_false(ph_rdata_txt(PH_BYTES("\5vwxyz"), &text));
+    ph_buf_fini(&text);
+}
+
+static void test_credentials(void **state)
+{
+    static const char *const valid[][2] = {
+        {"me@example.org:secret", "secret"},
+        {"me@example.org:se:cr et#\r\n", "se:cr et#"},
+        {"me@example.org:se cr:et\n", "se cr:et"},
+        {"\xEF\xBB\xBF# login\n\nme@example.org:secret\n\n", "secret"},
+        {"me@example.org\n#se:cret\n", "#se:cret"},
+        {"smtp.example.net\tme@example.org:secret\n", "secret"},
+        {"[other.example]:587 a:b\n[smtp.example.net] c:d\n[smtp.example.net]:587   me@example.org:secret\n",
+         "secret"},
+    };
+    static const char *const invalid[] = {
+        "", "secret\n", "me:\n", ":secret", "a:b\nc:d\n", "a\nb\nc\n", "[other.example]:587 me:secret\n"};
+    const struct ph_endpoint relay = {.host = "smtp.example.net", .port = 587};
+    struct ph_credentials credentials;
+    struct ph_error err = {0};
+    (void)state;
+    for (size_t i = 0; i < COUNT(valid); i++) {
+        assert_int_equal(ph_credentials_parse(ph_bytes_str(valid[i][0]), &relay, &credentials, &err), PH_OK);
+        assert_string_equal(credentials.user, "me@example.org");
+        assert_string_equal(credentials.password, valid[i][1]);
+    }
+    for (size_t i = 0; i < COUNT(invalid); i++) {
+        assert_int_equal(ph_credentials_parse(ph_bytes_str(invalid[i]), &relay, &credentials, &err),
+                         PH_EINVALID);
+        assert_null(strstr(err.text, "secret"));
+    }
+}
+
+static void test_sts_records(void **state)
+{
+    char id[PH_STS_ID_MAX];
+    (void)state;
+    assert_true(ph_sts_record_parse(PH_BYTES("v=STSv1; other=x ;id=2026Z; id=2;"), id));
+    assert_string_equal(id, "2026Z");
+    assert_false(ph_sts_record_parse(PH_BYTES("id=1; v=STSv1"), id));
+    assert_false(ph_sts_record_parse(PH_BYTES("v=STSv1;"), id));
+    assert_false(ph_sts_record_parse(PH_BYTES("v=STSv1; id=a/b"), id));
+    assert_false(ph_sts_record_parse(PH_BYTES("v=STSv1; id=123456789012345678901234567890123"), id));
+}
+
+static void test_sts_policies(void **state)
+{
+    static const char *const invalid[] = {
+        "mode: enforce\nmx: a\nmax_age: 1\n",
+        "version: STSv1\nmode: strict\nmx: a\nmax_age: 1\n",
+        "version: STSv1\nmode: enforce\nmax_age: 1\n",
+        "version: STSv1\nmode: enforce\nmx: a\nmax_age: -1\n",
+    };
+    const struct ph_bytes text =
+        PH_BYTES("version: STSv1\r\nmode:enforce \nmode: none\nmx: MX.example.net\r\nnew: field\n"
+                 "mx: *.example.com\nmax_age: 9999999999");
+    struct ph_sts_policy policy;
+    (void)state;
+    assert_int_equal(ph_sts_policy_parse(text, &policy, NULL), PH_OK);
+    assert_int_equal(policy.mode, PH_STS_ENFORCE);
+    assert_int_equal(policy.max_age_seconds, PH_STS_MAX_AGE_MAX);
+    assert_true(ph_sts_policy_lists(&policy, "mx.example.net"));
+    assert_true(ph_sts_policy_lists(&policy, "a.example.com"));
+    assert_false(ph_sts_policy_lists(&policy, "example.com"));
+    assert_false(ph_sts_policy_lists(&policy, "a.b.example.com"));
+    assert_false(ph_sts_policy_lists(&policy, "a.mx.example.net"));
+    assert_int_equal(ph_sts_policy_parse(PH_BYTES("version: STSv1\nmode: none\nmax_age: 0\n"), &policy, NULL),
+                     PH_OK);
+    for (size_t i = 0; i < COUNT(invalid); i++) {
+        assert_int_equal(ph_sts_policy_parse(ph_bytes_str(invalid[i]), &policy, NULL), PH_EINVALID);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_endpoints),    cmocka_unit_test(test_rdata),
+        cmocka_unit_test(test_credentials),  cmocka_unit_test(test_sts_records),
+        cmocka_unit_test(test_sts_policies),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
