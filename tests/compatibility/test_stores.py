@@ -183,6 +183,7 @@ def test_a_released_store_is_complete_and_accepts_changes(upgraded, recorded, ki
     check_unread_mail(upgraded)
     if kind not in stores.KEYSPACES:
         upgraded.cli("check", "--full")
+        assert json.loads(upgraded.cli("--json", "queue", "list").stdout) == []
     check_delivery(upgraded, expected)
     check_changes_to_old_rows(upgraded, expected)
 
