@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "dns/endpoint.h"
 #include "http/client.h"
-#include "net/address.h"
 
 enum { SALT = 16, HASH = 32, CONTENT_KEY = 16, NONCE = 12, TAG = 16, RECORD = 4096 };
 
@@ -141,26 +141,11 @@ int ph_web_push_encrypt(const struct ph_web_push_keys *keys, struct ph_bytes tex
 
 /* ---- The request ---- */
 
-/* What no host of the internet has: RFC 6890 and its kin. */
 static bool is_private(const struct sockaddr *where)
 {
-    static const char *const networks[] = {
-        "0.0.0.0/8",       "10.0.0.0/8",     "100.64.0.0/10", "127.0.0.0/8",    "169.254.0.0/16",
-        "172.16.0.0/12",   "192.0.0.0/24",   "192.0.2.0/24",  "192.168.0.0/16", "198.18.0.0/15",
-        "198.51.100.0/24", "203.0.113.0/24", "224.0.0.0/3",   "::/128",         "::1/128",
-        "64:ff9b::/96",    "64:ff9b:1::/48", "100::/64",      "2001::/23",      "2001:db8::/32",
-        "2002::/16",       "fc00::/7",       "fe80::/10",     "ff00::/8"};
     struct ph_address address;
     ph_address_from_sockaddr(where, &address);
-    for (size_t i = 0; i < sizeof networks / sizeof networks[0]; i++) {
-        struct ph_network network;
-        struct ph_error ignored;
-        if (ph_network_parse(networks[i], &network, &ignored) != PH_OK ||
-            ph_network_has(&network, &address)) {
-            return true;
-        }
-    }
-    return address.family != PH_ADDRESS_IP;
+    return ph_address_scope(&address) != PH_SCOPE_PUBLIC;
 }
 
 /* Behind the name's resolution: what it said a moment ago does not count. */
