@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """How the queue runner uses connections: grouping, reuse, limits, other hosts, backoff, and shutdown."""
 
+import json
 import pathlib
 import socket
 import time
@@ -70,6 +71,21 @@ def test_a_connection_is_reused_until_it_is_too_old(make_sender, make_sink, reus
     submit_each(server, ["bob@example.net"] * 6)
     sink.wait(6)
     assert connects(server) == expected
+
+
+def test_a_relayed_message_costs_five_statements_and_no_read(make_sender, make_sink):
+    server = make_sender(relay=make_sink().address)
+
+    def relay_and_count(count):
+        submit_each(server, ["bob@example.net"] * count)
+        until(lambda: not messages(server))
+        server.cli("user", "add", f"barrier{count}@example.org", "--password-stdin", stdin=b"a-long-password\n")  # follows the removals
+        return {name: one["count"] for name, one in json.loads(server.cli("status", "--json").stdout)["statements"].items()}
+
+    before, after = relay_and_count(1), relay_and_count(40)
+    added = {name: count - before.get(name, 0) for name, count in after.items() if name != "SEGMENT_MARK"}  # that is per commit
+    per_message = {name: count for name, count in added.items() if count >= 40}
+    assert per_message == dict.fromkeys(["SEGMENT_FILL", "BLOB_INSERT", "QUEUE_INSERT", "QUEUE_CONTENT_DELETE", "QUEUE_DELETE"], 40)
 
 
 def test_an_idle_runner_closes_its_connections_and_sleeps(make_sender, make_sink):

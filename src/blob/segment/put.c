@@ -167,6 +167,18 @@ static int put_together(struct ph_segment_store *store, struct ph_plan *plan, st
     return result;
 }
 
+/* A body without a header is queued mail, which is usually read moments later. It is remembered by its own id. */
+static int put_alone(struct ph_segment_store *store, struct ph_plan *plan, struct ph_blob_item *item,
+                     struct ph_workspace *workspace, struct ph_error *err)
+{
+    struct ph_blob_note note;
+    int result = put_items(store, plan, item, 1, workspace, &note, err);
+    if (result == PH_OK) {
+        ph_recent_places_put(store->recent, &item->id.uuid, &note);
+    }
+    return result;
+}
+
 int ph_segment_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_blob_item *items,
                    unsigned count, struct ph_error *err)
 {
@@ -175,6 +187,8 @@ int ph_segment_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_b
     workspace->has_frame = false;
     int result = ph_blob_is_small_message(items, count, TOGETHER_MAX)
                      ? put_together(store, plan, items, workspace, err)
+                 : count == 1 && items[0].kind == PH_BLOB_BODY
+                     ? put_alone(store, plan, items, workspace, err)
                      : put_items(store, plan, items, count, workspace, NULL, err);
     ph_codec_give(store->codec, workspace);
     if (result == PH_EFULL) {
