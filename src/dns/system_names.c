@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <resolv.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/buf.h"
@@ -55,7 +56,7 @@ static void find_in_hosts(struct ph_bytes hosts, const char *name, enum ph_ip_ve
         line = ph_bytes_first(line, ph_bytes_find(line, '#'));
         const struct ph_bytes ip = ph_bytes_next_word(&line);
         struct ph_address *address = &found->list[found->count];
-        if (ph_bytes_has_word(line, ph_bytes_str(name)) && ph_ip_parse(ip, address) &&
+        if (ph_bytes_has_word(line, ph_bytes_of(name, strlen(name))) && ph_ip_parse(ip, address) &&
             ph_ip_versions_have(versions, address)) {
             found->count++;
         }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "dns/test_resolver.h"
 
+#include <stdlib.h>
+
 #include "base/array.h"
 #include "base/buf.h"
 #include "base/mem.h"

@@ -12,9 +12,11 @@ static const char *const settings[][2] = {
     {"outgoing-range:", "4096"},
     {"outgoing-num-tcp:", "32"},
     /* libunbound blames the forwarder for every timeout: it doubles the timeout, and finally stops asking. Dead domains
-     * would then block all others. With no memory of servers, each of a query's five tries gets three seconds. */
+     * would then block all others. Equal limits prevent the doubling: each of a query's three tries gets five seconds. */
+    {"infra-cache-min-rtt:", "5000"},
+    {"infra-cache-max-rtt:", "5000"},
+    {"outbound-msg-retry:", "3"},
     {"infra-host-ttl:", "0"},
-    {"infra-cache-min-rtt:", "3000"},
     {"infra-keep-probing:", "yes"},
     {"do-not-query-localhost:", "no"},
     {"unblock-lan-zones:", "yes"},

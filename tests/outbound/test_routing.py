@@ -9,6 +9,7 @@ import socket
 import socketserver
 import ssl
 import threading
+import time
 import types
 
 import pytest
@@ -140,7 +141,8 @@ def test_mx_records(dns, make_sink, make_sender):
         "null.test": "failed 5.1.10", "missing.test": "failed 5.1.2", "private.test": "failed 5.4.4", "mapped.test": "failed 5.4.4",
         "loop.test": "failed 5.4.6", "forged.test": "deferred 4.7.5",
     })
-    received = [{address.split("@")[1] for message in sink.messages() for address in message.recipients} for sink in (first, backup, ipv6, private)]
+    received = [{address.split("@")[1] for message in sink.messages() for address in message.recipients}
+                for sink in (first, backup, ipv6, private)]
     assert received == [{"ordered.test", "alias.invalid"}, {"fallback.home.arpa", f"[{backup.host}]"}, {"six.test"}, set()]
     assert not server.events("dnssec-unavailable")
     expect(make_sender(dns=dns, outbound={"allowed_networks": ["127.0.0.9"]}), {"private.test": SENT})
@@ -165,7 +167,8 @@ def test_routes_and_relay_names(dns, make_sink, make_sender):
         ],
         "tls_policies": [{"domain": "clinic.test", "policy": "encrypt"}],
     })
-    expect(server, {"direct.test": SENT, "a.partner.test": SENT, "partner.test": SENT, "lost.test": "deferred 4.4.3", "clinic.test": "deferred 4.7"})
+    expect(server, {"direct.test": SENT, "a.partner.test": SENT, "partner.test": SENT,
+                    "lost.test": "deferred 4.4.3", "clinic.test": "deferred 4.7"})
     assert [[message.recipients for message in sink.messages()] for sink in (local, named, direct)] == [
         [["bob@partner.test"]], [["bob@a.partner.test"]], [["bob@direct.test"]]]
 
@@ -177,7 +180,8 @@ def test_configuration_errors(make_sender, tmp_path):
         ({"relay_host": ""}, "outbound.relay_host: expected a value because of outbound.mode: relay"),
         ({"relay_host": "smtp://relay.test"}, "outbound.relay_host: expected a host such as"),
         ({"relay_credentials_file": str(tmp_path / "login")}, "login: expected one line with user:password"),
-        ({"routes": [{"relay_host": "a.test", "relay_credentials_file": str(tmp_path / "none")}]}, "outbound.routes.0.relay_credentials_file"),
+        ({"routes": [{"relay_host": "a.test", "relay_credentials_file": str(tmp_path / "none")}]},
+         "outbound.routes.0.relay_credentials_file"),
         ({"tls_policies": [{"domain": "a.*.test", "policy": "may"}]}, "outbound.tls_policies.0.domain: expected a domain"),
         ({"tls_policies": [{"domain": "a.test", "policy": "may"}, {"domain": "A.test", "policy": "verify"}]}, "already has another policy"),
     ]:
@@ -191,7 +195,8 @@ def test_dane_and_tls_policies(dns, authority, make_postfix, make_sink, make_sen
     tls = authority.issue("mx.test", ["DNS:mx.test"])
     postfix, plain = make_postfix(tls=tls), make_sink()
     right, wrong = key_digest(tls[0]), key_digest(authority.certificate)
-    hosts = ["mx.test", "match.test", "mismatch.test", "unusable.test", "forged.test", "excepted.test", "mx.unsigned.test", "misnamed.clinic.test"]
+    hosts = ["mx.test", "match.test", "mismatch.test", "unusable.test", "forged.test", "excepted.test",
+             "mx.unsigned.test", "misnamed.clinic.test"]
     dns.publish("".join(f"{host}. A {postfix.host}\n" for host in hosts) + f"""
         _25._tcp.match.test. TLSA 3 1 1 {right}
         _25._tcp.mismatch.test. TLSA 3 1 1 {wrong}
@@ -280,14 +285,27 @@ def test_intranet_without_the_public_root(dns, make_sink, make_sender):
     assert server.events("dnssec-unavailable")
 
 
-@pytest.mark.parametrize("until_they_fail", [False, pytest.param(True, marks=pytest.mark.long)])
-def test_a_thousand_dead_domains_delay_no_other(dns, make_sink, make_sender, until_they_fail):
+def submit_dead(server, start):
+    submit(server, [f"bob@d{number}.dead" for number in range(start, start + 50)])
+
+
+def test_a_thousand_dead_domains_delay_no_other(dns, make_sink, make_sender):
     dns.publish(f"*.alive.test. A {make_sink().host}")
     with serving(Forwarder(dns)) as forwarder:
         server = make_sender(dns=forwarder)
         for start in range(0, 1000, 50):
-            submit(server, [f"bob@d{number}.dead" for number in range(start, start + 50)])
-        until(lambda: len(forwarder.unanswered) == 1000)
-        if until_they_fail:
-            until(lambda: server.log_text().count("result=deferred") == 1000, 180)
+            submit_dead(server, start)
+            until(lambda wanted=start + 50: len(forwarder.unanswered) == wanted)
         expect(server, {"fresh.alive.test": SENT})
+
+
+@pytest.mark.long
+def test_steady_timeouts_do_not_disable_the_resolver(dns, make_sink, make_sender):
+    """libunbound's default is to stop asking a forwarder after a series of timeouts."""
+    dns.publish(f"*.alive.test. A {make_sink().host}")
+    with serving(Forwarder(dns)) as forwarder:
+        server = make_sender(dns=forwarder)
+        for start in range(0, 2000, 50):
+            submit_dead(server, start)
+            expect(server, {f"d{start}.alive.test": SENT})
+            time.sleep(1)  # spreads the timeouts; nothing is waited for

@@ -3,6 +3,7 @@
  * Direct delivery (RFC 5321 section 5.1): first the MX records, then all hosts and the MTA-STS policy in parallel. Each
  * completion writes only its own fields, and the last one selects the hosts.
  */
+#include <stdlib.h>
 #include <strings.h>
 
 #include "base/mem.h"

@@ -4,6 +4,7 @@
  * because the resolver caches the answers that caused them.
  */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/mem.h"
 #include "outbound/route/router-private.h"

@@ -6,6 +6,7 @@
 #include "outbound/route/sts.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/jobs.h"
 #include "base/mem.h"

@@ -2,6 +2,8 @@
 #include "outbound/route/sts_fetch.h"
 
 #include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <sys/queue.h>
 
 #include "base/buf.h"
