@@ -121,21 +121,29 @@ static int check_fields(struct check *check, struct ph_bytes header)
     return result;
 }
 
+static int check_normalized(struct check *check, struct ph_bytes header, bool folds)
+{
+    struct ph_buf normalized = PH_BUF(ph_line_normalize_room(header.len));
+    struct ph_line_normalizer normalizer = {.folds = folds};
+    ph_line_normalize(&normalizer, header, true, &normalized);
+    const int result = check_fields(check, ph_buf_view(&normalized));
+    ph_buf_fini(&normalized);
+    return result;
+}
+
 int ph_from_check(struct ph_bytes header, const struct ph_from_rules *rules, struct ph_arena *arena)
 {
     struct check check = {.rules = rules, .arena = arena};
+    struct check folded = check;
     struct ph_line_scan lines = {0};
     ph_line_scan_feed(&lines, header);
-    if (!lines.has_bare_newline) {
-        return check_fields(&check, header);
-    }
-    if (ph_bytes_find(header, '\r') < header.len) {
+    if (lines.has_bare_newline && ph_bytes_find(header, '\r') < header.len) {
         return PH_EDENIED;
     }
-    struct ph_buf normalized = PH_BUF(2 * header.len + 4);
-    struct ph_line_normalizer normalizer = {0};
-    ph_line_normalize(&normalizer, header, true, &normalized);
-    const int result = check_fields(&check, ph_buf_view(&normalized));
-    ph_buf_fini(&normalized);
-    return result;
+    const int result =
+        lines.has_bare_newline ? check_normalized(&check, header, false) : check_fields(&check, header);
+    /* The queued copy is folded, which can split an address into another one. */
+    const bool may_be_folded =
+        lines.has_long_line || (lines.has_bare_newline && header.len > PH_LINE_BYTES_MAX);
+    return result == PH_OK && may_be_folded ? check_normalized(&folded, header, true) : result;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Any bytes as a header. The From check has a bounded number of lookups, and normalized text has only CRLF line endings.
+ * Any bytes as a header. The From check has a bounded number of lookups, and normalized text has only CRLF line endings and no long line.
  */
 #include <stdlib.h>
 
@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-enum { LOOKUPS_MAX = 64 };
+enum { LOOKUPS_MAX = 2 * 64 }; /* a header with a long line is checked again after folding */
 
 static int count(struct ph_bytes address, void *ctx)
 {
@@ -30,8 +30,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)!ph_from_check(input, &(struct ph_from_rules){count, count, &lookups}, &arena);
     ph_arena_fini(&arena);
 
-    struct ph_buf normalized = PH_BUF(2 * size + 4);
-    struct ph_line_normalizer normalizer = {0};
+    struct ph_buf normalized = PH_BUF(ph_line_normalize_room(size));
+    struct ph_line_normalizer normalizer = {.folds = true};
     struct ph_line_scan before = {0};
     struct ph_line_scan after = {0};
     ph_line_normalize(&normalizer, ph_bytes_first(input, size / 2), false, &normalized);
@@ -39,8 +39,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ph_line_scan_feed(&before, ph_bytes_first(input, size / 2));
     ph_line_scan_feed(&before, ph_bytes_from(input, size / 2));
     ph_line_scan_feed(&after, ph_buf_view(&normalized));
-    if (!ph_line_scan_is_normal(&after) ||
-        ph_line_scan_is_normal(&before) != ph_bytes_eq(input, ph_buf_view(&normalized))) {
+    if (!ph_line_scan_is_normal(&after) || after.has_long_line ||
+        (ph_line_scan_is_normal(&before) && !before.has_long_line) !=
+            ph_bytes_eq(input, ph_buf_view(&normalized))) {
         abort();
     }
     ph_buf_fini(&normalized);

@@ -27,6 +27,19 @@ static inline uint8_t classify(uint8_t before, uint8_t c)
     return (uint8_t)((c & HIGH_BIT) | ((before == '\r') != (c == '\n')));
 }
 
+/* Jumps to the last LF within reach, so that ordinary text costs one short search for each kilobyte. */
+static void scan_line_lengths(struct ph_line_scan *scan, struct ph_bytes text)
+{
+    while (text.len > 0 && !scan->has_long_line) {
+        const struct ph_bytes window = ph_bytes_first(text, PH_LINE_BYTES_MAX + 2 - scan->line_len);
+        const uint8_t *lf = memrchr(window.ptr, '\n', window.len);
+        scan->line_len =
+            lf == NULL ? scan->line_len + window.len : (size_t)(window.ptr + window.len - lf) - 1;
+        scan->has_long_line = scan->line_len == PH_LINE_BYTES_MAX + 2;
+        text = ph_bytes_from(text, window.len);
+    }
+}
+
 void ph_line_scan_feed(struct ph_line_scan *scan, struct ph_bytes text)
 {
     if (text.len == 0) {
@@ -46,8 +59,57 @@ void ph_line_scan_feed(struct ph_line_scan *scan, struct ph_bytes text)
     }
     scan->has_bare_newline = scan->has_bare_newline || (found & BARE) != 0;
     scan->is_8bit = scan->is_8bit || (found & HIGH_BIT) != 0;
+    scan_line_lengths(scan, text);
     scan->is_begun = true;
     scan->last = text.ptr[text.len - 1];
+}
+
+static bool is_space(uint8_t c)
+{
+    return c == ' ' || c == '\t';
+}
+
+/* Appends the start of the full line, which NEXT follows. The rest begins with white space, so it continues a header field. */
+static void fold(struct ph_line_normalizer *normalizer, uint8_t next, struct ph_buf *out)
+{
+    enum { CONTINUATION_BYTES_MAX = 3 };
+    uint8_t *line = normalizer->line;
+    size_t cut = PH_LINE_BYTES_MAX;
+    for (uint8_t c = next; cut > 0 && !is_space(c);) {
+        c = line[--cut];
+    }
+    const size_t inserted = cut == 0 ? 1 : 0;
+    if (cut == 0) {
+        cut = PH_LINE_BYTES_MAX; /* but not inside a UTF-8 character */
+        for (uint8_t c = next; cut > PH_LINE_BYTES_MAX - CONTINUATION_BYTES_MAX && (c & 0xC0) == 0x80;) {
+            c = line[--cut];
+        }
+    }
+    ph_buf_append(out, line, cut);
+    ph_buf_str(out, "\r\n");
+    memmove(line + inserted, line + cut, PH_LINE_BYTES_MAX - cut);
+    if (inserted > 0) {
+        line[0] = ' ';
+    }
+    normalizer->line_len = inserted + PH_LINE_BYTES_MAX - cut;
+}
+
+static void add_byte(struct ph_line_normalizer *normalizer, uint8_t c, struct ph_buf *out)
+{
+    if (normalizer->line_len == PH_LINE_BYTES_MAX && normalizer->folds) {
+        fold(normalizer, c, out);
+    } else if (normalizer->line_len == PH_LINE_BYTES_MAX) {
+        ph_buf_append(out, normalizer->line, PH_LINE_BYTES_MAX);
+        normalizer->line_len = 0;
+    }
+    normalizer->line[normalizer->line_len++] = c;
+}
+
+static void end_line(struct ph_line_normalizer *normalizer, struct ph_buf *out)
+{
+    ph_buf_append(out, normalizer->line, normalizer->line_len);
+    ph_buf_str(out, "\r\n");
+    normalizer->line_len = 0;
 }
 
 void ph_line_normalize(struct ph_line_normalizer *normalizer, struct ph_bytes text, bool is_last,
@@ -56,17 +118,16 @@ void ph_line_normalize(struct ph_line_normalizer *normalizer, struct ph_bytes te
     for (size_t i = 0; i < text.len; i++) {
         const uint8_t c = text.ptr[i];
         if (normalizer->has_pending_cr && c != '\n') {
-            ph_buf_byte(out, ' ');
+            add_byte(normalizer, ' ', out);
         }
         if (c == '\n') {
-            ph_buf_str(out, "\r\n");
+            end_line(normalizer, out);
         } else if (c != '\r') {
-            ph_buf_byte(out, c);
+            add_byte(normalizer, c, out);
         }
         normalizer->has_pending_cr = c == '\r';
-        normalizer->is_in_line = c != '\n';
     }
-    if (is_last && normalizer->is_in_line) {
-        ph_buf_str(out, "\r\n");
+    if (is_last && (normalizer->line_len > 0 || normalizer->has_pending_cr)) {
+        end_line(normalizer, out);
     }
 }

@@ -16,17 +16,21 @@ struct ph_newline {
 /* Appends TEXT to OUT, whose maximum leaves room for twice as many octets. */
 void ph_newline_convert(struct ph_newline *newline, struct ph_bytes text, struct ph_buf *out);
 
+enum { PH_LINE_BYTES_MAX = 998 }; /* without CRLF; RFC 5321 section 4.5.3.1.6 */
+
 /* Examines text that comes in pieces. Zeroed is ready. */
 struct ph_line_scan {
     bool has_bare_newline; /* a CR or LF outside a CRLF; a CR at the very end is not seen */
+    bool has_long_line;    /* exact only if all lines end with CRLF */
     bool is_8bit;
     bool is_begun;
     uint8_t last;
+    size_t line_len;
 };
 
 void ph_line_scan_feed(struct ph_line_scan *scan, struct ph_bytes text);
 
-/* Reports whether ph_line_normalize would leave the text unchanged. */
+/* Reports whether ph_line_normalize would leave the text unchanged, apart from folding. */
 static inline bool ph_line_scan_is_normal(const struct ph_line_scan *scan)
 {
     return !scan->has_bare_newline && (!scan->is_begun || scan->last == '\n');
@@ -34,12 +38,20 @@ static inline bool ph_line_scan_is_normal(const struct ph_line_scan *scan)
 
 /* Zeroed is ready. */
 struct ph_line_normalizer {
+    bool folds;
     bool has_pending_cr;
-    bool is_in_line;
+    size_t line_len;
+    uint8_t line[PH_LINE_BYTES_MAX]; /* not appended yet */
 };
 
-/* Appends TEXT as SMTP must send it: a bare LF becomes CRLF, a bare CR becomes a space, and the last line ends with CRLF. OUT needs
- * room for twice the length plus 4. */
+/* Returns the room that ph_line_normalize needs for LEN bytes. */
+static inline size_t ph_line_normalize_room(size_t len)
+{
+    return 2 * (len + PH_LINE_BYTES_MAX);
+}
+
+/* Appends TEXT as SMTP must send it: a bare LF becomes CRLF, a bare CR becomes a space, and the last line ends with CRLF. With
+ * `folds`, a line that is too long is broken before its last space or tab. If it has none, a space is inserted, as in Postfix. */
 void ph_line_normalize(struct ph_line_normalizer *normalizer, struct ph_bytes text, bool is_last,
                        struct ph_buf *out);
 

@@ -42,12 +42,18 @@ static int scan(struct ph_delivery *delivery, uint8_t space[PIECE_BYTES], struct
     return result;
 }
 
+/* Many servers refuse a long line, or fold it and so break our signature. Forwarded mail is left alone, because it may be signed. */
+static bool is_folded(const struct ph_delivery *delivery)
+{
+    return delivery->outgoing.submitter != PH_SUBMITTER_STRANGER;
+}
+
 static int normalize(struct ph_delivery *delivery, uint8_t space[PIECE_BYTES], struct ph_header_end *out_end)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_spool *normalized = ph_alloc(sizeof *normalized);
-    struct ph_buf text = PH_BUF(2 * PIECE_BYTES + 4);
-    struct ph_line_normalizer normalizer = {0};
+    struct ph_buf text = PH_BUF(ph_line_normalize_room(PIECE_BYTES));
+    struct ph_line_normalizer normalizer = {.folds = is_folded(delivery)};
     int result = PH_OK;
     *out_end = (struct ph_header_end){0};
     ph_spool_init(normalized, options->spool_directory, options->memory_max_bytes,
@@ -78,7 +84,8 @@ static int open_content(struct ph_delivery *delivery, struct ph_spool **out_spoo
     *out_header = (struct ph_bytes){0};
     int result = scan(delivery, space, &lines);
     delivery->outgoing.is_8bit = lines.is_8bit;
-    if (result == PH_OK && !ph_line_scan_is_normal(&lines)) {
+    if (result == PH_OK &&
+        (!ph_line_scan_is_normal(&lines) || (lines.has_long_line && is_folded(delivery)))) {
         result = normalize(delivery, space, &end);
         *out_spool = delivery->outgoing.normalized;
     }

@@ -19,6 +19,7 @@ AWKWARD = [
     HEAD + b"sUBJECT:\t folded \r\n\t twice  \r\n  here \r\nTo:\r\n a@example.net,\r\n\tb@example.net\r\nCc:\r\n\r\nx\r\n",
     HEAD + b"".join(b"Resent-To: r%d@example.net\r\n" % i for i in range(12)) + b"\r\nx\r\n",
     HEAD + "Subject: Grüße\r\n\r\nGrüße \t\r\n".encode(),
+    HEAD + b"Subject: " + b"long " * 500 + b"\r\n\r\n" + b"x" * 5000 + b"\r\n",
     HEAD + b"\r\n" + b"  indented\tline with  spaces \r\n\r\n" * 40_000,  # spooled to a file
 ]
 

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lines of more than 998 bytes, which scripts and web applications often submit."""
+
+import smtplib
+
+import pytest
+from incoming import by_subject, receive
+from sending import PASSWORD, USER, inbox, letter, submit
+
+LIMIT = 998
+ADDRESSES = ", ".join(f"recipient{number}@example.net" for number in range(200))
+BODIES = {
+    "fits": ("x" * LIMIT, "x" * LIMIT),
+    "no space": ("x" * 2000, "x" * LIMIT + "\r\n " + "x" * 997 + "\r\n xxxxx"),
+    "space at the limit": ("x" * LIMIT + " y", "x" * LIMIT + "\r\n y"),
+    "last space": ("a b\t" + "x" * 995, "a b\r\n\t" + "x" * 995),
+    "utf-8": ("€" * 400, "€" * 332 + "\r\n " + "€" * 68),
+}
+
+
+@pytest.mark.asan
+def test_submitted_lines_are_folded(make_sender, make_sink):
+    sink = make_sink()
+    server = make_sender(relay=sink.address)
+    for subject, (sent, _) in BODIES.items():
+        submit(server, ["bob@example.net"], letter(subject, body=sent + "\r\n"))
+    large = letter("large", to=ADDRESSES, body="<td>some text</td> " * 100_000 + "\r\n")
+    submit(server, ["bob@example.net", USER], large)
+    arrived = by_subject(sink.wait(len(BODIES) + 1))
+    for subject, (_, expected) in BODIES.items():
+        assert arrived[subject].data.endswith(f"\r\n\r\n{expected}\r\n".encode()), subject
+    assert max(map(len, arrived["large"].data.split(b"\r\n"))) <= LIMIT
+    assert arrived["large"].data.replace(b"\r\n ", b" ").endswith(large)
+    assert inbox(server)[0].endswith(large)
+
+
+def test_forwarded_lines_are_unchanged(make_sender, make_sink):
+    sink = make_sink()
+    server = make_sender(relay=sink.address)
+    server.alias_add("info@example.org", "bob@example.net")
+    message = letter(sender="carol@example.com", body="x" * 2000 + "\r\n")
+    receive(server, ["info@example.org"], message)
+    assert sink.wait()[0].data.endswith(message)
+
+
+def test_folding_cannot_turn_from_into_another_address(make_sender, make_sink):
+    server = make_sender(relay=make_sink().address, smtp={"check_from_header": True})
+    server.user_add("dave@example.org", PASSWORD)
+    with pytest.raises(smtplib.SMTPDataError, match=r"550.*5\.7\.1 The From"):
+        submit(server, ["bob@example.net"], letter(sender=f'"{"x" * (LIMIT - 2)}dave@example.org" <{USER}>'))
