@@ -149,19 +149,20 @@ static int check_owner(struct acting *acting, const struct ph_lane *before, stru
     return result == PH_OK ? AGAIN : result;
 }
 
-static int ask_owner(struct acting *acting, const struct ph_lane *owner, struct ph_error *err)
+/* Returns PH_OK once REQUEST is answered. */
+static int await_answer(struct acting *acting, const struct ph_lane *owner, struct ph_lane_request *request,
+                        struct ph_error *err)
 {
     struct ph_lane_journal *journal = acting->journal;
     const struct ph_lane before = *owner;
-    struct ph_lane_request request = {.lane = owner->id, .message = acting->id, .action = acting->action};
     uint64_t check_ms = ph_lane_now_ms() + (uint64_t)SILENT_TICKS * journal->tick_ms;
-    int result = ph_lane_request_post(journal, &request, err);
-    for (unsigned pause_ms = POLL_MS_MIN; result == PH_OK && !request.is_answered;) {
+    int result = ph_lane_request_post(journal, request, err);
+    for (unsigned pause_ms = POLL_MS_MIN; result == PH_OK && !request->is_answered;) {
         sleep_ms(pause_ms);
         pause_ms = pause_ms < POLL_MS_MAX ? pause_ms + pause_ms / 2 : pause_ms;
-        result = ph_lane_request_poll(journal, &request, err);
+        result = ph_lane_request_poll(journal, request, err);
         const uint64_t now_ms = ph_lane_now_ms();
-        if (result != PH_OK || request.is_answered || now_ms < check_ms) {
+        if (result != PH_OK || request->is_answered || now_ms < check_ms) {
             continue;
         }
         check_ms = now_ms + journal->tick_ms;
@@ -174,12 +175,20 @@ static int ask_owner(struct acting *acting, const struct ph_lane *owner, struct 
                       "outbound.takeover_seconds",
                       before.host);
     }
-    if (!request.is_answered) {
+    return result;
+}
+
+static int ask_owner(struct acting *acting, const struct ph_lane *owner, struct ph_error *err)
+{
+    struct ph_lane_request request = {
+        .lane = owner->id, .action = acting->action, .count = 1, .messages = {acting->id}};
+    int result = await_answer(acting, owner, &request, err);
+    if (result != PH_OK) {
         acting->may_be_done = true;
         return result;
     }
-    *err = request.answer;
-    return request.answer.code == PH_ENOTFOUND ? AGAIN : request.answer.code;
+    return request.results[0] == PH_ENOTFOUND ? AGAIN
+                                              : ph_fail(err, request.results[0], "%s", request.reason.text);
 }
 
 /* ---- Choosing ---- */
@@ -262,4 +271,67 @@ int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue
         return ph_fail(err, PH_EBUSY, "the message is moving to another server; try again");
     }
     return result == PH_OK ? PH_OK : ph_fail(err, result, "%s", reason.text);
+}
+
+/* ---- Many messages ---- */
+
+/* Sends one request for all MESSAGES from FIRST on that have the same running owner, and sets their RESULTS. Whatever
+ * the owner refuses stays AGAIN, so that a single request finds the reason. */
+static void ask_for_group(struct acting *acting, struct ph_lane_message *messages, size_t first, size_t count,
+                          int *results, struct ph_error *err)
+{
+    struct ph_lane_request request = {.lane = messages[first].owner, .action = acting->action};
+    size_t places[PH_LANE_BATCH];
+    for (size_t i = first; i < count; i++) {
+        if (messages[i].exists && ph_uuid_eq(&messages[i].owner, &request.lane)) {
+            messages[i].exists = false; /* it is in no further group */
+            places[request.count] = i;
+            request.messages[request.count++] = messages[i].id;
+        }
+    }
+    const struct ph_lane *owner = ph_lanes_find(&acting->lanes, &request.lane);
+    if (owner == NULL || ph_lane_is_given_up(owner) || request.count < 2) {
+        return;
+    }
+    acting->deadline_ms = ph_lane_now_ms() + PATIENCE_MS;
+    const int result = await_answer(acting, owner, &request, err);
+    for (size_t i = 0; i < request.count; i++) {
+        results[places[i]] = result != PH_OK ? result : request.results[i] == PH_OK ? PH_OK : AGAIN;
+    }
+}
+
+static void ask_owners(struct acting *acting, const struct ph_uuid *ids, size_t count, int *results,
+                       struct ph_error *err)
+{
+    struct ph_lane_message messages[PH_LANE_BATCH];
+    struct ph_error ignored = {0}; /* the single requests report it */
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    if (ph_lanes_read(acting->journal->db, &acting->lanes, &ignored) == PH_OK &&
+        ph_lane_messages_read(acting->journal->db, ids, count, &arena, messages, &ignored) == PH_OK) {
+        for (size_t i = 0; i < count; i++) {
+            if (messages[i].exists) {
+                ask_for_group(acting, messages, i, count, results, err);
+            }
+        }
+    }
+    ph_arena_fini(&arena);
+}
+
+void ph_lane_act_each(struct ph_journal *base, const struct ph_uuid *ids, size_t count,
+                      enum ph_queue_action action, int *out_results, struct ph_error *err)
+{
+    struct acting acting = {.journal = (struct ph_lane_journal *)base, .action = action};
+    for (size_t i = 0; i < count; i++) {
+        out_results[i] = AGAIN;
+    }
+    for (size_t at = 0; count > 1 && at < count; at += PH_LANE_BATCH) {
+        ask_owners(&acting, ids + at, ph_lane_batch_size(at, count), out_results + at, err);
+    }
+    ph_array_fini(&acting.lanes.all);
+    for (size_t i = 0; i < count; i++) {
+        if (out_results[i] == AGAIN) {
+            out_results[i] = ph_lane_act(base, &ids[i], action, err);
+        }
+    }
 }

@@ -169,11 +169,13 @@ int ph_lane_act_here(struct ph_lane_journal *journal, const struct ph_uuid *id, 
 /* A request to the server of another lane. */
 struct ph_lane_request {
     struct ph_uuid lane;
-    struct ph_uuid message;
     enum ph_queue_action action;
+    size_t count;
+    struct ph_uuid messages[PH_LANE_BATCH];
     struct ph_uuid id; /* set by ph_lane_request_post */
     bool is_answered;
-    struct ph_error answer;
+    int results[PH_LANE_BATCH];
+    struct ph_error reason; /* of the last failure */
 };
 int ph_lane_request_post(struct ph_lane_journal *journal, struct ph_lane_request *request,
                          struct ph_error *err) PH_MUST_USE;
@@ -183,6 +185,8 @@ int ph_lane_request_poll(struct ph_lane_journal *journal, struct ph_lane_request
 
 int ph_lane_act(struct ph_journal *base, const struct ph_uuid *id, enum ph_queue_action action,
                 struct ph_error *err);
+void ph_lane_act_each(struct ph_journal *base, const struct ph_uuid *ids, size_t count,
+                      enum ph_queue_action action, int *out_results, struct ph_error *err);
 
 /* ---- takeover.c and checkpoint.c: on the maintenance thread ---- */
 

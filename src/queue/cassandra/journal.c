@@ -202,6 +202,7 @@ static const struct ph_journal_ops ops = {
     .list = ph_lane_list,
     .get = ph_lane_get,
     .act = ph_lane_act,
+    .act_each = ph_lane_act_each,
 };
 
 int ph_cassandra_journal_open(struct ph_queue *queue, const struct ph_queue_options *options,

@@ -9,10 +9,10 @@
 enum {
     BUSY_POLL_MS = 5, /* a command usually acts on many messages in a row */
     BUSY_FOR_MS = 500,
-    REQUESTS_PER_STEP = 64,
 };
 
-enum { COLUMN_ID, COLUMN_MESSAGE, COLUMN_ACTION, COLUMN_RESULT, COLUMN_REASON };
+/* `results` has a byte for each message: its negated error class. */
+enum { COLUMN_ID, COLUMN_MESSAGES, COLUMN_ACTION, COLUMN_RESULTS, COLUMN_REASON };
 
 static int list_after(struct ph_db *db, const struct ph_uuid *lane, const struct ph_uuid *after,
                       struct ph_rows **out_rows, struct ph_error *err)
@@ -35,9 +35,22 @@ int ph_lane_request_post(struct ph_lane_journal *journal, struct ph_lane_request
     }
     request->id = ph_uuid_gen_next(&ids);
     ph_uuid_gen_fini(&ids);
-    return ph_lane_write(journal->db, err, PH_STMT_LANE_REQUEST_PUT, ph_uuid_value(&partition),
-                         ph_uuid_value(&request->id), ph_uuid_value(&request->message),
-                         ph_i64(request->action));
+    return ph_lane_write(
+        journal->db, err, PH_STMT_LANE_REQUEST_PUT, ph_uuid_value(&partition), ph_uuid_value(&request->id),
+        ph_blob(ph_bytes_of(request->messages, request->count * sizeof request->messages[0])),
+        ph_i64(request->action));
+}
+
+static void take_answer(const struct ph_rows *rows, struct ph_bytes results, struct ph_lane_request *request)
+{
+    struct ph_bytes reason = PH_BYTES("");
+    (void)ph_row_bytes(rows, COLUMN_REASON, &reason);
+    snprintf(request->reason.text, sizeof request->reason.text, "%.*s", (int)reason.len,
+             (const char *)reason.ptr);
+    for (size_t i = 0; i < request->count; i++) {
+        request->results[i] = i < results.len ? -(int)results.ptr[i] : PH_ECORRUPT;
+    }
+    request->is_answered = true;
 }
 
 int ph_lane_request_poll(struct ph_lane_journal *journal, struct ph_lane_request *request,
@@ -52,16 +65,13 @@ int ph_lane_request_poll(struct ph_lane_journal *journal, struct ph_lane_request
     struct ph_uuid later = {0};
     while (!request->is_answered && (result = ph_rows_next(rows, err)) == 1) {
         struct ph_uuid id;
-        int64_t code;
-        struct ph_bytes reason = PH_BYTES("");
-        if (!ph_row_uuid(rows, COLUMN_ID, &id) || !ph_row_i64(rows, COLUMN_RESULT, &code)) {
+        struct ph_bytes results;
+        if (!ph_row_uuid(rows, COLUMN_ID, &id) || !ph_row_bytes(rows, COLUMN_RESULTS, &results)) {
             continue;
         }
         later = id;
         if (ph_uuid_eq(&id, &request->id)) {
-            (void)ph_row_bytes(rows, COLUMN_REASON, &reason);
-            (void)ph_fail(&request->answer, (int)code, "%.*s", (int)reason.len, (const char *)reason.ptr);
-            request->is_answered = true;
+            take_answer(rows, results, request);
         }
     }
     ph_rows_end(&rows);
@@ -91,41 +101,57 @@ int ph_lane_act_here(struct ph_lane_journal *journal, const struct ph_uuid *id, 
     return is_member ? ph_lane_messages_delete(journal->db, id, 1, NULL, err) : result;
 }
 
-static int read_requests(struct ph_lane_journal *journal, struct ph_lane_request *requests, size_t *out_count,
-                         struct ph_error *err)
+/* Returns false for a row that is not a valid request. */
+static bool read_request(const struct ph_rows *rows, struct ph_lane_request *request)
+{
+    struct ph_bytes messages;
+    int64_t action;
+    if (!ph_row_bytes(rows, COLUMN_MESSAGES, &messages) || !ph_row_i64(rows, COLUMN_ACTION, &action) ||
+        messages.len > sizeof request->messages || action < 0 || action > PH_QUEUE_CANCEL) {
+        return false;
+    }
+    memcpy(request->messages, messages.ptr, messages.len);
+    request->count = messages.len / sizeof request->messages[0];
+    request->action = (enum ph_queue_action)action;
+    return true;
+}
+
+static int answer(struct ph_lane_journal *journal, const struct ph_rows *rows, struct ph_error *err)
+{
+    struct ph_lane_request request = {0};
+    (void)ph_row_uuid(rows, COLUMN_ID, &request.id);
+    if (!read_request(rows, &request)) {
+        (void)ph_fail(&request.reason, PH_ECORRUPT, "the message's server does not understand the request");
+    } else if (request.count == 1) {
+        request.results[0] = ph_lane_act_here(journal, &request.messages[0], request.action, &request.reason);
+    } else {
+        ph_queue_act_each_owned(journal->queue, request.messages, request.count, request.action,
+                                request.results, &request.reason);
+    }
+    journal->last_request = request.id;
+    journal->last_request_ms = ph_lane_now_ms();
+    uint8_t results[PH_LANE_BATCH] = {0};
+    for (size_t i = 0; i < request.count; i++) {
+        results[i] = (uint8_t)-request.results[i];
+    }
+    const struct ph_uuid partition = ph_lane_segment(&journal->request_lane, PH_LANE_REQUESTS);
+    return ph_lane_write(journal->db, err, PH_STMT_LANE_REQUEST_ANSWER, ph_uuid_value(&partition),
+                         ph_uuid_value(&request.id), ph_blob(ph_bytes_of(results, request.count)),
+                         ph_text_str(request.reason.text));
+}
+
+static int answer_all(struct ph_lane_journal *journal, struct ph_error *err)
 {
     struct ph_rows *rows = NULL;
     int result = list_after(journal->db, &journal->request_lane, &journal->last_request, &rows, err);
     if (result != PH_OK) {
         return result;
     }
-    while (*out_count < REQUESTS_PER_STEP && (result = ph_rows_next(rows, err)) == 1) {
-        struct ph_lane_request *request = &requests[*out_count];
-        int64_t action;
-        if (ph_row_uuid(rows, COLUMN_ID, &request->id) &&
-            ph_row_uuid(rows, COLUMN_MESSAGE, &request->message) &&
-            ph_row_i64(rows, COLUMN_ACTION, &action)) {
-            request->action = (enum ph_queue_action)action;
-            *out_count += 1;
-        }
+    while (result == PH_OK && (result = ph_rows_next(rows, err)) == 1) {
+        result = answer(journal, rows, err);
     }
     ph_rows_end(&rows);
-    return result < 0 ? result : PH_OK;
-}
-
-static int answer(struct ph_lane_journal *journal, const struct ph_lane_request *request,
-                  struct ph_error *err)
-{
-    const struct ph_uuid partition = ph_lane_segment(&journal->request_lane, PH_LANE_REQUESTS);
-    struct ph_error reason = {0};
-    const int code = (unsigned)request->action <= PH_QUEUE_CANCEL
-                         ? ph_lane_act_here(journal, &request->message, request->action, &reason)
-                         : ph_fail(&reason, PH_EINVALID, "the message's server does not know this action");
-    journal->last_request = request->id;
-    journal->last_request_ms = ph_lane_now_ms();
-    return ph_lane_write(journal->db, err, PH_STMT_LANE_REQUEST_ANSWER, ph_uuid_value(&partition),
-                         ph_uuid_value(&request->id), ph_i64(code),
-                         ph_text_str(code == PH_OK ? "" : reason.text));
+    return result;
 }
 
 unsigned ph_lane_requests_step(struct ph_lane_journal *journal)
@@ -138,14 +164,8 @@ unsigned ph_lane_requests_step(struct ph_lane_journal *journal)
         journal->request_lane = lane;
         journal->last_request = ph_uuid_bound(0, false);
     }
-    struct ph_lane_request requests[REQUESTS_PER_STEP];
     struct ph_error err = {0};
-    size_t count = 0;
-    int result = read_requests(journal, requests, &count, &err);
-    for (size_t i = 0; i < count && result == PH_OK; i++) {
-        result = answer(journal, &requests[i], &err);
-    }
-    if (result != PH_OK) {
+    if (answer_all(journal, &err) != PH_OK) {
         ph_lane_complain(journal, "request", &err);
         return journal->tick_ms;
     }
