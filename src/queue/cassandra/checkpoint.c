@@ -188,10 +188,11 @@ static int sweep(struct ph_lane_journal *journal, const struct ph_lane *lane, bo
         struct ph_lane_message messages[PH_LANE_BATCH];
         const size_t count = ph_lane_batch_size(at, pending.all.count);
         ph_arena_reset(&arena);
-        result =
-            ph_lane_pause(&journal->maintenance, 0)
-                ? ph_lane_messages_read(journal->db, pending.all.items + at, count, &arena, messages, err)
-                : ph_fail(err, PH_EUNAVAILABLE, "the server is stopping");
+        if (!ph_lane_pause(&journal->maintenance, 0)) {
+            result = ph_fail(err, PH_EUNAVAILABLE, "the server is stopping");
+            break;
+        }
+        result = ph_lane_messages_read(journal->db, pending.all.items + at, count, &arena, messages, err);
         for (size_t i = 0; i < count && result == PH_OK; i++) {
             if (!messages[i].exists) {
                 ph_array_push(&unwanted.all, messages[i].id);
