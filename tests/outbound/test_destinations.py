@@ -119,11 +119,12 @@ def test_concurrency_grows_to_the_limit(make_sender, make_sink):
 
 def test_a_server_that_limits_connections_gets_all_mail(make_sender, make_postfix):
     remote = make_postfix(smtpd_client_connection_count_limit=2, smtpd_client_event_limit_exceptions="")
-    server = make_sender(relay=f"{remote.host}:25", outbound={"transaction_recipients": 1})
+    server = make_sender(relay=f"{remote.host}:25", outbound={"transaction_recipients": 1, "destination_connections": 6})
     submit(server, [f"user{n}@example.net" for n in range(40)])
     remote.wait(40)
     assert outcomes(server, "deferred") == []
-    assert 1 <= connects(server, "failed") <= 8
+    # The five initial connections can be refused before the first handshake, and those added until the next refusal arrives.
+    assert 1 <= connects(server, "failed") <= 5 + 6
     assert "421" in server.events("outbound-connect-failed")[0]["reason"]
 
 
