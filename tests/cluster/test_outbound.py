@@ -29,6 +29,10 @@ def command(server, *words):
     return json.loads(server.cli("--json", "queue", *words).stdout)
 
 
+def ids_at(server):
+    return {message["id"] for message in command(server, "list")}
+
+
 def wait(condition):
     return until(lambda: condition() or time.sleep(0.2), WAIT_SECONDS)
 
@@ -107,9 +111,12 @@ def kill_under_load(run, victim, heir):
 
 
 def lose_a_datacenter(run, lost, heir):
+    wait(lambda: not ids_at(lost))
     run.deferring.start("-r", "RCPT")
     replicated = run.send(lost, "replicated", 5, [DEFERRED])
-    wait(lambda: len(command(heir, "list")) >= len(replicated))
+    replicated_ids = ids_at(lost)
+    assert len(replicated_ids) >= len(replicated)
+    wait(lambda: ids_at(heir) >= replicated_ids)
     run.cluster.cut()
     run.send(lost, "unreplicated", 1, [DEFERRED])
     sent = run.send(heir, "cut-dc1", 5) + run.send(lost, "cut-dc2", 5)
@@ -127,7 +134,7 @@ def lose_a_datacenter(run, lost, heir):
     # The datacenter returns. Its server sends what the other one never received, and nothing else.
     run.cluster.heal()
     run.cluster.settle()
-    wait(lambda: not run.cluster.rows("SELECT host_id FROM system_views.pending_hints") and len(command(lost, "list")) < len(replicated))
+    wait(lambda: not run.cluster.rows("SELECT host_id FROM system_views.pending_hints") and not ids_at(lost) & replicated_ids)
     lost.start()
 
 
