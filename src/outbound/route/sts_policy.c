@@ -44,7 +44,7 @@ bool ph_sts_record_parse(struct ph_bytes text, char out_id[PH_STS_ID_MAX])
     return true;
 }
 
-/* Of a repeated field, only the first counts. */
+/* If a field is repeated, the first value applies. */
 static struct ph_bytes first_value(struct ph_bytes text, struct ph_bytes name)
 {
     for (struct ph_bytes value; text.len > 0;) {
