@@ -21,14 +21,16 @@ trouble = []
 with sync_playwright() as playwright:
     browser = playwright.chromium.launch(executable_path="/usr/bin/chromium", args=["--no-sandbox"])
     page = browser.new_page(viewport={"width": 1200, "height": 800})
-    page.on("console", lambda message: trouble.append(message.text) if message.type == "error" else None)
+    page.on("console", lambda message: trouble.append(message.text) if message.type == "error" and "401" not in message.text else None)
+    # The wrong token causes several 401 replies, and some can arrive late. Any other is an error.
+    page.on("response", lambda response: trouble.append(f"401 for {response.url}")
+            if response.status == 401 and response.request.headers.get("authorization") != "Bearer posthouse_wrong" else None)
     page.on("pageerror", lambda error: trouble.append(str(error)))
 
     page.goto(address)
     page.get_by_label("Token").fill("posthouse_wrong")
     page.keyboard.press("Enter")
     expect(page.get_by_role("status")).to_contain_text("unknown token")
-    trouble.clear()  # the browser tells of the 401
     page.get_by_label("Token").fill(token)
     page.keyboard.press("Enter")
     expect(page.get_by_role("heading", name="Overview")).to_be_visible()

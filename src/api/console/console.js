@@ -65,7 +65,7 @@ async function show(keepsFocus = false) {
   const name = decodeURIComponent(pattern.exec(location.hash)?.[1] ?? "");
   try {
     const content = await make({ again, go, name, stopped });
-    if (number !== shown) return;
+    if (stopped()) return;
     parts.hidden = leave.hidden = false;
     view.replaceChildren(...content.filter((one) => one !== null));
     document.title = `${view.querySelector("h1").textContent} · Posthouse`;

@@ -16,6 +16,7 @@ export class Problem extends Error {
 }
 
 async function request(method, path, body) {
+  if (!token.get()) throw new Problem(401, ""); // signed out while a view was loading
   const headers = { Authorization: `Bearer ${token.get()}` };
   const response = await fetch(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) });
   if (response.ok || response.status === 503) return response;
