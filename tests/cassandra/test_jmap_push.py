@@ -13,7 +13,7 @@ PASSWORD = "correct-horse-battery"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in ("lmtp", "jmap")]
 
 
-@pytest.mark.parametrize("profile", ["lwt-free", "lwt"])
+@pytest.mark.parametrize("profile", ["lwt-free", pytest.param("lwt", marks=pytest.mark.long)])
 def test_what_another_server_did_is_pushed_too(make_keyspace, profile):
     settings = make_keyspace(profile=profile)
     one, other, silent = (Server(settings, listeners=LISTENERS) for _ in range(3))

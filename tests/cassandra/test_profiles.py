@@ -494,6 +494,7 @@ def imported(server, maildir, uids):
     return account
 
 
+@pytest.mark.long
 def test_uids_that_were_imported_into_lwt_free_are_not_given_again(moving, tmp_path):
     """Both ways in one test: what was just imported has to wait for a minute."""
     ways = []
