@@ -2,7 +2,7 @@
 /*
  * The resolver on libunbound. One thread makes all calls into the library, so only its inbox needs a lock.
  *
- * There are two contexts: one validates and one does not. Behind a forwarder that strips signatures, or on a network
+ * There are two contexts: one validates and one does not. With a forwarder that strips signatures, or on a network
  * without the signed root, every answer is bogus. In mode `auto` the first lookup therefore waits for a probe, which
  * validates the keys of the trust anchor's zone. If the probe fails, lookups use the plain context, and the probe is repeated.
  * After one success validation stays on, so that an attacker cannot turn it off by failing a later probe.

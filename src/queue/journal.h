@@ -2,8 +2,8 @@
 /*
  * The interface between the schedule in memory (queue/queue.h) and the engine that makes it durable.
  *
- * The journal stores snapshots. A snapshot is the whole state of one message, encoded by queue/record.h. Of two snapshots
- * of a message the higher version wins, and a removal wins over every snapshot. The queue has at most one update or removal
+ * The journal stores snapshots. A snapshot is the whole state of one message, encoded by queue/record.h. The snapshot
+ * with the highest version wins, and a removal wins over every snapshot. The queue has at most one update or removal
  * of a message in flight. It submits the plans itself, and after a failure builds a new plan with the current state.
  *
  * Threads: any. The queue holds no lock while it calls the journal.

@@ -12,7 +12,7 @@ bool ph_router_allows(const struct ph_router_options *options, const struct ph_a
 }
 
 /* Asks the routing table, because the service may not list interfaces, and because addresses come and go. Connecting a UDP
- * socket sends nothing. IPv6 chooses a local destination as the source by itself; IPv4 refuses a source that is not local. */
+ * socket sends nothing. IPv6 chooses a local destination as the source address; IPv4 refuses a source that is not local. */
 static bool is_local(const struct ph_address *address)
 {
     union {

@@ -41,7 +41,7 @@ struct ph_route_waiter {
     void *ctx;
 };
 
-/* One search for a route, shared by all callers that need it meanwhile. */
+/* One search for a route, shared by all concurrent callers. */
 struct ph_route_lookup {
     struct ph_map_node node;
     char key[PH_ROUTE_LOOKUP_KEY_MAX];

@@ -82,7 +82,7 @@ static struct curl_slist *pin_addresses(const struct transfer *transfer)
     return list;
 }
 
-/* libcurl follows no redirect unless it is told to. */
+/* libcurl follows no redirect by default. */
 static bool begin(struct ph_sts_fetcher *fetcher, struct transfer *transfer)
 {
     char url[PH_HOST_NAME_MAX + 64];

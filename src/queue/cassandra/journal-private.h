@@ -125,7 +125,7 @@ bool ph_lane_has_lease(struct ph_lane_journal *journal);
 bool ph_lane_is_owned(struct ph_lane_journal *journal, struct ph_uuid *out_lane);
 /* Reads all lanes. PH_EUNAVAILABLE if they show that this process has lost its own, which is then fenced. */
 int ph_lane_verify(struct ph_lane_journal *journal, struct ph_lanes *lanes, struct ph_error *err) PH_MUST_USE;
-/* Reports whether this process has watched LANE's heartbeat stand still for long enough. The caller holds the lock. */
+/* Reports whether this process has seen no change in LANE's heartbeat for long enough. The caller holds the lock. */
 bool ph_lane_is_silent(const struct ph_lane_journal *journal, const struct ph_lane *lane);
 
 /* ---- members.c; the caller holds the lock ---- */

@@ -20,7 +20,7 @@ static struct ph_uuid instance_of(const struct ph_lane_journal *journal)
 
 /* ---- The lease; the caller holds the lock ---- */
 
-/* Checks the wall clock too, because the monotonic clock stands still while the machine is suspended. */
+/* Checks the wall clock too, because the monotonic clock stops while the machine is suspended. */
 static bool is_lease_valid(const struct ph_lane_journal *journal)
 {
     const struct ph_clock *clock = &ph_clock_system;
