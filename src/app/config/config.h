@@ -54,6 +54,7 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     X(PH_CONFIG_IP_ALL, "all") X(PH_CONFIG_IP_V4, "ipv4") X(PH_CONFIG_IP_V6, "ipv6")
 #define PH_CONFIG_CHOICES_quota_reply(X) \
     X(PH_CONFIG_QUOTA_TEMPORARY, "temporary") X(PH_CONFIG_QUOTA_PERMANENT, "permanent")
+#define PH_CONFIG_CHOICES_separator(X) X(PH_CONFIG_SEPARATOR_DOT, ".") X(PH_CONFIG_SEPARATOR_SLASH, "/")
 #define PH_CONFIG_CHOICES_page_bytes(X) \
     X(PH_CONFIG_PAGE_1024, "1024") X(PH_CONFIG_PAGE_2048, "2048") X(PH_CONFIG_PAGE_4096, "4096")
 #define PH_CONFIG_CHOICES_store_engine(X) \
@@ -84,6 +85,7 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     SET(tls_level)                 \
     SET(ip_versions)               \
     SET(page_bytes)                \
+    SET(separator)                 \
     SET(seccomp) SET(store_engine) SET(content) SET(cassandra_profile) SET(jmap_push) SET(quota_reply)
 
 #define PH_CONFIG_ENUM_NAME(name, text) name,
