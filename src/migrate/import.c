@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "base/mem.h"
+#include "mailbox/name.h"
 #include "migrate/import_wire.h"
 
 /* A batch is one plan: enough of them that the sync is shared, few enough that deliveries do not wait long. */
@@ -289,6 +290,29 @@ static void report_suffix(const struct import *import, const struct ph_folder_na
     import->listener->problem(import->listener->ctx, name->path[0] == '\0' ? "INBOX" : name->path, text);
 }
 
+/* Subscribes to MAILBOX and its parents where they do not exist yet. This precedes their creation, so that an interrupted import
+ * leaves none of them hidden. An empty account can already have an INBOX, so that is always subscribed to. */
+static int subscribe_to_new(const struct import *import, struct ph_bytes mailbox, struct ph_error *err)
+{
+    const struct ph_import_target *target = import->target;
+    bool exists = false;
+    int result = PH_OK;
+    for (size_t len = mailbox.len; result == PH_OK && !exists && len > 0; len--) {
+        if (len < mailbox.len && mailbox.ptr[len] != PH_MAILBOX_DELIMITER) {
+            continue;
+        }
+        const struct ph_bytes name = ph_bytes_first(mailbox, len);
+        bool has_origin = false;
+        if (!ph_mailbox_name_is_inbox(name)) {
+            result = target->probe(target->ctx, name, 0, &exists, &has_origin, err);
+        }
+        if (result == PH_OK && !exists) {
+            result = target->subscribe(target->ctx, name, err);
+        }
+    }
+    return result;
+}
+
 static int run_folder(struct import *import, const struct ph_source_folder *folder, struct ph_error *err)
 {
     const struct ph_folder_name *name =
@@ -310,7 +334,12 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
     }
     bool keeps_uids = false;
     struct ph_error trouble_of = {0};
-    int result = import->target->begin(import->target->ctx, &import->folder, &keeps_uids, &trouble_of);
+    int result = import->options->is_dry || ph_source_has_subscriptions(import->source)
+                     ? PH_OK
+                     : subscribe_to_new(import, import->folder.mailbox, &trouble_of);
+    if (result == PH_OK) {
+        result = import->target->begin(import->target->ctx, &import->folder, &keeps_uids, &trouble_of);
+    }
     if (result == PH_EINVALID) {
         /* A name that is none here: the other folders are not to suffer. */
         char where[512];

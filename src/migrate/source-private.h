@@ -25,7 +25,8 @@ struct ph_source {
     struct ph_message_sink sink;
     struct ph_folder_names names; /* filled when the source is opened */
     uint64_t count;
-    bool has_left_out; /* a folder or a message, and said so */
+    bool has_left_out;        /* a folder or a message, and said so */
+    bool lacks_subscriptions; /* the format can have a subscription list, but this source has none */
 };
 
 /* FD is open on PATH. */

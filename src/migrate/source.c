@@ -171,6 +171,11 @@ void ph_source_want(struct ph_source *source, size_t index)
     source->kind->want(source, index);
 }
 
+bool ph_source_has_subscriptions(const struct ph_source *source)
+{
+    return source->kind->next_subscription != NULL && !source->lacks_subscriptions;
+}
+
 int ph_source_next_subscription(struct ph_source *source, struct ph_bytes *out_name, struct ph_error *err)
 {
     return source->kind->next_subscription == NULL ? 0

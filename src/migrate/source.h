@@ -91,6 +91,8 @@ int ph_source_next_listed(struct ph_source *source, struct ph_source_message *ou
 /* INDEX of those that were listed since the last ph_source_next_message, from 0, ascending. */
 void ph_source_want(struct ph_source *source, size_t index);
 
+/* Tests whether the source has a subscription list. Without one, an import subscribes to the mailboxes that it creates. */
+bool ph_source_has_subscriptions(const struct ph_source *source);
 /* The next name that the user has subscribed to, as a folder's; 0: no more. */
 int ph_source_next_subscription(struct ph_source *source, struct ph_bytes *out_name,
                                 struct ph_error *err) PH_MUST_USE;

@@ -396,9 +396,11 @@ static int next_message(struct ph_source *source, struct ph_source_message *out_
 static void read_subscriptions(struct maildir *maildir)
 {
     static const char *const names[] = {"subscriptions", "courierimapsubscribed"};
+    maildir->source.lacks_subscriptions = true;
     for (unsigned i = 0; i < 2 && maildir->subscribed.len == 0; i++) {
         struct ph_error trouble = {0};
         int result = ph_files_read(maildir->tree.root, names[i], &maildir->subscribed, &trouble);
+        maildir->source.lacks_subscriptions &= result != PH_OK;
         if (result != PH_OK && result != PH_ENOTFOUND) {
             ph_source_problem(&maildir->source, names[i], &trouble);
             ph_buf_clear(&maildir->subscribed);
