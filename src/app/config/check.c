@@ -252,6 +252,31 @@ void ph_config_check(struct ph_config_document *document)
 
 /* ---- Completing ---- */
 
+/* Defaults that differ from those of level 0, in ascending order of level. */
+static const struct {
+    unsigned level;
+    const char *key; /* the name must be unique among all sections */
+    const char *fallback;
+} later_defaults[] = {
+    {1, "upload_status", "200"},
+};
+
+static const char *fallback_at_level(struct ph_config_document *document, const struct ph_config_key *key)
+{
+    const char *fallback = key->fallback;
+    int node = ph_config_node_get(document, PH_CONFIG_ROOT_NODE, "compatibility_level");
+    uint64_t level = 0;
+    if (node == 0 || !ph_bytes_to_u64(ph_config_node_text(document, node), &level)) {
+        return fallback;
+    }
+    for (size_t i = 0; i < sizeof later_defaults / sizeof later_defaults[0]; i++) {
+        if (later_defaults[i].level <= level && strcmp(later_defaults[i].key, key->name) == 0) {
+            fallback = later_defaults[i].fallback;
+        }
+    }
+    return fallback;
+}
+
 /* Adds a node with the default of KEY. Every default is chosen here, so this is where one may depend on
  * compatibility_level (see PH_CONFIG_LEVEL_NEWEST). That key is the first of the table and is completed first. */
 static int default_of(struct ph_config_document *document, const struct ph_config_key *key)
@@ -274,7 +299,7 @@ static int default_of(struct ph_config_document *document, const struct ph_confi
         }
         return ph_config_node_add_text(document, ph_bytes_str(name));
     }
-    return ph_config_node_add_text(document, ph_bytes_str(key->fallback));
+    return ph_config_node_add_text(document, ph_bytes_str(fallback_at_level(document, key)));
 }
 
 static void complete_section(struct ph_config_document *document, const struct ph_config_section *section,

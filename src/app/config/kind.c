@@ -176,6 +176,27 @@ static bool is_domain_pattern(struct ph_bytes text)
     return ph_domain_pattern_parse(text, &pattern);
 }
 
+/* Accepts any scheme, because browser extensions and packaged applications have their own. */
+static bool is_origin(struct ph_bytes text)
+{
+    size_t colon = ph_bytes_find(text, ':');
+    struct ph_bytes rest = ph_bytes_from(text, colon);
+    if (!is_hostname(ph_bytes_first(text, colon)) || !ph_bytes_starts(rest, PH_BYTES("://"))) {
+        return false;
+    }
+    rest = ph_bytes_from(rest, 3);
+    rest.len -= rest.len > 0 && rest.ptr[rest.len - 1] == '/' ? 1 : 0;
+    return is_node(rest);
+}
+
+static bool is_contact(struct ph_bytes text)
+{
+    bool is_uri = (ph_bytes_starts(text, PH_BYTES("mailto:")) && is_mailbox(ph_bytes_from(text, 7))) ||
+                  ph_bytes_starts(text, PH_BYTES("https://"));
+    return text.len == 0 || (is_uri && text.len > 8 && text.len <= 500 && is_printable(text) &&
+                             ph_bytes_find(text, ' ') == text.len);
+}
+
 static const struct {
     bool (*is_valid)(struct ph_bytes text);
     const char *what;
@@ -201,6 +222,8 @@ static const struct {
     [PH_CONFIG_KIND_DOMAINS] = {is_domain_pattern,
                                 "a domain such as example.org, .example.org for its subdomains, or \"*\""},
     [PH_CONFIG_KIND_PERCENT] = {is_percent, "a percentage from 1 to 100"},
+    [PH_CONFIG_KIND_ORIGIN] = {is_origin, "an origin such as https://webmail.example.org, without a path"},
+    [PH_CONFIG_KIND_CONTACT] = {is_contact, "a URI such as mailto:postmaster@example.org, or \"\""},
 };
 
 bool ph_config_kind_has(enum ph_config_kind kind, struct ph_bytes text)

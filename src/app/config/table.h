@@ -38,6 +38,8 @@ enum ph_config_kind {
     PH_CONFIG_KIND_RESOLVER,  /* IP, IP:PORT, [IPv6]:PORT */
     PH_CONFIG_KIND_DOMAINS,   /* example.org, .example.org, or an asterisk */
     PH_CONFIG_KIND_PERCENT,   /* 1 to 100 */
+    PH_CONFIG_KIND_ORIGIN,    /* SCHEME://HOST, with an optional port */
+    PH_CONFIG_KIND_CONTACT,   /* a mailto: or https: URI, or nothing */
 };
 
 struct ph_config_section;
