@@ -22,6 +22,16 @@ static bool read_literal(struct ph_bytes line, struct ph_imap_literal *out_liter
     return ph_bytes_to_u64(number, &out_literal->len) && out_literal->len <= INT64_MAX;
 }
 
+struct ph_bytes ph_imap_frame_text(struct ph_bytes framed, size_t scanned)
+{
+    framed.len -= framed.len > scanned && framed.ptr[framed.len - 1] == '\n';
+    framed.len -= framed.len > scanned && framed.ptr[framed.len - 1] == '\r';
+    while (framed.len > scanned && framed.ptr[framed.len - 1] == ' ') {
+        framed.len--;
+    }
+    return framed;
+}
+
 enum ph_imap_frame ph_imap_frame(struct ph_bytes input, size_t max, size_t *scanned,
                                  struct ph_imap_literal *out_literal, size_t *out_len)
 {
@@ -38,11 +48,10 @@ enum ph_imap_frame ph_imap_frame(struct ph_bytes input, size_t max, size_t *scan
     if (*out_len > max) {
         return PH_IMAP_FRAME_TOO_LONG;
     }
-    struct ph_bytes line = ph_bytes_first(rest, end);
-    if (end == 0 || line.ptr[end - 1] != '\r' || ph_bytes_find(line, '\0') < end) {
+    struct ph_bytes line = ph_imap_frame_text(ph_bytes_first(rest, end + 1), 0);
+    if (ph_bytes_find(line, '\0') < line.len) {
         return PH_IMAP_FRAME_BAD_LINE;
     }
-    line.len--;
     if (read_literal(line, out_literal)) {
         out_literal->at = *out_len;
         return PH_IMAP_FRAME_LITERAL;

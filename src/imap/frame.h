@@ -13,9 +13,9 @@
 enum ph_imap_frame {
     PH_IMAP_FRAME_NEEDS_MORE,
     PH_IMAP_FRAME_LITERAL,  /* a line ends in a literal's length: see struct ph_imap_literal */
-    PH_IMAP_FRAME_READY,    /* out_len octets, the last CRLF among them */
+    PH_IMAP_FRAME_READY,    /* out_len octets, including the last CRLF or bare LF */
     PH_IMAP_FRAME_TOO_LONG, /* no end within MAX octets */
-    PH_IMAP_FRAME_BAD_LINE, /* a LF without CR, or a NUL, in a line that ends at out_len */
+    PH_IMAP_FRAME_BAD_LINE, /* a NUL in a line that ends at out_len */
 };
 
 struct ph_imap_literal {
@@ -29,5 +29,9 @@ struct ph_imap_literal {
  * takes the literal by setting it to literal.at + literal.len, once it has decided that so much may come. */
 enum ph_imap_frame ph_imap_frame(struct ph_bytes input, size_t max, size_t *scanned,
                                  struct ph_imap_literal *out_literal, size_t *out_len);
+
+/* Returns FRAMED without its line ending (CRLF or LF) and the spaces before that. The first SCANNED bytes always stay:
+ * they end with a literal, whose last byte may be a space or CR. */
+struct ph_bytes ph_imap_frame_text(struct ph_bytes framed, size_t scanned);
 
 #endif

@@ -68,9 +68,22 @@ static enum ph_step end_line(struct ph_conn *conn, struct ph_imap_session *sessi
     return session->hangs_up ? PH_STEP_CLOSE : PH_STEP_AGAIN;
 }
 
+/* Answers the first command that enables CONDSTORE while a mailbox is selected (RFC 7162 section 3.1). */
+static void put_owed_modseq(struct ph_buf *out, struct ph_imap_session *session)
+{
+    if (session->owes_modseq && session->view != NULL) {
+        struct ph_view_status status;
+        ph_view_status(session->view, &status);
+        ph_buf_printf(out, "* OK [HIGHESTMODSEQ %llu] Highest mod-sequence\r\n",
+                      (unsigned long long)status.highest_modseq);
+    }
+    session->owes_modseq = false;
+}
+
 enum ph_step ph_imap_put_ending(struct ph_conn *conn, struct ph_imap_session *session)
 {
     struct ph_buf *out = ph_conn_out(conn);
+    put_owed_modseq(out, session);
     ph_buf_bytes(out, session->command == NULL ? PH_BYTES("*") : session->command->tag);
     ph_buf_str(out, session->ending_status);
     return ph_imap_put_long(conn, session, session->ending, end_line);
@@ -82,6 +95,9 @@ static enum ph_step end(struct ph_conn *conn, struct ph_imap_session *session, c
     session->ending_status = status;
     session->ending = text;
     session->has_failed = status[1] != 'O';
+    if (status[1] != 'B' && session->state != PH_IMAP_NOT_AUTHENTICATED) {
+        session->error_count = 0;
+    }
     return ph_imap_news_before_ending(conn, session);
 }
 

@@ -20,6 +20,8 @@ enum {
     LOGIN_TIMEOUT_MS = 60 * 1000,
     LOGIN_TIMEOUTS = 3, /* as long a connection may last on which nobody logs in */
     LOGIN_COMMAND_MAX = 16 * 1024,
+    /* RFC 2971 section 3.3 allows 30 fields of 30 + 1024 bytes, and quoting can double them. */
+    ID_COMMAND_MAX = 63 * 1024,
     ARENA_BYTES = 1024,
 };
 
@@ -246,10 +248,22 @@ static bool take_literal(struct ph_conn *conn, struct ph_imap_session *session, 
     return true;
 }
 
+/* Returns the length limit of the command at the start of INPUT. */
+static size_t command_max(const struct ph_imap_session *session, struct ph_bytes input)
+{
+    struct ph_imap_reader reader;
+    struct ph_bytes start = ph_bytes_first(input, (size_t)2 * PH_IMAP_TAG_MAX);
+    ph_imap_reader_init(&reader, ph_bytes_from(start, ph_bytes_find(start, ' ')), NULL, false);
+    if (ph_imap_take(&reader, ' ') && ph_bytes_istarts(reader.rest, PH_BYTES("ID "))) {
+        return ID_COMMAND_MAX;
+    }
+    return session->state == PH_IMAP_NOT_AUTHENTICATED ? LOGIN_COMMAND_MAX : PH_IMAP_COMMAND_MAX;
+}
+
 static enum ph_step command_input(struct ph_conn *conn, struct ph_imap_session *session,
                                   struct ph_bytes input, size_t *out_consumed)
 {
-    size_t max = session->state == PH_IMAP_NOT_AUTHENTICATED ? LOGIN_COMMAND_MAX : PH_IMAP_COMMAND_MAX;
+    size_t max = command_max(session, input);
     for (;;) {
         struct ph_imap_literal literal;
         size_t len = 0;
@@ -262,17 +276,19 @@ static enum ph_step command_input(struct ph_conn *conn, struct ph_imap_session *
         case PH_IMAP_FRAME_BAD_LINE:
             *out_consumed = len;
             begin_next(session);
-            return ph_imap_bad(conn, session, "A line must end with CRLF and must not contain NUL");
+            return ph_imap_bad(conn, session, "A line must not contain NUL");
         case PH_IMAP_FRAME_LITERAL:
             if (take_literal(conn, session, ph_bytes_first(input, len), max, &literal, &step)) {
                 break;
             }
             *out_consumed = len;
             return step;
-        case PH_IMAP_FRAME_READY:
+        case PH_IMAP_FRAME_READY: {
+            struct ph_bytes text = ph_imap_frame_text(ph_bytes_first(input, len), session->scanned);
             *out_consumed = len;
             begin_next(session);
-            return run_command(conn, session, ph_bytes_first(input, len - 2));
+            return run_command(conn, session, text);
+        }
         }
     }
 }
@@ -293,7 +309,7 @@ static enum ph_step line_input(struct ph_conn *conn, struct ph_imap_session *ses
     }
     *out_consumed = end + 1;
     begin_next(session);
-    struct ph_bytes line = ph_bytes_first(input, end > 0 && input.ptr[end - 1] == '\r' ? end - 1 : end);
+    struct ph_bytes line = ph_imap_frame_text(ph_bytes_first(input, end + 1), 0);
     return is_sasl ? ph_imap_sasl_line(conn, session, line) : ph_imap_idle_line(conn, session, line);
 }
 

@@ -56,6 +56,9 @@ static enum ph_step after(struct ph_conn *conn, struct ph_pop3_session *session,
         if (ph_log_is_on(ph_conn_logger(conn), PH_LOG_DEBUG)) {
             log_command(conn, session, spent_us);
         }
+        if (!session->has_failed && session->state == PH_POP3_TRANSACTION) {
+            session->error_count = 0; /* after login, only consecutive errors count */
+        }
         session->row = NULL;
     }
     return step;

@@ -132,6 +132,7 @@ static enum ph_step message_stored(struct ph_conn *conn, struct ph_smtp_session 
     session->messages++;
     session->error_count = 0;
     session->useless_count = 0;
+    session->unknown_count = 0;
     session->useful_us = now_us;
     respond_stored(conn, session);
     count_stored(conn, transaction);

@@ -181,6 +181,10 @@ enum ph_step ph_imap_id(struct ph_conn *conn, struct ph_imap_session *session,
 
 void ph_imap_enable_condstore(struct ph_imap_session *session)
 {
+    /* SELECT and EXAMINE always send HIGHESTMODSEQ. */
+    const struct ph_imap_row *row = session->command == NULL ? NULL : session->command->row;
+    bool is_select = row != NULL && row->run == ph_imap_select;
+    session->owes_modseq |= !is_select && !ph_imap_is_enabled(session, PH_IMAP_ENABLED_CONDSTORE);
     session->enabled |= PH_IMAP_ENABLED_CONDSTORE;
 }
 
@@ -202,6 +206,9 @@ enum ph_step ph_imap_enable(struct ph_conn *conn, struct ph_imap_session *sessio
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         for (size_t at = 0; at < command->words.count; at++) {
             if (ph_bytes_ieq(command->words.words[at], ph_bytes_str(all[i].word))) {
+                if ((all[i].bits & PH_IMAP_ENABLED_CONDSTORE) != 0) {
+                    ph_imap_enable_condstore(session);
+                }
                 session->enabled |= all[i].bits;
                 ph_buf_printf(out, " %s", all[i].word);
                 break;

@@ -171,7 +171,7 @@ bool ph_imap_append_is_at_message(struct ph_bytes head, bool is_utf8, struct ph_
     struct ph_imap_reader reader;
     struct beginning beginning;
     struct head message;
-    ph_imap_reader_init(&reader, ph_bytes_first(head, head.len - 2), arena, is_utf8);
+    ph_imap_reader_init(&reader, ph_imap_frame_text(head, 0), arena, is_utf8);
     return take_beginning(&reader, &beginning) && take_head(&reader, &message);
 }
 
@@ -311,7 +311,7 @@ enum ph_step ph_imap_append_begin(struct ph_conn *conn, struct ph_imap_session *
     ph_spool_init(&append->spool, context->spool_dir, SPOOL_MEMORY_BYTES, context->append_max_bytes * 2);
     ph_buf_init(&append->lines, (size_t)2 * PIECE_BYTES);
     ph_summary_init(&append->summary);
-    ph_imap_reader_init(&reader, ph_bytes_first(head, head.len - 2), &session->arena, is_utf8);
+    ph_imap_reader_init(&reader, ph_imap_frame_text(head, 0), &session->arena, is_utf8);
     if (!take_beginning(&reader, &beginning) || !take_head(&reader, &message)) {
         return ph_imap_hang_up(conn, "[SERVERBUG] Internal error", "append parsed twice");
     }
@@ -624,10 +624,10 @@ enum ph_step ph_imap_append_input(struct ph_conn *conn, struct ph_imap_session *
     case PH_IMAP_FRAME_NEEDS_MORE: return PH_STEP_READ;
     case PH_IMAP_FRAME_LITERAL:
         *out_consumed = len;
-        return take_line(conn, session, ph_bytes_first(input, len - 2), &literal);
+        return take_line(conn, session, ph_imap_frame_text(ph_bytes_first(input, len), 0), &literal);
     case PH_IMAP_FRAME_READY:
         *out_consumed = len;
-        return take_line(conn, session, ph_bytes_first(input, len - 2), NULL);
+        return take_line(conn, session, ph_imap_frame_text(ph_bytes_first(input, len), 0), NULL);
     case PH_IMAP_FRAME_TOO_LONG:
     case PH_IMAP_FRAME_BAD_LINE: break;
     }

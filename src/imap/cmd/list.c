@@ -28,6 +28,8 @@ struct entry {
     bool is_unreadable; /* where STATUS is asked for: RFC 5819 section 2 */
     bool has_children;
     bool has_subscribed_children;
+    bool has_unlisted_children; /* a subscribed descendant is not in the response */
+    struct entry *parent;
 };
 
 struct listing {
@@ -41,6 +43,7 @@ struct listing {
     size_t count;
     size_t shared_count; /* of them; others are not to use up what one's own may take */
     size_t capacity;
+    size_t checked; /* entries that find_unlisted has visited */
     size_t next;
     bool has_failed; /* a STATUS did */
 };
@@ -169,6 +172,7 @@ static void find_children(struct listing *listing)
         while (depth > 0 && !is_below(entry->name, above[depth - 1]->name)) {
             depth--;
         }
+        entry->parent = depth > 0 ? above[depth - 1] : NULL;
         for (size_t level = 0; level < depth; level++) {
             above[level]->has_children |= entry->exists;
             above[level]->has_subscribed_children |= entry->is_subscribed;
@@ -224,9 +228,29 @@ static bool is_wanted(const struct listing *listing, const struct entry *entry, 
     if ((options & PH_IMAP_LIST_SUBSCRIBED) != 0) {
         bool is_parent = (options & PH_IMAP_LIST_RECURSIVEMATCH) != 0 && entry->has_subscribed_children;
         *out_has_childinfo = is_parent;
-        return entry->is_subscribed || is_parent;
+        /* RFC 5258 section 3.5: omit a parent whose subscribed descendants are all in the response. */
+        return entry->is_subscribed || (is_parent && entry->has_unlisted_children);
     }
     return entry->exists || entry->has_children;
+}
+
+/* Marks the ancestors of each subscribed name that the response omits. Returns false if it needs another step. */
+static bool find_unlisted(struct listing *listing, size_t pattern_bytes)
+{
+    size_t comparisons = 0;
+    while (listing->checked < listing->count && comparisons < COMPARISONS_A_STEP) {
+        const struct entry *entry = &listing->entries[listing->checked++];
+        bool has_childinfo;
+        comparisons += entry->name.len * pattern_bytes;
+        if (!entry->is_subscribed || is_wanted(listing, entry, &has_childinfo)) {
+            continue;
+        }
+        for (struct entry *above = entry->parent; above != NULL && !above->has_unlisted_children;
+             above = above->parent) {
+            above->has_unlisted_children = true;
+        }
+    }
+    return listing->checked == listing->count;
 }
 
 static void put_attribute(struct ph_buf *out, const char **separator, const char *attribute)
@@ -286,6 +310,11 @@ static enum ph_step put_some(struct ph_conn *conn, struct ph_imap_session *sessi
     size_t comparisons = 0;
     for (size_t i = 0; i < listing->args->pattern_count; i++) {
         pattern_bytes += listing->patterns[i].len;
+    }
+    if ((listing->args->options & PH_IMAP_LIST_RECURSIVEMATCH) != 0 &&
+        !find_unlisted(listing, pattern_bytes)) {
+        session->produce = put_some;
+        return PH_STEP_MORE;
     }
     while (listing->next < listing->count && statuses < PH_IMAP_STATUSES_A_STEP &&
            comparisons < COMPARISONS_A_STEP && !ph_conn_out_is_full(conn)) {

@@ -175,6 +175,14 @@ static int pump_decoded(struct ph_conn *conn, struct ph_imap_fetching *fetching,
     return PH_OK;
 }
 
+void ph_imap_replace_nuls(struct ph_buf *out, size_t from)
+{
+    size_t first = from + ph_bytes_find(ph_bytes_from(ph_buf_view(out), from), '\0');
+    for (size_t at = first; at < out->len; at++) {
+        out->ptr[at] = out->ptr[at] == '\0' ? 0x80 : out->ptr[at];
+    }
+}
+
 int ph_imap_fetch_pump(struct ph_conn *conn, struct ph_imap_session *session,
                        struct ph_imap_fetching *fetching, struct ph_error *err)
 {
@@ -204,6 +212,7 @@ int ph_imap_fetch_pump(struct ph_conn *conn, struct ph_imap_session *session,
         break;
     }
     }
+    ph_imap_replace_nuls(out, before);
     source->offset += out->len - before;
     source->promised -= out->len - before;
     return result;

@@ -139,6 +139,9 @@ int ph_imap_fetch_read(struct ph_conn *conn, struct ph_imap_session *session,
 int ph_imap_fetch_measure(struct ph_conn *conn, struct ph_imap_session *session,
                           struct ph_imap_fetching *fetching, const struct ph_imap_place *place,
                           uint64_t *out_size, bool *out_has_nul, struct ph_error *err) PH_MUST_USE;
+/* Replaces each NUL in OUT from offset FROM on with 0x80. A plain literal must not contain NUL (RFC 9051 section
+ * 4.3.1), and replacing it keeps all sizes and offsets valid. */
+void ph_imap_replace_nuls(struct ph_buf *out, size_t from);
 /* The next octets of the source to the connection's output. When there are no more, its kind is NONE. */
 int ph_imap_fetch_pump(struct ph_conn *conn, struct ph_imap_session *session,
                        struct ph_imap_fetching *fetching, struct ph_error *err) PH_MUST_USE;

@@ -144,6 +144,7 @@ static void put_listed_fields(struct ph_conn *conn, const struct ph_imap_fetchin
     }
     put_name(out, fetching, item);
     ph_imap_put_literal(out, len);
+    size_t start = out->len;
     struct ph_bytes run = ph_bytes_first(header, 0);
     for (unsigned i = 0; i < count; i++) {
         bool is_wanted = (names >> fields[i].name & 1) != 0;
@@ -155,6 +156,7 @@ static void put_listed_fields(struct ph_conn *conn, const struct ph_imap_fetchin
     }
     ph_buf_bytes(out, run);
     ph_buf_str(out, "\r\n");
+    ph_imap_replace_nuls(out, start);
 }
 
 /* HEADER.FIELDS and HEADER.FIELDS.NOT, of the header that is in MEMORY or in the row. */

@@ -160,12 +160,12 @@ static struct ph_bytes take_name(struct ph_imap_reader *reader)
 /* " (LAZY)" behind PREVIEW: RFC 8970 section 3.2. */
 static bool take_preview_modifiers(struct ph_imap_reader *reader, struct ph_imap_fetch_item *item)
 {
-    if (!ph_bytes_starts(reader->rest, PH_BYTES(" ("))) {
+    if (!ph_imap_peek_list(reader)) {
         return true;
     }
-    reader->rest = ph_bytes_from(reader->rest, 2);
     item->is_lazy = true;
-    return ph_imap_word(reader, "LAZY") && ph_imap_take(reader, ')');
+    return ph_imap_take(reader, ' ') && ph_imap_take(reader, '(') && ph_imap_word(reader, "LAZY") &&
+           ph_imap_take(reader, ')');
 }
 
 static bool finish_item(struct ph_imap_reader *reader, size_t at, struct ph_imap_fetch_item *item)

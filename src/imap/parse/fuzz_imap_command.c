@@ -211,7 +211,7 @@ static size_t frame(struct ph_bytes input, size_t piece, bool is_utf8, bool pars
             return ends * 31 + 2;
         } else {
             if (found == PH_IMAP_FRAME_READY && parses) {
-                parse(ph_bytes_first(rest, len - 2), is_utf8);
+                parse(ph_imap_frame_text(ph_bytes_first(rest, len), scanned), is_utf8);
             }
             start += len;
             scanned = 0;

@@ -58,7 +58,7 @@ static bool take_event(struct ph_imap_reader *reader, struct ph_imap_notify *not
     }
     if (ph_bytes_ieq(word, PH_BYTES("MessageNew"))) {
         *events |= HALF_NEW;
-        if (!ph_bytes_starts(reader->rest, PH_BYTES(" ("))) {
+        if (!ph_imap_peek_list(reader)) {
             return true;
         }
         return is_selected && notify->fetch.item_count == 0 && ph_imap_take(reader, ' ') &&

@@ -19,7 +19,8 @@ static bool take_tag(struct ph_imap_reader *reader, struct ph_bytes *out_tag)
         return false;
     }
     *out_tag = ph_bytes_first(reader->rest, len);
-    reader->rest = ph_bytes_from(reader->rest, len + 1);
+    reader->rest = ph_bytes_from(reader->rest, len);
+    (void)ph_imap_take(reader, ' ');
     return true;
 }
 

@@ -248,7 +248,7 @@ static void test_search(void **state)
         " YOUNGER 0",
         " RETURN (ALL PARTIAL 1:2) ALL",
         " RETURN (SOME) ALL",
-        " ALL  ALL",
+        " ( )",
     };
     for (size_t i = 0; i < sizeof wrong / sizeof wrong[0]; i++) {
         if (!refuses(ph_imap_parse_search, wrong[i])) {
@@ -337,8 +337,9 @@ static void test_frames(void **state)
     assert_int_equal(ph_imap_frame(input, 100, &scanned, &literal, &len), PH_IMAP_FRAME_READY);
     assert_int_equal(len, input.len - sizeof "b NOOP\r\n" + 1);
     scanned = 0;
-    assert_int_equal(ph_imap_frame(PH_BYTES("a NOOP\n"), 100, &scanned, &literal, &len),
-                     PH_IMAP_FRAME_BAD_LINE);
+    assert_int_equal(ph_imap_frame(PH_BYTES("a NOOP\n"), 100, &scanned, &literal, &len), PH_IMAP_FRAME_READY);
+    assert_bytes(ph_imap_frame_text(PH_BYTES("a NOOP  \r\n"), 0), "a NOOP");
+    assert_bytes(ph_imap_frame_text(PH_BYTES("a X {2}\n \r\n"), 10), "a X {2}\n \r");
     assert_int_equal(ph_imap_frame(PH_BYTES("a\0NOOP\r\n"), 100, &scanned, &literal, &len),
                      PH_IMAP_FRAME_BAD_LINE);
     assert_int_equal(ph_imap_frame(PH_BYTES("a NOOP"), 6, &scanned, &literal, &len), PH_IMAP_FRAME_TOO_LONG);

@@ -2,7 +2,7 @@
 /*
  * RFC 9051 section 9, RFC 3501 section 9; UTF-8 in quoted strings is IMAP4rev2's.
  *
- * Strict: what the grammar does not have is refused. A literal's length was believed by the framing (frame.h) already; here it is checked again, against the text.
+ * Extra spaces and bare LF line endings are accepted. A literal's length was believed by the framing (frame.h) already; here it is checked again, against the text.
  */
 #include "imap/parse/reader.h"
 
@@ -27,13 +27,29 @@ bool ph_imap_peek(const struct ph_imap_reader *reader, char c)
     return reader->rest.len > 0 && reader->rest.ptr[0] == (uint8_t)c;
 }
 
+static struct ph_bytes after_spaces(struct ph_bytes text)
+{
+    size_t len = 0;
+    while (len < text.len && text.ptr[len] == ' ') {
+        len++;
+    }
+    return ph_bytes_from(text, len);
+}
+
+bool ph_imap_peek_list(const struct ph_imap_reader *reader)
+{
+    return ph_imap_peek(reader, ' ') && ph_bytes_starts(after_spaces(reader->rest), PH_BYTES("("));
+}
+
 bool ph_imap_take(struct ph_imap_reader *reader, char c)
 {
-    if (!ph_imap_peek(reader, c)) {
+    struct ph_bytes rest = c == ')' || c == ']' ? after_spaces(reader->rest) : reader->rest;
+    if (rest.len == 0 || rest.ptr[0] != (uint8_t)c) {
         return false;
     }
-    reader->rest = ph_bytes_from(reader->rest, 1);
-    return true;
+    rest = ph_bytes_from(rest, 1);
+    reader->rest = c == ' ' || c == '(' || c == '[' ? after_spaces(rest) : rest;
+    return c != ' ' || !(ph_imap_at_end(reader) || ph_imap_peek(reader, ')'));
 }
 
 bool ph_imap_spend(struct ph_imap_reader *reader)
@@ -145,12 +161,13 @@ static bool take_octets(struct ph_imap_reader *reader, struct ph_bytes *out_stri
     if (number.len > 0 && number.ptr[number.len - 1] == '+') {
         number.len--;
     }
-    rest = ph_bytes_from(rest, close + 1);
+    rest = after_spaces(ph_bytes_from(rest, close + 1));
+    rest = ph_bytes_from(rest, ph_bytes_starts(rest, PH_BYTES("\r")) ? 1 : 0);
     uint64_t len = 0;
-    if (!ph_bytes_starts(rest, PH_BYTES("\r\n")) || !ph_bytes_to_u64(number, &len) || len > rest.len - 2) {
+    if (!ph_bytes_starts(rest, PH_BYTES("\n")) || !ph_bytes_to_u64(number, &len) || len > rest.len - 1) {
         return false;
     }
-    rest = ph_bytes_from(rest, 2);
+    rest = ph_bytes_from(rest, 1);
     *out_string = ph_bytes_of(rest.ptr == NULL ? (const uint8_t *)"" : rest.ptr, (size_t)len);
     reader->rest = ph_bytes_from(rest, (size_t)len);
     return true;

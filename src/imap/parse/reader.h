@@ -36,9 +36,12 @@ static inline bool ph_imap_at_end(const struct ph_imap_reader *reader)
     return reader->rest.len == 0;
 }
 
-/* Whether C is next; it is taken then. */
+/* Takes C if it is next. Extra spaces are skipped: a run counts as one ' ', and those inside the edges of parentheses
+ * or at the end count as none. */
 bool ph_imap_take(struct ph_imap_reader *reader, char c);
 bool ph_imap_peek(const struct ph_imap_reader *reader, char c);
+/* Tests whether spaces and an opening parenthesis are next. */
+bool ph_imap_peek_list(const struct ph_imap_reader *reader);
 /* One of the budget's items. */
 bool ph_imap_spend(struct ph_imap_reader *reader);
 /* At least as many as the items of a list that may follow, MAX at most: for arrays. */

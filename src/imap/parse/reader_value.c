@@ -93,7 +93,7 @@ static void add_keyword(struct ph_imap_flags *flags, struct ph_bytes keyword)
     flags->keywords[flags->keyword_count++] = keyword;
 }
 
-static bool take_flag(struct ph_imap_reader *reader, struct ph_imap_flags *flags)
+static bool take_bare_flag(struct ph_imap_reader *reader, struct ph_imap_flags *flags)
 {
     bool is_system = ph_imap_take(reader, '\\');
     struct ph_bytes name;
@@ -108,6 +108,16 @@ static bool take_flag(struct ph_imap_reader *reader, struct ph_imap_flags *flags
     }
     add_keyword(flags, name);
     return true;
+}
+
+/* Takes a flag. Some clients quote it; the text in the quotes must still be one valid flag. */
+static bool take_flag(struct ph_imap_reader *reader, struct ph_imap_flags *flags)
+{
+    if (!ph_imap_peek(reader, '"')) {
+        return take_bare_flag(reader, flags);
+    }
+    struct ph_imap_reader quoted = *reader;
+    return ph_imap_string(reader, &quoted.rest) && take_bare_flag(&quoted, flags) && ph_imap_at_end(&quoted);
 }
 
 bool ph_imap_flag_list(struct ph_imap_reader *reader, struct ph_imap_flags *out_flags)
@@ -171,13 +181,17 @@ static bool take_fixed(struct ph_imap_reader *reader, size_t count, int *out_num
     return is_taken;
 }
 
-/* "-Feb-1994" behind a day. */
-static bool take_rest_of_date(struct ph_imap_reader *reader, int day, int32_t *out_days)
+/* Takes "1-Feb-1994". The day has one or two digits, and may be padded with a space. */
+static bool take_date(struct ph_imap_reader *reader, int32_t *out_days)
 {
+    (void)ph_imap_take(reader, ' ');
+    bool has_two = reader->rest.len > 1 && reader->rest.ptr[1] != '-';
+    int day = 0;
     int month = 0;
     int year = 0;
-    if (!ph_imap_take(reader, '-') || !take_month(reader, &month) || !ph_imap_take(reader, '-') ||
-        !take_fixed(reader, 4, &year) || day < 1 || day > days_in(year, month)) {
+    if (!take_fixed(reader, has_two ? 2 : 1, &day) || !ph_imap_take(reader, '-') ||
+        !take_month(reader, &month) || !ph_imap_take(reader, '-') || !take_fixed(reader, 4, &year) ||
+        day < 1 || day > days_in(year, month)) {
         return false;
     }
     *out_days = days_of(year, month, day);
@@ -187,10 +201,7 @@ static bool take_rest_of_date(struct ph_imap_reader *reader, int day, int32_t *o
 bool ph_imap_date(struct ph_imap_reader *reader, int32_t *out_day)
 {
     bool is_quoted = ph_imap_take(reader, '"');
-    bool has_two = reader->rest.len > 1 && reader->rest.ptr[1] != '-';
-    int day = 0;
-    return take_fixed(reader, has_two ? 2 : 1, &day) && take_rest_of_date(reader, day, out_day) &&
-           (!is_quoted || ph_imap_take(reader, '"'));
+    return take_date(reader, out_day) && (!is_quoted || ph_imap_take(reader, '"'));
 }
 
 static bool take_time(struct ph_imap_reader *reader, int *out_seconds)
@@ -221,17 +232,14 @@ static bool take_zone(struct ph_imap_reader *reader, int *out_seconds)
 
 bool ph_imap_date_time(struct ph_imap_reader *reader, int64_t *out_ms)
 {
-    int day = 0;
     int32_t days = 0;
     int time = 0;
     int zone = 0;
     if (!ph_imap_take(reader, '"')) {
         return false;
     }
-    size_t day_digits = ph_imap_take(reader, ' ') ? 1 : 2;
-    if (!take_fixed(reader, day_digits, &day) || !take_rest_of_date(reader, day, &days) ||
-        !ph_imap_take(reader, ' ') || !take_time(reader, &time) || !ph_imap_take(reader, ' ') ||
-        !take_zone(reader, &zone) || !ph_imap_take(reader, '"')) {
+    if (!take_date(reader, &days) || !ph_imap_take(reader, ' ') || !take_time(reader, &time) ||
+        !ph_imap_take(reader, ' ') || !take_zone(reader, &zone) || !ph_imap_take(reader, '"')) {
         return false;
     }
     *out_ms = ((int64_t)days * SECONDS_A_DAY + time - zone) * 1000;

@@ -143,7 +143,7 @@ static bool take_argument(struct ph_imap_reader *reader, struct ph_imap_search *
         return ph_imap_astring(reader, &key->name) && ph_imap_take(reader, ' ') &&
                ph_imap_astring(reader, &key->text);
     case DATE: return ph_imap_date(reader, &key->day);
-    case KEYWORD: return ph_imap_atom(reader, &key->text);
+    case KEYWORD:
     case OBJECT_ID: return ph_imap_astring(reader, &key->text);
     case SET: return ph_imap_set(reader, &key->set);
     case ONE_KEY: return take_children(reader, search, 1, key);

@@ -7,6 +7,7 @@
  */
 #include "imap/search/search.h"
 
+#include "mime/address.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"
 #include "mime/mail_date.h"
@@ -157,11 +158,63 @@ static bool has_text(struct ph_bytes value, struct ph_bytes folded_needle)
     return has;
 }
 
+static bool is_address_field(const struct ph_header_field *field)
+{
+    static const char names[] = "From To Cc Bcc Sender Reply-To Resent-From Resent-To Resent-Cc Resent-Bcc";
+    return ph_bytes_has_word(ph_bytes_str(names), field->name);
+}
+
+/* Tests whether a comment, white space or a quote may interrupt an address in VALUE. */
+static bool may_have_split_address(struct ph_bytes value)
+{
+    for (size_t i = 1; i < value.len; i++) {
+        uint8_t left = value.ptr[i - 1];
+        uint8_t right = value.ptr[i];
+        if (right == '(' || ((left == '@' || left == '.') && (right <= ' ' || right == '"')) ||
+            ((right == '@' || right == '.') && (left <= ' ' || left == '"'))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Searches the addresses of VALUE as ENVELOPE shows them, in the form "name <mailbox@host>". */
+static bool addresses_have(struct ph_bytes value, struct ph_bytes folded_needle)
+{
+    struct ph_mime_address_reader reader = ph_mime_addresses(value);
+    struct ph_mime_address address;
+    struct ph_buf text = PH_BUF(FIELD_MAX);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    while (ph_mime_address_next(&reader, &arena, &address)) {
+        if (address.kind == PH_MIME_ADDRESS_MAILBOX) {
+            ph_buf_str(&text, text.len > 0 ? ", " : "");
+            ph_buf_bytes(&text, address.name);
+            ph_buf_str(&text, address.name.len > 0 ? " <" : "<");
+            ph_buf_bytes(&text, address.mailbox);
+            ph_buf_str(&text, address.host.len > 0 ? "@" : "");
+            ph_buf_bytes(&text, address.host);
+            ph_buf_byte(&text, '>');
+        }
+    }
+    bool has = has_text(ph_buf_view(&text), folded_needle);
+    ph_arena_fini(&arena);
+    ph_buf_fini(&text);
+    return has;
+}
+
+static bool value_has(const struct ph_header_field *field, struct ph_bytes folded_needle)
+{
+    return has_text(field->value, folded_needle) ||
+           (may_have_split_address(field->value) && is_address_field(field) &&
+            addresses_have(field->value, folded_needle));
+}
+
 static bool field_has(struct ph_bytes fields, const struct ph_imap_search_key *key)
 {
     struct ph_header_field field;
     while (ph_header_next(&fields, &field)) {
-        if (ph_header_is(&field, key->name) && (key->text.len == 0 || has_text(field.value, key->text))) {
+        if (ph_header_is(&field, key->name) && (key->text.len == 0 || value_has(&field, key->text))) {
             return true;
         }
     }

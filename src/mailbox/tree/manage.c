@@ -50,6 +50,7 @@ struct renaming {
     size_t count;
     size_t capacity;
     bool has_from;
+    bool has_to;
 };
 
 /* NAME is BASE, or lies below it. */
@@ -62,6 +63,7 @@ static bool is_within(struct ph_bytes name, struct ph_bytes base)
 static int collect(const struct ph_mailbox_row *row, void *ctx)
 {
     struct renaming *renaming = ctx;
+    renaming->has_to |= ph_bytes_eq(row->name, renaming->to);
     if (!is_within(row->name, renaming->from)) {
         return 0;
     }
@@ -95,12 +97,17 @@ static int add_one(struct renaming *renaming, const struct ph_mailbox_row *old, 
     return result;
 }
 
-static int rename_all(struct renaming *renaming, struct ph_error *err)
+static int rename_all(struct renaming *renaming, const struct ph_access *access, struct ph_error *err)
 {
     struct ph_db *db = renaming->mailboxes->db;
     int result = ph_store_mailbox_list(db, renaming->user, collect, renaming, err);
-    if (result == PH_OK && !renaming->has_from) {
+    /* A level that is not a mailbox (\Noselect) has no ACL, so only the owner can rename it. */
+    bool is_own_level = renaming->count > 0 && ph_rights_are_owners(access, renaming->user);
+    if (result == PH_OK && !renaming->has_from && !is_own_level) {
         result = ph_fail(err, PH_ENOTFOUND, "no such mailbox to rename");
+    }
+    if (result == PH_OK && !renaming->has_from && renaming->has_to) {
+        result = ph_fail(err, PH_ECONFLICT, "a mailbox with the new name already exists");
     }
     for (size_t i = 0; result == PH_OK && i < renaming->count; i++) {
         result = add_one(renaming, &renaming->old[i], err);
@@ -212,7 +219,7 @@ int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     } else if (result == PH_OK && is_within(renaming.to, renaming.from)) {
         result = ph_fail(err, PH_EINVALID, "a mailbox cannot be moved below itself");
     } else if (result == PH_OK) {
-        result = rename_all(&renaming, err);
+        result = rename_all(&renaming, access, err);
     }
     free(renaming.old);
     ph_arena_fini(&renaming.arena);

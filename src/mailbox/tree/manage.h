@@ -17,7 +17,8 @@ int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access 
 
 /* FROM and all below it get new names; their ids, UIDs and UIDVALIDITY stay. Of INBOX the messages move to the new
  * mailbox TO, and nothing below it (RFC 9051 section 6.3.6). One plan, but for INBOX: PH_ENOTFOUND, PH_ECONFLICT where a new name
- * is taken, PH_EINVALID for a name that breaks the rules or lies below FROM. */
+ * is taken, PH_EINVALID for a name that breaks the rules or lies below FROM. For the owner, FROM may be a level
+ * that has child mailboxes but is not a mailbox itself. */
 int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                       struct ph_bytes from, struct ph_bytes to, struct ph_error *err) PH_MUST_USE;
 
