@@ -279,7 +279,7 @@ const char *ph_imap_parse_fetch(struct ph_imap_reader *reader, struct ph_imap_co
     if (!ph_imap_fetch_items(reader, fetch)) {
         return bad_items;
     }
-    if (ph_imap_take(reader, ' ') && !take_modifiers(reader, fetch)) {
+    if (ph_imap_take(reader, ' ') && !ph_imap_empty_list(reader) && !take_modifiers(reader, fetch)) {
         return "Invalid FETCH modifiers";
     }
     if (fetch->wants_vanished && !(out_command->is_uid && fetch->has_changed_since)) {

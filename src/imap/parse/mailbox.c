@@ -76,7 +76,7 @@ const char *ph_imap_parse_create(struct ph_imap_reader *reader, struct ph_imap_c
         args->mailbox.len--;
         args->ends_in_delimiter = true;
     }
-    if (ph_imap_take(reader, ' ') && !take_create_params(reader, args)) {
+    if (ph_imap_take(reader, ' ') && !ph_imap_empty_list(reader) && !take_create_params(reader, args)) {
         return "Invalid CREATE parameters";
     }
     return NULL;
@@ -121,7 +121,7 @@ const char *ph_imap_parse_select(struct ph_imap_reader *reader, struct ph_imap_c
     if (!ph_imap_take(reader, ' ') || !ph_imap_mailbox(reader, &select->mailbox)) {
         return bad_name;
     }
-    if (!ph_imap_take(reader, ' ')) {
+    if (!ph_imap_take(reader, ' ') || ph_imap_empty_list(reader)) {
         return NULL;
     }
     if (!ph_imap_take(reader, '(')) {

@@ -7,6 +7,9 @@
 
 static bool take_store_modifiers(struct ph_imap_reader *reader, struct ph_imap_store *store)
 {
+    if (ph_imap_empty_list(reader)) {
+        return ph_imap_take(reader, ' ');
+    }
     if (!ph_imap_take(reader, '(')) {
         return true;
     }

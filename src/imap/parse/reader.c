@@ -38,11 +38,14 @@ static struct ph_bytes after_spaces(struct ph_bytes text)
 
 bool ph_imap_peek_list(const struct ph_imap_reader *reader)
 {
-    return ph_imap_peek(reader, ' ') && ph_bytes_starts(after_spaces(reader->rest), PH_BYTES("("));
+    return ph_bytes_starts(after_spaces(reader->rest), PH_BYTES("("));
 }
 
 bool ph_imap_take(struct ph_imap_reader *reader, char c)
 {
+    if (c == ' ' && ph_imap_peek(reader, '(')) {
+        return true;
+    }
     struct ph_bytes rest = c == ')' || c == ']' ? after_spaces(reader->rest) : reader->rest;
     if (rest.len == 0 || rest.ptr[0] != (uint8_t)c) {
         return false;
@@ -50,6 +53,16 @@ bool ph_imap_take(struct ph_imap_reader *reader, char c)
     rest = ph_bytes_from(rest, 1);
     reader->rest = c == ' ' || c == '(' || c == '[' ? after_spaces(rest) : rest;
     return c != ' ' || !(ph_imap_at_end(reader) || ph_imap_peek(reader, ')'));
+}
+
+bool ph_imap_empty_list(struct ph_imap_reader *reader)
+{
+    struct ph_imap_reader ahead = *reader;
+    if (!ph_imap_take(&ahead, '(') || !ph_imap_take(&ahead, ')')) {
+        return false;
+    }
+    *reader = ahead;
+    return true;
 }
 
 bool ph_imap_spend(struct ph_imap_reader *reader)
@@ -65,7 +78,7 @@ size_t ph_imap_count_blanks(const struct ph_imap_reader *reader, size_t max)
 {
     size_t count = 1;
     for (size_t i = 0; i < reader->rest.len && count < max; i++) {
-        count += reader->rest.ptr[i] == ' ';
+        count += reader->rest.ptr[i] == ' ' || reader->rest.ptr[i] == '(';
     }
     return count;
 }
@@ -79,12 +92,7 @@ static bool is_atom_char(uint8_t c)
 
 static bool is_astring_char(uint8_t c)
 {
-    return is_atom_char(c) || c == ']';
-}
-
-static bool is_list_char(uint8_t c)
-{
-    return is_astring_char(c) || c == '%' || c == '*';
+    return is_atom_char(c) || c == ']' || c == '%' || c == '*' || c == '\\';
 }
 
 static bool take_while(struct ph_imap_reader *reader, bool (*is_it)(uint8_t c), struct ph_bytes *out_text)
@@ -193,8 +201,11 @@ static bool is_string_next(const struct ph_imap_reader *reader)
 
 bool ph_imap_astring(struct ph_imap_reader *reader, struct ph_bytes *out_string)
 {
-    return is_string_next(reader) ? ph_imap_string(reader, out_string)
-                                  : take_while(reader, is_astring_char, out_string);
+    if (is_string_next(reader)) {
+        return ph_imap_string(reader, out_string);
+    }
+    /* Box(old) may be one name that lacks its quotes, so it is not read as a name and a list. */
+    return take_while(reader, is_astring_char, out_string) && !ph_imap_peek(reader, '(');
 }
 
 bool ph_imap_nstring(struct ph_imap_reader *reader, struct ph_bytes *out_string)
@@ -263,7 +274,6 @@ bool ph_imap_mailbox(struct ph_imap_reader *reader, struct ph_bytes *out_name)
 bool ph_imap_list_pattern(struct ph_imap_reader *reader, struct ph_bytes *out_pattern)
 {
     struct ph_bytes written;
-    bool is_taken = is_string_next(reader) ? ph_imap_string(reader, &written)
-                                           : take_while(reader, is_list_char, &written);
+    bool is_taken = ph_imap_astring(reader, &written);
     return is_taken && decode_name(reader, written, out_pattern);
 }

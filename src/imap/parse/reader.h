@@ -37,18 +37,20 @@ static inline bool ph_imap_at_end(const struct ph_imap_reader *reader)
 }
 
 /* Takes C if it is next. Extra spaces are skipped: a run counts as one ' ', and those inside the edges of parentheses
- * or at the end count as none. */
+ * or at the end count as none. The space before an opening parenthesis is optional. */
 bool ph_imap_take(struct ph_imap_reader *reader, char c);
 bool ph_imap_peek(const struct ph_imap_reader *reader, char c);
-/* Tests whether spaces and an opening parenthesis are next. */
+/* Tests whether an opening parenthesis is next, after any spaces. */
 bool ph_imap_peek_list(const struct ph_imap_reader *reader);
+/* Takes "()" if it is next. */
+bool ph_imap_empty_list(struct ph_imap_reader *reader);
 /* One of the budget's items. */
 bool ph_imap_spend(struct ph_imap_reader *reader);
 /* At least as many as the items of a list that may follow, MAX at most: for arrays. */
 size_t ph_imap_count_blanks(const struct ph_imap_reader *reader, size_t max);
 
 bool ph_imap_atom(struct ph_imap_reader *reader, struct ph_bytes *out_atom);
-/* An atom that may hold ']'; of a mailbox for LIST also '%' and '*'. */
+/* Takes a string, or an atom that may also contain ']', '%', '*' and a backslash. */
 bool ph_imap_astring(struct ph_imap_reader *reader, struct ph_bytes *out_string);
 bool ph_imap_list_pattern(struct ph_imap_reader *reader, struct ph_bytes *out_pattern);
 bool ph_imap_string(struct ph_imap_reader *reader, struct ph_bytes *out_string);

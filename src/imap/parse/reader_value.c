@@ -218,11 +218,18 @@ static bool take_time(struct ph_imap_reader *reader, int *out_seconds)
 
 static bool take_zone(struct ph_imap_reader *reader, int *out_seconds)
 {
+    if (ph_imap_word(reader, "GMT") || ph_imap_word(reader, "UTC") || ph_imap_word(reader, "UT")) {
+        *out_seconds = 0;
+        return true;
+    }
     bool is_west = ph_imap_take(reader, '-');
     int hour = 0;
     int minute = 0;
-    if ((!is_west && !ph_imap_take(reader, '+')) || !take_fixed(reader, 2, &hour) ||
-        !take_fixed(reader, 2, &minute) || minute >= 60 || hour >= 24) {
+    if ((!is_west && !ph_imap_take(reader, '+')) || !take_fixed(reader, 2, &hour)) {
+        return false;
+    }
+    (void)ph_imap_take(reader, ':');
+    if (!take_fixed(reader, 2, &minute) || minute >= 60 || hour >= 24) {
         return false;
     }
     int seconds = hour * 3600 + minute * 60;
@@ -239,7 +246,11 @@ bool ph_imap_date_time(struct ph_imap_reader *reader, int64_t *out_ms)
         return false;
     }
     if (!take_date(reader, &days) || !ph_imap_take(reader, ' ') || !take_time(reader, &time) ||
-        !ph_imap_take(reader, ' ') || !take_zone(reader, &zone) || !ph_imap_take(reader, '"')) {
+        !ph_imap_take(reader, ' ') || !take_zone(reader, &zone)) {
+        return false;
+    }
+    (void)ph_imap_take(reader, ' ');
+    if (!ph_imap_take(reader, '"')) {
         return false;
     }
     *out_ms = ((int64_t)days * SECONDS_A_DAY + time - zone) * 1000;

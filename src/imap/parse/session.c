@@ -53,6 +53,12 @@ const char *ph_imap_parse_enable(struct ph_imap_reader *reader, struct ph_imap_c
     return words->count > 0 ? NULL : "Usage: ENABLE capability ...";
 }
 
+static bool take_id_value(struct ph_imap_reader *reader, struct ph_bytes *out_value)
+{
+    bool is_string = ph_imap_peek(reader, '"') || ph_imap_peek(reader, '{');
+    return ph_imap_nstring(reader, out_value) || (!is_string && ph_imap_astring(reader, out_value));
+}
+
 const char *ph_imap_parse_id(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
 {
     static const char usage[] = "Usage: ID NIL, or ID (field value ...) with at most 30 fields";
@@ -69,8 +75,8 @@ const char *ph_imap_parse_id(struct ph_imap_reader *reader, struct ph_imap_comma
         return NULL; /* not in the grammar, but said by some */
     }
     do {
-        if (words->count + 2 > max || !ph_imap_string(reader, &words->words[words->count]) ||
-            !ph_imap_take(reader, ' ') || !ph_imap_nstring(reader, &words->words[words->count + 1])) {
+        if (words->count + 2 > max || !ph_imap_astring(reader, &words->words[words->count]) ||
+            !ph_imap_take(reader, ' ') || !take_id_value(reader, &words->words[words->count + 1])) {
             return usage;
         }
         words->count += 2;
