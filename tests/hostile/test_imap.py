@@ -57,6 +57,15 @@ def test_a_line_without_end_ends_the_session(server):
         client.close()
 
 
+def test_an_endless_id_before_login_ends_the_session(server):
+    with bounded(server, 8):
+        client = Imap(server)
+        client.send(b't ID ("name" "')
+        pour(client, PIECE, ENDLESS)
+        assert rest_of(client) in (b"* BYE [TOOBIG] The command is too long\r\n", b"")
+        client.close()
+
+
 def test_literals_that_lie_cost_nothing(server, number):
     client = logged_in(server, f"liar-{number}")
     with bounded(server, 8):
