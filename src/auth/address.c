@@ -219,8 +219,8 @@ bool ph_local_part_is_valid(struct ph_bytes local, struct ph_arena *arena)
 }
 
 /* LOCAL is in normalization form C. */
-static int local_canonical(struct ph_bytes local, struct ph_arena *arena, struct ph_bytes *out_local,
-                           struct ph_error *err)
+static int local_canonical(struct ph_bytes local, size_t max, struct ph_arena *arena,
+                           struct ph_bytes *out_local, struct ph_error *err)
 {
     if (local.len == 0) {
         return ph_fail(err, PH_EINVALID, "local part is empty");
@@ -234,8 +234,8 @@ static int local_canonical(struct ph_bytes local, struct ph_arena *arena, struct
     }
     content = ph_unicode_nfc(lower(content, arena), arena);
     *out_local = ph_local_part_quote(content, arena);
-    if (out_local->len > PH_ADDRESS_LOCAL_MAX) {
-        return ph_fail(err, PH_EINVALID, "local part longer than %d octets", PH_ADDRESS_LOCAL_MAX);
+    if (out_local->len > max) {
+        return ph_fail(err, PH_EINVALID, "local part longer than %zu octets", max);
     }
     return PH_OK;
 }
@@ -253,22 +253,38 @@ static struct ph_bytes join(struct ph_bytes local, struct ph_bytes domain, struc
     return ph_bytes_of(whole, local.len + 1 + domain.len);
 }
 
-int ph_address_canonical(struct ph_bytes address, struct ph_arena *arena, struct ph_bytes *out_address,
-                         struct ph_error *err)
+/* Tests for an ASCII host name that has underscores in place of letters. */
+static bool is_name_with_underscore(struct ph_bytes domain, struct ph_arena *arena)
 {
+    if (domain.len > PH_ADDRESS_DOMAIN_MAX || ph_bytes_find(domain, '_') == domain.len) {
+        return false;
+    }
+    uint8_t *name = ph_arena_alloc(arena, domain.len);
+    for (size_t i = 0; i < domain.len; i++) {
+        name[i] = (uint8_t)(domain.ptr[i] == '_' ? 'x' : ph_ascii_lower((char)domain.ptr[i]));
+    }
+    return is_host_name(ph_bytes_of(name, domain.len));
+}
+
+static int canonical(struct ph_bytes address, bool is_in_envelope, struct ph_arena *arena,
+                     struct ph_bytes *out_address, struct ph_error *err)
+{
+    const size_t max = is_in_envelope ? PH_ENVELOPE_ADDRESS_MAX : PH_ADDRESS_LOCAL_MAX;
     struct ph_bytes local = {0};
     struct ph_bytes domain = {0};
     if (!ph_address_split(address, &local, &domain)) {
         return ph_fail(err, PH_EINVALID, "address has no domain");
     }
-    if (local.len > PH_ADDRESS_LOCAL_MAX) {
-        return ph_fail(err, PH_EINVALID, "local part longer than %d octets", PH_ADDRESS_LOCAL_MAX);
+    if (local.len > max) {
+        return ph_fail(err, PH_EINVALID, "local part longer than %zu octets", max);
     }
     if (!ph_utf8_is_valid(local)) {
         return ph_fail(err, PH_EINVALID, "local part is not UTF-8");
     }
-    int result = local_canonical(ph_unicode_nfc(local, arena), arena, &local, err);
-    if (result == PH_OK) {
+    int result = local_canonical(ph_unicode_nfc(local, arena), max, arena, &local, err);
+    if (result == PH_OK && is_in_envelope && is_name_with_underscore(domain, arena)) {
+        domain = lower(domain, arena);
+    } else if (result == PH_OK) {
         bool is_literal = domain.len > 0 && domain.len <= PH_ADDRESS_DOMAIN_MAX && domain.ptr[0] == '[';
         result = is_literal ? literal_canonical(domain, arena, &domain, err)
                             : ph_domain_canonical(domain, arena, &domain, err);
@@ -278,4 +294,16 @@ int ph_address_canonical(struct ph_bytes address, struct ph_arena *arena, struct
     }
     *out_address = join(local, domain, arena);
     return PH_OK;
+}
+
+int ph_address_canonical(struct ph_bytes address, struct ph_arena *arena, struct ph_bytes *out_address,
+                         struct ph_error *err)
+{
+    return canonical(address, false, arena, out_address, err);
+}
+
+int ph_address_canonical_in_envelope(struct ph_bytes address, struct ph_arena *arena,
+                                     struct ph_bytes *out_address, struct ph_error *err)
+{
+    return canonical(address, true, arena, out_address, err);
 }

@@ -9,9 +9,17 @@
 #define PH_AUTH_ADDRESS_H
 
 #include "base/arena.h"
+#include "base/error.h"
 
 enum { PH_ADDRESS_LOCAL_MAX = 64, PH_ADDRESS_DOMAIN_MAX = 255 };
 enum { PH_ADDRESS_MAX = PH_ADDRESS_LOCAL_MAX + 1 + PH_ADDRESS_DOMAIN_MAX };
+/* The limit in an envelope, where local parts are often longer. Such an address still fits on a header line. */
+enum { PH_ENVELOPE_ADDRESS_MAX = 900 };
+
+/* Like ph_address_canonical, but also accepts addresses that no account can have: a long local part, or an underscore in an
+ * ASCII domain. */
+int ph_address_canonical_in_envelope(struct ph_bytes address, struct ph_arena *arena,
+                                     struct ph_bytes *out_address, struct ph_error *err) PH_MUST_USE;
 
 /* A domain name (no address literal, no trailing dot): lower case, U-labels. PH_EINVALID with the rule it breaks. */
 int ph_domain_canonical(struct ph_bytes domain, struct ph_arena *arena, struct ph_bytes *out_domain,

@@ -72,7 +72,7 @@ static unsigned list_recipients(struct ph_delivery *delivery, bool is_direct,
     return outside;
 }
 
-/* A local command may give a sender without a domain. */
+/* Appends the host name to a sender without a domain. */
 static const char *qualified_sender(struct ph_delivery *delivery)
 {
     const char *sender = ph_arena_strdup(&delivery->arena, delivery->sender);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/newline.h"
 
+#include "mime/header.h"
+
 void ph_newline_convert(struct ph_newline *newline, struct ph_bytes text, struct ph_buf *out)
 {
     while (text.len > 0) {
@@ -17,6 +19,31 @@ void ph_newline_convert(struct ph_newline *newline, struct ph_bytes text, struct
         }
         text = ph_bytes_from(text, lf);
     }
+}
+
+static struct ph_bytes after_byte_order_mark(struct ph_bytes text)
+{
+    const struct ph_bytes mark = PH_BYTES("\xEF\xBB\xBF");
+    return ph_bytes_from(text, ph_bytes_starts(text, mark) ? mark.len : 0);
+}
+
+static bool starts_with_field(struct ph_bytes text)
+{
+    struct ph_bytes line = ph_bytes_first(text, ph_bytes_find(text, '\n'));
+    struct ph_header_field field;
+    return ph_header_next(&line, &field) && field.name.len > 0;
+}
+
+size_t ph_message_prefix_len(struct ph_bytes start)
+{
+    struct ph_bytes message = after_byte_order_mark(start);
+    struct ph_bytes rest = message;
+    while ((ph_bytes_starts(rest, PH_BYTES("From ")) || ph_bytes_starts(rest, PH_BYTES(">From "))) &&
+           !starts_with_field(rest)) {
+        rest = after_byte_order_mark(ph_bytes_from(rest, ph_bytes_find(rest, '\n') + 1));
+    }
+    /* If no field follows, the line is the start of a text without a header. */
+    return start.len - (starts_with_field(rest) ? rest.len : message.len);
 }
 
 enum { BLOCK_BYTES = 64, HIGH_BIT = 0x80, BARE = 1 };

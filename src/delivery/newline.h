@@ -16,6 +16,10 @@ struct ph_newline {
 /* Appends TEXT to OUT, whose maximum leaves room for twice as many octets. */
 void ph_newline_convert(struct ph_newline *newline, struct ph_bytes text, struct ph_buf *out);
 
+/* Returns the length of what precedes the message in START, the first bytes of a file: a UTF-8 byte order mark and an mbox
+ * "From " line. Lines end with LF or CRLF. */
+size_t ph_message_prefix_len(struct ph_bytes start);
+
 enum { PH_LINE_BYTES_MAX = 998 }; /* without CRLF; RFC 5321 section 4.5.3.1.6 */
 
 /* Examines text that comes in pieces. Zeroed is ready. */

@@ -5,6 +5,7 @@
 #include "mime/encoded_word.h"
 #include "mime/header.h"
 #include "mime/message_ids.h"
+#include "mime/raw_text.h"
 
 enum {
     LISTED_BYTES_MAX = 64 * 1024, /* of To and Cc: whoever stands behind them is one of very many */
@@ -128,6 +129,7 @@ void ph_original_read(struct ph_bytes header, struct ph_arena *arena, struct ph_
 {
     struct ph_bytes value;
     *out_original = (struct ph_original){0};
+    header = ph_raw_text_fields(header, NULL, arena);
     if (ph_header_find(header, PH_BYTES("Subject"), &value)) {
         struct ph_buf text = PH_BUF((size_t)4 * PH_ORIGINAL_SUBJECT_MAX);
         ph_encoded_words_decode(ph_bytes_first(value, PH_ORIGINAL_SUBJECT_MAX), &text);

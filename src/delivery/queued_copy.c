@@ -154,7 +154,12 @@ static void put_header(struct ph_buf *out, const struct ph_delivery *delivery, s
     }
     if (delivery->outgoing.submitter != PH_SUBMITTER_STRANGER && delivery->sender.len > 0 &&
         !has_field(fields, "From")) {
-        ph_buf_printf(out, "From: <%.*s>\r\n", (int)delivery->sender.len, (const char *)delivery->sender.ptr);
+        ph_buf_str(out, "From: <");
+        ph_buf_bytes(out, delivery->sender);
+        if (ph_bytes_find(delivery->sender, '@') == delivery->sender.len) {
+            ph_buf_printf(out, "@%s", delivery->shared->options.hostname);
+        }
+        ph_buf_str(out, ">\r\n");
     }
     struct ph_header_field field;
     while (ph_header_next(&fields, &field)) {

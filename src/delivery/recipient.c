@@ -15,6 +15,7 @@
  */
 #include "delivery/recipient.h"
 
+#include "auth/address.h"
 #include "base/map.h"
 
 struct item {
@@ -124,6 +125,11 @@ static int follow(struct expansion *x, struct ph_bytes source, struct ph_bytes u
 /* The user or the aliases of this name; PH_ENOTFOUND where it has neither. */
 static int resolve_name(struct expansion *x, struct ph_bytes address)
 {
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    if (ph_address_split(address, &local, &domain) && local.len > PH_ADDRESS_LOCAL_MAX) {
+        return PH_ENOTFOUND;
+    }
     int result = ph_user_check(x->accounts, address, x->err);
     if (result == PH_OK) {
         result = follow(x, address, address);
@@ -136,16 +142,19 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     return result;
 }
 
-/* "user+tag@domain" without "+tag"; false where there is none, or the local part is quoted. */
+/* "user+tag@domain" without "+tag"; false where there is none. */
 static bool without_tag(const struct expansion *x, struct ph_bytes address, struct ph_bytes *out_address)
 {
     struct ph_bytes local;
     struct ph_bytes domain;
     (void)ph_address_split(address, &local, &domain);
+    (void)ph_local_part_unquote(local, x->arena, &local);
     size_t at = ph_bytes_find(local, (uint8_t)x->separator);
-    if (x->separator == '\0' || at == 0 || at == local.len || local.ptr[0] == '"') {
+    if (x->separator == '\0' || at == 0 || at == local.len) {
         return false;
     }
+    local = ph_local_part_quote(ph_bytes_first(local, at), x->arena);
+    at = local.len;
     uint8_t *text = ph_arena_alloc(x->arena, at + 1 + domain.len);
     memcpy(text, local.ptr, at);
     text[at] = '@';
@@ -279,7 +288,7 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
     struct ph_bytes canonical;
     int result = ph_bytes_ieq(address, PH_BYTES("postmaster"))
                      ? find_postmaster(&x, &canonical)
-                     : ph_address_canonical(address, arena, &canonical, err);
+                     : ph_address_canonical_in_envelope(address, arena, &canonical, err);
     if (result != PH_OK) {
         return result;
     }

@@ -143,7 +143,7 @@ static void subaddresses(void **state)
     assert_users("alice+@example.org", "alice ");
     assert_fails("+alice@example.org", PH_ENOTFOUND);
     assert_fails("nobody+alice@example.org", PH_ENOTFOUND);
-    assert_fails("\"alice+a b\"@example.org", PH_ENOTFOUND);
+    assert_users("\"alice+a b\"@example.org", "alice ");
     add(PH_MAPPING_ALIAS, "info@example.org", "bob@example.org");
     add(PH_MAPPING_FORWARD, "alice@example.org", "carol@example.org");
     assert_users("info+x@example.org", "bob ");

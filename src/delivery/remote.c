@@ -46,7 +46,7 @@ static bool is_plain_domain(struct ph_bytes domain)
 {
     for (size_t i = 0; i < domain.len; i++) {
         const char c = ph_ascii_lower((char)domain.ptr[i]);
-        if ((c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-') {
+        if ((c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '.' && c != '-' && c != '_') {
             return false;
         }
     }
@@ -57,14 +57,11 @@ static bool is_plain_domain(struct ph_bytes domain)
 static int outside_form(struct ph_bytes address, struct ph_arena *arena, struct ph_bytes *out_address,
                         struct ph_error *err)
 {
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    struct ph_bytes checked = address;
-    if (ph_address_split(address, &local, &domain) && ph_srs_is_address(local) &&
-        local.len <= PH_SRS_LOCAL_MAX && ph_local_part_is_valid(local, arena)) {
-        checked = ph_bytes_str(ph_arena_printf(arena, "srs@%s", ph_arena_strdup(arena, domain)));
-    }
-    const int result = ph_address_canonical(checked, arena, &checked, err);
+    struct ph_bytes local = {0};
+    struct ph_bytes domain = {0};
+    struct ph_bytes checked;
+    const int result = ph_address_canonical_in_envelope(address, arena, &checked, err);
+    (void)ph_address_split(address, &local, &domain);
     *out_address = address;
     if (result == PH_OK && !is_plain_domain(domain) && domain.ptr[0] != '[') {
         *out_address = ph_bytes_str(ph_arena_printf(arena, "%s@%s", ph_arena_strdup(arena, local),
@@ -183,8 +180,8 @@ static struct ph_remote *keep_remote(struct ph_delivery *delivery, struct ph_byt
 {
     struct ph_map *remotes = &delivery->outgoing.remotes;
     struct ph_bytes key;
-    if (ph_address_canonical(address, &delivery->lookup, &key, NULL) != PH_OK) {
-        key = address; /* a long SRS address */
+    if (ph_address_canonical_in_envelope(address, &delivery->lookup, &key, NULL) != PH_OK) {
+        key = address;
     }
     const uint32_t hash = ph_hash_bytes(key);
     struct ph_remote *remote = ph_map_find(remotes, hash, has_key, &key);

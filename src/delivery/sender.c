@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/sender.h"
 
+#include "auth/address.h"
 #include "delivery/from.h"
 #include "delivery/recipient.h"
 
@@ -36,7 +37,7 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
 {
     struct ph_bytes canonical;
     struct ph_targets targets;
-    if (ph_address_canonical(sender, arena, &canonical, err) != PH_OK) {
+    if (ph_address_canonical_in_envelope(sender, arena, &canonical, err) != PH_OK) {
         return ph_fail(err, PH_EDENIED, "the sender address is invalid");
     }
     struct ph_bytes base = without_subaddress(canonical, subaddress_separator, arena);

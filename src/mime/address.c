@@ -46,6 +46,28 @@ static size_t behind_blanks(struct ph_bytes text, size_t at)
     return at;
 }
 
+/* Returns the length of the encoded word at AT, or 0. Many mailers leave commas and other specials in it unencoded. A word
+ * that could hide an address, or the start of a quoted string or comment, is not recognized. */
+static size_t encoded_word_len(struct ph_bytes text, size_t at)
+{
+    if (text.ptr[at] != '=' || at + 1 == text.len || text.ptr[at + 1] != '?') {
+        return 0;
+    }
+    unsigned marks = 1;
+    size_t depth = 0;
+    for (size_t i = at + 2; i + 1 < text.len; i++) {
+        const uint8_t c = text.ptr[i];
+        if (c == '?' && ++marks == 4) {
+            return text.ptr[i + 1] == '=' && depth == 0 ? i + 2 - at : 0;
+        }
+        if (strchr("<>@\"\\\r\n", c) != NULL || (c == ')' && depth-- == 0)) {
+            return 0;
+        }
+        depth += c == '(' ? 1 : 0;
+    }
+    return 0;
+}
+
 /* The octets up to the comma, semicolon or colon (of a group) that ends the address. */
 static size_t address_len(struct ph_bytes text, bool is_in_group)
 {
@@ -60,6 +82,11 @@ static size_t address_len(struct ph_bytes text, bool is_in_group)
         }
         if (c == '(') {
             at = behind_comment(text, at);
+            continue;
+        }
+        size_t word_len = has_at ? 0 : encoded_word_len(text, at);
+        if (word_len > 0) {
+            at += word_len;
             continue;
         }
         if (c == '<') {
@@ -149,7 +176,13 @@ static size_t read_words(struct ph_bytes text, size_t at, const char *stop, stru
 {
     while (at < text.len && (text.ptr[at] == '\0' || strchr(stop, text.ptr[at]) == NULL)) {
         uint8_t c = text.ptr[at];
-        if (c == '(') {
+        size_t word_len = stop[0] == '<' && !words->has_at_sign ? encoded_word_len(text, at) : 0;
+        if (word_len > 0) {
+            for (size_t end = at + word_len; at < end; at++) {
+                put_spaced(&words->spaced, text.ptr[at]);
+                put(&words->close, text.ptr[at]);
+            }
+        } else if (c == '(') {
             size_t end = behind_comment(text, at);
             words->comment = ph_bytes_of(text.ptr + at, end - at);
             words->spaced.is_behind_space = true;

@@ -28,6 +28,15 @@ static const struct {
     {"x-sjis", "CP932"},
     {"windows-31j", "CP932"},
     {"iso-2022-jp", "ISO-2022-JP-2"},
+    {"iso-2022-jp-1", "ISO-2022-JP-2"},
+    {"iso-2022-jp-ms", "ISO-2022-JP-2"},
+    {"csiso2022jp", "ISO-2022-JP-2"},
+    {"cp50220", "ISO-2022-JP-2"},
+    {"cp50221", "ISO-2022-JP-2"},
+    {"x-euc-jp", "EUC-JP"},
+    {"cp51932", "EUC-JP"},
+    {"sjis", "CP932"},
+    {"ms932", "CP932"},
     {"iso-8859-8-i", "ISO-8859-8"},
     {"iso-8859-8-e", "ISO-8859-8"},
     {"x-mac-roman", "MACINTOSH"},
@@ -87,6 +96,18 @@ static const char *iconv_name(struct ph_bytes name)
     return NULL;
 }
 
+static enum ph_charset_family family_of(struct ph_bytes known)
+{
+    static const char *const double_byte[] = {"big5-hkscs", "cp932", "cp949", "gb18030"};
+    if (ph_bytes_ieq(known, PH_BYTES("iso-2022-jp-2"))) {
+        return PH_CHARSET_ISO_2022_JP;
+    }
+    if (ph_bytes_ieq(known, PH_BYTES("euc-jp"))) {
+        return PH_CHARSET_EUC_JP;
+    }
+    return IS_AMONG(known, double_byte) ? PH_CHARSET_DOUBLE_BYTE : PH_CHARSET_OTHER;
+}
+
 bool ph_charset_open(struct ph_charset *charset, struct ph_bytes name)
 {
     *charset = (struct ph_charset){.kind = PH_CHARSET_UTF8};
@@ -107,6 +128,7 @@ bool ph_charset_open(struct ph_charset *charset, struct ph_bytes name)
         if (charset->handle != (iconv_t)-1) {
             charset->kind = PH_CHARSET_ICONV;
             charset->is_guess = false;
+            charset->family = family_of(ph_bytes_str(known));
             charset->unit_bytes = ph_bytes_istarts(name, PH_BYTES("utf-16"))   ? 2
                                   : ph_bytes_istarts(name, PH_BYTES("utf-32")) ? 4
                                                                                : 1;
@@ -120,6 +142,9 @@ void ph_charset_close(struct ph_charset *charset)
 {
     if (charset->kind == PH_CHARSET_ICONV) {
         iconv_close(charset->handle);
+    }
+    if (charset->windows != NULL && charset->windows != (iconv_t)-1) {
+        iconv_close(charset->windows);
     }
     *charset = (struct ph_charset){.kind = PH_CHARSET_UTF8};
 }
@@ -223,6 +248,64 @@ static struct ph_bytes convert_utf8(const struct ph_charset *charset, struct ph_
 
 /* ---- Others ---- */
 
+/* Appends the Windows character at ROW and CELL of JIS X 0208, both from 0. CP932 has them, in the Shift_JIS arrangement. */
+static void put_windows_jis(struct ph_charset *charset, unsigned row, unsigned cell, struct ph_buf *out)
+{
+    const unsigned trail = row % 2 == 1 ? cell + 0x9F : cell + (cell < 63 ? 0x40 : 0x41);
+    char pair[2] = {(char)(row / 2 + (row < 62 ? 0x81 : 0xC1)), (char)trail};
+    char converted[8];
+    char *from = pair;
+    char *to = converted;
+    size_t left = sizeof pair;
+    size_t room = sizeof converted;
+    if (charset->windows == NULL) {
+        charset->windows = iconv_open("UTF-8", "CP932");
+    }
+    if (charset->windows == (iconv_t)-1 || iconv(charset->windows, &from, &left, &to, &room) == (size_t)-1) {
+        put_code(out, REPLACEMENT);
+    } else {
+        ph_buf_append(out, converted, sizeof converted - room);
+    }
+}
+
+static bool is_between(uint8_t byte, unsigned first, unsigned last)
+{
+    return byte >= first && byte <= last;
+}
+
+/* Handles the character at the start of IN, which iconv rejected. Skipping all of it keeps the following ones intact. Returns its
+ * length, or 0 if more input is needed. */
+static size_t put_rejected(struct ph_charset *charset, struct ph_bytes in, struct ph_buf *out)
+{
+    enum { EUC_THREE_BYTES = 0x8F, KATAKANA_FIRST = 0xFF61 };
+    const bool is_7bit = charset->family == PH_CHARSET_ISO_2022_JP;
+    const unsigned first = is_7bit ? 0x21 : 0x81;
+    const unsigned last = is_7bit ? 0x7E : 0xFE;
+    if (is_7bit && is_between(in.ptr[0], 0xA1, 0xDF)) {
+        put_code(out, KATAKANA_FIRST + (in.ptr[0] - 0xA1U));
+        return 1;
+    }
+    if (charset->family == PH_CHARSET_OTHER || !is_between(in.ptr[0], first, last)) {
+        put_code(out, REPLACEMENT);
+        return charset->unit_bytes;
+    }
+    const size_t wanted = charset->family == PH_CHARSET_EUC_JP && in.ptr[0] == EUC_THREE_BYTES ? 3 : 2;
+    size_t len = 1;
+    while (len < wanted && len < in.len && is_between(in.ptr[len], first, last)) {
+        len++;
+    }
+    if (len < wanted && len == in.len) {
+        return 0;
+    }
+    const unsigned base = is_7bit ? 0x21 : 0xA1;
+    if (charset->family != PH_CHARSET_DOUBLE_BYTE && len == 2 && in.ptr[0] >= base && in.ptr[1] >= base) {
+        put_windows_jis(charset, in.ptr[0] - base, in.ptr[1] - base, out);
+    } else {
+        put_code(out, REPLACEMENT);
+    }
+    return len;
+}
+
 static struct ph_bytes convert_iconv(struct ph_charset *charset, struct ph_bytes in, struct ph_buf *out)
 {
     while (in.len > 0) {
@@ -241,8 +324,15 @@ static struct ph_bytes convert_iconv(struct ph_charset *charset, struct ph_bytes
             break;
         }
         if (failure != 0 && !is_full) {
-            put_code(out, REPLACEMENT);
-            in = ph_bytes_from(in, charset->unit_bytes);
+            if (in.len == 0) { /* some converters consume what they reject */
+                put_code(out, REPLACEMENT);
+                break;
+            }
+            size_t len = put_rejected(charset, in, out);
+            if (len == 0) {
+                break;
+            }
+            in = ph_bytes_from(in, len);
         }
     }
     return in;

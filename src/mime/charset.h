@@ -15,9 +15,19 @@
 
 enum { PH_CHARSET_TAIL_MAX = 16 };
 
+/* How a charset encodes characters of more than one byte. */
+enum ph_charset_family {
+    PH_CHARSET_OTHER,
+    PH_CHARSET_DOUBLE_BYTE, /* the first byte is above 0x80 */
+    PH_CHARSET_EUC_JP,
+    PH_CHARSET_ISO_2022_JP,
+};
+
 struct ph_charset {
     enum { PH_CHARSET_UTF8, PH_CHARSET_WINDOWS_1252, PH_CHARSET_ICONV } kind;
     iconv_t handle;
+    enum ph_charset_family family;
+    iconv_t windows; /* CP932, for the characters that Windows adds to JIS X 0208; NULL until needed */
     uint8_t tail[PH_CHARSET_TAIL_MAX]; /* of a character that is not whole yet */
     unsigned tail_len;
     unsigned unit_bytes; /* iconv: what is passed over where it cannot go on */

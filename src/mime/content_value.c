@@ -93,6 +93,45 @@ static struct ph_bytes take_bare(struct ph_bytes *rest, struct ph_arena *arena)
     return value;
 }
 
+static bool is_file_name(struct ph_bytes name)
+{
+    name = ph_bytes_first(name, ph_bytes_find(name, '*'));
+    return ph_bytes_ieq(name, PH_BYTES("filename")) || ph_bytes_ieq(name, PH_BYTES("name"));
+}
+
+/* Tests for a parameter that lacks the semicolon before it. */
+static bool starts_with_param(struct ph_bytes rest)
+{
+    return take_token(&rest).len > 0 && rest.len > 0 && rest.ptr[0] == '=';
+}
+
+/* Takes an unquoted file name, which may contain spaces. Final parentheses are a comment if they follow a single word or a
+ * name with an extension. */
+static struct ph_bytes take_file_name(struct ph_bytes *rest, struct ph_arena *arena)
+{
+    size_t len = 0;
+    size_t comment = 0;
+    unsigned words = 1;
+    bool has_dot = false;
+    for (; len < rest->len && rest->ptr[len] != ';'; len++) {
+        const uint8_t c = rest->ptr[len];
+        if (len > 0 && is_space(rest->ptr[len - 1]) && !is_space(c)) {
+            if (starts_with_param(skip(*rest, len))) {
+                break;
+            }
+            comment = c == '(' && (words == 1 || has_dot) ? len : comment;
+            words++;
+        }
+        has_dot = has_dot || c == '.';
+    }
+    const struct ph_bytes all = ph_bytes_first(*rest, len);
+    const bool ends_with_comment = comment > 0 && skip_blanks(skip(all, comment)).len == 0;
+    const struct ph_bytes name =
+        ph_content_text(ends_with_comment ? ph_bytes_first(all, comment) : all, arena);
+    *rest = skip(*rest, ends_with_comment ? comment : len);
+    return name.len > 0 ? name : PH_BYTES("");
+}
+
 static bool take_param(struct ph_bytes *rest, struct ph_arena *arena, struct ph_mime_param *out_param)
 {
     struct ph_bytes at = skip_blanks(*rest);
@@ -103,7 +142,11 @@ static bool take_param(struct ph_bytes *rest, struct ph_arena *arena, struct ph_
     }
     at = skip_blanks(skip(at, 1));
     out_param->name = ph_arena_bytes(arena, name);
-    out_param->value = at.len > 0 && at.ptr[0] == '"' ? take_quoted(&at, arena) : take_bare(&at, arena);
+    if (at.len > 0 && at.ptr[0] == '"') {
+        out_param->value = take_quoted(&at, arena);
+    } else {
+        out_param->value = is_file_name(name) ? take_file_name(&at, arena) : take_bare(&at, arena);
+    }
     *rest = at;
     return true;
 }

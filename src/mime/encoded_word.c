@@ -53,6 +53,18 @@ static bool read_word(struct ph_bytes text, bool *has_ends, struct word *out_wor
     return true;
 }
 
+size_t ph_encoded_word_find(struct ph_bytes text, size_t *out_len)
+{
+    bool has_ends = true;
+    struct word word = {0};
+    size_t at = 0;
+    while (at < text.len && !read_word(ph_bytes_from(text, at), &has_ends, &word)) {
+        at++;
+    }
+    *out_len = word.len;
+    return at;
+}
+
 static int hex_value(uint8_t c)
 {
     if (c >= '0' && c <= '9') {

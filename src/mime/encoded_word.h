@@ -15,6 +15,9 @@
 /* Unstructured text, or a phrase without its quotes: unfolds it and decodes its words. */
 void ph_encoded_words_decode(struct ph_bytes text, struct ph_buf *out);
 
+/* Returns the offset of the first encoded word in TEXT, and its length. Without one: the length of TEXT, and 0. */
+size_t ph_encoded_word_find(struct ph_bytes text, size_t *out_len);
+
 /* The parameter NAME, put together from its pieces (name*0, name*1*) and decoded; where there is none of RFC 2231, the plain
  * one with its encoded words, which mail programs write there against the rules. False, and nothing appended, where there is
  * neither. */

@@ -49,6 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             check_children(root, root, numbers, 0);
         }
         ph_buf_clear(&out);
+        ph_structure_repair(root, &arena);
         (void)ph_part_filename(root, &out);
     }
     ph_buf_fini(&out);

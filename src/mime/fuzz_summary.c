@@ -5,6 +5,7 @@
  */
 #include <stdlib.h>
 
+#include "mime/raw_text.h"
 #include "mime/summary.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -41,6 +42,8 @@ static void check_structure(struct ph_bytes octets)
     check_part(root, 0, root->octets);
     ph_structure_encode(root, &again);
     check(ph_bytes_eq(octets, ph_buf_view(&again)));
+    ph_structure_repair(root, &arena);
+    check_part(root, 0, root->octets);
     ph_buf_fini(&again);
     ph_arena_fini(&arena);
 }
@@ -54,6 +57,10 @@ static void check_envelope(struct ph_bytes envelope, struct ph_bytes message)
     ph_header_end_feed(&end, message);
     struct ph_bytes header = ph_bytes_first(message, (size_t)end.offset);
     check(ph_summary_fields(envelope, &fields));
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    check(ph_raw_text_fields(header, NULL, &arena).len <= 4 * header.len);
+    ph_arena_fini(&arena);
     while (ph_header_next(&header, &field)) {
         if (ph_summary_covers(field.name)) {
             check(ph_header_next(&fields, &listed) && ph_bytes_eq(field.whole, listed.whole));

@@ -88,4 +88,12 @@ void ph_structure_encode(const struct ph_part *root, struct ph_buf *out);
 int ph_structure_decode(struct ph_bytes octets, struct ph_arena *arena, struct ph_part **out_root,
                         struct ph_error *err) PH_MUST_USE;
 
+/* Prepares the tree at PART for clients: standardizes transfer encodings, converts raw header text (mime/raw_text.h), and presents
+ * the content of a multipart without parts as one text part. The result is not stored. */
+void ph_structure_repair(struct ph_part *part, struct ph_arena *arena);
+
+/* Decodes OCTETS and repairs the tree. */
+int ph_structure_load(struct ph_bytes octets, struct ph_arena *arena, struct ph_part **out_root,
+                      struct ph_error *err) PH_MUST_USE;
+
 #endif

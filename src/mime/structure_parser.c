@@ -6,6 +6,7 @@
 #include "mime/structure_parser.h"
 #include "mime/content_value.h"
 #include "mime/lines.h"
+#include "mime/transfer.h"
 
 enum {
     PART_STORED_BYTES = 8,        /* in a stored structure, at least */
@@ -78,6 +79,18 @@ static void take_words(struct ph_bytes value, struct ph_arena *arena, struct ph_
     }
 }
 
+static void take_encoding(struct ph_bytes value, struct ph_arena *arena, struct ph_bytes *encoding)
+{
+    if (encoding->ptr == NULL) {
+        /* The text keeps the space in "base64 encoded", and the words have no comments. */
+        const struct ph_bytes words = ph_content_words(value, arena);
+        *encoding = ph_transfer_name(words, words);
+        if (!ph_transfer_init(&(struct ph_transfer){0}, *encoding)) {
+            *encoding = ph_transfer_name(ph_content_text(value, arena), words);
+        }
+    }
+}
+
 /* Of fields that come more than once the first counts. */
 static void take_mime_field(struct ph_structure_parser *parser, struct ph_part *part, enum ph_field_id id)
 {
@@ -94,7 +107,7 @@ static void take_mime_field(struct ph_structure_parser *parser, struct ph_part *
             (void)ph_disposition_parse(value, arena, &part->disposition, &part->disposition_params);
         }
         break;
-    case PH_FIELD_CONTENT_ENCODING: take_words(value, arena, &part->encoding); break;
+    case PH_FIELD_CONTENT_ENCODING: take_encoding(value, arena, &part->encoding); break;
     case PH_FIELD_CONTENT_MD5: take_words(value, arena, &part->md5); break;
     case PH_FIELD_CONTENT_LANGUAGE: take_words(value, arena, &part->language); break;
     case PH_FIELD_CONTENT_ID: take_text(value, arena, &part->id); break;

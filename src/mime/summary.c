@@ -164,6 +164,7 @@ void ph_summary_finish(struct ph_summary *summary, struct ph_bytes front, struct
     if (root != NULL) {
         ph_structure_encode(root, &parser->bodystructure);
         *out_bodystructure = column(&parser->bodystructure);
+        ph_structure_repair(root, &parser->structure.arena);
     }
     *out_envelope = column(&parser->envelope);
     if (front.len > 0 && out_envelope->ptr != NULL) {
@@ -179,7 +180,12 @@ const struct ph_part *ph_summary_tree(const struct ph_summary *summary)
 
 const struct ph_part *ph_summary_finish_tree(struct ph_summary *summary)
 {
-    return ph_structure_parser_finish(&parser_of(summary)->structure);
+    struct ph_structure_parser *parser = &parser_of(summary)->structure;
+    struct ph_part *root = ph_structure_parser_finish(parser);
+    if (root != NULL) {
+        ph_structure_repair(root, &parser->arena);
+    }
+    return root;
 }
 
 /* ---- Reading it ---- */

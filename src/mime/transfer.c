@@ -1,6 +1,43 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mime/transfer.h"
 
+static bool is_separator(char c)
+{
+    return c == '-' || c == '_' || c == ' ' || c == '\t';
+}
+
+/* Tests whether VALUE starts with the word NAME, ignoring case, separators and a plural "s". */
+static bool starts_with_name(struct ph_bytes value, const char *name)
+{
+    size_t at = 0;
+    for (; *name != '\0'; name++) {
+        while (at < value.len && is_separator((char)value.ptr[at])) {
+            at++;
+        }
+        if (!is_separator(*name) && (at == value.len || ph_ascii_lower((char)value.ptr[at++]) != *name)) {
+            return false;
+        }
+    }
+    at += at < value.len && ph_ascii_lower((char)value.ptr[at]) == 's' ? 1 : 0;
+    const int next = at < value.len ? ph_ascii_lower((char)value.ptr[at]) : ';';
+    return (next < 'a' || next > 'z') && (next < '0' || next > '9') && next != '-';
+}
+
+struct ph_bytes ph_transfer_name(struct ph_bytes value, struct ph_bytes fallback)
+{
+    static const char *const names[] = {"base64", "quoted-printable", "7bit", "8bit", "binary"};
+    while (value.len > 0 && value.ptr[0] != '\0' && strchr("\"'=:; \t", value.ptr[0]) != NULL) {
+        value = ph_bytes_from(value, 1);
+    }
+    for (size_t i = 0; value.len > 0 && i < sizeof names / sizeof names[0]; i++) {
+        if (starts_with_name(value, names[i])) {
+            const struct ph_bytes name = ph_bytes_str(names[i]);
+            return ph_bytes_ieq(value, name) ? value : name;
+        }
+    }
+    return fallback;
+}
+
 bool ph_transfer_init(struct ph_transfer *transfer, struct ph_bytes encoding)
 {
     *transfer = (struct ph_transfer){.kind = PH_TRANSFER_IDENTITY};

@@ -21,6 +21,10 @@ struct ph_transfer {
     uint8_t held[PH_TRANSFER_HELD_MAX];
 };
 
+/* Returns the standard encoding that VALUE names despite quotes, parameters or a variant spelling ("7-bit", "quoted_printable").
+ * A standard name keeps its case. Returns FALLBACK if VALUE names none. */
+struct ph_bytes ph_transfer_name(struct ph_bytes value, struct ph_bytes fallback);
+
 /* ENCODING as in the field, empty for none. False for one that is unknown: then content passes as it is. */
 bool ph_transfer_init(struct ph_transfer *transfer, struct ph_bytes encoding);
 /* Appends what IN is decoded; with what an earlier piece held back never longer than that. */

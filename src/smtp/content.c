@@ -13,6 +13,17 @@ static void refuse_content(struct ph_smtp_transaction *transaction, enum ph_smtp
     }
 }
 
+static void find_bare_lf(struct ph_smtp_transaction *transaction, struct ph_bytes content)
+{
+    while (content.len > 0 && !transaction->has_bare_lf) {
+        const size_t lf = ph_bytes_find(content, '\n');
+        const bool follows_cr = lf > 0 ? content.ptr[lf - 1] == '\r' : transaction->ends_with_cr;
+        transaction->has_bare_lf = lf < content.len && !follows_cr;
+        transaction->ends_with_cr = lf == content.len && follows_cr;
+        content = ph_bytes_from(content, lf + 1);
+    }
+}
+
 static void keep(void *ctx, struct ph_bytes content)
 {
     struct ph_conn *conn = ctx;
@@ -20,6 +31,9 @@ static void keep(void *ctx, struct ph_bytes content)
     struct ph_smtp_transaction *transaction = session->transaction;
     struct ph_error err = {0};
     transaction->size += content.len;
+    if (session->protocol == PH_SMTP_LMTP) {
+        find_bare_lf(transaction, content);
+    }
     if (transaction->refusal == PH_SMTP_NO_REPLY) {
         int rc = ph_delivery_write(transaction->delivery, content, &err);
         if (rc != PH_OK) {
@@ -29,10 +43,13 @@ static void keep(void *ctx, struct ph_bytes content)
     }
 }
 
+/* LMTP accepts a bare CR, because its client has accepted the message and could only bounce it. */
 static void check_newlines(struct ph_conn *conn, struct ph_smtp_transaction *transaction,
                            bool has_bare_newline)
 {
-    if (has_bare_newline && ph_smtp_context_of(conn)->bare_newline == PH_SMTP_BARE_NEWLINE_REJECT) {
+    const struct ph_smtp_session *session = ph_conn_session(conn);
+    const bool is_unsafe = session->protocol == PH_SMTP_LMTP ? transaction->has_bare_lf : has_bare_newline;
+    if (is_unsafe && ph_smtp_context_of(conn)->bare_newline == PH_SMTP_BARE_NEWLINE_REJECT) {
         refuse_content(transaction, PH_SMTP_REPLY_BARE_NEWLINE);
     }
 }
@@ -155,8 +172,8 @@ enum ph_step ph_smtp_chunk_input(struct ph_conn *conn, struct ph_smtp_session *s
     struct ph_bytes content = ph_bytes_first(input, len);
     if (session->chunk_refusal == PH_SMTP_NO_REPLY) {
         ph_smtp_newlines_feed(&transaction->newlines, content);
-        check_newlines(conn, transaction, transaction->newlines.has_bare_newline);
         keep(conn, content);
+        check_newlines(conn, transaction, transaction->newlines.has_bare_newline);
     }
     *out_consumed = len;
     session->chunk_left -= len;

@@ -30,12 +30,6 @@ static enum ph_smtp_reply reply_to_bad_parameter(int rc)
     return rc == PH_ENOTFOUND ? PH_SMTP_REPLY_UNKNOWN_PARAMETER : PH_SMTP_REPLY_BAD_PARAMETER;
 }
 
-/* Reports whether PATH is too long. SRS addresses may be, but only a server that sends mail has a use for them. */
-static bool is_too_long(struct ph_conn *conn, const struct ph_smtp_path *path)
-{
-    return path->is_long && !ph_deliveries_can_send(ph_smtp_context_of(conn)->deliveries);
-}
-
 static enum ph_submitter submitter_of(struct ph_conn *conn, const struct ph_smtp_session *session)
 {
     const struct ph_smtp_context *context = ph_smtp_context_of(conn);
@@ -89,7 +83,7 @@ enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session,
     if (!ph_smtp_take_keyword(&argument, PH_BYTES("FROM:"))) {
         return ph_smtp_refuse_syntax(conn);
     }
-    if (ph_smtp_parse_reverse_path(&argument, &path) != PH_OK || is_too_long(conn, &path)) {
+    if (ph_smtp_parse_reverse_path(&argument, &path) != PH_OK) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_BAD_SENDER);
     }
     int rc = ph_smtp_parse_mail_parameters(argument, session->protocol == PH_SMTP_SUBMISSION, &parameters);
@@ -140,7 +134,7 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
     if (!ph_smtp_take_keyword(&argument, PH_BYTES("TO:"))) {
         return ph_smtp_refuse_syntax(conn);
     }
-    if (ph_smtp_parse_forward_path(&argument, &path) != PH_OK || is_too_long(conn, &path)) {
+    if (ph_smtp_parse_forward_path(&argument, &path) != PH_OK) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_BAD_RECIPIENT);
     }
     int rc = ph_smtp_parse_rcpt_parameters(argument, transaction->is_utf8, &parameters);

@@ -34,7 +34,9 @@ static void parse_line(struct ph_bytes line)
     }
     uint64_t chunk = 0;
     bool is_last = false;
-    (void)ph_smtp_is_hello_name(argument);
+    char name[PH_SMTP_HELLO_MAX + 1];
+    ph_smtp_hello_name(argument, name);
+    check(name[0] != '\0' && strpbrk(name, " \t()<>;\"\\") == NULL);
     (void)!ph_smtp_parse_chunk(argument, &chunk, &is_last);
     struct ph_smtp_path path;
     struct ph_smtp_mail_parameters mail;

@@ -8,11 +8,13 @@
 #include "smtp/local.h"
 #include "smtp/session.h"
 
-static void greet(struct ph_smtp_session *session, struct ph_bytes name, bool is_extended)
+void ph_smtp_greet(struct ph_smtp_session *session, struct ph_bytes argument, bool is_extended)
 {
+    char name[PH_SMTP_HELLO_MAX + 1];
+    ph_smtp_hello_name(argument, name);
     ph_smtp_end_transaction(session);
     free(session->hello);
-    session->hello = ph_bytes_dup(name);
+    session->hello = ph_bytes_dup(ph_bytes_str(name));
     session->is_extended = is_extended;
     session->state = PH_SMTP_READY;
 }
@@ -39,15 +41,12 @@ static void put_extensions(struct ph_conn *conn, const struct ph_smtp_session *s
 
 enum ph_step ph_smtp_ehlo(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
 {
-    if (!ph_smtp_is_hello_name(argument)) {
-        return ph_smtp_refuse_syntax(conn);
-    }
     struct ph_error err = {0};
     const char *local = ph_smtp_context_of(conn)->local == NULL ? "" : ph_smtp_local_extension(conn, &err);
     if (local == NULL) {
         return ph_smtp_fail(conn, PH_SMTP_AT_RECIPIENT, &err);
     }
-    greet(session, argument, true);
+    ph_smtp_greet(session, argument, true);
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_printf(out, "250-%s\r\n", ph_smtp_context_of(conn)->hostname);
     if (local[0] != '\0') {
@@ -61,10 +60,7 @@ enum ph_step ph_smtp_ehlo(struct ph_conn *conn, struct ph_smtp_session *session,
 
 enum ph_step ph_smtp_helo(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
 {
-    if (!ph_smtp_is_hello_name(argument)) {
-        return ph_smtp_refuse_syntax(conn);
-    }
-    greet(session, argument, false);
+    ph_smtp_greet(session, argument, false);
     ph_buf_printf(ph_conn_out(conn), "250 %s\r\n", ph_smtp_context_of(conn)->hostname);
     session->last_code = 250;
     ph_smtp_count_useless(conn);

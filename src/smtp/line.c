@@ -4,8 +4,6 @@
  */
 #include "smtp/line.h"
 
-enum { HELLO_MAX = 255 };
-
 static bool has_bare_lf(struct ph_bytes input, size_t lf)
 {
     return lf == 0 || input.ptr[lf - 1] != '\r';
@@ -99,23 +97,16 @@ int ph_smtp_parse_chunk(struct ph_bytes argument, uint64_t *out_size, bool *out_
     return PH_OK;
 }
 
-bool ph_smtp_is_hello_name(struct ph_bytes argument)
+void ph_smtp_hello_name(struct ph_bytes argument, char out_name[PH_SMTP_HELLO_MAX + 1])
 {
-    if (argument.len == 0 || argument.len > HELLO_MAX) {
-        return false;
+    const struct ph_bytes name =
+        argument.len == 0 ? PH_BYTES("unknown") : ph_bytes_first(argument, PH_SMTP_HELLO_MAX);
+    const bool is_literal = name.len > 2 && name.ptr[0] == '[' && name.ptr[name.len - 1] == ']';
+    for (size_t i = 0; i < name.len; i++) {
+        const uint8_t c = name.ptr[i];
+        const bool is_plain = is_letter(c) || is_digit(c) || c == '.' || c == '-';
+        const bool is_of_literal = is_literal && (c == ':' || i == 0 || i == name.len - 1);
+        out_name[i] = (char)(is_plain || is_of_literal ? c : '_');
     }
-    bool is_literal = argument.ptr[0] == '[';
-    size_t from = is_literal ? 1 : 0;
-    size_t to = argument.len - from;
-    if (is_literal && (argument.len < 3 || argument.ptr[argument.len - 1] != ']')) {
-        return false;
-    }
-    for (size_t i = from; i < to; i++) {
-        uint8_t c = argument.ptr[i];
-        bool is_plain = is_letter(c) || is_digit(c) || c == '.' || c == '-' || c == '_';
-        if (!is_plain && !(is_literal && c == ':')) {
-            return false;
-        }
-    }
-    return true;
+    out_name[name.len] = '\0';
 }

@@ -48,8 +48,10 @@ bool ph_smtp_take_keyword(struct ph_bytes *argument, struct ph_bytes keyword);
 /* The argument of BDAT: RFC 3030 section 2. A size beyond what an octet count can hold is cut to UINT64_MAX. */
 int ph_smtp_parse_chunk(struct ph_bytes argument, uint64_t *out_size, bool *out_is_last) PH_MUST_USE;
 
-/* The argument of EHLO, HELO, LHLO: a domain or an address literal. Underscores are let pass, which many hosts
- * have in their names; octets that would mean something inside a Received field are not. */
-bool ph_smtp_is_hello_name(struct ph_bytes argument);
+enum { PH_SMTP_HELLO_MAX = 255 };
+
+/* Writes the argument of EHLO, HELO or LHLO in a form that is safe in a Received field. Bytes that belong in neither a host
+ * name nor an address literal become underscores, a long name is truncated, and an empty one becomes "unknown". */
+void ph_smtp_hello_name(struct ph_bytes argument, char out_name[PH_SMTP_HELLO_MAX + 1]);
 
 #endif

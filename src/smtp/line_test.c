@@ -140,22 +140,28 @@ static void test_chunk_sizes(void **state)
 static void test_hello_names(void **state)
 {
     (void)state;
-    static const char *const good[] = {"client.example.net",   "localhost", "[192.0.2.1]",
-                                       "[IPv6:2001:db8::1]",   "my_pc",     "-odd-.name-",
-                                       "xn--bcher-kva.example"};
-    static const char *const bad[] = {
-        "",   "a b",      "a(comment)", "a;b",  "a@b",          "<a>",         "a:b", "[",
-        "[]", "[1.2.3.4", "a\"b",       "a\\b", "b\xC3\xBC.de", "[1.2.3.4] x", "a,b"};
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
-        assert_true(ph_smtp_is_hello_name(ph_bytes_str(good[i])));
+    static const char *const names[][2] = {
+        {"client.example.net", "client.example.net"},
+        {"[192.0.2.1]", "[192.0.2.1]"},
+        {"[IPv6:2001:db8::1]", "[IPv6:2001:db8::1]"},
+        {"-odd_.name-", "-odd_.name-"},
+        {"", "unknown"},
+        {"a b(c);<d@e>", "a_b_c___d_e_"},
+        {"a\"b\\c:d,", "a_b_c_d_"},
+        {"b\xC3\xBC.de", "b__.de"},
+        {"[", "_"},
+        {"[]", "__"},
+        {"[1] (x) [2]", "[1___x___2]"},
+    };
+    char name[PH_SMTP_HELLO_MAX + 1];
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        ph_smtp_hello_name(ph_bytes_str(names[i][0]), name);
+        assert_string_equal(name, names[i][1]);
     }
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
-        assert_false(ph_smtp_is_hello_name(ph_bytes_str(bad[i])));
-    }
-    uint8_t name[256];
-    memset(name, 'a', sizeof name);
-    assert_true(ph_smtp_is_hello_name((struct ph_bytes){name, 255}));
-    assert_false(ph_smtp_is_hello_name((struct ph_bytes){name, 256}));
+    uint8_t long_name[PH_SMTP_HELLO_MAX + 1];
+    memset(long_name, 'a', sizeof long_name);
+    ph_smtp_hello_name((struct ph_bytes){long_name, sizeof long_name}, name);
+    assert_int_equal(strlen(name), PH_SMTP_HELLO_MAX);
 }
 
 int main(void)

@@ -4,6 +4,7 @@
 
 #include "base/utf8.h"
 #include "delivery/header_text.h"
+#include "delivery/newline.h"
 #include "mime/address.h"
 #include "mime/header.h"
 
@@ -132,16 +133,10 @@ void ph_local_addresses_add(struct ph_local_addresses *addresses, struct ph_byte
 
 struct ph_local_header ph_local_header_find(struct ph_bytes start)
 {
-    struct ph_bytes rest = start;
     struct ph_header_field field;
-    size_t begin = 0;
-    if (ph_bytes_starts(start, PH_BYTES("From ")) && ph_header_next(&rest, &field) && field.name.len == 0) {
-        /* It is an mbox separator only if a field follows. Otherwise it is the first line of a text. */
-        size_t line_len = field.whole.len;
-        begin = ph_header_next(&rest, &field) && field.name.len > 0 ? line_len : 0;
-    }
+    size_t begin = ph_message_prefix_len(start);
     size_t end = begin;
-    rest = ph_bytes_from(start, begin);
+    struct ph_bytes rest = ph_bytes_from(start, begin);
     while (ph_header_next(&rest, &field) && field.name.len > 0) {
         end += field.whole.len;
     }

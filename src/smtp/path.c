@@ -2,6 +2,7 @@
 /*
  * A descent along the grammar of RFC 5321 section 4.1.2, with the wider atoms, quoted text and labels of RFC 6531
  * section 3.3. Every rule takes what it knows off the front of a cursor, or says no; nothing is passed over.
+ * path.h lists the deviations from the grammar.
  */
 #include "smtp/path.h"
 
@@ -52,11 +53,16 @@ static bool is_atext(int c)
     return is_alnum(c) || c >= 0x80 || (c > 0 && strchr("!#$%&'*+-/=?^_`{|}~", c) != NULL);
 }
 
-/* Sub-domain: letters, digits, inner hyphens; U-labels may be any UTF-8, IDNA is checked where domains are kept. */
+static bool is_label_byte(int c)
+{
+    return is_alnum(c) || c == '-' || c == '_' || c >= 0x80;
+}
+
+/* Sub-domain: letters, digits, underscores, inner hyphens; U-labels may be any UTF-8, IDNA is checked where domains are kept. */
 static bool take_label(struct cursor *c)
 {
     size_t len = 0;
-    while (len < c->in.len && (is_alnum(c->in.ptr[len]) || c->in.ptr[len] == '-' || c->in.ptr[len] >= 0x80)) {
+    while (len < c->in.len && is_label_byte(c->in.ptr[len])) {
         len++;
     }
     if (len == 0 || len > PH_SMTP_LABEL_MAX || c->in.ptr[0] == '-' || c->in.ptr[len - 1] == '-') {
@@ -127,10 +133,9 @@ static bool take_literal(struct cursor *c)
     return true;
 }
 
-/* Reads a quoted string into OUT without its quoting: at most what a local part may hold. */
-static bool take_quoted(struct cursor *c, size_t max, uint8_t out[PH_SRS_LOCAL_MAX], size_t *out_len)
+/* Reads a quoted string into OUT without its quoting. */
+static bool take_quoted(struct cursor *c, uint8_t out[PH_ENVELOPE_ADDRESS_MAX], size_t *out_len)
 {
-    size_t raw = 2;
     *out_len = 0;
     if (!take(c, '"')) {
         return false;
@@ -141,8 +146,7 @@ static bool take_quoted(struct cursor *c, size_t max, uint8_t out[PH_SRS_LOCAL_M
         if (octet < 32 || octet == 127 || (is_escaped && octet > 127)) {
             return false;
         }
-        raw += is_escaped ? 2 : 1;
-        if (raw > max) {
+        if (*out_len == PH_ENVELOPE_ADDRESS_MAX) {
             return false;
         }
         out[(*out_len)++] = (uint8_t)octet;
@@ -177,18 +181,17 @@ static bool put_local(struct cursor *c, struct ph_bytes local)
 
 static bool take_local(struct cursor *c)
 {
-    const size_t max = ph_srs_is_address(c->in) ? PH_SRS_LOCAL_MAX : PH_SMTP_LOCAL_MAX;
+    size_t len = 0;
     if (peek(c) == '"') {
-        uint8_t text[PH_SRS_LOCAL_MAX];
-        size_t len = 0;
-        return take_quoted(c, max, text, &len) && put_local(c, (struct ph_bytes){text, len});
+        uint8_t text[PH_ENVELOPE_ADDRESS_MAX];
+        return take_quoted(c, text, &len) && put_local(c, (struct ph_bytes){text, len});
     }
-    size_t len = dot_string_len(c->in);
-    if (len == 0 || len > max || !put(c, c->in.ptr, len)) {
-        return false;
+    while (len < c->in.len && (is_atext(c->in.ptr[len]) || c->in.ptr[len] == '.')) {
+        len++;
     }
+    const struct ph_bytes local = ph_bytes_first(c->in, len);
     c->in = ph_bytes_from(c->in, len);
-    return true;
+    return len > 0 && put_local(c, local);
 }
 
 /* "@one.example,@two.example:" is read and forgotten. */
@@ -206,19 +209,63 @@ static bool take_source_route(struct cursor *c)
     return take(c, ':');
 }
 
-static bool take_mailbox(struct cursor *c)
+/* Takes what follows a sender's local part. The domain is only recorded, so its labels are not checked. */
+static bool take_sender_domain(struct cursor *c)
 {
-    if (!take_source_route(c) || !take_local(c) || !take(c, '@') || !put(c, "@", 1)) {
-        return false;
+    size_t len = 0;
+    if (take(c, '@')) {
+        if (peek(c) == '[') {
+            return put(c, "@", 1) && take_literal(c);
+        }
+        while (len < c->in.len && (is_label_byte(c->in.ptr[len]) || c->in.ptr[len] == '.')) {
+            len++;
+        }
     }
-    c->out->is_long = c->out->len - 1 > PH_SMTP_LOCAL_MAX;
-    return peek(c) == '[' ? take_literal(c) : take_domain(c);
+    struct ph_bytes domain = ph_bytes_first(c->in, len);
+    c->in = ph_bytes_from(c->in, len);
+    while (domain.len > 0 && domain.ptr[domain.len - 1] == '.') {
+        domain.len--;
+    }
+    if (domain.len == 0) {
+        /* A quoted "@" would later be taken for the start of a domain. */
+        return ph_bytes_find(ph_smtp_path_address(c->out), '@') == c->out->len;
+    }
+    return domain.len <= PH_SMTP_DOMAIN_MAX && put(c, "@", 1) && put(c, domain.ptr, domain.len);
 }
 
-/* Behind the path comes the end or a blank, so that "<a@b.example>SIZE=1" is no path with a parameter. */
-static bool take_end(struct cursor *c)
+/* Takes what follows a recipient's local part. Only the postmaster needs no domain. */
+static bool take_recipient_domain(struct cursor *c)
 {
-    return take(c, '>') && (c->in.len == 0 || peek(c) == ' ' || peek(c) == '\t');
+    const struct ph_bytes postmaster = PH_BYTES("postmaster");
+    if (take(c, '@')) {
+        return put(c, "@", 1) && (peek(c) == '[' ? take_literal(c) : take_domain(c));
+    }
+    const bool is_postmaster = ph_bytes_ieq(ph_smtp_path_address(c->out), postmaster);
+    c->out->len = 0;
+    return is_postmaster && put(c, postmaster.ptr, postmaster.len);
+}
+
+static void skip_spaces(struct cursor *c)
+{
+    while (take(c, ' ')) {
+    }
+}
+
+/* Takes the opening bracket. Returns false if there is none. */
+static bool take_start(struct cursor *c)
+{
+    const bool has_brackets = take(c, '<');
+    skip_spaces(c);
+    return has_brackets;
+}
+
+/* Requires the end or white space after the path, so that "<a@b.example>SIZE=1" is no path with a parameter. */
+static bool take_end(struct cursor *c, bool has_brackets)
+{
+    if (has_brackets) {
+        skip_spaces(c);
+    }
+    return (!has_brackets || take(c, '>')) && (c->in.len == 0 || peek(c) == ' ' || peek(c) == '\t');
 }
 
 static int finish(struct cursor *c, struct ph_bytes *rest)
@@ -236,27 +283,24 @@ int ph_smtp_parse_reverse_path(struct ph_bytes *rest, struct ph_smtp_path *out_p
 {
     struct cursor c = {*rest, out_path};
     out_path->len = 0;
-    out_path->is_long = false;
-    if (!take(&c, '<') || (peek(&c) != '>' && !take_mailbox(&c)) || !take_end(&c)) {
+    const bool has_brackets = take_start(&c);
+    const bool is_null = has_brackets && peek(&c) == '>';
+    if (!is_null && !(take_source_route(&c) && take_local(&c) && take_sender_domain(&c))) {
         return PH_EINVALID;
     }
-    return finish(&c, rest);
+    /* "MAIL FROM: SIZE=1" has a parameter and no sender. */
+    const struct ph_bytes address = ph_smtp_path_address(out_path);
+    const bool is_parameter = !has_brackets && ph_bytes_find(address, '@') == address.len &&
+                              ph_bytes_find(address, '=') < address.len;
+    return !is_parameter && take_end(&c, has_brackets) ? finish(&c, rest) : PH_EINVALID;
 }
 
 int ph_smtp_parse_forward_path(struct ph_bytes *rest, struct ph_smtp_path *out_path)
 {
-    const struct ph_bytes postmaster = PH_BYTES("postmaster");
     struct cursor c = {*rest, out_path};
     out_path->len = 0;
-    out_path->is_long = false;
-    if (!take(&c, '<')) {
-        return PH_EINVALID;
-    }
-    if (ph_bytes_istarts(c.in, PH_BYTES("postmaster>"))) {
-        (void)put(&c, postmaster.ptr, postmaster.len);
-        c.in = ph_bytes_from(c.in, postmaster.len);
-    } else if (!take_mailbox(&c)) {
-        return PH_EINVALID;
-    }
-    return take_end(&c) ? finish(&c, rest) : PH_EINVALID;
+    const bool has_brackets = take_start(&c);
+    const bool is_valid =
+        take_source_route(&c) && take_local(&c) && take_recipient_domain(&c) && take_end(&c, has_brackets);
+    return is_valid ? finish(&c, rest) : PH_EINVALID;
 }

@@ -5,21 +5,23 @@
  * A parsed path is a value of its own and points into nothing. The address in it is normal: a local part is quoted
  * only where it must be, so that all quoted forms of one are the same octets (RFC 5321 section 4.1.2); a source
  * route is dropped (section 4.1.1.3). Case is left as it came.
+ *
+ * Like Postfix, the parser also accepts missing brackets, spaces inside the brackets, long local parts, misplaced dots in a
+ * local part (which is then quoted) and underscores in a domain. A sender may also have no domain, or a malformed one.
  */
 #ifndef PH_SMTP_PATH_H
 #define PH_SMTP_PATH_H
 
-#include "delivery/srs.h"
+#include "auth/address.h"
+#include "base/error.h"
 
 /* RFC 5321 section 4.5.3.1; in octets, as RFC 6531 counts too. */
-enum { PH_SMTP_LOCAL_MAX = 64, PH_SMTP_DOMAIN_MAX = 255, PH_SMTP_LABEL_MAX = 63 };
-enum { PH_SMTP_ADDRESS_MAX = PH_SRS_LOCAL_MAX + 1 + PH_SMTP_DOMAIN_MAX };
+enum { PH_SMTP_DOMAIN_MAX = 255, PH_SMTP_LABEL_MAX = 63 };
 
 struct ph_smtp_path {
-    uint8_t address[PH_SMTP_ADDRESS_MAX];
+    uint8_t address[PH_ENVELOPE_ADDRESS_MAX];
     size_t len;   /* 0 for the null path */
     bool is_utf8; /* octets above 127, valid UTF-8 */
-    bool is_long; /* the local part exceeds PH_SMTP_LOCAL_MAX, which only that of an SRS address may */
 };
 
 static inline struct ph_bytes ph_smtp_path_address(const struct ph_smtp_path *path)

@@ -63,31 +63,58 @@ static void test_source_routes_are_dropped(void **state)
     check_reverse("<@one.example,@two.example:alice@example.org>", "alice@example.org");
 }
 
+static void test_common_deviations_are_accepted(void **state)
+{
+    (void)state;
+    static const char *const both[][2] = {
+        {"alice@example.org", "alice@example.org"},
+        {"alice@example.org SIZE=1", "alice@example.org"},
+        {"< alice@example.org >", "alice@example.org"},
+        {"<.al..ice.@example.org>", "\".al..ice.\"@example.org"},
+        {"<alice@my_host.example>", "alice@my_host.example"},
+        {"<" D255 D255 "@b>", D255 D255 "@b"},
+    };
+    static const char *const senders[][2] = {
+        {"root", "root"},
+        {"<root>", "root"},
+        {"<root@>", "root"},
+        {"<a@example.org.>", "a@example.org"},
+        {"<a@.example..org>", "a@.example..org"},
+        {"<a@-example-.org>", "a@-example-.org"},
+        {"<a@a" L63 ">", "a@a" L63},
+        {"< >", ""},
+    };
+    struct ph_smtp_path path;
+    for (size_t i = 0; i < sizeof both / sizeof *both; i++) {
+        struct ph_bytes rest = ph_bytes_str(both[i][0]);
+        check_reverse(both[i][0], both[i][1]);
+        assert_int_equal(ph_smtp_parse_forward_path(&rest, &path), PH_OK);
+        assert_true(ph_bytes_eq(ph_smtp_path_address(&path), ph_bytes_str(both[i][1])));
+    }
+    for (size_t i = 0; i < sizeof senders / sizeof *senders; i++) {
+        struct ph_bytes rest = ph_bytes_str(senders[i][0]);
+        check_reverse(senders[i][0], senders[i][1]);
+        assert_int_equal(ph_smtp_parse_forward_path(&rest, &path), PH_EINVALID);
+    }
+}
+
 static void test_what_is_no_path(void **state)
 {
     (void)state;
     static const char *const bad[] = {
         "",
-        "alice@example.org",
         "<alice@example.org",
-        "<alice>",
-        "<alice@>",
+        "alice@example.org>",
+        "SIZE=1",
+        "<\"a@b\">",
+        "<a@b\r\nX: y>",
+        "<" D255 D255 D255 D255 "@b>",
+        "<\"" D255 D255 D255 D255 "\"@b>",
         "<@example.org>",
-        "< alice@example.org>",
-        "<alice@example.org >",
         "<alice @example.org>",
         "<alice@example.org>x",
         "<alice@example.org>>",
         "<<alice@example.org>>",
-        "<.alice@example.org>",
-        "<alice.@example.org>",
-        "<al..ice@example.org>",
-        "<alice@example..org>",
-        "<alice@.example.org>",
-        "<alice@example.org.>",
-        "<alice@-example.org>",
-        "<alice@example-.org>",
-        "<alice@exa_mple.org>",
         "<alice@bob@example.org>",
         "<al(ice)@example.org>",
         "<al,ice@example.org>",
@@ -112,10 +139,7 @@ static void test_what_is_no_path(void **state)
         "<@one.example,alice@example.org>",
         "<@one.example,@:alice@example.org>",
         "<@[192.0.2.1]:alice@example.org>",
-        "<aa" L63 "@b>",
-        "<\"" L63 "\"@b>",
         "<alice@" D255 "a>",
-        "<alice@a" L63 ".example>",
         "<alice@" D255 ".a>",
         "<\xFF@example.org>",
         "<\xC3@example.org>",
@@ -169,8 +193,6 @@ static void test_postmaster_needs_no_domain(void **state)
     assert_true(ph_bytes_eq(ph_smtp_path_address(&path), PH_BYTES("Postmaster@example.org")));
     rest = PH_BYTES("<postmasters>");
     assert_int_equal(ph_smtp_parse_forward_path(&rest, &path), PH_EINVALID);
-    rest = PH_BYTES("<postmaster>");
-    assert_int_equal(ph_smtp_parse_reverse_path(&rest, &path), PH_EINVALID);
 }
 
 static void test_nobody_is_no_recipient(void **state)
@@ -206,6 +228,7 @@ int main(void)
         cmocka_unit_test(test_reverse_paths),
         cmocka_unit_test(test_quoted_forms_of_one_local_part_are_the_same),
         cmocka_unit_test(test_source_routes_are_dropped),
+        cmocka_unit_test(test_common_deviations_are_accepted),
         cmocka_unit_test(test_what_is_no_path),
         cmocka_unit_test(test_what_follows_the_path_is_left),
         cmocka_unit_test(test_internationalized),

@@ -137,6 +137,11 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *se
     if (row->ends_group && !is_last_input && !ph_smtp_context_of(conn)->may_talk_early) {
         return ph_smtp_hang_up(conn, PH_SMTP_REPLY_TALKS_EARLY, "improper pipelining");
     }
+    /* As in Postfix, HELO is optional. A client that has used STARTTLS must send EHLO again (RFC 3207 section 4.2). */
+    if (row->run == ph_smtp_mail && session->state == PH_SMTP_START && session->protocol == PH_SMTP_SMTP &&
+        !session->has_started_tls) {
+        ph_smtp_greet(session, PH_BYTES(""), false);
+    }
     if ((row->states & session->state) == 0) {
         return ph_smtp_refuse(conn, why_not_now(session, row));
     }
@@ -287,6 +292,7 @@ static void service_tls_started(struct ph_conn *conn)
     session->user = NULL;
     free(session->hello);
     session->hello = NULL;
+    session->has_started_tls = true;
     ph_smtp_end_transaction(session);
 }
 

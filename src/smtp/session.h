@@ -53,6 +53,8 @@ struct ph_smtp_transaction {
     uint64_t size;                    /* octets of content, those that were refused too */
     struct ph_smtp_data reader;       /* of DATA */
     struct ph_smtp_newlines newlines; /* of BDAT */
+    bool ends_with_cr;                /* LMTP: the content so far */
+    bool has_bare_lf;                 /* LMTP */
     enum ph_smtp_reply
         refusal; /* why the content is not wanted, once that is known; the first reason counts */
     int result;  /* of the delivery */
@@ -63,6 +65,7 @@ struct ph_smtp_session {
     enum ph_smtp_state state;
     enum ph_smtp_mode mode;
     bool is_extended;       /* EHLO or LHLO, not HELO */
+    bool has_started_tls;   /* by STARTTLS */
     bool is_last_chunk;     /* the BDAT under way */
     bool is_login_too_long; /* the line being passed over was an answer of AUTH */
     unsigned error_count;   /* since the last message stored */
@@ -133,6 +136,8 @@ void ph_smtp_put_names(struct ph_buf *out, enum ph_smtp_protocol protocol);
 /* greeting.c */
 ph_smtp_handler ph_smtp_ehlo, ph_smtp_helo, ph_smtp_starttls, ph_smtp_noop, ph_smtp_vrfy, ph_smtp_help,
     ph_smtp_quit;
+/* Records the client's name, which may be empty, and makes the session ready for MAIL. */
+void ph_smtp_greet(struct ph_smtp_session *session, struct ph_bytes argument, bool is_extended);
 /* login.c */
 ph_smtp_handler ph_smtp_auth;
 void ph_smtp_forget_login(struct ph_smtp_session *session);

@@ -31,6 +31,8 @@ def test_bounces_of_forwarded_mail_return_through_srs(forwarder, sink):
     senders = {  # -> where a bounce goes
         STRANGER: STRANGER,
         long_sender: long_sender,
+        f"{'b' * 200}@example.com": f"{'b' * 200}@example.com",
+        "a..b.@my_host.example.com": '"a..b."@my_host.example.com',
         '"a b"@example.com': '"a b"@example.com',
         f"SRS0=abcd=EF=example.com={'y' * 60}@first.example": f"SRS0=abcd=EF=example.com={'y' * 60}@first.example",
         "SRS1=wxyz=first.example==abcd=EF=example.com=z@second.example": "SRS0=abcd=EF=example.com=z@first.example",

@@ -82,6 +82,19 @@ def test_nor_on_a_server_that_takes_bare_newlines(servers, number, name):
     assert b"Return-Path: <sender@example.net>" in stored[0]
 
 
+@pytest.mark.parametrize("name", FALSE_ENDS)
+def test_nor_over_lmtp_which_accepts_a_bare_cr(servers, user, name):
+    server = servers("standard")
+    content = b"Subject: outer\r\n\r\nouter" + FALSE_ENDS[name] + SMUGGLED % user.encode()
+    has_bare_lf = b"\n" in content.replace(b"\r\n", b"")
+    client = Smtp(server, "lmtp").hello().data(user)
+    client.send(content + b".\r\n")
+    client.expect(550 if has_bare_lf else 250)
+    assert client.say("NOOP", 250) == "2.0.0 OK"
+    client.quit()
+    assert len(messages(server, user)) == (0 if has_bare_lf else 1)
+
+
 @pytest.mark.parametrize("line", [
     b"NOOP\nMAIL FROM:<evil@evil.example>\r\n",
     b"NOOP\n\r\n",

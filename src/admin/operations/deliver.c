@@ -4,7 +4,10 @@
  * simply try again.
  */
 #include "admin/operations/operations-private.h"
+#include "auth/unicode.h"
 #include "delivery/newline.h"
+#include "mime/charset.h"
+#include "smtp/path.h"
 
 enum { PIECE_BYTES = 32768 };
 
@@ -46,29 +49,47 @@ static int add_recipients(struct ph_operation *op, struct ph_delivery *delivery)
     return worst;
 }
 
+/* Windows programs mark UTF-16 files in this way. */
+static bool is_utf16(struct ph_bytes start)
+{
+    return ph_bytes_starts(start, PH_BYTES("\xFF\xFE")) || ph_bytes_starts(start, PH_BYTES("\xFE\xFF"));
+}
+
 static int write_message(struct ph_operation *op, struct ph_delivery *delivery)
 {
     struct ph_spool *content = op->request->content;
-    struct ph_buf lines = PH_BUF((size_t)2 * PIECE_BYTES);
+    struct ph_buf converted = PH_BUF((size_t)2 * PIECE_BYTES);
+    struct ph_buf lines = PH_BUF((size_t)4 * PIECE_BYTES);
     uint8_t *piece = ph_arena_alloc(&op->arena, PIECE_BYTES);
     struct ph_newline newline = {0};
+    struct ph_charset utf16 = {0};
+    bool converts = false;
     uint8_t last = '\n';
     int result = PH_OK;
-    for (uint64_t at = 0; result == PH_OK && content != NULL && at < content->size;) {
+    for (uint64_t at = 0; result == PH_OK && content != NULL && at < content->size; at += PIECE_BYTES) {
         uint64_t left = content->size - at;
-        size_t len = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
-        result = ph_spool_read(content, at, piece, len, op->err);
-        if (result == PH_OK) {
-            ph_buf_clear(&lines);
-            ph_newline_convert(&newline, ph_bytes_of(piece, len), &lines);
-            last = piece[len - 1];
-            result = ph_delivery_write(delivery, ph_buf_view(&lines), op->err);
+        struct ph_bytes text = ph_bytes_of(piece, left < PIECE_BYTES ? (size_t)left : PIECE_BYTES);
+        result = ph_spool_read(content, at, piece, text.len, op->err);
+        if (result != PH_OK) {
+            break;
         }
-        at += len;
+        converts = converts || (at == 0 && is_utf16(text) && ph_charset_open(&utf16, PH_BYTES("utf-16")));
+        if (converts) {
+            ph_buf_clear(&converted);
+            ph_charset_convert(&utf16, text, &converted);
+            text = ph_buf_view(&converted);
+        }
+        text = ph_bytes_from(text, at == 0 ? ph_message_prefix_len(text) : 0);
+        ph_buf_clear(&lines);
+        ph_newline_convert(&newline, text, &lines);
+        last = text.len > 0 ? text.ptr[text.len - 1] : last;
+        result = ph_delivery_write(delivery, ph_buf_view(&lines), op->err);
     }
     if (result == PH_OK && last != '\n') {
         result = ph_delivery_write(delivery, PH_BYTES("\r\n"), op->err);
     }
+    ph_charset_close(&utf16);
+    ph_buf_fini(&converted);
     ph_buf_fini(&lines);
     return result;
 }
@@ -99,20 +120,23 @@ static int submit(struct ph_operation *op, struct ph_delivery *delivery)
 static int take_sender(struct ph_operation *op, struct ph_bytes *out_sender)
 {
     int result = ph_op_text_or(op, "sender", PH_BYTES(""), out_sender);
-    if (result == PH_OK && ph_bytes_eq(*out_sender, PH_BYTES("<>"))) {
-        *out_sender = (struct ph_bytes){0};
-    }
     if (result != PH_OK || out_sender->len == 0) {
         return result;
     }
-    struct ph_bytes address = *out_sender;
-    if (ph_bytes_find(address, '@') == address.len) {
-        address = ph_bytes_str(
-            ph_arena_printf(&op->arena, "%.*s@localhost", (int)address.len, (const char *)address.ptr));
+    struct ph_bytes rest = *out_sender;
+    if (rest.ptr[0] != '<') {
+        rest = ph_bytes_str(ph_arena_printf(&op->arena, "<%.*s>", (int)rest.len, (const char *)rest.ptr));
     }
-    struct ph_error err = {0};
-    result = ph_address_canonical(address, &op->arena, &address, &err);
-    return result == PH_OK ? PH_OK : ph_fail(op->err, result, "sender: %s", err.text);
+    struct ph_smtp_path path;
+    if (ph_smtp_parse_reverse_path(&rest, &path) != PH_OK || rest.len > 0 ||
+        ph_unicode_has_unsafe(*out_sender)) {
+        return ph_fail(
+            op->err, PH_EINVALID,
+            "sender: expected one address or user name of at most %d bytes, without control characters",
+            PH_ENVELOPE_ADDRESS_MAX);
+    }
+    *out_sender = ph_arena_bytes(&op->arena, ph_smtp_path_address(&path));
+    return PH_OK;
 }
 
 int ph_op_deliver(struct ph_operation *op)

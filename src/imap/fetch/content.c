@@ -102,7 +102,7 @@ int ph_imap_fetch_tree(struct ph_conn *conn, struct ph_imap_session *session,
     if (fetching->row.has_structure) {
         struct ph_part *root;
         struct ph_error ignored = {0};
-        if (ph_structure_decode(fetching->row.structure, &fetching->arena, &root, &ignored) == PH_OK) {
+        if (ph_structure_load(fetching->row.structure, &fetching->arena, &root, &ignored) == PH_OK) {
             fetching->tree = root;
             return PH_OK;
         }

@@ -194,7 +194,8 @@ static int property(struct telling *telling, const char *name, json_t **out_valu
     if (ph_jmap_header_parse(name, &header) != PH_OK) {
         return body_property(telling, name, out_value);
     }
-    result = ph_jmap_message_fields(message, header.name, &fields);
+    result = header.form == PH_JMAP_RAW ? ph_jmap_message_fields(message, header.name, &fields)
+                                        : ph_jmap_message_text_fields(message, header.name, &fields);
     *out_value = result == PH_OK ? ph_jmap_header_value(fields, &header) : NULL;
     return result == PH_OK ? ph_jmap_expect(message->call, *out_value) : result;
 }

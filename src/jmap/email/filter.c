@@ -224,7 +224,7 @@ static bool judge_known(const struct ph_jmap_judging *judging, const struct cond
 static int judge_header(struct ph_jmap_message *message, const char *name, const char *text, bool *out_does)
 {
     struct ph_bytes fields;
-    int result = ph_jmap_message_fields(message, ph_bytes_str(name), &fields);
+    int result = ph_jmap_message_text_fields(message, ph_bytes_str(name), &fields);
     *out_does = result == PH_OK && ph_jmap_fields_match(fields, name, text);
     return result;
 }

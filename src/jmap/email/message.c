@@ -2,6 +2,7 @@
 #include "jmap/email/message.h"
 
 #include "base/mem.h"
+#include "mime/raw_text.h"
 
 enum { PIECE_BYTES = 64 * 1024, HEADER_MAX = 4 * 1024 * 1024 };
 
@@ -25,6 +26,7 @@ void ph_jmap_message_init(struct ph_jmap_message *message, struct ph_jmap_call *
                           struct ph_spool *content)
 {
     *message = (struct ph_jmap_message){.call = call, .email = email, .content = content};
+    ph_arena_init(&message->arena, 0);
     ph_buf_init(&message->header, HEADER_MAX + 2 * PIECE_BYTES);
     if (email == NULL) {
         message->size = content->size;
@@ -47,6 +49,7 @@ void ph_jmap_message_fini(struct ph_jmap_message *message)
         ph_summary_fini(&message->summary);
     }
     ph_buf_fini(&message->header);
+    ph_arena_fini(&message->arena);
 }
 
 /* ---- Octets ---- */
@@ -144,6 +147,26 @@ int ph_jmap_message_fields(struct ph_jmap_message *message, struct ph_bytes name
     return PH_OK;
 }
 
+int ph_jmap_message_text_fields(struct ph_jmap_message *message, struct ph_bytes name,
+                                struct ph_bytes *out_fields)
+{
+    int result = ph_jmap_message_fields(message, name, out_fields);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_bytes *converted = &message->converted[out_fields->ptr == message->listed.ptr ? 0 : 1];
+    if (converted->ptr == NULL) {
+        const struct ph_part *root = NULL;
+        const bool is_raw = ph_raw_text_is_in(*out_fields);
+        if (is_raw && ph_raw_text_needs_structure(*out_fields, &message->arena)) {
+            result = ph_jmap_message_tree(message, &root);
+        }
+        *converted = is_raw ? ph_raw_text_fields(*out_fields, root, &message->arena) : *out_fields;
+    }
+    *out_fields = *converted;
+    return result;
+}
+
 static int parse_tree(struct ph_jmap_message *message)
 {
     struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
@@ -175,7 +198,7 @@ int ph_jmap_message_tree(struct ph_jmap_message *message, const struct ph_part *
     if (message->tree == NULL && message->email != NULL && message->email->row.bodystructure.len > 0) {
         struct ph_part *root;
         struct ph_error ignored = {0};
-        if (ph_structure_decode(message->email->row.bodystructure, &message->call->arena, &root, &ignored) ==
+        if (ph_structure_load(message->email->row.bodystructure, &message->call->arena, &root, &ignored) ==
             PH_OK) {
             message->tree = root;
         }

@@ -20,7 +20,9 @@ struct ph_jmap_message {
     struct ph_bytes listed; /* ph_summary_fields; ptr NULL: there are none */
     struct ph_buf header;   /* all of it, once it was read */
     bool has_header;
-    const struct ph_part *tree; /* NULL until it is asked for */
+    struct ph_bytes converted[2]; /* `listed` and `header` in UTF-8, once they were asked for */
+    struct ph_arena arena;        /* of `converted` */
+    const struct ph_part *tree;   /* NULL until it is asked for */
     struct ph_summary summary;
     bool has_summary;
     struct ph_message_reader reader;
@@ -35,6 +37,9 @@ void ph_jmap_message_fini(struct ph_jmap_message *message);
 /* Fields among which is every one that has NAME; an empty NAME: all that there are. They live as long as the message. */
 int ph_jmap_message_fields(struct ph_jmap_message *message, struct ph_bytes name,
                            struct ph_bytes *out_fields) PH_MUST_USE;
+/* Like ph_jmap_message_fields, but converts raw text to UTF-8 (mime/raw_text.h). */
+int ph_jmap_message_text_fields(struct ph_jmap_message *message, struct ph_bytes name,
+                                struct ph_bytes *out_fields) PH_MUST_USE;
 /* Where its parts are (mime/structure.h). */
 int ph_jmap_message_tree(struct ph_jmap_message *message, const struct ph_part **out_root) PH_MUST_USE;
 /* Appends SIZE octets from OFFSET of the body on, as they are stored. */

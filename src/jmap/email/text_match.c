@@ -103,7 +103,7 @@ static int look_into_header(struct ph_jmap_message *message, struct looking *loo
 {
     static const char *const names[] = {"From", "To", "Cc", "Bcc", "Subject"};
     struct ph_bytes fields;
-    int result = ph_jmap_message_fields(message, PH_BYTES("Subject"), &fields);
+    int result = ph_jmap_message_text_fields(message, PH_BYTES("Subject"), &fields);
     struct ph_header_field field;
     struct ph_buf folded = PH_BUF(TEXT_MAX);
     while (result == PH_OK && ph_header_next(&fields, &field)) {

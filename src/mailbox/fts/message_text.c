@@ -3,6 +3,7 @@
 
 #include "mime/encoded_word.h"
 #include "mime/header.h"
+#include "mime/raw_text.h"
 
 enum { PIECE_BYTES = 16 * 1024, KEPT_BYTES = 256 * 1024 };
 
@@ -118,6 +119,16 @@ static int open_header(struct ph_message_text *text, const struct ph_part *inner
         result = read_at(text, body + inner->header_offset + text->raw.len, size - text->raw.len, err);
     }
     *out_read = text->raw.len;
+    if (ph_raw_text_is_in(ph_buf_view(&text->raw))) {
+        struct ph_arena arena;
+        ph_arena_init(&arena, 0);
+        struct ph_bytes fields = ph_raw_text_fields(ph_buf_view(&text->raw), inner, &arena);
+        if (fields.ptr != text->raw.ptr) {
+            ph_buf_clear(&text->raw);
+            ph_buf_bytes(&text->raw, ph_bytes_first(fields, PH_MESSAGE_TEXT_HEADER_MAX));
+        }
+        ph_arena_fini(&arena);
+    }
     text->fields = ph_buf_view(&text->raw);
     text->state = PH_TEXT_HEADER;
     return result;

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "mailbox/message/summary.h"
+#include "mime/raw_text.h"
 
 enum {
     SUM_BYTES = 4,
@@ -50,7 +51,7 @@ static void put_signature(struct ph_text_entry_maker *maker, bool is_all)
 }
 
 static int put_header(struct ph_text_entry_maker *maker, struct ph_message_reader *reader,
-                      struct ph_error *err)
+                      const struct ph_part *root, struct ph_error *err)
 {
     int result = PH_OK;
     bool is_all = reader->header.size <= PH_MESSAGE_TEXT_HEADER_MAX;
@@ -65,6 +66,8 @@ static int put_header(struct ph_text_entry_maker *maker, struct ph_message_reade
     }
     ph_grams_clear(&maker->grams);
     struct ph_bytes rest = ph_buf_view(&maker->header);
+    is_all = is_all && (root != NULL || !ph_raw_text_is_in(rest));
+    rest = ph_raw_text_fields(rest, root, &maker->arena);
     while (is_all && ph_message_text_field(&rest, &maker->scratch, &maker->folded)) {
         ph_grams_add(&maker->grams, ph_buf_view(&maker->folded));
         ph_grams_break(&maker->grams);
@@ -104,7 +107,7 @@ static int find_structure(struct ph_text_entry_maker *maker, struct ph_message_r
     struct ph_error ignored = {0};
     *out_root = NULL;
     if (row->bodystructure.len > 0 &&
-        ph_structure_decode(row->bodystructure, &maker->arena, out_root, &ignored) == PH_OK) {
+        ph_structure_load(row->bodystructure, &maker->arena, out_root, &ignored) == PH_OK) {
         return PH_OK;
     }
     if (row->bodystructure.ptr != NULL && row->bodystructure.len == 0) {
@@ -117,7 +120,7 @@ static int find_structure(struct ph_text_entry_maker *maker, struct ph_message_r
     int result = ph_message_summary(maker->mailboxes, row, true, &summary, &envelope, &structure, err);
     if (result == PH_OK && structure.len > 0) {
         structure = ph_arena_bytes(&maker->arena, structure);
-        result = ph_structure_decode(structure, &maker->arena, out_root, err);
+        result = ph_structure_load(structure, &maker->arena, out_root, err);
     }
     ph_summary_fini(&summary);
     return result;
@@ -135,7 +138,7 @@ static int put_texts(struct ph_text_entry_maker *maker, struct ph_message_row *r
         result = ph_message_row_open(maker->mailboxes, row, PH_MESSAGE_WHOLE, &reader, err);
     }
     if (result == PH_OK) {
-        result = put_header(maker, &reader, err);
+        result = put_header(maker, &reader, root, err);
     }
     if (result == PH_OK && root != NULL) {
         result = put_body(maker, &reader, root, err);

@@ -11,6 +11,7 @@
 #include "mailbox/name.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"
+#include "mime/raw_text.h"
 #include "mime/summary.h"
 #include "store/cluster/catch_up.h"
 #include "store/message/listing.h"
@@ -178,16 +179,16 @@ struct listing {
 static void read_field(struct ph_bytes envelope, struct ph_bytes name, struct ph_buf *out)
 {
     struct ph_bytes rest;
-    struct ph_header_field field;
+    struct ph_bytes value;
     if (!ph_summary_fields(envelope, &rest)) {
         return;
     }
-    while (ph_header_next(&rest, &field)) {
-        if (ph_header_is(&field, name)) {
-            ph_encoded_words_decode(ph_bytes_trim(field.value), out);
-            return;
-        }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    if (ph_header_find(ph_raw_text_fields(rest, NULL, &arena), name, &value)) {
+        ph_encoded_words_decode(ph_bytes_trim(value), out);
     }
+    ph_arena_fini(&arena);
 }
 
 static int list_row(const struct ph_message_row *row, void *ctx, struct ph_error *err)
