@@ -23,12 +23,19 @@ static void say_problem(const struct export *export, const char *where, const ch
 
 /* ---- Answers of the store ---- */
 
+const char *ph_account_export_shown_name(const json_t *mailbox)
+{
+    const char *shown =
+        json_string_value(json_object_get(mailbox, "shown")); /* absent from an older server */
+    return shown != NULL ? shown : json_string_value(json_object_get(mailbox, "name"));
+}
+
 static int take_mailbox(void *ctx, json_t *item, struct ph_error *err)
 {
     (void)err;
     struct export *export = ctx;
     const char *wanted = export->options->mailbox;
-    const char *name = json_string_value(json_object_get(item, "name"));
+    const char *name = ph_account_export_shown_name(item);
     if (wanted == NULL || (name != NULL && strcmp(name, wanted) == 0)) {
         json_array_append(export->mailboxes, item);
         export->counts->expected += (uint64_t)json_integer_value(json_object_get(item, "messages"));
@@ -161,7 +168,7 @@ static int export_messages(struct export *export, const json_t *mailbox, struct 
 static int export_mailbox(struct export *export, const json_t *mailbox, struct ph_error *err)
 {
     struct ph_bytes name = text_of(mailbox, "name");
-    const char *text = json_string_value(json_object_get(mailbox, "name"));
+    const char *text = ph_account_export_shown_name(mailbox);
     struct ph_error trouble = {0};
     export->messages = 0;
     export->octets = 0;

@@ -44,4 +44,7 @@ int ph_account_export(const struct ph_account_export_options *options,
 int ph_account_export_message(const json_t *item, struct ph_export_message *out_message,
                               struct ph_error *err) PH_MUST_USE;
 
+/* Returns the name of an item of "export mailboxes" with the store's separator. Its member "name" is the stored form. */
+const char *ph_account_export_shown_name(const json_t *mailbox);
+
 #endif

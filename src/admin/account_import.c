@@ -159,7 +159,7 @@ struct ph_import_target ph_account_import_target(struct ph_account_import *impor
     return (struct ph_import_target){import, begin, put, look, sweep, subscribe, probe};
 }
 
-int ph_account_import_check(const struct ph_account_import *import, struct ph_error *err)
+int ph_account_import_check(struct ph_account_import *import, struct ph_error *err)
 {
     json_t *result = NULL;
     json_t *arguments = json_pack("{s:s, s:s, s:b}", "user", import->user, "mailbox", "INBOX", "dry_run", 1);
@@ -167,6 +167,8 @@ int ph_account_import_check(const struct ph_account_import *import, struct ph_er
         return ph_fail(err, PH_EINVALID, "the user name is not valid UTF-8");
     }
     int code = ask(import, "import begin", arguments, NULL, &result, err);
+    const char *separator = json_string_value(json_object_get(result, "separator"));
+    import->separator = separator != NULL && separator[0] == '/' ? '/' : '.';
     json_decref(result);
     return code;
 }

@@ -15,10 +15,11 @@ struct ph_account_import {
     bool wants_verify;
     ph_admin_ask_function *ask;
     void *ask_ctx;
+    char separator; /* the store's; set by ph_account_import_check */
 };
 
 /* PH_ENOTFOUND: no such user, said before anything is read. */
-int ph_account_import_check(const struct ph_account_import *import, struct ph_error *err) PH_MUST_USE;
+int ph_account_import_check(struct ph_account_import *import, struct ph_error *err) PH_MUST_USE;
 /* IMPORT is borrowed for as long as the target is used. */
 struct ph_import_target ph_account_import_target(struct ph_account_import *import);
 /* A new reference. */

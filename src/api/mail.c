@@ -4,6 +4,7 @@
 #include "admin/tasks.h"
 #include "api/api-private.h"
 #include "mailbox/name.h"
+#include "mailbox/separator.h"
 
 static json_t *named_mailbox(struct ph_api_call *call, const json_t *item)
 {
@@ -28,8 +29,10 @@ int ph_api_mailbox_get(struct ph_api_call *call)
         result = ph_user_check(call->api->admin->accounts, user, call->err);
     }
     if (result == PH_OK) {
-        result = ph_mailbox_open(call->api->admin->mailboxes, &administrator, user,
-                                 ph_api_path_value(call, "mailbox"), &call->arena, &mailbox, call->err);
+        struct ph_mailboxes *mailboxes = call->api->admin->mailboxes;
+        struct ph_bytes name = ph_mailbox_name_stored(ph_api_path_value(call, "mailbox"),
+                                                      ph_mailboxes_separator(mailboxes), &call->arena);
+        result = ph_mailbox_open(mailboxes, &administrator, user, name, &call->arena, &mailbox, call->err);
     }
     return result == PH_OK ? ph_api_no_content(call) : result;
 }
@@ -65,9 +68,8 @@ static int keep_below(struct ph_api_call *call, const json_t *item, void *ctx)
 {
     const struct below *below = ctx;
     struct ph_bytes name = ph_bytes_str(json_string_value(json_object_get(item, "name")));
-    (void)call;
     if (name.len > below->name.len && ph_bytes_starts(name, below->name) &&
-        name.ptr[below->name.len] == PH_MAILBOX_DELIMITER) {
+        name.ptr[below->name.len] == (uint8_t)ph_mailboxes_separator(call->api->admin->mailboxes)) {
         json_array_append(below->names, json_object_get(item, "name"));
     }
     return PH_OK;

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "db/db-private.h"
 #include "db/sending.h"
+#include "db/separator.h"
 #include "net/pool.h"
 
 void ph_db_count(struct ph_db *db, enum ph_stmt stmt, const struct ph_span *span, uint64_t spent_us,
@@ -34,6 +35,11 @@ void ph_db_count_conditional(struct ph_db *db, enum ph_stmt stmt)
 void ph_db_count_round(struct ph_db *db)
 {
     atomic_fetch_add_explicit(&db->rounds, 1, memory_order_relaxed);
+}
+
+char ph_db_separator(const struct ph_db *db)
+{
+    return db->has_slash_separator ? '/' : '.';
 }
 
 const struct ph_db_traits *ph_db_traits(const struct ph_db *db)

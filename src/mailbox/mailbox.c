@@ -8,6 +8,7 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
+#include "mailbox/separator.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/tree/uses.h"
 
@@ -72,8 +73,9 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
         }
     }
     if (result == PH_ECONFLICT) {
-        (void)ph_fail(err, result, "mailbox %.*s of %.*s already exists", (int)canonical.len,
-                      (const char *)canonical.ptr, (int)user.len, (const char *)user.ptr);
+        struct ph_bytes shown = ph_mailbox_name_shown(canonical, ph_mailboxes_separator(mailboxes), &arena);
+        (void)ph_fail(err, result, "mailbox %.*s of %.*s already exists", (int)shown.len,
+                      (const char *)shown.ptr, (int)user.len, (const char *)user.ptr);
     }
     ph_arena_fini(&arena);
     return result;

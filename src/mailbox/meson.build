@@ -10,6 +10,7 @@ sources = files(
   'listener.c',
   'mailbox.c',
   'name.c',
+  'separator.c',
   'news.c',
   'node_lock.c',
   'open.c',
@@ -119,6 +120,7 @@ sources = files(
 )
 needs = []
 unit_tests = files(
+  'name_test.c',
   'acl/other_users_test.c',
   'acl/rights_test.c',
   'cluster/uid_random_test.c',

@@ -12,8 +12,8 @@ static int found(const struct ph_expire_found *found, void *ctx, struct ph_error
 {
     (void)err;
     return ph_op_item(ctx, json_pack("{s:o, s:o, s:I, s:I}", "user", ph_op_string(found->user), "mailbox",
-                                     ph_op_string(found->mailbox), "messages", (json_int_t)found->messages,
-                                     "octets", (json_int_t)found->octets));
+                                     ph_op_mailbox_string(ctx, found->mailbox), "messages",
+                                     (json_int_t)found->messages, "octets", (json_int_t)found->octets));
 }
 
 static json_t *figures(const struct ph_expire_counts *counts)
@@ -46,7 +46,7 @@ static int read_arguments(struct ph_operation *op, struct ph_expire_options *opt
     unsigned days = 0;
     int result = ph_op_text(op, "name", &name);
     result = result == PH_OK ? ph_op_find_whose(op, name, &whose) : result;
-    result = result == PH_OK ? ph_op_text_or(op, "mailbox", PH_BYTES(""), &options->mailbox) : result;
+    result = result == PH_OK ? ph_op_mailbox_name(op, "mailbox", "", &options->mailbox) : result;
     if (result == PH_OK && options->mailbox.len > 0) {
         result = ph_mailbox_name_canonical(options->mailbox, &op->arena, &options->mailbox, op->err);
     }
@@ -100,7 +100,7 @@ int ph_op_mailbox_clear(struct ph_operation *op)
     struct ph_mailbox mailbox;
     struct ph_bytes name;
     int result = ph_op_user(op, &options.user);
-    result = result == PH_OK ? ph_op_text(op, "name", &name) : result;
+    result = result == PH_OK ? ph_op_mailbox_name(op, "name", NULL, &name) : result;
     result = result == PH_OK ? ph_mailbox_open(op->admin->mailboxes, &access, options.user, name, &op->arena,
                                                &mailbox, op->err)
                              : result;

@@ -75,10 +75,11 @@ static int each_mailbox(const struct ph_mailbox *mailbox, void *ctx)
     bool is_subscribed = json_object_get(listing->subscribed, name) != NULL;
     free(name);
     bool has_uids = ph_view_check_store(op->admin->mailboxes, NULL) == PH_OK;
-    return ph_op_item(op, json_pack("{s:o, s:I, s:I, s:I, s:b, s:b}", "name", ph_op_string(mailbox->name),
-                                    "uid_validity", (json_int_t)mailbox->uid_validity, "uid_next",
-                                    (json_int_t)uid_next, "messages", (json_int_t)count, "subscribed",
-                                    is_subscribed, "has_uids", has_uids));
+    return ph_op_item(
+        op, json_pack("{s:o, s:o, s:I, s:I, s:I, s:b, s:b}", "name", ph_op_string(mailbox->name), "shown",
+                      ph_op_mailbox_string(op, mailbox->name), "uid_validity",
+                      (json_int_t)mailbox->uid_validity, "uid_next", (json_int_t)uid_next, "messages",
+                      (json_int_t)count, "subscribed", is_subscribed, "has_uids", has_uids));
 }
 
 int ph_op_export_mailboxes(struct ph_operation *op)

@@ -33,12 +33,23 @@ static bool is_text(const json_t *value, struct ph_bytes text)
            ph_bytes_eq(ph_bytes_of(json_string_value(value), json_string_length(value)), text);
 }
 
+/* Rewrites the stored mailbox name at KEY, if EVENT has one, with the store's separator. */
+static void show_mailbox(const struct search *search, json_t *event, const char *key)
+{
+    const char *name = json_string_value(json_object_get(event, key));
+    if (name != NULL) {
+        json_object_set_new(event, key, ph_op_mailbox_string(search->op, ph_bytes_str(name)));
+    }
+}
+
 /* One item for each message of the line. */
 static int put_event(const struct search *search, json_t *event)
 {
     json_t *messages = json_incref(json_object_get(event, "messages"));
     json_object_del(event, "messages");
     json_object_del(event, "level");
+    show_mailbox(search, event, "mailbox");
+    show_mailbox(search, event, "to_mailbox");
     int result = PH_OK;
     size_t index;
     json_t *message;
@@ -216,7 +227,7 @@ static int look_into(const struct ph_mailbox *mailbox, void *ctx)
                                                            : "is there, but IMAP does not show it";
     return ph_op_item(op, json_pack("{s:o, s:s, s:o, s:o}", "time",
                                     ph_op_date((int64_t)(ph_real_us(op->admin->clock) / 1000)), "event",
-                                    event, "mailbox", ph_op_string(mailbox->name), "message",
+                                    event, "mailbox", ph_op_mailbox_string(op, mailbox->name), "message",
                                     ph_op_string(place->search->id)));
 }
 
@@ -231,8 +242,9 @@ static int look_into_vault(const struct ph_vault_item *item, void *ctx)
     place->is_found = true;
     return ph_op_item(op, json_pack("{s:o, s:s, s:o, s:o}", "time",
                                     ph_op_date((int64_t)(ph_real_us(op->admin->clock) / 1000)), "event",
-                                    "is in the vault, deleted from", "mailbox", ph_op_string(item->mailbox),
-                                    "message", ph_op_string(place->search->id)));
+                                    "is in the vault, deleted from", "mailbox",
+                                    ph_op_mailbox_string(op, item->mailbox), "message",
+                                    ph_op_string(place->search->id)));
 }
 
 static int find_place(const struct search *search)

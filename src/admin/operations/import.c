@@ -12,6 +12,7 @@
  *     import subscribe {user, mailbox}
  */
 #include "admin/operations/operations-private.h"
+#include "mailbox/separator.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/subscriptions.h"
 #include "migrate/import_store.h"
@@ -77,6 +78,8 @@ int ph_op_import_begin(struct ph_operation *op)
                              (uint64_t)uid_next, into.is_dry, &op->arena, &adoption, op->err);
     }
     if (result == PH_OK) {
+        const char separator = ph_mailboxes_separator(op->admin->mailboxes);
+        json_object_set_new(op->result, "separator", json_stringn(&separator, 1));
         json_object_set_new(op->result, "exists", json_boolean(adoption.exists));
         json_object_set_new(op->result, "keeps_uids", json_boolean(adoption.keeps_uids));
     }

@@ -1,11 +1,34 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Mailboxes and the messages in them. */
 #include "admin/operations/operations-private.h"
+#include "mailbox/name.h"
+#include "mailbox/separator.h"
 #include "mailbox/view/view.h"
 
 enum { READ_BYTES = 65536, IDS_MAX = 4096 };
 
 static const struct ph_access administrator = {.is_administrator = true};
+
+/* ---- Names ---- */
+
+int ph_op_mailbox_name(struct ph_operation *op, const char *key, const char *fallback,
+                       struct ph_bytes *out_name)
+{
+    struct ph_bytes shown = {0};
+    int result = fallback == NULL ? ph_op_text(op, key, &shown)
+                                  : ph_op_text_or(op, key, ph_bytes_str(fallback), &shown);
+    *out_name = ph_mailbox_name_stored(shown, ph_mailboxes_separator(op->admin->mailboxes), &op->arena);
+    return result;
+}
+
+json_t *ph_op_mailbox_string(const struct ph_operation *op, struct ph_bytes name)
+{
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_format(name, ph_mailboxes_separator(op->admin->mailboxes), &shown);
+    json_t *value = ph_op_string(ph_buf_view(&shown));
+    ph_buf_fini(&shown);
+    return value;
+}
 
 /* ---- Mailboxes ---- */
 
@@ -26,7 +49,8 @@ static int each_name(const struct ph_mailbox *mailbox, void *ctx)
 {
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&mailbox->id, id);
-    return ph_op_item(ctx, json_pack("{s:o, s:s}", "name", ph_op_string(mailbox->name), "id", id));
+    return ph_op_item(ctx,
+                      json_pack("{s:o, s:s}", "name", ph_op_mailbox_string(ctx, mailbox->name), "id", id));
 }
 
 static int each_mailbox(const struct ph_mailbox *mailbox, void *ctx)
@@ -40,9 +64,9 @@ static int each_mailbox(const struct ph_mailbox *mailbox, void *ctx)
     }
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&mailbox->id, id);
-    return ph_op_item(op,
-                      json_pack("{s:o, s:I, s:I, s:s}", "name", ph_op_string(mailbox->name), "messages",
-                                (json_int_t)counts.messages, "octets", (json_int_t)counts.octets, "id", id));
+    return ph_op_item(op, json_pack("{s:o, s:I, s:I, s:s}", "name", ph_op_mailbox_string(op, mailbox->name),
+                                    "messages", (json_int_t)counts.messages, "octets",
+                                    (json_int_t)counts.octets, "id", id));
 }
 
 int ph_op_mailbox_list(struct ph_operation *op)
@@ -61,7 +85,7 @@ int ph_op_mailbox_create(struct ph_operation *op)
     struct ph_bytes name;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_op_text(op, "name", &name);
+        result = ph_op_mailbox_name(op, "name", NULL, &name);
     }
     return result == PH_OK ? ph_mailbox_create(op->admin->mailboxes, &administrator, user, name, op->err)
                            : result;
@@ -74,7 +98,7 @@ int ph_op_mailbox_delete(struct ph_operation *op)
     struct ph_bytes name;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_op_text(op, "name", &name);
+        result = ph_op_mailbox_name(op, "name", NULL, &name);
     }
     return result == PH_OK ? ph_mailbox_delete(op->admin->mailboxes, &access, user, name, op->err) : result;
 }
@@ -87,7 +111,7 @@ static int open_mailbox(struct ph_operation *op, struct ph_mailbox *out_mailbox)
     struct ph_bytes name = {0};
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_op_text_or(op, "mailbox", PH_BYTES("INBOX"), &name);
+        result = ph_op_mailbox_name(op, "mailbox", "INBOX", &name);
     }
     if (result == PH_OK) {
         result = ph_mailbox_open(op->admin->mailboxes, &administrator, user, name, &op->arena, out_mailbox,

@@ -103,6 +103,11 @@ int ph_op_text(struct ph_operation *op, const char *key, struct ph_bytes *out_te
 /* The same; FALLBACK where it is missing. */
 int ph_op_text_or(struct ph_operation *op, const char *key, struct ph_bytes fallback,
                   struct ph_bytes *out_text) PH_MUST_USE;
+/* A mailbox name, converted to its stored form (mailbox/name.h). FALLBACK where it is missing; NULL: it is required. */
+int ph_op_mailbox_name(struct ph_operation *op, const char *key, const char *fallback,
+                       struct ph_bytes *out_name) PH_MUST_USE;
+/* Returns the stored NAME as a JSON string with the store's separator. */
+json_t *ph_op_mailbox_string(const struct ph_operation *op, struct ph_bytes name);
 /* A number of decimal digits, up to MAX; FALLBACK where it is missing. */
 int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback, unsigned max,
                     unsigned *out_number) PH_MUST_USE;

@@ -13,7 +13,7 @@ int ph_op_mailbox_rights(struct ph_operation *op)
     size_t count = 0;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_op_text(op, "name", &name);
+        result = ph_op_mailbox_name(op, "name", NULL, &name);
     }
     if (result == PH_OK) {
         result = ph_acl_get(op->admin->mailboxes, &administrator, user, name, &op->arena, &entries, &count,
@@ -37,7 +37,7 @@ static int change(struct ph_operation *op, enum ph_acl_how how)
     unsigned rights = 0;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_op_text(op, "name", &name);
+        result = ph_op_mailbox_name(op, "name", NULL, &name);
     }
     if (result == PH_OK) {
         result = ph_op_text(op, "identifier", &identifier);

@@ -2,6 +2,7 @@
 /* Messages that users deleted, for as long as the vault keeps them. */
 #include "mailbox/message/vault.h"
 #include "admin/operations/operations-private.h"
+#include "mailbox/separator.h"
 #include "mime/address.h"
 #include "mime/header.h"
 
@@ -74,9 +75,10 @@ static int each_item(const struct ph_vault_item *item, void *ctx)
     return ph_op_item(search->op,
                       json_pack("{s:s, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "id", id, "deleted",
                                 ph_op_date(item->deleted_ms), "delivered", ph_op_date(item->internal_date_ms),
-                                "mailbox", ph_op_string(item->mailbox), "octets", (json_int_t)item->size,
-                                "from", ph_op_string(item->from), "sender", sender_of(item), "recipients",
-                                recipients_of(item), "subject", ph_op_string(item->subject)));
+                                "mailbox", ph_op_mailbox_string(search->op, item->mailbox), "octets",
+                                (json_int_t)item->size, "from", ph_op_string(item->from), "sender",
+                                sender_of(item), "recipients", recipients_of(item), "subject",
+                                ph_op_string(item->subject)));
 }
 
 int ph_op_deleted_list(struct ph_operation *op)
@@ -103,7 +105,8 @@ static int take_origins(struct ph_operation *op, size_t count, struct ph_bytes *
         if (name == NULL || json_array_size(list) != count) {
             return ph_fail(op->err, PH_EINVALID, "\"origins\" must have one mailbox name for each id");
         }
-        (*out_names)[i] = ph_bytes_str(name);
+        (*out_names)[i] = ph_mailbox_name_stored(ph_bytes_str(name),
+                                                 ph_mailboxes_separator(op->admin->mailboxes), &op->arena);
     }
     return PH_OK;
 }
@@ -118,7 +121,7 @@ int ph_op_deleted_restore(struct ph_operation *op)
     size_t restored = 0;
     int result = ph_op_user(op, &user);
     if (result == PH_OK) {
-        result = ph_op_text_or(op, "mailbox", PH_BYTES(""), &to);
+        result = ph_op_mailbox_name(op, "mailbox", "", &to);
     }
     if (result == PH_OK) {
         result = ph_op_ids(op, "id", IDS_MAX, &ids, &count);

@@ -41,8 +41,9 @@ struct export
     json_t *result;
     json_t *problems;
     struct ph_progress progress;
-    const char *mailbox;
-    uint64_t *missing; /* UIDs, ascending */
+    const char *mailbox;     /* with the store's separator */
+    const char *stored_name; /* of the same mailbox */
+    uint64_t *missing;       /* UIDs, ascending */
     size_t missing_count;
     size_t missing_capacity;
     bool is_in_message;
@@ -83,7 +84,7 @@ static int take_mailbox(void *ctx, json_t *item, struct ph_error *err)
     (void)err;
     struct export *export = ctx;
     const char *wanted = export->run->call->values[PH_CLI_MAILBOX];
-    const char *name = json_string_value(json_object_get(item, "name"));
+    const char *name = ph_account_export_shown_name(item);
     if (wanted == NULL || (name != NULL && strcmp(name, wanted) == 0)) {
         json_array_append(export->mailboxes, item);
         export->expected += (uint64_t)json_integer_value(json_object_get(item, "messages"));
@@ -171,8 +172,8 @@ static int ask_messages(struct export *export, int64_t *after, json_t *only, con
                         bool *out_more, struct ph_error *err)
 {
     json_t *answer = NULL;
-    json_t *arguments = json_pack("{s:s, s:s, s:I, s:b}", "user", export->user, "mailbox", export->mailbox,
-                                  "after", (json_int_t)*after, "heads", only == NULL);
+    json_t *arguments = json_pack("{s:s, s:s, s:I, s:b}", "user", export->user, "mailbox",
+                                  export->stored_name, "after", (json_int_t)*after, "heads", only == NULL);
     if (only != NULL) {
         json_object_set_new(arguments, "only", only);
     }
@@ -244,10 +245,11 @@ static void say_counts(struct export *export, const struct ph_remote_export_coun
 
 static int export_mailbox(struct export *export, const json_t *mailbox, struct ph_error *err)
 {
-    export->mailbox = json_string_value(json_object_get(mailbox, "name"));
+    export->mailbox = ph_account_export_shown_name(mailbox);
+    export->stored_name = json_string_value(json_object_get(mailbox, "name"));
     export->missing_count = 0;
     struct ph_error trouble = {0};
-    int result = ph_remote_export_mailbox(export->remote, ph_bytes_str(export->mailbox),
+    int result = ph_remote_export_mailbox(export->remote, ph_bytes_str(export->stored_name),
                                           json_is_true(json_object_get(mailbox, "subscribed")), &trouble);
     if (result == PH_EINVALID) {
         say_problem(export, "the mailbox", trouble.text);

@@ -14,6 +14,7 @@
 #include "app/cli/remote.h"
 #include "app/config/check_config.h"
 #include "base/mem.h"
+#include "mailbox/name.h"
 
 enum { PASSWORD_MAX = 4096 };
 
@@ -77,13 +78,23 @@ static void print_count(const char *name, uint64_t count)
     }
 }
 
+/* Returns the folder's mailbox name with the store's separator. The caller frees it. */
+static char *shown_name(const struct account *account, const struct ph_import_folder *folder)
+{
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_format(folder->mailbox, account->store.separator, &shown);
+    char *name = ph_bytes_dup(ph_buf_view(&shown));
+    ph_buf_fini(&shown);
+    return name;
+}
+
 static void on_folder(void *ctx, const struct ph_import_folder *folder, bool keeps_uids,
                       const struct ph_import_counts *counts)
 {
     struct account *account = ctx;
     struct run *run = account->run;
     json_t *entry = ph_account_import_counts(counts);
-    char *name = ph_bytes_dup(folder->mailbox);
+    char *name = shown_name(account, folder);
     json_object_set_new(entry, "mailbox", ph_cli_text(name));
     json_object_set_new(entry, "keeps_uids", json_boolean(keeps_uids));
     json_array_append_new(account->mailboxes, entry);
@@ -109,10 +120,11 @@ static void on_sweep(void *ctx, const struct ph_import_folder *folder, uint64_t 
     struct account *account = ctx;
     if (removed > 0 && !ph_cli_has(account->run->call, PH_CLI_JSON)) {
         ph_progress_clear(&account->progress);
-        printf("%s %.*s: %" PRIu64 " %s\n", account->user, (int)folder->mailbox.len,
-               (const char *)folder->mailbox.ptr, removed,
+        char *name = shown_name(account, folder);
+        printf("%s %s: %" PRIu64 " %s\n", account->user, name, removed,
                is_dry(account->run) ? "to delete (deleted at the source)"
                                     : "deleted (deleted at the source)");
+        free(name);
     }
 }
 
@@ -140,8 +152,13 @@ static int import_source(struct account *account, struct ph_source *source, stru
                          struct ph_error *err)
 {
     struct run *run = account->run;
+    const char *given = run->call->values[PH_CLI_MAILBOX];
+    struct ph_buf parent = PH_BUF(SIZE_MAX);
+    if (given != NULL) {
+        ph_mailbox_name_parse(ph_bytes_str(given), account->store.separator, &parent);
+    }
     const struct ph_import_options options = {
-        .mailbox = run->call->values[PH_CLI_MAILBOX],
+        .mailbox = given == NULL ? NULL : ph_buf_cstr(&parent),
         .is_dry = is_dry(run),
         .takes_deletions = ph_cli_has(run->call, PH_CLI_DELETE),
         .spool_directory = run->spool_directory,
@@ -156,6 +173,7 @@ static int import_source(struct account *account, struct ph_source *source, stru
     int result = ph_import_run(source, &options, &target, &listener, counts, err);
     ph_progress_end(&account->progress, counts->found, counts->octets);
     account->has_progress = false;
+    ph_buf_fini(&parent);
     return result;
 }
 

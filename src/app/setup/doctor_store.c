@@ -26,6 +26,21 @@ static void take_finding(const char *text, const char *statement, void *ctx)
                     "%s", text);
 }
 
+static void check_separator(struct ph_doctor *doctor)
+{
+    const bool wants_slash = doctor->config->root->mailboxes.separator == PH_CONFIG_SEPARATOR_SLASH;
+    bool is_slash = false;
+    struct ph_error err = {0};
+    if (ph_app_store_separator(doctor->config, &is_slash, &err) != PH_OK) {
+        ph_doctor_note(doctor, "cannot read the store's hierarchy separator: %s", err.text);
+    } else if (is_slash != wants_slash) {
+        ph_doctor_note(
+            doctor,
+            "mailboxes.separator is \"%c\", but the store was created with \"%c\" and keeps that separator",
+            wants_slash ? '/' : '.', is_slash ? '/' : '.');
+    }
+}
+
 void ph_doctor_schema(struct ph_doctor *doctor)
 {
     const struct ph_app_schema_request request = {
@@ -45,6 +60,8 @@ void ph_doctor_schema(struct ph_doctor *doctor)
                 ? "check nodetool status; if the keyspace does not exist, run posthouse schema create"
                 : "run posthouse check for details",
             "%s", err.text);
+    } else {
+        check_separator(doctor);
     }
 }
 

@@ -205,6 +205,19 @@ int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassand
 
 /* ---- Schema ---- */
 
+int ph_app_cassandra_separator(const struct ph_config *config, bool *out_is_slash, struct ph_error *err)
+{
+    struct ph_cql_session *session = NULL;
+    struct ph_cassandra_remembered recorded = {0};
+    int result = connect_to(config, 0, &session, err);
+    if (result == PH_OK) {
+        result = ph_cassandra_remembered_read(session, config->root->cassandra.keyspace, &recorded, err);
+        ph_cql_close(session);
+    }
+    *out_is_slash = recorded.has_slash_separator;
+    return result;
+}
+
 static int take_up(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                    void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
                    struct ph_error *err)

@@ -59,6 +59,10 @@ bool ph_app_cassandra_offer(struct ph_db *db, enum ph_cassandra_profile profile)
 int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassandra_profile *out_profile,
                                  struct ph_error *err) PH_MUST_USE;
 
+/* Reads whether the keyspace was created with the separator '/'. */
+int ph_app_cassandra_separator(const struct ph_config *config, bool *out_is_slash,
+                               struct ph_error *err) PH_MUST_USE;
+
 /* Where the keyspace's copies are, for `doctor`. */
 enum { PH_APP_DATACENTERS_MAX = 16 };
 struct ph_app_datacenter {
@@ -97,6 +101,7 @@ static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struc
         .profile = ph_app_cassandra_profile_of(section->profile),
         .is_shared = section->shared_with_james,
         .is_sending = config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,
+        .has_slash_separator = config->root->mailboxes.separator == PH_CONFIG_SEPARATOR_SLASH,
     };
 }
 

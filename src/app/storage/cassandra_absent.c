@@ -62,3 +62,10 @@ int ph_app_cassandra_check(const struct ph_config *config, struct ph_error *err)
     (void)config;
     return refuse(err);
 }
+
+int ph_app_cassandra_separator(const struct ph_config *config, bool *out_is_slash, struct ph_error *err)
+{
+    (void)config;
+    *out_is_slash = false;
+    return refuse(err);
+}

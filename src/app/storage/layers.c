@@ -64,6 +64,7 @@ static int open_sqlite(struct ph_layers *layers, struct ph_error *err)
         .batch_max = root->store.batch_plans,
         .checkpoint_bytes = root->store.checkpoint_bytes,
         .reserve_bytes = root->store.reserve_bytes,
+        .has_slash_separator = root->mailboxes.separator == PH_CONFIG_SEPARATOR_SLASH,
         .clock = &ph_clock_system,
         .log = layers->log,
     };

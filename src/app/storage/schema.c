@@ -20,3 +20,10 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
     return ph_sqlite_schema_work(config->root->data_dir, request->work == PH_APP_SCHEMA_UPGRADE, each, ctx,
                                  err);
 }
+
+int ph_app_store_separator(const struct ph_config *config, bool *out_is_slash, struct ph_error *err)
+{
+    return config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA
+               ? ph_app_cassandra_separator(config, out_is_slash, err)
+               : ph_sqlite_separator(config->root->data_dir, out_is_slash, err);
+}

@@ -13,4 +13,8 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
                   void (*each)(const char *text, const char *statement, void *ctx), void *ctx,
                   struct ph_error *err) PH_MUST_USE;
 
+/* Reads whether the existing store was created with the separator '/'. */
+int ph_app_store_separator(const struct ph_config *config, bool *out_is_slash,
+                           struct ph_error *err) PH_MUST_USE;
+
 #endif

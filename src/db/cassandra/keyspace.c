@@ -8,6 +8,7 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "db/separator.h"
 
 enum { AGREEMENT_LOOKS = 150, AGREEMENT_PAUSE_NS = 200 * 1000 * 1000 };
 
@@ -133,10 +134,13 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
             out_remembered->is_changing = true;
         } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_REKEY)) {
             out_remembered->has_old_keys = true;
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_DB_SEPARATOR_SETTING)) {
+            out_remembered->has_slash_separator = ph_cassandra_cell_is(found, row, 1, "/");
         }
     }
     out_remembered->has_old_keys =
         out_remembered->has_old_keys && out_remembered->profile == PH_CASSANDRA_LWT;
+    out_remembered->has_slash_separator = out_remembered->has_slash_separator && !out_remembered->is_shared;
     ph_cql_result_free(found);
     return result;
 }
@@ -214,6 +218,21 @@ static int put_identity(struct ph_cql_session *session, const char *keyspace, st
     return ph_cassandra_setting_put(session, keyspace, PH_CASSANDRA_IDENTITY, text, err);
 }
 
+/* Records the separator '/', unless the keyspace already has mailboxes: one that is taken over from James keeps '.'. */
+static int put_slash_separator(struct ph_cql_session *session, const char *keyspace, struct ph_error *err)
+{
+    char text[128];
+    struct ph_cql_result *found = NULL;
+    snprintf(text, sizeof text, "SELECT id FROM %s.mailbox LIMIT 1", keyspace);
+    int result = ph_cassandra_ask(session, text, PH_CQL_LOCAL_QUORUM, NULL, 0, &found, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    bool is_empty = ph_cql_result_row_count(found) == 0;
+    ph_cql_result_free(found);
+    return is_empty ? ph_cassandra_setting_put(session, keyspace, PH_DB_SEPARATOR_SETTING, "/", err) : PH_OK;
+}
+
 int ph_cassandra_remembered_write(struct ph_cql_session *session,
                                   const struct ph_cassandra_keyspace *keyspace, struct ph_error *err)
 {
@@ -222,6 +241,9 @@ int ph_cassandra_remembered_write(struct ph_cql_session *session,
     int result = ph_cassandra_remembered_read(session, keyspace->name, &remembered, err);
     if (result == PH_OK && !remembered.has_identity) {
         result = put_identity(session, keyspace->name, err);
+    }
+    if (result == PH_OK && !remembered.is_there && keyspace->has_slash_separator && !keyspace->is_shared) {
+        result = put_slash_separator(session, keyspace->name, err);
     }
     if (result == PH_OK) {
         result = ph_cassandra_setting_put(session, keyspace->name, "shared_with_james",

@@ -35,6 +35,8 @@ struct ph_cassandra_keyspace {
      * out. */
     bool has_old_keys;
     bool is_sending; /* this process sends mail, so the tables for sending are required */
+    /* db/separator.h. Recorded for a new keyspace; opening a keyspace replaces it with the recorded value. */
+    bool has_slash_separator;
 };
 
 /* Lower case letters, digits and _, a letter first, 48 at most: what needs no quotes. */
@@ -80,6 +82,7 @@ struct ph_cassandra_remembered {
     bool is_shared;
     bool is_changing;
     bool has_old_keys;
+    bool has_slash_separator;
 };
 
 /* PH_EINVALID: there is no keyspace NAME, or it has no table `settings`. PH_ECORRUPT: a profile that is none. */

@@ -147,6 +147,7 @@ static int verify(const struct ph_cassandra_options *options, struct ph_cassandr
         result = ph_cassandra_schema_verify(engine->session, &engine->keyspace, &findings, err);
     }
     engine->db.lacks_sending_tables = findings.count > 0;
+    engine->db.has_slash_separator = engine->keyspace.has_slash_separator;
     for (size_t i = 0; result != PH_OK && i < findings.count; i++) {
         if (!ph_schema_finding_matters(&findings.list[i], &engine->keyspace)) {
             continue;

@@ -568,6 +568,7 @@ int ph_cassandra_schema_verify(struct ph_cql_session *session, struct ph_cassand
             return known;
         }
         keyspace->has_old_keys = remembered.has_old_keys;
+        keyspace->has_slash_separator = remembered.has_slash_separator;
     }
     int result = ph_cassandra_schema_check(session, keyspace, out_findings, err);
     if (result != PH_OK) {

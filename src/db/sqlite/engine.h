@@ -56,7 +56,11 @@ int ph_sqlite_fail(struct ph_sqlite_connection *connection, struct ph_error *err
 /* ---- schema.c ---- */
 
 /* Makes the tables of a new store; PH_EINVALID for a file that is not ours, newer than we are, or not upgraded yet. */
-int ph_sqlite_schema(struct ph_sqlite_connection *connection, struct ph_error *err) PH_MUST_USE;
+int ph_sqlite_schema(struct ph_sqlite_connection *connection, bool has_slash_separator,
+                     struct ph_error *err) PH_MUST_USE;
+/* Reads whether the store was created with the separator '/'. */
+int ph_sqlite_schema_separator(struct ph_sqlite_connection *connection, bool *out_is_slash,
+                               struct ph_error *err) PH_MUST_USE;
 /* As sqlite.h has it, on an open connection. */
 int ph_sqlite_schema_look(struct ph_sqlite_connection *connection, bool is_upgrade,
                           ph_sqlite_schema_each *each, void *ctx, struct ph_error *err) PH_MUST_USE;

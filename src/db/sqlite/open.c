@@ -121,7 +121,10 @@ static int open_writer(struct ph_sqlite *engine, const struct ph_sqlite_options 
         result = ph_sqlite_exec(connection, "PRAGMA journal_mode = WAL", err);
     }
     if (result == PH_OK) {
-        result = ph_sqlite_schema(connection, err);
+        result = ph_sqlite_schema(connection, options->has_slash_separator, err);
+    }
+    if (result == PH_OK) {
+        result = ph_sqlite_schema_separator(connection, &engine->db.has_slash_separator, err);
     }
     if (result == PH_OK) {
         *out_page_bytes = page_bytes_of(connection);
@@ -241,6 +244,19 @@ int ph_sqlite_schema_work(const char *directory, bool is_upgrade, ph_sqlite_sche
     }
     if (lock_fd >= 0) {
         close(lock_fd);
+    }
+    free(path);
+    return result;
+}
+
+int ph_sqlite_separator(const char *directory, bool *out_is_slash, struct ph_error *err)
+{
+    struct ph_sqlite_connection connection;
+    char *path = path_in(directory, "posthouse.db");
+    int result = ph_sqlite_connect(&connection, path, PH_SQLITE_READER, err);
+    if (result == PH_OK) {
+        result = ph_sqlite_schema_separator(&connection, out_is_slash, err);
+        ph_sqlite_disconnect(&connection);
     }
     free(path);
     return result;

@@ -12,9 +12,13 @@
  * with mail in the outbound queue: an older program would take that content for unreferenced. The queue sets it with its first message
  * and resets it when it closes empty (queue/sqlite_journal.c).
  *
+ * Only a store that was created with the separator '/' has the table `settings`. That does not change the version either: names are stored
+ * alike with both separators, so an older program serves the same hierarchy with '.'.
+ *
  * Triggers are no data: where a store's are of another text than ours, ours replace them, and those that we have no more go. Nor is
  * the index of mailboxes, which is made where it is missing, and emptied with any such trigger: nobody may have kept it true.
  */
+#include "db/separator.h"
 #include "db/sqlite/engine.h"
 
 enum { APPLICATION_ID = 0x506F7374 /* "Post" */, SCHEMA_VERSION = 5, QUEUED_MAIL_VERSION = 6 };
@@ -67,7 +71,8 @@ static int add_missing_tables(struct ph_sqlite_connection *connection, struct ph
     return result == PH_OK ? ph_sqlite_exec(connection, "COMMIT", err) : result;
 }
 
-static int make_tables(struct ph_sqlite_connection *connection, struct ph_error *err)
+static int make_tables(struct ph_sqlite_connection *connection, bool has_slash_separator,
+                       struct ph_error *err)
 {
     char ids[96];
     snprintf(ids, sizeof ids, "PRAGMA application_id = %d; PRAGMA user_version = %d", APPLICATION_ID,
@@ -78,6 +83,13 @@ static int make_tables(struct ph_sqlite_connection *connection, struct ph_error 
     }
     if (result == PH_OK) {
         result = add_tables(connection, err);
+    }
+    if (result == PH_OK && has_slash_separator) {
+        result = ph_sqlite_exec(
+            connection,
+            "CREATE TABLE settings (name TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL) WITHOUT ROWID; "
+            "INSERT INTO settings (name, value) VALUES ('" PH_DB_SEPARATOR_SETTING "', '/')",
+            err);
     }
     if (result == PH_OK) {
         result = ph_sqlite_exec(connection, ids, err);
@@ -312,13 +324,13 @@ static int check_complete(struct ph_sqlite_connection *connection, int64_t versi
     return result;
 }
 
-int ph_sqlite_schema(struct ph_sqlite_connection *connection, struct ph_error *err)
+int ph_sqlite_schema(struct ph_sqlite_connection *connection, bool has_slash_separator, struct ph_error *err)
 {
     bool is_empty = false;
     int64_t version = 0;
     int result = read_version(connection, &is_empty, &version, err);
     if (result == PH_OK && is_empty) {
-        return make_tables(connection, err);
+        return make_tables(connection, has_slash_separator, err);
     }
     if (result == PH_OK) {
         result = check_complete(connection, version, err);
@@ -330,4 +342,20 @@ int ph_sqlite_schema(struct ph_sqlite_connection *connection, struct ph_error *e
         result = add_missing_tables(connection, err);
     }
     return result == PH_OK ? renew_triggers(connection, err) : result;
+}
+
+int ph_sqlite_schema_separator(struct ph_sqlite_connection *connection, bool *out_is_slash,
+                               struct ph_error *err)
+{
+    int64_t count = 0;
+    int result =
+        read_number(connection, "SELECT count(*) FROM sqlite_master WHERE name = 'settings'", &count, err);
+    if (result == PH_OK && count > 0) {
+        result = read_number(connection,
+                             "SELECT count(*) FROM settings WHERE name = '" PH_DB_SEPARATOR_SETTING
+                             "' AND value = '/'",
+                             &count, err);
+    }
+    *out_is_slash = count > 0;
+    return result;
 }

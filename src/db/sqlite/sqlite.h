@@ -20,6 +20,7 @@ struct ph_sqlite_options {
     unsigned batch_max;          /* plans in one transaction; 0: 512 */
     uint64_t checkpoint_bytes;   /* of log before it is moved into the file; 0: the default */
     uint64_t reserve_bytes;      /* of DIRECTORY/reserve (db/reserve.h); 0: none */
+    bool has_slash_separator;    /* applies only to a new store: db/separator.h */
     const struct ph_clock *clock;
     const struct ph_log *log;
 };
@@ -43,5 +44,8 @@ typedef void ph_sqlite_schema_each(const char *text, const char *statement, void
  * transaction, and no other process may have the store open (PH_EBUSY). A store that is not there lacks nothing. */
 int ph_sqlite_schema_work(const char *directory, bool is_upgrade, ph_sqlite_schema_each *each, void *ctx,
                           struct ph_error *err) PH_MUST_USE;
+
+/* Reads whether the existing store in DIRECTORY was created with the separator '/'. A server may have it open. */
+int ph_sqlite_separator(const char *directory, bool *out_is_slash, struct ph_error *err) PH_MUST_USE;
 
 #endif

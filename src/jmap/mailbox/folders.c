@@ -9,6 +9,7 @@
 #include "mailbox/acl/other_users.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/name.h"
+#include "mailbox/separator.h"
 #include "mailbox/tree/overview.h"
 #include "mailbox/tree/subscriptions.h"
 
@@ -95,16 +96,34 @@ static struct ph_jmap_folder *find_name(const struct ph_jmap_folders *folders, s
     return found == NULL ? NULL : *found;
 }
 
-static void place(struct ph_jmap_folders *folders, struct ph_jmap_folder *folder)
+/* Returns the text of STORED. It has several levels only if the mailboxes above it do not exist or are not shared. */
+static struct ph_bytes text_of_name(struct ph_arena *arena, struct ph_bytes stored, char separator)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    while (stored.len > 0) {
+        size_t end = ph_bytes_find(stored, PH_MAILBOX_DELIMITER);
+        ph_mailbox_name_folder(ph_bytes_first(stored, end), &text);
+        if (end < stored.len) {
+            ph_buf_byte(&text, (uint8_t)separator);
+        }
+        stored = ph_bytes_from(stored, end + 1);
+    }
+    struct ph_bytes kept = ph_arena_bytes(arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return kept;
+}
+
+static void place(struct ph_jmap_folders *folders, struct ph_jmap_folder *folder, char separator)
 {
     struct ph_bytes name = folder->mailbox->name;
-    folder->name = name;
+    folder->stored_name = name;
     for (size_t len = name.len; len > 0 && folder->parent == NULL; len--) {
         if (name.ptr[len - 1] == PH_MAILBOX_DELIMITER) {
             folder->parent = find_name(folders, ph_bytes_first(name, len - 1));
-            folder->name = folder->parent == NULL ? name : ph_bytes_from(name, len);
+            folder->stored_name = folder->parent == NULL ? name : ph_bytes_from(name, len);
         }
     }
+    folder->name = text_of_name(&folders->arena, folder->stored_name, separator);
 }
 
 static const char *role_of(const struct ph_uses *uses, const struct ph_mailbox *mailbox)
@@ -255,7 +274,7 @@ int ph_jmap_read_folders(struct ph_jmap_call *call, const struct ph_jmap_folders
     }
     qsort(folders->by_name, folders->count, sizeof *folders->by_name, by_name);
     for (size_t i = 0; i < folders->count; i++) {
-        place(folders, &folders->list[i]);
+        place(folders, &folders->list[i], ph_mailboxes_separator(request->jmap->mailboxes));
     }
     mark(&reading);
     result = result == PH_OK ? find_rights(call, folders) : result;

@@ -18,6 +18,7 @@ struct ph_jmap_folder {
     char id[PH_UUID_TEXT_LEN + 1];
     const struct ph_jmap_folder *parent; /* NULL: at the top */
     struct ph_bytes name;                /* without that of the parent */
+    struct ph_bytes stored_name;         /* the same part of the mailbox's stored name */
     const char *role;                    /* NULL: none */
     unsigned rights;                     /* of who asks; by | */
     bool is_subscribed;

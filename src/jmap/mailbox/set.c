@@ -10,6 +10,7 @@
 #include "jmap/mailbox/state.h"
 #include "jmap/methods.h"
 #include "mailbox/name.h"
+#include "mailbox/separator.h"
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/uses.h"
 
@@ -72,7 +73,7 @@ static enum outcome take_role(const json_t *value, struct wish *wish, struct ref
 
 static bool is_name(const char *name)
 {
-    return name != NULL && name[0] != '\0' && strchr(name, PH_MAILBOX_DELIMITER) == NULL;
+    return name != NULL && name[0] != '\0';
 }
 
 /* FOLDER: of an update; what the server sets may be given as it is. */
@@ -89,11 +90,9 @@ static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_
         enum outcome one = DONE;
         if (strcmp(name, "name") == 0) {
             wish->name = json_string_value(value);
-            bool is_kept =
-                folder != NULL && wish->name != NULL && ph_bytes_eq(folder->name, ph_bytes_str(wish->name));
-            one = is_kept || is_name(wish->name) ? DONE
-                                                 : refuse(refusal, "invalidProperties", "name",
-                                                          "the name must not be empty or contain a dot");
+            one = is_name(wish->name)
+                      ? DONE
+                      : refuse(refusal, "invalidProperties", "name", "the name must not be empty");
         } else if (strcmp(name, "parentId") == 0) {
             one = take_parent(call, folders, value, wish, refusal);
         } else if (strcmp(name, "role") == 0 && (is_own || (folder == NULL && json_is_null(value)))) {
@@ -131,6 +130,12 @@ static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_
 }
 
 /* ---- Doing it ---- */
+
+/* Returns the stored form of the folder name TEXT: one level, whatever it contains. */
+static struct ph_bytes stored_level(struct ph_jmap_call *call, const char *text)
+{
+    return ph_mailbox_name_stored(ph_bytes_str(text), '\0', &call->arena);
+}
 
 static struct ph_bytes full_name(struct ph_jmap_call *call, const struct ph_jmap_folder *parent,
                                  struct ph_bytes name)
@@ -177,7 +182,7 @@ static enum outcome create(struct ph_jmap_call *call, const char *creation_id, c
     if (wish.name == NULL) {
         return refuse(refusal, "invalidProperties", "name", "a mailbox needs a name");
     }
-    struct ph_bytes name = full_name(call, wish.parent, ph_bytes_str(wish.name));
+    struct ph_bytes name = full_name(call, wish.parent, stored_level(call, wish.name));
     struct ph_mailbox mailbox;
     int result = ph_mailbox_create_for(mailboxes, &request->access, user, name, wish.use, call->err);
     if (result == PH_OK && wish.is_subscribed) {
@@ -268,8 +273,9 @@ static enum outcome update(struct ph_jmap_call *call, const char *id, const json
                                        .user = request->owner,
                                        .name = ph_arena_bytes(&call->arena, folder->mailbox->name),
                                        .uid_validity = folder->mailbox->uid_validity};
+    bool keeps_name = wish.name == NULL || ph_bytes_eq(folder->name, ph_bytes_str(wish.name));
     struct ph_bytes name =
-        full_name(call, parent, wish.name == NULL ? folder->name : ph_bytes_str(wish.name));
+        full_name(call, parent, keeps_name ? folder->stored_name : stored_level(call, wish.name));
     int result = PH_OK;
     if (!ph_bytes_eq(name, mailbox.name)) {
         result =

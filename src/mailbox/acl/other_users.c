@@ -80,3 +80,88 @@ void ph_other_users_parse(struct ph_bytes self, struct ph_bytes name, struct ph_
         *out_name = ph_bytes_from(rest, level.len + 1);
     }
 }
+
+/* ---- Names in IMAP ---- */
+
+/* Returns the second level of the stored NAME if its first is Other Users, else nothing. */
+static struct ph_bytes second_level(struct ph_bytes name)
+{
+    struct ph_bytes rest = ph_bytes_starts(name, prefix) ? ph_bytes_from(name, prefix.len) : PH_BYTES("");
+    return ph_bytes_first(rest, ph_bytes_find(rest, PH_MAILBOX_DELIMITER));
+}
+
+static bool is_user(struct ph_bytes level)
+{
+    struct ph_buf user = PH_BUF(SIZE_MAX);
+    size_t len = 0;
+    bool is_one = level.len > 0 && read_user(level, ph_buf_reserve(&user, level.len), &len);
+    ph_buf_fini(&user);
+    return is_one;
+}
+
+/* Appends the stored spelling of a user's level whose dots and underscores are written as they are. */
+static void escape_user(struct ph_bytes level, struct ph_buf *out)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_folder(level, &text);
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] == '_') {
+            ph_buf_str(out, "=5F");
+        } else {
+            ph_buf_byte(out, text.ptr[i] == PH_MAILBOX_DELIMITER ? '_' : text.ptr[i]);
+        }
+    }
+    ph_buf_fini(&text);
+}
+
+static void unescape_user(struct ph_bytes level, struct ph_buf *out)
+{
+    for (size_t i = 0; i < level.len; i++) {
+        if (ph_bytes_starts(ph_bytes_from(level, i), PH_BYTES("=5F"))) {
+            ph_buf_byte(out, '_');
+            i += 2;
+        } else {
+            ph_buf_byte(out, level.ptr[i] == '_' ? PH_MAILBOX_DELIMITER : level.ptr[i]);
+        }
+    }
+}
+
+void ph_other_users_from_client(struct ph_bytes shown, char separator, struct ph_buf *out)
+{
+    if (separator == PH_MAILBOX_DELIMITER) {
+        ph_buf_bytes(out, shown);
+        return;
+    }
+    struct ph_buf name = PH_BUF(SIZE_MAX);
+    struct ph_buf user = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_parse(shown, separator, &name);
+    struct ph_bytes rest = ph_buf_view(&name);
+    struct ph_bytes level = second_level(rest);
+    escape_user(level, &user);
+    if (is_user(ph_buf_view(&user))) {
+        ph_buf_bytes(out, prefix);
+        ph_buf_bytes(out, ph_buf_view(&user));
+        rest = ph_bytes_from(rest, prefix.len + level.len);
+    }
+    ph_buf_bytes(out, rest);
+    ph_buf_fini(&user);
+    ph_buf_fini(&name);
+}
+
+void ph_other_users_to_client(struct ph_bytes stored, char separator, struct ph_buf *out)
+{
+    struct ph_bytes level = second_level(stored);
+    if (separator == PH_MAILBOX_DELIMITER || !is_user(level)) {
+        ph_mailbox_name_format(stored, separator, out);
+        return;
+    }
+    struct ph_buf name = PH_BUF(SIZE_MAX);
+    struct ph_buf user = PH_BUF(SIZE_MAX);
+    unescape_user(level, &user);
+    ph_buf_str(&name, PH_OTHER_USERS);
+    ph_mailbox_name_append(&name, ph_buf_view(&user));
+    ph_buf_bytes(&name, ph_bytes_from(stored, prefix.len + level.len));
+    ph_mailbox_name_format(ph_buf_view(&name), separator, out);
+    ph_buf_fini(&user);
+    ph_buf_fini(&name);
+}

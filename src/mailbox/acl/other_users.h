@@ -25,4 +25,11 @@ void ph_other_users_parse(struct ph_bytes self, struct ph_bytes name, struct ph_
 /* Appends the name of USER's mailbox NAME as others write it. */
 void ph_other_users_put(struct ph_buf *out, struct ph_bytes user, struct ph_bytes name);
 
+/*
+ * Convert between a stored name and the name in IMAP, like ph_mailbox_name_parse and ph_mailbox_name_format. With the separator '/'
+ * a user's name keeps its dots and underscores: Other Users/bob@example.org/Work/Old.
+ */
+void ph_other_users_from_client(struct ph_bytes shown, char separator, struct ph_buf *out);
+void ph_other_users_to_client(struct ph_bytes stored, char separator, struct ph_buf *out);
+
 #endif

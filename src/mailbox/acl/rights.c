@@ -3,6 +3,8 @@
 
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/name.h"
+#include "mailbox/separator.h"
 
 /* ---- Letters ---- */
 
@@ -126,12 +128,10 @@ int ph_rights_check_owner(const struct ph_access *access, struct ph_bytes user, 
                          (const char *)user.ptr);
 }
 
-static int judge(unsigned has, unsigned needed, const struct ph_access *access, struct ph_bytes user,
-                 struct ph_bytes name, struct ph_error *err)
+/* Fails because the rights HAS lack some of NEEDED. NAME is for the error text. */
+static int refuse(unsigned has, unsigned needed, const struct ph_access *access, struct ph_bytes user,
+                  struct ph_bytes name, struct ph_error *err)
 {
-    if (needed == 0 ? (has & PH_RIGHTS_TO_KNOW) != 0 : (has & needed) == needed) {
-        return PH_OK;
-    }
     if ((has & PH_RIGHT_LOOKUP) == 0) {
         return ph_fail(err, PH_ENOTFOUND, "mailbox %.*s of %.*s does not exist", (int)name.len,
                        (const char *)name.ptr, (int)user.len, (const char *)user.ptr);
@@ -141,6 +141,20 @@ static int judge(unsigned has, unsigned needed, const struct ph_access *access, 
     return ph_fail(err, PH_EDENIED, "%.*s lacks the right %s on mailbox %.*s of %.*s", (int)access->user.len,
                    (const char *)access->user.ptr, text, (int)name.len, (const char *)name.ptr, (int)user.len,
                    (const char *)user.ptr);
+}
+
+static int judge(struct ph_mailboxes *mailboxes, unsigned has, unsigned needed,
+                 const struct ph_access *access, struct ph_bytes user, struct ph_bytes name,
+                 struct ph_error *err)
+{
+    if (needed == 0 ? (has & PH_RIGHTS_TO_KNOW) != 0 : (has & needed) == needed) {
+        return PH_OK;
+    }
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_format(name, ph_mailboxes_separator(mailboxes), &shown);
+    int result = refuse(has, needed, access, user, ph_bytes_str(ph_buf_cstr(&shown)), err);
+    ph_buf_fini(&shown);
+    return result;
 }
 
 int ph_rights_of(struct ph_mailboxes *mailboxes, const struct ph_access *access,
@@ -166,7 +180,8 @@ int ph_rights_check(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 {
     unsigned has;
     int result = ph_rights_of(mailboxes, access, mailbox, &has, err);
-    return result == PH_OK ? judge(has, rights, access, mailbox->user, mailbox->name, err) : result;
+    return result == PH_OK ? judge(mailboxes, has, rights, access, mailbox->user, mailbox->name, err)
+                           : result;
 }
 
 int ph_rights_check_store(struct ph_mailboxes *mailboxes, const struct ph_access *access,
@@ -183,7 +198,7 @@ int ph_rights_check_store(struct ph_mailboxes *mailboxes, const struct ph_access
     if (result != PH_OK || (*out_rights & needed) != 0) {
         return result;
     }
-    return judge(*out_rights, needed, access, mailbox->user, mailbox->name, err);
+    return judge(mailboxes, *out_rights, needed, access, mailbox->user, mailbox->name, err);
 }
 
 /* Somebody else's, by what is shared with him who asks. */
@@ -203,7 +218,7 @@ static int find_shared(struct ph_mailboxes *mailboxes, const struct ph_access *a
         out_row->id = share->mailbox.id;
         out_row->uid_validity = share->mailbox.uid_validity;
     }
-    result = judge(share == NULL ? 0 : share->rights, rights, access, user, name, err);
+    result = judge(mailboxes, share == NULL ? 0 : share->rights, rights, access, user, name, err);
     ph_shares_unref(&shares);
     return result;
 }
