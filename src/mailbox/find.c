@@ -4,6 +4,7 @@
  */
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
+#include "mailbox/separator.h"
 #include "mailbox/tree/uid_validity.h"
 
 void ph_mailbox_row_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
@@ -15,6 +16,18 @@ void ph_mailbox_row_new(struct ph_mailboxes *mailboxes, struct ph_bytes user, st
         .name = name,
         .uid_validity = ph_uid_validity_look(mailboxes),
     };
+}
+
+/* Fails with an error that has NAME as the user wrote it. */
+static int not_found(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+                     struct ph_error *err)
+{
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_format(name, ph_mailboxes_separator(mailboxes), &shown);
+    int result = ph_fail(err, PH_ENOTFOUND, "mailbox %s of %.*s does not exist", ph_buf_cstr(&shown),
+                         (int)user.len, (const char *)user.ptr);
+    ph_buf_fini(&shown);
+    return result;
 }
 
 static int find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name, bool is_now,
@@ -42,7 +55,7 @@ static int find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_
         *out_exists = false;
         result = PH_OK;
     }
-    return result;
+    return result == PH_ENOTFOUND ? not_found(mailboxes, user, name, err) : result;
 }
 
 int ph_mailbox_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
