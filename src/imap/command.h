@@ -336,6 +336,7 @@ struct ph_imap_words { /* ENABLE: capabilities; ID: field and value in turn, NIL
     size_t count;
 };
 
+struct ph_imap_append_head;
 struct ph_imap_row;
 
 struct ph_imap_command {
@@ -359,6 +360,7 @@ struct ph_imap_command {
         struct ph_imap_authenticate authenticate;
         struct ph_imap_words words;
         struct ph_imap_notify notify;
+        const struct ph_imap_append_head *append;
     };
 };
 

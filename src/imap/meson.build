@@ -33,7 +33,9 @@ sources = files(
   'fetch/fetch.c',
   'fetch/item.c',
   'fetch/section.c',
+  'fetch/url_reader.c',
   'parse/acl.c',
+  'parse/append.c',
   'parse/fetch.c',
   'parse/mailbox.c',
   'parse/message.c',
@@ -45,6 +47,7 @@ sources = files(
   'parse/reader_value.c',
   'parse/search.c',
   'parse/session.c',
+  'parse/url.c',
   'search/answer.c',
   'search/index.c',
   'search/key.c',
@@ -66,4 +69,5 @@ fuzzers = files(
   'fuzz_imap_name.c',
   'fetch/fuzz_imap_fetch.c',
   'parse/fuzz_imap_command.c',
+  'parse/fuzz_imap_url.c',
 )

@@ -88,7 +88,9 @@ static void put_count(struct ph_conn *conn, const struct ph_imap_session *sessio
                       const struct ph_view_changes *changes)
 {
     struct ph_buf *out = ph_conn_out(conn);
-    ph_buf_printf(out, "* %u EXISTS\r\n", changes->exists);
+    if (changes->has_new) {
+        ph_buf_printf(out, "* %u EXISTS\r\n", changes->exists);
+    }
     if (!ph_imap_is_enabled(session, PH_IMAP_ENABLED_REV2)) {
         ph_buf_printf(out, "* %u RECENT\r\n", changes->recent);
     }
@@ -180,7 +182,7 @@ static bool put_next(struct ph_conn *conn, struct ph_imap_session *session, stru
     }
     if (!news->has_count) {
         news->has_count = true;
-        if (changes->has_new) {
+        if (changes->has_new || changes->has_recent) {
             put_count(conn, session, changes);
         }
         return true;

@@ -257,7 +257,7 @@ ph_imap_handler ph_imap_setacl, ph_imap_getacl, ph_imap_listrights, ph_imap_myri
 int ph_imap_put_myrights(struct ph_conn *conn, struct ph_imap_session *session,
                          const struct ph_mailbox *mailbox, struct ph_error *err) PH_MUST_USE;
 /* append.c */
-ph_imap_handler ph_imap_append_refused;
+ph_imap_handler ph_imap_append_urls; /* a command without message literals */
 /* idle.c */
 ph_imap_handler ph_imap_idle;
 void ph_imap_forget_idle(struct ph_imap_session *session);

@@ -92,6 +92,14 @@ struct ph_mailbox_backend {
     struct ph_background *(*plan_status)(const struct ph_mailboxes *mailboxes,
                                          const struct ph_mailbox *mailbox, struct ph_view *view);
 
+    /* ---- Stored \Recent: optional, both or neither. view_load sets the view's recent_uid ---- */
+
+    /* Record that messages up to UID were shown as recent. Called with the view's lock; never blocks. */
+    void (*note_recent)(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint32_t uid);
+    /* Count the recent messages without a view. *COUNT is unchanged if all are recent. */
+    int (*count_recent)(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint32_t *count,
+                        struct ph_error *err);
+
     /* ---- Messages ---- */
 
     /* Implement ph_expunge. */

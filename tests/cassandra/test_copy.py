@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tests of tests/wire/test_imap_copy.py on two nodes, in each kind of keyspace that serves IMAP."""
+"""The tests of tests/wire/test_imap_copy.py and test_imap_extensions.py on two nodes, in each kind of keyspace that serves IMAP."""
 
 import json
 import pathlib
@@ -12,8 +12,9 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parent.parent / "wire"))
 
 from servers import WireServer
 from test_imap_copy import SETTINGS, Store, TestCopy
+from test_imap_extensions import TestExtensions
 
-__all__ = ["TestCopy"]  # collected here, with the `store` below
+__all__ = ["TestCopy", "TestExtensions"]  # collected here, with the `store` below
 
 
 class Keyspace(Store):

@@ -41,6 +41,7 @@ static const struct {
     {"UIDPLUS", LOGGED_IN},
     {"MOVE", LOGGED_IN},
     {"MULTIAPPEND", LOGGED_IN},
+    {"CATENATE", LOGGED_IN},
     {"REPLACE", LOGGED_IN},
     {"CONDSTORE", LOGGED_IN},
     {"QRESYNC", LOGGED_IN},
@@ -48,6 +49,7 @@ static const struct {
     {"SEARCHRES", LOGGED_IN},
     {"WITHIN", LOGGED_IN},
     {"SORT", LOGGED_IN},
+    {"ESORT", LOGGED_IN},
     {"SORT=DISPLAY", LOGGED_IN},
     {"THREAD=ORDEREDSUBJECT", LOGGED_IN},
     {"THREAD=REFERENCES", LOGGED_IN},
@@ -216,6 +218,9 @@ enum ph_step ph_imap_enable(struct ph_conn *conn, struct ph_imap_session *sessio
         }
     }
     ph_buf_str(out, "\r\n");
+    if (session->view != NULL && ph_imap_is_enabled(session, PH_IMAP_ENABLED_REV2)) {
+        ph_view_hide_recent(session->view);
+    }
     return ph_imap_ok(conn, session, "Enabled");
 }
 

@@ -5,14 +5,18 @@
  * the message is complete and then put as content; so memory does not grow with a message, and grows by some hundred octets a message.
  *
  * Lines that end in LF alone are made CRLF, as everywhere where mail comes in; a literal8 is taken as it is.
+ * So is the content of a CATENATE URL, which is copied a piece at a time, with other sessions in between.
  */
 #include "imap/cmd/append.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "blob/blob.h"
 #include "delivery/newline.h"
+#include "imap/fetch/url_reader.h"
+#include "imap/parse/append.h"
 #include "imap/parse/parse.h"
 #include "imap/place.h"
 #include "mailbox/acl/rights.h"
@@ -24,6 +28,7 @@ enum {
     PIECE_BYTES = 64 * 1024,
     MESSAGES_MAX = 1000,
     LINE_MAX_BYTES = 8 * 1024, /* between two messages */
+    COPIED_LIMITS_MAX = 10,    /* the URLs of one command may copy so many times APPENDLIMIT */
     ARENA_BYTES = 4 * 1024,
 };
 
@@ -49,8 +54,16 @@ struct ph_imap_append {
     int64_t date_ms;
     bool has_date;
     bool is_binary;
-    bool is_wrapped; /* UTF8 (...): a parenthesis is to follow */
-    uint64_t left;   /* octets of the literal that are to come */
+    uint64_t size; /* of its parts so far, as they were announced */
+    uint64_t left; /* octets of the literal that are to come */
+
+    /* The text since the last message literal. */
+    struct ph_arena line_arena;
+    struct ph_imap_append_state state;
+    const struct ph_imap_append_step *step; /* the next to run */
+    struct ph_imap_literal literal;         /* that ends the text */
+    struct ph_imap_url_reader *source;      /* of the step, if that is a URL */
+    uint64_t copied;                        /* bytes from all URLs */
 
     uint32_t replaced_uid; /* of REPLACE, in the selected mailbox; 0: APPEND */
     uint64_t
@@ -71,6 +84,8 @@ void ph_imap_forget_append(struct ph_imap_session *session)
     struct ph_imap_append *append = session->append;
     if (append != NULL) {
         ph_quota_give_back(&append->plan);
+        ph_imap_url_close(&append->source);
+        ph_arena_fini(&append->line_arena);
         ph_spool_fini(&append->spool);
         ph_buf_fini(&append->lines);
         ph_summary_fini(&append->summary);
@@ -80,59 +95,7 @@ void ph_imap_forget_append(struct ph_imap_session *session)
     }
 }
 
-static const char usage[] =
-    "Usage: APPEND mailbox [(flags)] [date] literal, or REPLACE message mailbox [(flags)] [date] literal";
-
-const char *ph_imap_parse_append(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
-{
-    (void)reader;
-    (void)out_command;
-    return usage;
-}
-
-enum ph_step ph_imap_append_refused(struct ph_conn *conn, struct ph_imap_session *session,
-                                    const struct ph_imap_command *command)
-{
-    (void)command;
-    return ph_imap_bad(conn, session, usage);
-}
-
 /* ---- What stands before a message ---- */
-
-struct head {
-    struct ph_imap_flags flags;
-    int64_t date_ms;
-    bool has_date;
-    bool is_wrapped;
-};
-
-/* " (\Seen) "17-Jul-1996 02:44:25 -0700" {310}" or " UTF8 (~{310}", up to the literal's length. */
-static bool take_head(struct ph_imap_reader *reader, struct head *out_head)
-{
-    *out_head = (struct head){0};
-    if (!ph_imap_take(reader, ' ')) {
-        return false;
-    }
-    if (ph_imap_peek(reader, '(') &&
-        !(ph_imap_flag_list(reader, &out_head->flags) && ph_imap_take(reader, ' '))) {
-        return false;
-    }
-    if (ph_imap_peek(reader, '"')) {
-        out_head->has_date = true;
-        if (!ph_imap_date_time(reader, &out_head->date_ms) || !ph_imap_take(reader, ' ')) {
-            return false;
-        }
-    }
-    if (ph_imap_word(reader, "UTF8")) {
-        out_head->is_wrapped = true;
-        if (!ph_imap_take(reader, ' ') || !ph_imap_take(reader, '(') || !ph_imap_peek(reader, '~')) {
-            return false;
-        }
-    }
-    (void)ph_imap_take(reader, '~');
-    /* The framing has read the length. */
-    return ph_imap_peek(reader, '{') && ph_bytes_find(reader->rest, '}') + 1 == reader->rest.len;
-}
 
 struct beginning {
     struct ph_bytes tag;
@@ -141,6 +104,18 @@ struct beginning {
     bool is_replace;
     uint32_t replaced; /* number or UID; 0: "*" */
 };
+
+/* The arguments up to the mailbox, with the space before them. */
+static bool take_target(struct ph_imap_reader *reader, struct beginning *beginning)
+{
+    if (beginning->is_replace &&
+        !(ph_imap_take(reader, ' ') &&
+          (ph_imap_take(reader, '*') ||
+           (ph_imap_number(reader, &beginning->replaced) && beginning->replaced != 0)))) {
+        return false;
+    }
+    return ph_imap_take(reader, ' ') && ph_imap_mailbox(reader, &beginning->name);
+}
 
 /* Tag, APPEND and the mailbox; or tag, [UID] REPLACE, a message and the mailbox. HEAD is without its last CRLF. */
 static bool take_beginning(struct ph_imap_reader *reader, struct beginning *out_beginning)
@@ -154,25 +129,69 @@ static bool take_beginning(struct ph_imap_reader *reader, struct beginning *out_
     if (!ph_imap_word(reader, "APPEND")) {
         out_beginning->is_replace = true;
         out_beginning->is_uid = ph_imap_word(reader, "UID");
-        if ((out_beginning->is_uid && !ph_imap_take(reader, ' ')) || !ph_imap_word(reader, "REPLACE") ||
-            !ph_imap_take(reader, ' ')) {
-            return false;
-        }
-        if (!ph_imap_take(reader, '*') &&
-            (!ph_imap_number(reader, &out_beginning->replaced) || out_beginning->replaced == 0)) {
+        if ((out_beginning->is_uid && !ph_imap_take(reader, ' ')) || !ph_imap_word(reader, "REPLACE")) {
             return false;
         }
     }
-    return ph_imap_take(reader, ' ') && ph_imap_mailbox(reader, &out_beginning->name);
+    return take_target(reader, out_beginning);
+}
+
+/* Parse the text up to a message literal, or to the end of the command. It may begin at most `messages_max` messages. */
+static bool take_steps(struct ph_imap_reader *reader, struct ph_imap_append_state *state, bool has_literal,
+                       unsigned messages_max, const struct ph_imap_append_step **out_steps)
+{
+    struct ph_imap_append_step *first;
+    if (!ph_imap_append_steps(reader, state, &first)) {
+        return false;
+    }
+    *out_steps = first;
+    const struct ph_imap_append_step *step = first;
+    unsigned messages = 0;
+    for (; step->next != NULL; step = step->next) {
+        messages += step->kind == PH_IMAP_APPEND_BEGIN ? 1 : 0;
+    }
+    return messages <= messages_max && (step->kind == PH_IMAP_APPEND_LITERAL) == has_literal;
+}
+
+/* The command up to its first message literal, or all of one that has only URLs. */
+struct ph_imap_append_head {
+    struct beginning beginning;
+    struct ph_imap_append_state state;
+    const struct ph_imap_append_step *steps;
+};
+
+static bool take_first_steps(struct ph_imap_reader *reader, bool has_literal,
+                             struct ph_imap_append_head *head)
+{
+    return take_steps(reader, &head->state, has_literal, head->beginning.is_replace ? 1 : UINT_MAX,
+                      &head->steps);
+}
+
+static bool take_head(struct ph_bytes text, bool is_utf8, struct ph_arena *arena,
+                      struct ph_imap_append_head *out_head)
+{
+    struct ph_imap_reader reader;
+    *out_head = (struct ph_imap_append_head){0};
+    ph_imap_reader_init(&reader, ph_imap_frame_text(text, 0), arena, is_utf8);
+    return take_beginning(&reader, &out_head->beginning) && take_first_steps(&reader, true, out_head);
 }
 
 bool ph_imap_append_is_at_message(struct ph_bytes head, bool is_utf8, struct ph_arena *arena)
 {
-    struct ph_imap_reader reader;
-    struct beginning beginning;
-    struct head message;
-    ph_imap_reader_init(&reader, ph_imap_frame_text(head, 0), arena, is_utf8);
-    return take_beginning(&reader, &beginning) && take_head(&reader, &message);
+    struct ph_imap_append_head parsed;
+    return take_head(head, is_utf8, arena, &parsed);
+}
+
+const char *ph_imap_parse_append(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
+{
+    struct ph_imap_append_head *head = ph_arena_zalloc(reader->arena, sizeof *head);
+    head->beginning.is_uid = out_command->is_uid;
+    head->beginning.is_replace = strcmp(out_command->row->name, "REPLACE") == 0;
+    out_command->append = head;
+    return take_target(reader, &head->beginning) && take_first_steps(reader, false, head)
+               ? NULL
+               : "Usage: APPEND mailbox [(flags)] [date] data, or REPLACE message mailbox [(flags)] [date] data; "
+                 "data is a literal or CATENATE (parts)";
 }
 
 /* ---- Literals ---- */
@@ -260,77 +279,111 @@ static void look_for_room(struct ph_conn *conn, const struct ph_imap_session *se
     }
 }
 
-static enum ph_step begin_message(struct ph_conn *conn, struct ph_imap_session *session,
-                                  const struct head *head, const struct ph_imap_literal *literal)
+static void begin_message(struct ph_imap_append *append, const struct ph_imap_append_step *step)
 {
-    struct ph_imap_append *append = session->append;
-    copy_flags(append, &head->flags);
-    append->date_ms = head->date_ms;
-    append->has_date = head->has_date;
-    append->is_wrapped = head->is_wrapped;
-    append->is_binary = literal->is_binary;
-    append->left = literal->len;
+    copy_flags(append, &step->flags);
+    append->date_ms = step->date_ms;
+    append->has_date = step->has_date;
+    append->size = 0;
     append->newline = (struct ph_newline){0};
     append->header_end = (struct ph_header_end){0};
     ph_summary_clear(&append->summary);
     ph_spool_clear(&append->spool);
-    if (append->refusal == NULL && literal->len > ph_imap_context_of(conn)->append_max_bytes) {
-        append->refusal = "[TOOBIG] The message is larger than APPENDLIMIT";
-    } else if (append->refusal == NULL && literal->len == 0) {
-        append->refusal = "[CANNOT] The message is empty";
-    } else if (append->refusal == NULL && append->count == MESSAGES_MAX) {
+    if (append->refusal == NULL && append->count == MESSAGES_MAX) {
         append->refusal = "[LIMIT] Too many messages in one APPEND";
     }
-    look_for_room(conn, session, literal->len);
-    if (literal->is_sync) {
+}
+
+/* Check the size limit and the quota for SIZE more bytes of the current message. */
+static void announce(struct ph_conn *conn, struct ph_imap_session *session, uint64_t size)
+{
+    struct ph_imap_append *append = session->append;
+    if (append->refusal == NULL && size > ph_imap_context_of(conn)->append_max_bytes - append->size) {
+        append->refusal = "[TOOBIG] The message is larger than APPENDLIMIT";
+    }
+    if (append->refusal == NULL) {
+        append->size += size;
+        look_for_room(conn, session, append->size);
+    }
+}
+
+static const char empty_message[] = "[CANNOT] The message is empty";
+
+static enum ph_step begin_literal(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    struct ph_imap_append *append = session->append;
+    append->is_binary = append->literal.is_binary;
+    append->left = append->literal.len;
+    if (append->refusal == NULL && append->left == 0 && !append->state.is_in_list) {
+        append->refusal = empty_message;
+    }
+    announce(conn, session, append->left);
+    if (append->literal.is_sync) {
         if (append->refusal != NULL) {
             return end_append(conn, session, append->refusal); /* nothing of it will come */
         }
         ph_buf_str(ph_conn_out(conn), "+ Ready for literal data\r\n");
     }
-    session->mode = PH_IMAP_MODE_APPEND;
     return PH_STEP_AGAIN;
 }
 
-enum ph_step ph_imap_append_begin(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes head,
-                                  const struct ph_imap_literal *literal)
+static ph_imap_continue run_steps;
+
+/* LITERAL is NULL if HEAD is the whole command. */
+static enum ph_step begin(struct ph_conn *conn, struct ph_imap_session *session,
+                          const struct ph_imap_append_head *head, const struct ph_imap_literal *literal)
 {
     const struct ph_imap_context *context = ph_imap_context_of(conn);
     struct ph_access access = ph_imap_access(session);
-    bool is_utf8 = (session->enabled & (PH_IMAP_ENABLED_UTF8 | PH_IMAP_ENABLED_REV2)) != 0;
-    struct ph_imap_reader reader;
-    struct head message;
-    struct beginning beginning;
     struct ph_error err = {0};
-    struct ph_imap_command *command = ph_arena_zalloc(&session->arena, sizeof *command);
     struct ph_imap_append *append = ph_zalloc(sizeof *append);
-    session->command = command;
     session->append = append;
+    session->mode = PH_IMAP_MODE_APPEND;
     ph_arena_init(&append->arena, ARENA_BYTES);
+    ph_arena_init(&append->line_arena, 0);
     ph_plan_init(&append->plan, &append->arena);
     ph_spool_init(&append->spool, context->spool_dir, SPOOL_MEMORY_BYTES, context->append_max_bytes * 2);
     ph_buf_init(&append->lines, (size_t)2 * PIECE_BYTES);
     ph_summary_init(&append->summary);
-    ph_imap_reader_init(&reader, ph_imap_frame_text(head, 0), &session->arena, is_utf8);
-    if (!take_beginning(&reader, &beginning) || !take_head(&reader, &message)) {
-        return ph_imap_hang_up(conn, "[SERVERBUG] Internal error", "append parsed twice");
-    }
-    command->tag = beginning.tag;
-    command->is_uid = beginning.is_uid;
-    command->row =
-        ph_imap_row_find(beginning.is_replace ? PH_BYTES("REPLACE") : PH_BYTES("APPEND"), beginning.is_uid);
-    if (beginning.is_replace) {
-        find_replaced(session, &beginning);
+    if (head->beginning.is_replace) {
+        find_replaced(session, &head->beginning);
     }
     if (append->refusal == NULL &&
-        (ph_imap_open_made(conn, session, beginning.name, &append->arena, &append->mailbox, &err) != PH_OK ||
+        (ph_imap_open_made(conn, session, head->beginning.name, &append->arena, &append->mailbox, &err) !=
+             PH_OK ||
          ph_rights_check(context->mailboxes, &access, &append->mailbox, PH_RIGHT_INSERT, &err) != PH_OK ||
          ph_view_check_numbers(context->mailboxes, &append->mailbox.id, &err) != PH_OK)) {
         ph_imap_log_trouble(conn, &err);
         append->refusal = refusal_of(&err);
     }
     append->last = &append->first;
-    return begin_message(conn, session, &message, literal);
+    append->state = head->state;
+    append->step = head->steps;
+    append->literal = literal == NULL ? (struct ph_imap_literal){0} : *literal;
+    return run_steps(conn, session);
+}
+
+enum ph_step ph_imap_append_begin(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes head,
+                                  const struct ph_imap_literal *literal)
+{
+    bool is_utf8 = (session->enabled & (PH_IMAP_ENABLED_UTF8 | PH_IMAP_ENABLED_REV2)) != 0;
+    struct ph_imap_append_head parsed;
+    struct ph_imap_command *command = ph_arena_zalloc(&session->arena, sizeof *command);
+    session->command = command;
+    if (!take_head(head, is_utf8, &session->arena, &parsed)) {
+        return ph_imap_hang_up(conn, "[SERVERBUG] Internal error", "append parsed twice");
+    }
+    command->tag = parsed.beginning.tag;
+    command->is_uid = parsed.beginning.is_uid;
+    command->row = ph_imap_row_find(parsed.beginning.is_replace ? PH_BYTES("REPLACE") : PH_BYTES("APPEND"),
+                                    command->is_uid);
+    return begin(conn, session, &parsed, literal);
+}
+
+enum ph_step ph_imap_append_urls(struct ph_conn *conn, struct ph_imap_session *session,
+                                 const struct ph_imap_command *command)
+{
+    return begin(conn, session, command->append, NULL);
 }
 
 /* ---- Octets ---- */
@@ -443,6 +496,18 @@ static void refuse_rest(struct ph_conn *conn, struct ph_imap_append *append, con
     append->refusal = err->code == PH_EINVALID ? "[CANNOT] The message contains a NUL byte" : refusal_of(err);
 }
 
+static void end_message(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    struct ph_imap_append *append = session->append;
+    struct ph_error err = {0};
+    if (append->refusal == NULL && append->size == 0) {
+        append->refusal = empty_message;
+    }
+    if (append->refusal == NULL && add_message(conn, session, append, &err) != PH_OK) {
+        refuse_rest(conn, append, &err);
+    }
+}
+
 static void take_octets(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes input,
                         size_t *out_consumed)
 {
@@ -456,8 +521,87 @@ static void take_octets(struct ph_conn *conn, struct ph_imap_session *session, s
     if (append->refusal == NULL && keep(append, octets, &err) != PH_OK) {
         refuse_rest(conn, append, &err);
     }
-    if (append->refusal == NULL && append->left == 0 && add_message(conn, session, append, &err) != PH_OK) {
-        refuse_rest(conn, append, &err);
+    if (append->left == 0 && !append->state.is_in_list) {
+        end_message(conn, session);
+    }
+}
+
+/* ---- URLs ---- */
+
+/* Refuse the command because of URL. Bytes that a response code cannot hold are percent-encoded. */
+static void refuse_url(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes url,
+                       const struct ph_error *err)
+{
+    if (err->code != PH_ENOTFOUND && err->code != PH_EDENIED && err->code != PH_EINVALID) {
+        ph_imap_log_trouble(conn, err);
+        session->append->refusal = ph_imap_text_of(err->code);
+        return;
+    }
+    struct ph_buf text = PH_BUF((size_t)4 * PH_IMAP_URL_MAX);
+    url = ph_bytes_first(url, PH_IMAP_URL_MAX);
+    ph_buf_str(&text, url.len == 0 ? "[BADURL \"\"" : "[BADURL ");
+    for (size_t i = 0; i < url.len; i++) {
+        if (url.ptr[i] <= ' ' || url.ptr[i] >= 0x7F || url.ptr[i] == ']') {
+            ph_buf_printf(&text, "%%%02X", (unsigned)url.ptr[i]);
+        } else {
+            ph_buf_byte(&text, url.ptr[i]);
+        }
+    }
+    ph_buf_str(&text, err->code == PH_EINVALID ? "] Expected a relative URL such as /INBOX/;UID=1/;SECTION=2"
+                                               : "] No such mailbox, message or part");
+    session->append->refusal = ph_arena_strdup(&session->arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+}
+
+static int open_url(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes text,
+                    struct ph_error *err)
+{
+    struct ph_imap_append *append = session->append;
+    struct ph_imap_url url;
+    struct ph_mailbox mailbox = session->mailbox;
+    if (!ph_imap_url_parse(text, &append->line_arena, &url) ||
+        (url.mailbox.len == 0 && session->view == NULL)) {
+        return ph_fail(err, PH_EINVALID, "invalid IMAP URL");
+    }
+    int result = url.mailbox.len == 0
+                     ? PH_OK
+                     : ph_imap_open(conn, session, url.mailbox, &append->line_arena, &mailbox, err);
+    if (result == PH_OK) {
+        result = ph_imap_url_open(conn, session, &mailbox, &url, &append->source, err);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    announce(conn, session, ph_imap_url_left(append->source));
+    append->copied += ph_imap_url_left(append->source);
+    if (append->refusal == NULL &&
+        append->copied / COPIED_LIMITS_MAX > ph_imap_context_of(conn)->append_max_bytes) {
+        append->refusal = "[LIMIT] The URLs of one APPEND refer to too much data";
+    }
+    return PH_OK;
+}
+
+/* Copy the next piece of URL. `source` stays open while there is more. */
+static void copy_url(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes url)
+{
+    struct ph_imap_append *append = session->append;
+    struct ph_error err = {0};
+    struct ph_bytes piece = {NULL, 0};
+    int result = append->source == NULL ? open_url(conn, session, url, &err) : PH_OK;
+    if (result == PH_OK && append->refusal == NULL) {
+        result = ph_imap_url_read(conn, session, append->source, &piece, &err);
+    }
+    if (result != PH_OK) {
+        refuse_url(conn, session, url, &err);
+    } else if (piece.len > 0) {
+        append->is_binary = true;
+        append->newline.is_behind_cr = piece.ptr[piece.len - 1] == '\r';
+        if (keep(append, piece, &err) != PH_OK) {
+            refuse_rest(conn, append, &err);
+        }
+    }
+    if (append->refusal != NULL || ph_imap_url_left(append->source) == 0) {
+        ph_imap_url_close(&append->source);
     }
 }
 
@@ -582,32 +726,78 @@ static enum ph_step store(struct ph_conn *conn, struct ph_imap_session *session)
     return PH_STEP_PARK;
 }
 
-/* What follows a message: the end of the command, or another message. */
-static enum ph_step take_line(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes line,
+/* Run the steps of the parsed text. Yields to other sessions after each piece of a URL. */
+static enum ph_step run_steps(struct ph_conn *conn, struct ph_imap_session *session)
+{
+    struct ph_imap_append *append = session->append;
+    for (;; append->step = append->step->next) {
+        switch (append->step->kind) {
+        case PH_IMAP_APPEND_BEGIN:
+            if (append->begun++ > 2 * MESSAGES_MAX) {
+                return ph_imap_hang_up(conn, "[LIMIT] Too many messages in one APPEND",
+                                       "too many messages in APPEND");
+            }
+            begin_message(append, append->step);
+            break;
+        case PH_IMAP_APPEND_URL:
+            if (append->refusal != NULL) {
+                break;
+            }
+            copy_url(conn, session, append->step->url);
+            append->step = append->source == NULL ? append->step->next : append->step;
+            session->produce = run_steps;
+            return PH_STEP_MORE;
+        case PH_IMAP_APPEND_END: end_message(conn, session); break;
+        case PH_IMAP_APPEND_LITERAL: return begin_literal(conn, session);
+        case PH_IMAP_APPEND_STORE: return store(conn, session);
+        }
+    }
+}
+
+/* What follows a message literal: the end of the command, more parts, or another message. */
+static enum ph_step take_line(struct ph_conn *conn, struct ph_imap_session *session, struct ph_bytes framed,
                               const struct ph_imap_literal *literal)
 {
     struct ph_imap_append *append = session->append;
     struct ph_imap_reader reader;
-    struct head head;
-    ph_imap_reader_init(&reader, line, &session->arena, false);
-    bool is_good = !append->is_wrapped || ph_imap_take(&reader, ')');
-    if (is_good && literal == NULL && ph_imap_at_end(&reader)) {
-        return store(conn, session);
+    const bool was_in_list = append->state.is_in_list;
+    ph_arena_reset(&append->line_arena);
+    ph_imap_reader_init(&reader,
+                        ph_arena_bytes(&append->line_arena, ph_imap_frame_text(framed, session->scanned)),
+                        &append->line_arena, false);
+    session->scanned = 0;
+    if (take_steps(&reader, &append->state, literal != NULL, append->replaced_uid == 0 ? UINT_MAX : 0,
+                   &append->step)) {
+        append->literal = literal == NULL ? (struct ph_imap_literal){0} : *literal;
+        return run_steps(conn, session);
     }
-    if (is_good && literal != NULL && ++append->begun > 2 * MESSAGES_MAX) {
-        return ph_imap_hang_up(conn, "[LIMIT] Too many messages in one APPEND",
-                               "too many messages in APPEND");
-    }
-    if (is_good && literal != NULL && append->replaced_uid == 0 && take_head(&reader, &head)) {
-        return begin_message(conn, session, &head, literal);
-    }
-    static const char complaint[] = "Expected another message or the end of the line after the message";
+    const char *complaint = was_in_list ? "Expected URL, TEXT or a closing parenthesis in CATENATE"
+                                        : "Expected another message or the end of the line after the message";
     if (literal != NULL && !literal->is_sync) {
         return ph_imap_hang_up(conn, complaint,
                                "unexpected data after message"); /* its octets are no commands */
     }
     ph_imap_forget_append(session);
     return ph_imap_bad(conn, session, complaint);
+}
+
+/* Frame the text after a message literal. The literals of URLs are part of it. */
+static enum ph_imap_frame frame_line(struct ph_conn *conn, struct ph_imap_session *session,
+                                     struct ph_bytes input, struct ph_imap_literal *out_literal,
+                                     size_t *out_len)
+{
+    const size_t max = session->append->state.is_in_list ? PH_IMAP_COMMAND_MAX : LINE_MAX_BYTES;
+    for (;;) {
+        enum ph_imap_frame frame = ph_imap_frame(input, max, &session->scanned, out_literal, out_len);
+        if (frame != PH_IMAP_FRAME_LITERAL || !ph_imap_append_is_at_url(ph_bytes_first(input, *out_len)) ||
+            out_literal->len > max - out_literal->at) {
+            return frame;
+        }
+        if (out_literal->is_sync) {
+            ph_buf_str(ph_conn_out(conn), "+ Ready for literal data\r\n");
+        }
+        session->scanned = out_literal->at + (size_t)out_literal->len;
+    }
 }
 
 enum ph_step ph_imap_append_input(struct ph_conn *conn, struct ph_imap_session *session,
@@ -618,16 +808,15 @@ enum ph_step ph_imap_append_input(struct ph_conn *conn, struct ph_imap_session *
         return PH_STEP_AGAIN;
     }
     struct ph_imap_literal literal;
-    size_t scanned = 0;
     size_t len = 0;
-    switch (ph_imap_frame(input, LINE_MAX_BYTES, &scanned, &literal, &len)) {
+    switch (frame_line(conn, session, input, &literal, &len)) {
     case PH_IMAP_FRAME_NEEDS_MORE: return PH_STEP_READ;
     case PH_IMAP_FRAME_LITERAL:
         *out_consumed = len;
-        return take_line(conn, session, ph_imap_frame_text(ph_bytes_first(input, len), 0), &literal);
+        return take_line(conn, session, ph_bytes_first(input, len), &literal);
     case PH_IMAP_FRAME_READY:
         *out_consumed = len;
-        return take_line(conn, session, ph_imap_frame_text(ph_bytes_first(input, len), 0), NULL);
+        return take_line(conn, session, ph_bytes_first(input, len), NULL);
     case PH_IMAP_FRAME_TOO_LONG:
     case PH_IMAP_FRAME_BAD_LINE: break;
     }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * APPEND, whose messages are streamed: RFC 9051 section 6.3.12, RFC 3502 (several at once), RFC 7889 (their size), RFC 4315
- * (their UIDs), RFC 6855 section 4 (UTF8). And REPLACE: RFC 8508.
+ * (their UIDs), RFC 6855 section 4 (UTF8). RFC 4469 (CATENATE). And REPLACE: RFC 8508.
  *
  * The framing hands each line here that begins with APPEND or REPLACE and ends in a literal. Where that literal is a message, it
  * is fed to a sink as it arrives and never held; what was refused is taken and dropped if the client sends it anyway.

@@ -162,6 +162,9 @@ enum ph_step ph_imap_select(struct ph_conn *conn, struct ph_imap_session *sessio
     session->mailbox = *ph_view_mailbox(session->view);
     session->is_read_only = ph_view_is_read_only(session->view);
     session->state = PH_IMAP_SELECTED;
+    if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_REV2)) {
+        ph_view_hide_recent(session->view);
+    }
     if (select->has_condstore) {
         ph_imap_enable_condstore(session);
     }
@@ -236,6 +239,9 @@ int ph_imap_put_status(struct ph_conn *conn, struct ph_imap_session *session,
     bool wants_size = (items & (PH_IMAP_STATUS_SIZE | PH_IMAP_STATUS_DELETED_STORAGE)) != 0;
     int result =
         ph_mailbox_status(ph_imap_context_of(conn)->mailboxes, &access, mailbox, wants_size, &status, err);
+    if (result == PH_OK && (items & PH_IMAP_STATUS_RECENT) != 0) {
+        result = ph_mailbox_count_recent(ph_imap_context_of(conn)->mailboxes, mailbox, &status, err);
+    }
     if (result != PH_OK) {
         return result;
     }

@@ -115,8 +115,15 @@ int ph_imap_fetch_item(struct ph_conn *conn, struct ph_imap_session *session,
 void ph_imap_fetch_put_flags(struct ph_buf *out, const struct ph_imap_session *session, uint32_t number,
                              unsigned more_flags);
 
+/* Format the THREADID, which is JMAP's threadId. ROW was read with PH_VIEW_WANT_ENVELOPE. */
+void ph_imap_thread_id(const struct ph_view_row *row, char out_text[PH_UUID_TEXT_LEN + 1]);
+
 /* ---- fetch_section.c ---- */
 
+/* Find SECTION in the current message. */
+int ph_imap_fetch_place(struct ph_conn *conn, struct ph_imap_session *session,
+                        struct ph_imap_fetching *fetching, const struct ph_imap_section *section,
+                        struct ph_imap_place *out_place, struct ph_error *err) PH_MUST_USE;
 int ph_imap_fetch_section(struct ph_conn *conn, struct ph_imap_session *session,
                           struct ph_imap_fetching *fetching, const struct ph_imap_fetch_item *item,
                           struct ph_error *err) PH_MUST_USE;

@@ -5,6 +5,7 @@
  */
 #include "imap/fetch/envelope.h"
 #include "imap/fetch/fetch.h"
+#include "mailbox/email/threads.h"
 #include "mime/preview.h"
 
 static bool covers_all(const struct ph_imap_section *section, uint64_t *out_names)
@@ -44,7 +45,6 @@ static void plan_item(struct ph_imap_session *session, struct ph_imap_fetching *
     switch (item->kind) {
     case PH_IMAP_FETCH_FLAGS:
     case PH_IMAP_FETCH_EMAILID:
-    case PH_IMAP_FETCH_THREADID:
     case PH_IMAP_FETCH_INTERNALDATE:
     case PH_IMAP_FETCH_RFC822_SIZE: break;
     case PH_IMAP_FETCH_UID:
@@ -55,6 +55,7 @@ static void plan_item(struct ph_imap_session *session, struct ph_imap_fetching *
         fetching->adds_modseq = false;
         ph_imap_enable_condstore(session);
         break;
+    case PH_IMAP_FETCH_THREADID:
     case PH_IMAP_FETCH_ENVELOPE:
         fetching->needs_rows = true;
         fetching->wants |= PH_VIEW_WANT_ENVELOPE;
@@ -199,6 +200,16 @@ static int put_preview(struct ph_conn *conn, struct ph_imap_session *session,
     return PH_OK;
 }
 
+void ph_imap_thread_id(const struct ph_view_row *row, char out_text[PH_UUID_TEXT_LEN + 1])
+{
+    struct ph_bytes fields;
+    if (!row->has_envelope || !ph_summary_fields(row->envelope, &fields)) {
+        fields = (struct ph_bytes){NULL, 0}; /* an oversized header starts its own thread, as in JMAP */
+    }
+    const struct ph_uuid thread = ph_thread_id(fields, &row->message.id);
+    ph_uuid_format(&thread, out_text);
+}
+
 static void put_date(struct ph_buf *out, const char *name, bool has_date, int64_t unix_ms)
 {
     ph_buf_str(out, name);
@@ -246,7 +257,12 @@ int ph_imap_fetch_item(struct ph_conn *conn, struct ph_imap_session *session,
         ph_buf_printf(out, "EMAILID (%s)", text);
         return PH_OK;
     }
-    case PH_IMAP_FETCH_THREADID: ph_buf_str(out, "THREADID NIL"); return PH_OK;
+    case PH_IMAP_FETCH_THREADID: {
+        char text[PH_UUID_TEXT_LEN + 1];
+        ph_imap_thread_id(row, text);
+        ph_buf_printf(out, "THREADID (%s)", text);
+        return PH_OK;
+    }
     case PH_IMAP_FETCH_SAVEDATE:
         put_date(out, "SAVEDATE ", row->has_save_date, row->save_date_ms);
         return PH_OK;

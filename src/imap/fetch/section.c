@@ -236,32 +236,43 @@ static int open_binary(struct ph_conn *conn, struct ph_imap_session *session,
     return PH_OK;
 }
 
+int ph_imap_fetch_place(struct ph_conn *conn, struct ph_imap_session *session,
+                        struct ph_imap_fetching *fetching, const struct ph_imap_section *section,
+                        struct ph_imap_place *out_place, struct ph_error *err)
+{
+    const struct ph_message *message = &fetching->row.message;
+    *out_place = place_of_message(message, section->text);
+    if (section->part_count > 0) {
+        int result = ph_imap_fetch_tree(conn, session, fetching, err);
+        if (result != PH_OK) {
+            return result;
+        }
+        *out_place = place_of_part(message, fetching->tree, section);
+    }
+    /* Rows that lie must not lead behind the end of the message. */
+    if (out_place->offset > message->size || out_place->size > message->size - out_place->offset) {
+        return ph_fail(err, PH_ECORRUPT,
+                       "message with UID %llu: its MIME structure extends past the end of the message",
+                       (unsigned long long)message->uid);
+    }
+    return PH_OK;
+}
+
 int ph_imap_fetch_section(struct ph_conn *conn, struct ph_imap_session *session,
                           struct ph_imap_fetching *fetching, const struct ph_imap_fetch_item *item,
                           struct ph_error *err)
 {
     const struct ph_imap_section *section = &item->section;
     struct ph_imap_place place;
-    if (section->part_count == 0) {
-        place = place_of_message(&fetching->row.message, section->text);
-    } else {
-        int result = ph_imap_fetch_tree(conn, session, fetching, err);
-        if (result != PH_OK) {
-            return result;
-        }
-        place = place_of_part(&fetching->row.message, fetching->tree, section);
+    int result = ph_imap_fetch_place(conn, session, fetching, section, &place, err);
+    if (result != PH_OK) {
+        return result;
     }
     bool is_binary = item->kind == PH_IMAP_FETCH_BINARY || item->kind == PH_IMAP_FETCH_BINARY_SIZE;
     if (!place.is_there) {
         put_name(ph_conn_out(conn), fetching, item);
         ph_buf_str(ph_conn_out(conn), item->kind == PH_IMAP_FETCH_BINARY_SIZE ? "0" : "NIL");
         return PH_OK;
-    }
-    /* Rows that lie must not lead behind the end of the message. */
-    if (place.offset > fetching->row.message.size || place.size > fetching->row.message.size - place.offset) {
-        return ph_fail(err, PH_ECORRUPT,
-                       "message with UID %llu: its MIME structure extends past the end of the message",
-                       (unsigned long long)fetching->row.message.uid);
     }
     if (is_binary) {
         return open_binary(conn, session, fetching, item, &place, err);

@@ -31,7 +31,7 @@ ph_imap_parser ph_imap_parse_getquota, ph_imap_parse_setquota;
 ph_imap_parser ph_imap_parse_getmetadata, ph_imap_parse_setmetadata;
 /* parse_acl.c */
 ph_imap_parser ph_imap_parse_setacl, ph_imap_parse_deleteacl;
-/* append.c: always a complaint, for what has a message never comes here */
+/* append.c: only a command without message literals comes here */
 ph_imap_parser ph_imap_parse_append;
 /* parse_session.c */
 ph_imap_parser ph_imap_parse_login, ph_imap_parse_authenticate, ph_imap_parse_enable, ph_imap_parse_id,

@@ -88,6 +88,11 @@ static const char *prepare(struct ph_imap_search_key *key, struct ph_bytes chars
         needs->row = true;
         needs->fields = true;
         break;
+    case PH_IMAP_KEY_THREADID:
+        needs->row = true;
+        needs->fields = true;
+        needs->thread_id = true;
+        break;
     default: break;
     }
     for (struct ph_imap_search_key *child = key->children; complaint == NULL && child != NULL;
@@ -421,7 +426,9 @@ enum ph_imap_truth ph_imap_search_judge(const struct ph_imap_search_key *key,
     case PH_IMAP_KEY_UID: return truth(ph_imap_set_has(&key->set, facts->message->uid));
     case PH_IMAP_KEY_MODSEQ: return truth(facts->message->modseq >= key->number);
     case PH_IMAP_KEY_EMAILID: return truth(is_email_id(key, facts->message));
-    case PH_IMAP_KEY_THREADID: return PH_IMAP_NO;
+    case PH_IMAP_KEY_THREADID:
+        return facts->thread_id == NULL ? PH_IMAP_UNKNOWN
+                                        : truth(ph_bytes_eq(key->text, ph_bytes_str(facts->thread_id)));
     }
     return PH_IMAP_NO;
 }

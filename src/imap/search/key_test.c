@@ -79,7 +79,7 @@ static void what_the_view_knows(void **state)
     expect(KEY(.kind = PH_IMAP_KEY_MODSEQ, .number = 8), PH_IMAP_NO);
     expect(KEY(.kind = PH_IMAP_KEY_EMAILID, .text = PH_BYTES("00000000-0000-0000-0000-000000000000")),
            PH_IMAP_YES);
-    expect(KEY(.kind = PH_IMAP_KEY_THREADID, .text = PH_BYTES("x")), PH_IMAP_NO);
+    expect(KEY(.kind = PH_IMAP_KEY_THREADID, .text = PH_BYTES("x")), PH_IMAP_UNKNOWN);
     assert_false(needs.row);
 }
 
@@ -187,7 +187,7 @@ static void unknowns_together(void **state)
 {
     (void)state;
     struct ph_imap_search_key yes = {.kind = PH_IMAP_KEY_ALL};
-    struct ph_imap_search_key no = {.kind = PH_IMAP_KEY_THREADID};
+    struct ph_imap_search_key no = {.kind = PH_IMAP_KEY_EMAILID};
     struct ph_imap_search_key unknown = {.kind = PH_IMAP_KEY_BODY, .text = PH_BYTES("x")};
     unknown.next = &no;
     expect(KEY(.kind = PH_IMAP_KEY_AND, .children = &unknown), PH_IMAP_NO);

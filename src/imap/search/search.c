@@ -152,6 +152,11 @@ static int judge_row(struct ph_conn *conn, struct ph_imap_session *session,
     facts.row = row;
     facts.looks = &searching->looks;
     facts.has_fields = row_fields(row, &facts.fields);
+    char thread_id[PH_UUID_TEXT_LEN + 1];
+    if (searching->needs.thread_id) {
+        ph_imap_thread_id(row, thread_id);
+        facts.thread_id = thread_id;
+    }
     bool orders = searching->ordering != PH_IMAP_ORDER_NONE;
     enum ph_imap_truth truth =
         searching->truths[row->number - 1] == PH_IMAP_YES ? PH_IMAP_YES : (enum ph_imap_truth)PH_IMAP_UNKNOWN;

@@ -45,6 +45,7 @@ struct ph_imap_facts {
     struct ph_bytes keywords;
     int64_t now_ms;
     const struct ph_view_row *row; /* NULL: not read yet */
+    const char *thread_id;         /* NULL: not computed yet */
     bool has_fields;               /* the covered fields */
     struct ph_bytes fields;
     bool has_header; /* the whole header */
@@ -58,6 +59,7 @@ struct ph_imap_search_needs {
     bool fields; /* the column of covered fields */
     bool header;
     bool row;
+    bool thread_id;
     unsigned weight;     /* of all keys, for one message; most have 1 */
     unsigned look_count; /* keys that look through a header */
     unsigned text_count; /* BODY and TEXT */

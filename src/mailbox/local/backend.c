@@ -6,10 +6,12 @@
 #include "base/mem.h"
 #include "mailbox/email/roll-private.h"
 #include "mailbox/local/indexer.h"
+#include "mailbox/local/recent.h"
 #include "mailbox/message/expunge_log-private.h"
 #include "mailbox/message/transfer.h"
 #include "mailbox/view/write-private.h"
 #include "store/account/usage.h"
+#include "store/mailbox/counter.h"
 
 static int open_local(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_options *options,
                       struct ph_error *err)
@@ -20,6 +22,7 @@ static int open_local(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_
         free(local);
         return result;
     }
+    local->recents = ph_recents_new(options->db);
     mailboxes->backend_state = local;
     mailboxes->uids = ph_uid_owner_new(options->db);
     return PH_OK;
@@ -28,6 +31,7 @@ static int open_local(struct ph_mailboxes *mailboxes, const struct ph_mailboxes_
 static void stop_local(struct ph_mailboxes *mailboxes)
 {
     ph_indexer_free(&ph_local_of(mailboxes)->indexer);
+    ph_recents_free(&ph_local_of(mailboxes)->recents);
 }
 
 static void close_local(struct ph_mailboxes *mailboxes)
@@ -39,6 +43,20 @@ static int read_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, stru
                       struct ph_error *err)
 {
     return ph_store_usage_of_user(mailboxes->db, user, out_usage, err);
+}
+
+static void note_recent(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint32_t uid)
+{
+    ph_recents_set(ph_local_of(mailboxes)->recents, mailbox, uid);
+}
+
+static int count_recent(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, uint32_t *count,
+                        struct ph_error *err)
+{
+    uint32_t uid = 0;
+    int result = ph_recents_get(ph_local_of(mailboxes)->recents, mailbox, &uid, err);
+    return result == PH_OK && uid > 0 ? ph_store_recent_count(mailboxes->db, mailbox, uid, count, err)
+                                      : result;
 }
 
 const struct ph_mailbox_backend ph_local_backend = {
@@ -64,6 +82,8 @@ const struct ph_mailbox_backend ph_local_backend = {
     .empty_mailbox = ph_local_empty_mailbox,
     .remove_mailbox = ph_local_remove_mailbox,
     .read_status = ph_local_read_status,
+    .note_recent = note_recent,
+    .count_recent = count_recent,
     .expunge = ph_local_expunge,
     .expunge_selected = ph_local_expunge_selected,
     .expunge_replaced = ph_local_expunge_replaced,

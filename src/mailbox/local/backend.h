@@ -11,6 +11,7 @@ extern const struct ph_mailbox_backend ph_local_backend;
 
 struct ph_local {
     struct ph_indexer *indexer;
+    struct ph_recents *recents;
 };
 
 static inline struct ph_local *ph_local_of(const struct ph_mailboxes *mailboxes)

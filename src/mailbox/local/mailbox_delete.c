@@ -8,6 +8,7 @@
 #include "mailbox/local/backend.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/tree/mailbox_delete-private.h"
+#include "store/mailbox/counter.h"
 
 int ph_local_empty_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox *kept,
                            const struct ph_uuid *mailbox, struct ph_error *err)
@@ -38,6 +39,7 @@ int ph_local_remove_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mail
     struct ph_plan plan;
     ph_plan_init(&plan, &arena);
     ph_store_mailbox_require_empty(&plan, row);
+    ph_store_recent_uid_remove(&plan, &row->id);
     int result = ph_mailbox_remove_rows(mailboxes, row, ph_store_mailbox_remove, &plan, err);
     ph_arena_fini(&arena);
     return result;

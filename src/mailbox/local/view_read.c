@@ -16,6 +16,7 @@
 #include "base/mem.h"
 #include "mailbox/local/backend.h"
 #include "mailbox/local/indexer.h"
+#include "mailbox/local/recent.h"
 #include "mailbox/view/views-private.h"
 #include "net/pool.h"
 #include "store/mailbox/index.h"
@@ -186,15 +187,20 @@ int ph_local_view_load(struct ph_mailboxes *mailboxes, struct ph_view *view, str
     struct ph_view_read loaded = {.list = NULL};
     uint64_t uid = 0;
     uint64_t modseq = 0;
+    uint32_t recent_uid = 0;
     view->state = PH_VIEW_LOADING;
     pthread_mutex_unlock(&view->lock);
     int result = mailboxes->uids->look(mailboxes->uids, &view->mailbox, &uid, &modseq, err);
+    if (result == PH_OK) {
+        result = ph_recents_get(ph_local_of(mailboxes)->recents, &view->mailbox, &recent_uid, err);
+    }
     if (result == PH_OK) {
         result = read_rows(mailboxes, view, uid, &loaded, err);
     }
     pthread_mutex_lock(&view->lock);
     if (result == PH_OK) {
         ph_view_take_loaded(view, &loaded, uid, modseq);
+        view->recent_uid = recent_uid < uid ? recent_uid : (uint32_t)uid;
     }
     view->state = result == PH_OK ? PH_VIEW_READY : PH_VIEW_ABSENT;
     ph_view_list_unref(&loaded.list);

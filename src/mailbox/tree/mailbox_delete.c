@@ -17,6 +17,7 @@
 #include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/mailbox_delete-private.h"
+#include "mailbox/tree/retired_ids.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/devices.h"
 #include "mailbox/user/quota.h"
@@ -88,6 +89,7 @@ int ph_mailbox_remove_rows(struct ph_mailboxes *mailboxes, const struct ph_mailb
     ph_store_annotation_remove_all(plan, &row->id);
     ph_expunge_log_remove(mailboxes, &row->id, plan);
     ph_store_acl_remove_mailbox(plan, &row->id);
+    ph_retired_ids_add(mailboxes, row, plan);
     remove_name(plan, row);
     mailboxes->uids->remove(mailboxes->uids, plan, &row->id);
     ph_news_deleted(mailboxes, plan, &row->id);
@@ -267,6 +269,7 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
         ph_store_subscription_remove_user(&plan, user);
         ph_store_annotation_remove_all(&plan, &inbox.id);
         ph_uses_forget_user(user, &plan);
+        ph_retired_ids_forget_user(user, &plan);
         ph_metadata_forget_user(user, &plan);
         result = ph_vacation_forget_user(mailboxes, user, &plan, err);
         result = result == PH_OK ? ph_devices_forget_user(mailboxes, user, &plan, err) : result;

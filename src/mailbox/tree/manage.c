@@ -13,6 +13,7 @@
 #include "mailbox/message/copy.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
+#include "mailbox/tree/retired_ids.h"
 
 int ph_mailbox_open_made(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                          struct ph_bytes name, struct ph_arena *arena, struct ph_mailbox *out_mailbox,
@@ -320,7 +321,18 @@ int ph_mailbox_choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *
     if (ph_mailbox_name_is_inbox(row->name)) {
         return PH_OK;
     }
-    int result = ph_store_mailbox_id_is_of_another(mailboxes->db, row, &is_taken, err);
+    /* A chain has more than one link only if a successor was renamed and then deleted. */
+    enum { LINKS_MAX = 4 };
+    int result = 1;
+    for (unsigned i = 0; result == 1 && i < LINKS_MAX; i++) {
+        result = ph_retired_ids_follow(mailboxes, row, err);
+    }
+    if (result == 1) {
+        is_taken = true;
+        result = PH_OK;
+    } else if (result == PH_OK) {
+        result = ph_store_mailbox_id_is_of_another(mailboxes->db, row, &is_taken, err);
+    }
     if (result == PH_OK && is_taken) {
         row->id = ph_uuid_gen_next(mailboxes->ids);
     }

@@ -257,7 +257,7 @@ static void insert_chunk(struct ph_view_list *list, uint32_t at, struct chunk *c
         list->places = ph_realloc(list->places, list->capacity * sizeof list->places[0]);
     }
     memmove(list->places + at + 1, list->places + at, (list->chunk_count - at) * sizeof list->places[0]);
-    list->places[at].chunk = chunk;
+    list->places[at] = (struct place){.chunk = chunk}; /* count_from sets the rest */
     list->chunk_count++;
 }
 

@@ -25,6 +25,7 @@ struct ph_view_session {
     unsigned seen_words;
     unsigned rights; /* of its user, as they were when it was last looked at them */
     bool is_examine;
+    bool hides_recent;
     bool owes_expunges; /* messages are gone that the client counts still */
     bool owes_flags;    /* the user's rights changed what FLAGS and PERMANENTFLAGS say */
     uint32_t uid_next;

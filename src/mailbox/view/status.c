@@ -86,6 +86,18 @@ int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     take_counts(&stored.counts, out_status);
     out_status->uid_next = stored.uid_next;
     out_status->highest_modseq = stored.modseq;
-    out_status->recent = out_status->messages; /* as to who selects it next */
+    out_status->recent = out_status->messages; /* see ph_mailbox_count_recent */
     return PH_OK;
+}
+
+int ph_mailbox_count_recent(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                            struct ph_view_status *status, struct ph_error *err)
+{
+    if (mailboxes->backend->count_recent == NULL || status->messages < PH_VIEW_SMALL_MESSAGES ||
+        status->recent < status->messages) {
+        return PH_OK;
+    }
+    int result = mailboxes->backend->count_recent(mailboxes, &mailbox->id, &status->recent, err);
+    status->recent = status->recent < status->messages ? status->recent : status->messages;
+    return result;
 }

@@ -71,10 +71,21 @@ static void take_recent(struct ph_view_session *session)
     if (view->uid_next - 1 <= from) {
         return;
     }
-    add_recent(session, from + 1, view->uid_next - 1);
+    if (!session->hides_recent) {
+        add_recent(session, from + 1, view->uid_next - 1);
+    }
     if (!ph_view_is_read_only(session)) {
         view->recent_uid = view->uid_next - 1;
+        if (session->mailboxes->backend->note_recent != NULL) {
+            session->mailboxes->backend->note_recent(session->mailboxes, &view->mailbox, view->recent_uid);
+        }
     }
+}
+
+void ph_view_hide_recent(struct ph_view_session *session)
+{
+    session->hides_recent = true;
+    session->recent_count = 0;
 }
 
 static bool is_recent(const struct ph_view_session *session, uint32_t uid)
@@ -483,6 +494,7 @@ int ph_view_sync(struct ph_view_session *session, enum ph_view_news what, bool a
         *out_changes = (struct ph_view_changes){0}; /* the next sync tells all */
         return result;
     }
+    const uint32_t recent_before = count_recent(session);
     pthread_mutex_lock(&view->lock);
     session->was_woken = false;
     bool is_same = session->seen_generation == view->generation && !(session->owes_expunges && allow_expunge);
@@ -516,6 +528,7 @@ int ph_view_sync(struct ph_view_session *session, enum ph_view_news what, bool a
     out_changes->has_new = report.has_new;
     out_changes->exists = ph_view_list_count(session->seen);
     out_changes->recent = count_recent(session);
+    out_changes->has_recent = out_changes->recent != recent_before;
     return result;
 }
 

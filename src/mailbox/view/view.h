@@ -89,6 +89,8 @@ uint32_t ph_view_number(const struct ph_view_session *session, uint32_t uid);
 
 /* With PH_FLAG_RECENT where this session is the one that it is recent to. */
 unsigned ph_view_flags(const struct ph_view_session *session, const struct ph_view_message *message);
+/* Show no message as recent from now on, as IMAP4rev2 has no \Recent. */
+void ph_view_hide_recent(struct ph_view_session *session);
 /* Separated by blanks, as they were first written; lives until the session is closed. */
 struct ph_bytes ph_view_keywords(const struct ph_view_session *session,
                                  const struct ph_view_message *message);
@@ -116,6 +118,10 @@ int ph_mailbox_status(struct ph_mailboxes *mailboxes, const struct ph_access *ac
                       const struct ph_mailbox *mailbox, bool wants_size, struct ph_view_status *out_status,
                       struct ph_error *err) PH_MUST_USE;
 
+/* Make STATUS->recent exact. ph_mailbox_status may count every message as recent, because this can cost a read. Blocking. */
+int ph_mailbox_count_recent(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                            struct ph_view_status *status, struct ph_error *err) PH_MUST_USE;
+
 /* ---- News ---- */
 
 struct ph_view_expunged {
@@ -139,6 +145,7 @@ struct ph_view_changes {
     bool has_new;       /* EXISTS is to be told */
     uint32_t exists;    /* now */
     uint32_t recent;    /* to this session, now */
+    bool has_recent;    /* that count has changed */
     bool has_keywords;  /* FLAGS is to be told, before the changes: there are new keywords, or other rights */
     bool is_deleted;    /* the mailbox is; what is left of it are numbers */
     bool is_withdrawn;  /* the user may not read it any more; nothing else is said */

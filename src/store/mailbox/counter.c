@@ -130,6 +130,42 @@ void ph_store_counters_remove(struct ph_plan *plan, const struct ph_uuid *mailbo
     ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_MODSEQ_DELETE, ph_uuid_value(mailbox));
 }
 
+/* Read the one number in ROWS, 0 if there is none, and end them. */
+static int take_u32(struct ph_rows *rows, uint32_t *out_number, struct ph_error *err)
+{
+    int64_t number = 0;
+    int result = take_number(rows, 0, &number, err);
+    ph_rows_end(&rows);
+    *out_number = number < 0 ? 0 : number < UINT32_MAX ? (uint32_t)number : UINT32_MAX - 1;
+    return result;
+}
+
+int ph_store_recent_uid_get(struct ph_db *db, const struct ph_uuid *mailbox, uint32_t *out_uid,
+                            struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, PH_STMT_RECENT_UID_GET, ph_uuid_value(mailbox));
+    return result == PH_OK ? take_u32(rows, out_uid, err) : result;
+}
+
+void ph_store_recent_uid_put(struct ph_plan *plan, const struct ph_uuid *mailbox, uint32_t uid)
+{
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_RECENT_UID_PUT, ph_uuid_value(mailbox), ph_i64(uid));
+}
+
+void ph_store_recent_uid_remove(struct ph_plan *plan, const struct ph_uuid *mailbox)
+{
+    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_RECENT_UID_DELETE, ph_uuid_value(mailbox));
+}
+
+int ph_store_recent_count(struct ph_db *db, const struct ph_uuid *mailbox, uint32_t uid, uint32_t *out_count,
+                          struct ph_error *err)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query(db, &rows, err, PH_STMT_RECENT_COUNT, ph_uuid_value(mailbox), ph_i64(uid));
+    return result == PH_OK ? take_u32(rows, out_count, err) : result;
+}
+
 int ph_store_uid_validity_get(struct ph_db *db, uint32_t *out_number, struct ph_error *err)
 {
     struct ph_rows *rows;

@@ -39,6 +39,15 @@ void ph_store_uid_raise(struct ph_plan *plan, const struct ph_uuid *mailbox, uin
 void ph_store_modseq_raise(struct ph_plan *plan, const struct ph_uuid *mailbox, uint64_t modseq);
 void ph_store_counters_remove(struct ph_plan *plan, const struct ph_uuid *mailbox);
 
+/* recentUid, SQLite only: the highest UID that has been reported as \Recent; 0 if none has. */
+int ph_store_recent_uid_get(struct ph_db *db, const struct ph_uuid *mailbox, uint32_t *out_uid,
+                            struct ph_error *err) PH_MUST_USE;
+void ph_store_recent_uid_put(struct ph_plan *plan, const struct ph_uuid *mailbox, uint32_t uid);
+void ph_store_recent_uid_remove(struct ph_plan *plan, const struct ph_uuid *mailbox);
+/* Count the messages above UID. */
+int ph_store_recent_count(struct ph_db *db, const struct ph_uuid *mailbox, uint32_t uid, uint32_t *out_count,
+                          struct ph_error *err) PH_MUST_USE;
+
 /* The highest UIDVALIDITY that was ahead of the clock when it was given (mailbox/tree/uid_validity.h), 0 where none was: a row of
  * taskprogress, which is as good as a table for one number. */
 int ph_store_uid_validity_get(struct ph_db *db, uint32_t *out_number, struct ph_error *err) PH_MUST_USE;
