@@ -348,14 +348,14 @@ int ph_remote_export_mailbox(struct ph_remote_export *export, struct ph_bytes na
     forget_mailbox(export);
     ph_buf_clear(&export->wire);
     ph_remote_name_to(&names, name, &export->wire);
-    int result =
-        ph_remote_listing_read(export->remote, ph_buf_view(&export->wire), true, &export->listing, err);
+    int result = ph_remote_listing_read(export->remote, ph_buf_view(&export->wire), PH_LISTING_NAMES,
+                                        &export->listing, err);
     if (result == PH_EDENIED && export->options.is_dry) {
         result = PH_OK; /* not there */
     } else if (result == PH_EDENIED) {
         result = run_on_name(export, "CREATE ", err);
         if (result == PH_OK) {
-            result = ph_remote_listing_read(export->remote, ph_buf_view(&export->wire), true,
+            result = ph_remote_listing_read(export->remote, ph_buf_view(&export->wire), PH_LISTING_NAMES,
                                             &export->listing, err);
         }
     }

@@ -19,11 +19,18 @@ void ph_folder_names_add(struct ph_folder_names *names, const char *path, struct
         .path = ph_strdup(path), .wanted = ph_bytes_dup(wanted), .is_changed = is_changed, .origin = origin};
 }
 
+void ph_folder_names_set_former(struct ph_folder_names *names, const char *former)
+{
+    struct ph_folder_name *folder = &names->list[names->count - 1];
+    folder->former = former == NULL || strcmp(former, folder->wanted) == 0 ? NULL : ph_strdup(former);
+}
+
 void ph_folder_names_fini(struct ph_folder_names *names)
 {
     for (size_t i = 0; i < names->count; i++) {
         free(names->list[i].path);
         free(names->list[i].wanted);
+        free(names->list[i].former);
         free(names->list[i].key);
         free(names->list[i].mailbox);
     }
@@ -155,6 +162,25 @@ static int assign_group(const struct ph_folder_names *names, struct ph_folder_na
     return result;
 }
 
+static int prefer_former(struct ph_folder_name *folder, const char *parent,
+                         const struct ph_folder_probe *probe, struct ph_error *err)
+{
+    if (folder->former == NULL || folder->origin == 0) {
+        return PH_OK;
+    }
+    bool exists = false;
+    bool has_origin = false;
+    char *key = ph_folder_key(parent, ph_bytes_str(folder->former));
+    int result = probe->call(probe->ctx, ph_bytes_str(key), folder->origin, &exists, &has_origin, err);
+    free(key);
+    if (result == PH_OK && has_origin) {
+        free(folder->wanted);
+        folder->wanted = folder->former;
+        folder->former = NULL;
+    }
+    return result;
+}
+
 int ph_folder_names_assign(struct ph_folder_names *names, const char *parent,
                            const struct ph_folder_probe *probe, struct ph_error *err)
 {
@@ -163,6 +189,10 @@ int ph_folder_names_assign(struct ph_folder_names *names, const char *parent,
     }
     names->by_path = ph_alloc(names->count * sizeof(struct ph_folder_name *));
     for (size_t i = 0; i < names->count; i++) {
+        int probed = prefer_former(&names->list[i], parent, probe, err);
+        if (probed != PH_OK) {
+            return probed;
+        }
         names->list[i].key = ph_folder_key(parent, ph_bytes_str(names->list[i].wanted));
         names->by_path[i] = &names->list[i];
     }

@@ -20,6 +20,7 @@
 struct ph_folder_name {
     char *path;      /* identifies the folder in its source */
     char *wanted;    /* UTF-8, levels separated by '.' */
+    char *former;    /* the name that an earlier release used; NULL: the same */
     char *key;       /* the wanted mailbox in canonical form */
     char *mailbox;   /* the assigned mailbox */
     bool is_changed; /* a dot in the name was replaced */
@@ -43,6 +44,9 @@ struct ph_folder_probe {
 
 void ph_folder_names_add(struct ph_folder_names *names, const char *path, struct ph_bytes wanted,
                          bool is_changed, int64_t origin);
+/* Sets the name that an earlier release gave to the folder added last. If that mailbox has messages from the folder, the folder
+ * keeps it, so that a repeated import adds no duplicates. FORMER may be NULL. */
+void ph_folder_names_set_former(struct ph_folder_names *names, const char *former);
 void ph_folder_names_fini(struct ph_folder_names *names);
 
 /* PARENT is the mailbox for INBOX and the parent of all other folders; NULL: none. Errors are those of the probe. */

@@ -31,10 +31,16 @@ sources = files(
   'format/subscriptions_file.c',
   'format/uidl_format.c',
   'format/uidlist.c',
+  'imap/account_fetch.c',
+  'imap/account_folders.c',
+  'imap/account_session.c',
+  'imap/account_views.c',
   'imap/remote.c',
   'imap/remote_answer.c',
   'imap/remote_listing.c',
   'imap/remote_name.c',
+  'imap/remote_oauth.c',
+  'imap/remote_throttle.c',
 )
 needs = [jansson, openssl, zlib, zstd]
 unit_tests = files(

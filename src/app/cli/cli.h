@@ -51,7 +51,7 @@
     X(TO, "--to", 0, "DATA_DIR", "target data directory; default: data_dir of the configuration")           \
     X(HOSTNAME, "--hostname", 0, "NAME", "DNS name of this host")                                           \
     X(DOMAIN, "--domain", 0, "DOMAIN", "domain to accept mail for (init), or recipient domain (queue)")     \
-    X(USER, "--user", 0, "USER", "first user (init), owner of the token, or submitting user (queue)")       \
+    X(USER, "--user", 0, "USER", "first user (init), token owner, sender (queue), or user to restore")      \
     X(PORTS, "--ports", 0, "PORTS",                                                                         \
       "NAME=PORT,... for smtp, submission, submissions, pop3, pop3s, imap, imaps; PORT may be none")        \
     X(ADDRESS, "--address", 0, "IPS", "IP addresses to listen on; default all")                             \
@@ -62,9 +62,10 @@
     X(PROFILE, "--profile", 0, "PROFILE", "lwt, lwt-free or deferred; overrides the configuration")         \
     X(DELETE, "--delete", 0, NULL, "delete imported messages that are no longer at the source")             \
     X(PASSWORD_FILE, "--password-file", 0, "FILE", "read the password from the first line of FILE")         \
+    X(TOKEN_FILE, "--token-file", 0, "FILE", "log in with the OAuth access token in FILE (text or JSON)")   \
     X(MASTER, "--master", 0, "NAME", "master user that logs in as the user on the remote server")           \
     X(CA, "--ca", 0, "FILE", "trusted CA certificates (PEM); default: the system's")                        \
-    X(NO_TLS, "--no-tls", 0, NULL, "connect without TLS and send the password unencrypted")                 \
+    X(NO_TLS, "--no-tls", 0, NULL, "connect without TLS and send the password or token unencrypted")        \
     X(TIMEOUT, "--timeout", 0, "SECONDS",                                                                   \
       "timeout for a remote server (default 120) or for drain (default 60)")                                \
     X(DELAY, "--delay", 0, "SECONDS", "seconds to keep accepting new sessions; default 0")                  \

@@ -5,6 +5,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "app/cli/input.h"
 #include "base/mem.h"
@@ -66,6 +67,30 @@ static int find_password(const struct ph_cli_call *call, struct ph_buf *password
     return result;
 }
 
+/* Expands %u in the argument of --token-file to the local user. */
+static int find_token_file(const struct ph_cli_call *call, const struct ph_cli_account *account,
+                           char out[PATH_MAX], struct ph_error *err)
+{
+    const char *path = call->values[PH_CLI_TOKEN_FILE];
+    const char *mark = strstr(path, "%u");
+    if (ph_cli_has(call, PH_CLI_MASTER) || ph_cli_has(call, PH_CLI_PASSWORD_FILE) ||
+        ph_cli_has(call, PH_CLI_PASSWORD_STDIN)) {
+        return ph_fail(err, PH_EINVALID, "--token-file cannot be used with --master or a password option");
+    }
+    int len = mark == NULL
+                  ? snprintf(out, PATH_MAX, "%s", path)
+                  : snprintf(out, PATH_MAX, "%.*s%s%s", (int)(mark - path), path, account->user, mark + 2);
+    return len < PATH_MAX ? PH_OK : ph_fail(err, PH_EINVALID, "--token-file: the path is too long");
+}
+
+static void print_notice(void *ctx, const char *text)
+{
+    const struct ph_cli_remote *remote = ctx;
+    fprintf(stderr, "%sposthouse: %s: ", isatty(STDERR_FILENO) != 0 ? "\r\033[K" : "", remote->url.host);
+    ph_cli_print_plain(stderr, text);
+    fputc('\n', stderr);
+}
+
 int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_account *account,
                        struct ph_buf *password, struct ph_cli_remote *out, struct ph_error *err)
 {
@@ -74,7 +99,10 @@ int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_accou
     if (result == PH_OK && is_plain && out->url.has_tls) {
         result = ph_fail(err, PH_EINVALID, "--no-tls cannot be used with imaps://");
     }
-    if (result == PH_OK && account->password.len == 0 && password->len == 0) {
+    const bool has_token = ph_cli_has(call, PH_CLI_TOKEN_FILE) && account->password.len == 0;
+    if (result == PH_OK && has_token) {
+        result = find_token_file(call, account, out->token_file, err);
+    } else if (result == PH_OK && account->password.len == 0 && password->len == 0) {
         result = find_password(call, password, err);
     }
     out->options = (struct ph_remote_options){
@@ -85,6 +113,9 @@ int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_accou
         .user = ph_bytes_str(out->url.user[0] == '\0' ? account->user : out->url.user),
         .master = ph_bytes_str(call->values[PH_CLI_MASTER]),
         .password = account->password.len == 0 ? ph_buf_view(password) : account->password,
+        .token_file = has_token ? out->token_file : NULL,
+        .notify = print_notice,
+        .notify_ctx = out,
     };
     /* A server that ends the connection while we write is no reason to die. */
     (void)signal(SIGPIPE, SIG_IGN);

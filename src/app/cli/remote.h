@@ -7,6 +7,7 @@
 #define PH_APP_CLI_REMOTE_H
 
 #include <jansson.h>
+#include <limits.h>
 
 #include "app/cli/cli.h"
 #include "migrate/imap/remote.h"
@@ -28,6 +29,7 @@ int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli
 struct ph_cli_remote {
     struct ph_remote_options options;
     struct ph_remote_url url;
+    char token_file[PATH_MAX];
 };
 
 /* ACCOUNT is at another server. PASSWORD is that of all who have none of their own: where it is needed and empty, it is read from

@@ -16,7 +16,7 @@ const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT] = {
 
 #define REMOTE_OPTIONS                                                                               \
     (OPTION(PASSWORD_FILE) | OPTION(PASSWORD_STDIN) | OPTION(MASTER) | OPTION(CA) | OPTION(NO_TLS) | \
-     OPTION(TIMEOUT))
+     OPTION(TIMEOUT) | OPTION(TOKEN_FILE))
 
 #define QUEUE_FILTERS \
     (OPTION(ALL) | OPTION(USER) | OPTION(SENDER) | OPTION(RECIPIENT) | OPTION(DOMAIN) | OPTION(STATE))

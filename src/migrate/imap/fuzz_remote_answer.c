@@ -6,6 +6,7 @@
 #include "migrate/format/dovecot_keywords.h"
 #include "migrate/imap/remote_answer.h"
 #include "migrate/imap/remote_name.h"
+#include "migrate/imap/remote_oauth.h"
 #include "store/message/row.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -32,12 +33,13 @@ static void fuzz_answer(struct ph_bytes text)
         }
         const struct ph_remote_names names = {answer.delimiter, PH_BYTES("INBOX.")};
         struct ph_buf name = PH_BUF(8192);
-        bool has_dot;
-        if (ph_remote_name_from(&names, answer.name, &name, &has_dot, NULL) == PH_OK &&
-            !name.has_overflowed) {
+        if (ph_remote_name_from(&names, answer.name, &name, NULL) == PH_OK && !name.has_overflowed) {
             check(ph_utf8_is_valid(ph_buf_view(&name)));
         }
         ph_buf_fini(&name);
+        struct ph_remote_throttle throttle = {0};
+        (void)ph_remote_throttle_note(&throttle, &answer);
+        check(ph_remote_throttle_delay_ms(&throttle) <= PH_THROTTLE_DELAY_MAX_MS);
     }
     ph_remote_answer_fini(&answer);
 }
@@ -63,11 +65,21 @@ static void fuzz_url(struct ph_bytes text)
     free(path);
 }
 
+static void fuzz_token_file(struct ph_bytes text)
+{
+    struct ph_buf token = PH_BUF(PH_OAUTH_TOKEN_MAX);
+    if (ph_remote_oauth_parse(text, &token, NULL) == PH_OK) {
+        check(token.len > 0 && !token.has_overflowed && memchr(token.ptr, 1, token.len) == NULL);
+    }
+    ph_buf_fini(&token);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct ph_bytes text = {data, size};
     fuzz_answer(text);
     fuzz_literal(text);
     fuzz_url(text);
+    fuzz_token_file(text);
     return 0;
 }

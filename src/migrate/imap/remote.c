@@ -6,6 +6,7 @@
 #include <openssl/evp.h>
 
 #include "base/mem.h"
+#include "migrate/imap/remote_oauth.h"
 
 enum { COMMAND_MAX = 1 << 16, SECRET_MAX = 4096, PREFIXES_BYTES = 4096 };
 
@@ -95,6 +96,9 @@ static void note_capabilities(struct ph_remote *remote, struct ph_bytes words)
     } names[] = {
         {"STARTTLS", PH_REMOTE_CAN_STARTTLS},
         {"AUTH=PLAIN", PH_REMOTE_CAN_PLAIN},
+        {"AUTH=XOAUTH2", PH_REMOTE_CAN_XOAUTH2},
+        {"AUTH=OAUTHBEARER", PH_REMOTE_CAN_OAUTHBEARER},
+        {"X-GM-EXT-1", PH_REMOTE_CAN_GMAIL},
         {"SASL-IR", PH_REMOTE_CAN_SASL_IR},
         {"NAMESPACE", PH_REMOTE_CAN_NAMESPACE},
         {"ID", PH_REMOTE_CAN_ID},
@@ -131,6 +135,11 @@ int ph_remote_next(struct ph_remote *remote, struct ph_error *err)
         note_capabilities(remote, answer->text);
     } else if (answer->kind <= PH_REMOTE_STATUS && ph_bytes_istarts(answer->code, PH_BYTES("CAPABILITY "))) {
         note_capabilities(remote, ph_bytes_from(answer->code, sizeof "CAPABILITY"));
+    }
+    if (remote->throttle != NULL && ph_remote_throttle_note(remote->throttle, answer)) {
+        return ph_fail(err, PH_EBUSY, "the server refuses temporarily: %.*s",
+                       (int)(answer->text.len < 140 ? answer->text.len : 140),
+                       (const char *)answer->text.ptr);
     }
     if (answer->kind == PH_REMOTE_STATUS && answer->status == PH_REMOTE_BYE && !remote->has_ended) {
         return ph_fail(err, PH_EUNAVAILABLE, "the server closed the session: %.*s",
@@ -274,6 +283,11 @@ static int login(struct ph_remote *remote, const struct ph_remote_options *optio
 static int log_in(struct ph_remote *remote, const struct ph_remote_options *options, struct ph_error *err)
 {
     int result = PH_EDENIED;
+    if (options->token_file != NULL) {
+        result = ph_remote_oauth_login(remote, options, err);
+        wipe_command(remote);
+        return result;
+    }
     if ((remote->capabilities & PH_REMOTE_CAN_PLAIN) != 0) {
         result = authenticate_plain(remote, options, err);
         /* Who knows no master user by SASL may know one by his name. */
@@ -393,6 +407,7 @@ int ph_remote_open(const struct ph_remote_options *options, struct ph_remote **o
                    struct ph_error *err)
 {
     struct ph_remote *remote = ph_zalloc(sizeof *remote);
+    remote->throttle = options->throttle;
     remote->response = PH_BUF(PH_REMOTE_ANSWER_MAX);
     remote->command = PH_BUF(COMMAND_MAX);
     remote->prefix = PH_BUF(PREFIXES_BYTES);

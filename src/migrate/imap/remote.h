@@ -15,6 +15,7 @@
 #define PH_TASK_REMOTE_H
 
 #include "migrate/imap/remote_answer.h"
+#include "migrate/imap/remote_throttle.h"
 #include "net/remote_link.h"
 
 /* Five million messages, and no more. */
@@ -32,6 +33,11 @@ struct ph_remote_options {
     struct ph_bytes user;
     struct ph_bytes master; /* who logs in as USER; empty: he himself */
     struct ph_bytes password;
+    const char *token_file; /* has an OAuth access token, and is read at each login; NULL: use the password */
+    struct ph_remote_throttle
+        *throttle; /* if set, a request to try again later ends the session with PH_EBUSY */
+    void (*notify)(void *ctx, const char *text); /* reports a delay to the user; may be NULL */
+    void *notify_ctx;
 };
 
 /* Who wants the contents of messages. OCTETS is what the server announces. */
@@ -53,10 +59,14 @@ enum ph_remote_capability {
     PH_REMOTE_CAN_SPECIAL_USE = 256,
     PH_REMOTE_CAN_CREATE_SPECIAL_USE = 512,
     PH_REMOTE_CANNOT_LOGIN = 1024, /* LOGINDISABLED */
+    PH_REMOTE_CAN_XOAUTH2 = 2048,
+    PH_REMOTE_CAN_OAUTHBEARER = 4096,
+    PH_REMOTE_CAN_GMAIL = 8192, /* X-GM-EXT-1 */
 };
 
 struct ph_remote {
     struct ph_remote_link *link;
+    struct ph_remote_throttle *throttle;
     unsigned capabilities;
     bool is_dovecot;
     char delimiter;

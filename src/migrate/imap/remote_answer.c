@@ -310,6 +310,9 @@ static bool take_item(struct reader *reader, struct ph_remote_fetched *fetched)
         fetched->has_size = take_string(reader, &text) && ph_bytes_to_u64(text, &fetched->size);
         return fetched->has_size;
     }
+    if (ph_bytes_ieq(name, PH_BYTES("X-GM-MSGID"))) {
+        return take_string(reader, &text) && ph_bytes_to_u64(text, &fetched->gmail_id);
+    }
     if (ph_bytes_ieq(name, PH_BYTES("INTERNALDATE"))) {
         bool is_string = take_string(reader, &text);
         fetched->has_date = date_of(text, &fetched->date_ms);

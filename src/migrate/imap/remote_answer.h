@@ -51,6 +51,7 @@ struct ph_remote_fetched {
     bool has_date;
     int64_t date_ms;
     int64_t save_date_ms; /* 0: not said */
+    uint64_t gmail_id;    /* X-GM-MSGID; 0: none */
     bool has_size;
     uint64_t size;
     bool has_body; /* of BODY[]; NIL is an empty one */

@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "migrate/imap/remote_name.h"
+#include "migrate/imap/remote_oauth.h"
 #include "store/message/row.h"
 
 static struct ph_remote_answer answer;
@@ -140,8 +141,7 @@ static void test_addresses(void **state)
 static void assert_name(const struct ph_remote_names *names, const char *there, const char *here)
 {
     struct ph_buf name = PH_BUF(1000);
-    bool has_dot;
-    assert_int_equal(ph_remote_name_from(names, ph_bytes_str(there), &name, &has_dot, NULL), PH_OK);
+    assert_int_equal(ph_remote_name_from(names, ph_bytes_str(there), &name, NULL), PH_OK);
     assert_string_equal(ph_buf_cstr(&name), here);
     ph_buf_clear(&name);
     ph_remote_name_to(names, ph_bytes_str(here), &name);
@@ -157,21 +157,65 @@ static void test_names(void **state)
     assert_name(&courier, "INBOX", "INBOX");
     assert_name(&courier, "INBOX.Entw&APw-rfe.2026", "Entwürfe.2026");
     assert_name(&slashes, "Work/Sub", "Work.Sub");
-    struct ph_buf name = PH_BUF(1000);
-    bool has_dot;
-    assert_int_equal(ph_remote_name_from(&slashes, PH_BYTES("v1.2/x"), &name, &has_dot, NULL), PH_OK);
-    assert_string_equal(ph_buf_cstr(&name), "v1_2.x");
-    assert_true(has_dot);
-    ph_buf_fini(&name);
+    assert_name(&slashes, "v1.2/x", "v1\u20242.x");
+}
+
+static bool is_retried(struct ph_remote_throttle *throttle, const char *line)
+{
+    assert_int_equal(ph_remote_answer_parse(ph_bytes_str(line), &answer, NULL), PH_OK);
+    return ph_remote_throttle_note(throttle, &answer);
+}
+
+static void test_throttling(void **state)
+{
+    (void)state;
+    struct ph_remote_throttle throttle = {0};
+    assert_true(
+        is_retried(&throttle, "P1 BAD Request is throttled. Suggested Backoff Time: 4500 milliseconds"));
+    assert_int_equal(ph_remote_throttle_delay_ms(&throttle), 4500);
+    assert_false(is_retried(&throttle, "P1 OK Success [THROTTLED]"));
+    assert_true(throttle.is_slowed);
+    assert_false(is_retried(&throttle, "P1 NO [NONEXISTENT] Unknown mailbox"));
+    assert_false(is_retried(&throttle, "* BYE Logging out"));
+    assert_true(is_retried(&throttle, "P1 NO [UNAVAILABLE] Try later"));
+    assert_true(is_retried(&throttle, "P1 BAD User is authenticated but not connected."));
+    throttle.retries = PH_THROTTLE_TEMPORARY_RETRIES;
+    assert_false(is_retried(&throttle, "P1 NO [UNAVAILABLE] Try later"));
+    assert_true(is_retried(&throttle, "* BYE [OVERQUOTA] Account exceeded command or bandwidth limits."));
+    assert_int_equal(ph_remote_throttle_delay_ms(&throttle), 1000 << PH_THROTTLE_TEMPORARY_RETRIES);
+}
+
+static void test_token_files(void **state)
+{
+    (void)state;
+    static const char *const good[] = {"a.b\r\n",
+                                       "Bearer a.b",
+                                       "\"a.b\"",
+                                       "{\"access_token\": \"a.b\"}",
+                                       "\xEF\xBB\xBF{\"accessToken\": \"a.b\"}",
+                                       "{\"token\": {\"access_token\": \"a.b\"}}"};
+    static const char *const bad[] = {"", "a\nb", "{", "{\"refresh_token\": \"a.b\"}",
+                                      "{\"token\": \"a\\u0001b\"}"};
+    struct ph_buf token = PH_BUF(PH_OAUTH_TOKEN_MAX);
+    for (size_t i = 0; i < sizeof good / sizeof good[0]; i++) {
+        ph_buf_clear(&token);
+        assert_int_equal(ph_remote_oauth_parse(ph_bytes_str(good[i]), &token, NULL), PH_OK);
+        assert_string_equal(ph_buf_cstr(&token), "a.b");
+    }
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        assert_int_equal(ph_remote_oauth_parse(ph_bytes_str(bad[i]), &token, NULL), PH_EINVALID);
+    }
+    ph_buf_fini(&token);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_status),   cmocka_unit_test(test_mailboxes),
-        cmocka_unit_test(test_messages), cmocka_unit_test(test_what_makes_no_sense_is_refused),
-        cmocka_unit_test(test_literals), cmocka_unit_test(test_addresses),
-        cmocka_unit_test(test_names),
+        cmocka_unit_test(test_status),      cmocka_unit_test(test_mailboxes),
+        cmocka_unit_test(test_messages),    cmocka_unit_test(test_what_makes_no_sense_is_refused),
+        cmocka_unit_test(test_literals),    cmocka_unit_test(test_addresses),
+        cmocka_unit_test(test_names),       cmocka_unit_test(test_throttling),
+        cmocka_unit_test(test_token_files),
     };
     ph_remote_answer_init(&answer);
     int failed = cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "migrate/imap/remote_listing.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/date_split.h"
 #include "base/mem.h"
+#include "migrate/message_sink.h"
 #include "mime/header.h"
 
 enum { MESSAGES_MAX = 5000000, COMMAND_BYTES = 16384 };
@@ -13,7 +15,7 @@ struct reading {
     struct ph_remote *remote;
     struct ph_remote_listing *listing;
     uint64_t exists;
-    bool with_names;
+    enum ph_listing_mode mode;
     bool has_exists;
     uint64_t expunged;
 };
@@ -54,7 +56,7 @@ static int select_mailbox(struct reading *reading, struct ph_bytes name, const c
 int ph_remote_select(struct ph_remote *remote, struct ph_bytes name, bool is_read_only,
                      struct ph_remote_listing *listing, struct ph_error *err)
 {
-    struct reading reading = {remote, listing, 0, false};
+    struct reading reading = {remote, listing, 0, PH_LISTING_PLAIN};
     return select_mailbox(&reading, name, is_read_only ? "EXAMINE " : "SELECT ", err);
 }
 
@@ -83,6 +85,24 @@ static uint64_t name_of(const struct ph_remote_fetched *fetched)
     struct ph_header_field first = {0};
     (void)ph_header_next(&fields, &first);
     return ph_remote_message_name(first.value, fetched->date_ms, fetched->size);
+}
+
+/* Returns Gmail's message id, or else a hash of the size and the main header fields. */
+static uint64_t identity_of(const struct ph_remote_fetched *fetched)
+{
+    if (fetched->gmail_id != 0 || fetched->fields.len == 0) {
+        return fetched->gmail_id;
+    }
+    struct ph_bytes rest = fetched->fields;
+    struct ph_header_field field;
+    bool has_id = false;
+    while (ph_header_next(&rest, &field)) {
+        has_id |= ph_header_is(&field, PH_BYTES("Message-ID"));
+    }
+    char details[48];
+    snprintf(details, sizeof details, "%llu %lld", (unsigned long long)fetched->size,
+             has_id ? 0 : (long long)fetched->date_ms);
+    return (uint64_t)ph_import_origin(details, fetched->fields);
 }
 
 static int note_message(void *ctx, struct ph_error *err)
@@ -120,7 +140,9 @@ static int note_message(void *ctx, struct ph_error *err)
         .octets = fetched->size,
         .date_ms = fetched->date_ms,
         .save_date_ms = fetched->save_date_ms,
-        .name = reading->with_names ? name_of(fetched) : 0,
+        .name = reading->mode == PH_LISTING_NAMES        ? name_of(fetched)
+                : reading->mode == PH_LISTING_IDENTITIES ? identity_of(fetched)
+                                                         : 0,
     };
     return ph_keywords_put(&listing->keywords, fetched->keywords, &one->keywords)
                ? PH_OK
@@ -181,18 +203,27 @@ static void sort(struct ph_remote_listing *listing)
     listing->uid_next = listing->uid_next > last ? listing->uid_next : last + 1;
 }
 
-int ph_remote_listing_read(struct ph_remote *remote, struct ph_bytes name, bool with_names,
+static const char *name_items(const struct ph_remote *remote, enum ph_listing_mode mode)
+{
+    if (mode == PH_LISTING_IDENTITIES) {
+        return (remote->capabilities & PH_REMOTE_CAN_GMAIL) != 0
+                   ? " X-GM-MSGID"
+                   : " BODY.PEEK[HEADER.FIELDS (MESSAGE-ID DATE FROM SUBJECT)]";
+    }
+    return mode == PH_LISTING_NAMES ? " BODY.PEEK[HEADER.FIELDS (MESSAGE-ID)]" : "";
+}
+
+int ph_remote_listing_read(struct ph_remote *remote, struct ph_bytes name, enum ph_listing_mode mode,
                            struct ph_remote_listing *listing, struct ph_error *err)
 {
-    struct reading reading = {remote, listing, 0, with_names};
-    int result = select_mailbox(&reading, name, with_names ? "SELECT " : "EXAMINE ", err);
+    struct reading reading = {remote, listing, 0, mode};
+    int result = select_mailbox(&reading, name, mode == PH_LISTING_NAMES ? "SELECT " : "EXAMINE ", err);
     listing->selected = reading.exists;
     if (result == PH_OK && (reading.exists > 0 || !reading.has_exists)) {
         bool has_save_date = (remote->capabilities & PH_REMOTE_CAN_SAVEDATE) != 0;
         char command[160];
         snprintf(command, sizeof command, "UID FETCH 1:* (UID FLAGS INTERNALDATE RFC822.SIZE%s%s)",
-                 has_save_date ? " SAVEDATE" : "",
-                 with_names ? " BODY.PEEK[HEADER.FIELDS (MESSAGE-ID)]" : "");
+                 has_save_date ? " SAVEDATE" : "", name_items(remote, mode));
         remote->is_listing = true;
         result = ph_remote_run(remote, command, note_message, &reading, err);
         remote->is_listing = false;

@@ -16,11 +16,12 @@ struct ph_remote_listed {
     uint32_t number;   /* the message sequence number */
     bool has_flags;
     bool has_lost_keywords;
-    bool has_date; /* the server gave a valid INTERNALDATE */
+    bool has_date;     /* the server gave a valid INTERNALDATE */
+    bool is_duplicate; /* for the caller: another mailbox has the message too */
     uint64_t octets;
     int64_t date_ms;
     int64_t save_date_ms; /* 0: not known */
-    uint64_t name;        /* ph_remote_message_name; only where it was asked for */
+    uint64_t name;        /* see enum ph_listing_mode */
 };
 
 /* What a message is known by whose UID says nothing: its date, and its Message-ID or else its size. */
@@ -39,9 +40,15 @@ struct ph_remote_listing {
     struct ph_keywords keywords;
 };
 
-/* Selects the mailbox, read-only, and reads it into a zeroed LISTING; WITH_NAMES: to write, and with the names of messages. NAME as it is
- * there. PH_EDENIED: the server does not open it. PH_ELIMIT: more messages than we hold. */
-int ph_remote_listing_read(struct ph_remote *remote, struct ph_bytes name, bool with_names,
+enum ph_listing_mode {
+    PH_LISTING_PLAIN,
+    PH_LISTING_NAMES,      /* opens the mailbox for writing; each name is a ph_remote_message_name */
+    PH_LISTING_IDENTITIES, /* a name is the same in each mailbox that has the message; 0: unknown */
+};
+
+/* Opens the mailbox with the server's NAME, and reads it into a zeroed LISTING. PH_EDENIED: the server does not open it.
+ * PH_ELIMIT: too many messages. */
+int ph_remote_listing_read(struct ph_remote *remote, struct ph_bytes name, enum ph_listing_mode mode,
                            struct ph_remote_listing *listing, struct ph_error *err) PH_MUST_USE;
 void ph_remote_listing_fini(struct ph_remote_listing *listing);
 

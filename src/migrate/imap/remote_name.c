@@ -3,6 +3,7 @@
 
 #include "base/mutf7.h"
 #include "base/utf8.h"
+#include "mailbox/name.h"
 
 enum { IMAP_PORT = 143, IMAPS_PORT = 993, NAME_MAX_BYTES = 4096 };
 
@@ -84,9 +85,8 @@ int ph_remote_url_parse(const char *path, struct ph_remote_url *url, struct ph_e
 /* ---- Mailboxes ---- */
 
 int ph_remote_name_from(const struct ph_remote_names *names, struct ph_bytes name, struct ph_buf *out,
-                        bool *out_has_dot, struct ph_error *err)
+                        struct ph_error *err)
 {
-    *out_has_dot = false;
     if (ph_bytes_ieq(name, PH_BYTES("INBOX"))) {
         ph_buf_str(out, "INBOX");
         return PH_OK;
@@ -94,18 +94,18 @@ int ph_remote_name_from(const struct ph_remote_names *names, struct ph_bytes nam
     if (names->prefix.len > 0 && name.len > names->prefix.len && ph_bytes_istarts(name, names->prefix)) {
         name = ph_bytes_from(name, names->prefix.len);
     }
-    struct ph_buf dotted = PH_BUF(NAME_MAX_BYTES);
-    for (size_t i = 0; i < name.len; i++) {
-        bool is_level = names->delimiter != '\0' && name.ptr[i] == (uint8_t)names->delimiter;
-        bool is_dot = !is_level && name.ptr[i] == '.';
-        *out_has_dot |= is_dot;
-        ph_buf_byte(&dotted, is_level ? '.' : is_dot ? '_' : name.ptr[i]);
-    }
-    int result = dotted.has_overflowed || dotted.len == 0
+    struct ph_buf path = PH_BUF((size_t)3 * NAME_MAX_BYTES);
+    int result = name.len == 0 || name.len > NAME_MAX_BYTES
                      ? ph_fail(err, PH_EINVALID, "the mailbox name is empty or too long")
-                     : ph_mutf7_decode(ph_buf_view(&dotted), out, err);
-    ph_buf_fini(&dotted);
-    return result;
+                     : ph_mutf7_decode(name, &path, err);
+    if (result == PH_OK) {
+        /* A delimiter outside ASCII would split UTF-8 characters. */
+        const char delimiter = (char)((uint8_t)names->delimiter < 0x80 ? names->delimiter : '\0');
+        ph_mailbox_name_parse(ph_buf_view(&path), delimiter, out);
+    }
+    ph_buf_fini(&path);
+    return result == PH_OK && out->has_overflowed ? ph_fail(err, PH_EINVALID, "the mailbox name is too long")
+                                                  : result;
 }
 
 void ph_remote_name_to(const struct ph_remote_names *names, struct ph_bytes name, struct ph_buf *out)
@@ -115,21 +115,8 @@ void ph_remote_name_to(const struct ph_remote_names *names, struct ph_bytes name
         return;
     }
     ph_buf_bytes(out, names->prefix);
-    bool is_first = true;
-    while (name.len > 0) {
-        size_t end = ph_bytes_find(name, '.');
-        struct ph_buf level = PH_BUF(NAME_MAX_BYTES);
-        ph_mutf7_encode(ph_bytes_first(name, end), &level);
-        for (size_t i = 0; i < level.len; i++) {
-            bool is_taken = names->delimiter != '\0' && level.ptr[i] == (uint8_t)names->delimiter;
-            level.ptr[i] = is_taken ? '_' : level.ptr[i];
-        }
-        if (!is_first) {
-            ph_buf_byte(out, (uint8_t)(names->delimiter == '\0' ? '.' : names->delimiter));
-        }
-        ph_buf_bytes(out, ph_buf_view(&level));
-        ph_buf_fini(&level);
-        is_first = false;
-        name = ph_bytes_from(name, end + 1);
-    }
+    struct ph_buf path = PH_BUF((size_t)3 * NAME_MAX_BYTES);
+    ph_mailbox_name_format(name, names->delimiter, &path);
+    ph_mutf7_encode(ph_buf_view(&path), out);
+    ph_buf_fini(&path);
 }

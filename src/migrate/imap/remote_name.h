@@ -26,10 +26,10 @@ struct ph_remote_names {
     struct ph_bytes prefix;
 };
 
-/* Appends the name that NAME has here: UTF-8, levels separated by '.'. *OUT_HAS_DOT: a level of it had a dot, which is "_" now.
+/* Appends the stored form (mailbox/name.h) of the server's NAME.
  * PH_EINVALID: a name that cannot be written here. */
 int ph_remote_name_from(const struct ph_remote_names *names, struct ph_bytes name, struct ph_buf *out,
-                        bool *out_has_dot, struct ph_error *err) PH_MUST_USE;
+                        struct ph_error *err) PH_MUST_USE;
 /* Appends the name there of our NAME. */
 void ph_remote_name_to(const struct ph_remote_names *names, struct ph_bytes name, struct ph_buf *out);
 

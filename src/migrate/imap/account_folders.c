@@ -1,0 +1,280 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include <jansson.h>
+
+#include "base/mem.h"
+#include "migrate/imap/account.h"
+#include "migrate/imap/remote_name.h"
+
+enum { FOLDERS_MAX = 100000, NAME_BYTES = 16384 };
+
+struct reading {
+    struct ph_imap_source *account;
+    json_t *positions; /* of the folders, by path */
+};
+
+/* ---- Names ---- */
+
+static bool is_of_others(const struct ph_remote *remote, struct ph_bytes name)
+{
+    struct ph_bytes rest = ph_buf_view(&remote->other_prefix);
+    while (rest.len > 0) {
+        size_t end = ph_bytes_find(rest, 0);
+        struct ph_bytes prefix = ph_bytes_first(rest, end);
+        rest = ph_bytes_from(rest, end + 1);
+        /* Also "Shared" of "Shared/". */
+        if (ph_bytes_starts(name, prefix) || (name.len + 1 == prefix.len && ph_bytes_starts(prefix, name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the mailbox name for the LIST or LSUB response, or NULL after reporting that it has none. */
+static char *name_of(struct ph_imap_source *account)
+{
+    const struct ph_remote_answer *answer = &account->remote->answer;
+    const struct ph_remote_names names = {answer->delimiter, ph_buf_view(&account->remote->prefix)};
+    struct ph_buf name = PH_BUF(NAME_BYTES);
+    struct ph_error trouble = {0};
+    char *text = NULL;
+    if (ph_remote_name_from(&names, answer->name, &name, &trouble) == PH_OK) {
+        text = ph_bytes_dup(ph_buf_view(&name));
+    } else {
+        char *wire = ph_bytes_dup(answer->name);
+        ph_source_leave_out(&account->source, wire, trouble.text);
+        free(wire);
+    }
+    ph_buf_fini(&name);
+    return text;
+}
+
+/* Returns the name that release 0.1.0 gave to the folder in the LIST response, with '_' for each dot. */
+static char *former_name_of(const struct ph_remote *remote)
+{
+    const struct ph_remote_names names = {remote->answer.delimiter, ph_buf_view(&remote->prefix)};
+    struct ph_buf name = PH_BUF(NAME_BYTES);
+    char *wire = ph_bytes_dup(remote->answer.name);
+    for (char *dot = wire; names.delimiter != '.' && (dot = strchr(dot, '.')) != NULL;) {
+        *dot = '_';
+    }
+    char *text = ph_remote_name_from(&names, ph_bytes_str(wire), &name, NULL) == PH_OK
+                     ? ph_bytes_dup(ph_buf_view(&name))
+                     : NULL;
+    free(wire);
+    ph_buf_fini(&name);
+    return text;
+}
+
+static const char *path_of(const char *wire)
+{
+    return ph_bytes_ieq(ph_bytes_str(wire), PH_BYTES("INBOX")) ? "INBOX" : wire;
+}
+
+const char *ph_imap_source_path(const struct ph_imap_source_folder *folder)
+{
+    return path_of(folder->wire);
+}
+
+/* The origin includes the host name as it was given. An import under another host name deletes nothing. */
+int64_t ph_imap_source_origin(const struct ph_imap_source *account, const char *wire)
+{
+    struct ph_buf name = PH_BUF(16384);
+    ph_buf_printf(&name, "%s%c%s%c", account->options.link.host, '\0', wire, '\0');
+    ph_buf_bytes(&name, account->options.user);
+    uint64_t origin = (uint64_t)ph_import_origin("imap folder", ph_buf_view(&name));
+    bool is_whole = !name.has_overflowed;
+    ph_buf_fini(&name);
+    return is_whole ? (int64_t)((origin & ~(uint64_t)UINT32_MAX) | account->listing.uid_validity) : 0;
+}
+
+/* ---- LIST and LSUB ---- */
+
+static void free_folder(struct ph_imap_source_folder *folder)
+{
+    free(folder->wire);
+    free(folder->name);
+    free(folder->former);
+}
+
+/* Adds FOLDER unless the server has listed it before. Takes ownership of its strings. */
+static void add_folder(struct reading *reading, struct ph_imap_source_folder folder)
+{
+    if (json_object_get(reading->positions, path_of(folder.wire)) != NULL) {
+        free_folder(&folder);
+        return;
+    }
+    json_object_set_new_nocheck(reading->positions, path_of(folder.wire),
+                                json_integer((json_int_t)reading->account->folders.count));
+    ph_array_push(&reading->account->folders, folder);
+}
+
+static bool is_own_mailbox(const struct ph_remote *remote, enum ph_remote_kind kind)
+{
+    const struct ph_remote_answer *answer = &remote->answer;
+    return answer->kind == kind && (answer->attributes & PH_REMOTE_NO_MAILBOX) == 0 &&
+           !is_of_others(remote, answer->name);
+}
+
+static int note_folder(void *ctx, struct ph_error *err)
+{
+    struct reading *reading = ctx;
+    struct ph_imap_source *account = reading->account;
+    const struct ph_remote *remote = account->remote;
+    if (!is_own_mailbox(remote, PH_REMOTE_LIST)) {
+        return PH_OK;
+    }
+    if (account->folders.count == FOLDERS_MAX) {
+        return ph_fail(err, PH_ELIMIT, "more than %d mailboxes", FOLDERS_MAX);
+    }
+    char *name = name_of(account);
+    if (name != NULL) {
+        add_folder(reading, (struct ph_imap_source_folder){.wire = ph_bytes_dup(remote->answer.name),
+                                                           .name = name,
+                                                           .former = former_name_of(remote),
+                                                           .use = remote->answer.use});
+    }
+    return PH_OK;
+}
+
+static int note_subscription(void *ctx, struct ph_error *err)
+{
+    const struct reading *reading = ctx;
+    struct ph_imap_source *account = reading->account;
+    if (!is_own_mailbox(account->remote, PH_REMOTE_LSUB)) {
+        return PH_OK;
+    }
+    if (account->subscriptions.count == FOLDERS_MAX) {
+        return ph_fail(err, PH_ELIMIT, "more than %d subscriptions", FOLDERS_MAX);
+    }
+    account->source.lacks_subscriptions = false;
+    char *wire = ph_bytes_dup(account->remote->answer.name);
+    const json_t *position = json_object_get(reading->positions, path_of(wire));
+    char *name =
+        position != NULL || ph_imap_source_is_gmail_parent(ph_bytes_str(wire)) ? NULL : name_of(account);
+    if (position != NULL) {
+        account->folders.items[json_integer_value(position)].is_subscribed = true;
+    } else if (name != NULL) {
+        ph_array_push(&account->subscriptions, name);
+    }
+    free(wire);
+    return PH_OK;
+}
+
+static int list_folders(struct ph_imap_source *account, struct ph_error *err)
+{
+    struct reading reading = {account, json_object()};
+    const bool has_uses = (account->remote->capabilities & PH_REMOTE_CAN_SPECIAL_USE) != 0;
+    ph_imap_source_free_folders(account);
+    account->source.lacks_subscriptions = true;
+    int result =
+        ph_remote_run(account->remote, has_uses ? "LIST \"\" \"*\" RETURN (SPECIAL-USE)" : "LIST \"\" \"*\"",
+                      note_folder, &reading, err);
+    if (result == PH_OK) {
+        /* Every account has an INBOX, even if LIST omits it. */
+        add_folder(&reading,
+                   (struct ph_imap_source_folder){.wire = ph_strdup("INBOX"), .name = ph_strdup("INBOX")});
+        result = ph_remote_run(account->remote, "LSUB \"\" \"*\"", note_subscription, &reading, err);
+        if (result == PH_EDENIED) {
+            *err = (struct ph_error){0}; /* the server has no subscriptions */
+            result = PH_OK;
+        }
+    }
+    json_decref(reading.positions);
+    return result;
+}
+
+int ph_imap_source_next_subscription(struct ph_source *source, struct ph_bytes *out_name,
+                                     struct ph_error *err)
+{
+    (void)err;
+    struct ph_imap_source *account = (struct ph_imap_source *)source;
+    while (account->next_subscription < account->folders.count) {
+        const struct ph_imap_source_folder *folder = &account->folders.items[account->next_subscription++];
+        if (folder->is_subscribed && !folder->is_skipped) {
+            *out_name = ph_bytes_str(ph_folder_names_get(&source->names, path_of(folder->wire))->wanted);
+            return 1;
+        }
+    }
+    const size_t index = account->next_subscription - account->folders.count;
+    if (index == account->subscriptions.count) {
+        return 0;
+    }
+    account->next_subscription++;
+    *out_name = ph_bytes_str(account->subscriptions.items[index]);
+    return 1;
+}
+
+/* ---- Counts ---- */
+
+static int note_count(void *ctx, struct ph_error *err)
+{
+    (void)err;
+    struct ph_imap_source *account = ctx;
+    if (account->remote->answer.kind == PH_REMOTE_MESSAGES) {
+        account->folders.items[account->next_folder].messages = account->remote->answer.number;
+    }
+    return PH_OK;
+}
+
+/* Counts the messages of one folder. The count is only for the progress display, so a refusal is ignored. */
+static int count_messages(struct ph_imap_source *account, struct ph_error *err)
+{
+    struct ph_buf command = PH_BUF(PH_IMAP_SOURCE_COMMAND_BYTES);
+    struct ph_error trouble = {0};
+    ph_buf_str(&command, "STATUS ");
+    ph_remote_put_quoted(&command, ph_bytes_str(account->folders.items[account->next_folder].wire));
+    ph_buf_str(&command, " (MESSAGES)");
+    int result = ph_remote_run(account->remote, ph_buf_cstr(&command), note_count, account, &trouble);
+    ph_buf_fini(&command);
+    if (result == PH_OK || result == PH_EDENIED) {
+        return PH_OK;
+    }
+    *err = trouble;
+    return result;
+}
+
+/* ---- All folders ---- */
+
+/* Orders INBOX first and views last. */
+static int by_import_order(const void *a, const void *b)
+{
+    const struct ph_imap_source_folder *left = a;
+    const struct ph_imap_source_folder *right = b;
+    int order = (int)left->view - (int)right->view;
+    order = order != 0 ? order : (strcmp(right->name, "INBOX") == 0) - (strcmp(left->name, "INBOX") == 0);
+    order = order != 0 ? order : strcmp(left->name, right->name);
+    return order != 0 ? order : strcmp(path_of(left->wire), path_of(right->wire));
+}
+
+int ph_imap_source_read_folders(struct ph_imap_source *account, struct ph_error *err)
+{
+    int result = ph_imap_source_run(account, list_folders, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    ph_imap_source_find_views(account);
+    qsort(account->folders.items, account->folders.count, sizeof account->folders.items[0], by_import_order);
+    for (; result == PH_OK && account->next_folder < account->folders.count; account->next_folder++) {
+        const struct ph_imap_source_folder *folder = &account->folders.items[account->next_folder];
+        ph_folder_names_add(&account->source.names, path_of(folder->wire), ph_bytes_str(folder->name), false,
+                            ph_imap_source_origin(account, folder->wire));
+        ph_folder_names_set_former(&account->source.names, folder->former);
+        account->throttle.retries = 0;
+        result = ph_imap_source_run(account, count_messages, err);
+        account->source.count += folder->view == PH_IMAP_SOURCE_NO_VIEW ? folder->messages : 0;
+    }
+    account->next_folder = 0;
+    return result;
+}
+
+void ph_imap_source_free_folders(struct ph_imap_source *account)
+{
+    for (size_t i = 0; i < account->folders.count; i++) {
+        free_folder(&account->folders.items[i]);
+    }
+    for (size_t i = 0; i < account->subscriptions.count; i++) {
+        free(account->subscriptions.items[i]);
+    }
+    ph_array_fini(&account->folders);
+    ph_array_fini(&account->subscriptions);
+}
