@@ -37,6 +37,15 @@ static void check_other_users(struct ph_bytes name, struct ph_arena *arena)
     ph_buf_fini(&again);
 }
 
+static void check_separator(struct ph_bytes name, struct ph_arena *arena)
+{
+    struct ph_buf again = PH_BUF(SIZE_MAX);
+    ph_other_users_to_client(ph_other_users_stored(name, '/', arena), '/', &again);
+    /* Under Other Users, a level can also be spelled as it is stored. */
+    check(ph_bytes_eq(ph_buf_view(&again), name) || ph_bytes_starts(name, PH_BYTES(PH_OTHER_USERS)));
+    ph_buf_fini(&again);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct ph_bytes input = ph_bytes_of(data, size);
@@ -47,15 +56,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct ph_arena arena;
     struct ph_error err = {0};
     ph_arena_init(&arena, 0);
-    (void)ph_imap_pattern_matches(pattern, name);
+    (void)ph_imap_pattern_matches(pattern, name, '.');
     check_other_users(name, &arena);
+    check_separator(name, &arena);
     if (ph_mailbox_name_canonical(name, &arena, &canonical, &err) == PH_OK) {
         check(canonical.len > 0 && canonical.len <= PH_MAILBOX_NAME_MAX && ph_utf8_is_valid(canonical));
         check(ph_mailbox_name_canonical(canonical, &arena, &again, &err) == PH_OK &&
               ph_bytes_eq(canonical, again));
-        check(ph_imap_pattern_matches(canonical, canonical));
-        check(ph_imap_pattern_matches(PH_BYTES("*"), canonical));
-        check(ph_imap_pattern_matches(PH_BYTES("%"), canonical) ==
+        check(ph_imap_pattern_matches(canonical, canonical, '.'));
+        check(ph_imap_pattern_matches(PH_BYTES("*"), canonical, '.'));
+        check(ph_imap_pattern_matches(PH_BYTES("%"), canonical, '.') ==
               (ph_bytes_find(canonical, PH_MAILBOX_DELIMITER) == canonical.len));
     }
     ph_arena_fini(&arena);

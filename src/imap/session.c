@@ -15,6 +15,7 @@
 #include "imap/cmd/notify.h"
 #include "imap/frame.h"
 #include "imap/parse/parse.h"
+#include "mailbox/separator.h"
 
 enum {
     LOGIN_TIMEOUT_MS = 60 * 1000,
@@ -38,6 +39,7 @@ static enum ph_step service_open(struct ph_conn *conn)
     const struct ph_imap_context *context = ph_imap_context_of(conn);
     session->state = PH_IMAP_NOT_AUTHENTICATED;
     session->mode = PH_IMAP_MODE_COMMAND;
+    session->separator = ph_mailboxes_separator(context->mailboxes);
     session->opened_us = ph_mono_us(ph_conn_clock(conn));
     ph_arena_init(&session->arena, ARENA_BYTES);
     ph_conn_set_timeout(conn, login_timeout_ms(context));
@@ -149,6 +151,7 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_imap_session *se
     text = ph_arena_bytes(&session->arena, text);
     bool is_utf8 = (session->enabled & (PH_IMAP_ENABLED_UTF8 | PH_IMAP_ENABLED_REV2)) != 0;
     ph_imap_reader_init(&reader, text, &session->arena, is_utf8);
+    reader.separator = session->separator;
     session->command = command;
     const char *complaint = ph_imap_parse(&reader, command);
     const struct ph_imap_row *row = command->row;

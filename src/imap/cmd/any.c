@@ -6,7 +6,6 @@
 #include "db/db.h"
 #include "imap/parse/parse.h"
 #include "mailbox/acl/other_users.h"
-#include "mailbox/name.h"
 
 /* ---- CAPABILITY ---- */
 
@@ -232,7 +231,7 @@ enum ph_step ph_imap_namespace(struct ph_conn *conn, struct ph_imap_session *ses
     (void)command;
     ph_buf_printf(ph_conn_out(conn),
                   "* NAMESPACE ((\"\" \"%c\")) ((\"" PH_OTHER_USERS "%c\" \"%c\")) NIL\r\n",
-                  PH_MAILBOX_DELIMITER, PH_MAILBOX_DELIMITER, PH_MAILBOX_DELIMITER);
+                  session->separator, session->separator, session->separator);
     return ph_imap_ok(conn, session, "NAMESPACE completed");
 }
 

@@ -19,6 +19,7 @@
 #include "imap/parse/append.h"
 #include "imap/parse/parse.h"
 #include "imap/place.h"
+#include "mailbox/acl/other_users.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/user/quota.h"
 #include "mime/summary.h"
@@ -167,19 +168,20 @@ static bool take_first_steps(struct ph_imap_reader *reader, bool has_literal,
                       &head->steps);
 }
 
-static bool take_head(struct ph_bytes text, bool is_utf8, struct ph_arena *arena,
+static bool take_head(struct ph_bytes text, bool is_utf8, char separator, struct ph_arena *arena,
                       struct ph_imap_append_head *out_head)
 {
     struct ph_imap_reader reader;
     *out_head = (struct ph_imap_append_head){0};
     ph_imap_reader_init(&reader, ph_imap_frame_text(text, 0), arena, is_utf8);
+    reader.separator = separator;
     return take_beginning(&reader, &out_head->beginning) && take_first_steps(&reader, true, out_head);
 }
 
 bool ph_imap_append_is_at_message(struct ph_bytes head, bool is_utf8, struct ph_arena *arena)
 {
     struct ph_imap_append_head parsed;
-    return take_head(head, is_utf8, arena, &parsed);
+    return take_head(head, is_utf8, '.', arena, &parsed);
 }
 
 const char *ph_imap_parse_append(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
@@ -370,7 +372,7 @@ enum ph_step ph_imap_append_begin(struct ph_conn *conn, struct ph_imap_session *
     struct ph_imap_append_head parsed;
     struct ph_imap_command *command = ph_arena_zalloc(&session->arena, sizeof *command);
     session->command = command;
-    if (!take_head(head, is_utf8, &session->arena, &parsed)) {
+    if (!take_head(head, is_utf8, session->separator, &session->arena, &parsed)) {
         return ph_imap_hang_up(conn, "[SERVERBUG] Internal error", "append parsed twice");
     }
     command->tag = parsed.beginning.tag;
@@ -563,9 +565,12 @@ static int open_url(struct ph_conn *conn, struct ph_imap_session *session, struc
         (url.mailbox.len == 0 && session->view == NULL)) {
         return ph_fail(err, PH_EINVALID, "invalid IMAP URL");
     }
-    int result = url.mailbox.len == 0
-                     ? PH_OK
-                     : ph_imap_open(conn, session, url.mailbox, &append->line_arena, &mailbox, err);
+    int result =
+        url.mailbox.len == 0
+            ? PH_OK
+            : ph_imap_open(conn, session,
+                           ph_other_users_stored(url.mailbox, session->separator, &append->line_arena),
+                           &append->line_arena, &mailbox, err);
     if (result == PH_OK) {
         result = ph_imap_url_open(conn, session, &mailbox, &url, &append->source, err);
     }

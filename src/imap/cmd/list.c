@@ -187,12 +187,15 @@ static void find_children(struct listing *listing)
 
 static bool matches(const struct listing *listing, struct ph_bytes name)
 {
-    for (size_t i = 0; i < listing->args->pattern_count; i++) {
-        if (ph_imap_pattern_matches(listing->patterns[i], name)) {
-            return true;
-        }
+    const char separator = listing->session->separator;
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    bool does_match = false;
+    ph_other_users_to_client(name, separator, &shown);
+    for (size_t i = 0; !does_match && i < listing->args->pattern_count; i++) {
+        does_match = ph_imap_pattern_matches(listing->patterns[i], ph_buf_view(&shown), separator);
     }
-    return false;
+    ph_buf_fini(&shown);
+    return does_match;
 }
 
 /* A level above what is subscribed stands for it where "%" keeps that out; "*" has it anyway. */
@@ -288,7 +291,7 @@ static void put_entry(struct ph_conn *conn, const struct ph_imap_session *sessio
             }
         }
     }
-    ph_buf_printf(out, ") \"%c\" ", PH_MAILBOX_DELIMITER);
+    ph_buf_printf(out, ") \"%c\" ", session->separator);
     ph_imap_put_mailbox(out, session, entry->name);
     ph_buf_str(out, has_childinfo ? " (\"CHILDINFO\" (\"SUBSCRIBED\"))" : "");
     if (old_name.len > 0) {
@@ -426,19 +429,20 @@ static void free_listing(void *work)
     free(((struct listing *)work)->entries);
 }
 
+/* Puts the reference before each pattern. Patterns are matched against names as the client writes them. */
 static void join_patterns(struct listing *listing)
 {
     const struct ph_imap_list *args = listing->args;
+    struct ph_buf joined = PH_BUF(SIZE_MAX);
+    ph_other_users_to_client(args->reference, listing->session->separator, &joined);
+    const size_t reference_len = joined.len;
     listing->patterns = ph_arena_alloc(listing->arena, args->pattern_count * sizeof listing->patterns[0]);
     for (size_t i = 0; i < args->pattern_count; i++) {
-        struct ph_bytes pattern = args->patterns[i];
-        uint8_t *joined = ph_arena_alloc(listing->arena, args->reference.len + pattern.len + 1);
-        memcpy(joined, args->reference.ptr == NULL ? (const uint8_t *)"" : args->reference.ptr,
-               args->reference.len);
-        memcpy(joined + args->reference.len, pattern.ptr == NULL ? (const uint8_t *)"" : pattern.ptr,
-               pattern.len);
-        listing->patterns[i] = ph_bytes_of(joined, args->reference.len + pattern.len);
+        joined.len = reference_len;
+        ph_buf_bytes(&joined, args->patterns[i]);
+        listing->patterns[i] = ph_arena_bytes(listing->arena, ph_buf_view(&joined));
     }
+    ph_buf_fini(&joined);
 }
 
 static enum ph_step list(struct ph_conn *conn, struct ph_imap_session *session,
@@ -465,7 +469,7 @@ enum ph_step ph_imap_list(struct ph_conn *conn, struct ph_imap_session *session,
     const struct ph_imap_list *args = &command->list;
     bool asks_for_delimiter = !args->is_extended && args->patterns[0].len == 0;
     if (asks_for_delimiter) {
-        ph_buf_printf(ph_conn_out(conn), "* LIST (\\Noselect) \"%c\" \"\"\r\n", PH_MAILBOX_DELIMITER);
+        ph_buf_printf(ph_conn_out(conn), "* LIST (\\Noselect) \"%c\" \"\"\r\n", session->separator);
         return ph_imap_ok(conn, session, "Completed");
     }
     return list(conn, session, args, false);

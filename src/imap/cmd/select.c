@@ -8,10 +8,11 @@
 #include "imap/news.h"
 #include "imap/parse/parse.h"
 #include "imap/place.h"
+#include "mailbox/acl/other_users.h"
 #include "mailbox/acl/rights.h"
 #include "mailbox/name.h"
 
-void ph_imap_put_mailbox(struct ph_buf *out, const struct ph_imap_session *session, struct ph_bytes name)
+static void put_encoded(struct ph_buf *out, const struct ph_imap_session *session, struct ph_bytes name)
 {
     if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_UTF8) ||
         ph_imap_is_enabled(session, PH_IMAP_ENABLED_REV2)) {
@@ -22,6 +23,14 @@ void ph_imap_put_mailbox(struct ph_buf *out, const struct ph_imap_session *sessi
     ph_mutf7_encode(name, &coded);
     ph_imap_put_astring(out, ph_buf_view(&coded));
     ph_buf_fini(&coded);
+}
+
+void ph_imap_put_mailbox(struct ph_buf *out, const struct ph_imap_session *session, struct ph_bytes name)
+{
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    ph_other_users_to_client(name, session->separator, &shown);
+    put_encoded(out, session, ph_bytes_of(ph_buf_cstr(&shown), shown.len));
+    ph_buf_fini(&shown);
 }
 
 static void put_id(struct ph_buf *out, const struct ph_uuid *id)
@@ -66,7 +75,7 @@ static void put_state(struct ph_conn *conn, struct ph_imap_session *session)
     put_id(out, &session->mailbox.id);
     ph_buf_str(out, "] Mailbox ID\r\n");
     if (is_rev2) {
-        ph_buf_printf(out, "* LIST () \"%c\" ", PH_MAILBOX_DELIMITER);
+        ph_buf_printf(out, "* LIST () \"%c\" ", session->separator);
         ph_imap_put_name_of(out, session, &session->mailbox);
         ph_buf_str(out, "\r\n");
     }

@@ -307,13 +307,13 @@ static void test_mailboxes(void **state)
 static void test_patterns(void **state)
 {
     (void)state;
-    assert_true(ph_imap_pattern_matches(PH_BYTES("*"), PH_BYTES("a.b")));
-    assert_false(ph_imap_pattern_matches(PH_BYTES("%"), PH_BYTES("a.b")));
-    assert_true(ph_imap_pattern_matches(PH_BYTES("%.%"), PH_BYTES("a.b")));
-    assert_true(ph_imap_pattern_matches(PH_BYTES("a*b"), PH_BYTES("ab")));
-    assert_true(ph_imap_pattern_matches(PH_BYTES("inbox%"), PH_BYTES("INBOX")));
-    assert_false(ph_imap_pattern_matches(PH_BYTES("work"), PH_BYTES("Work")));
-    assert_false(ph_imap_pattern_matches(PH_BYTES(""), PH_BYTES("a")));
+    assert_true(ph_imap_pattern_matches(PH_BYTES("*"), PH_BYTES("a.b"), '.'));
+    assert_false(ph_imap_pattern_matches(PH_BYTES("%"), PH_BYTES("a.b"), '.'));
+    assert_true(ph_imap_pattern_matches(PH_BYTES("%.%"), PH_BYTES("a.b"), '.'));
+    assert_true(ph_imap_pattern_matches(PH_BYTES("a*b"), PH_BYTES("ab"), '.'));
+    assert_true(ph_imap_pattern_matches(PH_BYTES("inbox%"), PH_BYTES("INBOX"), '.'));
+    assert_false(ph_imap_pattern_matches(PH_BYTES("work"), PH_BYTES("Work"), '.'));
+    assert_false(ph_imap_pattern_matches(PH_BYTES(""), PH_BYTES("a"), '.'));
 }
 
 /* ---- Framing ---- */

@@ -4,8 +4,6 @@
  */
 #include "imap/parse/pattern.h"
 
-#include "mailbox/name.h"
-
 enum { PLACES_MAX = 1024 };
 
 static bool is_wild(uint8_t c)
@@ -28,11 +26,11 @@ static bool is_same(uint8_t a, uint8_t b, bool folds)
     return a == b || (folds && ph_ascii_lower((char)a) == ph_ascii_lower((char)b));
 }
 
-bool ph_imap_pattern_matches(struct ph_bytes pattern, struct ph_bytes name)
+bool ph_imap_pattern_matches(struct ph_bytes pattern, struct ph_bytes name, char separator)
 {
     static const struct ph_bytes inbox = {(const uint8_t *)"INBOX", 5};
-    bool is_of_inbox = ph_bytes_starts(name, inbox) &&
-                       (name.len == inbox.len || name.ptr[inbox.len] == PH_MAILBOX_DELIMITER);
+    bool is_of_inbox =
+        ph_bytes_starts(name, inbox) && (name.len == inbox.len || name.ptr[inbox.len] == (uint8_t)separator);
     bool places[PLACES_MAX + 1] = {true};
     if (pattern.len > PLACES_MAX) {
         return false; /* longer than any name with a wildcard between all its octets */
@@ -46,7 +44,7 @@ bool ph_imap_pattern_matches(struct ph_bytes pattern, struct ph_bytes name)
                 continue;
             }
             uint8_t wanted = pattern.ptr[i];
-            if (wanted == '*' || (wanted == '%' && c != PH_MAILBOX_DELIMITER)) {
+            if (wanted == '*' || (wanted == '%' && c != (uint8_t)separator)) {
                 next[i] = true;
             } else if (!is_wild(wanted) && is_same(wanted, c, is_of_inbox && at < inbox.len)) {
                 next[i + 1] = true;

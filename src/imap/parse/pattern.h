@@ -8,6 +8,6 @@
 #include "base/bytes.h"
 
 /* INBOX is matched in any case. Costs no more than the two lengths multiplied, whatever the pattern. */
-bool ph_imap_pattern_matches(struct ph_bytes pattern, struct ph_bytes name);
+bool ph_imap_pattern_matches(struct ph_bytes pattern, struct ph_bytes name, char separator);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "base/mutf7.h"
 #include "base/utf8.h"
+#include "mailbox/acl/other_users.h"
 #include "mailbox/name.h"
 
 void ph_imap_reader_init(struct ph_imap_reader *reader, struct ph_bytes text, struct ph_arena *arena,
@@ -17,6 +18,7 @@ void ph_imap_reader_init(struct ph_imap_reader *reader, struct ph_bytes text, st
         .rest = text,
         .arena = arena,
         .is_utf8 = is_utf8,
+        .separator = PH_MAILBOX_DELIMITER,
         .items_left = PH_IMAP_ITEMS_MAX,
         .depth_left = PH_IMAP_DEPTH_MAX,
     };
@@ -267,6 +269,8 @@ bool ph_imap_mailbox(struct ph_imap_reader *reader, struct ph_bytes *out_name)
     }
     if (ph_bytes_ieq(*out_name, PH_BYTES("INBOX"))) {
         *out_name = PH_BYTES("INBOX");
+    } else {
+        *out_name = ph_other_users_stored(*out_name, reader->separator, reader->arena);
     }
     return true;
 }

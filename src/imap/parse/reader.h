@@ -24,6 +24,7 @@ struct ph_imap_reader {
     struct ph_bytes rest;
     struct ph_arena *arena; /* of what is taken; views may point into the text, too */
     bool is_utf8;           /* names of mailboxes are UTF-8: ENABLE said so */
+    char separator;         /* in names of mailboxes; '.' until the caller sets the store's */
     unsigned items_left;
     unsigned depth_left;
 };
@@ -58,6 +59,7 @@ bool ph_imap_string(struct ph_imap_reader *reader, struct ph_bytes *out_string);
 bool ph_imap_nstring(struct ph_imap_reader *reader, struct ph_bytes *out_string);
 /* The same, or a literal8, which may hold any octets (RFC 5464). */
 bool ph_imap_value(struct ph_imap_reader *reader, struct ph_bytes *out_value);
+/* Returns the name in its stored form (mailbox/name.h). A pattern keeps the client's separator. */
 bool ph_imap_mailbox(struct ph_imap_reader *reader, struct ph_bytes *out_name);
 /* The word NAME, in any case, as a whole. Nothing is taken if another stands there. */
 bool ph_imap_word(struct ph_imap_reader *reader, const char *name);

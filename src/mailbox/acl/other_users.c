@@ -165,3 +165,15 @@ void ph_other_users_to_client(struct ph_bytes stored, char separator, struct ph_
     ph_buf_fini(&user);
     ph_buf_fini(&name);
 }
+
+struct ph_bytes ph_other_users_stored(struct ph_bytes shown, char separator, struct ph_arena *arena)
+{
+    if (separator == PH_MAILBOX_DELIMITER) {
+        return shown;
+    }
+    struct ph_buf name = PH_BUF(SIZE_MAX);
+    ph_other_users_from_client(shown, separator, &name);
+    struct ph_bytes stored = ph_bytes_of(ph_arena_strdup(arena, ph_buf_view(&name)), name.len);
+    ph_buf_fini(&name);
+    return stored;
+}

@@ -31,5 +31,7 @@ void ph_other_users_put(struct ph_buf *out, struct ph_bytes user, struct ph_byte
  */
 void ph_other_users_from_client(struct ph_bytes shown, char separator, struct ph_buf *out);
 void ph_other_users_to_client(struct ph_bytes stored, char separator, struct ph_buf *out);
+/* As ph_other_users_from_client. The result is SHOWN itself or is in ARENA. */
+struct ph_bytes ph_other_users_stored(struct ph_bytes shown, char separator, struct ph_arena *arena);
 
 #endif
