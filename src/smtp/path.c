@@ -209,7 +209,7 @@ static bool take_source_route(struct cursor *c)
     return take(c, ':');
 }
 
-/* Takes what follows a sender's local part. The domain is only recorded, so its labels are not checked. */
+/* Takes what follows a sender's local part. The domain is only recorded, so its labels may be empty or malformed. */
 static bool take_sender_domain(struct cursor *c)
 {
     size_t len = 0;
@@ -217,8 +217,12 @@ static bool take_sender_domain(struct cursor *c)
         if (peek(c) == '[') {
             return put(c, "@", 1) && take_literal(c);
         }
-        while (len < c->in.len && (is_label_byte(c->in.ptr[len]) || c->in.ptr[len] == '.')) {
-            len++;
+        for (size_t label = 0; len < c->in.len && (is_label_byte(c->in.ptr[len]) || c->in.ptr[len] == '.');
+             len++) {
+            label = c->in.ptr[len] == '.' ? 0 : label + 1;
+            if (label > PH_SMTP_LABEL_MAX) {
+                return false;
+            }
         }
     }
     struct ph_bytes domain = ph_bytes_first(c->in, len);

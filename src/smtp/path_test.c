@@ -81,7 +81,6 @@ static void test_common_deviations_are_accepted(void **state)
         {"<a@example.org.>", "a@example.org"},
         {"<a@.example..org>", "a@.example..org"},
         {"<a@-example-.org>", "a@-example-.org"},
-        {"<a@a" L63 ">", "a@a" L63},
         {"< >", ""},
     };
     struct ph_smtp_path path;
@@ -106,6 +105,7 @@ static void test_what_is_no_path(void **state)
         "<alice@example.org",
         "alice@example.org>",
         "SIZE=1",
+        "<alice@a" L63 ".example>",
         "<\"a@b\">",
         "<a@b\r\nX: y>",
         "<" D255 D255 D255 D255 "@b>",

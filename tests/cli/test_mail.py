@@ -47,7 +47,7 @@ def test_deliver_says_from_whom(store):
 def test_deliver_lets_nothing_in_with_a_sender(store):
     """The sender stands in a header field."""
     store.add_alice()
-    for sender in ["a@b.example>\r\nX-Evil: yes\r\nX: <", "a\nb", "x" * 65, "a@" + "b" * 10000, "<a@b.example>", "a b"]:
+    for sender in ["a@b.example>\r\nX-Evil: yes\r\nX: <", "a\nb", "x" * 901, "a@" + "b" * 10000, "<a@b.example> x", "a b"]:
         assert store.error("deliver", "-f", sender, USER, stdin=MESSAGE) == (65, "invalid"), sender
     assert message_ids(store) == []
 

@@ -85,3 +85,25 @@ def test_specials_in_an_encoded_name(show):
     [email], client = show(b"From: =?utf-8?Q?L=C3=B3pez,_Eva_(HR);_a:?= <eva@example.net>, =?x?q?a?=@example.net\r\n\r\n")
     assert email["from"] == [{"name": "López, Eva (HR); a:", "email": "eva@example.net"}, {"name": None, "email": "=?x?q?a?=@example.net"}]
     assert len(fetch(client, 1, b"ENVELOPE")[2]) == 2
+
+
+def test_raw_headers_in_the_declared_charset(show, jmap):
+    def raw(charset, text):
+        return f"Subject: {text}\r\nFrom: {text} <a@example.net>\r\nX-Note: {text}\r\n".encode(charset)
+
+    def typed(charset):
+        return f"Content-Type: text/plain; charset={charset}\r\n\r\nx\r\n".encode()
+
+    texts = ["Яблоко", "Арбуз", "ソ表", "Вишня"]
+    attachment = "Content-Disposition: attachment; filename=Счёт 1.txt\r\n\r\nx".encode("cp1251")
+    emails, client = show(
+        raw("koi8-r", texts[0]) + typed("koi8-r"),
+        mixed(raw("cp1251", texts[1]), typed("windows-1251"), attachment),
+        raw("cp932", texts[2]) + typed("shift_jis"),
+        raw("utf-8", texts[3]) + typed("koi8-r"))
+    for number, (email, text) in enumerate(zip(emails, texts, strict=True), 1):
+        assert (email["subject"], email["from"][0]["name"]) == (text, text)
+        assert fetch(client, number, b"ENVELOPE")[1] == text.encode()
+        assert [search(client, key, text) for key in (b"SUBJECT", b"TEXT", b"HEADER X-Note")] == [[number]] * 3
+        assert jmap.call("Email/query", filter={"subject": text})["ids"] == [email["id"]]
+    assert emails[1]["attachments"][0]["name"] == "Счёт 1.txt"

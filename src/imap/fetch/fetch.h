@@ -154,4 +154,9 @@ int ph_imap_fetch_pump(struct ph_conn *conn, struct ph_imap_session *session,
                        struct ph_imap_fetching *fetching, struct ph_error *err) PH_MUST_USE;
 void ph_imap_fetch_forget_message(struct ph_imap_fetching *fetching);
 
+/* Converts the raw text in *FIELDS of the current message to UTF-8 (mime/raw_text.h), in ARENA. May read the message. */
+int ph_imap_fetch_convert_fields(struct ph_conn *conn, struct ph_imap_session *session,
+                                 struct ph_imap_fetching *fetching, struct ph_arena *arena,
+                                 struct ph_bytes *fields, struct ph_error *err) PH_MUST_USE;
+
 #endif

@@ -7,6 +7,7 @@
 #include "imap/fetch/fetch.h"
 #include "mailbox/email/threads.h"
 #include "mime/preview.h"
+#include "mime/raw_text.h"
 
 static bool covers_all(const struct ph_imap_section *section, uint64_t *out_names)
 {
@@ -120,6 +121,21 @@ static int send_memory(struct ph_imap_fetching *fetching, struct ph_error *err)
     return PH_OK;
 }
 
+int ph_imap_fetch_convert_fields(struct ph_conn *conn, struct ph_imap_session *session,
+                                 struct ph_imap_fetching *fetching, struct ph_arena *arena,
+                                 struct ph_bytes *fields, struct ph_error *err)
+{
+    if (!ph_raw_text_is_in(*fields)) {
+        return PH_OK;
+    }
+    const bool needs_tree = ph_raw_text_needs_structure(*fields, arena);
+    const int result = needs_tree ? ph_imap_fetch_tree(conn, session, fetching, err) : PH_OK;
+    if (result == PH_OK) {
+        *fields = ph_raw_text_fields(*fields, needs_tree ? fetching->tree : NULL, arena);
+    }
+    return result;
+}
+
 static int put_envelope(struct ph_conn *conn, struct ph_imap_session *session,
                         struct ph_imap_fetching *fetching, struct ph_error *err)
 {
@@ -131,19 +147,22 @@ static int put_envelope(struct ph_conn *conn, struct ph_imap_session *session,
         }
         fields = ph_buf_view(&fetching->memory);
     }
-    struct ph_buf *out = ph_conn_out(conn);
-    ph_buf_str(out, "ENVELOPE ");
-    if (fields.len <= AT_ONCE_BYTES) {
-        ph_imap_put_envelope(out, fields, &fetching->arena);
-        return PH_OK;
-    }
     struct ph_arena arena; /* not the message's: one may ask hundreds of times */
     ph_arena_init(&arena, 0);
-    fields = ph_arena_bytes(&arena, fields);
-    ph_buf_clear(&fetching->memory);
-    ph_imap_put_envelope(&fetching->memory, fields, &arena);
+    struct ph_buf *out = ph_conn_out(conn);
+    int result = ph_imap_fetch_convert_fields(conn, session, fetching, &arena, &fields, err);
+    if (result == PH_OK && fields.len <= AT_ONCE_BYTES) {
+        ph_buf_str(out, "ENVELOPE ");
+        ph_imap_put_envelope(out, fields, &fetching->arena);
+    } else if (result == PH_OK) {
+        ph_buf_str(out, "ENVELOPE ");
+        fields = ph_arena_bytes(&arena, fields);
+        ph_buf_clear(&fetching->memory);
+        ph_imap_put_envelope(&fetching->memory, fields, &arena);
+        result = send_memory(fetching, err);
+    }
     ph_arena_fini(&arena);
-    return send_memory(fetching, err);
+    return result;
 }
 
 static int put_structure(struct ph_conn *conn, struct ph_imap_session *session,

@@ -119,6 +119,7 @@ static void decide(struct ph_imap_searching *searching, uint32_t number, enum ph
     searching->is_scanning = false;
     searching->is_scanned = false;
     searching->has_header = false;
+    searching->fields_text = (struct ph_bytes){NULL, 0};
     forget_looks(searching);
     ph_imap_fetch_forget_message(&searching->fetching);
 }
@@ -139,7 +140,26 @@ static int read_header(struct ph_conn *conn, struct ph_imap_session *session,
         fetching->memory = header;
         searching->has_header = true;
         forget_looks(searching);
+        searching->header_text = ph_buf_view(&searching->header);
+        result = ph_imap_fetch_convert_fields(conn, session, fetching, &fetching->arena,
+                                              &searching->header_text, err);
     }
+    return result;
+}
+
+/* Replaces *FIELDS, those of the row, with their UTF-8 form. */
+static int convert_fields(struct ph_conn *conn, struct ph_imap_session *session,
+                          struct ph_imap_searching *searching, struct ph_bytes *fields, unsigned *reads,
+                          struct ph_error *err)
+{
+    struct ph_imap_fetching *fetching = &searching->fetching;
+    if (searching->fields_text.ptr != NULL) {
+        *fields = searching->fields_text;
+        return PH_OK;
+    }
+    const int result = ph_imap_fetch_convert_fields(conn, session, fetching, &fetching->arena, fields, err);
+    *reads += fetching->tree != NULL ? 1 : 0;
+    searching->fields_text = *fields;
     return result;
 }
 
@@ -152,6 +172,11 @@ static int judge_row(struct ph_conn *conn, struct ph_imap_session *session,
     facts.row = row;
     facts.looks = &searching->looks;
     facts.has_fields = row_fields(row, &facts.fields);
+    int converted =
+        facts.has_fields ? convert_fields(conn, session, searching, &facts.fields, reads, err) : PH_OK;
+    if (converted != PH_OK) {
+        return converted;
+    }
     char thread_id[PH_UUID_TEXT_LEN + 1];
     if (searching->needs.thread_id) {
         ph_imap_thread_id(row, thread_id);
@@ -162,7 +187,7 @@ static int judge_row(struct ph_conn *conn, struct ph_imap_session *session,
         searching->truths[row->number - 1] == PH_IMAP_YES ? PH_IMAP_YES : (enum ph_imap_truth)PH_IMAP_UNKNOWN;
     for (;;) {
         facts.has_header = searching->has_header;
-        facts.header = ph_buf_view(&searching->header);
+        facts.header = searching->has_header ? searching->header_text : (struct ph_bytes){NULL, 0};
         facts.found = searching->is_scanned ? searching->scan.found : NULL;
         if (truth == PH_IMAP_UNKNOWN) {
             truth = ph_imap_search_judge(searching->search->key, &facts);

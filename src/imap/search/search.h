@@ -132,6 +132,8 @@ struct ph_imap_searching {
     bool is_scanned;
     bool has_header;
     struct ph_buf header;
+    struct ph_bytes header_text; /* `header` with its raw text in UTF-8 */
+    struct ph_bytes fields_text; /* likewise the row's fields; ptr is NULL until they are converted */
     struct ph_imap_looks looks;
     struct ph_buf answer;
     size_t answered;  /* octets of it that are written */
