@@ -13,6 +13,12 @@ data_dir: /var/lib/posthouse
 # System user that the server switches to when started as root.
 user: posthouse
 
+mailboxes:
+  # Hierarchy separator. It is recorded when the store is created; an existing store keeps its own.
+  separator: "/"
+  # Created and subscribed at each account's first IMAP or JMAP login.
+  defaults: [Drafts, Sent, Junk, Trash, Archive]
+
 listeners:
   # Mail from another mail server on this machine. Postfix needs other settings: see postfix.md in /usr/share/doc/posthouse.
   - {protocol: lmtp, address: "unix:/run/posthouse/lmtp.sock", tls: none, mode: "0660"}

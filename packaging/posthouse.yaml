@@ -17,6 +17,12 @@ user: posthouse
 # format: kv or json. level: debug, info, warning or error. A reload applies a new level.
 log: {format: kv, level: info}
 
+mailboxes:
+  # Hierarchy separator. It is recorded when the store is created; an existing store keeps its own.
+  separator: "/"
+  # Created and subscribed at each account's first IMAP or JMAP login.
+  defaults: [Drafts, Sent, Junk, Trash, Archive]
+
 listeners:
   # Mail from other servers.
   - {protocol: smtp, address: "0.0.0.0:25", tls: starttls}

@@ -18,6 +18,7 @@
 #include "mailbox/uid_policy.h"
 #include "mailbox/user/vacation.h"
 
+struct ph_defaults;
 struct ph_list_cache;
 struct ph_run_cache;
 struct ph_text_index;
@@ -44,8 +45,9 @@ struct ph_mailboxes {
     struct ph_threads *threads; /* of JMAP: which message is in which */
     struct ph_quotas *quotas;
     struct ph_vacations *vacations;
-    struct ph_text_index *texts; /* NULL: there is none */
-    struct ph_history *history;  /* the same */
+    struct ph_text_index *texts;  /* NULL: there is none */
+    struct ph_history *history;   /* the same */
+    struct ph_defaults *defaults; /* NULL: there are no default mailboxes */
     struct ph_node node;
     unsigned news_interval_ms;
     bool shares_with_anyone;

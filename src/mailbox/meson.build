@@ -90,6 +90,7 @@ sources = files(
   'message/summary.c',
   'message/vault.c',
   'tree/adopt.c',
+  'tree/defaults.c',
   'tree/import_listener.c',
   'tree/inbox_prefetch.c',
   'tree/login_reader.c',

@@ -15,6 +15,7 @@
 #include "mailbox/lwt/backend.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/maildrop/list_cache.h"
+#include "mailbox/tree/defaults.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/quotas.h"
 #include "mailbox/view/run_cache.h"
@@ -113,6 +114,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
     if (*mailboxes != NULL) {
         ph_text_index_free(&(*mailboxes)->texts);
         (*mailboxes)->backend->stop(*mailboxes);
+        ph_defaults_free(&(*mailboxes)->defaults);
         ph_feeds_free(&(*mailboxes)->feeds);
         ph_threads_free(&(*mailboxes)->threads);
         ph_vacations_free(&(*mailboxes)->vacations);

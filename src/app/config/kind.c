@@ -4,6 +4,7 @@
 #include <sys/un.h>
 
 #include "dns/endpoint.h"
+#include "mailbox/tree/defaults.h"
 #include "outbound/route/domain.h"
 
 static bool is_hostname(struct ph_bytes text)
@@ -197,6 +198,19 @@ static bool is_contact(struct ph_bytes text)
                              ph_bytes_find(text, ' ') == text.len);
 }
 
+/* The store decides the separator, so a name that is valid with either one passes here. */
+static bool is_folder(struct ph_bytes text)
+{
+    struct ph_arena arena;
+    struct ph_default_mailbox mailbox;
+    struct ph_error err;
+    ph_arena_init(&arena, 0);
+    bool is_valid = ph_default_mailbox_parse(text, '/', &arena, &mailbox, &err) == PH_OK ||
+                    ph_default_mailbox_parse(text, '.', &arena, &mailbox, &err) == PH_OK;
+    ph_arena_fini(&arena);
+    return is_valid;
+}
+
 static const struct {
     bool (*is_valid)(struct ph_bytes text);
     const char *what;
@@ -223,6 +237,8 @@ static const struct {
                                 "a domain such as example.org, .example.org for its subdomains, or \"*\""},
     [PH_CONFIG_KIND_PERCENT] = {is_percent, "a percentage from 1 to 100"},
     [PH_CONFIG_KIND_ORIGIN] = {is_origin, "an origin such as https://webmail.example.org, without a path"},
+    [PH_CONFIG_KIND_FOLDER] =
+        {is_folder, "a mailbox name such as Sent, or a name and a special use such as Gesendet \\Sent"},
     [PH_CONFIG_KIND_CONTACT] = {is_contact, "a URI such as mailto:postmaster@example.org, or \"\""},
 };
 

@@ -40,6 +40,7 @@ enum ph_config_kind {
     PH_CONFIG_KIND_PERCENT,   /* 1 to 100 */
     PH_CONFIG_KIND_ORIGIN,    /* SCHEME://HOST, with an optional port */
     PH_CONFIG_KIND_CONTACT,   /* a mailto: or https: URI, or nothing */
+    PH_CONFIG_KIND_FOLDER,    /* a mailbox name, with an optional special-use attribute */
 };
 
 struct ph_config_section;

@@ -47,6 +47,13 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
             "# System user that the server switches to when started as root.\nuser: " PH_INIT_SERVER_USER
             "\n");
     }
+    ph_buf_str(
+        text,
+        "\nmailboxes:\n"
+        "  # Hierarchy separator. It is recorded when the store is created; an existing store keeps its own.\n"
+        "  separator: \"/\"\n"
+        "  # Created and subscribed at each account's first IMAP or JMAP login.\n"
+        "  defaults: [Drafts, Sent, Junk, Trash, Archive]\n");
     ph_buf_str(text, "\nlisteners:\n");
     for (unsigned i = 0; i < PH_INIT_SERVICE_COUNT; i++) {
         for (size_t at = 0; plan->ports[i] != PH_INIT_NO_PORT && at < plan->address_count; at++) {

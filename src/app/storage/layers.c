@@ -13,8 +13,10 @@
 #include "base/mem.h"
 #include "blob/cassandra/store.h"
 #include "blob/segment/store.h"
+#include "db/separator.h"
 #include "db/sqlite/sqlite.h"
 #include "mailauth/signer.h"
+#include "mailbox/tree/defaults.h"
 #include "queue/queue.h"
 #include "task/check/history_last.h"
 
@@ -267,7 +269,10 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
     };
     int result = ph_mailboxes_new(&options, &layers->mailboxes, err);
     free(text_index);
-    return result;
+    const struct ph_config_mailboxes *folders = &layers->config->root->mailboxes;
+    return result == PH_OK ? ph_defaults_configure(layers->mailboxes, folders->defaults,
+                                                   folders->defaults_count, ph_db_separator(layers->db), err)
+                           : result;
 }
 
 static bool is_sending(const struct ph_layers *layers)

@@ -4,6 +4,7 @@
 #include "mailbox/acl/shares.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
+#include "mailbox/tree/defaults.h"
 #include "store/mailbox/annotation.h"
 #include "store/mailbox/subscription.h"
 
@@ -15,15 +16,23 @@ struct reading {
     struct ph_bytes user;
     const struct ph_mailbox_row *inbox;
     struct ph_shares_reading *shares; /* NULL: they are known */
+    struct ph_mailboxes *mailboxes;
+    size_t markers_missing; /* of default mailboxes */
+    bool needs_defaults;
 };
 
 static int take_use(const struct ph_annotation *entry, void *ctx)
 {
-    const struct reading *reading = ctx;
+    struct reading *reading = ctx;
     struct ph_uuid mailbox;
     uint32_t order;
     if (ph_uses_take_order(entry, &mailbox, &order)) {
-        reading->reader->order(reading->reader->ctx, &mailbox, order);
+        /* Markers sort first. If one is missing, everything is read again. */
+        if (reading->markers_missing == 0) {
+            reading->reader->order(reading->reader->ctx, &mailbox, order);
+        }
+    } else if (reading->markers_missing > 0 && ph_defaults_is_marker(reading->mailboxes, entry->key)) {
+        reading->markers_missing--;
     } else {
         ph_uses_take(entry, reading->uses);
     }
@@ -42,8 +51,14 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     struct reading *reading = ctx;
     const struct ph_overview_reader *reader = reading->reader;
     int result = PH_OK;
+    if (reading->needs_defaults && index < READS) {
+        return PH_OK;
+    }
     switch (index) {
-    case USES: return ph_store_annotation_take(rows, PH_BYTES("/"), take_use, reading, err);
+    case USES:
+        result = ph_store_annotation_take(rows, PH_BYTES("/"), take_use, reading, err);
+        reading->needs_defaults = reading->markers_missing > 0;
+        return result;
     case MAILBOXES: {
         const struct ph_mailbox inbox = {reading->inbox->id, reading->user, reading->inbox->name,
                                          reading->inbox->uid_validity};
@@ -56,12 +71,14 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     }
 }
 
-int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                     const struct ph_overview_reader *reader, struct ph_uses *out_uses, struct ph_error *err)
+/* Returns 1, without having called READER, if fewer than DEFAULTS default mailboxes have been applied. */
+static int read_once(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                     const struct ph_overview_reader *reader, size_t defaults, struct ph_uses *out_uses,
+                     struct ph_error *err)
 {
     struct ph_mailbox_row inbox;
     bool exists = false;
-    struct reading reading = {reader, out_uses, access->user, &inbox, NULL};
+    struct reading reading = {reader, out_uses, access->user, &inbox, NULL, mailboxes, defaults, false};
     struct ph_uuid uses = ph_uses_id(access->user);
     const struct ph_value of_uses[] = {ph_uuid_value(&uses), ph_text(PH_BYTES("/"))};
     const struct ph_value of_user[] = {ph_text(access->user)};
@@ -78,5 +95,17 @@ int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     reading.shares = ph_shares_begin(mailboxes, access->user, reads + READS);
     result = ph_db_query_each(mailboxes->db, reads, READS + (reading.shares == NULL ? 0 : PH_SHARES_READS),
                               NULL, take, &reading, err);
-    return ph_shares_end(&reading.shares, result, err);
+    result = ph_shares_end(&reading.shares, result, err);
+    return result == PH_OK && reading.needs_defaults ? 1 : result;
+}
+
+int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                     const struct ph_overview_reader *reader, struct ph_uses *out_uses, struct ph_error *err)
+{
+    int result = read_once(mailboxes, access, reader, ph_defaults_count(mailboxes), out_uses, err);
+    if (result == 1) {
+        ph_defaults_apply(mailboxes, access->user);
+        result = read_once(mailboxes, access, reader, 0, out_uses, err);
+    }
+    return result;
 }

@@ -18,7 +18,7 @@ struct ph_overview_reader {
     void *ctx;
 };
 
-/* OUT_USES: as ph_uses_read. */
+/* OUT_USES: as ph_uses_read. Creates the default mailboxes first if that is due (mailbox/tree/defaults.h). */
 int ph_overview_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                      const struct ph_overview_reader *reader, struct ph_uses *out_uses,
                      struct ph_error *err) PH_MUST_USE;

@@ -127,7 +127,7 @@ static unsigned given_to(const struct ph_uses *uses, const struct ph_uuid *mailb
 }
 
 /* A mailbox that is gone has no use any more. */
-static bool is_settled(const struct ph_uses *uses, unsigned use)
+bool ph_uses_is_settled(const struct ph_uses *uses, unsigned use)
 {
     static const struct ph_uuid nobody = {{0}};
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
@@ -145,7 +145,7 @@ unsigned ph_uses_of(const struct ph_uses *uses, const struct ph_uuid *mailbox)
     unsigned guessed = 0; /* for the names before */
     for (unsigned i = 0; found == 0 && i < PH_USE_NAMES; i++) {
         unsigned use = names_known[i].use;
-        if (!uses->named[i].exists || (guessed & use) != 0 || is_settled(uses, use) ||
+        if (!uses->named[i].exists || (guessed & use) != 0 || ph_uses_is_settled(uses, use) ||
             given_to(uses, &uses->named[i].id) != 0) {
             continue;
         }
@@ -215,6 +215,19 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
         }
     }
     return PH_OK;
+}
+
+void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan)
+{
+    struct ph_uuid id = ph_uses_id(user);
+    char text[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(mailbox, text);
+    for (unsigned i = 0; i < PH_USE_COUNT; i++) {
+        if (uses_known[i].use == use) {
+            const struct ph_annotation given = {ph_bytes_str(uses_known[i].key), ph_bytes_str(text)};
+            ph_store_annotation_put(plan, &id, &given);
+        }
+    }
 }
 
 /* ---- Order: "/order/" and the mailbox's id -> a number ---- */

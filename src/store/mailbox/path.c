@@ -169,6 +169,13 @@ void ph_store_mailbox_add(struct ph_plan *plan, const struct ph_mailbox_row *row
     add(plan, PH_STMT_MAILBOX_PATH_INSERT, row, if_exists);
 }
 
+void ph_store_mailbox_put(struct ph_plan *plan, const struct ph_mailbox_row *row)
+{
+    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_MAILBOX_PATH_PUT, ph_text(row->user), ph_text(row->name),
+                ph_uuid_value(&row->id), ph_i64(row->uid_validity));
+    ph_store_mailbox_set_by_id(plan, row);
+}
+
 void ph_store_mailbox_keep(struct ph_plan *plan, const struct ph_mailbox_row *row)
 {
     add(plan, PH_STMT_MAILBOX_PATH_KEEP, row, PH_EBUSY);

@@ -41,6 +41,8 @@ int ph_store_mailbox_by_id_take(struct ph_rows *rows, struct ph_arena *arena, st
 
 /* IF_EXISTS: 0, or the class with which the plan fails where the name is taken; with 0 the row that is there stays. */
 void ph_store_mailbox_add(struct ph_plan *plan, const struct ph_mailbox_row *row, int if_exists);
+/* Writes ROW unconditionally, for a mailbox that every node would create with the same values. Cassandra only. */
+void ph_store_mailbox_put(struct ph_plan *plan, const struct ph_mailbox_row *row);
 /* ROW as it was read, or is made: the mailbox has a name when the plan is done, even if it was deleted or renamed since; the
  * plan fails with PH_EBUSY where another mailbox has the name by now. Only of a store that is local. */
 void ph_store_mailbox_keep(struct ph_plan *plan, const struct ph_mailbox_row *row);

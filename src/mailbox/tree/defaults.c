@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * An applied default leaves a marker, "/default/NAME", among the user's special uses (mailbox/tree/uses.h). JMAP reads that
+ * partition anyway, and it is removed with the user. Markers are written last, so an interrupted attempt is repeated.
+ */
+#include "mailbox/tree/defaults.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/name.h"
+#include "mailbox/news.h"
+#include "mailbox/tree/uid_validity.h"
+#include "mailbox/tree/uses.h"
+#include "store/account/created.h"
+#include "store/mailbox/annotation.h"
+#include "store/mailbox/subscription.h"
+
+#define MARKER "/default/"
+
+enum { ATTEMPTS_MAX = 3, CLUSTER_UID_VALIDITY_MAX = 1000000000 };
+
+struct ph_defaults {
+    struct ph_arena arena;
+    struct ph_default_mailbox *items; /* INBOX first; no name and no use appears twice */
+    size_t count;
+};
+
+/* ---- The list ---- */
+
+/* Names other than those of the attributes themselves. */
+static const struct {
+    const char *name;
+    unsigned use;
+} common_names[] = {
+    {"Archives", PH_USE_ARCHIVE},   {"Spam", PH_USE_JUNK},           {"Junk Email", PH_USE_JUNK},
+    {"Junk E-mail", PH_USE_JUNK},   {"Sent Items", PH_USE_SENT},     {"Sent Mail", PH_USE_SENT},
+    {"Sent Messages", PH_USE_SENT}, {"Deleted Items", PH_USE_TRASH}, {"Deleted Messages", PH_USE_TRASH},
+};
+
+static unsigned implied_use(struct ph_bytes name)
+{
+    if (ph_bytes_starts(name, PH_BYTES("INBOX."))) {
+        name = ph_bytes_from(name, sizeof "INBOX." - 1);
+    }
+    for (size_t i = 0; i < sizeof common_names / sizeof common_names[0]; i++) {
+        if (ph_bytes_ieq(name, ph_bytes_str(common_names[i].name))) {
+            return common_names[i].use;
+        }
+    }
+    unsigned use = ph_use_find(name);
+    return ph_uses_are_possible(use) ? use : 0;
+}
+
+int ph_default_mailbox_parse(struct ph_bytes text, char separator, struct ph_arena *arena,
+                             struct ph_default_mailbox *out_mailbox, struct ph_error *err)
+{
+    unsigned use = 0;
+    size_t backslash = ph_bytes_find(text, '\\');
+    if (backslash < text.len && (backslash == 0 || text.ptr[backslash - 1] == ' ')) {
+        use = ph_use_find(ph_bytes_from(text, backslash + 1));
+        if (use == 0 || !ph_uses_are_possible(use)) {
+            return ph_fail(err, PH_EINVALID, "this special-use attribute is not supported");
+        }
+        text = ph_bytes_first(text, backslash);
+        while (text.len > 0 && text.ptr[text.len - 1] == ' ') {
+            text.len--;
+        }
+    }
+    /* The limit only has to exceed that of a name: a longer text is refused either way. */
+    struct ph_buf stored = PH_BUF((size_t)16 * PH_MAILBOX_NAME_MAX);
+    ph_mailbox_name_parse(
+        ph_bytes_first(text, text.len > PH_MAILBOX_NAME_MAX * 4 ? PH_MAILBOX_NAME_MAX * 4 : text.len),
+        separator, &stored);
+    int result = ph_mailbox_name_canonical(ph_buf_view(&stored), arena, &out_mailbox->name, err);
+    ph_buf_fini(&stored);
+    result = result == PH_OK ? ph_mailbox_name_check_new(out_mailbox->name, err) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    if (use != 0 && ph_mailbox_name_is_inbox(out_mailbox->name)) {
+        return ph_fail(err, PH_EINVALID, "INBOX cannot have a special-use attribute");
+    }
+    out_mailbox->use = use != 0 ? use : implied_use(out_mailbox->name);
+    return PH_OK;
+}
+
+/* Returns the count if NAME is not in the list. */
+static size_t index_of(const struct ph_defaults *defaults, struct ph_bytes name)
+{
+    size_t i = 0;
+    while (i < defaults->count && !ph_bytes_eq(defaults->items[i].name, name)) {
+        i++;
+    }
+    return i;
+}
+
+int ph_defaults_configure(struct ph_mailboxes *mailboxes, char *const *entries, size_t count, char separator,
+                          struct ph_error *err)
+{
+    if (count == 0) {
+        return PH_OK;
+    }
+    struct ph_defaults *defaults = ph_zalloc(sizeof *defaults);
+    ph_arena_init(&defaults->arena, 0);
+    defaults->items = ph_arena_alloc(&defaults->arena, (count + 1) * sizeof *defaults->items);
+    defaults->items[defaults->count++] = (struct ph_default_mailbox){PH_BYTES("INBOX"), 0};
+    unsigned taken = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct ph_default_mailbox item = {0};
+        struct ph_error cause = {0};
+        if (ph_default_mailbox_parse(ph_bytes_str(entries[i]), separator, &defaults->arena, &item, &cause) !=
+            PH_OK) {
+            ph_defaults_free(&defaults);
+            return ph_fail(err, PH_EINVALID,
+                           "mailboxes.defaults: \"%.60s\" with the store's separator '%c': %.120s",
+                           entries[i], separator, cause.text);
+        }
+        if (index_of(defaults, item.name) == defaults->count) {
+            item.use &= ~taken;
+            taken |= item.use;
+            defaults->items[defaults->count++] = item;
+        }
+    }
+    mailboxes->defaults = defaults;
+    return PH_OK;
+}
+
+void ph_defaults_free(struct ph_defaults **defaults)
+{
+    if (*defaults != NULL) {
+        ph_arena_fini(&(*defaults)->arena);
+        free(*defaults);
+        *defaults = NULL;
+    }
+}
+
+size_t ph_defaults_count(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->defaults == NULL ? 0 : mailboxes->defaults->count;
+}
+
+static size_t index_of_marker(const struct ph_defaults *defaults, struct ph_bytes key)
+{
+    return ph_bytes_starts(key, PH_BYTES(MARKER)) ? index_of(defaults, ph_bytes_from(key, sizeof MARKER - 1))
+                                                  : defaults->count;
+}
+
+bool ph_defaults_is_marker(const struct ph_mailboxes *mailboxes, struct ph_bytes key)
+{
+    const struct ph_defaults *defaults = mailboxes->defaults;
+    return defaults != NULL && index_of_marker(defaults, key) < defaults->count;
+}
+
+/* ---- Reading an account ---- */
+
+struct account {
+    struct ph_mailboxes *mailboxes;
+    const struct ph_defaults *defaults;
+    struct ph_bytes user;
+    struct ph_arena arena;
+    struct ph_plan plan;
+    bool *is_applied; /* for each default */
+    size_t applied_count;
+    struct ph_uses uses;
+    struct ph_mailbox *existing;
+    size_t existing_count;
+    size_t existing_capacity;
+    uint32_t uid_validity; /* of new mailboxes in a cluster */
+};
+
+static int take_entry(const struct ph_annotation *entry, void *ctx)
+{
+    struct account *account = ctx;
+    size_t index = index_of_marker(account->defaults, entry->key);
+    if (index < account->defaults->count) {
+        account->is_applied[index] = true;
+        account->applied_count++;
+    } else {
+        ph_uses_take(entry, &account->uses);
+    }
+    return 0;
+}
+
+static int take_mailbox(const struct ph_mailbox_row *row, void *ctx)
+{
+    struct account *account = ctx;
+    if (account->existing_count == account->existing_capacity) {
+        account->existing_capacity = account->existing_capacity * 2 + 16;
+        account->existing =
+            ph_realloc(account->existing, account->existing_capacity * sizeof *account->existing);
+    }
+    struct ph_mailbox *mailbox = &account->existing[account->existing_count++];
+    *mailbox = (struct ph_mailbox){row->id, account->user, ph_arena_bytes(&account->arena, row->name),
+                                   row->uid_validity};
+    ph_uses_see(&account->uses, mailbox);
+    return 0;
+}
+
+/* Derives the UIDVALIDITY from the account's creation time, on which all nodes agree and which differs for a later account
+ * of the same name. It is below every value that the clock gives, so a mailbox created again later gets a higher one. */
+static int read_uid_validity(struct account *account, struct ph_error *err)
+{
+    int64_t created_us = 0;
+    int result = ph_store_user_created(account->mailboxes->db, account->user, &created_us, err);
+    account->uid_validity = (uint32_t)((uint64_t)created_us % CLUSTER_UID_VALIDITY_MAX) + 1;
+    return result;
+}
+
+/* ---- Applying ---- */
+
+static void subscribe(struct account *account, struct ph_bytes name)
+{
+    ph_store_subscription_add(&account->plan, account->user, name);
+    ph_news_named(account->mailboxes, &account->plan, account->user,
+                  &(struct ph_feed_name){PH_FEED_SUBSCRIPTION, name, {0}});
+}
+
+/* Where the name's usual id is taken, ph_mailbox_choose_id makes a TimeUUID, on which two nodes would not agree. */
+static int choose_id(struct account *account, struct ph_mailbox_row *row, struct ph_error *err)
+{
+    const struct ph_uuid usual = row->id;
+    int result = ph_mailbox_choose_id(account->mailboxes, row, err);
+    if (result == PH_OK && !ph_uuid_eq(&usual, &row->id)) {
+        row->id = ph_uuid_from_name(PH_BYTES("#default"), row->user, row->name);
+        result = ph_mailbox_choose_id(account->mailboxes, row, err);
+    }
+    return result;
+}
+
+static int create(struct account *account, struct ph_bytes name, struct ph_uuid *out_id, struct ph_error *err)
+{
+    struct ph_mailbox_row row;
+    ph_mailbox_row_new(account->mailboxes, account->user, name, &row);
+    int result = choose_id(account, &row, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (account->mailboxes->caps.has_transactions) {
+        ph_uid_validity_give(account->mailboxes, &row, &account->plan);
+        ph_store_mailbox_add(&account->plan, &row, PH_ECONFLICT);
+    } else {
+        row.uid_validity = account->uid_validity;
+        ph_store_mailbox_put(&account->plan, &row);
+    }
+    ph_news_named(account->mailboxes, &account->plan, account->user,
+                  &(struct ph_feed_name){PH_FEED_CREATED, name, {0}});
+    *out_id = row.id;
+    return PH_OK;
+}
+
+static int apply_one(struct account *account, const struct ph_default_mailbox *wanted, struct ph_error *err)
+{
+    const struct ph_mailbox *named = NULL;
+    const struct ph_mailbox *holder = NULL;
+    for (size_t i = 0; i < account->existing_count; i++) {
+        const struct ph_mailbox *mailbox = &account->existing[i];
+        named = ph_bytes_eq(mailbox->name, wanted->name) ? mailbox : named;
+        holder = (ph_uses_of(&account->uses, &mailbox->id) & wanted->use) != 0 ? mailbox : holder;
+    }
+    if (holder != NULL) {
+        /* The use may only be inferred from the name. Storing it lets it survive a rename. */
+        ph_uses_put(account->user, wanted->use, &holder->id, &account->plan);
+        subscribe(account, holder->name);
+        if (named != NULL && named != holder) {
+            subscribe(account, named->name);
+        }
+        return PH_OK;
+    }
+    struct ph_uuid id = named != NULL ? named->id : (struct ph_uuid){{0}};
+    int result = PH_OK;
+    if (named == NULL && !ph_mailbox_name_is_inbox(wanted->name)) {
+        result = create(account, wanted->name, &id, err);
+    }
+    bool has_other_use = named != NULL && ph_uses_of(&account->uses, &id) != 0;
+    if (wanted->use != 0 && !has_other_use && !ph_uses_is_settled(&account->uses, wanted->use)) {
+        ph_uses_put(account->user, wanted->use, &id, &account->plan);
+    }
+    subscribe(account, wanted->name);
+    return result;
+}
+
+static void add_markers(struct account *account)
+{
+    const struct ph_uuid id = ph_uses_id(account->user);
+    for (size_t i = 0; i < account->defaults->count; i++) {
+        if (!account->is_applied[i]) {
+            struct ph_bytes name = account->defaults->items[i].name;
+            char *key =
+                ph_arena_printf(&account->arena, MARKER "%.*s", (int)name.len, (const char *)name.ptr);
+            ph_store_annotation_put(&account->plan, &id,
+                                    &(struct ph_annotation){ph_bytes_str(key), PH_BYTES("1")});
+        }
+    }
+}
+
+static int apply_missing(struct account *account, struct ph_error *err)
+{
+    struct ph_db *db = account->mailboxes->db;
+    const bool is_atomic = account->mailboxes->caps.has_transactions;
+    int result = ph_store_mailbox_list(db, account->user, take_mailbox, account, err);
+    if (result == PH_OK && !is_atomic) {
+        result = read_uid_validity(account, err);
+    }
+    ph_plan_init(&account->plan, &account->arena);
+    for (size_t i = 0; result == PH_OK && i < account->defaults->count; i++) {
+        result = account->is_applied[i] ? PH_OK : apply_one(account, &account->defaults->items[i], err);
+    }
+    if (result == PH_OK && !is_atomic) {
+        result = ph_db_apply(db, &account->plan, err);
+        ph_plan_init(&account->plan, &account->arena);
+    }
+    if (result == PH_OK) {
+        add_markers(account);
+        result = ph_db_apply(db, &account->plan, err);
+    }
+    return result;
+}
+
+/* PH_ECONFLICT: another session or a delivery created one of the mailboxes first. */
+static int attempt(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+{
+    const size_t count = mailboxes->defaults->count;
+    const struct ph_uuid id = ph_uses_id(user);
+    struct account account = {.mailboxes = mailboxes, .defaults = mailboxes->defaults, .user = user};
+    ph_arena_init(&account.arena, 0);
+    account.is_applied = ph_zalloc(count * sizeof *account.is_applied);
+    int result = ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_entry, &account, err);
+    if (result == PH_OK && account.applied_count < count) {
+        result = apply_missing(&account, err);
+    }
+    free(account.is_applied);
+    free(account.existing);
+    ph_arena_fini(&account.arena);
+    return result;
+}
+
+void ph_defaults_apply(struct ph_mailboxes *mailboxes, struct ph_bytes user)
+{
+    if (mailboxes->defaults == NULL) {
+        return;
+    }
+    struct ph_error err = {0};
+    int result = PH_ECONFLICT;
+    for (unsigned i = 0; result == PH_ECONFLICT && i < ATTEMPTS_MAX; i++) {
+        result = attempt(mailboxes, user, &err);
+    }
+    if (result != PH_OK) {
+        struct ph_log_line line;
+        ph_log_begin(&line, mailboxes->log, PH_LOG_WARNING, "default-mailboxes-failed");
+        ph_log_bytes(&line, "user", user);
+        ph_log_error(&line, &err);
+        ph_log_end(&line);
+    }
+}

@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`mailboxes.defaults` on SQLite."""
+
+import subprocess
+
+import pytest
+import yaml
+
+from conftest import PASSWORD, Store
+from support import defaults
+from support.account import Account
+from support.defaults import DEFAULTS, LISTENERS, NEW_ACCOUNT, folders, folders_at_login, imap_of, jmap_folders
+from support.metrics import metrics_of
+from support.posthouse import BINARY, ROOT
+
+
+@pytest.fixture(scope="module")
+def shared():
+    with Store({"mailboxes": {"defaults": DEFAULTS}}, listeners=LISTENERS) as server:
+        server.domain_add("example.org")
+        yield server
+
+
+def add_account(server, name):
+    server.user_add(f"{name}@example.org", PASSWORD)
+    return Account(server, f"{name}@example.org", PASSWORD)
+
+
+def restart_with(server, names):
+    server.config["mailboxes"]["defaults"] = names
+    server.write_config()
+    server.restart()
+
+
+def test_the_first_jmap_request_sees_them_and_the_command_line_agrees(shared):
+    account = add_account(shared, "jmap")
+    defaults.check_first_jmap_request(account)
+    assert {one["name"] for one in shared.json("mailbox", "list", account.user)} == set(NEW_ACCOUNT)
+    assert folders_at_login(account) == NEW_ACCOUNT
+
+
+@pytest.mark.tsan
+def test_concurrent_first_logins_agree(shared):
+    defaults.check_concurrent_first_logins(add_account(shared, "many"), [shared] * 4)
+    assert shared.events("default-mailboxes-failed") == []
+
+
+def test_changes_by_the_user_stay(shared):
+    defaults.check_changes_by_the_user_stay(add_account(shared, "tidy"))
+
+
+def test_a_later_account_of_the_same_name_starts_over(shared):
+    defaults.check_a_later_account_of_the_same_name_starts_over(add_account(shared, "again"))
+
+
+def test_delivery_creates_nothing_and_a_later_login_costs_one_read(shared):
+    def lists():
+        counts = metrics_of(shared).by("posthouse_statements_total", "statement", result="ok")
+        return [sum(count for name, count in counts.items() if name.lower().startswith(start)) for start in ("annotation", "subscription")]
+
+    account = add_account(shared, "costs")
+    before = lists()
+    account.deliver(b"Subject: tea\r\n\r\n")
+    assert lists() == before
+    assert [one["name"] for one in shared.json("mailbox", "list", account.user)] == ["INBOX"]
+    assert folders_at_login(account) == NEW_ACCOUNT
+    annotations, subscriptions = lists()
+    with imap_of(account):
+        assert lists() == [annotations + 1, subscriptions]
+
+
+@pytest.mark.asan
+def test_existing_accounts_and_a_changed_list():
+    with Store({"mailboxes": {"separator": "/"}}, listeners=LISTENERS) as server:
+        server.domain_add("example.org")
+        account = add_account(server, "old")
+        with imap_of(account) as imap:
+            assert folders(imap) == {"INBOX": set()}
+            for command in (rb"CREATE Gesendet (USE (\Sent))", b"CREATE Spam", b"CREATE Archive", b"RENAME Archive Old", b"CREATE Trash"):
+                imap.command(command)
+            imap.command(b"APPEND Trash {14+}\r\nSubject: a\r\n\r\n")
+            trash = imap.command(b"STATUS Trash (MESSAGES UIDVALIDITY MAILBOXID)")
+
+        restart_with(server, DEFAULTS)
+        roles = {"Gesendet": "Sent", "Spam": "Junk", "Trash": "Trash", "Drafts": "Drafts", "Archive": "Archive"}
+        wanted = {"INBOX": {"Subscribed"}, "Old": set(), **{name: {"Subscribed", role} for name, role in roles.items()}}
+        with imap_of(account) as imap:
+            assert folders(imap) == wanted
+            assert imap.command(b"STATUS Trash (MESSAGES UIDVALIDITY MAILBOXID)") == trash
+        assert len({one["id"] for one in server.json("mailbox", "list", account.user)}) == len(wanted)
+
+        restart_with(server, ["inbox", "Sent Items", r"Papierkorb \Trash", "Trash", "Acme Inc.", "Acme Inc.", "Acme Inc./Drafts"])
+        added = {"Acme Inc.": {"Subscribed"}, "Acme Inc./Drafts": {"Subscribed"}}
+        assert jmap_folders(account)["Acme Inc."] == (None, True)
+        assert folders_at_login(account) == {**wanted, **added}
+        assert folders_at_login(add_account(server, "new")) == {
+            "INBOX": {"Subscribed"}, "Sent Items": {"Subscribed", "Sent"}, "Papierkorb": {"Subscribed", "Trash"},
+            "Trash": {"Subscribed"}, **added}  # fmt: skip
+
+
+@pytest.mark.parametrize("name", ["", "a\tb", "x" * 5000, r"Sent \Snet", r"Everything \All", r"INBOX \Sent", r"\Sent"], ids=range(7))
+def test_a_bad_entry_is_a_configuration_error(name):
+    server = Store({"mailboxes": {"defaults": [name]}})
+    try:
+        result = server.cli("check-config", check=False)
+        assert result.returncode == 78 and b"mailboxes.defaults" in result.stderr + result.stdout
+    finally:
+        server.remove()
+
+
+def test_init_and_the_packaged_configurations_set_both_keys(tmp_path):
+    written = tmp_path / "posthouse.yaml"
+    subprocess.run([BINARY, "--config", written, "init", "--hostname", "mx.example.org", "--data-dir", tmp_path / "data"],
+                   stdin=subprocess.DEVNULL, capture_output=True, check=True)  # fmt: skip
+    for path in (written, ROOT / "debian/posthouse.yaml", ROOT / "packaging/posthouse.yaml"):
+        assert yaml.safe_load(path.read_text())["mailboxes"] == {"separator": "/", "defaults": DEFAULTS}
