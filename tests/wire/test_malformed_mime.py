@@ -40,7 +40,8 @@ def text_of(email):
 
 
 def mixed(header, *parts):
-    return header + b"Content-Type: multipart/mixed; boundary=x\r\n\r\n" + b"".join(b"--x\r\n%s\r\n" % part for part in parts) + b"--x--\r\n"
+    body = b"".join(b"--x\r\n%s\r\n" % part for part in parts) + b"--x--\r\n"
+    return header + b"Content-Type: multipart/mixed; boundary=x\r\n\r\n" + body
 
 
 def test_noise_in_the_transfer_encoding(show):
