@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """`mailboxes.defaults` on Cassandra: no conditional write, and the same result from every server."""
 
+import json
+
 import pytest
 from one_node import DOMAIN
 from test_budgets import Costs
@@ -17,8 +19,7 @@ def add_account(server, name):
 
 
 @pytest.mark.parametrize("kind", [
-    "deferred own", "lwt shared",
-    pytest.param("lwt own", marks=pytest.mark.long), pytest.param("lwt-free own", marks=pytest.mark.long)])  # fmt: skip
+    "deferred own", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("lwt own", "lwt shared", "lwt-free own"))])  # fmt: skip
 def test_default_mailboxes(make_keyspace, session, kind):
     profile, owner = kind.split()
     settings = {**make_keyspace(profile=profile, shared_with_james=owner == "shared"), "mailboxes": {"defaults": defaults.DEFAULTS}}
@@ -29,7 +30,9 @@ def test_default_mailboxes(make_keyspace, session, kind):
         account = add_account(server, "first")
         with Costs(server).of() as cost:
             defaults.check_first_jmap_request(account)
-        assert cost.conditional == 0, cost.names
+        statements = json.loads(server.cli("--json", "schema", "statements").stdout)
+        assert not [one["name"] for one in statements if one["role"] == "CONDITIONAL" and one["statement"] in cost.names]
+        assert cost.conditional == 0 or profile == "lwt", cost.names  # in lwt, SERIAL reads count too
         if not has_imap:
             return
 

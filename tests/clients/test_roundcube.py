@@ -42,7 +42,7 @@ for subject, button in (("Old offer", "delete"), ("Receipt", "archive")):
     expect(page.frame_locator("#messagecontframe").locator("h2.subject")).to_contain_text(subject)
     idle()
     page.locator(f"#toolbar-menu a.{button}").click()
-    expect(row(subject)).to_have_count(0)
+    expect(row(subject)).to_be_hidden()
     idle()
 
 page.goto(f"{address}?_task=settings&_action=folders")
@@ -71,7 +71,7 @@ def test_a_new_account_reads_replies_drafts_deletes_and_files(make_server, make_
     account, friend = make_account(on=server), make_account(on=server)
     account.deliver(*(letter(friend.user, subject, "Grüße from the kitchen") for subject in ("Tea at five", "Old offer", "Receipt")))
 
-    with Roundcube(server, tmp_path, plugins=["archive"], settings={"archive_mbox": "Archive"}) as roundcube:
+    with Roundcube(server, tmp_path, plugins=["archive"], settings={"archive_mbox": "Archive", "display_next": False}) as roundcube:
         seen = roundcube.browse(account, STEPS)
         assert roundcube.errors() == []
 

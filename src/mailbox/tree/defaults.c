@@ -108,7 +108,7 @@ int ph_defaults_configure(struct ph_mailboxes *mailboxes, char *const *entries, 
     defaults->items[defaults->count++] = (struct ph_default_mailbox){PH_BYTES("INBOX"), 0};
     unsigned taken = 0;
     for (size_t i = 0; i < count; i++) {
-        struct ph_default_mailbox item = {0};
+        struct ph_default_mailbox item = {PH_BYTES(""), 0};
         struct ph_error cause = {0};
         if (ph_default_mailbox_parse(ph_bytes_str(entries[i]), separator, &defaults->arena, &item, &cause) !=
             PH_OK) {
