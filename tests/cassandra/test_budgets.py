@@ -31,11 +31,13 @@ QUIT_ROUNDS = {"lwt-free": 8, "deferred": 10, "lwt": 11}
 
 def figures(server):
     status = json.loads(server.cli("--json", "status").stdout)
+    # The task runner polls on a timer, with one statement in one round. That is no cost of a request.
+    polls = status["statements"].pop("TASK_LIST", {"count": 0})["count"]
     statements = status["statements"].values()
     return types.SimpleNamespace(
         names={name: one["count"] for name, one in status["statements"].items()},
         count=sum(one["count"] for one in statements),
-        conditional=sum(one["conditional"] for one in statements), rounds=status["rounds"])  # fmt: skip
+        conditional=sum(one["conditional"] for one in statements), rounds=status["rounds"] - polls)  # fmt: skip
 
 
 def paxos_rows(session, keyspace):

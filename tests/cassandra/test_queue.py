@@ -102,8 +102,10 @@ class Site:
         return {str(row.id) for row in self.execute("SELECT DISTINCT id FROM {}.outboundmessage")}
 
     def paxos_rows(self):
+        """Returns the keyspace's Paxos state. It outlasts TRUNCATE, so it may include rounds of earlier tests."""
         tables = {row.id for row in self.execute("SELECT id FROM system_schema.tables WHERE keyspace_name = '{}'")}
-        return sum(row.cf_id in tables for row in self.execute("SELECT cf_id FROM system.paxos"))
+        rows = self.execute("SELECT cf_id, row_key, in_progress_ballot FROM system.paxos")
+        return {tuple(row) for row in rows if row.cf_id in tables}
 
 
 @pytest.fixture(scope="module")
@@ -134,6 +136,7 @@ def make_site(kept_keyspaces, session):
 
 @pytest.mark.asan
 def test_another_server_sends_the_mail_of_a_killed_one(site):
+    earlier_rounds = site.paxos_rows()
     first = site.server("first").start()
     send(first, "sent")
     until(lambda: not queued(first))
@@ -150,7 +153,7 @@ def test_another_server_sends_the_mail_of_a_killed_one(site):
         subject = message.parsed["Subject"]
         assert message.data.split(b"\r\n\r\n", 1)[1] == letter(subject, sizes.get(subject, 0)).split(b"\r\n\r\n", 1)[1]
     until(lambda: not site.stored_ids())
-    assert site.paxos_rows() == 0
+    assert site.paxos_rows() <= earlier_rounds
 
 
 @pytest.mark.tsan

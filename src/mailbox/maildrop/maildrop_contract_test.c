@@ -352,13 +352,22 @@ static void messages_in_a_row_cost_few_statements(void **state)
     struct ph_uuid ids[COUNT];
     bool is_local = ph_db_traits(mail->store.db)->is_local;
     deliver_numbered(mail, COUNT, ids);
+    /* The table of recent places keeps one message per hash value. Two of these ids collide in 1 run of 350,
+     * and the displaced message is then looked up with two statements. */
+    uint64_t displaced = 0;
+    for (unsigned i = 0; is_local && i < COUNT; i++) {
+        struct ph_blob_note header;
+        struct ph_blob_note body;
+        displaced += ph_blob_find_recent(mail->blobs, &ids[i], &header, &body) ? 0 : 1;
+    }
+    assert_in_range(displaced, 0, 3);
     struct ph_maildrop *drop = open_drop(mail, ALICE);
     struct ph_test_cost before = ph_test_cost(mail->store.db);
     for (unsigned i = COUNT; i > 0; i--) {
         assert_reads(drop, i - 1);
     }
     struct ph_test_cost after = ph_test_cost(mail->store.db);
-    assert_true(!is_local || after.reads == before.reads);
+    assert_true(!is_local || after.reads - before.reads == 2 * displaced);
     ph_maildrop_close(&drop);
     ph_test_mail_restart(mail);
     drop = open_drop(mail, ALICE);
