@@ -50,9 +50,9 @@ static int send_batch(const struct ph_account_import *import, const char *operat
 {
     json_t *name = json_stringn((const char *)folder->mailbox.ptr, folder->mailbox.len);
     json_t *arguments =
-        json_pack("{s:s, s:o, s:I, s:I, s:b, s:b}", "user", import->user, "mailbox", name, "uid_validity",
-                  (json_int_t)folder->uid_validity, "origin", (json_int_t)folder->origin, "dry_run",
-                  import->is_dry, "verify", import->wants_verify);
+        json_pack("{s:s, s:o, s:I, s:I, s:b, s:b, s:b}", "user", import->user, "mailbox", name,
+                  "uid_validity", (json_int_t)folder->uid_validity, "origin", (json_int_t)folder->origin,
+                  "dry_run", import->is_dry, "verify", import->wants_verify, "copies", import->adds_copies);
     int code = ask(import, operation, arguments, batch, out_result, err);
     if (code == PH_OK) {
         const json_t *result = *out_result;

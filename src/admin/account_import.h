@@ -13,6 +13,7 @@ struct ph_account_import {
     const char *user;
     bool is_dry;
     bool wants_verify;
+    bool adds_copies; /* see struct ph_import_into */
     ph_admin_ask_function *ask;
     void *ask_ctx;
     char separator; /* the store's; set by ph_account_import_check */

@@ -3,6 +3,8 @@
 sources = files(
   'account_export.c',
   'account_import.c',
+  'account_inventory.c',
+  'account_restore.c',
   'client.c',
   'health.c',
   'health_checks.c',
@@ -13,6 +15,7 @@ sources = files(
   'task_run.c',
   'tasks.c',
   'tasks_keep.c',
+  'user_record.c',
   'operations/account.c',
   'operations/backup.c',
   'operations/check.c',

@@ -15,6 +15,7 @@ sources = files(
   'cli/output_queue.c',
   'cli/progress.c',
   'cli/remote.c',
+  'cli/restore_user.c',
   'cli/schema.c',
   'cli/sendmail.c',
   'cli/sendmail_link.c',

@@ -46,6 +46,10 @@ int ph_domain_list(struct ph_accounts *accounts, int (*each)(struct ph_bytes dom
 /* Passwords are hashed on the calling thread: tens of milliseconds. */
 int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                 struct ph_error *err) PH_MUST_USE;
+/* Adds a user with the password hashes of ROW, whose name is canonical. */
+struct ph_user_row;
+int ph_user_add_row(struct ph_accounts *accounts, const struct ph_user_row *row,
+                    struct ph_error *err) PH_MUST_USE;
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                          struct ph_error *err) PH_MUST_USE;
 /* The account only; its mailboxes are the caller's to delete first. */

@@ -155,11 +155,33 @@ static int may_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph
     return result;
 }
 
+static int store_user(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_bytes domain,
+                      struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_user_add(&plan, row, domain);
+    int result = ph_db_apply(accounts->db, &plan, err);
+    ph_name_cache_drop(accounts->names, PH_NAME_USER, row->name);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_user_add_row(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    (void)ph_address_split(row->name, &local, &domain);
+    int result = may_add(accounts, row->name, domain, err);
+    return result == PH_OK ? store_user(accounts, row, domain, err) : result;
+}
+
 int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                 struct ph_error *err)
 {
     struct ph_arena arena;
-    struct ph_plan plan;
     struct ph_user_row row = {0};
     struct ph_bytes local;
     struct ph_bytes domain;
@@ -173,10 +195,7 @@ int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_by
         result = hash_password(accounts, password, &arena, &row, err);
     }
     if (result == PH_OK) {
-        ph_plan_init(&plan, &arena);
-        ph_store_user_add(&plan, &row, domain);
-        result = ph_db_apply(accounts->db, &plan, err);
-        ph_name_cache_drop(accounts->names, PH_NAME_USER, row.name);
+        result = store_user(accounts, &row, domain, err);
     }
     ph_arena_fini(&arena);
     return result;

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/user/quota.h"
+#include "migrate/import_existing.h"
 #include "migrate/import_flags.h"
 #include "migrate/import_wire.h"
 #include "mime/header.h"
@@ -26,6 +27,7 @@ struct item {
     struct ph_uuid message_id;
     struct ph_imported before; /* of one that is present, or was begun */
     bool is_begun;
+    bool is_existing; /* present without an import record; its content has been compared */
     struct ph_import_outcome outcome;
 };
 
@@ -365,7 +367,7 @@ static int take_flags(struct putting *p, struct ph_error *err)
     size_t count = 0;
     for (unsigned i = 0; i < p->count; i++) {
         struct item *item = &p->items[i];
-        if (item->outcome.fate == PH_IMPORT_PRESENT) {
+        if (item->outcome.fate == PH_IMPORT_PRESENT && !item->is_existing) {
             items[count] = item;
             list[count++] =
                 (struct ph_import_flags){item->record.key, item->before, item->record.kept, false};
@@ -387,12 +389,11 @@ static int take_flags(struct putting *p, struct ph_error *err)
     return PH_OK;
 }
 
-static int read_back(struct putting *p, struct item *item, uint8_t out_digest[PH_DIGEST_BYTES],
-                     struct ph_error *err)
+static int read_back(struct putting *p, const struct ph_mailbox *mailbox, const struct ph_uuid *id,
+                     uint8_t out_digest[PH_DIGEST_BYTES], struct ph_error *err)
 {
     struct ph_message_reader reader;
-    int result =
-        ph_message_open(p->store->mailboxes, &administrator, &p->mailbox, &item->message_id, &reader, err);
+    int result = ph_message_open(p->store->mailboxes, &administrator, mailbox, id, &reader, err);
     if (result != PH_OK) {
         return result;
     }
@@ -417,11 +418,39 @@ static int read_back(struct putting *p, struct item *item, uint8_t out_digest[PH
     return result;
 }
 
+/* Marks the new messages that the account still has from before they were exported. A damaged one counts as missing. */
+static int find_existing(struct putting *p, struct ph_error *err)
+{
+    const bool has_same_uids =
+        p->exists && p->into->uid_validity != 0 && p->mailbox.uid_validity == p->into->uid_validity;
+    struct ph_import_existing existing = {p->store->mailboxes, p->arena, p->into->user,
+                                          has_same_uids ? &p->mailbox : NULL};
+    int result = PH_OK;
+    for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
+        struct item *item = &p->items[i];
+        const struct ph_mailbox *mailbox = NULL;
+        struct ph_uuid id;
+        uint8_t digest[PH_DIGEST_BYTES];
+        if (item->outcome.fate == PH_IMPORT_NEW && !item->is_begun) {
+            result = ph_import_existing_find(&existing, &item->record, &mailbox, &id, err);
+        }
+        if (result == PH_OK && mailbox != NULL &&
+            read_back(p, mailbox, &id, digest, &(struct ph_error){0}) == PH_OK &&
+            memcmp(digest, item->record.digest, sizeof digest) == 0) {
+            item->is_existing = true;
+            item->outcome.fate = PH_IMPORT_PRESENT;
+            item->outcome.is_verified = p->into->wants_verify && !p->into->is_dry;
+        }
+    }
+    ph_import_existing_fini(&existing);
+    return result;
+}
+
 static int verify(struct putting *p, struct item *item, struct ph_error *err)
 {
     uint8_t digest[PH_DIGEST_BYTES];
     struct ph_error trouble = {0};
-    int result = read_back(p, item, digest, &trouble);
+    int result = read_back(p, &p->mailbox, &item->message_id, digest, &trouble);
     if (result == PH_OK) {
         item->outcome.is_verified = memcmp(digest, item->record.digest, sizeof digest) == 0;
         item->outcome.why = item->outcome.is_verified ? NULL : "the stored message differs from the source";
@@ -457,7 +486,8 @@ static int finish(struct putting *p, struct item *item, struct ph_error *err)
         }
     }
     bool is_there = item->outcome.fate != PH_IMPORT_FAILED;
-    return result == PH_OK && p->into->wants_verify && is_there ? verify(p, item, err) : result;
+    return result == PH_OK && p->into->wants_verify && is_there && !item->is_existing ? verify(p, item, err)
+                                                                                      : result;
 }
 
 int ph_import_put(const struct ph_import_store *store, const struct ph_import_into *into,
@@ -479,6 +509,9 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     }
     for (unsigned i = 0; result == PH_OK && i < p.count; i++) {
         result = look(&p, &p.items[i], err);
+    }
+    if (result == PH_OK && !into->adds_copies && !into->only_looks) {
+        result = find_existing(&p, err);
     }
     if (result == PH_OK && !into->is_dry && p.exists) {
         result = take_flags(&p, err);

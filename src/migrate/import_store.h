@@ -27,6 +27,8 @@ struct ph_import_into {
     bool wants_verify;      /* read back what is in the store and compare digests */
     const struct ph_by *by; /* for the history; NULL: the server */
     bool only_looks;        /* a batch without octets: which messages are new? None is added */
+    /* Also add messages that were exported from this account and still exist (import_existing.h). */
+    bool adds_copies;
 };
 
 /* What became of a message. */

@@ -7,6 +7,7 @@ sources = files(
   'files.c',
   'folder_names.c',
   'import.c',
+  'import_existing.c',
   'import_flags.c',
   'import_store.c',
   'import_sweep.c',

@@ -298,8 +298,9 @@ def test_an_id_of_another_store_is_a_uidl_like_any_other(store, tmp_path):
     store.imports("--verify", BOB, tmp_path / "out")
     assert other.uidl() == account.uidl()
     assert other.fetch() == account.fetch()
-    # Into the same mailbox the messages come a second time; each keeps a UIDL of its own.
-    assert store.imports(USER, tmp_path / "out", code=65)["total"]["uidls_lost"] == 3
+    assert store.imports(USER, tmp_path / "out")["total"]["present"] == 3
+    # With --mailbox the messages are added a second time; each keeps a UIDL of its own.
+    assert store.imports("--mailbox", "INBOX", USER, tmp_path / "out", code=65)["total"]["uidls_lost"] == 3
     assert len(set(account.uidl())) == 6
 
 

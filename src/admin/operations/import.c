@@ -4,14 +4,17 @@
  *
  *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids}
  *         with {probe_origin} also {has_origin}: whether the mailbox has messages from that folder
- *     import put {user, mailbox, uid_validity, origin, dry_run, verify}, a batch (migrate/import_wire.h) as content
+ *     import put {user, mailbox, uid_validity, origin, dry_run, verify, copies}, a batch (migrate/import_wire.h) as content
  *         -> {imported, present, ..., trouble: [{index, text}]}
  *     import look {user, mailbox, uid_validity, dry_run}, a batch without octets
  *         -> the same, and {missing: [index]}: what is not there yet
  *     import sweep {user, mailbox, origin, dry_run}, the keys of all that the source has -> {removed}
  *     import subscribe {user, mailbox}
+ *     import user {user, dry_run}, password hashes (admin/user_record.h) as content -> {exists}: adds the user if it is missing
  */
 #include "admin/operations/operations-private.h"
+#include "admin/user_record.h"
+#include "auth/address.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/subscriptions.h"
@@ -45,6 +48,7 @@ static int read_into(struct ph_operation *op, struct ph_import_into *into)
     into->origin = number_or(op, "origin", 0);
     into->is_dry = is_set(op, "dry_run");
     into->wants_verify = is_set(op, "verify");
+    into->adds_copies = is_set(op, "copies");
     return result;
 }
 
@@ -215,4 +219,36 @@ int ph_op_import_subscribe(struct ph_operation *op)
     return result == PH_OK
                ? ph_subscription_set(op->admin->mailboxes, &administrator, user, mailbox, true, op->err)
                : result;
+}
+
+int ph_op_import_user(struct ph_operation *op)
+{
+    struct ph_spool *content = op->request->content;
+    if (content == NULL || content->size == 0 || content->size > PH_USER_RECORD_MAX) {
+        return ph_fail(op->err, PH_EINVALID, "expected a user record of at most %d bytes",
+                       PH_USER_RECORD_MAX);
+    }
+    const size_t len = (size_t)content->size;
+    uint8_t *text = ph_arena_alloc(&op->arena, len);
+    struct ph_user_row row = {0};
+    struct ph_bytes name = {0};
+    int result = ph_spool_read(content, 0, text, len, op->err);
+    if (result == PH_OK) {
+        result = ph_user_record_parse(ph_bytes_of(text, len), &op->arena, &row, op->err);
+    }
+    if (result == PH_OK) {
+        result = ph_op_text(op, "user", &name);
+    }
+    if (result == PH_OK) {
+        result = ph_address_canonical(name, &op->arena, &row.name, op->err);
+    }
+    if (result == PH_OK) {
+        result = ph_user_check(op->admin->accounts, row.name, op->err);
+    }
+    json_object_set_new(op->result, "exists", json_boolean(result == PH_OK));
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    *op->err = (struct ph_error){0};
+    return is_set(op, "dry_run") ? PH_OK : ph_user_add_row(op->admin->accounts, &row, op->err);
 }

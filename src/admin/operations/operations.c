@@ -49,6 +49,7 @@ static const struct operation {
     {"import look", ph_op_import_look},
     {"import sweep", ph_op_import_sweep},
     {"import subscribe", ph_op_import_subscribe},
+    {"import user", ph_op_import_user},
     {"export mailboxes", ph_op_export_mailboxes},
     {"export messages", ph_op_export_messages},
     {"message delete", ph_op_message_delete},

@@ -220,6 +220,7 @@ int ph_cli_init(const struct ph_cli_call *call);
 int ph_cli_version(const struct ph_cli_call *call);
 int ph_cli_backup(const struct ph_cli_call *call);
 int ph_cli_restore(const struct ph_cli_call *call);
+int ph_cli_restore_user(const struct ph_cli_call *call);
 int ph_cli_schema(const struct ph_cli_call *call);
 int ph_cli_task(const struct ph_cli_call *call);
 int ph_cli_dns(const struct ph_cli_call *call);

@@ -189,6 +189,9 @@ static int import_account(struct run *run, const struct ph_cli_account *whose)
         .store = {.user = user,
                   .is_dry = is_dry(run),
                   .wants_verify = ph_cli_has(run->call, PH_CLI_VERIFY),
+                  /* --delete could remove the existing message that an imported one was matched with. */
+                  .adds_copies =
+                      ph_cli_has(run->call, PH_CLI_MAILBOX) || ph_cli_has(run->call, PH_CLI_DELETE),
                   .ask = ask,
                   .ask_ctx = run},
     };

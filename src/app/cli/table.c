@@ -685,10 +685,14 @@ const struct ph_cli_command ph_cli_commands[] = {
     {
         .name = "restore",
         .arguments = "DIRECTORY",
-        .options = OPTION(TO) | OPTION(GENERATION),
+        .options = OPTION(TO) | OPTION(GENERATION) | OPTION(USER) | OPTION(MAILBOX) | OPTION(DRY_RUN),
         .kind = PH_CLI_KIND_RESTORE,
-        .summary = "Restore a backup into an empty data directory.",
-        .text = "Every file is verified against its digest. An interrupted restore can be run again.",
+        .summary =
+            "Restore a backup into an empty data directory, or one user's missing mail into the live store.",
+        .text =
+            "Every file is verified against its digest. An interrupted restore can be run again. "
+            "With --user, it adds the messages, mailboxes and login that the user no longer has, also while the server "
+            "runs; --mailbox limits that to one mailbox. This needs free space for a copy of the backup in TMPDIR (default /var/tmp).",
     },
     {
         .name = "schema create",

@@ -9,7 +9,7 @@
 #include "migrate/imap/remote_answer.h"
 
 enum {
-    PH_THROTTLE_TEMPORARY_RETRIES = 3, /* these errors can also be permanent */
+    PH_THROTTLE_TEMPORARY_RETRIES = 5, /* these errors can also be permanent */
     PH_THROTTLE_RETRIES = 16,          /* about 100 minutes in total */
     PH_THROTTLE_DELAY_MAX_MS = 3600 * 1000,
 };

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `posthouse restore --user`: restores the backup into a temporary directory, and copies what the user is missing from there.
+ * The backup is never opened in place: opening a store changes its files, and its segments can be hard links to the live ones.
+ */
+#include <errno.h>
+#include <ftw.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sysexits.h>
+
+#include "admin/account_restore.h"
+#include "admin/user_record.h"
+#include "app/cli/channel.h"
+#include "app/cli/remote.h"
+#include "app/config/check_config.h"
+#include "app/storage/layers.h"
+#include "auth/address.h"
+#include "task/backup/backup.h"
+
+struct run {
+    const struct ph_cli_call *call;
+    const char *user; /* canonical */
+    bool is_dry;
+    char directory[PATH_MAX];
+    struct ph_channel *live;
+    struct ph_layers layers; /* of the backup */
+    struct ph_admin backup;
+    struct ph_backup_counts generation;
+    bool is_user_missing;
+    struct ph_account_restore_counts total;
+    json_t *mailboxes;
+    json_t *problems;
+};
+
+/* ---- Output ---- */
+
+static json_t *counts_json(const struct ph_account_restore_counts *counts)
+{
+    return json_pack("{s:I, s:I, s:I, s:I, s:I}", "found", (json_int_t)counts->found, "restored",
+                     (json_int_t)counts->restored, "present", (json_int_t)counts->present, "moved",
+                     (json_int_t)counts->moved, "failed", (json_int_t)counts->failed);
+}
+
+static void on_mailbox(void *ctx, const char *name, const struct ph_account_restore_counts *counts)
+{
+    struct run *run = ctx;
+    json_t *entry = counts_json(counts);
+    json_object_set_new(entry, "mailbox", ph_cli_text(name));
+    json_array_append_new(run->mailboxes, entry);
+    run->total.found += counts->found;
+    run->total.restored += counts->restored;
+    run->total.present += counts->present;
+    run->total.moved += counts->moved;
+    run->total.failed += counts->failed;
+    if (!ph_cli_has(run->call, PH_CLI_JSON)) {
+        printf("%s %s: %" PRIu64 " in the backup, %" PRIu64 " %s, %" PRIu64 " present, %" PRIu64 " moved\n",
+               run->user, name, counts->found, counts->restored, run->is_dry ? "to restore" : "restored",
+               counts->present, counts->moved);
+    }
+}
+
+static void on_problem(void *ctx, const char *where, const char *text)
+{
+    struct run *run = ctx;
+    json_array_append_new(run->problems,
+                          json_pack("{s:o, s:o}", "where", ph_cli_text(where), "text", ph_cli_text(text)));
+    fprintf(stderr, "posthouse: %s: %s: %s\n", run->user, where, text);
+}
+
+static void print_result(const struct run *run)
+{
+    if (ph_cli_has(run->call, PH_CLI_JSON)) {
+        json_t *result = json_pack("{s:o, s:s, s:b, s:b, s:O, s:o, s:O}", "user", ph_cli_text(run->user),
+                                   "generation", run->generation.generation, "dry_run", run->is_dry,
+                                   "user_was_missing", run->is_user_missing, "mailboxes", run->mailboxes,
+                                   "total", counts_json(&run->total), "problems", run->problems);
+        json_dumpf(result, stdout, JSON_INDENT(2));
+        fputc('\n', stdout);
+        json_decref(result);
+    }
+}
+
+/* ---- The two stores ---- */
+
+static int ask_live(void *ctx, const char *operation, json_t *arguments, struct ph_spool *content,
+                    const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
+{
+    return ph_channel_ask(ctx, operation, arguments, content, sink, out_result, err);
+}
+
+static int ask_backup(void *ctx, const char *operation, json_t *arguments, struct ph_spool *content,
+                      const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
+{
+    const struct ph_admin_request request = {operation, arguments, content};
+    int result = ph_admin_run(ctx, &request, sink, out_result, err);
+    json_decref(arguments);
+    return result;
+}
+
+/* Adds the user with the password of the backup, unless the user exists. */
+static int restore_login(struct run *run, const struct ph_user_row *row, struct ph_error *err)
+{
+    struct ph_buf record = PH_BUF(PH_USER_RECORD_MAX);
+    struct ph_spool content;
+    json_t *answer = NULL;
+    ph_spool_init(&content, run->directory, PH_USER_RECORD_MAX, PH_USER_RECORD_MAX);
+    ph_user_record_put(row, &record);
+    int result = ph_spool_write(&content, ph_buf_view(&record), err);
+    if (result == PH_OK) {
+        result = ph_channel_ask(run->live, "import user",
+                                json_pack("{s:s, s:b}", "user", run->user, "dry_run", run->is_dry), &content,
+                                NULL, &answer, err);
+    }
+    run->is_user_missing = result == PH_OK && !json_is_true(json_object_get(answer, "exists"));
+    if (run->is_user_missing && !ph_cli_has(run->call, PH_CLI_JSON)) {
+        printf("%s: the user %s added with the password from the backup\n", run->user,
+               run->is_dry ? "would be" : "was");
+    }
+    json_decref(answer);
+    ph_spool_fini(&content);
+    ph_buf_wipe(&record);
+    return result;
+}
+
+static int restore_account(struct run *run, const struct ph_config *config, struct ph_arena *arena,
+                           struct ph_error *err)
+{
+    struct ph_user_row row;
+    int result = ph_store_user_get(run->backup.db, ph_bytes_str(run->user), arena, &row, err);
+    if (result == PH_ENOTFOUND) {
+        return ph_fail(err, result, "generation %s has no user %.120s; choose another with --generation",
+                       run->generation.generation, run->user);
+    }
+    if (result == PH_OK) {
+        result = ph_channel_open(config, &run->live, err);
+    }
+    if (result == PH_OK) {
+        result = restore_login(run, &row, err);
+    }
+    const struct ph_account_restore restore = {
+        .user = run->user,
+        .mailbox = run->call->values[PH_CLI_MAILBOX],
+        .is_dry = run->is_dry,
+        .is_user_missing = run->is_dry && run->is_user_missing,
+        .spool_directory = run->directory,
+        .backup = {ask_backup, &run->backup},
+        .live = {ask_live, run->live},
+        .ctx = run,
+        .mailbox_done = on_mailbox,
+        .problem = on_problem,
+    };
+    result = result == PH_OK ? ph_account_restore(&restore, err) : result;
+    ph_channel_close(&run->live);
+    return result;
+}
+
+static int restore_from_copy(struct run *run, const struct ph_config *config, struct ph_arena *arena,
+                             struct ph_error *err)
+{
+    struct ph_config_root root = *config->root;
+    root.data_dir = run->directory;
+    root.store.engine = PH_CONFIG_ENGINE_SQLITE;
+    root.store.content = PH_CONFIG_CONTENT_DATABASE;
+    root.store.reserve_bytes = 0;
+    root.store.text_index = false;
+    const struct ph_config copy = {.root = &root};
+    struct ph_log log;
+    ph_layers_log(config, &log);
+    log.level = PH_LOG_ERROR;
+    int result = ph_layers_open(&run->layers, &copy, &log, true, err);
+    if (result == PH_OK) {
+        run->backup = ph_layers_admin(&run->layers);
+        result = restore_account(run, config, arena, err);
+        ph_layers_close(&run->layers);
+    }
+    return result;
+}
+
+/* ---- The command ---- */
+
+static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *walk)
+{
+    (void)info;
+    (void)type;
+    (void)walk;
+    return remove(path);
+}
+
+static int restore_user(struct run *run, const struct ph_config *config, struct ph_arena *arena,
+                        struct ph_error *err)
+{
+    const char *temporary = getenv("TMPDIR");
+    temporary = temporary == NULL || temporary[0] == '\0' ? "/var/tmp" : temporary;
+    snprintf(run->directory, sizeof run->directory, "%s/posthouse-restore-XXXXXX", temporary);
+    if (mkdtemp(run->directory) == NULL) {
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot create a directory in %.140s (set TMPDIR)",
+                             temporary);
+    }
+    int result = ph_backup_restore(run->call->words[0], run->call->values[PH_CLI_GENERATION], run->directory,
+                                   &run->generation, err);
+    if (result == PH_OK) {
+        result = restore_from_copy(run, config, arena, err);
+    }
+    if (nftw(run->directory, remove_entry, 16, FTW_DEPTH | FTW_PHYS) != 0) {
+        on_problem(run, run->directory, "cannot remove this temporary copy of the backup");
+    }
+    return result;
+}
+
+int ph_cli_restore_user(const struct ph_cli_call *call)
+{
+    struct ph_config *config = NULL;
+    int code = ph_cli_load_config(call, &config);
+    if (code != EX_OK) {
+        return code;
+    }
+    struct run run = {.call = call,
+                      .is_dry = ph_cli_has(call, PH_CLI_DRY_RUN),
+                      .mailboxes = json_array(),
+                      .problems = json_array()};
+    struct ph_error err = {0};
+    struct ph_arena arena;
+    struct ph_bytes user;
+    ph_arena_init(&arena, 0);
+    int result = ph_address_canonical(ph_bytes_str(call->values[PH_CLI_USER]), &arena, &user, &err);
+    if (result == PH_OK) {
+        run.user = ph_arena_strdup(&arena, user);
+        result = restore_user(&run, config, &arena, &err);
+    }
+    if (result == PH_OK) {
+        print_result(&run);
+        code = json_array_size(run.problems) > 0 ? EX_DATAERR : EX_OK;
+    } else {
+        code = ph_cli_report(call, &err);
+    }
+    json_decref(run.mailboxes);
+    json_decref(run.problems);
+    ph_arena_fini(&arena);
+    ph_config_free(&config);
+    return code;
+}

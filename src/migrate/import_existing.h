@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Finds the stored message that an imported one was exported from, so that importing a user's own export adds only what is
+ * missing. An export gives each message its id as UIDL, unless it has an imported UIDL; then its UID identifies it.
+ * The result is only a candidate: the caller compares the content.
+ */
+#ifndef PH_MIGRATE_IMPORT_EXISTING_H
+#define PH_MIGRATE_IMPORT_EXISTING_H
+
+#include "base/array.h"
+#include "mailbox/mailbox.h"
+#include "migrate/import_wire.h"
+
+struct ph_import_existing {
+    struct ph_mailboxes *mailboxes;
+    struct ph_arena *arena;
+    struct ph_bytes user;
+    /* The target mailbox, if it has the source's UIDVALIDITY; else NULL. */
+    const struct ph_mailbox *same_uids;
+    PH_ARRAY(struct ph_mailbox) owned; /* the user's mailboxes, read on first use */
+};
+
+/* Sets *OUT_MAILBOX to NULL if there is no candidate. The mailbox is valid until ph_import_existing_fini. */
+int ph_import_existing_find(struct ph_import_existing *existing, const struct ph_import_record *record,
+                            const struct ph_mailbox **out_mailbox, struct ph_uuid *out_id,
+                            struct ph_error *err) PH_MUST_USE;
+void ph_import_existing_fini(struct ph_import_existing *existing);
+
+#endif
