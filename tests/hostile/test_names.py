@@ -5,6 +5,7 @@ and are refused or come back as they are. Addresses by SMTP: smtp/mail_errors.tx
 import contextlib
 import json
 import os
+import re
 import subprocess
 import threading
 
@@ -23,8 +24,9 @@ NO_NAMES = ["", ".", "a.", ".a", "a..b", "a\nb", "a\x7fb", "\x85", "x" * 100000]
 
 
 def files(server):
-    return {os.path.relpath(os.path.join(at, name), server.directory)
-            for at, _, names in os.walk(server.directory) for name in names} - {"data/posthouse.db-wal", "data/posthouse.db-shm"}
+    """The server's files, except those that it creates in the background."""
+    found = {os.path.relpath(os.path.join(at, name), server.directory) for at, _, names in os.walk(server.directory) for name in names}
+    return {path for path in found if not re.fullmatch(r"data/(posthouse\.db-(wal|shm)|history/\d{4}-\d\d-\d\d\.jsonl)", path)}
 
 
 def mailbox(server, *words):
