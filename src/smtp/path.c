@@ -79,7 +79,8 @@ static bool take_domain(struct cursor *c)
     if (!take_label(c)) {
         return false;
     }
-    while (take(c, '.')) {
+    /* A final dot marks an absolute name and is dropped. */
+    while (take(c, '.') && peek(c) != '>' && peek(c) != ' ' && c->in.len > 0) {
         if (!put(c, ".", 1) || !take_label(c)) {
             return false;
         }
@@ -227,6 +228,11 @@ static bool take_sender_domain(struct cursor *c)
     }
     struct ph_bytes domain = ph_bytes_first(c->in, len);
     c->in = ph_bytes_from(c->in, len);
+    /* Linux reports an unset host or domain name as "(none)". */
+    const struct ph_bytes unset = PH_BYTES("(none)");
+    if (ph_bytes_starts(c->in, unset)) {
+        c->in = ph_bytes_from(c->in, unset.len);
+    }
     while (domain.len > 0 && domain.ptr[domain.len - 1] == '.') {
         domain.len--;
     }
@@ -255,21 +261,47 @@ static void skip_spaces(struct cursor *c)
     }
 }
 
-/* Takes the opening bracket. Returns false if there is none. */
-static bool take_start(struct cursor *c)
+/* Takes a display name, which may be empty, and the bracket after it, as in "<Ann <ann@example.net>>". */
+static bool take_display_name(struct cursor *c)
 {
-    const bool has_brackets = take(c, '<');
+    bool is_quoted = false;
+    bool is_escaped = false;
+    for (size_t i = 0; i < c->in.len; i++) {
+        const uint8_t byte = c->in.ptr[i];
+        if (byte < 32 || byte == 127 || (!is_quoted && (byte == '>' || byte == '['))) {
+            return false;
+        }
+        if (!is_quoted && byte == '<') {
+            c->in = ph_bytes_from(c->in, i + 1);
+            return true;
+        }
+        is_quoted = is_quoted != (byte == '"' && !is_escaped);
+        is_escaped = is_quoted && byte == '\\' && !is_escaped;
+    }
+    return false;
+}
+
+/* Takes the opening brackets and returns their number: 0, 1 or 2. */
+static unsigned take_start(struct cursor *c)
+{
+    unsigned brackets = 0;
+    if (take(c, '<')) {
+        brackets = take_display_name(c) ? 2 : 1;
+    }
     skip_spaces(c);
-    return has_brackets;
+    return brackets;
 }
 
 /* Requires the end or white space after the path, so that "<a@b.example>SIZE=1" is no path with a parameter. */
-static bool take_end(struct cursor *c, bool has_brackets)
+static bool take_end(struct cursor *c, unsigned brackets)
 {
-    if (has_brackets) {
+    for (; brackets > 0; brackets--) {
         skip_spaces(c);
+        if (!take(c, '>')) {
+            return false;
+        }
     }
-    return (!has_brackets || take(c, '>')) && (c->in.len == 0 || peek(c) == ' ' || peek(c) == '\t');
+    return c->in.len == 0 || peek(c) == ' ' || peek(c) == '\t';
 }
 
 static int finish(struct cursor *c, struct ph_bytes *rest)
@@ -287,24 +319,24 @@ int ph_smtp_parse_reverse_path(struct ph_bytes *rest, struct ph_smtp_path *out_p
 {
     struct cursor c = {*rest, out_path};
     out_path->len = 0;
-    const bool has_brackets = take_start(&c);
-    const bool is_null = has_brackets && peek(&c) == '>';
+    const unsigned brackets = take_start(&c);
+    const bool is_null = brackets > 0 && peek(&c) == '>';
     if (!is_null && !(take_source_route(&c) && take_local(&c) && take_sender_domain(&c))) {
         return PH_EINVALID;
     }
     /* "MAIL FROM: SIZE=1" has a parameter and no sender. */
     const struct ph_bytes address = ph_smtp_path_address(out_path);
-    const bool is_parameter = !has_brackets && ph_bytes_find(address, '@') == address.len &&
+    const bool is_parameter = brackets == 0 && ph_bytes_find(address, '@') == address.len &&
                               ph_bytes_find(address, '=') < address.len;
-    return !is_parameter && take_end(&c, has_brackets) ? finish(&c, rest) : PH_EINVALID;
+    return !is_parameter && take_end(&c, brackets) ? finish(&c, rest) : PH_EINVALID;
 }
 
 int ph_smtp_parse_forward_path(struct ph_bytes *rest, struct ph_smtp_path *out_path)
 {
     struct cursor c = {*rest, out_path};
     out_path->len = 0;
-    const bool has_brackets = take_start(&c);
+    const unsigned brackets = take_start(&c);
     const bool is_valid =
-        take_source_route(&c) && take_local(&c) && take_recipient_domain(&c) && take_end(&c, has_brackets);
+        take_source_route(&c) && take_local(&c) && take_recipient_domain(&c) && take_end(&c, brackets);
     return is_valid ? finish(&c, rest) : PH_EINVALID;
 }

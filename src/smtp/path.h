@@ -7,7 +7,8 @@
  * route is dropped (section 4.1.1.3). Case is left as it came.
  *
  * Like Postfix, the parser also accepts missing brackets, spaces inside the brackets, long local parts, misplaced dots in a
- * local part (which is then quoted) and underscores in a domain. A sender may also have no domain, or a malformed one.
+ * local part (which is then quoted), underscores and a final dot in a domain, and "<Name <address>>". A sender may also have
+ * no domain, or a malformed one.
  */
 #ifndef PH_SMTP_PATH_H
 #define PH_SMTP_PATH_H

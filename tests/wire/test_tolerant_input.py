@@ -16,6 +16,8 @@ SENDERS = {  # as sent -> in Return-Path
     "<.taro..y.@mobile.example>": '".taro..y."@mobile.example',
     "<ups@my_host.example.net.>": "ups@my_host.example.net",
     "<root>": "root",
+    "<admin@(none)>": "admin",
+    "<Lobby scanner <scan@example.net>>": "scan@example.net",
     "nas@example.net": "nas@example.net",
     "< nas@example.net >": "nas@example.net",
 }
@@ -52,7 +54,7 @@ def send(client, sender, recipient):
 @pytest.mark.parametrize("listener", ["smtp", "lmtp"])
 def test_unusual_senders_and_tags(server, reader, listener):
     client = Smtp(server, listener).hello()
-    recipients = [reader.replace("@", f"+{'t' * 300}@"), reader.replace("@", "+a..b.@")]
+    recipients = [reader.replace("@", f"+{'t' * 300}@"), reader.replace("@", "+a..b.@") + "."]
     for at, sender in enumerate(SENDERS):
         send(client, sender, recipients[at % 2] if at < 2 else f"<{recipients[at % 2]}>")
     client.say("MAIL FROM:<>", 250)
