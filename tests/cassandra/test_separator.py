@@ -19,7 +19,8 @@ def separator_after_create(settings, configured):
             node.domain_add(DOMAIN)
             node.user_add(USER, "correct-horse-battery")
         # A name cannot start with the separator in use.
-        (separator,) = [one for one in "./" if b"empty hierarchy level" in node.cli("mailbox", "create", USER, f"{one}a", check=False).stderr]
+        errors = {one: node.cli("mailbox", "create", USER, f"{one}a", check=False).stderr for one in "./"}
+    (separator,) = [one for one, error in errors.items() if b"empty hierarchy level" in error]
     return separator
 
 
