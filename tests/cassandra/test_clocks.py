@@ -86,7 +86,18 @@ def test_a_message_is_moved_to_where_it_was_just_deleted(message):
 
 
 def test_a_mailbox_is_made_again_at_once(message):
-    assert message.call("ahead", "Mailbox/set", destroy=[message.mailboxes["Tea"]])["destroyed"]
-    message.call("behind", "Mailbox/set", create={"t": {"name": "Tea"}})
-    message.put("behind", "Tea")
-    assert message.call("behind", "Email/query", filter={"inMailbox": message.mailboxes["Tea"]})["ids"] == [message.id]
+    """Each time it gets a new id and takes mail, also after a deletion whose timestamp is older than that of the previous one."""
+    used = [message.mailboxes["Tea"]]
+    for deleted_by in ("ahead", "behind"):
+        assert message.call(deleted_by, "Mailbox/set", destroy=[used[-1]])["destroyed"]
+        tea = message.call("behind", "Mailbox/set", create={"t": {"name": "Tea"}})["created"]["t"]["id"]
+        assert tea not in used
+        used.append(tea)
+        message.mailboxes["Tea"] = tea
+        for by in CLOCKS:
+            assert [one["id"] for one in message.call(by, "Mailbox/get", ids=None)["list"] if one["name"] == "Tea"] == [tea]
+        message.put("behind", "Tea")
+        assert message.call("behind", "Email/query", filter={"inMailbox": tea})["ids"] == [message.id]
+        message.put("behind", "INBOX")
+    added = {message.call(by, "Email/set", create={"m": {"mailboxIds": {tea: True}, "subject": by}})["created"]["m"]["id"] for by in CLOCKS}
+    assert set(message.call("behind", "Email/query", filter={"inMailbox": tea})["ids"]) == added

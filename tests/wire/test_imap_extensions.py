@@ -158,6 +158,24 @@ class TestExtensions:
             assert jmap.call("Mailbox/set", destroy=[made])["destroyed"] == [made]
         assert len(set(seen)) == len(seen)
 
+    def test_a_node_finds_the_mailbox_that_another_created_again(self, new_user, store):
+        user, reader = new_user(), new_user()
+        first, second = user.open(), user.open(node=1)
+
+        def create_again():
+            status(second, b"Other", b"MAILBOXID")  # the second node caches the id
+            first.command(b"DELETE Other")
+            first.command(b"CREATE Other")
+
+        create_again()
+        second.append(b"Other", SMALL)
+        assert status(first, b"Other", b"MESSAGES") == b"1"
+        if not store.nodes[0].config.get("cassandra", {}).get("shared_with_james"):  # there, only James changes ACLs
+            create_again()
+            store.nodes[1].cli("mailbox", "grant", user.name, "Other", reader.name, "lr")
+            first.command(b"GETACL Other")
+            assert reader.name.encode() in first.lines[0].octets
+
 
 def test_catenate_keeps_to_the_size_limit_and_the_quota():
     settings = {"limits": {"message_bytes": 2000}, "quota": {"warnings": [], "bytes": 4000}}
@@ -167,3 +185,21 @@ def test_catenate_keeps_to_the_size_limit_and_the_quota():
         assert_refused(session, b"APPEND INBOX CATENATE (URL ;UID=1 URL ;UID=1 URL ;UID=1)", b"NO [TOOBIG]")
         assert len(catenate(session, b"URL ;UID=1 URL ;UID=1")) == 1800
         assert_refused(session, b"APPEND INBOX CATENATE (URL ;UID=2)", b"NO [OVERQUOTA]")
+
+
+@pytest.mark.parametrize("separator", [".", "/"])
+def test_catenate_urls_use_the_hierarchy_separator(separator):
+    name = {".": b"Shops.Acme", "/": b"Shops/acme.com"}[separator]
+    with WireServer("standard", SETTINGS | {"mailboxes": {"separator": separator}}) as server, contextlib.ExitStack() as stack:
+        store = Store(server, server)
+        owner, reader = User(store, stack), User(store, stack)
+        theirs, session = owner.open(), reader.open()
+        theirs.command(b"CREATE " + name)
+        theirs.append(name, SMALL)
+        for path in (name, name.replace(b"/", b"%2F")):
+            assert catenate(theirs, b'URL "/%s/;UID=1"' % path) == SMALL
+        theirs.command(b'APPEND %s CATENATE (URL "/inbox/;UID=1")' % name)
+        theirs.command(b'APPEND %s CATENATE (TEXT %s URL "/%s/;UID=2")' % (name, literal(b"A: b\r\n"), name))
+        theirs.command(b"SETACL %s %s lr" % (name, reader.name.encode()))
+        shared = separator.join(["Other%20Users", owner.name.replace(".", "_") if separator == "." else owner.name, name.decode()])
+        assert catenate(session, b'URL "/%s/;UID=3"' % shared.encode()) == b"A: b\r\n" + SMALL

@@ -79,8 +79,18 @@ static void what_the_view_knows(void **state)
     expect(KEY(.kind = PH_IMAP_KEY_MODSEQ, .number = 8), PH_IMAP_NO);
     expect(KEY(.kind = PH_IMAP_KEY_EMAILID, .text = PH_BYTES("00000000-0000-0000-0000-000000000000")),
            PH_IMAP_YES);
-    expect(KEY(.kind = PH_IMAP_KEY_THREADID, .text = PH_BYTES("x")), PH_IMAP_UNKNOWN);
     assert_false(needs.row);
+}
+
+static void a_thread_id_needs_the_header_fields(void **state)
+{
+    (void)state;
+    expect(KEY(.kind = PH_IMAP_KEY_THREADID, .text = PH_BYTES("abc")), PH_IMAP_UNKNOWN);
+    assert_true(needs.row && needs.fields && needs.thread_id);
+    facts.thread_id = "abc";
+    expect(KEY(.kind = PH_IMAP_KEY_THREADID, .text = PH_BYTES("abc")), PH_IMAP_YES);
+    expect(KEY(.kind = PH_IMAP_KEY_THREADID, .text = PH_BYTES("ABC")), PH_IMAP_NO);
+    expect(KEY(.kind = PH_IMAP_KEY_THREADID, .text = PH_BYTES("ab")), PH_IMAP_NO);
 }
 
 static void sets(void **state)
@@ -227,6 +237,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_the_view_knows, begin, end),
+        cmocka_unit_test_setup_teardown(a_thread_id_needs_the_header_fields, begin, end),
         cmocka_unit_test_setup_teardown(sets, begin, end),
         cmocka_unit_test_setup_teardown(days, begin, end),
         cmocka_unit_test_setup_teardown(what_is_not_known_yet, begin, end),
