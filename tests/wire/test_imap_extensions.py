@@ -175,6 +175,9 @@ class TestExtensions:
             store.nodes[1].cli("mailbox", "grant", user.name, "Other", reader.name, "lr")
             first.command(b"GETACL Other")
             assert reader.name.encode() in first.lines[0].octets
+            create_again()
+            first.command(b"SETACL Other %s lr" % reader.name.encode())
+            assert reader.name.encode() in store.nodes[1].cli("mailbox", "rights", user.name, "Other").stdout
 
 
 def test_catenate_keeps_to_the_size_limit_and_the_quota():

@@ -83,8 +83,9 @@ static int find(struct ph_mailboxes *mailboxes, const struct ph_access *access, 
     struct ph_bytes canonical;
     bool exists;
     int result = ph_mailbox_name_canonical(name, arena, &canonical, err);
-    return result == PH_OK ? ph_rights_find(mailboxes, access, user, canonical, rights, out_row, &exists, err)
-                           : result;
+    return result == PH_OK
+               ? ph_rights_find_now(mailboxes, access, user, canonical, rights, out_row, &exists, err)
+               : result;
 }
 
 int ph_acl_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,

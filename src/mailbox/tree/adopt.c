@@ -89,7 +89,7 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
 static int adopt(struct adopting *a, struct ph_bytes user, struct ph_bytes name, bool is_dry,
                  struct ph_arena *arena, struct ph_error *err)
 {
-    int result = ph_mailbox_find(a->mailboxes, user, name, &a->row, &a->exists, err);
+    int result = ph_mailbox_find_now(a->mailboxes, user, name, &a->row, &a->exists, err);
     if (result == PH_ENOTFOUND) {
         ph_mailbox_row_new(a->mailboxes, user, name, &a->row);
         a->exists = false;
