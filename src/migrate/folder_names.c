@@ -9,14 +9,14 @@
 #include "migrate/message_sink.h"
 
 void ph_folder_names_add(struct ph_folder_names *names, const char *path, struct ph_bytes wanted,
-                         bool is_changed, int64_t origin)
+                         int64_t origin)
 {
     if (names->count == names->capacity) {
         names->capacity = names->capacity == 0 ? 16 : names->capacity * 2;
         names->list = ph_realloc(names->list, names->capacity * sizeof *names->list);
     }
-    names->list[names->count++] = (struct ph_folder_name){
-        .path = ph_strdup(path), .wanted = ph_bytes_dup(wanted), .is_changed = is_changed, .origin = origin};
+    names->list[names->count++] =
+        (struct ph_folder_name){.path = ph_strdup(path), .wanted = ph_bytes_dup(wanted), .origin = origin};
 }
 
 void ph_folder_names_set_former(struct ph_folder_names *names, const char *former)
@@ -66,7 +66,6 @@ static int by_claim(const void *a, const void *b)
     const struct ph_folder_name *left = a;
     const struct ph_folder_name *right = b;
     int order = strcmp(left->key, right->key);
-    order = order != 0 ? order : (int)left->is_changed - (int)right->is_changed;
     return order != 0 ? order : strcmp(left->path, right->path);
 }
 

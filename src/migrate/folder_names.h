@@ -2,13 +2,12 @@
 /*
  * Assigns a mailbox to each folder of an import's source, so that no two folders share one.
  *
- * Several folders can ask for the same name: "2024.01" and "2024_01" (a dot separates levels here), "INBOX" and ".Inbox", or
+ * Several folders can ask for the same name: ".Work" and "Work" in a Maildir, "INBOX" and ".Inbox", or
  * a name in UTF-8 and in modified UTF-7. One of them gets it. Each of the others gets the name with a suffix, "-" and eight
  * hex digits, that depends only on the folder's path in the source.
  *
  * The assignment survives folders that appear or vanish between two runs. A folder keeps its suffixed mailbox if that exists.
- * The plain name goes to the folder whose messages are already there, else to one whose name needed no change, else to the
- * first path in byte order.
+ * The plain name goes to the folder whose messages are already there, else to the first path in byte order.
  *
  * Life: zeroed; ph_folder_names_add for each folder; ph_folder_names_assign once; lookups; ph_folder_names_fini. Threads: one.
  */
@@ -18,12 +17,11 @@
 #include "base/buf.h"
 
 struct ph_folder_name {
-    char *path;      /* identifies the folder in its source */
-    char *wanted;    /* UTF-8, levels separated by '.' */
-    char *former;    /* the name that an earlier release used; NULL: the same */
-    char *key;       /* the wanted mailbox in canonical form */
-    char *mailbox;   /* the assigned mailbox */
-    bool is_changed; /* a dot in the name was replaced */
+    char *path;    /* identifies the folder in its source */
+    char *wanted;  /* UTF-8, levels separated by '.' */
+    char *former;  /* the name that an earlier release used; NULL: the same */
+    char *key;     /* the wanted mailbox in canonical form */
+    char *mailbox; /* the assigned mailbox */
     bool has_suffix;
     int64_t origin; /* migrate/source.h; only the upper half is used */
 };
@@ -43,7 +41,7 @@ struct ph_folder_probe {
 };
 
 void ph_folder_names_add(struct ph_folder_names *names, const char *path, struct ph_bytes wanted,
-                         bool is_changed, int64_t origin);
+                         int64_t origin);
 /* Sets the name that an earlier release gave to the folder added last. If that mailbox has messages from the folder, the folder
  * keeps it, so that a repeated import adds no duplicates. FORMER may be NULL. */
 void ph_folder_names_set_former(struct ph_folder_names *names, const char *former);

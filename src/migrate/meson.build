@@ -4,6 +4,7 @@ sources = files(
   'digest_count.c',
   'export.c',
   'export_remote.c',
+  'file_layout.c',
   'files.c',
   'folder_names.c',
   'import.c',
@@ -12,18 +13,21 @@ sources = files(
   'import_store.c',
   'import_sweep.c',
   'import_wire.c',
+  'mbox_file.c',
   'message_file.c',
   'message_sink.c',
+  'saved_message.c',
   'source.c',
-  'source_eml.c',
+  'source_files.c',
   'source_maildir.c',
-  'source_mbox.c',
   'source_remote.c',
   'source_tree.c',
   'uid_doubles.c',
   'format/courier_keywords.c',
   'format/courier_sizelist.c',
   'format/dovecot_keywords.c',
+  'format/emlx.c',
+  'format/gmail_labels.c',
   'format/maildir_name.c',
   'format/maildir_scan.c',
   'format/mbox.c',
@@ -43,7 +47,7 @@ sources = files(
   'imap/remote_oauth.c',
   'imap/remote_throttle.c',
 )
-needs = [jansson, openssl, zlib, zstd]
+needs = [bzip2, jansson, lzma, openssl, zlib, zstd]
 unit_tests = files(
   'import_wire_test.c',
   'format/maildir_test.c',
@@ -55,6 +59,8 @@ contract_tests = files(
 )
 fuzzers = files(
   'fuzz_import_wire.c',
+  'format/fuzz_emlx.c',
+  'format/fuzz_gmail_labels.c',
   'format/fuzz_maildir.c',
   'format/fuzz_mbox.c',
   'format/fuzz_packing.c',

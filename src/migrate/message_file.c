@@ -48,6 +48,16 @@ static int read_packed(int fd, enum ph_packing_codec codec, uint8_t *piece, size
     return result == PH_OK ? check_unpacked(&sink->spool, err) : result;
 }
 
+/* Removes the mbox From line with which some clients begin a saved message. */
+static struct ph_bytes without_from_line(struct ph_bytes text)
+{
+    struct ph_bytes rest;
+    (void)ph_mbox_first_line(text, &rest);
+    const bool has_from_line = ph_bytes_starts(text, PH_BYTES("From ")) && !ph_mbox_looks_like_header(text) &&
+                               ph_mbox_looks_like_header(rest);
+    return has_from_line ? rest : text;
+}
+
 /* PIECE holds the first LEN bytes of the file. */
 static int read_plain(const struct ph_message_file *file, uint8_t *piece, size_t len,
                       struct ph_message_sink *sink, struct ph_error *err)
@@ -58,7 +68,10 @@ static int read_plain(const struct ph_message_file *file, uint8_t *piece, size_t
                        "not imported: the file is compressed or encrypted in an unknown format; import from "
                        "the old server over IMAP");
     }
-    text = file->is_saved_text ? ph_mbox_without_bom(text) : text;
+    text = file->is_saved_text ? without_from_line(ph_mbox_without_bom(text)) : text;
+    if (file->is_saved_text && text.len == 0) {
+        return ph_fail(err, PH_EINVALID, "not imported: the file is empty");
+    }
     const bool converts_cr = file->is_saved_text && has_only_cr_line_ends(text);
     int result = PH_OK;
     for (uint64_t at = len; result == PH_OK && len > 0; at += len) {

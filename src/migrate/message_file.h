@@ -15,7 +15,7 @@ struct ph_message_file {
     bool has_other_size;
 };
 
-/* Reads the whole file into SINK, decompressing gzip and zstd. Errors that concern this file only: PH_ECORRUPT (unreadable
+/* Reads the whole file into SINK, decompressing it if needed. Errors that concern this file only: PH_ECORRUPT (unreadable
  * or damaged), PH_EINVALID (a format that is not supported), PH_ELIMIT (larger than a message may be). */
 int ph_message_file_read(const struct ph_message_file *file, struct ph_message_sink *sink,
                          uint8_t out_digest[PH_DIGEST_BYTES], struct ph_error *err) PH_MUST_USE;

@@ -30,12 +30,10 @@ struct ph_source {
 };
 
 /* FD is open on PATH. */
-int ph_source_mbox_new(const struct ph_source_options *options, int fd, struct ph_source **out_source,
-                       struct ph_error *err) PH_MUST_USE;
+int ph_source_files_new(const struct ph_source_options *options, int fd, bool is_directory,
+                        struct ph_source **out_source, struct ph_error *err) PH_MUST_USE;
 int ph_source_maildir_new(const struct ph_source_options *options, int fd, struct ph_source **out_source,
                           struct ph_error *err) PH_MUST_USE;
-int ph_source_eml_new(const struct ph_source_options *options, int fd, struct ph_source **out_source,
-                      struct ph_error *err) PH_MUST_USE;
 int ph_source_remote_new(const struct ph_source_options *options, struct ph_source **out_source,
                          struct ph_error *err) PH_MUST_USE;
 
@@ -44,10 +42,12 @@ void ph_source_init(struct ph_source *source, const struct ph_source_kind *kind,
 void ph_source_problem(const struct ph_source *source, const char *where, const struct ph_error *err);
 /* Reports something that can hold mail and is not imported. */
 void ph_source_leave_out(struct ph_source *source, const char *where, const char *text);
-/* Reports that a dot in the name of a folder was replaced. */
-void ph_source_report_dot(const struct ph_source *source, const char *where);
 /* Reports that a message is imported without some of its keywords. */
 void ph_source_report_keywords(const struct ph_source *source, const char *where);
+/* Reports what an imported message from an mbox lacks, if anything. */
+struct ph_mbox_message;
+void ph_source_report_mbox_message(const struct ph_source *source, const char *where,
+                                   const struct ph_mbox_message *message);
 /* Returns the time in the Date field of the message CONTENT, or FALLBACK_MS. */
 int64_t ph_source_sent_date(struct ph_spool *content, int64_t fallback_ms);
 

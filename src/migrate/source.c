@@ -8,6 +8,8 @@
 #include <unistd.h>
 
 #include "base/mem.h"
+#include "migrate/file_layout.h"
+#include "migrate/format/mbox.h"
 #include "migrate/format/uidl_format.h"
 #include "mime/header.h"
 #include "mime/mail_date.h"
@@ -33,17 +35,26 @@ void ph_source_leave_out(struct ph_source *source, const char *where, const char
     source->options.problem(source->options.ctx, where, text);
 }
 
-void ph_source_report_dot(const struct ph_source *source, const char *where)
-{
-    source->options.problem(
-        source->options.ctx, where,
-        "its name contains a dot, which is the hierarchy separator; it is replaced with _");
-}
-
 void ph_source_report_keywords(const struct ph_source *source, const char *where)
 {
     source->options.problem(source->options.ctx, where,
                             "some of its keywords are not imported: they are invalid, or there are too many");
+}
+
+void ph_source_report_mbox_message(const struct ph_source *source, const char *where,
+                                   const struct ph_mbox_message *message)
+{
+    if (message->has_lost_keywords) {
+        ph_source_report_keywords(source, where);
+    }
+    if (message->labels.has_overflowed) {
+        source->options.problem(source->options.ctx, where,
+                                "some of its Gmail labels are not imported: there are too many");
+    }
+    if (message->is_partial && (message->flags & PH_FLAG_DELETED) == 0) {
+        source->options.problem(source->options.ctx, where,
+                                "imported incomplete: Thunderbird downloaded only its beginning");
+    }
 }
 
 int64_t ph_source_sent_date(struct ph_spool *content, int64_t fallback_ms)
@@ -74,12 +85,6 @@ bool ph_source_has_left_out(const struct ph_source *source)
     return source->has_left_out;
 }
 
-static bool has_directory(int fd, const char *name)
-{
-    struct stat info;
-    return fstatat(fd, name, &info, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(info.st_mode);
-}
-
 static int check_options(const struct ph_source_options *options, struct ph_error *err)
 {
     bool has_format = options->uidl_format != NULL && strcmp(options->uidl_format, "none") != 0;
@@ -107,21 +112,16 @@ int ph_source_open(const struct ph_source_options *options, struct ph_source **o
         return ph_fail_errno(err, ph_error_class_of_errno(errnum), errnum, "%.180s", options->path);
     }
     bool is_directory = S_ISDIR(info.st_mode);
-    enum ph_source_format format = options->format;
-    if (format == PH_SOURCE_AUTO) {
-        bool is_maildir = is_directory && (has_directory(fd, "cur") || has_directory(fd, "new"));
-        format = is_maildir ? PH_SOURCE_MAILDIR : is_directory ? PH_SOURCE_EML : PH_SOURCE_MBOX;
-    }
-    if (format == PH_SOURCE_MBOX ? !S_ISREG(info.st_mode) : !is_directory) {
+    const bool is_maildir = options->format == PH_SOURCE_AUTO
+                                ? is_directory && ph_layout_has_maildir(fd, options->path)
+                                : options->format == PH_SOURCE_MAILDIR;
+    if (!is_directory && (is_maildir || !S_ISREG(info.st_mode))) {
         close(fd);
         return ph_fail(err, PH_EINVALID, "%.180s: expected a %s", options->path,
-                       format == PH_SOURCE_MBOX ? "file" : "directory");
+                       is_maildir ? "directory" : "file or a directory");
     }
-    switch (format) {
-    case PH_SOURCE_MAILDIR: return ph_source_maildir_new(options, fd, out_source, err);
-    case PH_SOURCE_EML: return ph_source_eml_new(options, fd, out_source, err);
-    default: return ph_source_mbox_new(options, fd, out_source, err);
-    }
+    return is_maildir ? ph_source_maildir_new(options, fd, out_source, err)
+                      : ph_source_files_new(options, fd, is_directory, out_source, err);
 }
 
 void ph_source_close(struct ph_source **source)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Mail as it lies with another server: folders, and the messages in them, read one by one. An mbox file, a Maildir with
- * its subfolders (Maildir++), a directory of .eml files, or an account at a live IMAP server.
+ * its subfolders (Maildir++), message files, a tree of mbox and message files, or an account at a live IMAP server.
  *
  * Whatever cannot be read is told to PROBLEM and passed over; the rest is read all the same.
  *

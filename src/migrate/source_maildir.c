@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A Maildir: the directory itself is INBOX, and each ".Sub.Folder" in it a folder (Maildir++), or each "Sub/Folder" below
- * it that is a Maildir (Dovecot's LAYOUT=fs). Nothing is locked: who
+ * it that is a Maildir (Dovecot's LAYOUT=fs, mbsync's Verbatim), or each "Sub/.Folder" (mbsync's Legacy). A directory that only
+ * holds Maildirs is no folder itself. Nothing is locked: who
  * delivers or sets flags meanwhile renames files, and a file that is gone when its turn comes is looked for again.
  */
 #include <fcntl.h>
@@ -11,6 +12,7 @@
 
 #include "base/mem.h"
 #include "base/mutf7.h"
+#include "mailbox/name.h"
 #include "migrate/format/maildir_scan.h"
 #include "migrate/format/subscriptions_file.h"
 #include "migrate/format/uidl_format.h"
@@ -83,14 +85,6 @@ static enum ph_tree_step visit(struct ph_source *source, const struct ph_tree_en
         bool is_tmp = strcmp(entry->name, "tmp") == 0 && is_maildir(entry->parent, NULL);
         return is_tmp || strcmp(entry->name, "courierimapkeywords") == 0 ? PH_TREE_SKIP : PH_TREE_DEFAULT;
     }
-    bool is_nested = strchr(entry->path, '/') != NULL;
-    if (is_nested && (entry->path[0] == '.' || strstr(entry->path, "/.") != NULL)) {
-        ph_source_leave_out(
-            source, entry->path,
-            "not imported: this Maildir fits neither the Maildir++ nor the fs layout; import it "
-            "separately, with --mailbox");
-        return PH_TREE_SKIP;
-    }
     return PH_TREE_FOLDER;
 }
 
@@ -133,19 +127,50 @@ static void scan_problem(void *ctx, const char *where, const char *text)
     maildir->source.options.problem(maildir->source.options.ctx, maildir->where, text);
 }
 
-/* Sets maildir->name for the folder at PATH. *OUT_HAS_DOT: a dot in it was replaced. */
-static int name_of_path(struct maildir *maildir, const char *path, bool *out_has_dot, struct ph_error *err)
+/* Tests whether mbsync keeps the folder at PATH. From version 1.5 on, it writes names in UTF-8. */
+static bool is_of_mbsync(const struct maildir *maildir, const char *path)
 {
-    struct ph_buf coded = PH_BUF(NAME_BYTES);
-    *out_has_dot = false;
-    if (path[0] == '\0' || path[0] == '.') {
-        ph_buf_str(&coded, path[0] == '.' ? path + 1 : "INBOX");
-    } else {
-        *out_has_dot = ph_tree_put_name(path, &coded);
+    int fd;
+    if (ph_tree_open(&maildir->tree, path, &fd, NULL) != PH_OK) {
+        return false;
     }
+    const bool is_found = faccessat(fd, ".uidvalidity", F_OK, 0) == 0 ||
+                          faccessat(fd, ".mbsyncstate", F_OK, 0) == 0 ||
+                          faccessat(fd, ".isyncuidmap.db", F_OK, 0) == 0;
+    close(fd);
+    return is_found;
+}
+
+/* Sets maildir->name for the folder at PATH. */
+static int name_of_path(struct maildir *maildir, const char *path, struct ph_error *err)
+{
+    struct ph_buf level = PH_BUF(NAME_BYTES);
+    int result = PH_OK;
     ph_buf_clear(&maildir->name);
-    int result = ph_mutf7_decode(ph_buf_view(&coded), &maildir->name, err);
-    ph_buf_fini(&coded);
+    for (struct ph_bytes rest = ph_bytes_str(path[0] == '\0' ? "INBOX" : path);
+         result == PH_OK && rest.len > 0;) {
+        const size_t len = ph_bytes_find(rest, '/');
+        const bool has_dot = rest.ptr[0] == '.';
+        const struct ph_bytes coded = ph_bytes_from(ph_bytes_first(rest, len), has_dot ? 1 : 0);
+        ph_buf_clear(&level);
+        result = ph_mutf7_decode(coded, &level, err);
+        if (result != PH_OK && is_of_mbsync(maildir, path)) {
+            ph_buf_clear(&level);
+            ph_buf_bytes(&level, coded);
+            result = PH_OK;
+        }
+        if (has_dot && maildir->name.len == 0) {
+            /* Maildir++ separates levels as the store does. mbsync writes "..Sub" for a child of INBOX. */
+            if (ph_bytes_starts(coded, PH_BYTES(".")) && is_of_mbsync(maildir, path)) {
+                ph_buf_str(&maildir->name, "INBOX");
+            }
+            ph_buf_bytes(&maildir->name, ph_buf_view(&level));
+        } else {
+            ph_mailbox_name_append(&maildir->name, ph_buf_view(&level));
+        }
+        rest = ph_bytes_from(rest, len + 1);
+    }
+    ph_buf_fini(&level);
     return result;
 }
 
@@ -153,14 +178,13 @@ static int name_of_path(struct maildir *maildir, const char *path, bool *out_has
 static void survey_folder(struct maildir *maildir, const char *path)
 {
     int fd;
-    bool has_dot;
     if (ph_tree_open(&maildir->tree, path, &fd, NULL) == PH_OK) {
         count_files(fd, &maildir->source.count);
         close(fd);
     }
-    if (name_of_path(maildir, path, &has_dot, NULL) == PH_OK) {
-        ph_folder_names_add(&maildir->source.names, path, ph_buf_view(&maildir->name), has_dot,
-                            ph_tree_origin(&maildir->source, "maildir folder", path));
+    if (name_of_path(maildir, path, NULL) == PH_OK) {
+        ph_tree_add_name(&maildir->source, path, ph_buf_view(&maildir->name),
+                         ph_tree_origin(&maildir->source, "maildir folder", path));
     }
 }
 
@@ -168,11 +192,7 @@ static void survey_folder(struct maildir *maildir, const char *path)
 static int enter_folder(struct maildir *maildir, const char *name)
 {
     struct ph_error err = {0};
-    bool has_dot;
-    int result = name_of_path(maildir, name, &has_dot, &err);
-    if (has_dot) {
-        ph_source_report_dot(&maildir->source, name);
-    }
+    int result = name_of_path(maildir, name, &err);
     if (result == PH_OK) {
         result = ph_tree_open(&maildir->tree, name, &maildir->folder_fd, &err);
     }
@@ -280,7 +300,7 @@ static int open_file(struct maildir *maildir, const struct ph_maildir_file *file
 static void find_uidl(struct maildir *maildir, const struct ph_maildir_file *file)
 {
     const char *format = maildir->source.options.uidl_format;
-    bool is_inbox = maildir->next_folder == 1;
+    bool is_inbox = ph_bytes_eq(ph_buf_view(&maildir->name), PH_BYTES("INBOX"));
     ph_buf_clear(&maildir->uidl);
     if (format != NULL && strcmp(format, "none") == 0) {
         return;
@@ -425,11 +445,14 @@ static int next_subscription(struct ph_source *source, struct ph_bytes *out_name
     (void)err;
     struct maildir *maildir = (struct maildir *)source;
     struct ph_buf coded = PH_BUF(4096);
+    const char separator = separator_of(maildir);
     int found = 0;
-    while (found == 0 && ph_subscriptions_next(&maildir->subscriptions, separator_of(maildir), &coded)) {
+    while (found == 0 && ph_subscriptions_next(&maildir->subscriptions, separator, &coded)) {
         struct ph_error trouble = {0};
         ph_buf_clear(&maildir->name);
-        if (ph_mutf7_decode(ph_buf_view(&coded), &maildir->name, &trouble) == PH_OK) {
+        const int result = separator == '.' ? ph_mutf7_decode(ph_buf_view(&coded), &maildir->name, &trouble)
+                                            : name_of_path(maildir, ph_buf_cstr(&coded), &trouble);
+        if (result == PH_OK) {
             *out_name = ph_buf_view(&maildir->name);
             found = 1;
         } else {
@@ -475,7 +498,8 @@ int ph_source_maildir_new(const struct ph_source_options *options, int fd, struc
     maildir->subscribed = PH_BUF((size_t)16 << 20);
     int result = ph_tree_walk(&maildir->tree, &maildir->source, visit, err);
     if (result == PH_OK) {
-        for (size_t i = 0; i < maildir->tree.count; i++) {
+        maildir->next_folder = maildir->tree.count > 1 && !is_maildir(fd, NULL) ? 1 : 0;
+        for (size_t i = maildir->next_folder; i < maildir->tree.count; i++) {
             survey_folder(maildir, maildir->tree.folders[i]);
         }
         read_subscriptions(maildir);

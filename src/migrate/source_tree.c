@@ -130,12 +130,19 @@ int ph_tree_open(const struct ph_tree *tree, const char *path, int *out_fd, stru
     return result;
 }
 
-bool ph_tree_put_name(const char *path, struct ph_buf *out)
+void ph_tree_add_name(struct ph_source *source, const char *path, struct ph_bytes name, int64_t origin)
 {
-    for (const char *at = path; *at != '\0'; at++) {
-        ph_buf_byte(out, (uint8_t)(*at == '/' ? '.' : *at == '.' ? '_' : *at));
+    /* Earlier releases replaced a dot with '_'. */
+    const struct ph_bytes escaped_dot = PH_BYTES("\xe2\x80\xa4");
+    struct ph_buf former = PH_BUF(SIZE_MAX);
+    for (struct ph_bytes rest = name; rest.len > 0;) {
+        const bool is_dot = ph_bytes_starts(rest, escaped_dot);
+        ph_buf_byte(&former, is_dot ? '_' : rest.ptr[0]);
+        rest = ph_bytes_from(rest, is_dot ? escaped_dot.len : 1);
     }
-    return strchr(path, '.') != NULL;
+    ph_folder_names_add(&source->names, path, name, origin);
+    ph_folder_names_set_former(&source->names, ph_buf_cstr(&former));
+    ph_buf_fini(&former);
 }
 
 int64_t ph_tree_origin(const struct ph_source *source, const char *kind, const char *path)

@@ -41,8 +41,8 @@ void ph_tree_fini(struct ph_tree *tree);
 /* Opens the directory at PATH. The caller closes *OUT_FD. */
 int ph_tree_open(const struct ph_tree *tree, const char *path, int *out_fd, struct ph_error *err) PH_MUST_USE;
 
-/* Appends PATH as a mailbox name: '/' becomes '.', and '.' becomes '_'. Returns whether PATH has a dot. */
-bool ph_tree_put_name(const char *path, struct ph_buf *out);
+/* Registers the folder at PATH under the stored name NAME. */
+void ph_tree_add_name(struct ph_source *source, const char *path, struct ph_bytes name, int64_t origin);
 
 /* Returns the origin (migrate/source.h) of the folder at PATH; KIND tells the formats apart. */
 int64_t ph_tree_origin(const struct ph_source *source, const char *kind, const char *path);

@@ -54,8 +54,8 @@ def test_folders_in_directories(store, tmp_path):
     (maildir / "Work/Linked").symlink_to(outside)
     (maildir / "Work/notes").write_bytes(SECRET)
     result = store.imports(USER, maildir, code=65)
-    assert set(problems(result)) == {"v1.0", "Linked", "Work/Linked", "/".join(["d"] * 20)}
-    assert mailboxes_of(store) == {"INBOX": 2, "Work": 1, "Work.Sub": 2, "none.of.these.Deep": 3, "v1_0": 1}
+    assert set(problems(result)) == {"Linked", "Work/Linked", "/".join(["d"] * 20)}
+    assert mailboxes_of(store) == {"INBOX": 2, "Work": 1, "Work.Sub": 2, "none.of.these.Deep": 3, "v1\u20240": 1}
 
 
 def test_pipes_sockets_and_directories(store, tmp_path):

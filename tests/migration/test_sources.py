@@ -53,7 +53,7 @@ def test_scenario(running, tmp_path, scenario):
 # ---- Compression ----
 
 
-@pytest.mark.parametrize(("method", "named"), [("gz", None), ("zstd", None), ("bz2", "bzip2"), ("lz4", "lz4")])
+@pytest.mark.parametrize(("method", "named"), [("gz", None), ("zstd", None), ("bz2", None), ("lz4", "lz4")])
 def test_files_that_dovecot_compressed(running, user, method, named):
     large = b"Subject: large\r\n\r\n" + b"".join(os.urandom(30).hex().encode() + b"\r\n" for _ in range(5000))
     with Dovecot(settings=f"mail_plugins = zlib\nplugin {{\n  zlib_save = {method}\n}}\n") as dovecot:
@@ -78,7 +78,7 @@ def test_files_that_cannot_be_decompressed_are_named(running, user, tmp_path):
         "window": (b"\x28\xb5\x2f\xfd\x00\xa8\x01\x00\x00", "too much memory"),
         "bomb": (gzip.compress(bytes(20 * MESSAGE_BYTES)), str(MESSAGE_BYTES)),
         "nested": (gzip.compress(bz2.compress(text)), "bzip2"),
-        "xz": (lzma.compress(text), "xz"),
+        "xz": (lzma.compress(text)[:-1] + b"?", "damaged xz"),
         "unknown,S=70": (b"\xee\xff\xcc\x00" + os.urandom(200), "unknown format"),
     }
     for name, (content, _) in files.items():
@@ -92,11 +92,6 @@ def test_files_that_cannot_be_decompressed_are_named(running, user, tmp_path):
 
 
 # ---- mbox and .eml ----
-
-
-def test_a_compressed_mbox_is_refused_with_the_reason(running, user, tmp_path):
-    path = write(tmp_path / "mbox.gz", gzip.compress(FROM + message(1)))
-    assert "compressed with gzip" in run_import(running, user, path, code=65)["error"]["text"]
 
 
 @pytest.mark.parametrize("line_end", [b"\n", b"\r\n", b"\r"])
@@ -134,8 +129,19 @@ def test_mail_in_unexpected_places_of_a_maildir_is_named(running, user, tmp_path
         write(tmp_path / path, b"\x01\x03")
     (tmp_path / ".dovecot.sieve").symlink_to("sieve/main.sieve")
     problems = problems_of(run_import(running, user, tmp_path, code=65))
-    assert set(problems) == {*stray, ".Work/.Nested", "Archive", "1.host:2,S"}
-    assert contents_of(running, user) == {"INBOX": [message(1)], "Lists.tmp": [message(1)]}
+    assert set(problems) == {*stray, "Archive", "1.host:2,S"}
+    assert contents_of(running, user) == {"INBOX": [message(1)], "Lists.tmp": [message(1)], "Work.Nested": [message(1)]}
+
+
+def test_a_folder_keeps_the_name_that_an_earlier_release_gave_it(running, user, tmp_path):
+    write(tmp_path / "v1.0/cur/1.host:2,", message(1))
+    write(tmp_path / "subscriptions", b"V\t2\n\nv1.0\n")
+    run_import(running, user, tmp_path)
+    with imap(running, user) as client:
+        assert "v1&ICQ-0" in subscriptions_of(client)
+        assert client.rename("v1&ICQ-0", "v1_0")[0] == "OK"
+    assert run_import(running, user, tmp_path)["total"]["imported"] == 0
+    assert contents_of(running, user) == {"v1_0": [message(1)]}
 
 
 def test_every_way_to_spell_one_name_gives_a_mailbox_of_its_own(running, user, tmp_path):
@@ -162,6 +168,7 @@ def import_from(running, user, tmp_path, port, code=0):
 
 
 def test_dovecot_folders_of_one_name_stay_apart(running, user, tmp_path):
+    """The names differ only in a dot, which is escaped, so neither needs a suffix."""
     settings = "mail_location = maildir:~/Maildir:LAYOUT=fs\nnamespace inbox {\n  separator = /\n}\n"
     with Dovecot(settings=settings) as dovecot:
         with dovecot.imap(user) as client:
@@ -169,12 +176,9 @@ def test_dovecot_folders_of_one_name_stay_apart(running, user, tmp_path):
                 client.create(name)
                 assert client.append(name, None, None, one)[0] == "OK"
         for imported in (2, 0):
-            total = import_from(running, user, tmp_path, dovecot.ports["imap"], code=65)["total"]
+            total = import_from(running, user, tmp_path, dovecot.ports["imap"])["total"]
             assert (total["imported"], total["renumbered"]) == (imported, 0)
-    contents = contents_of(running, user)
-    assert contents.pop("2024_01") == [message(2)]
-    [(name, messages)] = contents.items()
-    assert re.fullmatch(r"2024_01-[0-9a-f]{8}", name) and messages == [message(1)]
+    assert contents_of(running, user) == {"2024&ICQ-01": [message(1)], "2024_01": [message(2)]}
 
 
 def test_messages_without_a_usable_internaldate(running, user, tmp_path):

@@ -191,9 +191,9 @@ def eml_tree(server, directory):
     write(directory / "R&D/notes.txt", b"no message")
     for imported in (4, 0):
         result = run_import(server, user, directory, code=65)
-        assert set(problems_of(result)) == {"R&D/notes.txt", "folder.eml"} and result["total"]["imported"] == imported
+        assert set(problems_of(result)) == {"R&D/notes.txt"} and result["total"]["imported"] == imported
     assert contents_of(server, user) == {"INBOX": [message(1)], "R&-D": [message(2)], "R&-D.2020": [message(3)],
-                                         "folder_eml": [message(4)]}  # fmt: skip
+                                         "folder&ICQ-eml": [message(4)]}  # fmt: skip
 
 
 def folders_of_one_name(server, directory):
@@ -201,15 +201,15 @@ def folders_of_one_name(server, directory):
     user = add_user(server, "folders")
     maildir = directory / "Maildir"
     (maildir / "cur").mkdir(parents=True)
-    write(maildir / "2024.01/cur/1.host:2,", message(1))
-    run_import(server, user, maildir, code=65)
-    write(maildir / "2024_01/cur/1.host:2,", message(2))
+    write(maildir / "Büro/cur/1.host:2,", message(1))
+    run_import(server, user, maildir)
+    write(maildir / "B&APw-ro/cur/1.host:2,", message(2))
     problems = problems_of(run_import(server, user, maildir, code=65))
-    other = re.search(r'imported as "(2024_01-[0-9a-f]{8})"', problems["2024_01"])[1]
-    wanted = {"2024_01": [message(1)], other: [message(2)]}
+    suffix = re.search(r'imported as "Büro(-[0-9a-f]{8})"', problems["B&APw-ro"])[1]
+    wanted = {"B&APw-ro": [message(1)], f"B&APw-ro{suffix}": [message(2)]}
     assert contents_of(server, user) == wanted
     assert run_import(server, "--delete", user, maildir, code=65)["total"]["imported"] == 0
-    (maildir / "2024.01").rename(directory / "gone")
+    (maildir / "Büro").rename(directory / "gone")
     assert run_import(server, user, maildir, code=65)["total"]["imported"] == 0
     assert contents_of(server, user) == wanted
 

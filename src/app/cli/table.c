@@ -372,14 +372,16 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(FORMAT) | OPTION(MAILBOX) | OPTION(UIDL_FORMAT) | OPTION(MAP) | OPTION(VERIFY) |
                    OPTION(DRY_RUN) | OPTION(DELETE) | REMOTE_OPTIONS,
         .kind = PH_CLI_KIND_IMPORT,
-        .summary =
-            "Import a user's mail from another IMAP server, a Maildir, an mbox file or a directory of .eml files.",
-        .text = "Flags, keywords, dates, UIDs and UIDLs are preserved, so POP3 clients do not download "
-                "mail again. Dovecot and Courier UIDLs are read from their files in the Maildir. A "
-                "repeated import adds new or missing messages and copies flag changes, but does not bring "
-                "back messages deleted since. A PATH such as imaps://USER@HOST/ is an account on another "
-                "server; imap:// uses STARTTLS. Exit code 65 means that the listed messages were skipped "
-                "and all others were imported.",
+        .summary = "Import a user's mail from another IMAP server, a Maildir, or mbox, .eml or .emlx files.",
+        .text =
+            "PATH can be one file or a directory, such as a Thunderbird profile, an Apple Mail export or a "
+            "Google Takeout. An mbox can be compressed. "
+            "Flags, keywords, dates, UIDs and UIDLs are preserved, so POP3 clients do not download "
+            "mail again. Dovecot and Courier UIDLs are read from their files in the Maildir. A "
+            "repeated import adds new or missing messages and copies flag changes, but does not bring "
+            "back messages deleted since. A PATH such as imaps://USER@HOST/ is an account on another "
+            "server; imap:// uses STARTTLS. Exit code 65 means that the listed messages were skipped "
+            "and all others were imported.",
     },
     {
         .name = "export",
@@ -409,7 +411,7 @@ const struct ph_cli_command ph_cli_commands[] = {
         .options = OPTION(DRY_RUN),
         .output = PH_CLI_OUTPUT_RESULT,
         .summary = "Import a user's mail from a folder on the server.",
-        .text = "NAME is a Maildir, an mbox file or a directory of .eml files in `transfer/` in the "
+        .text = "NAME is a file or a directory, in any format that import reads, in `transfer/` in the "
                 "server's data directory. The server must be able to read it. The same data is preserved "
                 "as with import, and a repeated run imports only new messages.",
     },

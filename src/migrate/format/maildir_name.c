@@ -35,6 +35,12 @@ bool ph_maildir_name_parse(struct ph_bytes name, struct ph_maildir_name *out_nam
         return false;
     }
     size_t colon = ph_bytes_find(name, ':');
+    /* Where file names cannot have a colon, mbsync writes ';' and other programs '!'. */
+    for (size_t i = 1; colon == name.len && i + 2 < name.len; i++) {
+        if ((name.ptr[i] == ';' || name.ptr[i] == '!') && name.ptr[i + 1] == '2' && name.ptr[i + 2] == ',') {
+            colon = i;
+        }
+    }
     out_name->base = ph_bytes_first(name, colon);
     struct ph_bytes info = ph_bytes_from(name, colon + 1);
     if (ph_bytes_starts(info, PH_BYTES("2,"))) {

@@ -91,6 +91,18 @@ static int by_name(const void *left, const void *right)
     return order != 0 ? order : strcmp(a->name, b->name);
 }
 
+/* Returns the serial number that mbsync puts in a name as ",U=5"; 0: none. */
+static uint64_t serial_of(struct ph_bytes base)
+{
+    const uint8_t *at = memmem(base.ptr, base.len, ",U=", 3);
+    uint64_t serial = 0;
+    if (at != NULL) {
+        const struct ph_bytes rest = ph_bytes_from(base, (size_t)(at - base.ptr) + 3);
+        (void)ph_bytes_to_u64(ph_bytes_first(rest, ph_bytes_find(rest, ',')), &serial);
+    }
+    return serial;
+}
+
 static int by_uid(const void *left, const void *right)
 {
     const struct ph_maildir_file *a = left;
@@ -101,6 +113,10 @@ static int by_uid(const void *left, const void *right)
     }
     if (a->parts.delivered_s != b->parts.delivered_s) {
         return a->parts.delivered_s < b->parts.delivered_s ? -1 : 1;
+    }
+    const uint64_t serials[] = {serial_of(a->parts.base), serial_of(b->parts.base)};
+    if (serials[0] != serials[1]) {
+        return serials[0] < serials[1] ? -1 : 1;
     }
     return compare_base(a->parts.base, b->parts.base);
 }

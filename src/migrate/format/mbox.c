@@ -2,6 +2,7 @@
 #include "migrate/format/mbox.h"
 
 #include "migrate/format/dovecot_keywords.h"
+#include "migrate/format/gmail_labels.h"
 #include "migrate/format/mbox_separator.h"
 #include "migrate/format/uidl_format.h"
 #include "mime/mail_date.h"
@@ -12,12 +13,14 @@ void ph_mbox_init(struct ph_mbox *mbox, struct ph_mbox_peek peek)
     *mbox = (struct ph_mbox){.peek = peek};
     mbox->message.keywords = PH_BUF(PH_KEYWORDS_BYTES_MAX);
     mbox->message.uidl = PH_BUF(PH_UIDL_MAX);
+    mbox->message.labels = PH_BUF(PH_GMAIL_FIELD_MAX);
 }
 
 void ph_mbox_fini(struct ph_mbox *mbox)
 {
     ph_buf_fini(&mbox->message.keywords);
     ph_buf_fini(&mbox->message.uidl);
+    ph_buf_fini(&mbox->message.labels);
 }
 
 static void begin_message(struct ph_mbox *mbox, const struct ph_mbox_from *from)
@@ -25,10 +28,15 @@ static void begin_message(struct ph_mbox *mbox, const struct ph_mbox_from *from)
     struct ph_mbox_message *message = &mbox->message;
     ph_buf_clear(&message->keywords);
     ph_buf_clear(&message->uidl);
+    ph_buf_clear(&message->labels);
     *message = (struct ph_mbox_message){.has_date = from->has_date,
                                         .date_ms = from->date_ms,
                                         .keywords = message->keywords,
-                                        .uidl = message->uidl};
+                                        .uidl = message->uidl,
+                                        .labels = message->labels};
+    mbox->is_after_trace = false;
+    mbox->has_labels_field = false;
+    mbox->mozilla_fields = 0;
     mbox->state = PH_MBOX_IN_HEADER;
     mbox->has_content_length = false;
     mbox->begun++;
@@ -114,7 +122,8 @@ static void note_content_length(struct ph_mbox *mbox, struct ph_bytes value)
 static void begin_body(struct ph_mbox *mbox)
 {
     mbox->state = PH_MBOX_IN_BODY;
-    if (mbox->has_content_length && is_end_of_message(mbox, mbox->offset + mbox->content_length)) {
+    if (!mbox->is_single && mbox->has_content_length &&
+        is_end_of_message(mbox, mbox->offset + mbox->content_length)) {
         mbox->body_end = mbox->offset + mbox->content_length;
     }
 }
@@ -149,10 +158,13 @@ static void take_status(struct ph_mbox_message *message, struct ph_bytes value)
     }
 }
 
-static void add_keywords(struct ph_mbox_message *message, struct ph_bytes value)
+void ph_mbox_add_keywords(struct ph_mbox_message *message, struct ph_bytes words)
 {
-    while (value.len > 0) {
-        struct ph_bytes keyword = ph_bytes_next_word(&value);
+    while (words.len > 0) {
+        struct ph_bytes keyword = ph_bytes_next_word(&words);
+        if (ph_bytes_has_word(ph_buf_view(&message->keywords), keyword)) {
+            continue;
+        }
         if (ph_keyword_is_valid(keyword) &&
             message->keywords.len + keyword.len + 1 <= PH_KEYWORDS_BYTES_MAX) {
             ph_buf_str(&message->keywords, message->keywords.len > 0 ? " " : "");
@@ -175,10 +187,95 @@ static void take_base(struct ph_mbox_message *message, struct ph_bytes value)
     }
 }
 
+static uint32_t hex_value(struct ph_bytes text)
+{
+    uint32_t value = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        const size_t digit =
+            ph_bytes_find(PH_BYTES("0123456789abcdef"), (uint8_t)ph_ascii_lower((char)text.ptr[i]));
+        if (digit == 16 || i == 8) {
+            return 0;
+        }
+        value = value << 4 | (uint32_t)digit;
+    }
+    return value;
+}
+
+/* BITS are Thunderbird's nsMsgMessageFlags: X-Mozilla-Status has the lower half, X-Mozilla-Status2 the upper. */
+static void take_mozilla_status(struct ph_mbox_message *message, uint32_t bits)
+{
+    enum { PARTIAL = 0x400, LABEL_SHIFT = 25 };
+    static const struct {
+        uint32_t bit;
+        unsigned flag;
+        const char *keyword;
+    } meanings[] = {{0x1, PH_FLAG_SEEN},      {0x2, PH_FLAG_ANSWERED},   {0x4, PH_FLAG_FLAGGED},
+                    {0x8, PH_FLAG_DELETED},   {0x1000, 0, "$Forwarded"}, {0x200000, PH_FLAG_DELETED},
+                    {0x800000, 0, "$MDNSent"}};
+    static const char *const labels[8] = {NULL, "$label1", "$label2", "$label3", "$label4", "$label5"};
+    for (size_t i = 0; i < sizeof meanings / sizeof meanings[0]; i++) {
+        if ((bits & meanings[i].bit) != 0) {
+            message->flags |= meanings[i].flag;
+            ph_mbox_add_keywords(message, ph_bytes_str(meanings[i].keyword));
+        }
+    }
+    ph_mbox_add_keywords(message, ph_bytes_str(labels[bits >> LABEL_SHIFT & 7]));
+    message->is_partial |= (bits & PARTIAL) != 0;
+}
+
+static bool take_mozilla_field(struct ph_mbox *mbox, struct ph_bytes name, struct ph_bytes value)
+{
+    enum { STATUS = 1, STATUS2 = 2, KEYS = 4 };
+    const unsigned field = ph_bytes_ieq(name, PH_BYTES("X-Mozilla-Status"))    ? STATUS
+                           : ph_bytes_ieq(name, PH_BYTES("X-Mozilla-Status2")) ? STATUS2
+                           : ph_bytes_ieq(name, PH_BYTES("X-Mozilla-Keys"))    ? KEYS
+                                                                               : 0;
+    if ((field & ~mbox->mozilla_fields) == 0 || (mbox->is_after_trace && !mbox->is_mozilla)) {
+        return false;
+    }
+    mbox->mozilla_fields |= field;
+    mbox->is_in_keywords = field == KEYS;
+    if (field == KEYS) {
+        ph_mbox_add_keywords(&mbox->message, value);
+    } else {
+        take_mozilla_status(&mbox->message, hex_value(value) & (field == STATUS ? 0xFFFFU : 0xFFFF0000U));
+    }
+    return true;
+}
+
+/* Adds a line of X-Gmail-Labels, or a piece of a long one, without its line end. */
+static void add_labels(struct ph_mbox_message *message, struct ph_bytes text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] != '\r' && text.ptr[i] != '\n' && text.ptr[i] != '\0') {
+            ph_buf_byte(&message->labels, text.ptr[i]);
+        }
+    }
+}
+
+/* A message that Thunderbird has filed belongs in its folder, whatever labels it once had. */
+static bool take_labels(struct ph_mbox *mbox, struct ph_bytes name, struct ph_bytes value)
+{
+    if (mbox->ignores_labels || mbox->has_labels_field || mbox->is_after_trace || mbox->mozilla_fields != 0) {
+        return false;
+    }
+    /* Takeout begins each message with X-GM-THRID, but can omit an empty list of labels. */
+    mbox->message.has_labels |= ph_bytes_ieq(name, PH_BYTES("X-GM-THRID"));
+    if (!ph_bytes_ieq(name, PH_BYTES("X-Gmail-Labels"))) {
+        return false;
+    }
+    mbox->has_labels_field = true;
+    mbox->is_in_labels = true;
+    mbox->message.has_labels = true;
+    add_labels(&mbox->message, value);
+    return true;
+}
+
 /* True: the field is the file's. */
 static bool take_field(struct ph_mbox *mbox, struct ph_bytes line)
 {
     struct ph_mbox_message *message = &mbox->message;
+    const struct ph_bytes whole = line;
     line = ph_bytes_first(line, PH_MBOX_LOOK_BYTES);
     size_t colon = ph_bytes_find(line, ':');
     struct ph_bytes name = ph_bytes_trim(ph_bytes_first(line, colon));
@@ -187,10 +284,15 @@ static bool take_field(struct ph_mbox *mbox, struct ph_bytes line)
         return false;
     }
     mbox->is_in_keywords = ph_bytes_ieq(name, PH_BYTES("X-Keywords"));
+    mbox->is_in_labels = false;
+    mbox->is_after_trace |= ph_bytes_ieq(name, PH_BYTES("Received")) || ph_bytes_ieq(name, PH_BYTES("X-UID"));
+    if (take_mozilla_field(mbox, name, value) || take_labels(mbox, name, ph_bytes_from(whole, colon + 1))) {
+        return true;
+    }
     if (ph_bytes_ieq(name, PH_BYTES("Status")) || ph_bytes_ieq(name, PH_BYTES("X-Status"))) {
         take_status(message, value);
     } else if (mbox->is_in_keywords) {
-        add_keywords(message, value);
+        ph_mbox_add_keywords(message, value);
     } else if (ph_bytes_ieq(name, PH_BYTES("X-UID"))) {
         uint64_t uid = 0;
         message->uid = ph_bytes_to_u64(value, &uid) && uid <= UINT32_MAX ? uid : 0;
@@ -271,10 +373,27 @@ static enum ph_mbox_event take_separator(struct ph_mbox *mbox, struct ph_bytes *
     if (!separator.from.has_date && !begins_message(mbox, &separator, mbox->offset, true)) {
         return PH_MBOX_MORE;
     }
+    mbox->is_mozilla =
+        separator.from.kind == PH_MBOX_FROM_BARE || ph_bytes_starts(*rest, PH_BYTES("From - "));
     consume(mbox, rest, separator.len);
     mbox->has_cr_lines = separator.ends_with_cr;
     begin_message(mbox, &separator.from);
     return PH_MBOX_BEGIN;
+}
+
+void ph_mbox_begin_single(struct ph_mbox *mbox, struct ph_bytes *rest)
+{
+    struct separator separator = {0};
+    *rest = ph_mbox_without_bom(*rest);
+    if (ph_bytes_starts(*rest, PH_BYTES("From "))) {
+        separator = parse_separator(*rest);
+        consume(mbox, rest, separator.len);
+    }
+    begin_message(mbox, &separator.from);
+    mbox->is_single = true;
+    mbox->is_mozilla = true;
+    mbox->ignores_labels = true;
+    mbox->body_end = UINT64_MAX;
 }
 
 /* Skips a byte order mark or a line end before the first message. */
@@ -319,8 +438,10 @@ static enum ph_mbox_event take_line(struct ph_mbox *mbox, struct ph_bytes line, 
         bool is_continued = line.ptr[0] == ' ' || line.ptr[0] == '\t';
         if (is_continued ? mbox->state == PH_MBOX_IN_FIELD : take_field(mbox, line)) {
             if (is_continued && mbox->is_in_keywords) {
-                add_keywords(&mbox->message,
-                             ph_bytes_trim(without_end(ph_bytes_first(line, PH_MBOX_LOOK_BYTES))));
+                ph_mbox_add_keywords(&mbox->message,
+                                     ph_bytes_trim(without_end(ph_bytes_first(line, PH_MBOX_LOOK_BYTES))));
+            } else if (is_continued && mbox->is_in_labels) {
+                add_labels(&mbox->message, line);
             }
             mbox->state = PH_MBOX_IN_FIELD;
             return PH_MBOX_MORE;
@@ -330,8 +451,13 @@ static enum ph_mbox_event take_line(struct ph_mbox *mbox, struct ph_bytes line, 
     return give(mbox, is_verbatim ? line : unquote(line), out_data);
 }
 
-static enum ph_mbox_event at_end(struct ph_mbox *mbox)
+static enum ph_mbox_event at_end(struct ph_mbox *mbox, struct ph_bytes *out_data)
 {
+    if (mbox->is_single && mbox->blank.len > 0) {
+        *out_data = mbox->blank;
+        mbox->blank.len = 0;
+        return PH_MBOX_DATA;
+    }
     if (mbox->state == PH_MBOX_OUTSIDE) {
         return PH_MBOX_OVER;
     }
@@ -351,7 +477,7 @@ enum ph_mbox_event ph_mbox_next(struct ph_mbox *mbox, struct ph_bytes *rest, boo
     enum ph_mbox_event event = PH_MBOX_MORE;
     while (event == PH_MBOX_MORE) {
         if (rest->len == 0) {
-            return is_end ? at_end(mbox) : PH_MBOX_MORE;
+            return is_end ? at_end(mbox, out_data) : PH_MBOX_MORE;
         }
         /* A fixed lookahead makes the result independent of how the input is cut into pieces. */
         if (!is_end && rest->len <= PH_MBOX_LOOK_BYTES) {
@@ -370,6 +496,8 @@ enum ph_mbox_event ph_mbox_next(struct ph_mbox *mbox, struct ph_bytes *rest, boo
         consume(mbox, rest, line.len);
         if (mbox->state != PH_MBOX_IN_FIELD) {
             event = give(mbox, line, out_data);
+        } else if (mbox->is_in_labels) {
+            add_labels(&mbox->message, line);
         }
     }
     return event;

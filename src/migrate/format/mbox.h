@@ -9,6 +9,8 @@
  *
  * Some programs keep what they know of a message in its header: Status, X-Status, X-Keywords, X-UID, X-IMAPbase, X-IMAP,
  * X-UIDL. These fields belong to the file and not to the message: they are read into struct ph_mbox_message and left out.
+ * So are Thunderbird's X-Mozilla-Status, X-Mozilla-Status2 and X-Mozilla-Keys, and Takeout's X-Gmail-Labels. A sender can write
+ * those too, so only the first of each counts, and only before Received and X-UID, unless the From line is Thunderbird's.
  * The first message of a file is none if it has X-IMAP with its numbers; it holds the program's own data.
  *
  * A pure parser over whatever comes: it holds one line at most, of LOOK_BYTES; longer lines pass through. It reads ahead through
@@ -28,6 +30,9 @@ struct ph_mbox_message {
     uint64_t uid_next;
     struct ph_buf keywords; /* separated by blanks */
     struct ph_buf uidl;
+    struct ph_buf labels; /* the value of X-Gmail-Labels; overflowed if it is too long */
+    bool has_labels;      /* also, with no labels, for an X-GM-THRID field alone */
+    bool is_partial;      /* Thunderbird downloaded only its beginning */
     bool has_lost_keywords;
     bool is_internal; /* no message */
 };
@@ -62,14 +67,28 @@ struct ph_mbox {
     struct ph_bytes blank;          /* an empty line that may be the end of the message */
     bool is_in_line;                /* the last piece had no line end */
     bool is_behind_blank;
-    bool is_in_keywords; /* the field at hand is X-Keywords, which may be folded */
-    uint64_t begun;      /* messages */
+    bool is_in_keywords;     /* the field at hand is X-Keywords or X-Mozilla-Keys, which may be folded */
+    bool is_in_labels;       /* likewise X-Gmail-Labels */
+    bool ignores_labels;     /* set by the caller: X-Gmail-Labels is an ordinary field */
+    bool has_labels_field;   /* the message has had X-Gmail-Labels */
+    bool is_single;          /* the input is one message */
+    bool is_mozilla;         /* the message has Thunderbird's From line */
+    bool is_after_trace;     /* the message has had a Received or X-UID field */
+    unsigned mozilla_fields; /* a bit for each that the message has had */
+    uint64_t begun;          /* messages */
 };
 
 enum { PH_MBOX_LOOK_BYTES = 2048 };
 
 void ph_mbox_init(struct ph_mbox *mbox, struct ph_mbox_peek peek);
 void ph_mbox_fini(struct ph_mbox *mbox);
+
+/* Makes a new parser read *REST, the whole input, as one message of Thunderbird's maildir-style store. Its From line is optional,
+ * and its body is neither split nor unquoted. No BEGIN follows. */
+void ph_mbox_begin_single(struct ph_mbox *mbox, struct ph_bytes *rest);
+
+/* Adds WORDS to the keywords of MESSAGE, or sets has_lost_keywords. */
+void ph_mbox_add_keywords(struct ph_mbox_message *message, struct ph_bytes words);
 
 /* Takes the next piece off the front of *REST; IS_END says that nothing comes behind. *OUT_DATA, for DATA, is a view of
  * *REST or lives as long as MBOX. For MORE the caller comes again with what is left in *REST and more behind it: more

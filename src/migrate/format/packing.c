@@ -4,16 +4,25 @@
 #include <stdlib.h>
 
 #define ZLIB_CONST
+#include <bzlib.h>
+#include <lzma.h>
 #include <zlib.h>
 #include <zstd.h>
 
 #include "base/mem.h"
 
-enum { PIECE_BYTES = 65536, GZIP_WINDOW_BITS = 16 + MAX_WBITS, ZSTD_WINDOW_BITS_MAX = 27 };
+enum {
+    PIECE_BYTES = 65536,
+    GZIP_WINDOW_BITS = 16 + MAX_WBITS,
+    ZSTD_WINDOW_BITS_MAX = 27,
+    XZ_MEMORY_MAX = 129 << 20,
+    TAR_MAGIC_OFFSET = 257
+};
 
 /* ---- Formats ---- */
 
 static const char DECOMPRESS[] = "decompress it first";
+static const char EXTRACT[] = "extract it first, and import the extracted file or directory";
 static const char DECRYPT[] = "decrypt it first, or import from the old server over IMAP";
 static const char CONVERT[] = "save it as a plain message first";
 
@@ -27,12 +36,16 @@ static const struct {
     {MAGIC("\x1f\x8b\x08"), {"compressed with gzip", DECOMPRESS, PH_PACKING_GZIP}},
     {MAGIC("\x28\xb5\x2f\xfd"), {"compressed with zstd", DECOMPRESS, PH_PACKING_ZSTD}},
     {MAGIC("\x50\x2a\x4d\x18"), {"compressed with zstd", DECOMPRESS, PH_PACKING_ZSTD}}, /* by pzstd */
-    {MAGIC("\xfd\x37\x7a\x58\x5a\x00"), {"compressed with xz", DECOMPRESS}},
+    {MAGIC("\xfd\x37\x7a\x58\x5a\x00"), {"compressed with xz", DECOMPRESS, PH_PACKING_XZ}},
     {MAGIC("\x04\x22\x4d\x18"), {"compressed with lz4", DECOMPRESS}},
     {MAGIC("Dovecot-LZ4\x0d\x2a\x9b\xc5"),
      {"compressed with Dovecot's lz4", "import from the old server over IMAP"}},
     {MAGIC("\x1f\x9d\x90"), {"compressed with compress(1)", DECOMPRESS}},
-    {MAGIC("PK\x03\x04"), {"a zip archive", "extract it first"}},
+    {MAGIC("PK\x03\x04"), {"a zip archive", EXTRACT}},
+    {MAGIC("7z\xbc\xaf\x27\x1c"), {"a 7z archive", EXTRACT}},
+    {MAGIC("Rar!\x1a\x07"), {"a RAR archive", EXTRACT}},
+    {MAGIC("!BDN"),
+     {"an Outlook .pst or .ost file", "convert it to mbox files first, for example with readpst"}},
     {MAGIC("CRYPTED\x03\x07"), {"encrypted by Dovecot's mail_crypt plugin", DECRYPT}},
     {MAGIC("Salted__"), {"encrypted with OpenSSL", DECRYPT}},
     {MAGIC("age-encryption.org/"), {"encrypted with age", DECRYPT}},
@@ -58,12 +71,18 @@ static bool is_utf16(struct ph_bytes start)
 
 const struct ph_packing *ph_packing_of(struct ph_bytes start)
 {
-    static const struct ph_packing bzip2 = {"compressed with bzip2", DECOMPRESS};
+    static const struct ph_packing bzip2 = {"compressed with bzip2", DECOMPRESS, PH_PACKING_BZIP2};
+    static const struct ph_packing tar = {"a tar archive", EXTRACT};
     static const struct ph_packing utf16 = {"UTF-16 text", "convert it to UTF-8 first"};
     for (size_t i = 0; i < sizeof formats / sizeof formats[0]; i++) {
         if (ph_bytes_starts(start, ph_bytes_of(formats[i].magic, formats[i].magic_len))) {
             return &formats[i].packing;
         }
+    }
+    /* In a tar header, the padding of a name precedes the magic. */
+    if (ph_bytes_starts(ph_bytes_from(start, TAR_MAGIC_OFFSET), PH_BYTES("ustar")) &&
+        start.ptr[TAR_MAGIC_OFFSET - 1] == 0) {
+        return &tar;
     }
     return is_bzip2(start) ? &bzip2 : is_utf16(start) ? &utf16 : NULL;
 }
@@ -79,8 +98,11 @@ int ph_packing_refuse(const struct ph_packing *packing, struct ph_error *err)
 struct ph_unpacker {
     int (*output)(void *ctx, struct ph_bytes bytes, struct ph_error *err);
     void *ctx;
-    ZSTD_DCtx *zstd; /* NULL: gzip */
+    enum ph_packing_codec codec;
+    ZSTD_DCtx *zstd;
     z_stream gzip;
+    bz_stream bzip2;
+    lzma_stream xz;
     bool is_complete; /* the input so far ends where a stream ends */
     uint8_t piece[PIECE_BYTES];
 };
@@ -92,12 +114,17 @@ struct ph_unpacker *ph_unpacker_new(enum ph_packing_codec codec,
     struct ph_unpacker *unpacker = ph_zalloc(sizeof *unpacker);
     unpacker->output = output;
     unpacker->ctx = ctx;
+    unpacker->codec = codec;
     bool is_ready;
     if (codec == PH_PACKING_ZSTD) {
         unpacker->zstd = ZSTD_createDCtx();
         is_ready =
             unpacker->zstd != NULL &&
             !ZSTD_isError(ZSTD_DCtx_setParameter(unpacker->zstd, ZSTD_d_windowLogMax, ZSTD_WINDOW_BITS_MAX));
+    } else if (codec == PH_PACKING_BZIP2) {
+        is_ready = BZ2_bzDecompressInit(&unpacker->bzip2, 0, 0) == BZ_OK;
+    } else if (codec == PH_PACKING_XZ) {
+        is_ready = lzma_stream_decoder(&unpacker->xz, XZ_MEMORY_MAX, 0) == LZMA_OK;
     } else {
         is_ready = inflateInit2(&unpacker->gzip, GZIP_WINDOW_BITS) == Z_OK;
     }
@@ -112,10 +139,11 @@ void ph_unpacker_free(struct ph_unpacker **unpacker)
     if (*unpacker == NULL) {
         return;
     }
-    if ((*unpacker)->zstd != NULL) {
-        ZSTD_freeDCtx((*unpacker)->zstd);
-    } else {
-        inflateEnd(&(*unpacker)->gzip);
+    switch ((*unpacker)->codec) {
+    case PH_PACKING_ZSTD: ZSTD_freeDCtx((*unpacker)->zstd); break;
+    case PH_PACKING_BZIP2: BZ2_bzDecompressEnd(&(*unpacker)->bzip2); break;
+    case PH_PACKING_XZ: lzma_end(&(*unpacker)->xz); break;
+    default: inflateEnd(&(*unpacker)->gzip);
     }
     free(*unpacker);
     *unpacker = NULL;
@@ -158,14 +186,70 @@ static int step_zstd(struct ph_unpacker *unpacker, struct ph_bytes *input, size_
                : PH_OK;
 }
 
+static int step_bzip2(struct ph_unpacker *unpacker, struct ph_bytes *input, size_t *out_len,
+                      struct ph_error *err)
+{
+    bz_stream *stream = &unpacker->bzip2;
+    const size_t offered = ph_bytes_first(*input, PIECE_BYTES).len;
+    stream->next_in = (char *)input->ptr; /* the library only reads it */
+    stream->avail_in = (unsigned)offered;
+    stream->next_out = (char *)unpacker->piece;
+    stream->avail_out = PIECE_BYTES;
+    int status = BZ2_bzDecompress(stream);
+    *input = ph_bytes_from(*input, offered - stream->avail_in);
+    *out_len = PIECE_BYTES - stream->avail_out;
+    unpacker->is_complete = status == BZ_STREAM_END;
+    if (unpacker->is_complete) {
+        BZ2_bzDecompressEnd(stream);
+        status = BZ2_bzDecompressInit(stream, 0, 0);
+    }
+    return status == BZ_OK ? PH_OK : ph_fail(err, PH_ECORRUPT, "not imported: damaged bzip2 data");
+}
+
+static int step_xz(struct ph_unpacker *unpacker, struct ph_bytes *input, size_t *out_len,
+                   struct ph_error *err)
+{
+    lzma_stream *stream = &unpacker->xz;
+    *out_len = 0;
+    if (unpacker->is_complete && input->ptr[0] == 0) {
+        *input = ph_bytes_from(*input, 1); /* padding after a stream */
+        return PH_OK;
+    }
+    stream->next_in = input->ptr;
+    stream->avail_in = input->len;
+    stream->next_out = unpacker->piece;
+    stream->avail_out = PIECE_BYTES;
+    lzma_ret status = lzma_code(stream, LZMA_RUN);
+    *input = ph_bytes_from(*input, input->len - stream->avail_in);
+    *out_len = PIECE_BYTES - stream->avail_out;
+    unpacker->is_complete = status == LZMA_STREAM_END;
+    if (unpacker->is_complete) {
+        status = lzma_stream_decoder(stream, XZ_MEMORY_MAX, 0);
+    }
+    return status == LZMA_OK || status == LZMA_BUF_ERROR
+               ? PH_OK
+               : ph_fail(err, PH_ECORRUPT, "not imported: %s",
+                         status == LZMA_MEMLIMIT_ERROR ? "the xz data needs too much memory"
+                                                       : "damaged xz data");
+}
+
+static const struct {
+    const char *name;
+    int (*step)(struct ph_unpacker *unpacker, struct ph_bytes *input, size_t *out_len, struct ph_error *err);
+} codecs[] = {
+    [PH_PACKING_GZIP] = {"gzip", step_gzip},
+    [PH_PACKING_ZSTD] = {"zstd", step_zstd},
+    [PH_PACKING_BZIP2] = {"bzip2", step_bzip2},
+    [PH_PACKING_XZ] = {"xz", step_xz},
+};
+
 int ph_unpacker_write(struct ph_unpacker *unpacker, struct ph_bytes input, struct ph_error *err)
 {
     int result = PH_OK;
     size_t len = 0;
     /* After a full piece, the library can hold more output although it has taken all input. */
     while (result == PH_OK && (input.len > 0 || (len == PIECE_BYTES && !unpacker->is_complete))) {
-        result = unpacker->zstd != NULL ? step_zstd(unpacker, &input, &len, err)
-                                        : step_gzip(unpacker, &input, &len, err);
+        result = codecs[unpacker->codec].step(unpacker, &input, &len, err);
         if (result == PH_OK && len > 0) {
             result = unpacker->output(unpacker->ctx, ph_bytes_of(unpacker->piece, len), err);
         }
@@ -177,5 +261,5 @@ int ph_unpacker_finish(const struct ph_unpacker *unpacker, struct ph_error *err)
 {
     return unpacker->is_complete ? PH_OK
                                  : ph_fail(err, PH_ECORRUPT, "not imported: the %s data is truncated",
-                                           unpacker->zstd != NULL ? "zstd" : "gzip");
+                                           codecs[unpacker->codec].name);
 }

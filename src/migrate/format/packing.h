@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Compressed and encrypted message files, as Dovecot's zlib and mail_crypt plugins write them. The format is recognized by the
- * first bytes, as Dovecot does it. gzip and zstd are decompressed; the other formats are only identified, so that an import can
+ * first bytes, as Dovecot does it. gzip, zstd, bzip2 and xz are decompressed; the other formats are only identified, so that an import can
  * report them.
  *
- * Budget: the output callback limits the size, by returning an error. A zstd window has at most 128 MiB.
+ * Budget: the output callback limits the size, by returning an error. A zstd or xz window has at most 128 MiB.
  * Life: ph_unpacker_new; ph_unpacker_write for each piece; ph_unpacker_finish; ph_unpacker_free. Threads: one.
  */
 #ifndef PH_TASK_PACKING_H
@@ -12,7 +12,13 @@
 
 #include "base/buf.h"
 
-enum ph_packing_codec { PH_PACKING_UNSUPPORTED, PH_PACKING_GZIP, PH_PACKING_ZSTD };
+enum ph_packing_codec {
+    PH_PACKING_UNSUPPORTED,
+    PH_PACKING_GZIP,
+    PH_PACKING_ZSTD,
+    PH_PACKING_BZIP2,
+    PH_PACKING_XZ
+};
 
 struct ph_packing {
     const char *description; /* completes "the file is ..." */
@@ -20,7 +26,7 @@ struct ph_packing {
     enum ph_packing_codec codec;
 };
 
-enum { PH_PACKING_LOOK_BYTES = 32 };
+enum { PH_PACKING_LOOK_BYTES = 512 };
 
 /* Identifies the format by START, the first PH_PACKING_LOOK_BYTES of a file or all of a shorter one. NULL: a plain file. */
 const struct ph_packing *ph_packing_of(struct ph_bytes start);

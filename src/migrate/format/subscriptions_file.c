@@ -39,11 +39,9 @@ bool ph_subscriptions_next(struct ph_subscriptions_file *file, char separator, s
     for (size_t i = 0; i < line.len; i++) {
         uint8_t c = line.ptr[i];
         if (c == between) {
-            c = '.';
+            c = (uint8_t)separator;
         } else if (file->has_tabs && c == 1 && i + 1 < line.len) {
             c = unescape(line.ptr[++i]);
-        } else if (c == '.') {
-            c = '_';
         }
         ph_buf_byte(out, c);
     }

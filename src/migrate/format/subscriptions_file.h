@@ -19,8 +19,8 @@ struct ph_subscriptions_file {
 };
 
 void ph_subscriptions_begin(struct ph_subscriptions_file *file, struct ph_bytes text, bool is_courier);
-/* The next name into OUT, which is cleared, levels separated by '.'. SEPARATOR is that of Dovecot's first version: '.', or '/' with
- * LAYOUT=fs, where a dot in a level becomes "_", as in names of folders. False: no more. */
+/* Puts the next name into OUT, with SEPARATOR between its levels: '.', or '/' with LAYOUT=fs. Dovecot's first version has the same
+ * separator. False: no more. */
 bool ph_subscriptions_next(struct ph_subscriptions_file *file, char separator, struct ph_buf *out);
 
 #endif

@@ -256,7 +256,7 @@ int ph_imap_source_read_folders(struct ph_imap_source *account, struct ph_error 
     qsort(account->folders.items, account->folders.count, sizeof account->folders.items[0], by_import_order);
     for (; result == PH_OK && account->next_folder < account->folders.count; account->next_folder++) {
         const struct ph_imap_source_folder *folder = &account->folders.items[account->next_folder];
-        ph_folder_names_add(&account->source.names, path_of(folder->wire), ph_bytes_str(folder->name), false,
+        ph_folder_names_add(&account->source.names, path_of(folder->wire), ph_bytes_str(folder->name),
                             ph_imap_source_origin(account, folder->wire));
         ph_folder_names_set_former(&account->source.names, folder->former);
         account->throttle.retries = 0;
