@@ -144,7 +144,7 @@ def test_commands_use_the_separator(slash, tmp_path):
     assert {one["mailbox"] for one in slash.json("history", USER)} == {name}
 
 
-@pytest.mark.parametrize("form", ["maildir"])
+@pytest.mark.parametrize("form", ["maildir", "mbox"])
 def test_an_export_imports_with_the_same_names(slash, tmp_path, form):
     with imap(slash) as client:
         for name in (b"a.b", b"a.b/c.d", b"a/b", b"e&IhU-f"):
