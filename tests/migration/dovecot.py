@@ -190,6 +190,11 @@ service imap-login {{
     ssl = yes
   }}
 }}
+service pop3-login {{
+  inet_listener pop3s {{
+    port = 0
+  }}
+}}
 """
 
 
