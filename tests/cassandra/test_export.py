@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An export of a keyspace whose rows have other keys than UIDs, and what another store makes of it."""
 
+import json
 import uuid
 
 import pytest
@@ -57,3 +58,16 @@ def test_uidls_of_lwt_free_stay(make_keyspace, elsewhere, tmp_path):
         elsewhere.server.cli("import", account.user, tmp_path / "out", timeout=120)
         assert dict(zip(elsewhere.uidl(), elsewhere.fetch())) == dict(zip(account.uidl(), account.fetch()))
         assert sorted(seen(elsewhere).messages) == list(range(1, 21))
+
+
+def test_importing_an_own_export_adds_only_what_is_missing(variant, tmp_path):
+    account = new_account(variant.server, f"restored{uuid.uuid4().hex[:8]}")
+    account.deliver(*map(message, range(6)))
+    before = sorted(account.fetch())
+    variant.server.cli("export", account.user, tmp_path / "out", timeout=120)
+    with account.pop3() as client:
+        client.dele(2)
+    result = variant.server.cli("--json", "import", account.user, tmp_path / "out", timeout=120)
+    total = json.loads(result.stdout)["accounts"][0]["total"]
+    assert (total["imported"], total["present"]) == (1, 5)
+    assert sorted(account.fetch()) == before

@@ -2,6 +2,7 @@
 """Restoring one user from a backup adds only what is missing."""
 
 import json
+import os
 
 import pytest
 
@@ -129,3 +130,33 @@ def test_importing_an_export_of_the_backup_adds_no_duplicates(store, backup, tmp
     assert (total["imported"], total["present"], total["verified"]) == (1, 5, 6)
     assert mail_of(store) == before
     assert store.imports("--mailbox", "Old", USER, source)["total"]["imported"] == 6
+
+
+def test_mailbox_names_use_the_separator_of_the_store(tmp_path):
+    with Store(settings={"mailboxes": {"separator": "/"}}) as store:
+        store.stop()
+        store.add()
+        mbox = write(tmp_path / "mbox", b"From a Mon Mar  2 10:00:00 2020\nSubject: x\n\nx\n")
+        store.imports("--mailbox", "Shops/shop.example", USER, mbox)
+        store.cli("backup", tmp_path / "backup")
+        store.cli("user", "remove", "--yes", USER)
+        [mailbox] = restore(store, tmp_path / "backup", "--mailbox", "Shops/shop.example")["mailboxes"]
+        assert (mailbox["mailbox"], mailbox["restored"]) == ("Shops/shop.example", 1)
+        assert restore(store, tmp_path / "backup")["total"]["present"] == 1
+        assert store.code("restore", tmp_path / "backup", "--user", USER, "--mailbox", "Shops/none")[0] == 67
+
+
+def test_root_restores_into_a_store_of_another_owner(store, backup):
+    before = mail_of(store)
+    expunge(store, "1:2")
+    store.stop()
+    store.directory.chmod(0o755)
+    for path in [store.data_dir, *store.data_dir.rglob("*")]:
+        os.chown(path, 65534, 65534)
+    result = restore(store, backup)
+    assert (result["total"]["restored"], result["problems"]) == (2, [])
+    assert {path.stat().st_uid for path in store.data_dir.rglob("*")} == {65534}
+    for path in [store.data_dir, *store.data_dir.rglob("*")]:
+        os.chown(path, 0, 0)
+    store.start()
+    assert mail_of(store) == before
