@@ -33,6 +33,7 @@ sources = files(
   'email/changes.c',
   'email/compose.c',
   'email/compose_header.c',
+  'email/compose_part.c',
   'email/copy.c',
   'email/email.c',
   'email/filter.c',

@@ -878,8 +878,8 @@ def test_recipients_without_end(jmap, user):
 
 def test_parts_with_the_fields_of_a_message(jmap, user):
     inbox = mailboxes(jmap)["INBOX"]["id"]
-    good = {"mailboxIds": {inbox: True}, "bodyValues": {"t": {"value": "x"}}}
-    parts = {"from": {"header:From": " boss@example.org"}, "type": {"header:Content-Type": " text/html"},
+    good = {"mailboxIds": {inbox: True}, "from": [{"email": "alice@example.org"}], "bodyValues": {"t": {"value": "x"}}}
+    parts = {"from": {"header:From": " boss@example.org"}, "type": {"type": "text/plain", "header:Content-Type": " text/html"},
              "encoding": {"header:content-transfer-encoding": " base64"}, "cid": {"cid": "a", "header:Content-ID": " <b>"}}
     nul = jmap.upload(b"Subject: \0\r\n\r\n")
     records = {name: {**good, "bodyStructure": {"partId": "t", **part}} for name, part in parts.items()}

@@ -151,99 +151,25 @@ static int put_blob(struct composing *composing, const char *id, bool is_message
 
 /* ---- Parts ---- */
 
-static bool is_word(const char *text, const char *more)
-{
-    for (const char *c = text; *c != '\0'; c++) {
-        bool is_letter = (*c >= 'a' && *c <= 'z') || (*c >= 'A' && *c <= 'Z') || (*c >= '0' && *c <= '9');
-        if (!is_letter && strchr(more, *c) == NULL) {
-            return false;
-        }
-    }
-    return text[0] != '\0' && strlen(text) < 200;
-}
-
 static const char *text_of(const json_t *part, const char *name)
 {
     return json_string_value(json_object_get(part, name));
 }
 
-/* Of a part no other fields mean anything, those of the outermost would be the message's; and none may be there twice. */
-static bool may_have(const json_t *part, const char *property, bool has_disposition)
-{
-    struct ph_jmap_header_property header;
-    return ph_jmap_header_parse(property, &header) == PH_OK &&
-           ph_bytes_istarts(header.name, PH_BYTES("Content-")) &&
-           !ph_bytes_ieq(header.name, PH_BYTES("Content-Type")) &&
-           !ph_bytes_ieq(header.name, PH_BYTES("Content-Transfer-Encoding")) &&
-           !(has_disposition && ph_bytes_ieq(header.name, PH_BYTES("Content-Disposition"))) &&
-           !(text_of(part, "cid") != NULL && ph_bytes_ieq(header.name, PH_BYTES("Content-ID"))) &&
-           !(text_of(part, "location") != NULL && ph_bytes_ieq(header.name, PH_BYTES("Content-Location")));
-}
-
-/* Everything of the part's header but its encoding. TYPE: where the part says none. */
-static int put_part_header(struct composing *composing, const json_t *part, const char *type,
-                           const char *boundary, const char *disposition)
+static int put_part_header(struct composing *composing, struct ph_jmap_part_header *header)
 {
     struct ph_buf out = PH_BUF(HEADER_MAX);
-    const char *given = text_of(part, "type");
-    const char *name = text_of(part, "name");
-    const char *cid = text_of(part, "cid");
-    const char *location = text_of(part, "location");
-    const char *property;
-    json_t *value;
-    int result = PH_OK;
-    type = given == NULL ? type : given;
-    disposition = text_of(part, "disposition") == NULL ? disposition : text_of(part, "disposition");
-    if (!is_word(type, "/.+-_") || strchr(type, '/') == NULL ||
-        (disposition != NULL && !is_word(disposition, "-"))) {
-        return refuse(composing, "type", "a part has an invalid type or disposition");
-    }
-    ph_buf_printf(&out, "Content-Type: %s", type);
-    if (boundary != NULL) {
-        ph_jmap_put_parameter(&out, "boundary", ph_bytes_str(boundary));
-    } else if (text_of(part, "partId") != NULL && strncmp(type, "text/", 5) == 0) {
-        ph_buf_str(&out, "; charset=utf-8");
-    } else if (text_of(part, "charset") != NULL) {
-        ph_jmap_put_parameter(&out, "charset", ph_bytes_str(text_of(part, "charset")));
-    }
-    ph_buf_str(&out, "\r\n");
-    if (disposition != NULL || name != NULL) {
-        ph_buf_printf(&out, "Content-Disposition: %s", disposition == NULL ? "attachment" : disposition);
-        if (name != NULL) {
-            ph_jmap_put_parameter(&out, "filename", ph_bytes_str(name));
-        }
-        ph_buf_str(&out, "\r\n");
-    }
-    if (cid != NULL) {
-        json_t *ids = json_pack("[s]", cid);
-        result = ph_jmap_put_field(&out, "header:Content-ID:asMessageIds", ids)
-                     ? PH_OK
-                     : refuse(composing, "cid", "a part has an invalid cid");
-        json_decref(ids);
-    }
-    if (location != NULL) {
-        ph_jmap_put_text_field(&out, "Content-Location", ph_bytes_str(location));
-    }
-    json_object_foreach((json_t *)(uintptr_t)part, property, value)
-    {
-        if (strncmp(property, "header:", 7) == 0 &&
-            (!may_have(part, property, disposition != NULL || name != NULL) ||
-             !ph_jmap_put_field(&out, property, value))) {
-            /* PART may be a copy, which is gone before the refusal is told. */
-            const char *kept = ph_arena_strdup(&composing->call->arena, ph_bytes_str(property));
-            result = refuse(composing, kept, "a part has an invalid header field");
-        }
-    }
-    result = result == PH_OK ? put(composing, &out) : result;
+    header->arena = &composing->call->arena;
+    header->refusal = composing->refusal;
+    int result = ph_jmap_put_part_header(header, &out) ? put(composing, &out) : PH_EINVALID;
     ph_buf_fini(&out);
     return result;
 }
 
-static int put_part(struct composing *composing, const json_t *part, const char *type,
-                    const char *disposition, unsigned depth);
+static int put_part(struct composing *composing, const json_t *part, unsigned depth);
 
 static int put_multipart(struct composing *composing, const json_t *part, const json_t *children,
-                         const char *type, const char *child_disposition, unsigned depth)
+                         unsigned depth)
 {
     char boundary[64];
     struct ph_buf line = PH_BUF(256);
@@ -251,7 +177,8 @@ static int put_multipart(struct composing *composing, const json_t *part, const 
     boundary[0] = '=';
     boundary[1] = '_';
     ph_jmap_uuid(&id, boundary + 2);
-    int result = put_part_header(composing, part, type, boundary, NULL);
+    struct ph_jmap_part_header header = {.part = part, .type = "multipart/mixed", .boundary = boundary};
+    int result = put_part_header(composing, &header);
     size_t index;
     json_t *child;
     ph_buf_str(&line, "\r\n");
@@ -261,7 +188,11 @@ static int put_multipart(struct composing *composing, const json_t *part, const 
         result = result == PH_OK ? put(composing, &line) : result;
         ph_buf_clear(&line);
         ph_buf_str(&line, "\r\n");
-        result = result == PH_OK ? put_part(composing, child, NULL, child_disposition, depth + 1) : result;
+        result = result == PH_OK ? put_part(composing, child, depth + 1) : result;
+    }
+    if (json_array_size(children) == 0) {
+        /* RFC 2046 requires a part. Without one, readers show the closing delimiter as text. */
+        ph_buf_printf(&line, "--%s\r\nContent-Type: text/plain\r\n\r\n\r\n", boundary);
     }
     ph_buf_printf(&line, "--%s--\r\n", boundary);
     result = result == PH_OK ? put(composing, &line) : result;
@@ -269,32 +200,35 @@ static int put_multipart(struct composing *composing, const json_t *part, const 
     return result;
 }
 
-/* TYPE and DISPOSITION: where the part says none. */
-static int put_part(struct composing *composing, const json_t *part, const char *type,
-                    const char *disposition, unsigned depth)
+static int put_part(struct composing *composing, const json_t *part, unsigned depth)
 {
     const json_t *children = json_object_get(part, "subParts");
     const char *part_id = text_of(part, "partId");
     const char *blob_id = text_of(part, "blobId");
-    const char *given = text_of(part, "type");
     if (!json_is_object(part) || depth == DEPTH_MAX) {
         return refuse(composing, "bodyStructure", "a part is not an object, or parts are nested too deeply");
     }
-    if (json_is_array(children)) {
-        return put_multipart(composing, part, children, type == NULL ? "multipart/mixed" : type, NULL, depth);
+    /* Some clients give every leaf an empty list of subParts. */
+    if (json_array_size(children) > 0 || (json_is_array(children) && part_id == NULL && blob_id == NULL)) {
+        return put_multipart(composing, part, children, depth);
     }
-    if ((part_id == NULL) == (blob_id == NULL)) {
-        return refuse(composing, "bodyStructure", "a part must have exactly one of partId and blobId");
+    if (part_id == NULL && blob_id == NULL) {
+        return refuse(composing, "bodyStructure", "a part needs a partId or a blobId");
     }
-    type = type != NULL ? type : blob_id != NULL ? "application/octet-stream" : "text/plain";
-    int result = put_part_header(composing, part, type, NULL, disposition);
+    /* A part that was taken from another message has both ids. Its partId counts only if bodyValues has it. */
+    const json_t *body = json_object_get(json_object_get(composing->record, "bodyValues"), part_id);
+    bool is_attachment = ph_bytes_ieq(ph_bytes_str(text_of(part, "disposition")), PH_BYTES("attachment"));
+    bool is_blob = blob_id != NULL && (body == NULL || is_attachment);
+    struct ph_jmap_part_header header = {.part = part,
+                                         .type = is_blob ? "application/octet-stream" : "text/plain",
+                                         .has_text_value = !is_blob};
+    int result = put_part_header(composing, &header);
     if (result != PH_OK) {
         return result;
     }
-    if (blob_id != NULL) {
-        return put_blob(composing, blob_id, given != NULL && strncmp(given, "message/", 8) == 0);
+    if (is_blob) {
+        return put_blob(composing, blob_id, strncmp(header.type, "message/", 8) == 0);
     }
-    const json_t *body = json_object_get(json_object_get(composing->record, "bodyValues"), part_id);
     const json_t *value = json_object_get(body, "value");
     if (!json_is_string(value) || json_is_true(json_object_get(body, "isTruncated")) ||
         json_is_true(json_object_get(body, "isEncodingProblem"))) {
@@ -325,7 +259,11 @@ static json_t *structure_of(const json_t *text, const json_t *html, const json_t
     json_array_foreach(attachments, index, attachment)
     {
         json_t *one = json_copy(attachment);
-        if (json_object_get(one, "disposition") == NULL) {
+        if (text_of(one, "blobId") != NULL) {
+            json_object_del(one, "partId"); /* it refers to the message that the attachment was taken from */
+        }
+        if (json_object_get(one, "disposition") == NULL &&
+            ph_jmap_part_field(one, PH_BYTES("Content-Disposition")) == NULL) {
             json_object_set_new(one, "disposition", json_string("attachment"));
         }
         json_array_append_new(parts, one);
@@ -351,7 +289,8 @@ static int take_single(struct composing *composing, const char *name, const char
     return PH_OK;
 }
 
-static int put_body(struct composing *composing)
+/* Returns the outermost part as a new reference; NULL if the message has no body. */
+static int take_body(struct composing *composing, json_t **out_root)
 {
     json_t *structure = json_object_get(composing->record, "bodyStructure");
     json_t *text = NULL;
@@ -365,13 +304,7 @@ static int put_body(struct composing *composing)
         result = refuse(composing, "bodyStructure",
                         "bodyStructure cannot be combined with textBody, htmlBody or attachments");
     }
-    json_t *parts = structure != NULL ? json_incref(structure) : structure_of(text, html, attachments);
-    if (result == PH_OK && parts != NULL) {
-        result = put_part(composing, parts, NULL, NULL, 0);
-    } else if (result == PH_OK) {
-        result = ph_spool_write(composing->out, PH_BYTES("\r\n"), composing->call->err);
-    }
-    json_decref(parts);
+    *out_root = structure != NULL ? json_incref(structure) : structure_of(text, html, attachments);
     json_decref(text);
     json_decref(html);
     return result;
@@ -389,7 +322,13 @@ static bool is_body_property(const char *name)
     return false;
 }
 
-static int put_header(struct composing *composing)
+/* The fields of ROOT, the outermost part, are fields of the message too. */
+static bool is_missing(const json_t *seen, const json_t *root, const char *field)
+{
+    return json_object_get(seen, field) == NULL && ph_jmap_part_field(root, ph_bytes_str(field)) == NULL;
+}
+
+static int put_header(struct composing *composing, const json_t *root)
 {
     const struct ph_jmap *jmap = composing->call->request->jmap;
     struct ph_buf out = PH_BUF(HEADER_MAX);
@@ -414,17 +353,17 @@ static int put_header(struct composing *composing)
             field[len] = ph_ascii_lower((char)header.name.ptr[len]);
         }
         field[len] = '\0';
-        if (json_object_get(seen, field) != NULL) {
+        if (!is_missing(seen, root, field)) {
             result = refuse(composing, name, "a header field is given twice");
         }
         json_object_set_new(seen, field, json_true());
     }
-    if (json_object_get(seen, "date") == NULL) {
+    if (is_missing(seen, root, "date")) {
         ph_buf_str(&out, "Date: ");
         ph_date_put(&out, ph_real_us(jmap->clock));
         ph_buf_str(&out, "\r\n");
     }
-    if (json_object_get(seen, "message-id") == NULL) {
+    if (is_missing(seen, root, "message-id")) {
         struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
         struct ph_bytes user = composing->call->request->access.user;
         char text[PH_UUID_TEXT_LEN + 1];
@@ -432,7 +371,7 @@ static int put_header(struct composing *composing)
         struct ph_bytes domain = ph_bytes_from(user, ph_bytes_find(user, '@'));
         ph_buf_printf(&out, "Message-ID: <%s%.*s>\r\n", text, (int)domain.len, (const char *)domain.ptr);
     }
-    ph_buf_str(&out, json_object_get(seen, "mime-version") == NULL ? "MIME-Version: 1.0\r\n" : "");
+    ph_buf_str(&out, is_missing(seen, root, "mime-version") ? "MIME-Version: 1.0\r\n" : "");
     result = result == PH_OK ? put(composing, &out) : result;
     ph_buf_fini(&out);
     json_decref(seen);
@@ -444,6 +383,13 @@ int ph_jmap_compose(struct ph_jmap_call *call, const struct ph_jmap_supply *supp
 {
     struct composing composing = {
         .call = call, .supply = supply, .record = record, .out = out, .refusal = out_refusal};
-    int result = put_header(&composing);
-    return result == PH_OK ? put_body(&composing) : result;
+    json_t *root = NULL;
+    int result = take_body(&composing, &root);
+    result = result == PH_OK ? put_header(&composing, root) : result;
+    if (result == PH_OK) {
+        result =
+            root != NULL ? put_part(&composing, root, 0) : ph_spool_write(out, PH_BYTES("\r\n"), call->err);
+    }
+    json_decref(root);
+    return result;
 }

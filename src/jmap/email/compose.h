@@ -30,6 +30,21 @@ struct ph_jmap_supply {
 int ph_jmap_compose(struct ph_jmap_call *call, const struct ph_jmap_supply *supply, const json_t *record,
                     struct ph_spool *out, struct ph_jmap_refusal *out_refusal) PH_MUST_USE;
 
+/* ---- compose_part.c ---- */
+
+struct ph_jmap_part_header {
+    const json_t *part;
+    const char *type;     /* in: the default media type; out: the type that was written, in lower case */
+    const char *boundary; /* NULL unless the part has subParts */
+    bool has_text_value;  /* the content comes from bodyValues, so it is UTF-8 */
+    struct ph_arena *arena;
+    struct ph_jmap_refusal *refusal;
+};
+/* Appends the part's header fields, except Content-Transfer-Encoding. Returns false after setting the refusal. */
+bool ph_jmap_put_part_header(struct ph_jmap_part_header *header, struct ph_buf *out);
+/* Returns the `header:` property by which PART sets the field NAME, or NULL. */
+const char *ph_jmap_part_field(const json_t *part, struct ph_bytes name);
+
 /* ---- compose_header.c ---- */
 
 /* Appends the field, or several, that PROPERTY is with VALUE. False where VALUE is none for it. */

@@ -49,6 +49,11 @@ static void check_content(const json_t *record, const json_t *given, const struc
                           struct ph_bytes body)
 {
     const char *part_id = json_string_value(json_object_get(given, "partId"));
+    if (json_is_string(json_object_get(given, "blobId")) &&
+        (json_object_get(json_object_get(record, "bodyValues"), part_id) == NULL ||
+         ph_bytes_ieq(text_of(given, "disposition"), PH_BYTES("attachment")))) {
+        part_id = NULL;
+    }
     struct ph_bytes text =
         part_id == NULL ? text_of(given, "blobId")
                         : text_of(json_object_get(json_object_get(record, "bodyValues"), part_id), "value");
@@ -75,9 +80,11 @@ static void check_part(const json_t *record, const json_t *given, const struct p
     const json_t *children = json_object_get(given, "subParts");
     struct ph_bytes type = text_of(given, "type");
     check(part != NULL);
-    if (!json_is_array(children)) {
+    bool has_content =
+        json_is_string(json_object_get(given, "partId")) || json_is_string(json_object_get(given, "blobId"));
+    if (!json_is_array(children) || (json_array_size(children) == 0 && has_content)) {
         if (part->kind == PH_PART_LEAF && !ph_bytes_istarts(type, PH_BYTES("multipart/")) &&
-            !ph_bytes_istarts(type, PH_BYTES("message/"))) {
+            !ph_bytes_istarts(type, PH_BYTES("message/")) && !ph_bytes_ieq(part->type, PH_BYTES("message"))) {
             check_content(record, given, part, body);
         }
         return;
@@ -87,6 +94,10 @@ static void check_part(const json_t *record, const json_t *given, const struct p
         const struct ph_part *child = part->children;
         for (size_t i = 0; i < json_array_size(children); i++, child = child->next) {
             check_part(record, json_array_get(children, i), child, body);
+        }
+        if (json_array_size(children) == 0) { /* a multipart must have a part, so it gets an empty one */
+            check(child != NULL && child->kind == PH_PART_LEAF && child->octets == 0);
+            child = child->next;
         }
         check(child == NULL);
     }
