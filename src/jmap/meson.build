@@ -44,6 +44,8 @@ sources = files(
   'email/mail.c',
   'email/message.c',
   'email/query.c',
+  'email/query_changes.c',
+  'email/query_digest.c',
   'email/set.c',
   'email/snippet.c',
   'email/text_absent.c',

@@ -14,6 +14,7 @@ from support.account import Account
 from support.generator import Generator
 from support.jmap import Jmap, Refused, ref
 from support.jmap_copy import change_at_random
+from support.jmap_queries import check_query_changes
 from support.posthouse import Server
 
 PASSWORD = "correct-horse-battery"
@@ -74,6 +75,10 @@ def test_mail_by_jmap(make_keyspace, kind):
         client.pass_(account.password)
         assert client.uidl()[1] == [f"1 {made['id']}".encode()]
         client.quit()
+        fresh = Account(server, f"queries@{DOMAIN}", PASSWORD)
+        server.user_add(fresh.user, PASSWORD)
+        with Jmap(server.address("jmap", "none"), fresh.user, fresh.password) as jmap:
+            check_query_changes(jmap, fresh.deliver)
 
 
 @pytest.mark.parametrize("profile", ["lwt-free", "deferred", "lwt"])

@@ -272,7 +272,7 @@ int ph_jmap_submission_query_changes(struct ph_jmap_call *call)
             changed[i] = changes.list.items[i].id;
         }
         qsort(changed, changes.list.count, sizeof *changed, compare_ids);
-        result = ph_jmap_answer_query_changes(call, &results, changed, changes.list.count);
+        result = ph_jmap_answer_query_changes(call, &results, changed, NULL, changes.list.count);
     }
     ph_array_fini(&changes.list);
     return result;

@@ -163,7 +163,7 @@ static int compare_ids(const void *a, const void *b)
 }
 
 int ph_jmap_answer_query_changes(struct ph_jmap_call *call, const struct ph_jmap_results *results,
-                                 const struct ph_uuid *changed, size_t count)
+                                 const struct ph_uuid *changed, const bool *is_new, size_t count)
 {
     json_int_t max;
     bool wants_total = false;
@@ -182,8 +182,10 @@ int ph_jmap_answer_query_changes(struct ph_jmap_call *call, const struct ph_jmap
     json_t *added = json_array();
     char text[PH_UUID_TEXT_LEN + 1];
     for (size_t i = 0; i < count; i++) {
-        ph_jmap_uuid(&changed[i], text);
-        json_array_append_new(removed, json_string(text));
+        if (is_new == NULL || !is_new[i]) {
+            ph_jmap_uuid(&changed[i], text);
+            json_array_append_new(removed, json_string(text));
+        }
     }
     for (size_t i = 0; count > 0 && i < results->count; i++) {
         if (bsearch(&results->ids[i], changed, count, sizeof *changed, compare_ids) != NULL) {

@@ -27,8 +27,8 @@ struct ph_jmap_results {
 int ph_jmap_answer_query(struct ph_jmap_call *call, const struct ph_jmap_results *results) PH_MUST_USE;
 
 /* Answers what changed in RESULTS (RFC 8620 section 5.6): all of CHANGED, COUNT ids that ascend, may have gone from where it was, and is told
- * again where it stands now. */
+ * again where it stands now. IS_NEW (may be NULL) marks those that were not in the old results, which are not listed as removed. */
 int ph_jmap_answer_query_changes(struct ph_jmap_call *call, const struct ph_jmap_results *results,
-                                 const struct ph_uuid *changed, size_t count) PH_MUST_USE;
+                                 const struct ph_uuid *changed, const bool *is_new, size_t count) PH_MUST_USE;
 
 #endif

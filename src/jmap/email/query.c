@@ -10,6 +10,7 @@
 #include "jmap/core/budget.h"
 #include "jmap/email/filter.h"
 #include "jmap/email/header.h"
+#include "jmap/email/query_changes.h"
 #include "jmap/methods.h"
 #include "jmap/state/state.h"
 #include "mailbox/message/flag_words.h"
@@ -375,7 +376,7 @@ static int find_keys(struct querying *querying, size_t index, const struct ph_jm
         if (by != BY_FROM && by != BY_TO && by != BY_SUBJECT && by != BY_SENT) {
             continue;
         }
-        result = ph_jmap_message_fields(message, ph_bytes_str(name), &fields);
+        result = ph_jmap_message_text_fields(message, ph_bytes_str(name), &fields);
         if (result != PH_OK || !ph_header_find(fields, ph_bytes_str(name), &value)) {
             continue;
         }
@@ -487,7 +488,36 @@ static int find_state(const struct querying *querying, const char **out_state)
     return is_of_threads ? PH_OK : ph_jmap_email_state(querying->call, out_state);
 }
 
-static int run(struct ph_jmap_call *call, struct ph_jmap_results *out_results)
+/* Fills OUT_RESULTS, whose state is the Email state or NULL, and turns that into the query state. */
+static void list_results(const struct querying *querying, struct ph_jmap_email_results *out_results)
+{
+    struct ph_jmap_call *call = querying->call;
+    struct ph_uuid *ids = ph_arena_alloc(&call->arena, (querying->count + 1) * sizeof *ids);
+    uint8_t *sort_bits = ph_arena_zalloc(&call->arena, querying->count + 1);
+    _Static_assert(SORTS_MAX <= 8, "one bit for each comparator");
+    for (size_t i = 0; i < querying->count; i++) {
+        ids[i] = querying->results[i].candidate->id;
+    }
+    out_results->sort_bit_count = 0;
+    for (size_t at = 0; at < querying->sort_count; at++) {
+        if (querying->sorts[at].by != BY_KEYWORD) {
+            continue;
+        }
+        for (size_t i = 0; i < querying->count; i++) {
+            sort_bits[i] =
+                (uint8_t)((sort_bits[i] * 2) + (querying->results[i].keys[at].number != 0 ? 1 : 0));
+        }
+        out_results->sort_bit_count++;
+    }
+    out_results->sort_bits = sort_bits;
+    out_results->found.ids = ids;
+    out_results->found.count = querying->count;
+    if (out_results->found.state != NULL) {
+        out_results->found.state = ph_jmap_email_query_state(call, out_results->found.state, out_results);
+    }
+}
+
+static int run(struct ph_jmap_call *call, struct ph_jmap_email_results *out_results)
 {
     struct querying querying = {.call = call};
     json_t *filter;
@@ -506,7 +536,7 @@ static int run(struct ph_jmap_call *call, struct ph_jmap_results *out_results)
         result = ph_jmap_read_mail(call, &querying.mail);
     }
     if (result == PH_OK) {
-        result = find_state(&querying, &out_results->state); /* of the mail that was read */
+        result = find_state(&querying, &out_results->found.state); /* of the mail that was read */
     }
     if (result == PH_OK && (querying.collapses || querying.thread_keywords.count > 0)) {
         result = ph_jmap_read_threads(call, querying.mail);
@@ -528,27 +558,20 @@ static int run(struct ph_jmap_call *call, struct ph_jmap_results *out_results)
     if (querying.collapses) {
         collapse(&querying);
     }
-    struct ph_uuid *ids = ph_arena_alloc(&call->arena, (querying.count + 1) * sizeof *ids);
-    for (size_t i = 0; i < querying.count; i++) {
-        ids[i] = querying.results[i].candidate->id;
-    }
-    out_results->ids = ids;
-    out_results->count = querying.count;
+    list_results(&querying, out_results);
     return PH_OK;
 }
 
 int ph_jmap_email_query(struct ph_jmap_call *call)
 {
-    struct ph_jmap_results results;
+    struct ph_jmap_email_results results;
     int result = run(call, &results);
-    return result == PH_OK ? ph_jmap_answer_query(call, &results) : result;
+    return result == PH_OK ? ph_jmap_answer_query(call, &results.found) : result;
 }
 
 int ph_jmap_email_query_changes(struct ph_jmap_call *call)
 {
-    struct ph_jmap_results results;
-    const struct ph_uuid *changed;
-    size_t count;
+    struct ph_jmap_email_results results;
     const char *since;
     int result = ph_jmap_string(call, "sinceQueryState", &since);
     if (result == PH_OK && since == NULL) {
@@ -557,12 +580,9 @@ int ph_jmap_email_query_changes(struct ph_jmap_call *call)
     if (result == PH_OK) {
         result = run(call, &results);
     }
-    if (result == PH_OK && results.state == NULL) {
+    if (result == PH_OK && results.found.state == NULL) {
         result = ph_jmap_refuse(call, "cannotCalculateChanges",
                                 "cannot calculate the changes: run the query again");
     }
-    if (result == PH_OK) {
-        result = ph_jmap_find_changed(call, since, &changed, &count);
-    }
-    return result == PH_OK ? ph_jmap_answer_query_changes(call, &results, changed, count) : result;
+    return result == PH_OK ? ph_jmap_answer_email_query_changes(call, since, &results) : result;
 }

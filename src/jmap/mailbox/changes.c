@@ -218,7 +218,7 @@ static bool are_alike(const struct record *then, size_t then_count, const struct
 }
 
 int ph_jmap_find_changed_mailboxes(struct ph_jmap_call *call, const struct ph_uuid **out_ids,
-                                   size_t *out_count)
+                                   const bool **out_is_new, size_t *out_count)
 {
     const char *since;
     struct record *now = NULL;
@@ -241,6 +241,7 @@ int ph_jmap_find_changed_mailboxes(struct ph_jmap_call *call, const struct ph_uu
     if (is_state && !are_alike(before, before_count, now, count)) {
         struct record *all = ph_arena_alloc(&call->arena, (before_count + count + 1) * sizeof *all);
         struct ph_uuid *ids = ph_arena_alloc(&call->arena, (before_count + count + 1) * sizeof *ids);
+        bool *is_new = ph_arena_alloc(&call->arena, (before_count + count + 1) * sizeof *is_new);
         if (before_count > 0) {
             memcpy(all, before, before_count * sizeof *all);
         }
@@ -248,10 +249,12 @@ int ph_jmap_find_changed_mailboxes(struct ph_jmap_call *call, const struct ph_uu
         qsort(all, before_count + count, sizeof *all, compare_records);
         for (size_t i = 0; i < before_count + count; i++) {
             if (i == 0 || compare_records(&all[i - 1], &all[i]) != 0) {
+                is_new[*out_count] = find(before, before_count, &all[i]) == NULL;
                 memcpy(ids[(*out_count)++].b, all[i].octets, PH_UUID_BYTES);
             }
         }
         *out_ids = ids;
+        *out_is_new = is_new;
     }
     ph_buf_fini(&then);
     return is_state

@@ -231,11 +231,12 @@ int ph_jmap_mailbox_query(struct ph_jmap_call *call)
 int ph_jmap_mailbox_query_changes(struct ph_jmap_call *call)
 {
     struct ph_jmap_results results;
-    const struct ph_uuid *changed;
+    const struct ph_uuid *changed = NULL;
+    const bool *is_new = NULL;
     size_t count;
     int result = run(call, &results);
     if (result == PH_OK) {
-        result = ph_jmap_find_changed_mailboxes(call, &changed, &count);
+        result = ph_jmap_find_changed_mailboxes(call, &changed, &is_new, &count);
     }
-    return result == PH_OK ? ph_jmap_answer_query_changes(call, &results, changed, count) : result;
+    return result == PH_OK ? ph_jmap_answer_query_changes(call, &results, changed, is_new, count) : result;
 }

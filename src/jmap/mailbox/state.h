@@ -12,13 +12,18 @@ int ph_jmap_mailbox_state(struct ph_jmap_call *call, const char **out_state) PH_
 /* That of queries, which go by what people gave mailboxes and not by their messages. NULL: there are too many to tell changes. */
 int ph_jmap_mailbox_query_state(struct ph_jmap_call *call, const char **out_state) PH_MUST_USE;
 /* All mailboxes if what was given to any changed since the call's sinceQueryState, for each may stand elsewhere then; else none. Ascending, in
- * the arena. Other errors are refusals of the call. */
+ * the arena. *OUT_IS_NEW marks those that did not exist then. Other errors are refusals of the call. */
 int ph_jmap_find_changed_mailboxes(struct ph_jmap_call *call, const struct ph_uuid **out_ids,
-                                   size_t *out_count) PH_MUST_USE;
+                                   const bool **out_is_new, size_t *out_count) PH_MUST_USE;
 /* One of the properties; NULL: there is no such. MAIL is needed for those that count. A new reference. */
 json_t *ph_jmap_mailbox_property(struct ph_jmap_mail *mail, const struct ph_jmap_folder *folder,
                                  const char *name);
 json_t *ph_jmap_mailbox_rights(const struct ph_jmap_folder *folder);
+/* Reports whether NAME is `namespace` or `rights`. These are returned only on request. */
+bool ph_jmap_is_james_property(const char *name);
+/* Reads one of those. FOLDER NULL: of a new mailbox. The caller releases *OUT_VALUE, also after a failure. */
+int ph_jmap_james_property(struct ph_jmap_call *call, const struct ph_jmap_folder *folder, const char *name,
+                           json_t **out_value) PH_MUST_USE;
 /* 10 for the inbox, then by role, then all others. */
 json_int_t ph_jmap_sort_order(const struct ph_jmap_folder *folder);
 

@@ -199,6 +199,7 @@ static void judge(struct ph_jmap_changes *changes)
                 change->came_back |=
                     change->folder == i && uid >= change->first_uid && uid <= change->last_uid;
                 change->exists |= ph_jmap_is_visible(&roll->list[at]);
+                change->has_new_copy |= !existed;
                 change->existed |= existed;
                 change->surely_existed |= existed;
             }

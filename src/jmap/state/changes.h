@@ -16,6 +16,7 @@ struct ph_jmap_change {
     bool existed;  /* perhaps: what is gone is told once too often rather than never */
     bool surely_existed;
     bool exists;
+    bool has_new_copy; /* it entered a mailbox; known only on a store with an expunge log */
     bool came_back; /* it was marked \Deleted meanwhile, so the client may have been told that it is gone */
     /* Of one that left a mailbox, or came back there: its UID was one of these. */
     size_t folder;
