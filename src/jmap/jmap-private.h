@@ -193,6 +193,8 @@ const char *ph_jmap_set_error_type(struct ph_jmap_call *call, int class);
 void ph_jmap_set_done(struct ph_jmap_call *call, const char *where, const char *id, json_t *value);
 /* Puts ID among those that are destroyed. */
 void ph_jmap_destroyed(struct ph_jmap_call *call, const char *id);
+/* Reports whether the patch PATH: VALUE leaves OBJECT as it is. A patch may repeat any property that way. */
+bool ph_jmap_is_unchanged(const json_t *object, const char *path, const json_t *value);
 /* ifInState, and how many records there are. STATE: as it is now. */
 int ph_jmap_set_begin(struct ph_jmap_call *call, const char *state) PH_MUST_USE;
 /* What was created has its id under its creation id from now on. */

@@ -34,8 +34,8 @@ struct ph_jmap {
     struct ph_accounts *accounts;
     struct ph_auth *auth;
     struct ph_deliveries *deliveries;
-    struct ph_db *db; /* these two are used only if the deliveries can send */
-    struct ph_queue *queue;
+    struct ph_db *db;
+    struct ph_queue *queue; /* used only if the deliveries can send */
     const struct ph_clock *clock;
     const struct ph_log *log;
     struct ph_metrics *metrics; /* with the protocol "jmap"; NULL: nothing is counted */
@@ -45,6 +45,11 @@ struct ph_jmap {
     const char *spool_directory;
     const char
         *url; /* how clients reach the server, "https://mail.example.org"; "": as they say themselves */
+    const char *hostname;
+    const char *push_contact;       /* the VAPID subject; "": the postmaster of hostname */
+    char *const *websocket_origins; /* allowed in addition to the server's own */
+    size_t websocket_origin_count;
+    unsigned upload_status;
     uint64_t message_max_bytes;
     unsigned recipients_max; /* of one message */
     char subaddress_separator;

@@ -65,7 +65,7 @@ class Jmap:
 
     def upload(self, octets, media_type="application/octet-stream"):
         response, content = self.http("POST", f"/jmap/upload/{self.account}/", octets, {"Content-Type": media_type})
-        assert response.status == 201, content
+        assert response.status in (200, 201), content
         uploaded = json.loads(content)
         assert uploaded["size"] == len(octets) and uploaded["type"] == media_type
         return uploaded["blobId"]

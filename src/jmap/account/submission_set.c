@@ -137,7 +137,7 @@ static const char *invalid_property(const json_t *object, json_t *patch)
     json_object_foreach(patch, name, value)
     {
         bool cancels = strcmp(name, "undoStatus") == 0 && is_text(value, "canceled");
-        if (!cancels && !json_equal(json_object_get(object, name), value)) {
+        if (!cancels && !ph_jmap_is_unchanged(object, name, value)) {
             return name;
         }
     }

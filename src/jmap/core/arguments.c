@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* What methods are made of: arguments, values, refusals. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "base/rfc3339.h"
 #include "base/utf8.h"
@@ -206,6 +207,20 @@ void ph_jmap_destroyed(struct ph_jmap_call *call, const char *id)
         json_object_set_new(call->answer, "destroyed", destroyed);
     }
     json_array_append_new(destroyed, json_string(id));
+}
+
+bool ph_jmap_is_unchanged(const json_t *object, const char *path, const json_t *value)
+{
+    for (const char *end = path; object != NULL && *end != '\0'; path = end + 1) {
+        end = path + strcspn(path, "/");
+        char *name = ph_jmap_unescape(ph_bytes_of(path, (size_t)(end - path)));
+        object = json_object_get(object, name);
+        free(name);
+        if (*end == '\0') {
+            return json_equal(object, value);
+        }
+    }
+    return false;
 }
 
 int ph_jmap_set_begin(struct ph_jmap_call *call, const char *state)

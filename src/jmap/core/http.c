@@ -72,7 +72,9 @@ static enum ph_jmap_endpoint find_endpoint(const struct ph_http_request *request
         response->status = 204;
         allow_origins(response);
         ph_http_response_add(response, "Access-Control-Allow-Methods", allowed);
-        ph_http_response_add(response, "Access-Control-Allow-Headers", "Authorization, Content-Type, Range");
+        ph_http_response_add(
+            response, "Access-Control-Allow-Headers",
+            "Accept, Authorization, Cache-Control, Content-Type, Last-Event-ID, Pragma, Range");
         ph_http_response_add(response, "Access-Control-Max-Age", "86400");
     } else if (allowed != NULL) {
         ph_jmap_problem(response, 405, NULL, NULL, "this HTTP method is not allowed for this URL");

@@ -191,6 +191,25 @@ static int check_arguments(struct ph_jmap_call *call, const struct ph_jmap_metho
     return PH_OK;
 }
 
+/* Refuses a call that lacks an argument without a default, unless the method checks that itself. */
+static int check_required(struct ph_jmap_call *call, const char *method)
+{
+    static const struct {
+        const char *method;
+        const char *argument;
+    } required[] = {
+        {"Email/import", "emails"},        {"Email/parse", "blobIds"}, {"Email/copy", "create"},
+        {"SearchSnippet/get", "emailIds"}, {"Blob/upload", "create"},
+    };
+    for (size_t i = 0; i < sizeof required / sizeof required[0]; i++) {
+        const json_t *value = json_object_get(call->arguments, required[i].argument);
+        if (strcmp(required[i].method, method) == 0 && (value == NULL || json_is_null(value))) {
+            return ph_jmap_refuse(call, "invalidArguments", "%s is missing", required[i].argument);
+        }
+    }
+    return PH_OK;
+}
+
 static int run_method(struct ph_jmap_call *call, const char *name)
 {
     const struct ph_jmap_method_info *method = ph_jmap_find_method(name);
@@ -199,6 +218,7 @@ static int run_method(struct ph_jmap_call *call, const char *name)
                               "%.60s: unknown method, or its capability is not listed in `using`", name);
     }
     int result = check_arguments(call, method);
+    result = result == PH_OK ? check_required(call, name) : result;
     if (result == PH_OK && method->capability != PH_JMAP_CORE) {
         json_object_set_new(call->answer, "accountId", json_string(call->request->account));
     }
@@ -218,7 +238,7 @@ static void run_call(struct ph_jmap_request *request, const char *name, json_t *
                      ? ph_jmap_refuse(&call, "serverUnavailable",
                                       "earlier method calls used up the time limit of the request")
                      : ph_jmap_resolve(&call, call.arguments);
-    bool is_echo = strcmp(name, ECHO) == 0;
+    bool is_echo = strcmp(name, ECHO) == 0 && (request->capabilities & PH_JMAP_CORE) != 0;
     if (result == PH_OK && is_echo) {
         call.answer = json_incref(call.arguments);
     } else if (result == PH_OK) {

@@ -225,6 +225,30 @@ static void end(void *ctx)
     free(talk);
 }
 
+/* Removes what a browser leaves out of an Origin field: a trailing slash and the default port. */
+static struct ph_bytes short_origin(const char *text)
+{
+    struct ph_bytes origin = ph_bytes_str(text);
+    origin.len -= origin.len > 0 && origin.ptr[origin.len - 1] == '/' ? 1 : 0;
+    struct ph_bytes port =
+        ph_bytes_istarts(origin, PH_BYTES("https://")) ? PH_BYTES(":443") : PH_BYTES(":80");
+    if (origin.len > port.len && ph_bytes_eq(ph_bytes_from(origin, origin.len - port.len), port)) {
+        origin.len -= port.len;
+    }
+    return origin;
+}
+
+static bool is_listed_origin(const struct ph_jmap *jmap, const struct ph_http_request *http)
+{
+    struct ph_bytes origin = short_origin(ph_http_header(http, "Origin"));
+    for (size_t i = 0; i < jmap->websocket_origin_count; i++) {
+        if (ph_bytes_ieq(origin, short_origin(jmap->websocket_origins[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A browser adds a password that it knows to whatever a page opens, and lets the page read what comes: no page of another origin may. */
 static bool is_other_page(const struct ph_jmap *jmap, const struct ph_http_request *http)
 {
@@ -255,8 +279,9 @@ void ph_jmap_open_socket(struct ph_jmap_request *request, const struct ph_http_r
                                                  .end = end,
                                                  .ctx = talk};
     struct ph_websocket *socket = NULL;
-    if (is_other_page(request->jmap, http)) {
-        ph_jmap_problem(response, 403, NULL, NULL, "cross-origin WebSocket requests are not allowed");
+    if (is_other_page(request->jmap, http) && !is_listed_origin(request->jmap, http)) {
+        ph_jmap_problem(response, 403, NULL, NULL,
+                        "this origin may not open a WebSocket: add it to jmap.websocket_origins");
         end(talk);
         return;
     }

@@ -13,6 +13,10 @@ int ph_jmap_email_properties(struct ph_jmap_call *call, const char *usual, json_
 int ph_jmap_email_object(struct ph_jmap_message *message, const char *blob, const json_t *names,
                          const struct ph_jmap_body_request *request, json_t **out_object) PH_MUST_USE;
 
+/* Reports whether the immutable property NAME of EMAIL has VALUE, as some Email/get would return it. */
+bool ph_jmap_email_has_value(struct ph_jmap_call *call, struct ph_email *email, const char *name,
+                             const json_t *value);
+
 /* In one record, as in one flag list of IMAP. */
 enum { PH_JMAP_KEYWORDS_MAX = 64, PH_JMAP_KEYWORD_BYTES_MAX = 255 };
 bool ph_jmap_is_keyword(const char *text);

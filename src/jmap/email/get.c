@@ -112,6 +112,50 @@ int ph_jmap_email_get(struct ph_jmap_call *call)
 
 /* ---- Email/parse ---- */
 
+static bool is_field_line(struct ph_bytes line)
+{
+    size_t colon = ph_bytes_find(line, ':');
+    struct ph_bytes name = ph_bytes_trim(ph_bytes_first(line, colon));
+    for (size_t i = 0; i < name.len; i++) {
+        char c = ph_ascii_lower((char)name.ptr[i]);
+        if ((c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' && c != '_' && c != '.') {
+            return false;
+        }
+    }
+    return colon < line.len && name.len > 0 && !ph_bytes_starts(ph_bytes_from(line, colon), PH_BYTES("://"));
+}
+
+static bool is_common_field_line(struct ph_bytes line)
+{
+    static const char *const names[] = {"From:", "To:", "Date:", "Subject:", "Message-ID:", "Received:"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        if (ph_bytes_istarts(line, ph_bytes_str(names[i]))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports whether START, the first bytes of a blob, looks like a message: it begins with a header field, or has a
+ * common one before the first empty line, as after an mbox From line. */
+static bool looks_like_mail(struct ph_bytes start)
+{
+    if (ph_bytes_starts(start, PH_BYTES("\xEF\xBB\xBF"))) {
+        start = ph_bytes_from(start, 3);
+    }
+    for (bool is_first = true; start.len > 0; is_first = false) {
+        struct ph_bytes line = ph_bytes_first(start, ph_bytes_find(start, '\n'));
+        if ((is_first && is_field_line(line)) || is_common_field_line(line)) {
+            return true;
+        }
+        if (line.len == 0 || ph_bytes_eq(line, PH_BYTES("\r")) || ph_bytes_find(line, '\0') < line.len) {
+            return false;
+        }
+        start = ph_bytes_from(start, line.len + 1);
+    }
+    return false;
+}
+
 static int parse_one(struct getting *getting, const char *id, json_t *parsed, json_t *not_parsable)
 {
     struct ph_jmap_call *call = getting->call;
@@ -119,11 +163,16 @@ static int parse_one(struct getting *getting, const char *id, json_t *parsed, js
     json_t *object = NULL;
     ph_jmap_spool_init(call->request->jmap, &content);
     int result = ph_jmap_read_blob(call, id, &content);
+    uint8_t start[8192];
+    size_t len = content.size < sizeof start ? (size_t)content.size : sizeof start;
+    if (result == PH_OK && len > 0) {
+        result = ph_spool_read(&content, 0, start, len, call->err);
+    }
     if (result == PH_ENOTFOUND) {
         *call->err = (struct ph_error){0};
         json_array_append_new(getting->missing, json_string(id));
         result = PH_OK;
-    } else if (result == PH_OK && content.size == 0) {
+    } else if (result == PH_OK && !looks_like_mail(ph_bytes_of(start, len))) {
         json_array_append_new(not_parsable, json_string(id));
     } else if (result == PH_OK) {
         struct ph_jmap_message message;

@@ -44,14 +44,15 @@ static const struct {
     {"Keywords", PH_JMAP_TEXT},
     {"Date", PH_JMAP_DATE},
     {"Resent-Date", PH_JMAP_DATE},
-    {"Return-Path", 0},
-    {"Received", 0},
-    {"List-Help", PH_JMAP_URLS},
-    {"List-Unsubscribe", PH_JMAP_URLS},
-    {"List-Subscribe", PH_JMAP_URLS},
-    {"List-Post", PH_JMAP_URLS},
-    {"List-Owner", PH_JMAP_URLS},
-    {"List-Archive", PH_JMAP_URLS},
+    /* RFC 8621 does not allow the text form for the following fields, but Twake Mail requests it. */
+    {"Return-Path", PH_JMAP_TEXT},
+    {"Received", PH_JMAP_TEXT},
+    {"List-Help", PH_JMAP_URLS | PH_JMAP_TEXT},
+    {"List-Unsubscribe", PH_JMAP_URLS | PH_JMAP_TEXT},
+    {"List-Subscribe", PH_JMAP_URLS | PH_JMAP_TEXT},
+    {"List-Post", PH_JMAP_URLS | PH_JMAP_TEXT},
+    {"List-Owner", PH_JMAP_URLS | PH_JMAP_TEXT},
+    {"List-Archive", PH_JMAP_URLS | PH_JMAP_TEXT},
 };
 
 static const struct {

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/rfc3339.h"
-#include "jmap/blob/blobs.h"
 #include "jmap/core/budget.h"
 #include "jmap/email/append.h"
 #include "jmap/email/email.h"
@@ -175,28 +174,10 @@ static int take_mailbox(struct ph_jmap_call *call, const struct ph_jmap_folders 
 static int check_same(struct ph_jmap_call *call, const char *name, const json_t *value,
                       struct ph_email *emails, size_t count, struct ph_jmap_refusal *refusal)
 {
-    const struct ph_jmap_body_request request = {0};
-    json_t *names = json_pack("[s]", name);
-    bool is_same = strchr(name, '/') == NULL;
-    json_object_set(call->arguments, "properties", names);
-    json_t *checked = NULL;
-    is_same = is_same && ph_jmap_email_properties(call, "", &checked) == PH_OK;
-    json_object_del(call->arguments, "properties");
+    bool is_same = true;
     for (size_t i = 0; is_same && i < count; i++) {
-        struct ph_jmap_message message;
-        char blob[PH_JMAP_BLOB_ID_BYTES];
-        json_t *object = NULL;
-        ph_jmap_message_blob_id(&emails[i].id, blob);
-        ph_jmap_message_init(&message, call, &emails[i], NULL);
-        is_same = ph_jmap_email_object(&message, blob, names, &request, &object) == PH_OK &&
-                  json_equal(json_object_get(object, name), value);
-        ph_jmap_message_fini(&message);
-        json_decref(object);
+        is_same = ph_jmap_email_has_value(call, &emails[i], name, value);
     }
-    json_decref(checked);
-    json_decref(names);
-    call->refusal = NULL;
-    *call->err = (struct ph_error){0};
     return is_same ? PH_OK : refuse(refusal, "invalidProperties", name, "this property is immutable");
 }
 

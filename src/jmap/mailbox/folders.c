@@ -17,9 +17,20 @@ static const struct {
     unsigned use;
     const char *role;
 } roles[] = {
-    {PH_USE_ARCHIVE, "archive"}, {PH_USE_DRAFTS, "drafts"}, {PH_USE_IMPORTANT, "important"},
-    {PH_USE_JUNK, "junk"},       {PH_USE_SENT, "sent"},     {PH_USE_TRASH, "trash"},
+    {PH_USE_ARCHIVE, "archive"}, {PH_USE_DRAFTS, "drafts"},       {PH_USE_IMPORTANT, "important"},
+    {PH_USE_JUNK, "junk"},       {PH_USE_SENT, "sent"},           {PH_USE_TRASH, "trash"},
+    {PH_USE_OUTBOX, "outbox"},   {PH_USE_TEMPLATES, "templates"},
 };
+
+unsigned ph_jmap_role_use(const char *role)
+{
+    for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++) {
+        if (ph_bytes_ieq(ph_bytes_str(role), ph_bytes_str(roles[i].role))) {
+            return roles[i].use;
+        }
+    }
+    return 0;
+}
 
 struct order {
     struct ph_uuid mailbox;
@@ -128,7 +139,7 @@ static void place(struct ph_jmap_folders *folders, struct ph_jmap_folder *folder
 
 static const char *role_of(const struct ph_uses *uses, const struct ph_mailbox *mailbox)
 {
-    unsigned use = ph_uses_of(uses, &mailbox->id);
+    unsigned use = ph_uses_with_roles(uses, &mailbox->id);
     for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++) {
         if ((use & roles[i].use) != 0) {
             return roles[i].role;

@@ -35,6 +35,8 @@ struct ph_jmap_folders {
 };
 
 int ph_jmap_read_folders(struct ph_jmap_call *call, const struct ph_jmap_folders **out_folders) PH_MUST_USE;
+/* Returns the special use (enum ph_use) for ROLE; 0 if a mailbox cannot be given that role. */
+unsigned ph_jmap_role_use(const char *role);
 /* And the mail in them. */
 void ph_jmap_forget_folders(struct ph_jmap_request *request);
 /* Of who asks, to a mailbox of the account at hand. */

@@ -147,7 +147,7 @@ static int check_properties(struct ph_jmap_call *call, const json_t *wanted, boo
     }
     json_array_foreach(wanted, index, name)
     {
-        bool is_known = false;
+        bool is_known = json_is_string(name) && ph_jmap_is_james_property(json_string_value(name));
         for (size_t i = 0; json_is_string(name) && i < PROPERTY_COUNT; i++) {
             is_known |= strcmp(json_string_value(name), properties[i]) == 0;
         }
@@ -159,10 +159,11 @@ static int check_properties(struct ph_jmap_call *call, const json_t *wanted, boo
     return PH_OK;
 }
 
-static json_t *mailbox_of(struct ph_jmap_mail *mail, const struct ph_jmap_folder *folder,
-                          const json_t *wanted)
+static int add_mailbox(struct ph_jmap_call *call, struct ph_jmap_mail *mail,
+                       const struct ph_jmap_folder *folder, const json_t *wanted, json_t *list)
 {
     json_t *object = json_pack("{s:s}", "id", folder->id);
+    int result = PH_OK;
     size_t index;
     json_t *name;
     for (size_t i = 0; wanted == NULL && i < PROPERTY_COUNT; i++) {
@@ -170,12 +171,20 @@ static json_t *mailbox_of(struct ph_jmap_mail *mail, const struct ph_jmap_folder
     }
     json_array_foreach(wanted, index, name)
     {
-        if (json_object_get(object, json_string_value(name)) == NULL) {
-            json_object_set_new(object, json_string_value(name),
-                                ph_jmap_mailbox_property(mail, folder, json_string_value(name)));
+        const char *text = json_string_value(name);
+        json_t *value = NULL;
+        if (result != PH_OK || json_object_get(object, text) != NULL) {
+            continue;
         }
+        if (ph_jmap_is_james_property(text)) {
+            result = ph_jmap_james_property(call, folder, text, &value);
+        } else {
+            value = ph_jmap_mailbox_property(mail, folder, text);
+        }
+        json_object_set_new(object, text, value);
     }
-    return object;
+    json_array_append_new(list, object);
+    return result;
 }
 
 int ph_jmap_mailbox_get(struct ph_jmap_call *call)
@@ -208,21 +217,21 @@ int ph_jmap_mailbox_get(struct ph_jmap_call *call)
     json_t *missing = json_array();
     size_t index;
     json_t *id;
-    for (size_t i = 0; ids == NULL && i < mail->folders->count; i++) {
-        json_array_append_new(list, mailbox_of(mail, &mail->folders->list[i], wanted));
+    for (size_t i = 0; result == PH_OK && ids == NULL && i < mail->folders->count; i++) {
+        result = add_mailbox(call, mail, &mail->folders->list[i], wanted, list);
     }
     json_array_foreach(ids, index, id)
     {
         const struct ph_jmap_folder *folder = ph_jmap_find_folder(mail->folders, json_string_value(id));
         if (folder == NULL) {
             json_array_append(missing, id);
-        } else {
-            json_array_append_new(list, mailbox_of(mail, folder, wanted));
+        } else if (result == PH_OK) {
+            result = add_mailbox(call, mail, folder, wanted, list);
         }
     }
     json_decref(ids);
     json_object_set_new(call->answer, "state", json_string(state));
     json_object_set_new(call->answer, "list", list);
     json_object_set_new(call->answer, "notFound", missing);
-    return PH_OK;
+    return result;
 }

@@ -31,13 +31,14 @@ struct refusal {
     const char *type;
     const char *property;
     const char *text;
+    const char *existing_id; /* for alreadyExists */
 };
 
 enum outcome { DONE, REFUSED, WAITS };
 
 static enum outcome refuse(struct refusal *refusal, const char *type, const char *property, const char *text)
 {
-    *refusal = (struct refusal){type, property, text};
+    *refusal = (struct refusal){type, property, text, NULL};
     return REFUSED;
 }
 
@@ -64,8 +65,8 @@ static enum outcome take_role(const json_t *value, struct wish *wish, struct ref
 {
     const char *role = json_string_value(value);
     wish->has_use = true;
-    wish->use = role == NULL ? 0 : ph_use_find(ph_bytes_str(role));
-    bool is_possible = json_is_null(value) || (wish->use != 0 && ph_uses_are_possible(wish->use));
+    wish->use = role == NULL ? 0 : ph_jmap_role_use(role);
+    bool is_possible = json_is_null(value) || wish->use != 0;
     return is_possible
                ? DONE
                : refuse(refusal, "invalidProperties", "role", "this role is not supported for this mailbox");
@@ -74,6 +75,29 @@ static enum outcome take_role(const json_t *value, struct wish *wish, struct ref
 static bool is_name(const char *name)
 {
     return name != NULL && name[0] != '\0';
+}
+
+/* Accepts the patch PATH: VALUE of a read-only property if it changes nothing. FOLDER is NULL for a new mailbox. */
+static enum outcome take_unchanged(struct ph_jmap_call *call, const struct ph_jmap_folder *folder,
+                                   const char *path, const json_t *value, struct refusal *refusal)
+{
+    struct ph_jmap_mail *mail = call->request->mail;
+    const char *name = ph_arena_strdup(&call->arena, ph_bytes_of(path, strcspn(path, "/")));
+    json_t *current = NULL;
+    int result = PH_OK;
+    if (ph_jmap_is_james_property(name)) {
+        result = ph_jmap_james_property(call, folder, name, &current);
+    } else if (folder != NULL && mail != NULL) {
+        result = strstr(name, "Threads") != NULL ? ph_jmap_read_threads(call, mail) : PH_OK;
+        current = result == PH_OK ? ph_jmap_mailbox_property(mail, folder, name) : NULL;
+    }
+    json_t *object = json_pack("{s:o*}", name, current);
+    bool is_unchanged = ph_jmap_is_unchanged(object, path, value);
+    json_decref(object);
+    if (result != PH_OK) {
+        return refuse(refusal, ph_jmap_set_error_type(call, result), NULL, "cannot read the mailbox");
+    }
+    return is_unchanged ? DONE : refuse(refusal, "invalidProperties", path, "this property cannot be set");
 }
 
 /* FOLDER: of an update; what the server sets may be given as it is. */
@@ -85,6 +109,7 @@ static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_
     json_t *value;
     enum outcome outcome = DONE;
     bool is_own = ph_jmap_is_own_account(call->request);
+    bool is_inbox = is_own && folder != NULL && ph_mailbox_name_is_inbox(folder->mailbox->name);
     json_object_foreach((json_t *)(uintptr_t)record, name, value)
     {
         enum outcome one = DONE;
@@ -95,12 +120,12 @@ static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_
                       : refuse(refusal, "invalidProperties", "name", "the name must not be empty");
         } else if (strcmp(name, "parentId") == 0) {
             one = take_parent(call, folders, value, wish, refusal);
-        } else if (strcmp(name, "role") == 0 && (is_own || (folder == NULL && json_is_null(value)))) {
+        } else if (strcmp(name, "role") == 0 && !is_inbox &&
+                   (is_own || (folder == NULL && json_is_null(value)))) {
             one = take_role(value, wish, refusal);
         } else if (strcmp(name, "isSubscribed") == 0) {
             wish->is_subscribed = json_is_true(value);
             wish->has_subscribed = true;
-            bool is_inbox = is_own && folder != NULL && ph_mailbox_name_is_inbox(folder->mailbox->name);
             one = json_is_true(value) || (json_is_false(value) && !is_inbox)
                       ? DONE
                       : refuse(refusal, "invalidProperties", name,
@@ -113,13 +138,7 @@ static enum outcome take_record(struct ph_jmap_call *call, const struct ph_jmap_
                       ? DONE
                       : refuse(refusal, "invalidProperties", name, "expected a non-negative integer");
         } else {
-            json_t *now = folder == NULL || call->request->mail == NULL || strstr(name, "Threads") != NULL
-                              ? NULL
-                              : ph_jmap_mailbox_property(call->request->mail, folder, name);
-            one = now != NULL && json_equal(now, value)
-                      ? DONE
-                      : refuse(refusal, "invalidProperties", name, "this property cannot be set");
-            json_decref(now);
+            one = take_unchanged(call, folder, name, value, refusal);
         }
         outcome = one == DONE ? outcome : one;
         if (one == REFUSED) {
@@ -155,6 +174,29 @@ static enum outcome refuse_failure(struct ph_jmap_call *call, int result, struct
     return refuse(refusal, ph_jmap_set_error_type(call, result), property, text);
 }
 
+/* Refuses a failed creation of, or renaming to, NAME. A conflict is reported with the id of the existing mailbox. */
+static enum outcome refuse_name(struct ph_jmap_call *call, int result, struct ph_bytes name,
+                                struct refusal *refusal)
+{
+    const struct ph_jmap_request *request = call->request;
+    struct ph_error ignored = {0};
+    struct ph_mailbox existing;
+    if (result != PH_ECONFLICT || ph_mailbox_open(request->jmap->mailboxes, &request->access, request->owner,
+                                                  name, &call->arena, &existing, &ignored) != PH_OK) {
+        return refuse_failure(call, result, refusal);
+    }
+    char *id = ph_arena_alloc(&call->arena, PH_UUID_TEXT_LEN + 1);
+    ph_jmap_uuid(&existing.id, id);
+    *refusal = (struct refusal){"alreadyExists", NULL, "a mailbox with this name already exists", id};
+    return REFUSED;
+}
+
+/* Reports whether NAME is the user's INBOX, which exists for clients before it is first stored. */
+static bool is_own_inbox(const struct ph_jmap_call *call, struct ph_bytes name)
+{
+    return ph_jmap_is_own_account(call->request) && ph_bytes_ieq(name, PH_BYTES("INBOX"));
+}
+
 static int set_use(struct ph_jmap_call *call, const struct ph_mailbox *mailbox, unsigned use)
 {
     struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
@@ -184,7 +226,9 @@ static enum outcome create(struct ph_jmap_call *call, const char *creation_id, c
     }
     struct ph_bytes name = full_name(call, wish.parent, stored_level(call, wish.name));
     struct ph_mailbox mailbox;
-    int result = ph_mailbox_create_for(mailboxes, &request->access, user, name, wish.use, call->err);
+    int result = is_own_inbox(call, name)
+                     ? PH_ECONFLICT
+                     : ph_mailbox_create_for(mailboxes, &request->access, user, name, wish.use, call->err);
     if (result == PH_OK && wish.is_subscribed) {
         result = ph_jmap_subscribe(call, name, true);
     }
@@ -196,7 +240,7 @@ static enum outcome create(struct ph_jmap_call *call, const char *creation_id, c
     }
     ph_jmap_forget_folders(request);
     if (result != PH_OK) {
-        return refuse_failure(call, result, refusal);
+        return refuse_name(call, result, name, refusal);
     }
     char id[PH_UUID_TEXT_LEN + 1];
     ph_jmap_uuid(&mailbox.id, id);
@@ -279,8 +323,9 @@ static enum outcome update(struct ph_jmap_call *call, const char *id, const json
     int result = PH_OK;
     if (!ph_bytes_eq(name, mailbox.name)) {
         result =
-            ph_mailbox_name_is_inbox(mailbox.name)
-                ? PH_EDENIED /* a RENAME of INBOX moves its messages */
+            ph_mailbox_name_is_inbox(mailbox.name) ? PH_EDENIED /* a RENAME of INBOX moves its messages */
+            : is_own_inbox(call, name)
+                ? PH_ECONFLICT
                 : ph_mailbox_rename(mailboxes, &request->access, mailbox.user, mailbox.name, name, call->err);
         result = result == PH_OK ? move_subscriptions(call, mail->folders, mailbox.name, name) : result;
     }
@@ -295,7 +340,7 @@ static enum outcome update(struct ph_jmap_call *call, const char *id, const json
     }
     ph_jmap_forget_folders(request);
     if (result != PH_OK) {
-        return refuse_failure(call, result, refusal);
+        return refuse_name(call, result, name, refusal);
     }
     ph_jmap_set_done(call, "updated", id, json_null());
     return DONE;
@@ -373,6 +418,16 @@ static enum outcome do_one(struct ph_jmap_call *call, enum what what, const char
                             : destroy(call, id, with_emails, refusal);
 }
 
+static void report(struct ph_jmap_call *call, const char *where, const char *id,
+                   const struct refusal *refusal)
+{
+    ph_jmap_set_error(call, where, id, refusal->type, refusal->property, refusal->text);
+    if (refusal->existing_id != NULL) {
+        json_object_set_new(json_object_get(json_object_get(call->answer, where), id), "existingId",
+                            json_string(refusal->existing_id));
+    }
+}
+
 static void do_all(struct ph_jmap_call *call, enum what what, json_t *records, bool with_emails)
 {
     static const char *const places[] = {"notCreated", "notUpdated", "notDestroyed"};
@@ -387,7 +442,7 @@ static void do_all(struct ph_jmap_call *call, enum what what, json_t *records, b
             struct refusal refusal = {0};
             enum outcome outcome = do_one(call, what, id, record, with_emails, &refusal);
             if (outcome == REFUSED) {
-                ph_jmap_set_error(call, places[what], id, refusal.type, refusal.property, refusal.text);
+                report(call, places[what], id, &refusal);
             }
             if (outcome != WAITS) {
                 has_moved |= outcome == DONE;
@@ -401,7 +456,7 @@ static void do_all(struct ph_jmap_call *call, enum what what, json_t *records, b
     {
         struct refusal refusal = {0};
         (void)do_one(call, what, id, record, with_emails, &refusal);
-        ph_jmap_set_error(call, places[what], id, refusal.type, refusal.property, refusal.text);
+        report(call, places[what], id, &refusal);
     }
     json_decref(left);
 }

@@ -99,6 +99,17 @@ static int store(struct ph_jmap_call *call, const char *id, const json_t *subscr
 
 /* ---- PushSubscription/get ---- */
 
+/* Returns the properties that a client may read, as a new reference. */
+static json_t *readable_object(const char *id, const json_t *subscription)
+{
+    bool is_verified = json_is_true(json_object_get(subscription, "isVerified"));
+    return json_pack("{s:s, s:O, s:O, s:o, s:O}", "id", id, "deviceClientId",
+                     json_object_get(subscription, "device"), "verificationCode",
+                     is_verified ? json_object_get(subscription, "code") : json_null(), "expires",
+                     ph_jmap_date(json_integer_value(json_object_get(subscription, "expires"))), "types",
+                     json_object_get(subscription, "types"));
+}
+
 int ph_jmap_subscription_get(struct ph_jmap_call *call)
 {
     json_t *all;
@@ -122,13 +133,7 @@ int ph_jmap_subscription_get(struct ph_jmap_call *call)
     json_t *one;
     json_object_foreach(all, id, one)
     {
-        bool is_verified = json_is_true(json_object_get(one, "isVerified"));
-        json_array_append_new(objects,
-                              json_pack("{s:s, s:O, s:O, s:o, s:O}", "id", id, "deviceClientId",
-                                        json_object_get(one, "device"), "verificationCode",
-                                        is_verified ? json_object_get(one, "code") : json_null(), "expires",
-                                        ph_jmap_date(json_integer_value(json_object_get(one, "expires"))),
-                                        "types", json_object_get(one, "types")));
+        json_array_append_new(objects, readable_object(id, one));
     }
     json_decref(all);
     result = ph_jmap_answer_get(call, "", objects);
@@ -260,14 +265,29 @@ static int create(struct ph_jmap_call *call, const char *creation_id, const json
     return result;
 }
 
+/* Returns all properties, including the write-only ones, as a new reference. */
+static json_t *whole_object(const char *id, const json_t *subscription)
+{
+    json_t *object = readable_object(id, subscription);
+    json_t *keys = json_pack("{s:O, s:O}", "p256dh", json_object_get(subscription, "p256dh"), "auth",
+                             json_object_get(subscription, "auth"));
+    json_object_set(object, "url", json_object_get(subscription, "url"));
+    json_object_set_new(object, "keys", keys == NULL ? json_null() : keys);
+    return object;
+}
+
 /* The name of what is wrong, or NULL. */
-static const char *take_patch(const struct ph_jmap_call *call, const json_t *patch, json_t *subscription)
+static const char *take_patch(const struct ph_jmap_call *call, const json_t *patch, const json_t *current,
+                              json_t *subscription)
 {
     const char *name;
     json_t *value;
     json_object_foreach((json_t *)(uintptr_t)patch, name, value)
     {
         bool is_right = false;
+        if (ph_jmap_is_unchanged(current, name, value)) {
+            continue;
+        }
         if (strcmp(name, "verificationCode") == 0) {
             const char *code = json_string_value(json_object_get(subscription, "code"));
             is_right = json_is_string(value) && strcmp(json_string_value(value), code) == 0;
@@ -293,7 +313,9 @@ static int update(struct ph_jmap_call *call, const char *given_id, const json_t 
         return PH_OK;
     }
     json_t *subscription = json_deep_copy(before);
-    const char *wrong = take_patch(call, patch, subscription);
+    json_t *current = whole_object(id, before);
+    const char *wrong = take_patch(call, patch, current, subscription);
+    json_decref(current);
     int result = PH_OK;
     if (wrong != NULL) {
         refuse(call, "notUpdated", given_id, wrong);

@@ -23,6 +23,8 @@ static const struct {
     {"Junk", "/junk", PH_USE_JUNK, true},
     {"Sent", "/sent", PH_USE_SENT, true},
     {"Trash", "/trash", PH_USE_TRASH, true},
+    {"Outbox", "/outbox", PH_USE_OUTBOX, true},
+    {"Templates", "/templates", PH_USE_TEMPLATES, true},
 };
 
 /* Of two names for one use the first counts. */
@@ -48,7 +50,7 @@ unsigned ph_use_find(struct ph_bytes name)
 {
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
         if (ph_bytes_ieq(name, ph_bytes_str(uses_known[i].name))) {
-            return uses_known[i].use;
+            return uses_known[i].use & ~(unsigned)PH_USES_JMAP_ONLY;
         }
     }
     return 0;
@@ -139,7 +141,7 @@ bool ph_uses_is_settled(const struct ph_uses *uses, unsigned use)
     return false;
 }
 
-unsigned ph_uses_of(const struct ph_uses *uses, const struct ph_uuid *mailbox)
+unsigned ph_uses_with_roles(const struct ph_uses *uses, const struct ph_uuid *mailbox)
 {
     unsigned found = given_to(uses, mailbox);
     unsigned guessed = 0; /* for the names before */
@@ -153,6 +155,11 @@ unsigned ph_uses_of(const struct ph_uses *uses, const struct ph_uuid *mailbox)
         found = ph_uuid_eq(&uses->named[i].id, mailbox) ? use : 0;
     }
     return found;
+}
+
+unsigned ph_uses_of(const struct ph_uses *uses, const struct ph_uuid *mailbox)
+{
+    return ph_uses_with_roles(uses, mailbox) & ~(unsigned)PH_USES_JMAP_ONLY;
 }
 
 static int see(const struct ph_mailbox *mailbox, void *ctx)
@@ -200,7 +207,7 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
         return result;
     }
     ph_uses_see(&before, mailbox);
-    unsigned had = ph_uses_of(&before, &mailbox->id);
+    unsigned had = ph_uses_with_roles(&before, &mailbox->id);
     struct ph_uuid id = ph_uses_id(mailbox->user);
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&mailbox->id, text);

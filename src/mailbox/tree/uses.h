@@ -24,12 +24,15 @@ enum ph_use { /* by | */
               PH_USE_JUNK = 32,
               PH_USE_SENT = 64,
               PH_USE_TRASH = 128,
+              /* JMAP roles of Apache James. IMAP has no attribute for them. */
+              PH_USE_OUTBOX = 256,
+              PH_USE_TEMPLATES = 512,
 };
-enum { PH_USE_COUNT = 8, PH_USE_NAMES = 6 };
+enum { PH_USE_COUNT = 10, PH_USES_JMAP_ONLY = PH_USE_OUTBOX | PH_USE_TEMPLATES, PH_USE_NAMES = 6 };
 
 /* "Drafts", of one of them; NULL for what is none. */
 const char *ph_use_name(unsigned use);
-/* "drafts" in any case; 0: no such use. */
+/* "drafts" in any case; 0: IMAP has no such use. */
 unsigned ph_use_find(struct ph_bytes name);
 
 /* The uses of a user's mailboxes. */
@@ -51,6 +54,8 @@ int ph_uses_read(struct ph_mailboxes *mailboxes, const struct ph_access *access,
 void ph_uses_see(struct ph_uses *uses, const struct ph_mailbox *mailbox);
 /* By |; 0: none. */
 unsigned ph_uses_of(const struct ph_uses *uses, const struct ph_uuid *mailbox);
+/* Like ph_uses_of, but includes PH_USES_JMAP_ONLY. */
+unsigned ph_uses_with_roles(const struct ph_uses *uses, const struct ph_uuid *mailbox);
 /* Of one mailbox, all in one. */
 int ph_uses_get(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                 const struct ph_mailbox *mailbox, unsigned *out_uses, struct ph_error *err) PH_MUST_USE;
