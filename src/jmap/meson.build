@@ -63,6 +63,7 @@ sources = files(
   'push/push.c',
   'push/pusher.c',
   'push/subscription.c',
+  'push/vapid.c',
   'push/watch.c',
   'push/web_push.c',
   'state/changes.c',

@@ -7,7 +7,7 @@ from one_node import DOMAIN
 from support.account import Account
 from support.jmap import Jmap
 from support.posthouse import Server
-from support.push_service import PushService, call, subscribe, verify
+from support.push_service import PushService, call, subscribe, vapid_claims, vapid_key, verify
 
 PASSWORD = "correct-horse-battery"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in ("lmtp", "jmap")]
@@ -28,7 +28,10 @@ def test_what_another_server_did_is_pushed_too(make_keyspace, profile):
         with Jmap(one.address("jmap", "none"), account.user, account.password) as jmap:
             identifier = subscribe(jmap, service.url("phone"), types=["Email"])
             verify(jmap, service, identifier)
-            assert service.next()[2]["@type"] == "StateChange"
+            _, header, change = service.next()
+            assert change["@type"] == "StateChange"
+            with Jmap(other.address("jmap", "none"), account.user, account.password) as elsewhere:
+                vapid_claims(service, header, vapid_key(elsewhere))
             # Of one that pushes nothing, as Apache James does not.
             Account(silent, account.user, PASSWORD).deliver(b"Subject: tea\r\n\r\nEarl Grey\r\n")
             jmap.close()  # nobody keeps an idle connection so long

@@ -1,11 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A push service, and what a JMAP client does to be told of news there (RFC 8620 section 7.2)."""
 
+import base64
 import http.server
 import json
 import queue
+import re
 import ssl
 import threading
+import time
+
+import jwt
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from support.jmap import CORE, MAIL, Refused
 
@@ -45,6 +51,20 @@ class PushService:
     def close(self):
         self.server.shutdown()
         self.server.server_close()
+
+
+def vapid_key(jmap):
+    return jmap.session()["capabilities"]["urn:ietf:params:jmap:webpush-vapid"]["applicationServerKey"]
+
+
+def vapid_claims(service, header, key):
+    """Verifies a request as a push service does for a subscription that is restricted to KEY (RFC 8292 section 4.2)."""
+    token, given = re.fullmatch(r"vapid t=([\w.-]+), k=([\w-]+)", header["Authorization"]).groups()
+    assert given == key
+    public = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), base64.urlsafe_b64decode(key + "="))
+    claims = jwt.decode(token, public, algorithms=["ES256"], audience=service.url("")[:-1], options={"require": ["exp", "sub"]})
+    assert claims["exp"] <= time.time() + 24 * 3600
+    return claims
 
 
 def call(jmap, name, **arguments):

@@ -16,7 +16,7 @@ from servers import WireServer
 from conftest import PASSWORD
 from support.jmap import Jmap, Refused
 from support.process import until
-from support.push_service import PushService, call, subscribe, verify
+from support.push_service import PushService, call, subscribe, vapid_claims, vapid_key, verify
 
 pytestmark = [pytest.mark.asan, pytest.mark.tsan]
 
@@ -84,6 +84,27 @@ def test_a_phone_is_told_of_new_mail(server, service, jmap):
     deliver(server)
     other = subscribe(jmap, service.url("other"))
     assert service.next()[2]["pushSubscriptionId"] == other
+
+
+def test_requests_are_signed_with_the_key_of_the_session(server, service, jmap):
+    key = vapid_key(jmap)
+    jmap.request([], using=["urn:ietf:params:jmap:webpush-vapid"])
+    identifier = subscribe(jmap, service.url("signed?a=b"))
+    _, header, message = service.next()
+    assert vapid_claims(service, header, key)["sub"] == f"mailto:postmaster@{server.config['hostname']}"
+    (listed,) = call(jmap, "PushSubscription/get", ids=None)["list"]
+    patch = {**listed, "url": service.url("signed?a=b"), "keys": None}
+    assert identifier in call(jmap, "PushSubscription/set", update={identifier: patch})["updated"]
+    assert identifier in call(jmap, "PushSubscription/set", update={identifier: {"deviceClientId": "other"}})["notUpdated"]
+    call(jmap, "PushSubscription/set", update={identifier: {**listed, "verificationCode": message["verificationCode"]}})
+    vapid_claims(service, service.next()[1], key)
+    server.restart()
+    deliver(server)
+    vapid_claims(service, service.next()[1], key)
+    jmap.close()
+    jmap.address = server.listener_address("jmap")
+    assert vapid_key(jmap) == key
+    call(jmap, "PushSubscription/set", destroy=[identifier])
 
 
 def decrypt(private, secret, content):

@@ -5,6 +5,7 @@
 #include "delivery/sending.h"
 #include "jmap/account/submission_log.h"
 #include "jmap/core/accounts.h"
+#include "jmap/push/vapid.h"
 #include "mailbox/name.h"
 
 static const struct {
@@ -22,8 +23,8 @@ enum { CAPABILITY_COUNT = sizeof capabilities / sizeof capabilities[0] };
 
 unsigned ph_jmap_find_capability(const char *uri)
 {
-    if (strcmp(uri, "urn:ietf:params:jmap:websocket") == 0) {
-        return PH_JMAP_CORE; /* it has no methods */
+    if (strcmp(uri, "urn:ietf:params:jmap:websocket") == 0 || strcmp(uri, PH_JMAP_VAPID_CAPABILITY) == 0) {
+        return PH_JMAP_CORE; /* they have no methods */
     }
     for (size_t i = 0; i < CAPABILITY_COUNT; i++) {
         if (strcmp(capabilities[i].uri, uri) == 0) {
@@ -139,6 +140,20 @@ static void add_other(void *ctx, struct ph_bytes owner, bool is_read_only)
                                   "isReadOnly", is_read_only, "accountCapabilities", capabilities_there));
 }
 
+/* Adds the capability of RFC 9749. If the key cannot be read, the session is served without it. */
+static void add_vapid(const struct ph_jmap *jmap, json_t *general)
+{
+    struct ph_buf key = PH_BUF(SIZE_MAX);
+    struct ph_error err = {0};
+    if (ph_vapid_put_public_key(jmap, &key, &err) == PH_OK) {
+        json_object_set_new(general, PH_JMAP_VAPID_CAPABILITY,
+                            json_pack("{s:s}", "applicationServerKey", ph_buf_cstr(&key)));
+    } else {
+        ph_log_event(jmap->log, PH_LOG_WARNING, "push-failed", "cannot read the VAPID key: %s", err.text);
+    }
+    ph_buf_fini(&key);
+}
+
 json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request *request,
                         struct ph_bytes user, struct ph_arena *arena)
 {
@@ -158,6 +173,9 @@ json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request
     }
     json_object_set_new(general, "urn:ietf:params:jmap:websocket",
                         json_pack("{s:o, s:b}", "url", socket_url(base), "supportsPush", true));
+    if (jmap->pusher != NULL) {
+        add_vapid(jmap, general);
+    }
     json_t *accounts = json_pack("{s:{s:o, s:b, s:b, s:o}}", account, "name", ph_jmap_text(user),
                                  "isPersonal", true, "isReadOnly", false, "accountCapabilities", own);
     struct others others = {jmap, arena, accounts};

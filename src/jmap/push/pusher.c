@@ -12,6 +12,7 @@
 #include "base/map.h"
 #include "base/mem.h"
 #include "jmap/push/subscription.h"
+#include "jmap/push/vapid.h"
 #include "jmap/push/watch.h"
 #include "mailbox/duty.h"
 #include "mailbox/user/devices.h"
@@ -145,12 +146,17 @@ static bool send_text(struct device *device, const json_t *message)
 {
     struct ph_web_push_keys keys;
     struct ph_error err = {0};
-    unsigned status;
+    unsigned status = 0;
+    struct ph_buf authorization = PH_BUF(SIZE_MAX);
     const char *url = json_string_value(json_object_get(device->subscription, "url"));
     bool has_keys = ph_jmap_subscription_keys(device->subscription, &keys);
     char *text = json_dumps(message, JSON_COMPACT);
-    int result = ph_web_push_send(&device->pusher->rules, url, has_keys ? &keys : NULL, ph_bytes_str(text),
-                                  &status, &err);
+    int result = ph_vapid_put_authorization(device->pusher->jmap, url, &authorization, &err);
+    if (result == PH_OK) {
+        result = ph_web_push_send(&device->pusher->rules, url, ph_buf_cstr(&authorization),
+                                  has_keys ? &keys : NULL, ph_bytes_str(text), &status, &err);
+    }
+    ph_buf_fini(&authorization);
     free(text);
     uint64_t pause_s = GAP_SECONDS;
     if (result == PH_OK) {
@@ -466,11 +472,23 @@ static struct wish *wait_for_something(struct ph_jmap_pusher *pusher, bool *out_
     return wishes;
 }
 
+/* Creates the key at start-up, so that it is replicated before the first client asks for it. */
+static void create_vapid_key(const struct ph_jmap *jmap)
+{
+    struct ph_buf key = PH_BUF(SIZE_MAX);
+    struct ph_error err = {0};
+    if (ph_vapid_put_public_key(jmap, &key, &err) != PH_OK) {
+        ph_log_event(jmap->log, PH_LOG_WARNING, "push-failed", "cannot create the VAPID key: %s", err.text);
+    }
+    ph_buf_fini(&key);
+}
+
 static void *run(void *ctx)
 {
     struct ph_jmap_pusher *pusher = ctx;
     const bool must_poll = !ph_mailboxes_caps(pusher->jmap->mailboxes)->sees_all_changes;
     bool is_ending = false;
+    create_vapid_key(pusher->jmap);
     read_all(pusher);
     pusher->looked_us = ph_mono_us(pusher->jmap->clock);
     while (!is_ending) {

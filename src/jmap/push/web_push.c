@@ -168,19 +168,20 @@ static size_t pass_over(char *octets, size_t size, size_t count, void *ctx)
     return *taken > ANSWER_MAX ? 0 : size * count;
 }
 
-static struct curl_slist *make_fields(bool is_encrypted)
+static struct curl_slist *make_fields(const char *authorization, bool is_encrypted)
 {
     struct curl_slist *fields = curl_slist_append(NULL, "Content-Type: application/json");
     fields = curl_slist_append(fields, "TTL: 86400");
     fields = curl_slist_append(fields, "Urgency: normal");
+    fields = authorization[0] != '\0' ? curl_slist_append(fields, authorization) : fields;
     return is_encrypted ? curl_slist_append(fields, "Content-Encoding: aes128gcm") : fields;
 }
 
-static CURLcode post(const struct ph_web_push_rules *rules, const char *url, struct ph_bytes body,
-                     bool is_encrypted, unsigned *out_status)
+static CURLcode post(const struct ph_web_push_rules *rules, const char *url, const char *authorization,
+                     struct ph_bytes body, bool is_encrypted, unsigned *out_status)
 {
     CURL *curl = ph_http_client_new();
-    struct curl_slist *fields = make_fields(is_encrypted);
+    struct curl_slist *fields = make_fields(authorization, is_encrypted);
     size_t taken = 0;
     long status = 0;
     const struct ph_http_target target = {.url = url, .ca_file = rules->ca_file, .requires_tls = true};
@@ -207,7 +208,7 @@ static CURLcode post(const struct ph_web_push_rules *rules, const char *url, str
     return code;
 }
 
-int ph_web_push_send(const struct ph_web_push_rules *rules, const char *url,
+int ph_web_push_send(const struct ph_web_push_rules *rules, const char *url, const char *authorization,
                      const struct ph_web_push_keys *keys, struct ph_bytes text, unsigned *out_status,
                      struct ph_error *err)
 {
@@ -215,8 +216,8 @@ int ph_web_push_send(const struct ph_web_push_rules *rules, const char *url,
     *out_status = 0;
     int result = keys == NULL ? PH_OK : ph_web_push_encrypt(keys, text, &sealed, err);
     if (result == PH_OK) {
-        CURLcode code =
-            post(rules, url, keys == NULL ? text : ph_buf_view(&sealed), keys != NULL, out_status);
+        CURLcode code = post(rules, url, authorization, keys == NULL ? text : ph_buf_view(&sealed),
+                             keys != NULL, out_status);
         if (code != CURLE_OK) {
             result = ph_fail(err, PH_EUNAVAILABLE, "%.120s", curl_easy_strerror(code));
         } else if (*out_status / 100 != 2) {

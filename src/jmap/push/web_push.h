@@ -31,8 +31,8 @@ struct ph_web_push_rules {
     bool may_be_private; /* URLs may lead into private networks */
 };
 
-/* KEYS may be NULL. *OUT_STATUS: of the answer; 0: there was none. PH_EUNAVAILABLE: then, and behind any status but 2yz. */
-int ph_web_push_send(const struct ph_web_push_rules *rules, const char *url,
+/* AUTHORIZATION is a header line, or "". KEYS may be NULL. *OUT_STATUS: of the answer; 0: there was none. PH_EUNAVAILABLE: then, and behind any status but 2yz. */
+int ph_web_push_send(const struct ph_web_push_rules *rules, const char *url, const char *authorization,
                      const struct ph_web_push_keys *keys, struct ph_bytes text, unsigned *out_status,
                      struct ph_error *err) PH_MUST_USE;
 
