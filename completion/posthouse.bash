@@ -43,8 +43,8 @@ _posthouse() {
         ["deleted restore"]=" --mailbox"
         ["deleted purge"]=" --yes --dry-run --days"
         ["expire"]=" --mailbox --yes --dry-run --rate --age"
-        ["import"]=" --password-stdin --mailbox --format --uidl-format --map --verify --dry-run --delete --password-file --master --ca --no-tls --timeout"
-        ["export"]=" --password-stdin --mailbox --format --map --dry-run --password-file --master --ca --no-tls --timeout"
+        ["import"]=" --password-stdin --mailbox --format --uidl-format --map --verify --dry-run --delete --password-file --token-file --master --ca --no-tls --timeout"
+        ["export"]=" --password-stdin --mailbox --format --map --dry-run --password-file --token-file --master --ca --no-tls --timeout"
         ["account import"]=" --dry-run"
         ["deliver"]=" --sender"
         ["queue list"]=" --sender --domain --user --all --recipient --state --limit --after"
@@ -63,7 +63,7 @@ _posthouse() {
         ["remove-orphaned-content"]=" --dry-run --rate --age --restart"
         ["task submit"]=" --mailbox --sender --yes --dry-run --rate --wait --age --restart --full --repair --domain --user --days --all --recipient --state"
         ["backup"]=" --verify --incremental --generation"
-        ["restore"]=" --generation --to"
+        ["restore"]=" --mailbox --dry-run --generation --to --user"
         ["schema create"]=" --replication --profile"
         ["schema check"]=" --profile"
         ["schema upgrade"]=" --dry-run --profile"
@@ -71,7 +71,7 @@ _posthouse() {
         ["token create"]=" --user --scope --days"
         ["drain"]=" --timeout --delay"
     )
-    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=DATA_DIR [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--from]=DATE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--selector]=NAME [--algorithm]=NAME )
+    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=DATA_DIR [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--token-file]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--from]=DATE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--selector]=NAME [--algorithm]=NAME )
     local current=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]}
     COMPREPLY=()
 
