@@ -17,7 +17,7 @@ test: ## install what is missing, build, and run the tests (ARGS=--thorough: als
 	@tools/install-packages build cassandra test deb && exec tools/run-tests $(ARGS)
 
 test-long: ## the long tests: hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, the installation from source, a current SQLite (needs micromamba)
-	@tools/install-packages build cassandra test deb && exec tools/run-tests --quick --long --only faults --only wire --only outbound --only cassandra --only sqlite --only packaging $(ARGS)
+	@tools/install-packages build cassandra test deb && exec tools/run-tests --quick --long --only faults --only wire --only outbound --only cassandra --only james --only sqlite --only packaging $(ARGS)
 
 test-cluster: ## the cluster tests, including the long ones, on two datacenters of three Cassandra nodes each
 	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only unit --only cluster $(ARGS)

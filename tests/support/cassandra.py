@@ -9,8 +9,6 @@ CASSANDRA_VERSION=4.1.10 in the environment runs that one in place of the POM's.
 tools/cassandra is the same for a shell.
 """
 
-import fcntl
-import hashlib
 import os
 import pathlib
 import random
@@ -18,13 +16,13 @@ import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 import time
+
+from support import maven
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 POM = ROOT / "tools" / "cassandra-pom.xml"
 CACHE = ROOT / "build" / "cassandra"
-COPY = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
 START_SECONDS = 270  # four on an idle machine; one that builds at the same time is given more
 STOP_SECONDS = 60
 
@@ -111,30 +109,9 @@ LOGGING = """\
 QUIET = '<configuration><root level="OFF"/></configuration>\n'
 
 
-def jars():
-    """The jars, sorted. Fetched by Maven if build/cassandra has not those that the POM names; whoever comes second waits."""
-    digest = hashlib.sha256(POM.read_bytes() + VERSION.encode()).hexdigest()[:16]
-    directory = CACHE / digest
-    if not directory.is_dir():
-        CACHE.mkdir(parents=True, exist_ok=True)
-        with open(CACHE / "lock", "w", encoding="ascii") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            if not directory.is_dir():
-                fetch(directory)
-    return sorted(directory.glob("*.jar"))
-
-
-def fetch(directory):
-    partial = pathlib.Path(tempfile.mkdtemp(prefix="fetching-", dir=CACHE))
-    command = ["mvn", "--batch-mode", "--quiet", "--file", POM, COPY, f"-DoutputDirectory={partial}", "-DincludeScope=runtime"]
-    command += [f"-Dcassandra.version={VERSION}"] if VERSION else []
-    try:
-        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=600)
-        if result.returncode != 0 or not list(partial.glob("cassandra-all-*.jar")):
-            raise RuntimeError(f"Maven did not fetch Cassandra:\n{result.stdout[-4000:]}{result.stderr[-2000:]}")
-        partial.rename(directory)
-    finally:
-        shutil.rmtree(partial, ignore_errors=True)
+def jars(version=VERSION):
+    """The jars of that version of Cassandra, sorted."""
+    return maven.jars(POM, CACHE, "cassandra-all-*.jar", {"cassandra.version": version} if version else {})
 
 
 def java():
@@ -169,11 +146,11 @@ class Node:
 
     def __init__(self, directory, address="127.0.0.1", port=None, storage_port=None, datacenter="dc1", seeds=None,
                  token=None, heap_mib=512, commitlog="periodic", has_passwords=False, tls=None, is_durable=False,
-                 is_measured=False, prefix=(), patience=1, jmx_port=None, settings=""):  # fmt: skip
+                 is_measured=False, prefix=(), patience=1, jmx_port=None, settings="", version=VERSION):  # fmt: skip
         """`seeds`: addresses with ports; the node itself if none. `token`: its only one, else four by chance.
         `tls`: (certificate, key) as PEM files. `prefix`: what runs the command, such as nsenter.
         `patience`: its timeouts are so many times those that Cassandra ships. `jmx_port`: of 127.0.0.1 where `prefix` leads;
-        nodetool wants it. `settings`: more lines of cassandra.yaml."""
+        nodetool wants it. `settings`: more lines of cassandra.yaml. `version`: of Cassandra; the POM's if empty."""
         self.directory = pathlib.Path(directory).resolve()
         self.address = address
         if port is None:
@@ -196,6 +173,7 @@ class Node:
         self.patience = patience
         self.jmx_port = jmx_port
         self.settings = settings
+        self.version = version
         self.process = None
         self.is_begun = False  # it was started once, and belongs to its cluster
 
@@ -214,7 +192,7 @@ class Node:
             statements_mib=max(8, self.heap_mib // 24),
             **{name: int(ms * self.patience) for name, ms in TIMEOUTS_MS.items()})  # fmt: skip
         text += COMMITLOG[self.commitlog]
-        if not VERSION.startswith("4."):
+        if not self.version.startswith("4."):
             text += "storage_compatibility_mode: NONE\n"
         if self.token is not None:
             text += f'initial_token: "{self.token}"\n'
@@ -266,14 +244,14 @@ class Node:
             properties["cassandra.test.flush_local_schema_changes"] = "false"
             properties["cassandra.unsafesystem"] = "true"
         # Before 5.0 it cannot measure its objects on this Java without the agent.
-        agent = [f"-javaagent:{path}" for path in jars() if path.name.startswith("jamm-") and VERSION.startswith("4.")]
+        agent = [f"-javaagent:{path}" for path in jars(self.version) if path.name.startswith("jamm-") and self.version.startswith("4.")]
         collector = ["-XX:+UseSerialGC"] if not self.is_measured else ["-XX:+UseParallelGC", "-XX:ParallelGCThreads=2"]
         return [
             *self.prefix, java(), f"-Xms{self.heap_mib}m", f"-Xmx{self.heap_mib}m", "-Xss256k", *collector,
             *([] if self.is_measured else ["-XX:TieredStopAtLevel=1"]),
             "-XX:+ExitOnOutOfMemoryError", "-XX:-UsePerfData", *agent, *MODULES,
             *(f"-D{name}={value}" for name, value in properties.items()),
-            "-classpath", ":".join(str(path) for path in jars()), "org.apache.cassandra.service.CassandraDaemon",
+            "-classpath", ":".join(str(path) for path in jars(self.version)), "org.apache.cassandra.service.CassandraDaemon",
         ]  # fmt: skip
 
     def nodetool(self, *words, timeout=600):
@@ -281,7 +259,7 @@ class Node:
         command = [
             *self.prefix, java(), "-Xmx128m", "-XX:TieredStopAtLevel=1", *MODULES,
             f"-Dlogback.configurationFile={(self.directory / 'logback-tools.xml').as_uri()}",
-            f"-Duser.home={self.directory}", "-classpath", ":".join(str(path) for path in jars()),
+            f"-Duser.home={self.directory}", "-classpath", ":".join(str(path) for path in jars(self.version)),
             "org.apache.cassandra.tools.NodeTool", "--host", "127.0.0.1", "--port", str(self.jmx_port), *map(str, words),
         ]  # fmt: skip
         result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout)

@@ -1,0 +1,11 @@
+<?xml version="1.0"?>
+<!-- SPDX-License-Identifier: Apache-2.0 -->
+<imapservers>
+  <imapserver enabled="true">
+    <jmxName>imap</jmxName>
+    <bind>127.0.0.1:${sys:test.port.imap}</bind>
+    <plainAuthDisallowed>false</plainAuthDisallowed>
+    <auth><requireSSL>false</requireSSL><plainAuthEnabled>true</plainAuthEnabled></auth>
+    <gracefulShutdown>false</gracefulShutdown>
+  </imapserver>
+</imapservers>
