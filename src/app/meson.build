@@ -49,6 +49,7 @@ sources = files(
   'setup/doctor_config.c',
   'setup/doctor_dns.c',
   'setup/doctor_domain.c',
+  'setup/doctor_james.c',
   'setup/doctor_machine.c',
   'setup/doctor_server.c',
   'setup/doctor_store.c',
@@ -63,7 +64,7 @@ sources = files(
   'storage/s3.c',
   'storage/schema.c',
 )
-sources += with_cassandra ? files('storage/cassandra.c', 'storage/cassandra_profile.c') : files('storage/cassandra_absent.c')
+sources += with_cassandra ? files('storage/cassandra.c', 'storage/cassandra_profile.c', 'storage/cassandra_reader.c') : files('storage/cassandra_absent.c')
 needs = [cyaml, yaml, jansson, openssl, seccomp, systemd]
 unit_tests = files(
   'cli/cli_test.c',

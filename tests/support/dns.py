@@ -32,13 +32,14 @@ def data_octets(kind, value):
 class NameServer:
     """`records` is {(name, type): [value, ...]}, and may be changed at any time."""
 
-    def __init__(self, records):
+    def __init__(self, records, address=ADDRESS):
         self.records = records
+        self.address = address
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.socket.bind((ADDRESS, 53))
+        self.socket.bind((address, 53))
         self.directory = tempfile.TemporaryDirectory(prefix="posthouse-")
         self.configuration = pathlib.Path(self.directory.name) / "resolv.conf"
-        self.configuration.write_text(f"nameserver {ADDRESS}\n")
+        self.configuration.write_text(f"nameserver {address}\n")
         self.thread = threading.Thread(target=self.serve)
         self.thread.start()
 
@@ -74,7 +75,7 @@ class NameServer:
 
     def __exit__(self, *_):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as one:
-            one.sendto(b"end", (ADDRESS, 53))
+            one.sendto(b"end", (self.address, 53))
         self.thread.join()
         self.socket.close()
         self.directory.cleanup()

@@ -29,6 +29,7 @@ static const struct {
     {"ports", ph_doctor_ports},
     {"schema", ph_doctor_schema},
     {"cluster", ph_doctor_cluster},
+    {"james", ph_doctor_james},
     {"dns", ph_doctor_dns},
 };
 
@@ -156,8 +157,9 @@ static void run_all(struct ph_doctor *doctor)
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
         doctor->check = checks[i].name;
         doctor->said = 0;
+        doctor->is_irrelevant = false;
         checks[i].run(doctor);
-        if (doctor->said == 0 && doctor->list == NULL) {
+        if (doctor->said == 0 && !doctor->is_irrelevant && doctor->list == NULL) {
             printf("%s: ok\n", doctor->check);
         }
         fflush(stdout);

@@ -19,11 +19,12 @@
 struct ph_doctor {
     const struct ph_cli_call *call;
     const struct ph_config *config;
-    const char *check; /* the one that runs */
-    unsigned said;     /* by it */
-    unsigned wrong;    /* by all */
-    json_t *list;      /* with --json */
-    bool is_served;    /* a server answers */
+    const char *check;  /* the one that runs */
+    unsigned said;      /* by it */
+    unsigned wrong;     /* by all */
+    json_t *list;       /* with --json */
+    bool is_served;     /* a server answers */
+    bool is_irrelevant; /* set by a check that does not apply: no "ok" is printed */
 };
 
 /* WHY it matters, and what to do, each a sentence or a command; FMT says what is wrong. */
@@ -49,6 +50,7 @@ ph_doctor_check ph_doctor_certificates;              /* doctor_certificates.c */
 ph_doctor_check ph_doctor_disk, ph_doctor_clock;     /* doctor_machine.c */
 ph_doctor_check ph_doctor_server, ph_doctor_ports;   /* doctor_server.c */
 ph_doctor_check ph_doctor_schema, ph_doctor_cluster; /* doctor_store.c */
+ph_doctor_check ph_doctor_james;                     /* doctor_james.c */
 ph_doctor_check ph_doctor_dns;                       /* doctor_dns.c */
 
 #endif

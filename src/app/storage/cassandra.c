@@ -158,9 +158,8 @@ int ph_app_cassandra_open_as(const struct ph_config *config, const struct ph_cas
     return open_keyspace(config, keyspace, log, true, out_db, err);
 }
 
-/* A session without a database on it. */
-static int connect_to(const struct ph_config *config, unsigned timeout_ms,
-                      struct ph_cql_session **out_session, struct ph_error *err)
+int ph_app_cassandra_connect(const struct ph_config *config, unsigned timeout_ms,
+                             struct ph_cql_session **out_session, struct ph_error *err)
 {
     struct ph_cql_options options;
     char *password = NULL;
@@ -190,7 +189,7 @@ int ph_app_cassandra_profile_now(const struct ph_config *config, enum ph_cassand
 {
     struct ph_cql_session *session = NULL;
     struct ph_cassandra_remembered now = {0};
-    int result = connect_to(config, 0, &session, err);
+    int result = ph_app_cassandra_connect(config, 0, &session, err);
     if (result == PH_OK) {
         result = ph_cassandra_remembered_read(session, config->root->cassandra.keyspace, &now, err);
         ph_cql_close(session);
@@ -209,7 +208,7 @@ int ph_app_cassandra_separator(const struct ph_config *config, bool *out_is_slas
 {
     struct ph_cql_session *session = NULL;
     struct ph_cassandra_remembered recorded = {0};
-    int result = connect_to(config, 0, &session, err);
+    int result = ph_app_cassandra_connect(config, 0, &session, err);
     if (result == PH_OK) {
         result = ph_cassandra_remembered_read(session, config->root->cassandra.keyspace, &recorded, err);
         ph_cql_close(session);
@@ -243,7 +242,7 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
 {
     struct ph_cql_session *session = NULL;
     struct ph_schema_findings findings = {0};
-    int result = connect_to(config, SCHEMA_CHANGE_MS, &session, err);
+    int result = ph_app_cassandra_connect(config, SCHEMA_CHANGE_MS, &session, err);
     if (result != PH_OK) {
         return result;
     }
@@ -373,7 +372,7 @@ int ph_app_cassandra_topology(const struct ph_config *config, struct ph_app_topo
 {
     struct ph_cql_session *session = NULL;
     *out_topology = (struct ph_app_topology){0};
-    int result = connect_to(config, 0, &session, err);
+    int result = ph_app_cassandra_connect(config, 0, &session, err);
     if (result != PH_OK) {
         return result;
     }

@@ -23,6 +23,10 @@ int ph_app_cassandra_open_as(const struct ph_config *config, const struct ph_cas
                              const struct ph_log *log, struct ph_db **out_db,
                              struct ph_error *err) PH_MUST_USE;
 
+/* Opens a session without a database, whose request timeout is at least TIMEOUT_MS. Only in a build with Cassandra. */
+int ph_app_cassandra_connect(const struct ph_config *config, unsigned timeout_ms,
+                             struct ph_cql_session **out_session, struct ph_error *err) PH_MUST_USE;
+
 /* Keyspace, profile and nodes, for `status`. */
 json_t *ph_app_cassandra_figures(struct ph_db *db);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* For a build without Cassandra. */
 #include "app/storage/cassandra.h"
+#include "app/storage/cassandra_reader.h"
 
 static int refuse(struct ph_error *err)
 {
@@ -67,5 +68,36 @@ int ph_app_cassandra_separator(const struct ph_config *config, bool *out_is_slas
 {
     (void)config;
     *out_is_slash = false;
+    return refuse(err);
+}
+
+int ph_app_reader_open(const struct ph_config *config, struct ph_app_reader **out_reader,
+                       struct ph_error *err)
+{
+    (void)config;
+    *out_reader = NULL;
+    return refuse(err);
+}
+
+void ph_app_reader_close(struct ph_app_reader **reader)
+{
+    *reader = NULL;
+}
+
+bool ph_app_reader_has(const struct ph_app_reader *reader, const char *table, const char *column)
+{
+    (void)reader;
+    (void)table;
+    (void)column;
+    return false;
+}
+
+int ph_app_reader_select(struct ph_app_reader *reader, const struct ph_app_select *select,
+                         ph_app_reader_each *each, void *ctx, struct ph_error *err)
+{
+    (void)reader;
+    (void)select;
+    (void)each;
+    (void)ctx;
     return refuse(err);
 }
