@@ -8,6 +8,8 @@ enum { EXAMPLES_MAX = 3, EXAMPLE_BYTES = 76 };
 
 static ph_doctor_james_check *const checks[] = {
     ph_doctor_james_settings,
+    ph_doctor_james_deployment,
+    ph_doctor_james_features,
 };
 
 bool ph_doctor_james_read(struct ph_doctor_james *james, const struct ph_app_select *select,
@@ -22,6 +24,20 @@ bool ph_doctor_james_read(struct ph_doctor_james *james, const struct ph_app_sel
                     "check nodetool status and the role's SELECT permission, then run posthouse doctor again",
                     "cannot read James's table %s", err.text);
     return false;
+}
+
+static bool take_any(json_t *row, void *ctx)
+{
+    (void)row;
+    *(bool *)ctx = true;
+    return false;
+}
+
+int ph_doctor_james_probe(struct ph_doctor_james *james, struct ph_app_select select)
+{
+    bool has_row = false;
+    select.rows_max = 1;
+    return ph_doctor_james_read(james, &select, take_any, &has_row) ? has_row : -1;
 }
 
 const char *ph_doctor_james_text(const json_t *row, const char *column)

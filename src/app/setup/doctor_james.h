@@ -26,6 +26,9 @@ struct ph_doctor_james {
 bool ph_doctor_james_read(struct ph_doctor_james *james, const struct ph_app_select *select,
                           ph_app_reader_each *each, void *ctx);
 
+/* Returns 1 if SELECT finds a row, 0 if not, and -1 if the read failed, which it reports. */
+int ph_doctor_james_probe(struct ph_doctor_james *james, struct ph_app_select select);
+
 /* Returns a text column of ROW, or "" if it is null. */
 const char *ph_doctor_james_text(const json_t *row, const char *column);
 
@@ -37,6 +40,8 @@ struct ph_doctor_james_tally {
 void ph_doctor_james_count(struct ph_doctor_james_tally *tally, const char *name);
 
 typedef void ph_doctor_james_check(struct ph_doctor_james *james);
-ph_doctor_james_check ph_doctor_james_settings; /* doctor_james.c */
+ph_doctor_james_check ph_doctor_james_settings;   /* doctor_james.c */
+ph_doctor_james_check ph_doctor_james_deployment; /* doctor_james_deployment.c */
+ph_doctor_james_check ph_doctor_james_features;   /* doctor_james_features.c */
 
 #endif
