@@ -45,6 +45,8 @@ struct ph_mailbox_caps {
     bool reads_by_key;
     /* Maildrops are listed from a low watermark (store/cluster/pop3_floor.h). */
     bool has_floors;
+    /* Maildrops are listed from messageIdTable, and the UIDL is the UID (mailbox/maildrop/by_uid.h). */
+    bool lists_by_uid;
     /* A mailbox's row of a message may lack columns that messageV3 has. */
     bool has_partial_rows;
 

@@ -44,7 +44,8 @@ struct ph_mailboxes_options {
     enum ph_uids uids;
     /* Only of a store that several nodes share and no James: store/cluster/pop3_floor.h. */
     bool keeps_floors;
-    unsigned floor_age_ms;    /* 0: the default */
+    bool lists_by_uid;     /* see mailbox/caps.h; only for a keyspace shared with James, with PH_UIDS_LWT */
+    unsigned floor_age_ms; /* 0: the default */
     unsigned floor_deletions; /* 0: the default */
     struct ph_quota_options quota;
     size_t row_cache_bytes; /* mailbox/view/kept_rows.h; 0: none are kept */

@@ -73,6 +73,7 @@ sources = files(
   'lwt/uid_lwt.c',
   'lwt/uid_rekey.c',
   'maildrop/ahead.c',
+  'maildrop/by_uid.c',
   'maildrop/list_cache.c',
   'maildrop/listing.c',
   'maildrop/lock.c',

@@ -58,6 +58,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->caps = mailboxes->backend->caps;
     if (ph_db_traits(options->db)->is_shared) {
         share_with_james(&mailboxes->caps);
+        mailboxes->caps.lists_by_uid = options->lists_by_uid;
     }
     mailboxes->shares_with_anyone = options->shares_with_anyone;
     mailboxes->db = options->db;

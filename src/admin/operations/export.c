@@ -10,6 +10,7 @@
  *     export messages {user, mailbox, after, heads} -> the same without octets, and with message_id, as its field has it
  *     export messages {user, mailbox, after, only: [uid]} -> of these alone, which ascend and are behind AFTER
  */
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "admin/operations/operations-private.h"
@@ -136,6 +137,9 @@ static int send_content(struct ph_operation *op, const struct ph_mailbox *mailbo
     ph_uuid_format(&message->message_id, id);
     struct ph_bytes uidl =
         message->kept.uidl.len > 0 ? message->kept.uidl : ph_bytes_of(id, PH_UUID_TEXT_LEN);
+    if (ph_mailboxes_caps(op->admin->mailboxes)->lists_by_uid) {
+        uidl = ph_bytes_str(ph_arena_printf(&op->arena, "%" PRIu64, message->uid));
+    }
     struct ph_buf message_id = PH_BUF(HEADER_BYTES_MAX);
     if (is_head) {
         result = find_message_id(op, &reader, &message_id, err);

@@ -5,6 +5,7 @@
  */
 #include "task/repair/repair.h"
 #include "admin/operations/operations-private.h"
+#include "task/repair/fix_pop3.h"
 
 enum {
     ROWS_PER_SECOND = 500,
@@ -241,6 +242,9 @@ int ph_op_repair(struct ph_operation *op)
 
 static bool applies(const struct job *job, const struct ph_repair *repair)
 {
+    if (repair == &ph_repair_maildrops && ph_mailboxes_caps(job->options.mailboxes)->lists_by_uid) {
+        return false; /* James does not maintain pop3metadata, and POP3 does not read it */
+    }
     struct ph_error ignored = {0};
     return ph_repair_applies(repair, &job->options, &ignored) == PH_OK;
 }

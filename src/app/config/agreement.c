@@ -162,6 +162,14 @@ static void check_cassandra(struct ph_config_document *document)
             "expected lwt or lwt-free because cassandra.shared_with_james is true: James "
             "needs UIDs that deferred does not assign at delivery");
     }
+    if (says(document, "pop3", "james_uidls", "true") &&
+        !(says(document, "store", "engine", "cassandra") &&
+          says(document, "cassandra", "shared_with_james", "true") &&
+          says(document, "cassandra", "profile", "lwt"))) {
+        ph_config_document_problem(document, find_key(document, "pop3", "james_uidls"), "pop3.james_uidls",
+                                   "requires store.engine: cassandra, cassandra.shared_with_james: true and "
+                                   "cassandra.profile: lwt");
+    }
     need_both(document, "username", "password_file");
     need_both(document, "tls_certificate_file", "tls_key_file");
     if (!is_empty(document, find_key(document, "cassandra", "tls_certificate_file"))) {

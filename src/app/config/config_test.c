@@ -503,6 +503,10 @@ static void test_who_shares_with_james(void **state)
         NULL,
         "FILE:2: cassandra.profile: expected lwt or lwt-free because cassandra.shared_with_james is true: James needs "
         "UIDs that deferred does not assign at delivery\n");
+    expect_problems(
+        "pop3: {james_uidls: true}\n", NULL,
+        "FILE:1: pop3.james_uidls: requires store.engine: cassandra, cassandra.shared_with_james: true and "
+        "cassandra.profile: lwt\n");
 }
 
 /* ---- Comparing ---- */

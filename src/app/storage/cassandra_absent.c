@@ -92,6 +92,16 @@ bool ph_app_reader_has(const struct ph_app_reader *reader, const char *table, co
     return false;
 }
 
+int ph_app_reader_has_comment(struct ph_app_reader *reader, const char *table, bool *out_has,
+                              struct ph_error *err)
+{
+    (void)reader;
+    (void)table;
+    (void)err;
+    *out_has = false;
+    return PH_OK;
+}
+
 int ph_app_reader_select(struct ph_app_reader *reader, const struct ph_app_select *select,
                          ph_app_reader_each *each, void *ctx, struct ph_error *err)
 {

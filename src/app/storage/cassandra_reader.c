@@ -100,6 +100,25 @@ int ph_app_reader_select(struct ph_app_reader *reader, const struct ph_app_selec
     return select_from(reader, reader->keyspace, select, each, ctx, err);
 }
 
+static bool take_comment(json_t *row, void *ctx)
+{
+    *(bool *)ctx = json_string_length(json_object_get(row, "comment")) > 0;
+    return false;
+}
+
+int ph_app_reader_has_comment(struct ph_app_reader *reader, const char *table, bool *out_has,
+                              struct ph_error *err)
+{
+    const struct ph_app_select comment = {
+        .table = "tables",
+        .columns = "comment",
+        .where = "keyspace_name = ? AND table_name = ?",
+        .values = {reader->keyspace, table},
+    };
+    *out_has = false;
+    return select_from(reader, "system_schema", &comment, take_comment, out_has, err);
+}
+
 static bool take_column(json_t *row, void *ctx)
 {
     json_t *tables = ctx;

@@ -33,6 +33,10 @@ void ph_app_reader_close(struct ph_app_reader **reader);
 /* Names are in lower case. COLUMN NULL asks for the table alone. */
 bool ph_app_reader_has(const struct ph_app_reader *reader, const char *table, const char *column);
 
+/* Sets *OUT_HAS to whether the table exists and has a comment. */
+int ph_app_reader_has_comment(struct ph_app_reader *reader, const char *table, bool *out_has,
+                              struct ph_error *err) PH_MUST_USE;
+
 /* Calls EACH for every row, holding one page in memory. EACH may start another read. */
 int ph_app_reader_select(struct ph_app_reader *reader, const struct ph_app_select *select,
                          ph_app_reader_each *each, void *ctx, struct ph_error *err) PH_MUST_USE;

@@ -258,6 +258,7 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
         .spool_directory = layers->spool_directory,
         .uids = uids(layers),
         .keeps_floors = is_cassandra(layers) && !layers->config->root->cassandra.shared_with_james,
+        .lists_by_uid = layers->config->root->pop3.james_uidls,
         .quota = quota(layers),
         .row_cache_bytes = layers->config->root->imap.row_cache_bytes,
         .text_index_path = layers->config->root->store.text_index ? text_index : NULL,

@@ -5,7 +5,9 @@
 
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/maildrop/by_uid.h"
 #include "store/message/pop3_metadata.h"
+#include "store/message/view.h"
 
 struct ph_listing {
     struct ph_mailboxes *mailboxes;
@@ -27,6 +29,7 @@ struct ph_listing {
     struct ph_plan plan;
     struct ph_db_read reads[PH_POP3_FLOOR_READS + 2];
     struct ph_value params[3];
+    struct ph_value by_uid_params[3];
     size_t row_reads; /* the first ones; then that of pop3late, then that of the lock */
 };
 
@@ -61,6 +64,9 @@ static void plan_first_round(struct ph_listing *listing)
 static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
 {
     struct ph_listing *listing = ctx;
+    if (index < listing->row_reads && listing->mailboxes->caps.lists_by_uid) {
+        return ph_by_uid_take(&listing->rows, rows, err);
+    }
     if (index < listing->row_reads) {
         int result = ph_pop3_listing_take(&listing->rows, rows, err);
         if (ph_rows_were_sliced(rows) && listing->mailboxes->caps.has_floors) {
@@ -79,6 +85,8 @@ static void plan_second_round(struct ph_listing *listing)
     if (listing->mailboxes->caps.has_floors) {
         listing->row_reads =
             ph_store_pop3_list_reads(listing->mailbox, &listing->floor, &listing->arena, reads);
+    } else if (listing->mailboxes->caps.lists_by_uid) {
+        reads[listing->row_reads++] = ph_store_message_view_read(listing->mailbox, listing->by_uid_params);
     } else {
         listing->params[0] = ph_uuid_value(listing->mailbox);
         reads[listing->row_reads++] = (struct ph_db_read){PH_STMT_POP3_METADATA_LIST, 1, listing->params};
@@ -101,6 +109,9 @@ static int take_list(struct ph_listing *listing, struct ph_error *err)
     }
     if (result == PH_OK && listing->lock != NULL) {
         result = ph_node_lock_settle(listing->lock, err);
+    }
+    if (result == PH_OK && listing->mailboxes->caps.lists_by_uid) {
+        result = ph_by_uid_complete(listing->mailboxes->db, &listing->rows, err);
     }
     return result == PH_OK ? ph_pop3_listing_merge(&listing->rows, &listing->late, err) : result;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * What is in a mailbox, by message id: pop3metadata, from its floor on where floors are kept.
+ * With caps.lists_by_uid it is messageIdTable instead, in UID order (mailbox/maildrop/by_uid.h).
  */
 #ifndef PH_MAILBOX_LISTING_H
 #define PH_MAILBOX_LISTING_H

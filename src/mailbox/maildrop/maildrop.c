@@ -8,6 +8,7 @@
 #include "db/lists.h"
 #include "mailbox/history.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/maildrop/by_uid.h"
 #include "mailbox/maildrop/list_cache.h"
 #include "mailbox/maildrop/stale_row.h"
 #include "mailbox/message/vault.h"
@@ -279,6 +280,7 @@ static int plan_deletion(struct deletion *deletion, const bool *is_deleted, stru
     size_t at = 0;
     int result = PH_OK;
     for (;;) {
+        const size_t first = at;
         deletion->count = take_marked(drop, is_deleted, &at, ids);
         if (deletion->count > 0) {
             deletion->last = ids[deletion->count - 1];
@@ -287,8 +289,10 @@ static int plan_deletion(struct deletion *deletion, const bool *is_deleted, stru
                 break;
             }
             ph_quota_free_up(mailboxes, drop->mailbox.user, &deletion->plan);
-            result = ph_expunge(mailboxes, &drop->mailbox.id, ids, deletion->count, false, &deletion->plan,
-                                NULL, err);
+            result = mailboxes->caps.lists_by_uid
+                         ? ph_by_uid_expunge(drop, is_deleted, first, at, &deletion->plan, err)
+                         : ph_expunge(mailboxes, &drop->mailbox.id, ids, deletion->count, false,
+                                      &deletion->plan, NULL, err);
             if (result == PH_OK && drop->floor.has_late) {
                 result = ph_listing_expunge_late(mailboxes, &drop->mailbox.id, ids, deletion->count,
                                                  &deletion->plan, err);

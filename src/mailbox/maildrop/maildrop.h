@@ -4,7 +4,8 @@
  * for a session.
  *
  * One listing of pop3metadata fills it (mailbox/maildrop/listing.h); nothing else is read before a message is. Entries are in message id
- * order, which is the order of arrival. Numbers here count from 0; POP3's count from 1.
+ * order, which is the order of arrival. Numbers here count from 0; POP3's count from 1. For James's ordinary POP3 server, see
+ * mailbox/maildrop/by_uid.h.
  *
  * The lock: at most one maildrop a user is open (RFC 1939 section 3); a second open is PH_EBUSY. In this process, and
  * where other nodes have the store too, on all of a datacenter (mailbox/node_lock.h says how far). It ends with

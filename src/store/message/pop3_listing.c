@@ -51,6 +51,13 @@ static int add_uidl(struct ph_pop3_listing *listing, struct ph_bytes uidl, struc
                : PH_OK;
 }
 
+int ph_pop3_listing_add(struct ph_pop3_listing *listing, const struct ph_pop3_entry *entry,
+                        struct ph_bytes uidl, struct ph_error *err)
+{
+    *add_entry(listing) = *entry;
+    return listing->wants_uidls ? add_uidl(listing, uidl, err) : PH_OK;
+}
+
 int ph_pop3_listing_take(struct ph_pop3_listing *listing, struct ph_rows *rows, struct ph_error *err)
 {
     int result = PH_OK;

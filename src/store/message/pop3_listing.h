@@ -46,6 +46,9 @@ struct ph_pop3_listing {
 void ph_pop3_listing_init(struct ph_pop3_listing *listing, size_t max, bool wants_uidls);
 void ph_pop3_listing_fini(struct ph_pop3_listing *listing);
 
+/* Appends one entry with its UIDL, which is kept only if the listing wants UIDLs. */
+int ph_pop3_listing_add(struct ph_pop3_listing *listing, const struct ph_pop3_entry *entry,
+                        struct ph_bytes uidl, struct ph_error *err) PH_MUST_USE;
 /* Adds what ROWS (messageId, size, uidl, in the order of the first) still has. */
 int ph_pop3_listing_take(struct ph_pop3_listing *listing, struct ph_rows *rows,
                          struct ph_error *err) PH_MUST_USE;
