@@ -45,6 +45,7 @@ sources = files(
   'operations/repair.c',
   'operations/rights.c',
   'operations/status.c',
+  'operations/subscribe.c',
   'operations/task.c',
   'operations/token.c',
   'operations/transfer.c',

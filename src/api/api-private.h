@@ -113,6 +113,8 @@ ph_api_handler ph_api_domain_mappings, ph_api_domain_mapping_get, ph_api_domain_
 /* The same for mail to a whole domain, SOURCE, that goes to DOMAIN. */
 int ph_api_change_domain_alias(struct ph_api_call *call, const char *operation, struct ph_bytes source,
                                struct ph_bytes domain, int harmless) PH_MUST_USE;
+/* senders.c */
+ph_api_handler ph_api_user_from_addresses;
 /* dkim.c */
 ph_api_handler ph_api_dkim_keys, ph_api_dkim_generate, ph_api_dkim_import, ph_api_dkim_activate,
     ph_api_dkim_remove;

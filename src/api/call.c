@@ -297,6 +297,8 @@ void ph_api_problem(struct ph_http_response *response, unsigned status, const ch
                                 problems[at].title, "status", (int)problems[at].status, "detail",
                                 text == NULL ? json_string("") : text, "statusCode", (int)problems[at].status,
                                 "message", text == NULL ? json_null() : text, "cause");
+    /* James reports the underlying cause in "details". */
+    json_object_set(problem, "details", json_object_get(problem, "detail"));
     /* Whatever was begun is not the answer. */
     ph_spool_clear(&response->content);
     response->status = problems[at].status;

@@ -270,10 +270,14 @@ int ph_api_transfer(struct ph_api_call *call)
         call->parameters[PH_API_RATE] = NULL; /* the index has its own pace */
         return ph_api_submit(call, "index rebuild");
     }
+    if (action != NULL && strcmp(action, "subscribeAll") == 0) {
+        return ph_api_submit(call, "mailbox subscribe-all");
+    }
     bool is_import = action != NULL && strcmp(action, "import") == 0 && from != NULL;
     if (!is_import && (action == NULL || strcmp(action, "export") != 0)) {
-        return ph_fail(call->err, PH_EINVALID,
-                       "expected ?action=export, ?action=import&from=NAME or ?task=reIndex");
+        return ph_fail(
+            call->err, PH_EINVALID,
+            "expected ?action=export, ?action=import&from=NAME, ?task=reIndex or ?task=subscribeAll");
     }
     int result = ph_api_run(call, "mailbox list", NULL, NULL, NULL); /* whether there is such a user */
     if (result != PH_OK) {

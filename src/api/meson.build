@@ -14,7 +14,9 @@ sources = files(
   'queue.c',
   'quotas.c',
   'routes.c',
+  'senders.c',
   'server.c',
+  'task_james.c',
   'tasks.c',
   'vacation.c',
 )

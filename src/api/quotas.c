@@ -283,9 +283,10 @@ static json_t *user_quota(struct ph_api_call *call, const json_t *shown)
         return NULL;
     }
     const char *user = json_string_value(json_object_get(shown, "user"));
+    const char *at = strrchr(user, '@'); /* James can store users without a domain */
     json_t *details =
         json_pack("{s:o, s:o, s:o}", "global", set_limits(call->own, "all"), "domain",
-                  set_limits(call->own, strchr(user, '@') + 1), "user", set_limits(call->own, user));
+                  set_limits(call->own, at == NULL ? "" : at + 1), "user", set_limits(call->own, user));
     put_occupation(details, shown);
     return json_pack("{s:s, s:o}", "username", user, "detail", details);
 }

@@ -37,6 +37,9 @@
     X(USERS_RATE, "usersPerSecond", "integer", "accepted for James; tasks are throttled by rows only") \
     X(MODE, "mode", "string", "accepted for James: rebuildAll or fixOutdated; both are done")          \
     X(QUOTA_COMPONENT, "quotaComponent", "list", "accepted for James; only MAILBOX has quotas")        \
+    X(BLOB_COUNT, "expectedBlobCount", "integer", "accepted for James and ignored")                    \
+    X(PROBABILITY, "associatedProbability", "number", "accepted for James and ignored")                \
+    X(WINDOW_SIZE, "deletionWindowSize", "integer", "accepted for James and ignored")                  \
     X(FROM, "from", "string", "a folder in the server's transfer directory")                           \
     X(DRY_RUN, "dryRun", "flag", "report what would be done, but change nothing")                      \
     X(RATE, "messagesPerSecond", "integer", "maximum rows per second")                                 \

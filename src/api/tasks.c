@@ -5,6 +5,7 @@
  */
 #include "admin/tasks.h"
 #include "api/api-private.h"
+#include "api/task_james.h"
 #include "base/rfc3339.h"
 
 /* ---- What there is ---- */
@@ -54,9 +55,8 @@ static bool is_in_time(const struct ph_api_call *call, const json_t *item)
 static json_t *task(struct ph_api_call *call, const json_t *item)
 {
     const char *type = call->parameters[PH_API_TYPE];
-    const char *found = json_string_value(json_object_get(item, "type"));
-    bool is_wanted = type == NULL || (found != NULL && strcmp(type, found) == 0);
-    return is_wanted && is_in_time(call, item) ? json_deep_copy(item) : NULL;
+    bool is_wanted = type == NULL || ph_api_task_has_type(item, type);
+    return is_wanted && is_in_time(call, item) ? ph_api_task_add_james_members(json_deep_copy(item)) : NULL;
 }
 
 static bool is_status(const char *text)
@@ -88,7 +88,7 @@ int ph_api_task_get(struct ph_api_call *call)
 {
     json_t *found = NULL;
     int result = ph_api_run(call, "task show", NULL, NULL, &found);
-    return result == PH_OK ? ph_api_json(call, PH_HTTP_OK, found) : result;
+    return result == PH_OK ? ph_api_json(call, PH_HTTP_OK, ph_api_task_add_james_members(found)) : result;
 }
 
 int ph_api_task_cancel(struct ph_api_call *call)
@@ -141,7 +141,7 @@ int ph_api_task_await(struct ph_api_call *call)
         ph_api_problem(call->response, PH_HTTP_TIMEOUT, "the task has not finished yet");
         return PH_OK;
     }
-    return ph_api_json(call, PH_HTTP_OK, found);
+    return ph_api_json(call, PH_HTTP_OK, ph_api_task_add_james_members(found));
 }
 
 /* ---- Beginning one ---- */

@@ -47,6 +47,8 @@ ph_operation_run ph_op_export_mailboxes, ph_op_export_messages;
 /* operations_mailbox.c */
 ph_operation_run ph_op_mailbox_list, ph_op_mailbox_create, ph_op_mailbox_delete, ph_op_mailbox_status;
 ph_operation_run ph_op_message_list, ph_op_message_show, ph_op_message_delete;
+/* subscribe.c */
+ph_operation_run ph_op_mailbox_subscribe_all;
 /* operations_rights.c */
 ph_operation_run ph_op_mailbox_rights, ph_op_mailbox_grant, ph_op_mailbox_revoke;
 /* operations_deliver.c */

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The addresses that a user may send from. Catch-alls, subaddresses and alias domains are allowed too, but not listed. */
+#include "api/api-private.h"
+#include "delivery/sender.h"
+
+/* CTX is a JSON object with a list of alias addresses for each target. */
+static int index_alias(struct ph_api_call *call, const json_t *item, void *ctx)
+{
+    json_t *address = json_object_get(item, "address");
+    const char *target = json_string_value(json_object_get(item, "target"));
+    (void)call;
+    if (strcmp(json_string_value(json_object_get(item, "type")), "alias") != 0 ||
+        json_string_value(address)[0] == '@') {
+        return PH_OK;
+    }
+    if (json_object_get(ctx, target) == NULL) {
+        json_object_set_new(ctx, target, json_array());
+    }
+    json_array_append(json_object_get(ctx, target), address);
+    return PH_OK;
+}
+
+/* Appends to ALLOWED those of ALIASES that submission accepts from USER, unless they are in SEEN. */
+static int add_allowed(struct ph_api_call *call, struct ph_bytes user, const json_t *aliases, json_t *seen,
+                       json_t *allowed)
+{
+    for (size_t i = 0; i < json_array_size(aliases); i++) {
+        const char *alias = json_string_value(json_array_get(aliases, i));
+        if (json_object_get(seen, alias) != NULL) {
+            continue;
+        }
+        json_object_set_new(seen, alias, json_null());
+        struct ph_arena arena;
+        struct ph_error err = {0};
+        ph_arena_init(&arena, 0);
+        int result =
+            ph_sender_check(call->api->admin->accounts, '\0', user, ph_bytes_str(alias), &arena, &err);
+        ph_arena_fini(&arena);
+        if (result == PH_OK) {
+            json_array_append(allowed, json_array_get(aliases, i));
+        } else if (result != PH_EDENIED) {
+            *call->err = err;
+            return result;
+        }
+    }
+    return PH_OK;
+}
+
+int ph_api_user_from_addresses(struct ph_api_call *call)
+{
+    struct ph_bytes user = {0};
+    int result = ph_address_canonical(ph_api_path_value(call, "user"), &call->arena, &user, call->err);
+    result = result == PH_OK ? ph_user_check(call->api->admin->accounts, user, call->err) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    const char *name = ph_arena_strdup(&call->arena, user);
+    json_t *by_target = json_object();
+    json_t *seen = json_pack("{s:n}", name);
+    json_t *allowed = json_pack("[s]", name);
+    json_object_clear(call->arguments);
+    result = ph_api_run(call, "alias list", index_alias, by_target, NULL);
+    /* ALLOWED grows during the loop, which finds aliases of aliases. */
+    for (size_t i = 0; result == PH_OK && i < json_array_size(allowed); i++) {
+        const json_t *aliases = json_object_get(by_target, json_string_value(json_array_get(allowed, i)));
+        result = add_allowed(call, user, aliases, seen, allowed);
+    }
+    if (result == PH_OK) {
+        result = ph_api_json(call, PH_HTTP_OK, json_incref(allowed));
+    }
+    json_decref(allowed);
+    json_decref(seen);
+    json_decref(by_target);
+    return result;
+}
