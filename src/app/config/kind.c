@@ -5,6 +5,7 @@
 
 #include "dns/endpoint.h"
 #include "mailbox/tree/defaults.h"
+#include "auth/address.h"
 #include "outbound/route/domain.h"
 
 static bool is_hostname(struct ph_bytes text)
@@ -171,6 +172,15 @@ static bool is_resolver(struct ph_bytes text)
     return ph_endpoint_parse(text, &endpoint) && endpoint.is_ip;
 }
 
+static bool is_domain(struct ph_bytes text)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    bool is_valid = text.len == 0 || ph_domain_canonical(text, &arena, &text, NULL) == PH_OK;
+    ph_arena_fini(&arena);
+    return is_valid;
+}
+
 static bool is_domain_pattern(struct ph_bytes text)
 {
     struct ph_domain_pattern pattern;
@@ -233,6 +243,7 @@ static const struct {
                               "a host such as smtp.example.net:587, 192.0.2.1:25 or \"[2001:db8::1]:25\""},
     [PH_CONFIG_KIND_RESOLVER] = {is_resolver,
                                  "an address such as 192.0.2.1, 192.0.2.1:53 or \"[2001:db8::1]:53\""},
+    [PH_CONFIG_KIND_DOMAIN] = {is_domain, "a domain such as example.org, or \"\""},
     [PH_CONFIG_KIND_DOMAINS] = {is_domain_pattern,
                                 "a domain such as example.org, .example.org for its subdomains, or \"*\""},
     [PH_CONFIG_KIND_PERCENT] = {is_percent, "a percentage from 1 to 100"},

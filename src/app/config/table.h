@@ -36,6 +36,7 @@ enum ph_config_kind {
     PH_CONFIG_KIND_KEYSPACE,  /* of Cassandra: lower case letters, digits and _ */
     PH_CONFIG_KIND_RELAY,     /* HOST, HOST:PORT, [HOST]:PORT, or nothing */
     PH_CONFIG_KIND_RESOLVER,  /* IP, IP:PORT, [IPv6]:PORT */
+    PH_CONFIG_KIND_DOMAIN,    /* example.org, or nothing */
     PH_CONFIG_KIND_DOMAINS,   /* example.org, .example.org, or an asterisk */
     PH_CONFIG_KIND_PERCENT,   /* 1 to 100 */
     PH_CONFIG_KIND_ORIGIN,    /* SCHEME://HOST, with an optional port */
