@@ -9,6 +9,7 @@
 #include "imap/parse/pattern.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/name.h"
+#include "mailbox/tree/james_names.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -37,6 +38,21 @@ static void check_other_users(struct ph_bytes name, struct ph_arena *arena)
     ph_buf_fini(&again);
 }
 
+static void check_james_names(struct ph_bytes name, struct ph_arena *arena)
+{
+    const struct ph_bytes self = PH_BYTES("self@example.org");
+    struct ph_bytes user;
+    struct ph_bytes inner;
+    check(ph_james_name_parse(self, name, arena).len > 0 || name.len == 0);
+    check(ph_james_subscription_parse(self, name, arena).len > 0 || name.len == 0);
+    check(ph_bytes_starts(ph_james_name_format(self, name, arena), PH_BYTES("#")));
+    ph_other_users_parse(self, name, arena, &user, &inner);
+    if (user.ptr == self.ptr && name.len > 0) {
+        const struct ph_bytes row = ph_james_subscription_format(self, name, arena);
+        check(ph_bytes_eq(ph_james_subscription_parse(self, row, arena), name));
+    }
+}
+
 static void check_separator(struct ph_bytes name, struct ph_arena *arena)
 {
     struct ph_buf again = PH_BUF(SIZE_MAX);
@@ -58,6 +74,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     ph_arena_init(&arena, 0);
     (void)ph_imap_pattern_matches(pattern, name, '.');
     check_other_users(name, &arena);
+    check_james_names(name, &arena);
     check_separator(name, &arena);
     if (ph_mailbox_name_canonical(name, &arena, &canonical, &err) == PH_OK) {
         check(canonical.len > 0 && canonical.len <= PH_MAILBOX_NAME_MAX && ph_utf8_is_valid(canonical));

@@ -4,14 +4,33 @@
 #include "auth/address.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/name.h"
+#include "mailbox/tree/james_names.h"
 #include "mailbox/tree/manage.h"
 
 /* "Other Users", a user's name, of which each octet may take three, and a name. */
 enum { NAME_MAX_BYTES = 16 + 3 * PH_ADDRESS_MAX + PH_MAILBOX_NAME_MAX };
 
+/* Converts a name in #private or #user, unless the user has a mailbox of exactly that name. */
+static struct ph_bytes without_james_namespace(struct ph_imap_session *session, struct ph_bytes name)
+{
+    const struct ph_access access = ph_imap_access(session);
+    const struct ph_bytes converted = ph_james_name_parse(access.user, name, &session->arena);
+    struct ph_mailbox mailbox;
+    struct ph_error err = {0};
+    if (ph_bytes_eq(converted, name)) {
+        return name;
+    }
+    const int result =
+        ph_mailbox_open(session->james_mailboxes, &access, access.user, name, &session->arena, &mailbox, &err);
+    return result == PH_ENOTFOUND ? converted : name;
+}
+
 struct ph_imap_place ph_imap_place_of(struct ph_imap_session *session, struct ph_bytes name)
 {
     struct ph_imap_place place;
+    if (session->james_mailboxes != NULL) {
+        name = without_james_namespace(session, name);
+    }
     ph_other_users_parse(ph_bytes_str(session->user), name, &session->arena, &place.user, &place.name);
     return place;
 }

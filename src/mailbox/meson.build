@@ -102,6 +102,7 @@ sources = files(
   'tree/path_cache.c',
   'tree/retired_ids.c',
   'tree/subscriptions.c',
+  'tree/james_names.c',
   'tree/uid_validity.c',
   'tree/uses.c',
   'user/devices.c',

@@ -15,6 +15,7 @@
 #include "mailbox/acl/rights.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/name.h"
+#include "mailbox/tree/james_names.h"
 #include "mailbox/tree/subscriptions.h"
 #include "mailbox/tree/uses.h"
 
@@ -360,6 +361,34 @@ static bool may_match_others(struct ph_bytes pattern)
     return ph_bytes_starts(others, ph_bytes_first(pattern, len));
 }
 
+/* Reports whether a pattern starts with that namespace of James. */
+static bool asks_for_james(const struct listing *listing, struct ph_bytes namespace)
+{
+    for (size_t i = 0; listing->session->james_mailboxes != NULL && i < listing->args->pattern_count; i++) {
+        if (ph_bytes_starts(listing->patterns[i], namespace)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds each entry again under its name in #private or #user, if a pattern asks for that namespace. */
+static void add_james_names(struct listing *listing)
+{
+    const bool wants_own = asks_for_james(listing, PH_BYTES(PH_JAMES_PRIVATE));
+    const bool wants_others = asks_for_james(listing, PH_BYTES(PH_JAMES_USERS));
+    const size_t count = wants_own || wants_others ? listing->count : 0;
+    for (size_t i = 0; i < count; i++) {
+        struct entry alias = listing->entries[i];
+        alias.name = ph_james_name_format(ph_bytes_str(listing->session->user), alias.name, listing->arena);
+        const bool is_own = ph_bytes_starts(alias.name, PH_BYTES(PH_JAMES_PRIVATE));
+        if ((alias.exists || alias.is_subscribed) && (is_own ? wants_own : wants_others)) {
+            add_levels(listing, alias.name);
+            *add_entry(listing, alias.name) = alias;
+        }
+    }
+}
+
 static bool asks_for_others(const struct listing *listing)
 {
     for (size_t i = 0; i < listing->args->pattern_count; i++) {
@@ -367,7 +396,7 @@ static bool asks_for_others(const struct listing *listing)
             return true;
         }
     }
-    return false;
+    return asks_for_james(listing, PH_BYTES(PH_JAMES_USERS));
 }
 
 /* ---- For NOTIFY ---- */
@@ -398,6 +427,7 @@ static int gather(struct ph_conn *conn, const struct ph_imap_session *session, s
         err->code = result;
         return result;
     }
+    add_james_names(listing);
     join(listing);
     find_children(listing);
     return PH_OK;

@@ -117,8 +117,13 @@ static enum ph_step set_subscription(struct ph_conn *conn, struct ph_imap_sessio
 {
     struct ph_access access = ph_imap_access(session);
     struct ph_error err = {0};
+    const struct ph_bytes given = name;
     name = name_in_list(session, name);
     int result = ph_subscription_set(mailboxes_of(conn), &access, access.user, name, is_subscribed, &err);
+    /* Earlier releases stored a name in one of James's namespaces as it was given. */
+    if (result == PH_OK && !is_subscribed && ph_bytes_starts(given, PH_BYTES("#")) && !ph_bytes_eq(given, name)) {
+        result = ph_subscription_set(mailboxes_of(conn), &access, access.user, given, false, &err);
+    }
     if (result == PH_OK) {
         ph_imap_own_name(conn, session, PH_FEED_SUBSCRIPTION, name);
     }

@@ -37,7 +37,7 @@ static int digit_of(uint8_t c)
 }
 
 /* False: nobody's name is written so. */
-static bool read_user(struct ph_bytes level, uint8_t *out_text, size_t *out_len)
+static bool read_user(struct ph_bytes level, bool needs_domain, uint8_t *out_text, size_t *out_len)
 {
     size_t len = 0;
     bool has_domain = false;
@@ -60,7 +60,7 @@ static bool read_user(struct ph_bytes level, uint8_t *out_text, size_t *out_len)
         out_text[len++] = c;
     }
     *out_len = len;
-    return has_domain;
+    return needs_domain ? has_domain : len > 0;
 }
 
 void ph_other_users_parse(struct ph_bytes self, struct ph_bytes name, struct ph_arena *arena,
@@ -75,7 +75,8 @@ void ph_other_users_parse(struct ph_bytes self, struct ph_bytes name, struct ph_
     struct ph_bytes level = ph_bytes_first(rest, ph_bytes_find(rest, PH_MAILBOX_DELIMITER));
     uint8_t *user = ph_arena_alloc(arena, level.len + 1);
     size_t len = 0;
-    if (read_user(level, user, &len)) {
+    /* Users of a James without virtual hosting have no domain. */
+    if (read_user(level, ph_bytes_find(self, '@') < self.len, user, &len)) {
         *out_user = ph_bytes_of(user, len);
         *out_name = ph_bytes_from(rest, level.len + 1);
     }
@@ -94,7 +95,7 @@ static bool is_user(struct ph_bytes level)
 {
     struct ph_buf user = PH_BUF(SIZE_MAX);
     size_t len = 0;
-    bool is_one = level.len > 0 && read_user(level, ph_buf_reserve(&user, level.len), &len);
+    bool is_one = level.len > 0 && read_user(level, true, ph_buf_reserve(&user, level.len), &len);
     ph_buf_fini(&user);
     return is_one;
 }

@@ -11,11 +11,11 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
+#include "mailbox/tree/subscriptions.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/tree/uses.h"
 #include "store/account/created.h"
 #include "store/mailbox/annotation.h"
-#include "store/mailbox/subscription.h"
 
 #define MARKER "/default/"
 
@@ -212,7 +212,7 @@ static int read_uid_validity(struct account *account, struct ph_error *err)
 
 static void subscribe(struct account *account, struct ph_bytes name)
 {
-    ph_store_subscription_add(&account->plan, account->user, name);
+    ph_subscription_add(account->mailboxes, &account->plan, account->user, name);
     ph_news_named(account->mailboxes, &account->plan, account->user,
                   &(struct ph_feed_name){PH_FEED_SUBSCRIPTION, name, {0}});
 }

@@ -5,8 +5,8 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/defaults.h"
+#include "mailbox/tree/subscriptions.h"
 #include "store/mailbox/annotation.h"
-#include "store/mailbox/subscription.h"
 
 enum { USES, MAILBOXES, SUBSCRIPTIONS, READS };
 
@@ -66,7 +66,7 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
         return result == PH_OK ? ph_store_mailbox_list_take(rows, reading->user, take_mailbox, reading, err)
                                : result;
     }
-    case SUBSCRIPTIONS: return ph_store_subscription_take(rows, reader->subscription, reader->ctx, err);
+    case SUBSCRIPTIONS: return ph_subscription_take(reading->mailboxes, rows, reading->user, reader->subscription, reader->ctx, err);
     default: return ph_shares_take(reading->shares, rows, index - READS, err);
     }
 }

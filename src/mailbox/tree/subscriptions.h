@@ -17,4 +17,12 @@ int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access 
                          int (*each)(struct ph_bytes name, void *ctx), void *ctx,
                          struct ph_error *err) PH_MUST_USE;
 
+/* Adds to PLAN the write that subscribes USER to the canonical NAME. */
+void ph_subscription_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
+                         struct ph_bytes name);
+/* Like ph_subscription_list, for the ROWS of a SUBSCRIPTION_LIST. In a keyspace shared with James, both can report a name twice. */
+int ph_subscription_take(struct ph_mailboxes *mailboxes, struct ph_rows *rows, struct ph_bytes user,
+                         int (*each)(struct ph_bytes name, void *ctx), void *ctx,
+                         struct ph_error *err) PH_MUST_USE;
+
 #endif
