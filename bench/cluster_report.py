@@ -160,6 +160,27 @@ def deletions_table(results):
     return markdown(head, rows)
 
 
+def james_table(results: dict) -> str:
+    """Returns one row per server, from its round with the median rate. James is the first."""
+    head = ["server", "mails/s", "times James", "refused", "p50 ms", "server CPU ms/mail", "Cassandra CPU ms/mail", "reads/mail",
+            "writes/mail", "Paxos writes/mail"]  # fmt: skip
+    of_james = next(iter(results["james"]["rounds"].values()))
+    rows = []
+    for title, rounds in results["james"]["rounds"].items():
+        one = middle(rounds)
+        rows.append([title, number(rate(one), 0), "-" if rounds is of_james else times_as_much(rate, rounds, of_james),
+                     str(sum(each["refused"] for each in rounds)), number(p50(one), 1),
+                     *(number(one[key], 2) for key in ("server_cpu_ms", "cassandra_cpu_ms")),
+                     *(number(one[key], 1) for key in ("reads", "writes", "paxos_writes"))])  # fmt: skip
+    return markdown(head, rows)
+
+
+def describe_james(results: dict) -> str:
+    options, james = results["options"], results["james"]
+    return (f"{options['rounds']} rounds of {options['james']} s on {options['james_connections']} connections, after {options['warm_up']} s "
+            f"of warm-up for James. Mails accepted: {james['accepted']:,}. Listed by POP3 afterwards: {james['stored']:,}.")  # fmt: skip
+
+
 def alone_tables(results):
     if "alone" not in results:
         return []
@@ -172,7 +193,8 @@ def is_whole(results):
 
 def as_text(results):
     tables = [mission_table, saturation_table, steps_table, statements_table] if results["delays"] else []
-    return "\n\n".join([*(table(results) for table in tables), *alone_tables(results)])
+    return "\n\n".join([*(table(results) for table in tables), *alone_tables(results),
+                        *([james_table(results)] if "james" in results else [])])  # fmt: skip
 
 
 def plot(results, path):
@@ -212,11 +234,13 @@ def describe_cluster(results: dict) -> str:
 
 
 def record(results: dict, docs: pathlib.Path, section: str) -> None:
-    """Writes one section. "cluster" is on the summary page and has the chart; the others are on the details page."""
+    """Writes one section. "cluster", with the chart, and "james" are on the summary page; the others are on the details page."""
     command = f"    {results['command']}" if "command" in results else ""
     body = [command, report.describe_machine(results["machine"])]
     if section == "alone":
         body.append(report.without_targets(alone_table(results)))
+    elif section == "james":
+        body += [describe_james(results), james_table(results)]
     elif section == "deletions":
         body.append(deletions_table(results))
     else:
@@ -224,4 +248,4 @@ def record(results: dict, docs: pathlib.Path, section: str) -> None:
     if section == "cluster":
         plot(results, docs / "performance-cassandra.svg")
         body.append("![Throughput and latency by profile](performance-cassandra.svg)")
-    report.write_section(docs / (report.SUMMARY_PAGE if section == "cluster" else report.DETAILS_PAGE), section, body)
+    report.write_section(docs / (report.SUMMARY_PAGE if section in ("cluster", "james") else report.DETAILS_PAGE), section, body)

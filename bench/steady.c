@@ -19,6 +19,7 @@
  *   --users N         user0@bench.example and on (80)
  *   --size N          deliver: octets of each message; 0 for a mix of 1 to 18 KiB (2048)
  *   --first N         number of the first operation, so that two runs have no mail in common (0)
+ *   --reset N         deliver: 1 sends RSET after each accepted message too (0)
  *   --password TEXT
  *   --record FILE     deliver: the number of each message that was accepted; collect: of each that was found
  *
@@ -70,7 +71,7 @@ struct load {
     const char *password;
     struct peer_target servers[SERVERS_MAX];
     unsigned server_count;
-    long connections, rate, seconds, count, users, size, first;
+    long connections, rate, seconds, count, users, size, first, reset;
     FILE *record;
     uint64_t started_us;
     atomic_long next;
@@ -207,7 +208,8 @@ static bool deliver(struct worker *worker, long operation)
     if (is_accepted) {
         atomic_fetch_add(&load->messages, 1);
         note_record(load, load->first + operation);
-    } else if (peer->fd >= 0) {
+    }
+    if ((!is_accepted || load->reset != 0) && peer->fd >= 0) {
         (void)ask(worker, "250", "RSET\r\n", 6);
     }
     return is_accepted;
@@ -521,11 +523,17 @@ static void add_server(struct load *load, char *place)
 static void take_options(struct load *load, int argc, char **argv)
 {
     static const struct option options[] = {
-        {"connections", required_argument, NULL, 'c'}, {"rate", required_argument, NULL, 'r'},
-        {"seconds", required_argument, NULL, 't'},     {"count", required_argument, NULL, 'n'},
-        {"users", required_argument, NULL, 'U'},       {"size", required_argument, NULL, 's'},
-        {"first", required_argument, NULL, 'f'},       {"password", required_argument, NULL, 'p'},
-        {"record", required_argument, NULL, 'R'},      {NULL, 0, NULL, 0},
+        {"connections", required_argument, NULL, 'c'},
+        {"rate", required_argument, NULL, 'r'},
+        {"seconds", required_argument, NULL, 't'},
+        {"count", required_argument, NULL, 'n'},
+        {"users", required_argument, NULL, 'U'},
+        {"size", required_argument, NULL, 's'},
+        {"first", required_argument, NULL, 'f'},
+        {"password", required_argument, NULL, 'p'},
+        {"record", required_argument, NULL, 'R'},
+        {"reset", required_argument, NULL, 'S'},
+        {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (option) {
@@ -536,6 +544,7 @@ static void take_options(struct load *load, int argc, char **argv)
         case 'U': load->users = number_of(optarg, 1, 1000000); break;
         case 's': load->size = number_of(optarg, 0, MESSAGE_MAX_BYTES); break;
         case 'f': load->first = number_of(optarg, 0, 1000000000000); break;
+        case 'S': load->reset = number_of(optarg, 0, 1); break;
         case 'p': load->password = optarg; break;
         case 'R':
             load->record = fopen(optarg, "w");

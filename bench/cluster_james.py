@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The part of bench/cluster that gives Apache James and Posthouse the same LMTP load, in turn, on one Cassandra node."""
+
+import argparse
+import collections
+import contextlib
+import dataclasses
+import json
+import pathlib
+import subprocess
+import sys
+from typing import Any
+
+import measure
+import servers
+import yaml
+from cluster_run import MESSAGE_BYTES, USERS, await_quiet
+
+from support.cassandra import Node
+from support.cluster import open_session
+from support.james import CASSANDRA_VERSION, James
+
+DATACENTER = "dc1"
+Figures = dict[str, Any]
+
+
+@dataclasses.dataclass
+class Target:
+    title: str
+    keyspace: str
+    pid: int
+    ports: dict[str, int]
+
+
+def posthouse_on(node: Node, directory: pathlib.Path, binaries: pathlib.Path, keyspace: str, **cassandra: object) -> Any:
+    """Returns a server that is not started yet."""
+    server = servers.Posthouse(directory / keyspace, binaries / "posthouse")
+    settings = yaml.safe_load(server.config.read_text(encoding="utf-8"))
+    settings["listeners"] = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "none"} for protocol in ("lmtp", "pop3")]
+    settings["store"] = {"engine": "cassandra"}
+    settings["cassandra"] = {"contact_points": [f"{node.address}:{node.port}"], "local_datacenter": DATACENTER,
+                             "keyspace": keyspace, **cassandra}  # fmt: skip
+    settings["pop3"] = {"james_uidls": cassandra["profile"] == "lwt"}
+    server.config.write_text(yaml.safe_dump(settings), encoding="utf-8")
+    return server
+
+
+def schema(server: Any, *words: str) -> None:
+    subprocess.run([server.binary, "--config", server.config, "schema", *words], stdout=subprocess.DEVNULL, check=True)
+
+
+def start_targets(stack: contextlib.ExitStack, node: Node, directory: pathlib.Path, binaries: pathlib.Path) -> list[Target]:
+    """Starts James, Posthouse on James's keyspace, and Posthouse on two keyspaces of other profiles."""
+    james = stack.enter_context(James(directory / "james-server", node, "james", is_measured=True))
+    james.domain_add(servers.DOMAIN)
+    for number in range(USERS):
+        james.user_add(f"user{number}@{servers.DOMAIN}", servers.PASSWORD)
+    targets = [Target("James", "james", james.process.pid, james.ports)]
+    for title, keyspace, profile, is_shared in (
+        ("Posthouse, James's keyspace, `lwt`", "james", "lwt", True),
+        ("Posthouse, shared keyspace, `lwt-free`", "shared", "lwt-free", True),
+        ("Posthouse, own keyspace, `deferred`", "own", "deferred", False),
+    ):
+        server = posthouse_on(node, directory, binaries, keyspace, profile=profile, shared_with_james=is_shared)
+        schema(server, *(["upgrade"] if keyspace == "james" else ["create", "--replication", f"{DATACENTER}=1"]))
+        stack.callback(server.stop)
+        server.start()
+        if keyspace != "james":
+            server.add_domain()
+            server.add_users("user", USERS)
+        targets.append(Target(title, keyspace, server.process.pid, server.ports))
+    return targets
+
+
+class Comparison:
+    def __init__(self, node: Node, session: Any, binaries: pathlib.Path, connections: int) -> None:
+        self.node = node
+        self.session = session
+        self.binaries = binaries
+        self.connections = connections
+        self.accepted: collections.Counter[str] = collections.Counter()  # by keyspace
+        self.first = 0  # the number of the next message
+
+    def load(self, work: str, port: int, **options: int) -> Figures:
+        command = [str(self.binaries / "bench" / "posthouse-steady"), work, "--password", servers.PASSWORD, "--users", str(USERS)]
+        for name, value in options.items():
+            command += [f"--{name}", str(value)]
+        result: Figures = json.loads(subprocess.run([*command, f"127.0.0.1:{port}"], stdout=subprocess.PIPE, check=True).stdout)
+        return result
+
+    def totals(self, target: Target) -> dict[str, float]:
+        """Returns the CPU time so far, and Cassandra's own counts of partition reads and writes."""
+        found = {"server_cpu_ms": measure.cpu_s(target.pid) * 1000, "cassandra_cpu_ms": self.node.cpu_seconds() * 1000}
+        for kind in ("read", "write"):
+            rows = list(self.session.execute(f"SELECT keyspace_name, table_name, count FROM system_views.local_{kind}_latency"))
+            found[f"{kind}s"] = sum(count for keyspace, _, count in rows if keyspace == target.keyspace)
+            found[f"paxos_{kind}s"] = sum(count for _, table, count in rows if table == "paxos")
+        return found
+
+    def deliver(self, target: Target, seconds: int) -> Figures:
+        """Returns the load's figures, and each of the totals per accepted mail."""
+        before = self.totals(target)
+        # James's LMTP server keeps the recipients of a transaction until RSET.
+        result = self.load("deliver", target.ports["lmtp"], size=MESSAGE_BYTES, first=self.first, seconds=seconds,
+                           connections=self.connections, reset=1)  # fmt: skip
+        result.update({key: (value - before[key]) / max(1, result["done"]) for key, value in self.totals(target).items()})
+        self.first += 10_000_000
+        self.accepted[target.keyspace] += result["done"]
+        print(f"{target.title}: {result['done']} in {result['seconds']:.1f} s, {result['refused']} refused", file=sys.stderr, flush=True)
+        return result
+
+    def count_stored(self, targets: list[Target]) -> int:
+        """Counts over POP3, and fails if a keyspace has fewer messages than were accepted for it."""
+        total = 0
+        for keyspace, target in {target.keyspace: target for target in targets}.items():
+            stored = int(self.load("stat", target.ports["pop3"], connections=4)["messages"])
+            if stored < self.accepted[keyspace]:
+                raise RuntimeError(f"keyspace {keyspace}: {self.accepted[keyspace]} mails were accepted, but POP3 lists {stored}")
+            total += stored
+        return total
+
+
+def compare(node: Node, targets: list[Target], options: argparse.Namespace, binaries: pathlib.Path) -> Figures:
+    with open_session([node.address], node.port, DATACENTER) as session:
+        comparison = Comparison(node, session, binaries, options.james_connections)
+        for target in targets:  # James needs the longest warm-up, because its own code is compiled too
+            comparison.deliver(target, max(1, options.warm_up // (1 if target is targets[0] else 6)))
+        rounds: dict[str, list[Figures]] = {target.title: [] for target in targets}
+        for number in range(options.rounds):
+            for target in targets[::-1] if number % 2 else targets:
+                await_quiet(node)
+                rounds[target.title].append(comparison.deliver(target, options.james))
+        return {"rounds": rounds, "accepted": comparison.accepted.total(), "stored": comparison.count_stored(targets)}
+
+
+def run(options: argparse.Namespace, directory: pathlib.Path, binaries: pathlib.Path) -> Figures:
+    with contextlib.ExitStack() as stack:
+        node = Node(directory / "cassandra", heap_mib=options.heap, is_measured=True, patience=5, version=CASSANDRA_VERSION)
+        stack.callback(node.kill)
+        node.start()
+        return compare(node, start_targets(stack, node, directory, binaries), options, binaries)
