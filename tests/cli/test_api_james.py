@@ -45,7 +45,8 @@ def test_task_reports_have_the_members_of_james(server, api):
     cleared = report(api, "DELETE", f"/users/{USER}/mailboxes/INBOX/messages")
     assert [cleared[name] for name in ("username", "mailboxName", "messagesSuccessCount", "messagesFailCount")] == [USER, "INBOX", 2, 0]
 
-    for name, count in [("ClearMailboxContentTask", 2), ("mailbox%20clear", 2), ("user-reindexing", 1), ("index%20rebuild", 2), ("BlobGCTask", 0)]:
+    types = {"ClearMailboxContentTask": 2, "mailbox%20clear": 2, "user-reindexing": 1, "index%20rebuild": 2, "BlobGCTask": 0}
+    for name, count in types.items():
         assert len(api.ask("GET", f"/tasks?type={name}")[1]) == count, name
 
 
