@@ -34,6 +34,19 @@ int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *se
 int ph_accounts_has_alias(struct ph_accounts *accounts, struct ph_bytes source, bool *out_has_alias,
                           struct ph_error *err) PH_MUST_USE;
 
+/* Reads all stored mappings of the canonical SOURCE ("@domain" too) as one text, with a NUL after each. */
+int ph_accounts_read_mappings(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
+                              struct ph_bytes *out_text, struct ph_error *err) PH_MUST_USE;
+
+/* Reports whether ROWS, the mappings of an "@domain", are a catch-all as Posthouse writes it. */
+bool ph_james_is_catch_all(struct ph_bytes rows);
+/* Adds or removes the mappings that keep James from applying a catch-all to the users of DOMAIN. */
+int ph_james_exempt_users(struct ph_accounts *accounts, struct ph_bytes domain, bool is_exempt,
+                          struct ph_error *err) PH_MUST_USE;
+/* Adds that mapping for the canonical USER, if the keyspace is shared and the domain has a catch-all. */
+int ph_james_exempt_new_user(struct ph_accounts *accounts, struct ph_bytes user,
+                             struct ph_error *err) PH_MUST_USE;
+
 /* "*" stands for all other addresses of a domain in the table of mappings, and so for none by itself. */
 bool ph_accounts_is_reserved(struct ph_bytes address);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Mappings: one name for several users, several names for one. They are stored as James stores them, type in front of
- * the target; a source "@domain" is the local part "*". Mappings of types that are James's alone are passed over.
+ * the target; a source "@domain" is the local part "*". Mappings of types that are James's alone are not listed;
+ * james_mappings.c applies them to mail.
  *
  * An address is a user, or an alias or group, never both: a mapping that nobody asks for would be a trap. A forward
  * belongs to a user.
@@ -13,6 +14,7 @@
 #include <assert.h>
 
 #include "auth/address.h"
+#include "auth/james_mappings.h"
 #include "store/account/mapping.h"
 
 static const struct {
@@ -80,9 +82,8 @@ static int collect(struct ph_bytes mapping, void *ctx)
 /* Far more than PH_MAPPING_TARGETS_MAX addresses need: James and older versions store groups of any size. */
 enum { MAPPINGS_BYTES_MAX = 64 * 1024 * 1024 };
 
-/* All mappings of the canonical SOURCE ("@domain" too) as one text. */
-static int read_mappings(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
-                         struct ph_bytes *out_text, struct ph_error *err)
+int ph_accounts_read_mappings(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
+                              struct ph_bytes *out_text, struct ph_error *err)
 {
     bool is_there = false;
     *out_text = (struct ph_bytes){0};
@@ -202,7 +203,7 @@ int ph_accounts_has_alias(struct ph_accounts *accounts, struct ph_bytes source, 
     struct ph_mapping mapping;
     ph_arena_init(&arena, 0);
     *out_has_alias = false;
-    int result = read_mappings(accounts, source, &arena, &rest, err);
+    int result = ph_accounts_read_mappings(accounts, source, &arena, &rest, err);
     while (result == PH_OK && next_mapping(&rest, &arena, &mapping)) {
         *out_has_alias = *out_has_alias || mapping.type != PH_MAPPING_FORWARD;
     }
@@ -233,7 +234,7 @@ static int list_one(struct ph_accounts *accounts, struct ph_bytes source, struct
     struct ph_mapping mapping;
     int result = canonical_source(source, arena, &mapping.source, err);
     if (result == PH_OK) {
-        result = read_mappings(accounts, mapping.source, arena, &rest, err);
+        result = ph_accounts_read_mappings(accounts, mapping.source, arena, &rest, err);
     }
     while (result == PH_OK && next_mapping(&rest, arena, &mapping)) {
         result = each(&mapping, ctx);
@@ -256,9 +257,9 @@ static int list_all(struct ph_accounts *accounts, struct ph_arena arenas[2],
             after = page.list[i];
             struct ph_mapping mapping;
             if (parse_mapping(after.mapping, arena, &mapping)) {
-                bool is_catch_all = ph_bytes_eq(after.user, PH_BYTES("*"));
+                bool is_wildcard = ph_bytes_eq(after.user, PH_BYTES("*"));
                 mapping.source = ph_bytes_str(ph_arena_printf(
-                    arena, "%.*s@%.*s", is_catch_all ? 0 : (int)after.user.len, (const char *)after.user.ptr,
+                    arena, "%.*s@%.*s", is_wildcard ? 0 : (int)after.user.len, (const char *)after.user.ptr,
                     (int)after.domain.len, (const char *)after.domain.ptr));
                 result = each(&mapping, ctx);
             }
@@ -289,7 +290,7 @@ static int has_forward(struct ph_accounts *accounts, struct ph_bytes source, str
     struct ph_bytes rest;
     struct ph_mapping mapping;
     *out_has_forward = false;
-    int result = read_mappings(accounts, source, arena, &rest, err);
+    int result = ph_accounts_read_mappings(accounts, source, arena, &rest, err);
     while (result == PH_OK && next_mapping(&rest, arena, &mapping)) {
         *out_has_forward = *out_has_forward || mapping.type == PH_MAPPING_FORWARD;
     }
@@ -361,7 +362,7 @@ static int check_capacity(struct ph_accounts *accounts, const struct ph_mapping 
     struct ph_bytes rest;
     struct ph_mapping stored;
     unsigned count = 0;
-    int result = read_mappings(accounts, mapping->source, arena, &rest, err);
+    int result = ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err);
     while (result == PH_OK && next_mapping(&rest, arena, &stored)) {
         if (stored.type == mapping->type && ph_bytes_eq(stored.target, mapping->target)) {
             return PH_OK; /* the store reports the duplicate */
@@ -400,6 +401,36 @@ static int apply(struct ph_accounts *accounts, const struct ph_mapping *mapping,
     return result;
 }
 
+static bool is_catch_all(const struct ph_mapping *mapping)
+{
+    return is_domain(mapping->source) && !is_domain(mapping->target);
+}
+
+/* Makes sure that a new mapping has the same effect in James. */
+static int prepare_for_james(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                             struct ph_arena *arena, struct ph_error *err)
+{
+    const int result = ph_james_check_loop(accounts, mapping, format_mapping(mapping, arena), arena, err);
+    return result == PH_OK && is_catch_all(mapping)
+               ? ph_james_exempt_users(accounts, ph_bytes_from(mapping->source, 1), true, err)
+               : result;
+}
+
+/* Removes the exemptions of users once the domain SOURCE has no catch-all left. */
+static int end_exemptions(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
+                          struct ph_error *err)
+{
+    struct ph_bytes rest;
+    struct ph_mapping mapping = {.source = source};
+    const int result = ph_accounts_read_mappings(accounts, source, arena, &rest, err);
+    while (result == PH_OK && next_mapping(&rest, arena, &mapping)) {
+        if (is_catch_all(&mapping)) {
+            return PH_OK;
+        }
+    }
+    return result == PH_OK ? ph_james_exempt_users(accounts, ph_bytes_from(source, 1), false, err) : result;
+}
+
 int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -415,6 +446,9 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
     if (result == PH_OK) {
         result = check_capacity(accounts, &canonical, &arena, err);
     }
+    if (result == PH_OK && accounts->is_shared_with_james) {
+        result = prepare_for_james(accounts, &canonical, &arena, err);
+    }
     if (result == PH_OK) {
         result = apply(accounts, &canonical, &arena, ph_store_mapping_add, err);
         if (result == PH_ECONFLICT) {
@@ -425,12 +459,34 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
     return result;
 }
 
+/* James stores a target as it was typed. Finds the spelling under which the canonical MAPPING is stored. */
+static int find_spelling(struct ph_accounts *accounts, struct ph_mapping *mapping, struct ph_arena *arena,
+                         struct ph_error *err)
+{
+    struct ph_bytes rest;
+    struct ph_mapping stored;
+    ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, mapping->source);
+    const int result = ph_accounts_read_mappings(accounts, mapping->source, arena, &rest, err);
+    while (result == PH_OK && next_mapping(&rest, arena, &stored)) {
+        struct ph_bytes target;
+        if (stored.type == mapping->type && canonical_source(stored.target, arena, &target, NULL) == PH_OK &&
+            ph_bytes_eq(target, mapping->target)) {
+            mapping->target = stored.target;
+            break;
+        }
+    }
+    return result;
+}
+
 int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_mapping canonical;
     ph_arena_init(&arena, 0);
     int result = canonical_mapping(mapping, &arena, &canonical, err);
+    if (result == PH_OK && accounts->is_shared_with_james) {
+        result = find_spelling(accounts, &canonical, &arena, err);
+    }
     if (result == PH_OK) {
         result = ph_accounts_is_reserved(canonical.source)
                      ? PH_ENOTFOUND
@@ -438,6 +494,9 @@ int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *map
         if (result == PH_ENOTFOUND) {
             ph_fail(err, result, "no such mapping");
         }
+    }
+    if (result == PH_OK && accounts->is_shared_with_james && is_catch_all(&canonical)) {
+        result = end_exemptions(accounts, canonical.source, &arena, err);
     }
     ph_arena_fini(&arena);
     return result;

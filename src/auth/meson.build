@@ -10,7 +10,10 @@ sources = files(
   'conn_login.c',
   'credential_cache.c',
   'delay.c',
+  'james_catch_all.c',
+  'james_mappings.c',
   'james_password.c',
+  'james_regex.c',
   'login.c',
   'mappings.c',
   'name_cache.c',
@@ -22,7 +25,7 @@ sources = files(
   'unicode.c',
   'users.c',
 )
-needs = [sodium, openssl, idn, idn2, unistring]
+needs = [sodium, openssl, idn, idn2, unistring, pcre2]
 unit_tests = files(
   'address_test.c',
   'base64_test.c',
@@ -44,5 +47,6 @@ test_support = files('test_logins.c')
 fuzzers = files(
   'fuzz_address.c',
   'fuzz_james_password.c',
+  'fuzz_james_regex.c',
   'fuzz_sasl.c',
 )

@@ -113,7 +113,9 @@ uint64_t ph_name_cache_mark(struct ph_name_cache *cache)
 void ph_name_cache_put(struct ph_name_cache *cache, uint64_t mark, enum ph_name_kind kind,
                        struct ph_bytes name, bool is_there, struct ph_bytes value)
 {
-    if (value.len > PH_NAME_VALUE_MAX || cache->ttl_ms == 0) {
+    const size_t value_max =
+        ph_bytes_starts(name, PH_BYTES("@")) ? (size_t)PH_NAME_WILDCARD_VALUE_MAX : (size_t)PH_NAME_VALUE_MAX;
+    if (value.len > value_max || cache->ttl_ms == 0) {
         return;
     }
     struct entry fresh = {.is_there = is_there, .len = value.len};

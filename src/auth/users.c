@@ -163,7 +163,10 @@ static int store_user(struct ph_accounts *accounts, const struct ph_user_row *ro
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_store_user_add(&plan, row, domain);
-    int result = ph_db_apply(accounts->db, &plan, err);
+    int result = ph_james_exempt_new_user(accounts, row->name, err);
+    if (result == PH_OK) {
+        result = ph_db_apply(accounts->db, &plan, err);
+    }
     ph_name_cache_drop(accounts->names, PH_NAME_USER, row->name);
     ph_arena_fini(&arena);
     return result;

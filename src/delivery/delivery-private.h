@@ -58,6 +58,7 @@ struct ph_delivery {
     struct ph_summary summary; /* of what is in the spool */
     bool is_all_body;          /* the message has no header */
     bool is_exempt;            /* from quotas */
+    bool needs_sending;        /* see ph_delivery_needs_sending */
     uint64_t expected_bytes;   /* as the client said; 0: it did not */
     int failure;               /* why it cannot be stored, or PH_OK */
     struct ph_error error;

@@ -83,6 +83,8 @@ void ph_delivery_expect(struct ph_delivery *delivery, uint64_t octets);
  * PH_EUNAVAILABLE: the store. */
 int ph_delivery_add_recipient(struct ph_delivery *delivery, struct ph_bytes address, unsigned *out_index,
                               struct ph_error *err) PH_MUST_USE;
+/* Reports whether the last ph_delivery_add_recipient failed because the address has an outside target and sending is off. */
+bool ph_delivery_needs_sending(const struct ph_delivery *delivery);
 /* For the history, should a recipient be refused; what BY points to lives as long as DELIVERY. Once it is submitted its trace says it. */
 void ph_delivery_set_by(struct ph_delivery *delivery, const struct ph_by *by);
 unsigned ph_delivery_recipient_count(const struct ph_delivery *delivery);

@@ -12,10 +12,13 @@
  *
  * Expansion has no limit on depth or width, because a limit here would refuse mail for mappings that were accepted. Its
  * cost is bounded by the stored mappings, and their number per address is limited when they are added.
+ *
+ * A keyspace shared with James follows the rules in auth/james_mappings.h instead.
  */
 #include "delivery/recipient.h"
 
 #include "auth/address.h"
+#include "auth/james_mappings.h"
 #include "base/map.h"
 
 struct item {
@@ -276,45 +279,90 @@ static unsigned prefetch(const struct expansion *x, const struct item *first)
     return count;
 }
 
+static int follow_own_rules(struct expansion *x, struct ph_bytes canonical)
+{
+    (void)add_item(x, &x->seen, ph_hash_bytes(canonical), canonical);
+    int result = resolve(x, canonical);
+    unsigned prefetched = 0;
+    for (struct item *item = x->first; item != NULL && (result == PH_OK || result == PH_ENOTFOUND);
+         item = item->next) {
+        prefetched = (prefetched > 0 ? prefetched : prefetch(x, item)) - 1;
+        result = resolve(x, item->address);
+        if (result == PH_EDENIED) {
+            item->is_outside = !has_given_route(item);
+            x->outside_count += item->is_outside ? 1 : 0;
+            result = PH_OK;
+        }
+    }
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+static int follow_james_rules(struct expansion *x, struct ph_bytes canonical)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    struct ph_james_target *target = NULL;
+    (void)ph_address_split(canonical, &local, &domain);
+    int result = ph_domain_check(x->accounts, domain, x->err);
+    if (result != PH_OK) {
+        return result == PH_ENOTFOUND ? PH_EDENIED : result;
+    }
+    result = ph_james_rewrite(x->accounts, x->separator, canonical, x->arena, &target, x->err);
+    for (; result == PH_OK && target != NULL; target = target->next) {
+        if (!target->is_outside) {
+            result = deliver_to(x, target->address);
+            continue;
+        }
+        struct item *item = add_once(x, &x->seen, &x->last, target->address);
+        if (item != NULL) {
+            item->has_given_local_part = target->has_given_local_part;
+            item->is_outside = !has_given_route(item);
+            x->outside_count += item->is_outside ? 1 : 0;
+        }
+    }
+    return result;
+}
+
+static int expand(struct expansion *x, int (*follow_rules)(struct expansion *x, struct ph_bytes canonical),
+                  struct ph_bytes address, struct ph_targets *out_targets)
+{
+    x->seen.arena = x->arena;
+    x->users.arena = x->arena;
+    x->last = &x->first;
+    x->last_found = &x->found;
+    struct ph_bytes canonical;
+    int result = ph_bytes_ieq(address, PH_BYTES("postmaster"))
+                     ? find_postmaster(x, &canonical)
+                     : ph_address_canonical_in_envelope(address, x->arena, &canonical, x->err);
+    if (result != PH_OK) {
+        return result;
+    }
+    result = follow_rules(x, canonical);
+    if (result != PH_OK) {
+        return result == PH_EDENIED ? ph_fail(x->err, PH_EDENIED, "the domain is not local") : result;
+    }
+    if (x->users.count == 0 && x->outside_count == 0) {
+        return ph_fail(x->err, PH_ENOTFOUND, "no user or alias has this address");
+    }
+    *out_targets = (struct ph_targets){.address = canonical};
+    fill_targets(x, out_targets);
+    return PH_OK;
+}
+
 int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address,
                         struct ph_arena *arena, struct ph_targets *out_targets, struct ph_error *err)
 {
     struct expansion x = {
         .accounts = accounts, .arena = arena, .err = err, .separator = subaddress_separator};
-    x.seen.arena = arena;
-    x.users.arena = arena;
-    x.last = &x.first;
-    x.last_found = &x.found;
-    struct ph_bytes canonical;
-    int result = ph_bytes_ieq(address, PH_BYTES("postmaster"))
-                     ? find_postmaster(&x, &canonical)
-                     : ph_address_canonical_in_envelope(address, arena, &canonical, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    (void)add_item(&x, &x.seen, ph_hash_bytes(canonical), canonical);
-    result = resolve(&x, canonical);
-    if (result == PH_EDENIED) {
-        return ph_fail(err, PH_EDENIED, "the domain is not local");
-    }
-    unsigned prefetched = 0;
-    for (struct item *item = x.first; item != NULL && (result == PH_OK || result == PH_ENOTFOUND);
-         item = item->next) {
-        prefetched = (prefetched > 0 ? prefetched : prefetch(&x, item)) - 1;
-        result = resolve(&x, item->address);
-        if (result == PH_EDENIED) {
-            item->is_outside = !has_given_route(item);
-            x.outside_count += item->is_outside ? 1 : 0;
-            result = PH_OK;
-        }
-    }
-    if (result != PH_OK && result != PH_ENOTFOUND) {
-        return result;
-    }
-    if (x.users.count == 0 && x.outside_count == 0) {
-        return ph_fail(err, PH_ENOTFOUND, "no user or alias has this address");
-    }
-    *out_targets = (struct ph_targets){.address = canonical};
-    fill_targets(&x, out_targets);
-    return PH_OK;
+    return expand(&x, ph_accounts_is_shared_with_james(accounts) ? follow_james_rules : follow_own_rules,
+                  address, out_targets);
+}
+
+int ph_recipient_expand_sender(struct ph_accounts *accounts, char subaddress_separator,
+                               struct ph_bytes address, struct ph_arena *arena,
+                               struct ph_targets *out_targets, struct ph_error *err)
+{
+    struct expansion x = {
+        .accounts = accounts, .arena = arena, .err = err, .separator = subaddress_separator};
+    return expand(&x, follow_own_rules, address, out_targets);
 }

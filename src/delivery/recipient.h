@@ -28,9 +28,14 @@ struct ph_targets {
 };
 
 /* Expands ADDRESS, to any depth and width. Errors as ph_delivery_add_recipient says. A loop among aliases is passed over
- * where another way leads to a user or an outside address, else PH_ENOTFOUND. */
+ * where another way leads to a user or an outside address, else PH_ENOTFOUND. A keyspace shared with James follows
+ * auth/james_mappings.h instead. */
 int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address,
                         struct ph_arena *arena, struct ph_targets *out_targets,
                         struct ph_error *err) PH_MUST_USE;
+/* Like ph_recipient_expand, but ignores the kinds of mapping that only James has, because they give no right to send. */
+int ph_recipient_expand_sender(struct ph_accounts *accounts, char subaddress_separator,
+                               struct ph_bytes address, struct ph_arena *arena,
+                               struct ph_targets *out_targets, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -128,7 +128,8 @@ static int resolve_without_sending(struct ph_delivery *delivery, struct ph_bytes
                                    struct ph_targets *out_targets, struct ph_error *err)
 {
     const int result = resolve_local(delivery, address, out_targets, err);
-    if (result != PH_OK || out_targets->outside_count == 0) {
+    delivery->needs_sending = result == PH_OK && out_targets->outside_count > 0;
+    if (!delivery->needs_sending) {
         return result;
     }
     return ph_fail(
@@ -167,6 +168,11 @@ int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address,
     }
     return result == PH_ENOTFOUND ? outside_form(address, &delivery->lookup, &out_resolved->direct, err)
                                   : result;
+}
+
+bool ph_delivery_needs_sending(const struct ph_delivery *delivery)
+{
+    return delivery->needs_sending;
 }
 
 /* ---- The set of a delivery ---- */

@@ -52,7 +52,7 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
         return ph_fail(err, PH_EDENIED, "the sender address belongs to another user");
     }
     if (rc == PH_ENOTFOUND) {
-        rc = ph_recipient_expand(accounts, subaddress_separator, canonical, arena, &targets, err);
+        rc = ph_recipient_expand_sender(accounts, subaddress_separator, canonical, arena, &targets, err);
     }
     if (rc == PH_OK && is_only_for(&targets, user)) {
         return PH_OK;

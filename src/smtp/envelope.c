@@ -148,6 +148,12 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_TOO_MANY_RECIPIENTS);
     }
     rc = ph_delivery_add_recipient(transaction->delivery, ph_smtp_path_address(&path), &index, &err);
+    if (rc != PH_OK && ph_delivery_needs_sending(transaction->delivery)) {
+        ph_smtp_log_trouble(conn, &err);
+        enum ph_step step = ph_smtp_respond(conn, PH_SMTP_REPLY_SENDING_OFF);
+        log_refused(conn, session, &path, &err);
+        return step;
+    }
     if (rc != PH_OK && session->protocol == PH_SMTP_LMTP) {
         /* The client is our own mail server in front: nobody guesses names here. */
         ph_smtp_log_trouble(conn, &err);

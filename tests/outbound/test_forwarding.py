@@ -130,6 +130,7 @@ def test_with_sending_off_a_stored_forward_defers_mail(forwarder):
     assert refused.returncode == 77 and b"outbound.mode" in refused.stderr
     with connection(forwarder) as client:
         assert rcpt_code(client, USER) == 451
+        assert b"sending is off" in client.rcpt(USER)[1]
     assert "outbound.mode is off" in forwarder.log_text()
     forwarder.cli("alias", "remove", USER, "alice@example.net", "--type", "forward")
     receive(forwarder, [USER])
