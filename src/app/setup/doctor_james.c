@@ -8,6 +8,7 @@ enum { EXAMPLES_MAX = 3, EXAMPLE_BYTES = 76 };
 
 static ph_doctor_james_check *const checks[] = {
     ph_doctor_james_settings,
+    ph_doctor_james_mappings,
     ph_doctor_james_pop3,
     ph_doctor_james_deployment,
     ph_doctor_james_features,
