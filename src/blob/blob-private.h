@@ -45,8 +45,15 @@ struct ph_blob_functions {
 
 struct ph_blob_store {
     const struct ph_blob_functions *functions;
-    bool shares; /* see ph_blob_shares */
+    bool shares;                    /* see ph_blob_shares */
+    struct ph_james_sharing *james; /* NULL unless the keyspace is shared: blob/james/sharing.h */
 };
+
+/* Returns the id of a new blob that REFERENCES messages share. */
+struct ph_blob_id ph_blob_new_id(const struct ph_blob_store *store, const struct ph_uuid *uuid,
+                                 uint16_t references);
+/* Returns false for NULL, and for a blob that James may have deduplicated. */
+bool ph_blob_is_removable(const struct ph_blob_store *store, const struct ph_blob_id *id);
 
 static inline uint64_t ph_blob_content_bytes(const struct ph_blob_content *content)
 {

@@ -15,7 +15,11 @@ sources = files(
   'format/header_dictionary.c',
   'format/pack.c',
   'format/record.c',
+  'james/name.c',
   'james/objects.c',
+  'james/probe.c',
+  'james/remove.c',
+  'james/sharing.c',
   'james/tables.c',
   's3/answer.c',
   's3/client.c',
@@ -42,13 +46,14 @@ sources = files(
   'segment/suspects.c',
   'segment/unnamed.c',
 )
-needs = [zstd, xxhash, openssl]
+needs = [zstd, xxhash, openssl, jansson]
 unit_tests = files(
   'blob_id_test.c',
   'leftovers_test.c',
   'format/chunk_test.c',
   'format/codec_test.c',
   'format/record_test.c',
+  'james/name_test.c',
   's3/answer_test.c',
   'segment/appender_test.c',
   'segment/away_test.c',

@@ -12,6 +12,7 @@
 #include "app/storage/s3.h"
 #include "base/mem.h"
 #include "blob/cassandra/store.h"
+#include "blob/james/sharing.h"
 #include "blob/segment/store.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
@@ -155,8 +156,22 @@ static int open_content(struct ph_layers *layers, struct ph_error *err)
     return ph_cassandra_store_open(&options, layers->db, &layers->blobs, err);
 }
 
+static int share_content(struct ph_layers *layers, struct ph_error *err)
+{
+    const struct ph_config_cassandra *section = &layers->config->root->cassandra;
+    const struct ph_james_sharing_options options = {
+        .generation_family = section->james_generation_family,
+        .generation_seconds = section->james_generation_seconds,
+        .log = layers->log,
+    };
+    return is_cassandra(layers) && section->shared_with_james
+               ? ph_james_sharing_start(layers->blobs, layers->db, &options, err)
+               : PH_OK;
+}
+
 static void close_content(struct ph_layers *layers)
 {
+    ph_james_sharing_stop(layers->blobs);
     if (is_s3(layers)) {
         ph_app_s3_close(&layers->blobs);
     } else if (is_cassandra(layers)) {
@@ -343,6 +358,9 @@ int ph_layers_open(struct ph_layers *layers, const struct ph_config *config, con
     int result = open_database(layers, err);
     if (result == PH_OK) {
         result = open_content(layers, err);
+    }
+    if (result == PH_OK) {
+        result = share_content(layers, err);
     }
     if (result == PH_OK) {
         result = open_accounts(layers, err);

@@ -17,7 +17,7 @@ enum { FLIGHT_CHUNKS = 8 };
 struct putting {
     struct ph_cassandra_store *store;
     const struct ph_blob_item *item;
-    struct ph_uuid id;
+    struct ph_blob_id id;
     struct ph_workspace *workspace;
     uint8_t *raw; /* a chunk each */
     uint8_t *stored;
@@ -28,8 +28,7 @@ struct putting {
 static void add_raw(const struct putting *p, enum ph_blob_kind kind, uint32_t index, struct ph_bytes raw,
                     struct ph_plan *plan)
 {
-    const struct ph_blob_id id = ph_blob_id_of(&p->id);
-    const struct ph_chunk_write chunk = {.id = &id,
+    const struct ph_chunk_write chunk = {.id = &p->id,
                                          .kind = kind,
                                          .blob_bytes = p->size,
                                          .index = index,
@@ -93,8 +92,7 @@ static int put_item(struct putting *p, struct ph_plan *plan, struct ph_error *er
         result = add_chunk(p, 0, plan, err);
     }
     if (result == PH_OK && layout->add_end != NULL) {
-        const struct ph_blob_id id = ph_blob_id_of(&p->id);
-        layout->add_end(&id, p->chunks, plan);
+        layout->add_end(&p->id, p->chunks, plan);
     }
     return result;
 }
@@ -109,17 +107,18 @@ static int put_together(struct putting *p, struct ph_blob_item *items, struct ph
     }
     p->size = len;
     add_raw(p, PH_BLOB_MESSAGE, 0, ph_bytes_of(p->raw, len), plan);
-    items[0].id = ph_blob_id_of(&p->id);
+    items[0].id = p->id;
     items[1].id = items[0].id;
     return PH_OK;
 }
 
 /* What begins with a message's header has its id: see ph_blob_guess. */
-static struct ph_uuid name_for(struct ph_cassandra_store *store, const struct ph_blob_item *item)
+static struct ph_blob_id name_for(struct ph_cassandra_store *store, const struct ph_blob_item *item)
 {
     const bool is_own =
         item->message != NULL && item->kind == PH_BLOB_HEADER && store->layout->uses_message_id;
-    return is_own ? *item->message : ph_uuid_gen_next(store->options.ids);
+    const struct ph_uuid uuid = is_own ? *item->message : ph_uuid_gen_next(store->options.ids);
+    return ph_blob_new_id(&store->base, &uuid, (uint16_t)item->references);
 }
 
 int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph_blob_item *items,
@@ -147,7 +146,7 @@ int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph
     int result = PH_OK;
     if (is_together) {
         p.id = name_for(store, &items[0]);
-        leftover.blobs[leftover.count++] = ph_blob_id_of(&p.id);
+        leftover.blobs[leftover.count++] = p.id;
         result = put_together(&p, items, plan, err);
     }
     for (unsigned i = 0; i < count && result == PH_OK && !is_together; i++) {
@@ -158,8 +157,8 @@ int ph_cassandra_put(struct ph_blob_store *base, struct ph_plan *plan, struct ph
         }
         p.item = &items[i];
         p.id = name_for(store, &items[i]);
-        items[i].id = ph_blob_id_shared(&p.id, (uint16_t)items[i].references);
-        leftover.blobs[leftover.count++] = ph_blob_id_of(&p.id);
+        items[i].id = p.id;
+        leftover.blobs[leftover.count++] = p.id;
         result = put_item(&p, plan, err);
     }
     free(p.raw);

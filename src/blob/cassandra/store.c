@@ -13,17 +13,17 @@
 #include "blob/sharing.h"
 
 /* A time that is behind the making of ID, for a removal, also where this clock is behind the one that made it. */
-static int64_t behind(const struct ph_cassandra_store *store, const struct ph_uuid *id)
+static int64_t behind(const struct ph_cassandra_store *store, const struct ph_blob_id *id)
 {
-    uint64_t made = ph_uuid_unix_us(id);
+    uint64_t made = id->has_uuid ? ph_uuid_unix_us(&id->uuid) : 0;
     uint64_t now = ph_real_us(store->options.clock);
     return (int64_t)(now > made ? now : made + 1);
 }
 
 /* Whether it is for this store to remove, with the plan. */
-static bool is_removable(const struct ph_blob_id *id)
+static bool is_removable(const struct ph_blob_store *store, const struct ph_blob_id *id)
 {
-    return id != NULL && id->has_uuid && id->copies <= 1;
+    return ph_blob_is_removable(store, id) && id->copies <= 1;
 }
 
 static void remove_blobs(struct ph_blob_store *base, struct ph_plan *plan, const struct ph_uuid *message,
@@ -32,9 +32,8 @@ static void remove_blobs(struct ph_blob_store *base, struct ph_plan *plan, const
     struct ph_cassandra_store *store = (struct ph_cassandra_store *)base;
     char names[2][PH_BLOB_ID_TEXT_MAX + 1];
     bool is_one = header != NULL && body != NULL && ph_blob_id_eq(header, body);
-    if (!is_one && is_removable(header) && is_removable(body)) {
-        const struct ph_uuid *later =
-            ph_uuid_compare(&header->uuid, &body->uuid) > 0 ? &header->uuid : &body->uuid;
+    if (!is_one && is_removable(base, header) && is_removable(base, body)) {
+        const struct ph_blob_id *later = ph_uuid_compare(&header->uuid, &body->uuid) > 0 ? header : body;
         ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_CONTENT_DELETE_BOTH_UNREFERENCED,
                     ph_uuid_value(message), store->layout->key(header, names[0]),
                     ph_i64(behind(store, later)), store->layout->key(body, names[1]));
@@ -42,10 +41,10 @@ static void remove_blobs(struct ph_blob_store *base, struct ph_plan *plan, const
     }
     const struct ph_blob_id *const blobs[] = {header, body};
     for (unsigned i = 0; i < (is_one ? 1 : 2); i++) {
-        if (is_removable(blobs[i])) {
+        if (is_removable(base, blobs[i])) {
             ph_plan_add(plan, PH_STAGE_REMOVE_CONTENT, PH_STMT_CONTENT_DELETE_UNREFERENCED,
                         ph_uuid_value(message), store->layout->key(blobs[i], names[i]),
-                        ph_i64(behind(store, &blobs[i]->uuid)));
+                        ph_i64(behind(store, blobs[i])));
         } else if (blobs[i] != NULL && blobs[i]->copies > 1 && store->layout->shares) {
             const struct ph_leftover leftover = {.message = *message, .count = 1, .blobs = {*blobs[i]}};
             ph_leftovers_after(store->leftovers, plan, &leftover);
@@ -62,7 +61,7 @@ static int delete_blob(struct ph_cassandra_store *store, enum ph_stmt stmt, cons
     ph_arena_init(&arena, 512);
     ph_plan_init(&plan, &arena);
     ph_plan_add(&plan, PH_STAGE_REMOVE_CONTENT, stmt, store->layout->key(id, name),
-                ph_i64(behind(store, &id->uuid)));
+                ph_i64(behind(store, id)));
     int result = ph_db_apply(store->db, &plan, err);
     ph_arena_fini(&arena);
     return result;

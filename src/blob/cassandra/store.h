@@ -3,7 +3,7 @@
  * Content in tables of the Cassandra keyspace, in chunks of PH_CONTENT_CHUNK_BYTES.
  *
  * Ours (`content`): a blob is a partition of its own, a chunk a row of it; chunks may be compressed. In a keyspace that
- * is shared with James: `blobs` and `blobParts`, as James writes and reads them, plain. Blobs that James wrote are
+ * is shared with James: `blobs` and `blobParts`, as James writes and reads them, plain. Deduplicated blobs are
  * read, and never removed: only James knows whether another of its messages shares them.
  *
  * A blob of one chunk is written by the plan that refers to it, in its first round. A larger one is written by the

@@ -79,7 +79,7 @@ static int put_item(struct ph_s3_store *store, struct ph_blob_item *item, struct
 {
     struct ph_uuid id = ph_uuid_gen_next(store->options.ids);
     char key[PH_BLOB_ID_TEXT_MAX + 1];
-    item->id = ph_blob_id_shared(&id, (uint16_t)item->references);
+    item->id = ph_blob_new_id(&store->base, &id, (uint16_t)item->references);
     ph_s3_key(&item->id, key);
     return store->layout->put(store, item, key, err);
 }
@@ -124,10 +124,10 @@ static void remove_blobs(struct ph_blob_store *base, struct ph_plan *plan, const
 {
     struct ph_s3_store *store = (struct ph_s3_store *)base;
     struct ph_leftover leftover = {.message = *message};
-    if (header != NULL && header->has_uuid) {
+    if (ph_blob_is_removable(base, header)) {
         leftover.blobs[leftover.count++] = *header;
     }
-    if (body != NULL && body->has_uuid) {
+    if (ph_blob_is_removable(base, body)) {
         leftover.blobs[leftover.count++] = *body;
     }
     if (leftover.count > 0) {

@@ -5,7 +5,7 @@
  * An object is there, whole, when ph_blob_put returns: a row that names it is never on its way before. It is one record
  * as blob/format/record.h lays it out, so each octet that is read was checked, and content may be compressed; the key is
  * the blob's id behind the prefix. In a keyspace that is shared with James objects are plain content, and those that James
- * wrote are read, and never removed.
+ * deduplicated are read, and never removed.
  *
  * What is removed goes after the plan that removed the last message (blob/leftovers.h): what the process does not come
  * to any more stays as garbage. A reader holds PH_S3_PIECE_BYTES at most, and a message is read by two requests side by

@@ -3,6 +3,7 @@
  * Removes messages from a mailbox. The statements are in the order that plan.h requires: the listeners' tables and
  * messageIdTable, then imapUidTable, then messageV3 and the content if this was the message's last mailbox.
  */
+#include "blob/james/sharing.h"
 #include "mailbox/history.h"
 #include "mailbox/listener.h"
 #include "mailbox/message/expunge-private.h"
@@ -31,8 +32,33 @@ struct expunging {
     bool has_late;
     bool is_exact; /* that row alone, not all that the message has in the mailbox */
     size_t found;
-    struct ph_news_item *gone; /* as many as found */
+    struct ph_news_item *gone;  /* as many as found */
+    struct ph_uuid *from_james; /* messages whose content is yet to be removed; NULL while there are none */
+    size_t from_james_count;
+    size_t count_max;
 };
+
+static void remove_content(struct expunging *expunging, const struct ph_uuid *id,
+                           const struct ph_message_row *row)
+{
+    struct ph_blob_store *blobs = expunging->mailboxes->blobs;
+    const struct ph_blob_id *header = row->has_header_content ? &row->header_content : NULL;
+    const struct ph_blob_id *body = row->has_body_content ? &row->body_content : NULL;
+    if (!ph_james_may_have_written(blobs, body == NULL ? NULL : header)) {
+        ph_blob_remove(blobs, expunging->plan, id, header, body);
+        return;
+    }
+    if (expunging->from_james == NULL) {
+        expunging->from_james = ph_arena_alloc(expunging->plan->arena, expunging->count_max * sizeof *id);
+    }
+    expunging->from_james[expunging->from_james_count++] = *id;
+}
+
+static int remove_james_content(const struct expunging *expunging, struct ph_error *err)
+{
+    return ph_james_remove(expunging->mailboxes->blobs, expunging->plan, expunging->from_james,
+                           expunging->from_james_count, err);
+}
 
 /* Return whether to delete only the row with this UID. A tombstone over all UIDs would also hide a row
  * that is written a moment later by a node with a slower clock, or in a datacenter that has not seen the
@@ -73,8 +99,7 @@ static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *ro
     if (mailboxes->caps.has_message_rows) {
         ph_store_message_remove_unreferenced(plan, id);
     }
-    ph_blob_remove(mailboxes->blobs, plan, id, row->has_header_content ? &row->header_content : NULL,
-                   row->has_body_content ? &row->body_content : NULL);
+    remove_content(expunging, id, row);
     expunging->gone[expunging->found++] =
         (struct ph_news_item){.id = *id, .uid = row->has_uid ? row->uid : 0};
     return PH_OK;
@@ -97,10 +122,11 @@ int ph_expunge_with(ph_expunge_reader *read, struct ph_mailboxes *mailboxes, con
                     const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
                     size_t *out_found, struct ph_error *err)
 {
-    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0, NULL};
+    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0, NULL, NULL, 0, count};
     const struct ph_value *modseq;
     expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
     int result = read(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
+    result = result == PH_OK ? remove_james_content(&expunging, err) : result;
     if (out_found != NULL) {
         *out_found = expunging.found;
     }
@@ -122,7 +148,7 @@ int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
                       const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
                       size_t *out_found, const struct ph_value **out_modseq, struct ph_error *err)
 {
-    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL};
+    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL, NULL, 0, count};
     *out_modseq = NULL;
     struct ph_uuid *ids = ph_arena_alloc(plan->arena, count * sizeof *ids);
     uint64_t *uids = ph_arena_alloc(plan->arena, count * sizeof *uids);
@@ -139,6 +165,7 @@ int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
             result = expunge_one(&ids[i], &states[i].row, &expunging, err);
         }
     }
+    result = result == PH_OK ? remove_james_content(&expunging, err) : result;
     *out_found = expunging.found;
     return result == PH_OK ? ph_expunge_announce(mailboxes, mailbox, expunging.gone, expunging.found, true,
                                                  plan, out_modseq, err)
