@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains and users. */
 #include "api/api-private.h"
+#include "auth/user_name.h"
 
 /* RESULT of something that may be repeated: what is so already is well. */
 static int repeated(struct ph_api_call *call, int result, int harmless)
@@ -76,7 +77,8 @@ int ph_api_users(struct ph_api_call *call)
 static int check_user(struct ph_api_call *call)
 {
     struct ph_bytes user = {0};
-    int result = ph_address_canonical(ph_api_path_value(call, "user"), &call->arena, &user, call->err);
+    int result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
+                                   &user, call->err);
     return result == PH_OK ? ph_user_check(call->api->admin->accounts, user, call->err) : result;
 }
 

@@ -3,6 +3,7 @@
 #include "admin/peers.h"
 #include "admin/tasks.h"
 #include "api/api-private.h"
+#include "auth/user_name.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 
@@ -24,7 +25,8 @@ int ph_api_mailbox_get(struct ph_api_call *call)
     const struct ph_access administrator = {.is_administrator = true};
     struct ph_bytes user = {0};
     struct ph_mailbox mailbox;
-    int result = ph_address_canonical(ph_api_path_value(call, "user"), &call->arena, &user, call->err);
+    int result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
+                                   &user, call->err);
     if (result == PH_OK) {
         result = ph_user_check(call->api->admin->accounts, user, call->err);
     }
@@ -47,7 +49,8 @@ static int change_mailbox(struct ph_api_call *call, const char *operation, int h
     /* Not there may be the mailbox, or the user. */
     *call->err = (struct ph_error){0};
     struct ph_bytes user = {0};
-    result = ph_address_canonical(ph_api_path_value(call, "user"), &call->arena, &user, call->err);
+    result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
+                               &user, call->err);
     if (result == PH_OK) {
         result = ph_user_check(call->api->admin->accounts, user, call->err);
     }

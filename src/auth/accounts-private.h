@@ -14,6 +14,7 @@ struct ph_accounts {
     struct ph_db *db;
     const struct ph_rand *rand;
     struct ph_password_cost cost;
+    char *default_domain; /* canonical, or NULL */
     bool is_shared_with_james;
     bool can_send;
     struct ph_name_cache *names;

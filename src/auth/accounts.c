@@ -19,13 +19,37 @@
 
 enum { CACHE_ENTRIES = 8192, CACHE_SECONDS = 30 };
 
+static int copy_default_domain(const char *text, char **out_domain, struct ph_error *err)
+{
+    if (text == NULL || text[0] == '\0') {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_bytes domain;
+    ph_arena_init(&arena, 0);
+    int result = ph_domain_canonical(ph_bytes_str(text), &arena, &domain, NULL);
+    if (result == PH_OK) {
+        *out_domain = ph_bytes_dup(domain);
+    } else {
+        ph_fail(err, result, "auth.default_domain: %s is not a valid domain name", text);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
 int ph_accounts_new(const struct ph_accounts_options *options, struct ph_accounts **out_accounts,
                     struct ph_error *err)
 {
     if (sodium_init() < 0) {
         return ph_fail(err, PH_EUNAVAILABLE, "cannot initialize libsodium");
     }
+    char *default_domain = NULL;
+    int result = copy_default_domain(options->default_domain, &default_domain, err);
+    if (result != PH_OK) {
+        return result;
+    }
     struct ph_accounts *accounts = ph_zalloc(sizeof *accounts);
+    accounts->default_domain = default_domain;
     accounts->db = options->db;
     accounts->rand = options->rand;
     accounts->cost.memory_kib = options->argon2_memory_kib;
@@ -41,6 +65,7 @@ void ph_accounts_free(struct ph_accounts **accounts)
 {
     if (*accounts != NULL) {
         ph_name_cache_free(&(*accounts)->names);
+        free((*accounts)->default_domain);
         free(*accounts);
         *accounts = NULL;
     }

@@ -22,8 +22,8 @@ struct ph_accounts_options {
     unsigned argon2_memory_kib;
     unsigned argon2_passes;
     const char *default_domain; /* of login names without one; NULL or empty: none */
-    bool is_shared_with_james; /* passwords are set in a form that James verifies, and never renewed */
-    bool can_send;             /* mappings may have outside targets */
+    bool is_shared_with_james;  /* passwords are set in a form that James verifies, and never renewed */
+    bool can_send;              /* mappings may have outside targets */
 };
 
 int ph_accounts_new(const struct ph_accounts_options *options, struct ph_accounts **out_accounts,

@@ -240,7 +240,17 @@ static int local_canonical(struct ph_bytes local, size_t max, struct ph_arena *a
     return PH_OK;
 }
 
-static struct ph_bytes join(struct ph_bytes local, struct ph_bytes domain, struct ph_arena *arena)
+int ph_local_part_canonical(struct ph_bytes local, struct ph_arena *arena, struct ph_bytes *out_local,
+                            struct ph_error *err)
+{
+    if (local.len > PH_ADDRESS_LOCAL_MAX || !ph_utf8_is_valid(local)) {
+        return ph_fail(err, PH_EINVALID, "a user name must be UTF-8 of at most %d bytes",
+                       PH_ADDRESS_LOCAL_MAX);
+    }
+    return local_canonical(ph_unicode_nfc(local, arena), PH_ADDRESS_LOCAL_MAX, arena, out_local, err);
+}
+
+struct ph_bytes ph_address_join(struct ph_bytes local, struct ph_bytes domain, struct ph_arena *arena)
 {
     uint8_t *whole = ph_arena_alloc(arena, local.len + 1 + domain.len);
     if (local.len > 0) {
@@ -292,7 +302,7 @@ static int canonical(struct ph_bytes address, bool is_in_envelope, struct ph_are
     if (result != PH_OK) {
         return result;
     }
-    *out_address = join(local, domain, arena);
+    *out_address = ph_address_join(local, domain, arena);
     return PH_OK;
 }
 

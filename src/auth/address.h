@@ -25,6 +25,11 @@ int ph_address_canonical_in_envelope(struct ph_bytes address, struct ph_arena *a
 int ph_domain_canonical(struct ph_bytes domain, struct ph_arena *arena, struct ph_bytes *out_domain,
                         struct ph_error *err) PH_MUST_USE;
 
+/* Returns the canonical form of a user's local part, or PH_EINVALID with the rule it breaks. */
+int ph_local_part_canonical(struct ph_bytes local, struct ph_arena *arena, struct ph_bytes *out_local,
+                            struct ph_error *err) PH_MUST_USE;
+struct ph_bytes ph_address_join(struct ph_bytes local, struct ph_bytes domain, struct ph_arena *arena);
+
 /* Removes the quotes and backslashes of a quoted string. Returns false if QUOTED is none. */
 bool ph_local_part_unquote(struct ph_bytes quoted, struct ph_arena *arena, struct ph_bytes *out_content);
 /* Returns CONTENT as a local part, quoted if that is necessary. */

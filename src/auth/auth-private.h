@@ -33,10 +33,16 @@ struct ph_auth {
     uint8_t nobody_secret[PH_AUTH_SECRET_BYTES];
 };
 
-/* Whether PASSWORD (prepared) is that of USER (canonical; empty for a name that cannot be one). Costs the same
+/* A password in its two forms. A form that the password cannot have is empty. */
+struct ph_auth_password {
+    struct ph_bytes sent;
+    struct ph_bytes prepared; /* by SASLprep */
+};
+
+/* Whether PASSWORD is that of USER (canonical; empty for a name that cannot be one). Costs the same
  * for a user who does not exist. PH_OK, PH_EDENIED, PH_EUNAVAILABLE. Tens of milliseconds. */
-int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes user, struct ph_bytes password,
-                   struct ph_error *err) PH_MUST_USE;
+int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
+                   const struct ph_auth_password *password, struct ph_error *err) PH_MUST_USE;
 
 /* The SCRAM keys of USER, or for a user without any keys that look like some and stay the same. *OUT_IS_KNOWN says
  * which. PH_OK or PH_EUNAVAILABLE. PROTOCOL, here and above, is for the log. */

@@ -12,6 +12,7 @@
 #include "auth/accounts-private.h"
 #include "auth/james_password.h"
 #include "auth/sasl.h"
+#include "auth/user_name.h"
 #include "base/mem.h"
 #include "store/account/secret.h"
 
@@ -123,7 +124,7 @@ void ph_auth_forget(struct ph_auth *auth, struct ph_bytes user)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    if (ph_address_canonical(user, &arena, &user, NULL) == PH_OK) {
+    if (ph_user_canonical(auth->options.accounts, user, &arena, &user, NULL) == PH_OK) {
         ph_credential_cache_forget(auth->credentials, user);
         atomic_fetch_add(&auth->generations[generation_slot(user)], 1);
     }
@@ -192,11 +193,26 @@ static int read_row(struct ph_auth *auth, struct ph_bytes user, struct ph_arena 
     return result == PH_OK || result == PH_ENOTFOUND ? result : PH_EUNAVAILABLE;
 }
 
-/* The time that a verification takes. */
-static void verify_nobody(struct ph_auth *auth, struct ph_bytes password)
+/* A hash in James's format is of the password as sent. If an earlier Posthouse release set it, it is of the prepared one. */
+static int verify(struct ph_bytes alg, struct ph_bytes hash, struct ph_bytes user,
+                  const struct ph_auth_password *password, struct ph_error *err)
 {
-    (void)!ph_password_verify(auth->nobody_alg, ph_bytes_str(auth->nobody_hash), (struct ph_bytes){0},
-                              password, NULL);
+    if (!ph_bytes_eq(alg, ph_bytes_str(ph_password_alg))) {
+        int result = ph_password_verify(alg, hash, user, password->sent, err);
+        if (result != PH_EDENIED || password->prepared.len == 0 ||
+            ph_bytes_eq(password->sent, password->prepared)) {
+            return result;
+        }
+    }
+    int result = ph_password_verify(alg, hash, user, password->prepared, err);
+    return result == PH_OK && password->prepared.len == 0 ? ph_fail(err, PH_EDENIED, "wrong password")
+                                                          : result;
+}
+
+/* The time that a verification takes. */
+static void verify_nobody(struct ph_auth *auth, const struct ph_auth_password *password)
+{
+    (void)!verify(auth->nobody_alg, ph_bytes_str(auth->nobody_hash), (struct ph_bytes){0}, password, NULL);
 }
 
 /* Hashes of James become ours, at the first login that shows the password; unless James is to go on reading them. */
@@ -222,8 +238,8 @@ static void renew(struct ph_auth *auth, const char *protocol, const struct ph_us
     ph_log_end(&line);
 }
 
-int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes user, struct ph_bytes password,
-                   struct ph_error *err)
+int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
+                   const struct ph_auth_password *password, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_user_row row = {0};
@@ -231,9 +247,9 @@ int ph_auth_verify(struct ph_auth *auth, const char *protocol, struct ph_bytes u
     uint64_t seen_us = ph_real_us(auth->options.clock);
     int result = read_row(auth, user, &arena, &row, err);
     if (result == PH_OK) {
-        result = ph_password_verify(row.alg, row.password, user, password, err);
-        if (result == PH_OK) {
-            renew(auth, protocol, &row, seen_us, password);
+        result = verify(row.alg, row.password, user, password, err);
+        if (result == PH_OK && password->prepared.len > 0) {
+            renew(auth, protocol, &row, seen_us, password->prepared);
         }
         if (result == PH_ENOTFOUND || result == PH_ECORRUPT) {
             log_refusal(auth, protocol, user, err);

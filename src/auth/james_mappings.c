@@ -7,6 +7,7 @@
 #include "auth/accounts-private.h"
 #include "auth/address.h"
 #include "auth/james_regex.h"
+#include "auth/user_name.h"
 #include "base/map.h"
 
 /* James's depth limit is in its configuration (10 by default), which is not stored in the keyspace. Only regular expressions can
@@ -205,7 +206,9 @@ static bool can_be_stored(struct ph_bytes address)
 
 static int check_user(const struct walk *walk, struct ph_bytes address)
 {
-    return can_be_stored(address) ? ph_user_check(walk->accounts, address, walk->err) : PH_ENOTFOUND;
+    struct ph_bytes user;
+    return can_be_stored(address) ? ph_user_of_address(walk->accounts, address, &user, walk->err)
+                                  : PH_ENOTFOUND;
 }
 
 static int read_own(const struct walk *walk, struct ph_bytes address, struct ph_bytes *out_rows)

@@ -10,7 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "auth/password.h"
 #include "base/mem.h"
+#include "base/utf8.h"
 
 #define RENEWED_ITERATIONS 210000
 #define TEXT_OF(number) TEXT_OF_(number)
@@ -42,8 +44,12 @@ static const struct {
     const char *name;
     const EVP_MD *(*digest)(void);
 } digests[] = {
-    {"MD5", EVP_md5},        {"SHA", EVP_sha1},       {"SHA1", EVP_sha1},      {"SHA-1", EVP_sha1},
-    {"SHA-224", EVP_sha224}, {"SHA-256", EVP_sha256}, {"SHA-384", EVP_sha384}, {"SHA-512", EVP_sha512},
+    {"MD5", EVP_md5},           {"SHA", EVP_sha1},          {"SHA1", EVP_sha1},
+    {"SHA-1", EVP_sha1},        {"SHA-224", EVP_sha224},    {"SHA-256", EVP_sha256},
+    {"SHA-384", EVP_sha384},    {"SHA-512", EVP_sha512},    {"SHA224", EVP_sha224},
+    {"SHA256", EVP_sha256},     {"SHA384", EVP_sha384},     {"SHA512", EVP_sha512},
+    {"SHA3-224", EVP_sha3_224}, {"SHA3-256", EVP_sha3_256}, {"SHA3-384", EVP_sha3_384},
+    {"SHA3-512", EVP_sha3_512},
 };
 
 static const struct {
@@ -116,6 +122,26 @@ bool ph_james_password_knows(struct ph_bytes algorithm)
 {
     struct algorithm parsed;
     return parse(algorithm, &parsed);
+}
+
+/* ---- Passwords as sent ---- */
+
+bool ph_james_password_is_possible(struct ph_bytes password)
+{
+    return password.len > 0 && password.len <= PH_PASSWORD_MAX && ph_utf8_is_valid(password) &&
+           ph_bytes_find(password, 0) == password.len;
+}
+
+int ph_james_password_check_new(struct ph_bytes password, struct ph_error *err)
+{
+    if (password.len > PH_PASSWORD_MAX) {
+        return ph_fail(err, PH_ELIMIT, "the password is longer than %d bytes", PH_PASSWORD_MAX);
+    }
+    if (!ph_james_password_is_possible(password) || ph_unicode_has_unsafe(password)) {
+        return ph_fail(err, PH_EINVALID,
+                       "the password is empty, is not UTF-8 or contains a control character");
+    }
+    return PH_OK;
 }
 
 /* ---- Computing ---- */

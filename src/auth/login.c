@@ -23,7 +23,9 @@
 #include "auth/accounts-private.h"
 #include "auth/address.h"
 #include "auth/auth-private.h"
+#include "auth/james_password.h"
 #include "auth/sasl.h"
+#include "auth/user_name.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 
@@ -45,8 +47,8 @@ struct ph_login {
     struct ph_arena arena;
     struct ph_bytes user;   /* canonical; what the peer claimed, where that cannot be a name */
     bool is_name;           /* it can be one */
-    struct ph_buf password; /* prepared */
-    bool is_password;       /* it can be one */
+    struct ph_buf password; /* as sent; empty if it cannot be one */
+    struct ph_buf prepared; /* the password after SASLprep; empty if that rejects it */
     struct ph_attempt attempt;
     struct ph_credential credential;
     unsigned delay_ms;
@@ -64,6 +66,7 @@ struct ph_login *ph_login_new(struct ph_auth *auth, const struct ph_address *pee
     login->protocol = protocol;
     login->state = PH_LOGIN_CONTINUE;
     login->password = PH_BUF(PH_PASSWORD_MAX);
+    login->prepared = PH_BUF(PH_PASSWORD_MAX);
     ph_arena_init(&login->arena, 1024);
     return login;
 }
@@ -97,6 +100,7 @@ void ph_login_free(struct ph_login **login_ptr)
         ph_sasl_fini(&login->sasl);
     }
     ph_buf_wipe(&login->password);
+    ph_buf_wipe(&login->prepared);
     ph_arena_fini(&login->arena);
     ph_wipe(login, sizeof *login);
     free(login);
@@ -167,19 +171,6 @@ static void begin_step(struct ph_login *login, ph_login_done *done, void *ctx)
     login->done_ctx = ctx;
 }
 
-/* RFC 4616 section 2 and RFC 5802 section 5.1 want names prepared by SASLprep; then they are addresses. */
-static void take_name(struct ph_login *login, struct ph_bytes name)
-{
-    struct ph_buf prepared = PH_BUF(PREPARED_NAME_MAX);
-    struct ph_bytes canonical;
-    login->is_name = ph_unicode_saslprep(name, PH_SASLPREP_QUERY, &prepared, NULL) == PH_OK &&
-                     ph_address_canonical(ph_buf_view(&prepared), &login->arena, &canonical, NULL) == PH_OK;
-    login->user =
-        login->is_name ? canonical : ph_arena_bytes(&login->arena, ph_bytes_first(name, CLAIMED_NAME_MAX));
-    ph_buf_fini(&prepared);
-    ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
-}
-
 static int ask_throttle(struct ph_login *login)
 {
     int result = ph_throttle_check(login->auth->throttle, &login->attempt, &login->delay_ms);
@@ -187,6 +178,46 @@ static int ask_throttle(struct ph_login *login)
         ph_fail(&login->error, result, "too many failed logins");
     }
     return result;
+}
+
+/* Replaces a local part by the user that it stands for, so that both names count against one throttle. */
+static int complete_name(struct ph_login *login)
+{
+    struct ph_bytes user;
+    struct ph_error err = {0};
+    int result = ph_user_of_login(login->auth->options.accounts, login->user, &login->arena, &user, &err);
+    login->is_name = result == PH_OK;
+    if (result == PH_OK) {
+        login->user = user;
+        ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
+        return ask_throttle(login);
+    }
+    if (result == PH_ENOTFOUND) {
+        return PH_OK;
+    }
+    login->delay_ms = 0;
+    return ph_fail(&login->error, PH_EUNAVAILABLE, "%s", err.text);
+}
+
+/* Sets the user and asks the throttle. RFC 4616 section 2 and RFC 5802 section 5.1 want names prepared by SASLprep. */
+static int take_name(struct ph_login *login, struct ph_bytes name)
+{
+    struct ph_buf buffer = PH_BUF(PREPARED_NAME_MAX);
+    struct ph_bytes canonical = {0};
+    int result = ph_unicode_saslprep(name, PH_SASLPREP_QUERY, &buffer, NULL);
+    const struct ph_bytes prepared = ph_buf_view(&buffer);
+    const bool has_domain = ph_bytes_find(prepared, '@') < prepared.len;
+    if (result == PH_OK) {
+        result = has_domain ? ph_address_canonical(prepared, &login->arena, &canonical, NULL)
+                            : ph_local_part_canonical(prepared, &login->arena, &canonical, NULL);
+    }
+    login->is_name = result == PH_OK;
+    login->user =
+        ph_arena_bytes(&login->arena, login->is_name ? canonical : ph_bytes_first(name, CLAIMED_NAME_MAX));
+    ph_buf_fini(&buffer);
+    ph_throttle_attempt(login->auth->throttle, &login->peer, login->user, &login->attempt);
+    result = ask_throttle(login);
+    return result == PH_OK && login->is_name && !has_domain ? complete_name(login) : result;
 }
 
 /* ---- Passwords ---- */
@@ -223,17 +254,18 @@ static void hash(struct ph_job *job)
         return;
     }
     uint64_t mark = ph_credential_cache_mark(auth->credentials);
-    bool can_be_right = login->is_name && login->is_password;
+    bool can_be_right = login->is_name && login->password.len > 0;
+    const struct ph_auth_password password = {ph_buf_view(&login->password), ph_buf_view(&login->prepared)};
     struct ph_bytes nobody = {0};
-    int result = ph_auth_verify(auth, login->protocol, can_be_right ? login->user : nobody,
-                                ph_buf_view(&login->password), &login->error);
+    int result =
+        ph_auth_verify(auth, login->protocol, can_be_right ? login->user : nobody, &password, &login->error);
     if (result == PH_OK) {
         ph_credential_cache_put(auth->credentials, mark, &login->credential);
         succeed(login);
         return;
     }
     if (result == PH_EDENIED) {
-        if (!login->is_password) {
+        if (password.prepared.len == 0 && !auth->options.accounts->is_shared_with_james) {
             ph_fail(&login->error, result, "the password contains characters that SASLprep prohibits");
         }
         ph_throttle_failed(auth->throttle, &login->attempt);
@@ -255,13 +287,17 @@ static void submit(struct ph_login *login)
 
 static void check_password(struct ph_login *login, struct ph_bytes user, struct ph_bytes password)
 {
-    take_name(login, user);
-    if (ask_throttle(login) != PH_OK) {
+    if (take_name(login, user) != PH_OK) {
         finish(login, PH_LOGIN_FAILED);
         return;
     }
-    login->is_password = ph_password_prepare(password, PH_SASLPREP_QUERY, &login->password, NULL) == PH_OK;
-    if (login->is_name && login->is_password) {
+    if (ph_james_password_is_possible(password)) {
+        ph_buf_bytes(&login->password, password);
+        if (ph_password_prepare(password, PH_SASLPREP_QUERY, &login->prepared, NULL) != PH_OK) {
+            ph_buf_wipe(&login->prepared);
+        }
+    }
+    if (login->is_name && login->password.len > 0) {
         ph_credential_hash(login->auth->credentials, login->user, ph_buf_view(&login->password),
                            &login->credential);
         if (ph_credential_cache_has(login->auth->credentials, &login->credential)) {
@@ -287,9 +323,9 @@ static void give_keys(struct ph_login *login)
     bool is_known = false;
     uint8_t random[PH_SCRAM_NONCE_BYTES];
     struct ph_buf nonce = PH_BUF(64);
-    take_name(login, login->sasl.user);
+    const int result = take_name(login, login->sasl.user);
     login->generation = ph_auth_generation(login->auth, login->user);
-    if (ask_throttle(login) != PH_OK ||
+    if (result != PH_OK ||
         ph_auth_scram_keys(login->auth, login->protocol, login->is_name ? login->user : (struct ph_bytes){0},
                            &keys, &is_known, &login->error) != PH_OK) {
         finish(login, PH_LOGIN_FAILED);
@@ -343,6 +379,7 @@ void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_i
         return;
     }
     ph_sasl_init(&login->sasl, found);
+    login->sasl.default_domain = login->auth->options.accounts->default_domain;
     proceed(login, ph_sasl_start(&login->sasl, has_initial, initial, &login->error));
 }
 

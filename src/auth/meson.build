@@ -23,6 +23,7 @@ sources = files(
   'throttle.c',
   'tokens.c',
   'unicode.c',
+  'user_name.c',
   'users.c',
 )
 needs = [sodium, openssl, idn, idn2, unistring, pcre2]

@@ -4,7 +4,7 @@
  * (james_password.h).
  *
  * A password is prepared first (SASLprep), when it is set and when it is checked, so that two keyboards that write
- * one character differently log in alike. Both hashing functions take tens of milliseconds and some MiB of memory,
+ * one character differently log in alike. James's hashes are of the password as it was sent. Both hashing functions take tens of milliseconds and some MiB of memory,
  * by design: call them where that slows nobody else. Threads: any.
  */
 #ifndef PH_AUTH_PASSWORD_H

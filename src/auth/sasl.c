@@ -9,6 +9,7 @@
 #include "auth/sasl.h"
 
 #include "auth/accounts.h"
+#include "auth/address.h"
 #include "base/utf8.h"
 
 enum { MESSAGE_MAX = PH_SCRAM_MESSAGE_MAX };
@@ -19,6 +20,18 @@ struct ph_sasl_mechanism {
     const char *first_challenge; /* where there is no initial response */
     int (*message)(struct ph_sasl *sasl, struct ph_bytes message, struct ph_error *err);
 };
+
+static struct ph_bytes with_domain(struct ph_sasl *sasl, struct ph_bytes name)
+{
+    return sasl->default_domain == NULL || ph_bytes_find(name, '@') < name.len
+               ? name
+               : ph_address_join(name, ph_bytes_str(sasl->default_domain), &sasl->arena);
+}
+
+static bool is_other_user(struct ph_sasl *sasl, struct ph_bytes authzid)
+{
+    return authzid.len > 0 && !ph_sasl_same_user(with_domain(sasl, authzid), with_domain(sasl, sasl->user));
+}
 
 /* ---- PLAIN ---- */
 
@@ -45,7 +58,7 @@ static int plain_message(struct ph_sasl *sasl, struct ph_bytes message, struct p
     }
     sasl->user = user;
     sasl->password = password;
-    if (authzid.len > 0 && !ph_sasl_same_user(authzid, user)) {
+    if (is_other_user(sasl, authzid)) {
         return ph_fail(err, PH_EDENIED, "PLAIN: logging in as another user is not supported");
     }
     return PH_SASL_PASSWORD;
@@ -84,7 +97,7 @@ static int scram_message(struct ph_sasl *sasl, struct ph_bytes message, struct p
         result = ph_scram_client_first(scram, message, err);
         if (result == PH_OK) {
             sasl->user = scram->user;
-            if (scram->authzid.len > 0 && !ph_sasl_same_user(scram->authzid, scram->user)) {
+            if (is_other_user(sasl, scram->authzid)) {
                 result = ph_fail(err, PH_EDENIED, "SCRAM: logging in as another user is not supported");
             }
         }

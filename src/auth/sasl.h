@@ -26,6 +26,7 @@ struct ph_sasl_mechanism;
 
 struct ph_sasl {
     const struct ph_sasl_mechanism *mechanism;
+    const char *default_domain; /* of names without one, or NULL; the caller sets it after ph_sasl_init */
     unsigned step;
     struct ph_arena arena;
     struct ph_buf secret; /* what holds a password: wiped */

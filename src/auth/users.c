@@ -13,6 +13,7 @@
 #include "auth/address.h"
 #include "auth/james_password.h"
 #include "auth/scram.h"
+#include "auth/user_name.h"
 #include "base/mem.h"
 #include "store/account/mapping.h"
 
@@ -39,7 +40,7 @@ int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    int result = ph_address_canonical(user, &arena, &user, err);
+    int result = ph_user_canonical(accounts, user, &arena, &user, err);
     result = result == PH_OK ? ph_accounts_check_user(accounts, user, err)
                              : ph_fail(err, PH_ENOTFOUND, "no such user: the name is not a valid address");
     ph_arena_fini(&arena);
@@ -85,6 +86,10 @@ static int hash_prepared(struct ph_accounts *accounts, struct ph_bytes prepared,
 static int hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
                          struct ph_user_row *row, struct ph_error *err)
 {
+    if (accounts->is_shared_with_james) { /* James hashes the bytes that the client sends */
+        int result = ph_james_password_check_new(password, err);
+        return result == PH_OK ? hash_prepared(accounts, password, arena, row, err) : result;
+    }
     struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
     int result = ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err);
     if (result == PH_OK) {
@@ -128,6 +133,17 @@ static int check_name(struct ph_bytes user, struct ph_error *err)
     return result;
 }
 
+/* Refuses an address that would take over the mail of James's user without a domain. */
+static int check_local_part_is_free(struct ph_accounts *accounts, struct ph_bytes local, struct ph_error *err)
+{
+    int result = ph_store_user_check(accounts->db, local, err);
+    if (result == PH_OK) {
+        return ph_fail(err, PH_ECONFLICT, "user %.*s already exists without a domain, and has this address",
+                       (int)local.len, (const char *)local.ptr);
+    }
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
 /* USER is canonical. Cheap refusals first; the conditions that count are those of the statement. */
 static int may_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes domain,
                    struct ph_error *err)
@@ -144,6 +160,9 @@ static int may_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph
                  : result == PH_ENOTFOUND
                      ? PH_OK
                      : ph_fail(err, result, "cannot check in the store whether the user exists");
+    }
+    if (result == PH_OK && accounts->is_shared_with_james) {
+        result = check_local_part_is_free(accounts, ph_bytes_first(user, user.len - domain.len - 1), err);
     }
     if (result == PH_OK) {
         result = ph_accounts_has_alias(accounts, user, &has_alias, err);
@@ -210,7 +229,7 @@ int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, str
     struct ph_arena arena;
     struct ph_user_row row = {0};
     ph_arena_init(&arena, 0);
-    int result = ph_address_canonical(user, &arena, &row.name, err);
+    int result = ph_user_canonical(accounts, user, &arena, &row.name, err);
     if (result == PH_OK) {
         result = ph_store_user_check(accounts->db, row.name, err);
     }
@@ -231,11 +250,12 @@ int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph
     struct ph_bytes local;
     struct ph_bytes domain;
     ph_arena_init(&arena, 0);
-    int result = ph_address_canonical(user, &arena, &user, err);
+    int result = ph_user_canonical(accounts, user, &arena, &user, err);
     if (result == PH_OK) {
-        (void)ph_address_split(user, &local, &domain);
         ph_plan_init(&plan, &arena);
-        ph_store_mapping_remove_source(&plan, local, domain);
+        if (ph_address_split(user, &local, &domain)) {
+            ph_store_mapping_remove_source(&plan, local, domain);
+        }
         ph_store_user_remove(&plan, user);
         result = ph_token_forget_user(accounts->db, user, &plan, err);
     }

@@ -19,6 +19,7 @@
 
 #include "auth/address.h"
 #include "auth/james_mappings.h"
+#include "auth/user_name.h"
 #include "base/map.h"
 
 struct item {
@@ -133,10 +134,11 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     if (ph_address_split(address, &local, &domain) && local.len > PH_ADDRESS_LOCAL_MAX) {
         return PH_ENOTFOUND;
     }
-    int result = ph_user_check(x->accounts, address, x->err);
+    struct ph_bytes user;
+    int result = ph_user_of_address(x->accounts, address, &user, x->err);
     if (result == PH_OK) {
         result = follow(x, address, address);
-        return result == PH_OK && x->mappings == 0 ? deliver_to(x, address) : result;
+        return result == PH_OK && x->mappings == 0 ? deliver_to(x, user) : result;
     }
     if (result == PH_ENOTFOUND) {
         result = follow(x, address, (struct ph_bytes){0});
@@ -215,7 +217,8 @@ static int try_domain(struct ph_bytes domain, void *ctx)
     }
     postmaster->address =
         ph_bytes_str(ph_arena_printf(x->arena, "postmaster@%.*s", (int)domain.len, (const char *)domain.ptr));
-    int result = ph_user_check(x->accounts, postmaster->address, x->err);
+    struct ph_bytes user;
+    int result = ph_user_of_address(x->accounts, postmaster->address, &user, x->err);
     if (result == PH_OK) {
         postmaster->is_there = true;
     } else if (result == PH_ENOTFOUND) {
@@ -310,7 +313,10 @@ static int follow_james_rules(struct expansion *x, struct ph_bytes canonical)
     result = ph_james_rewrite(x->accounts, x->separator, canonical, x->arena, &target, x->err);
     for (; result == PH_OK && target != NULL; target = target->next) {
         if (!target->is_outside) {
-            result = deliver_to(x, target->address);
+            struct ph_bytes user;
+            result = ph_user_of_address(x->accounts, target->address, &user, x->err);
+            result = result == PH_OK ? deliver_to(x, user) : result;
+            result = result == PH_ENOTFOUND ? PH_OK : result; /* removed in the meantime */
             continue;
         }
         struct item *item = add_once(x, &x->seen, &x->last, target->address);

@@ -32,6 +32,16 @@ static bool is_only_for(const struct ph_targets *targets, struct ph_bytes user)
     return targets->count == 0 || (targets->count == 1 && ph_bytes_eq(targets->list[0].user, user));
 }
 
+/* Reports whether USER has no domain, and ADDRESS is that name in a local domain. */
+static bool is_name_in_local_domain(struct ph_accounts *accounts, struct ph_bytes user,
+                                    struct ph_bytes address)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    return ph_address_split(address, &local, &domain) && ph_bytes_eq(local, user) &&
+           ph_domain_check(accounts, domain, NULL) == PH_OK;
+}
+
 int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
                     struct ph_bytes sender, struct ph_arena *arena, struct ph_error *err)
 {
@@ -50,6 +60,9 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     }
     if (rc == PH_OK) {
         return ph_fail(err, PH_EDENIED, "the sender address belongs to another user");
+    }
+    if (rc == PH_ENOTFOUND && is_name_in_local_domain(accounts, user, base)) {
+        return PH_OK;
     }
     if (rc == PH_ENOTFOUND) {
         rc = ph_recipient_expand_sender(accounts, subaddress_separator, canonical, arena, &targets, err);

@@ -20,8 +20,8 @@ static struct ph_bytes without_james_namespace(struct ph_imap_session *session, 
     if (ph_bytes_eq(converted, name)) {
         return name;
     }
-    const int result =
-        ph_mailbox_open(session->james_mailboxes, &access, access.user, name, &session->arena, &mailbox, &err);
+    const int result = ph_mailbox_open(session->james_mailboxes, &access, access.user, name, &session->arena,
+                                       &mailbox, &err);
     return result == PH_ENOTFOUND ? converted : name;
 }
 

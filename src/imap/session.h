@@ -72,10 +72,11 @@ struct ph_imap_told {
 struct ph_imap_session {
     enum ph_imap_state state;
     enum ph_imap_mode mode;
-    unsigned enabled;     /* of enum ph_imap_enabled */
-    bool owes_modseq;     /* CONDSTORE was just enabled: send HIGHESTMODSEQ before the tagged response */
-    char separator;       /* the store's, in mailbox names */
-    struct ph_mailboxes *james_mailboxes; /* set if the keyspace is shared with James, whose names are then accepted */
+    unsigned enabled; /* of enum ph_imap_enabled */
+    bool owes_modseq; /* CONDSTORE was just enabled: send HIGHESTMODSEQ before the tagged response */
+    char separator;   /* the store's, in mailbox names */
+    struct ph_mailboxes
+        *james_mailboxes; /* set if the keyspace is shared with James, whose names are then accepted */
     unsigned error_count; /* after login, only consecutive errors count */
     uint64_t opened_us;
     uint64_t line_us; /* when the first octets of a command came that is not complete; 0: there is none */

@@ -2,6 +2,7 @@
 #include "admin/operations/operations.h"
 
 #include "admin/operations/operations-private.h"
+#include "auth/user_name.h"
 #include "base/rfc3339.h"
 
 enum { TELL_MS = 1000 };
@@ -298,7 +299,7 @@ int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
     struct ph_bytes text = {0};
     int result = ph_op_text(op, "user", &text);
     if (result == PH_OK) {
-        result = ph_address_canonical(text, &op->arena, out_user, op->err);
+        result = ph_user_canonical(op->admin->accounts, text, &op->arena, out_user, op->err);
     }
     return result == PH_OK ? ph_user_check(op->admin->accounts, *out_user, op->err) : result;
 }

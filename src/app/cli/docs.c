@@ -54,15 +54,16 @@ static void cell(const char *text)
 static void describe_value(const struct ph_config_key *key, char *out, size_t size)
 {
     static const char *const kinds[] = {
-        [PH_CONFIG_KIND_HOSTNAME] = "host name", [PH_CONFIG_KIND_PATH] = "absolute path",
-        [PH_CONFIG_KIND_ADDRESS] = "address",    [PH_CONFIG_KIND_NETWORK] = "network",
-        [PH_CONFIG_KIND_MODE] = "permissions",   [PH_CONFIG_KIND_SEPARATOR] = "character",
-        [PH_CONFIG_KIND_MAILBOX] = "user",       [PH_CONFIG_KIND_LINE] = "text",
-        [PH_CONFIG_KIND_FILE] = "absolute path", [PH_CONFIG_KIND_NODE] = "node",
-        [PH_CONFIG_KIND_KEYSPACE] = "keyspace",  [PH_CONFIG_KIND_PERCENT] = "percentage",
-        [PH_CONFIG_KIND_RELAY] = "host",         [PH_CONFIG_KIND_RESOLVER] = "address",
-        [PH_CONFIG_KIND_DOMAIN] = "domain", [PH_CONFIG_KIND_DOMAINS] = "domain",     [PH_CONFIG_KIND_ORIGIN] = "origin",
-        [PH_CONFIG_KIND_CONTACT] = "URI",        [PH_CONFIG_KIND_FOLDER] = "mailbox name",
+        [PH_CONFIG_KIND_HOSTNAME] = "host name",  [PH_CONFIG_KIND_PATH] = "absolute path",
+        [PH_CONFIG_KIND_ADDRESS] = "address",     [PH_CONFIG_KIND_NETWORK] = "network",
+        [PH_CONFIG_KIND_MODE] = "permissions",    [PH_CONFIG_KIND_SEPARATOR] = "character",
+        [PH_CONFIG_KIND_MAILBOX] = "user",        [PH_CONFIG_KIND_LINE] = "text",
+        [PH_CONFIG_KIND_FILE] = "absolute path",  [PH_CONFIG_KIND_NODE] = "node",
+        [PH_CONFIG_KIND_KEYSPACE] = "keyspace",   [PH_CONFIG_KIND_PERCENT] = "percentage",
+        [PH_CONFIG_KIND_RELAY] = "host",          [PH_CONFIG_KIND_RESOLVER] = "address",
+        [PH_CONFIG_KIND_DOMAIN] = "domain",       [PH_CONFIG_KIND_DOMAINS] = "domain",
+        [PH_CONFIG_KIND_ORIGIN] = "origin",       [PH_CONFIG_KIND_CONTACT] = "URI",
+        [PH_CONFIG_KIND_FOLDER] = "mailbox name",
     };
     switch (key->type) {
     case PH_CONFIG_TYPE_NUMBER:

@@ -3,9 +3,9 @@
 
 #include <sys/un.h>
 
+#include "auth/address.h"
 #include "dns/endpoint.h"
 #include "mailbox/tree/defaults.h"
-#include "auth/address.h"
 #include "outbound/route/domain.h"
 
 static bool is_hostname(struct ph_bytes text)

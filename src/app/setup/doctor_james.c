@@ -12,6 +12,7 @@ static ph_doctor_james_check *const checks[] = {
     ph_doctor_james_pop3,
     ph_doctor_james_deployment,
     ph_doctor_james_features,
+    ph_doctor_james_users,
 };
 
 bool ph_doctor_james_read(struct ph_doctor_james *james, const struct ph_app_select *select,

@@ -121,7 +121,8 @@ static enum ph_step set_subscription(struct ph_conn *conn, struct ph_imap_sessio
     name = name_in_list(session, name);
     int result = ph_subscription_set(mailboxes_of(conn), &access, access.user, name, is_subscribed, &err);
     /* Earlier releases stored a name in one of James's namespaces as it was given. */
-    if (result == PH_OK && !is_subscribed && ph_bytes_starts(given, PH_BYTES("#")) && !ph_bytes_eq(given, name)) {
+    if (result == PH_OK && !is_subscribed && ph_bytes_starts(given, PH_BYTES("#")) &&
+        !ph_bytes_eq(given, name)) {
         result = ph_subscription_set(mailboxes_of(conn), &access, access.user, given, false, &err);
     }
     if (result == PH_OK) {

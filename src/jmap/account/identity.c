@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "auth/user_name.h"
 #include "delivery/sender.h"
 #include "jmap/methods.h"
 #include "mailbox/tree/metadata.h"
@@ -27,6 +28,15 @@ static const struct {
     {"textSignature", TEXT}, {"htmlSignature", TEXT},
 };
 enum { CHANGEABLE_COUNT = sizeof changeable / sizeof changeable[0] };
+
+static json_t *own_address(const struct ph_jmap_request *request)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    json_t *address = ph_jmap_text(ph_user_address(request->jmap->accounts, request->access.user, &arena));
+    ph_arena_fini(&arena);
+    return address;
+}
 
 static json_t *fresh(const char *id, json_t *email)
 {
@@ -93,7 +103,7 @@ static json_t *take_entry(const struct ph_jmap_call *call, const struct ph_metad
         return NULL;
     }
     bool is_own = strcmp(id, OWN) == 0;
-    json_t *identity = fresh(id, is_own ? ph_jmap_text(call->request->access.user) : json_string(""));
+    json_t *identity = fresh(id, is_own ? own_address(call->request) : json_string(""));
     const char *wrong = put_given(identity, given, !is_own);
     json_decref(given);
     if (wrong != NULL || json_string_length(json_object_get(identity, "email")) == 0) {
@@ -115,7 +125,7 @@ static int read_all(struct ph_jmap_call *call, json_t **out_all)
     if (result != PH_OK) {
         return result;
     }
-    json_t *all = json_pack("[o]", fresh(OWN, ph_jmap_text(call->request->access.user)));
+    json_t *all = json_pack("[o]", fresh(OWN, own_address(call->request)));
     for (size_t i = 0; i < count; i++) {
         json_t *identity = take_entry(call, &entries[i]);
         if (identity != NULL && strcmp(json_string_value(json_object_get(identity, "id")), OWN) == 0) {

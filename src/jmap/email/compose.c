@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "auth/user_name.h"
 #include "base/utf8.h"
 #include "delivery/newline.h"
 #include "jmap/blob/blobs.h"
@@ -365,10 +366,13 @@ static int put_header(struct composing *composing, const json_t *root)
     }
     if (is_missing(seen, root, "message-id")) {
         struct ph_uuid id = ph_uuid_gen_next(composing->supply->ids);
-        struct ph_bytes user = composing->call->request->access.user;
+        const struct ph_jmap_request *request = composing->call->request;
+        struct ph_bytes user =
+            ph_user_address(request->jmap->accounts, request->access.user, &composing->call->arena);
         char text[PH_UUID_TEXT_LEN + 1];
         ph_jmap_uuid(&id, text);
         struct ph_bytes domain = ph_bytes_from(user, ph_bytes_find(user, '@'));
+        domain = domain.len > 0 ? domain : PH_BYTES("@localhost");
         ph_buf_printf(&out, "Message-ID: <%s%.*s>\r\n", text, (int)domain.len, (const char *)domain.ptr);
     }
     ph_buf_str(&out, is_missing(seen, root, "mime-version") ? "MIME-Version: 1.0\r\n" : "");

@@ -66,7 +66,9 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
         return result == PH_OK ? ph_store_mailbox_list_take(rows, reading->user, take_mailbox, reading, err)
                                : result;
     }
-    case SUBSCRIPTIONS: return ph_subscription_take(reading->mailboxes, rows, reading->user, reader->subscription, reader->ctx, err);
+    case SUBSCRIPTIONS:
+        return ph_subscription_take(reading->mailboxes, rows, reading->user, reader->subscription,
+                                    reader->ctx, err);
     default: return ph_shares_take(reading->shares, rows, index - READS, err);
     }
 }

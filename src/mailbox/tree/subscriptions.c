@@ -87,6 +87,7 @@ int ph_subscription_list(struct ph_mailboxes *mailboxes, const struct ph_access 
 {
     struct reader reader = {has_james_rows(mailboxes), user, each, ctx};
     int result = ph_rights_check_owner(access, user, err);
-    return result == PH_OK ? ph_store_subscription_list(ph_mailboxes_db(mailboxes), user, take_row, &reader, err)
-                           : result;
+    return result == PH_OK
+               ? ph_store_subscription_list(ph_mailboxes_db(mailboxes), user, take_row, &reader, err)
+               : result;
 }
