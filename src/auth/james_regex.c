@@ -51,7 +51,7 @@ static size_t translate_escape(struct ph_bytes rest, bool is_in_class, struct ph
 /* Reports whether TEXT ends with a class such as \w. Java takes a "-" after it as a literal, and PCRE2 refuses it. */
 static bool ends_with_class(struct ph_bytes text)
 {
-    if (text.len < 2) {
+    if (text.ptr == NULL || text.len < 2) {
         return false;
     }
     const struct ph_bytes end = ph_bytes_from(text, text.len - 2);

@@ -3,8 +3,10 @@
 
 import contextlib
 import imaplib
+import json
 import re
 import smtplib
+import time
 import urllib.parse
 import uuid
 
@@ -15,6 +17,7 @@ from shared_keyspace import PASSWORD, beside
 from support.process import until
 from support.smtp_sink import Sink
 
+CACHE_SECONDS = 30
 USERS = ("ann", "bob", "cat")
 
 
@@ -173,6 +176,7 @@ def test_mappings_of_posthouse_have_the_same_result_on_both(site, james, sender,
                                  ("@{e}", "@{d}", "alias"), ("@{d}", "cat@{d}", "alias")]:  # fmt: skip
         sender.alias_add(site(source), site(target), kind)
     sender.user_add(site("dan@{d}"), PASSWORD)
+    james.admin("PUT", site("/users/dan@{d}?force"), {"password": PASSWORD})  # James's own hash is quicker to verify
     site.users.append("dan")
     assert james.admin("GET", site("/address/aliases/ann@{d}")) == [{"source": site("info@{d}")}]
     assert james.admin("GET", site("/domains/{d}/aliases")) == [{"source": site("{e}")}]
@@ -201,6 +205,19 @@ def test_a_regex_that_cannot_be_evaluated_defers_mail(site, posthouse):
     site.map("regex", "ann@{d}", "[a-z&&[^x]]+@.*:bob@{d}")
     site.map("regex", "*@{e}", r"(a|aa)+(a|aa)+\d@.*:bob@{d}")
     assert [site.send(posthouse, address)[1][0] for address in ("ann@{d}", "a" * 60 + "@{e}", "aa1@{e}")] == [451, 451, 250]
+
+
+def test_a_warm_delivery_reads_no_mappings(site, posthouse):
+    def reads():
+        return json.loads(posthouse.cli("--json", "status").stdout)["statements"]["MAPPING_GET"]["count"]
+
+    for number in range(5):  # more than the 4 KiB that the cache holds for one address
+        site.map("stored", "*@{d}", f"regex:{'x' * 1000}{number}:bob@{{d}}")
+    started = time.monotonic()
+    assert site.send(posthouse, "ann@{d}")[1][0] == 250
+    before = reads()
+    assert [site.send(posthouse, "ann@{d}")[1][0] for _ in range(5)] == [250] * 5
+    assert reads() - before <= 2 * ((time.monotonic() - started) // CACHE_SECONDS)
 
 
 def test_doctor_names_the_mappings_that_differ(site, posthouse):
