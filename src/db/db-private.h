@@ -62,6 +62,7 @@ struct ph_db {
     const struct ph_clock *clock;
     struct ph_reserve *reserve; /* reserve.h; NULL: none */
     bool lacks_sending_tables;  /* sending.h */
+    unsigned james_tables;      /* james_tables.h */
     bool has_slash_separator;   /* separator.h */
     atomic_uint_fast64_t rounds;
     atomic_uint all_lists_written; /* lists.h */

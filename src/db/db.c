@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "db/db-private.h"
+#include "db/james_tables.h"
 #include "db/sending.h"
 #include "db/separator.h"
 #include "net/pool.h"
@@ -45,6 +46,11 @@ char ph_db_separator(const struct ph_db *db)
 const struct ph_db_traits *ph_db_traits(const struct ph_db *db)
 {
     return &db->engine->traits;
+}
+
+bool ph_db_has_james_tables(const struct ph_db *db, unsigned groups)
+{
+    return (db->james_tables & groups) != 0;
 }
 
 bool ph_db_has_sending_tables(const struct ph_db *db)

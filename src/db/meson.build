@@ -4,6 +4,7 @@ sources = files(
   'cassandra/cell.c',
   'cassandra/cql.c',
   'cassandra/disk.c',
+  'cassandra/james_tables.c',
   'cassandra/keyspace.c',
   'cassandra/open.c',
   'cassandra/prepared.c',

@@ -49,7 +49,7 @@ void ph_cassandra_prepared_init(struct ph_cassandra_prepared *prepared, struct p
                                 const struct ph_cassandra_keyspace *keyspace);
 void ph_cassandra_prepared_fini(struct ph_cassandra_prepared *prepared);
 int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, bool has_sending_tables,
-                             struct ph_error *err) PH_MUST_USE;
+                             unsigned james_tables, struct ph_error *err) PH_MUST_USE;
 /* Sees to it that all texts of STMT are prepared; blocks the first time. PH_EINVALID: it has none here. */
 int ph_cassandra_prepare(struct ph_cassandra_prepared *prepared, enum ph_stmt stmt,
                          struct ph_error *err) PH_MUST_USE;

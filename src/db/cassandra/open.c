@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/cassandra/james_tables.h"
 #include "db/cassandra/removals.h"
 #include "db/cassandra/schema.h"
 
@@ -193,10 +194,15 @@ int ph_cassandra_open(const struct ph_cassandra_options *options, struct ph_db *
     pthread_mutex_init(&engine->lock, NULL);
     pthread_cond_init(&engine->is_idle, NULL);
     int result = options->leaves_schema ? PH_OK : verify(options, engine, err);
+    if (result == PH_OK && engine->keyspace.is_shared) {
+        result =
+            ph_cassandra_james_tables_read(session, engine->keyspace.name, &engine->db.james_tables, err);
+    }
     engine->db.engine = functions_of(&engine->keyspace);
     ph_cassandra_prepared_init(&engine->prepared, session, &engine->keyspace);
     if (result == PH_OK && !options->prepares_when_used) {
-        result = ph_cassandra_prepare_all(&engine->prepared, !engine->db.lacks_sending_tables, err);
+        result = ph_cassandra_prepare_all(&engine->prepared, !engine->db.lacks_sending_tables,
+                                          engine->db.james_tables, err);
     }
     if (result == PH_OK) {
         result = ph_cassandra_removals_new(engine, &engine->removals, err);

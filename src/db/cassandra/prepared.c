@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "db/cassandra/engine.h"
+#include "db/cassandra/james_tables.h"
 #include "db/cassandra/schema.h"
 #include "net/pool.h"
 
@@ -184,13 +185,20 @@ static bool is_for_sending(const struct ph_cassandra_texts *texts)
     return false;
 }
 
+static bool lacks_james_table(const struct ph_cassandra_texts *texts, unsigned james_tables)
+{
+    const char *text = ph_cql_info((enum ph_cql_id)texts->ids[0])->text;
+    return (ph_cassandra_james_tables_of(text) & ~james_tables) != 0;
+}
+
 int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, bool has_sending_tables,
-                             struct ph_error *err)
+                             unsigned james_tables, struct ph_error *err)
 {
     int result = PH_OK;
     for (unsigned stmt = 0; stmt < PH_STMT_COUNT && result == PH_OK; stmt++) {
         const struct ph_cassandra_texts *texts = &prepared->texts[stmt];
-        if (texts->count > 0 && (has_sending_tables || !is_for_sending(texts))) {
+        if (texts->count > 0 && (has_sending_tables || !is_for_sending(texts)) &&
+            !lacks_james_table(texts, james_tables)) {
             result = ph_cassandra_prepare(prepared, (enum ph_stmt)stmt, err);
         }
     }

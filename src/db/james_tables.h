@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Tables that only some versions of Apache James create. Posthouse never creates them. It uses those that exist when it
+ * opens a shared keyspace, and their statements must not be run otherwise.
+ */
+#ifndef PH_DB_JAMES_TABLES_H
+#define PH_DB_JAMES_TABLES_H
+
+#include "db/db.h"
+
+enum ph_james_tables {
+    PH_JAMES_LIMITS_3_8 = 1, /* maxQuota, domainMaxQuota and defaultMaxQuota2 */
+    PH_JAMES_USAGE_3_8 = 2,  /* currentQuota */
+    PH_JAMES_USAGE_3_9 = 4,  /* quotaCurrentValue */
+    PH_JAMES_VACATION = 8,   /* vacation and vacation_notification_registry */
+};
+
+/* Returns whether any of GROUPS is complete. Always false unless the keyspace is shared with James. */
+bool ph_db_has_james_tables(const struct ph_db *db, unsigned groups);
+
+#endif
