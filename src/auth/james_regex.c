@@ -54,10 +54,10 @@ static bool ends_with_class(struct ph_bytes text)
     if (text.ptr == NULL || text.len < 2) {
         return false;
     }
-    const struct ph_bytes end = ph_bytes_from(text, text.len - 2);
-    const char letter = ph_ascii_lower((char)end.ptr[1]);
-    return ph_bytes_eq(end, PH_BYTES(":]")) ||
-           (end.ptr[0] == '\\' && (letter == 'w' || letter == 'd' || letter == 's'));
+    const uint8_t *end = text.ptr + text.len - 2;
+    const char letter = ph_ascii_lower((char)end[1]);
+    return (end[0] == ':' && end[1] == ']') ||
+           (end[0] == '\\' && (letter == 'w' || letter == 'd' || letter == 's'));
 }
 
 /* Writes a Java pattern in PCRE2's syntax. Returns false for a nested class or an intersection, which PCRE2 would misread. */
