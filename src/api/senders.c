@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The addresses that a user may send from. Catch-alls, subaddresses and alias domains are allowed too, but not listed. */
 #include "api/api-private.h"
+#include "auth/user_name.h"
 #include "delivery/sender.h"
 
 /* CTX is a JSON object with a list of alias addresses for each target. */
@@ -49,7 +50,8 @@ static int add_allowed(struct ph_api_call *call, struct ph_bytes user, const jso
 int ph_api_user_from_addresses(struct ph_api_call *call)
 {
     struct ph_bytes user = {0};
-    int result = ph_address_canonical(ph_api_path_value(call, "user"), &call->arena, &user, call->err);
+    int result = ph_user_canonical(call->api->admin->accounts, ph_api_path_value(call, "user"), &call->arena,
+                                   &user, call->err);
     result = result == PH_OK ? ph_user_check(call->api->admin->accounts, user, call->err) : result;
     if (result != PH_OK) {
         return result;

@@ -23,6 +23,7 @@ ABSENT = "absent"
 # Ids, times, host names and prose: only the JSON type is compared.
 VARIABLE = {"taskId", "mailboxId", "timestamp", "submittedFrom", "executedOn", "message"}
 TASK_DATES = {"submitDate", "startedDate", "completedDate"}  # only the format after the seconds is compared
+WORKING = ("healthy", "degraded")  # James is degraded once another test has left mail in its error repository
 # These also list the data of other tests, and of the other server.
 SHARED_LISTS = {"/domains", "/users", "/address/aliases", "/address/forwards", "/address/groups", "/mappings", "/domainMappings", "/tasks"}
 
@@ -97,6 +98,9 @@ def compare(theirs, ours, path=""):
         forms = [re.sub(r"\d", "0", date)[len("0000-00-00T00:00:00") :].replace("-", "+") for date in (theirs, ours)]
         if forms[0] != forms[1]:
             yield path, *forms
+    elif name == "status" and theirs in WORKING:
+        if ours not in WORKING:
+            yield path, theirs, ours
     elif name == "details":  # James has null here unless an exception caused the error
         if not isinstance(ours, str):
             yield path, theirs, ours
