@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Subscriptions, passwords, login names and mailbox names are the same through James and through Posthouse."""
 
+import base64
+import hashlib
 import imaplib
 import poplib
 import smtplib
@@ -179,6 +181,32 @@ def test_doctor_names_users_who_cannot_log_in(james, posthouse, session):
         assert any(name in what and cause in what for what in found), found
 
 
+def test_a_user_row_without_a_domain(james, posthouse, session):
+    """The row is as James without virtual hosting writes it. The long test below runs such a James."""
+    bob, ann = (f"{name}-{uuid.uuid4().hex[:8]}" for name in ["bob", "ann"])
+    hashed = base64.encodebytes(hashlib.sha256(PASSWORD.encode()).digest()).decode().strip() + "\r\n"
+    try:
+        for name in [bob, ann]:
+            session.execute(f"INSERT INTO {james.keyspace}.user (name, realname, algorithm, passwd) VALUES (%s, %s, 'SHA-256/plain', %s)",
+                            [name, name, hashed])  # fmt: skip
+        Account(posthouse, f"{bob}+tag@{DOMAIN}", PASSWORD).deliver(MESSAGE)
+        with smtplib.SMTP(*posthouse.address("submission"), local_hostname="client.example", timeout=120) as smtp:
+            smtp.login(ann, PASSWORD)
+            with pytest.raises((smtplib.SMTPSenderRefused, smtplib.SMTPRecipientsRefused)):
+                smtp.sendmail(f"{bob}@{DOMAIN}", [f"{ann}@{DOMAIN}"], MESSAGE)
+            smtp.sendmail(f"{ann}@{DOMAIN}", [f"{bob}@{DOMAIN}"], MESSAGE.replace(b"ann@example.net", f"{ann}@{DOMAIN}".encode()))
+        posthouse.user_passwd(bob, "another-password")
+        for server in [posthouse, james]:
+            with login(server, bob, "another-password") as client:
+                assert client.select("INBOX") == ("OK", [b"2"])
+        assert posthouse.cli("user", "add", f"{bob}@{DOMAIN}", "--password-stdin", stdin=PASSWORD.encode(), check=False).returncode != 0
+        posthouse.cli("user", "remove", bob, "--yes")
+        assert not accepts(posthouse, bob, "another-password")
+    finally:
+        for name in [bob, ann]:
+            session.execute(f"DELETE FROM {james.keyspace}.user WHERE name = %s", [name])
+
+
 @pytest.mark.long
 def test_james_without_virtual_hosting(node, tmp_path):
     with James(tmp_path, node, "no_virtual_hosting_" + uuid.uuid4().hex[:6], virtual_hosting=False) as james, beside(james) as posthouse:
@@ -188,7 +216,6 @@ def test_james_without_virtual_hosting(node, tmp_path):
         Account(posthouse, f"bob@{DOMAIN}", PASSWORD).deliver(MESSAGE)
         with smtplib.SMTP(*posthouse.address("submission"), local_hostname="client.example", timeout=120) as smtp:
             smtp.login("ann", PASSWORD)
-            assert smtp.mail(f"bob@{DOMAIN}")[0] >= 500
             smtp.sendmail(f"ann@{DOMAIN}", [f"bob@{DOMAIN}"], MESSAGE.replace(b"example.net", DOMAIN.encode()))
         posthouse.user_passwd("bob", "another-password")
         for server in [posthouse, james]:
