@@ -41,6 +41,7 @@ void ph_doctor_james_count(struct ph_doctor_james_tally *tally, const char *name
 
 typedef void ph_doctor_james_check(struct ph_doctor_james *james);
 ph_doctor_james_check ph_doctor_james_settings; /* doctor_james.c */
+ph_doctor_james_check ph_doctor_james_blobs;
 ph_doctor_james_check ph_doctor_james_mappings;
 ph_doctor_james_check ph_doctor_james_pop3;
 ph_doctor_james_check ph_doctor_james_deployment; /* doctor_james_deployment.c */

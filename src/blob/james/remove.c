@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "blob/james/sharing-private.h"
+#include "db/james_tables.h"
 
 struct attachment {
     struct ph_uuid key;
@@ -120,9 +121,9 @@ int ph_james_remove(struct ph_blob_store *store, struct ph_plan *plan, const str
 {
     struct removal removal = {.store = store, .plan = plan, .messages = messages};
     int result = read_each(&removal, PH_STMT_CONTENT_JAMES_GET, count, err);
-    if (result == PH_OK) {
+    if (result == PH_OK && removal.attachment_count > 0 &&
+        ph_db_has_james_tables(store->james->db, PH_JAMES_ATTACHMENTS)) {
         result = read_each(&removal, PH_STMT_CONTENT_ATTACHMENT_GET, removal.attachment_count, err);
-        result = result == PH_EINVALID ? PH_OK : result; /* the keyspace has no such table */
     }
     free(removal.attachments);
     return result;

@@ -16,6 +16,7 @@ static const struct {
     {"quotacurrentvalue", PH_JAMES_USAGE_3_9},
     {"vacation", PH_JAMES_VACATION},
     {"vacation_notification_registry", PH_JAMES_VACATION},
+    {"attachmentv2", PH_JAMES_ATTACHMENTS},
 };
 enum { TABLE_COUNT = sizeof tables / sizeof tables[0] };
 

@@ -187,8 +187,11 @@ static bool is_for_sending(const struct ph_cassandra_texts *texts)
 
 static bool lacks_james_table(const struct ph_cassandra_texts *texts, unsigned james_tables)
 {
-    const char *text = ph_cql_info((enum ph_cql_id)texts->ids[0])->text;
-    return (ph_cassandra_james_tables_of(text) & ~james_tables) != 0;
+    unsigned needed = 0;
+    for (unsigned i = 0; i < texts->count; i++) {
+        needed |= ph_cassandra_james_tables_of(ph_cql_info((enum ph_cql_id)texts->ids[i])->text);
+    }
+    return (needed & ~james_tables) != 0;
 }
 
 int ph_cassandra_prepare_all(struct ph_cassandra_prepared *prepared, bool has_sending_tables,
