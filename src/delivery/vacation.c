@@ -188,7 +188,7 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
     }
     if (result == PH_OK) {
         reader = ph_arena_bytes(&answer->arena, reader);
-        result = ph_vacation_is_due(options->mailboxes, answer->user, reader, &is_due, err);
+        result = ph_vacation_is_due(options->mailboxes, answer->user, reader, answer->sender, &is_due, err);
     }
     if (result != PH_OK || !is_due) {
         ph_delivery_free(&delivery);
@@ -202,7 +202,8 @@ static int send_answer(struct ph_vacation_answer *answer, const struct ph_vacati
                                  : ph_letter_send(&delivery, ph_buf_view(&text), err);
     ph_delivery_free(&delivery);
     ph_buf_fini(&text);
-    return result == PH_OK ? ph_vacation_note(options->mailboxes, answer->user, reader, err) : result;
+    return result == PH_OK ? ph_vacation_note(options->mailboxes, answer->user, reader, answer->sender, err)
+                           : result;
 }
 
 static void log_answer(const struct ph_vacation_answer *answer, int result, const struct ph_error *err)
@@ -237,7 +238,7 @@ static void write_answer(struct ph_job *job)
     }
     int result = ph_vacation_get(answer->deliveries->options.mailboxes, &access, answer->user, &answer->arena,
                                  &vacation, &err);
-    if (result != PH_OK || vacation.is_enabled) {
+    if (result != PH_OK || ph_vacation_is_active(answer->deliveries->options.mailboxes, &vacation)) {
         result = result == PH_OK ? send_answer(answer, &vacation, &err) : result;
         log_answer(answer, result, &err);
     }

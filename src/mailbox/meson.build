@@ -106,6 +106,8 @@ sources = files(
   'tree/uid_validity.c',
   'tree/uses.c',
   'user/devices.c',
+  'user/james_usage.c',
+  'user/james_vacation.c',
   'user/quota.c',
   'user/quota_account.c',
   'user/vacation.c',

@@ -5,6 +5,8 @@ sources = files(
   'account/created.c',
   'account/dkim_key.c',
   'account/domain.c',
+  'account/james_limit.c',
+  'account/james_usage.c',
   'account/mapping.c',
   'account/quota_limit.c',
   'account/secret.c',

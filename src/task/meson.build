@@ -24,6 +24,7 @@ sources = files(
   'repair/fix_pop3_look.c',
   'repair/long_gone.c',
   'repair/orphans.c',
+  'repair/james_quotas.c',
   'repair/recompute_counters.c',
   'repair/repair.c',
 )

@@ -5,6 +5,7 @@
  * several servers let mail in at once.
  */
 #include "admin/operations/operations-private.h"
+#include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "task/long_walk.h"
 
@@ -48,11 +49,24 @@ static int count_user(struct ph_bytes user, void *ctx)
     return PH_OK;
 }
 
+/* Corrects the counters in which Apache James keeps USER's usage, if the keyspace has them. */
+static int correct_james(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_mailboxes *mailboxes = op->admin->mailboxes;
+    struct ph_james_usage_drift drift;
+    if (!ph_james_usage_is_kept(mailboxes)) {
+        return PH_OK;
+    }
+    int result = ph_james_usage_compare(mailboxes, user, &drift, op->err);
+    return result == PH_OK ? ph_james_usage_correct(mailboxes, user, &drift, op->err) : result;
+}
+
 static int read_user(struct ph_bytes user, void *ctx)
 {
     struct recomputing *r = ctx;
     struct ph_quota quota;
     int result = ph_quota_get(r->op->admin->mailboxes, &administrator, user, &quota, r->op->err);
+    result = result == PH_OK ? correct_james(r->op, user) : result;
     if (result != PH_OK) {
         return result;
     }

@@ -579,8 +579,8 @@ const struct ph_cli_command ph_cli_commands[] = {
         .output = PH_CLI_OUTPUT_LIST,
         .columns = "user messages messages_max octets octets_max percent",
         .summary = "Recalculate usage for a user, a domain or all users, and list accounts over quota.",
-        .text = "Usage is always counted from the stored messages, so there is nothing to repair. The "
-                "command only finds accounts over quota.",
+        .text = "Usage is always counted from the stored messages. In a keyspace shared with James, the "
+                "command also corrects James's usage counters.",
     },
     {
         .name = "denormalize-metadata",

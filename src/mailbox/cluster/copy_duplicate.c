@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/news.h"
+#include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 
 enum { GROUP_MAX = 16, GROUP_BYTES_MAX = 1 << 20, READ_BYTES = 64 << 10 };
@@ -85,6 +86,8 @@ static int build_plan(struct ph_transfer *transfer, size_t index, const struct p
         result = put_content(mailboxes, &spool, &row, plan, err);
     }
     if (result == PH_OK) {
+        ph_james_usage_add(mailboxes, transfer->to->user, &(struct ph_usage){1, row.full_content_octets},
+                           plan);
         transfer->copy_ids[index] = row.message_id;
         result = ph_append_duplicate(mailboxes, &row, &kept, &transfer->to->id, &transfer->numbers[index],
                                      plan, err);

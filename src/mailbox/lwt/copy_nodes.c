@@ -13,6 +13,7 @@
 #include "mailbox/listener.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/name.h"
+#include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "net/pool.h"
 #include "store/message/id.h"
@@ -40,6 +41,7 @@ struct spare {
     struct ph_news_item item;
     const struct ph_uuid *other;
     uint64_t other_uid;
+    uint64_t size;
 };
 
 static int read_targets(struct transferring *t, struct ph_message_state *states, struct ph_error *err)
@@ -110,6 +112,7 @@ static int build_copy(struct transferring *t, struct adding *adding, size_t inde
     ph_arena_init(&adding->arenas[adding->count], 4096);
     ph_plan_init(plan, &adding->arenas[adding->count]);
     adding->indexes[adding->count++] = index;
+    ph_james_usage_add(mailboxes, transfer->to->user, &usage, plan);
     result =
         is_within ? PH_OK : ph_quota_take(mailboxes, transfer->to->user, &usage, PH_QUOTA_KEEP, plan, err);
     return result == PH_OK ? ph_append_copy(mailboxes, &source->row, NULL, &kept, &transfer->to->id,
@@ -242,6 +245,7 @@ static int remove_listings(struct ph_mailboxes *mailboxes, const struct ph_mailb
     if (count == 0) {
         return PH_OK;
     }
+    struct ph_usage removed = {.messages = count};
     struct ph_arena arena;
     struct ph_plan plan;
     const struct ph_value *modseq;
@@ -250,6 +254,7 @@ static int remove_listings(struct ph_mailboxes *mailboxes, const struct ph_mailb
     struct ph_news_item *gone = ph_arena_alloc(&arena, count * sizeof *gone);
     for (size_t i = 0; i < count; i++) {
         gone[i] = spares[i].item;
+        removed.octets += spares[i].size;
         ph_store_message_id_remove(&plan, &mailbox->id, gone[i].uid, &gone[i].id);
         if (leaves) {
             /* Whether it came late, its row would have said. */
@@ -257,6 +262,7 @@ static int remove_listings(struct ph_mailboxes *mailboxes, const struct ph_mailb
         }
     }
     ph_quota_free_up(mailboxes, mailbox->user, &plan);
+    ph_james_usage_remove(mailboxes, mailbox->user, &removed, &plan);
     int result = ph_expunge_log_add(mailboxes, &mailbox->id, gone, count, true, &plan, &modseq, err);
     if (result == PH_OK) {
         ph_news_expunged(mailboxes, &plan, &mailbox->id, gone, count, modseq);
@@ -302,7 +308,8 @@ static int remove_unusable(struct transferring *t, const struct ph_message_state
             spares[count++] = (struct spare){.index = i,
                                              .item = {.id = transfer->ids[i], .uid = targets[i].row.uid},
                                              .other = &transfer->from->id,
-                                             .other_uid = sources[i].row.uid};
+                                             .other_uid = sources[i].row.uid,
+                                             .size = targets[i].row.full_content_octets};
         }
     }
     if (result == PH_OK) {
@@ -318,6 +325,7 @@ static int remove_unusable(struct transferring *t, const struct ph_message_state
 
 struct doubles {
     struct ph_transfer *transfer;
+    const struct crossing *all;
     uint64_t *lowest; /* of each id; 0: none yet */
     struct spare *spares;
     size_t count;
@@ -335,10 +343,12 @@ static void note_uid(size_t index, uint64_t uid, void *ctx)
         size_t capacity = doubles->count == 0 ? 1 : doubles->count * 2;
         doubles->spares = ph_realloc(doubles->spares, capacity * sizeof doubles->spares[0]);
     }
-    doubles->spares[doubles->count++] = (struct spare){.index = index,
-                                                       .item = {.id = transfer->ids[index], .uid = uid},
-                                                       .other = &transfer->to->id,
-                                                       .other_uid = doubles->lowest[index]};
+    doubles->spares[doubles->count++] =
+        (struct spare){.index = index,
+                       .item = {.id = transfer->ids[index], .uid = uid},
+                       .other = &transfer->to->id,
+                       .other_uid = doubles->lowest[index],
+                       .size = doubles->all[index].source.row.full_content_octets};
 }
 
 /* Both find that it is not there, and each looks again when he has written: the later sees both rows, and both would keep the lowest. */
@@ -346,8 +356,8 @@ static int remove_doubles(struct transferring *t, struct ph_error *err)
 {
     struct ph_transfer *transfer = t->transfer;
     struct ph_mailboxes *mailboxes = transfer->mailboxes;
-    struct doubles doubles = {.transfer = transfer,
-                              .lowest = ph_zalloc(transfer->count * sizeof *doubles.lowest)};
+    struct doubles doubles = {
+        .transfer = transfer, .all = t->all, .lowest = ph_zalloc(transfer->count * sizeof *doubles.lowest)};
     int result = ph_store_imap_uids_get(mailboxes->db, &transfer->to->id, transfer->ids, transfer->count,
                                         note_uid, &doubles, err);
     if (result == PH_OK && doubles.count > 0) {
@@ -380,7 +390,8 @@ static int remove_sources(struct transferring *t, struct ph_error *err)
             spares[count++] = (struct spare){.index = i,
                                              .item = {.id = row->message_id, .uid = row->uid},
                                              .other = &transfer->to->id,
-                                             .other_uid = transfer->numbers[i].uid};
+                                             .other_uid = transfer->numbers[i].uid,
+                                             .size = row->full_content_octets};
         }
     }
     int result = remove_rows(transfer->mailboxes, &transfer->from->id, spares, &count, err);

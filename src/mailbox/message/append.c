@@ -11,6 +11,7 @@
 #include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/tree/uid_validity.h"
+#include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "mailbox/view/views.h"
 #include "mime/preview.h"
@@ -267,6 +268,7 @@ int ph_mailbox_append(struct ph_mailboxes *mailboxes, const struct ph_access *ac
         .ids = {&message->message_id, 0, 1},
     };
     ph_history_tell(mailboxes, access, &stored, plan);
+    ph_james_usage_add(mailboxes, user, &usage, plan);
     return message->origin == NULL || is_owner ? add_rows(mailboxes, message, &mailbox.id, plan, err)
                                                : add_allowed(mailboxes, access, message, &mailbox, plan, err);
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "mailbox/history.h"
 #include "mailbox/message/copy-private.h"
+#include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "store/message/state.h"
 
@@ -170,6 +171,7 @@ static int transfer(struct ph_copying *c, bool is_move, struct ph_error *err)
         result = take_room(c, is_move, &plan, err);
     }
     if (result == PH_OK) {
+        ph_james_usage_add(c->mailboxes, c->to->user, &c->added, &plan);
         result = c->steps->secure_copies(c, is_move, &plan, err);
     }
     if (result == PH_OK && is_move && c->done_count > 0) {

@@ -9,6 +9,7 @@
 #include "mailbox/message/expunge-private.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/message/vault.h"
+#include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "store/cluster/catch_up.h"
 #include "store/cluster/pop3_floor.h"
@@ -32,7 +33,8 @@ struct expunging {
     bool has_late;
     bool is_exact; /* that row alone, not all that the message has in the mailbox */
     size_t found;
-    struct ph_news_item *gone;  /* as many as found */
+    struct ph_news_item *gone; /* as many as found */
+    struct ph_usage removed;
     struct ph_uuid *from_james; /* messages whose content is yet to be removed; NULL while there are none */
     size_t from_james_count;
     size_t count_max;
@@ -72,7 +74,6 @@ static bool goes_by_uid(const struct expunging *expunging, const struct ph_messa
 static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *row, void *ctx,
                        struct ph_error *err)
 {
-    (void)err;
     struct expunging *expunging = ctx;
     struct ph_plan *plan = expunging->plan;
     struct ph_mailboxes *mailboxes = expunging->mailboxes;
@@ -102,7 +103,7 @@ static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *ro
     remove_content(expunging, id, row);
     expunging->gone[expunging->found++] =
         (struct ph_news_item){.id = *id, .uid = row->has_uid ? row->uid : 0};
-    return PH_OK;
+    return ph_james_usage_tally(mailboxes, row, &expunging->removed, err);
 }
 
 int ph_expunge_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
@@ -122,11 +123,14 @@ int ph_expunge_with(ph_expunge_reader *read, struct ph_mailboxes *mailboxes, con
                     const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
                     size_t *out_found, struct ph_error *err)
 {
-    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0, NULL, NULL, 0, count};
+    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0, NULL, {0}, NULL, 0, count};
     const struct ph_value *modseq;
     expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
     int result = read(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
     result = result == PH_OK ? remove_james_content(&expunging, err) : result;
+    if (result == PH_OK) {
+        result = ph_james_usage_remove_from(mailboxes, mailbox, &expunging.removed, plan, err);
+    }
     if (out_found != NULL) {
         *out_found = expunging.found;
     }
@@ -148,7 +152,7 @@ int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
                       const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
                       size_t *out_found, const struct ph_value **out_modseq, struct ph_error *err)
 {
-    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL, NULL, 0, count};
+    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL, {0}, NULL, 0, count};
     *out_modseq = NULL;
     struct ph_uuid *ids = ph_arena_alloc(plan->arena, count * sizeof *ids);
     uint64_t *uids = ph_arena_alloc(plan->arena, count * sizeof *uids);
@@ -166,6 +170,9 @@ int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
         }
     }
     result = result == PH_OK ? remove_james_content(&expunging, err) : result;
+    if (result == PH_OK) {
+        result = ph_james_usage_remove_from(mailboxes, mailbox, &expunging.removed, plan, err);
+    }
     *out_found = expunging.found;
     return result == PH_OK ? ph_expunge_announce(mailboxes, mailbox, expunging.gone, expunging.found, true,
                                                  plan, out_modseq, err)

@@ -10,11 +10,12 @@
 #include "mailbox/hidden.h"
 #include "mailbox/user/quotas.h"
 #include "net/pool.h"
+#include "store/account/james_limit.h"
 
 /* Plans under way make a sum uncertain until they are done, which takes as long as a disk's sync. */
 enum { TRIES_MAX = 6, PAUSE_US = 1000 };
 /* How long other nodes may take to see that there is a first limit. */
-enum { LOOK_MS = 300 * 1000 };
+enum { LOOK_MS = 300 * 1000, JAMES_LOOK_MS = 5 * 1000 };
 
 /* ---- Numbers ---- */
 
@@ -93,12 +94,12 @@ bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
     if (quotas->options.messages_max != 0 || quotas->options.octets_max != 0) {
         return true;
     }
+    const uint64_t look_ms = ph_store_james_limits_apply(mailboxes->db) ? JAMES_LOOK_MS : LOOK_MS;
     uint64_t now_us = ph_mono_us(mailboxes->clock);
     pthread_mutex_lock(&quotas->lock);
     bool has_rows = quotas->has_rows;
-    bool is_known =
-        has_rows || (quotas->has_looked && (mailboxes->caps.sees_all_changes ||
-                                            now_us - quotas->looked_us < (uint64_t)LOOK_MS * 1000));
+    bool is_known = has_rows || (quotas->has_looked && (mailboxes->caps.sees_all_changes ||
+                                                        now_us - quotas->looked_us < look_ms * 1000));
     pthread_mutex_unlock(&quotas->lock);
     struct ph_error ignored;
     /* Where the store does not say, whoever asks for the limits will be told. */
@@ -343,12 +344,7 @@ int ph_quota_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    if (max == NULL) {
-        ph_store_quota_limit_remove(&plan, scope, name, type);
-    } else {
-        const struct ph_quota_limit_row row = {scope, name, type, *max};
-        ph_store_quota_limit_put(&plan, &row);
-    }
+    ph_store_limit_set(mailboxes->db, &plan, scope, name, type, max);
     int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     pthread_mutex_lock(&quotas->lock);

@@ -5,6 +5,9 @@
  *     of the user        /enabled /from /to /subject /text /html
  *     of the user        who was answered -> when, in an id of its own, which goes whenever the user says something else
  *     of all together    the user -> "from to": who is away, in one read
+ *
+ * A keyspace with Apache James's vacation tables has the settings there instead. Annotations that an earlier release
+ * wrote in such a keyspace apply until James's row is newer, and are removed when Posthouse next writes the settings.
  */
 #include "mailbox/user/vacation.h"
 
@@ -13,9 +16,12 @@
 
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
+#include "mailbox/user/james_vacation.h"
 #include "store/mailbox/annotation.h"
 
 enum { AWAY_MAX = 1000000 };
+/* James's table is scanned again after this long, or after so many times the duration of the last scan. */
+enum { JAMES_LOOK_SECONDS = 5, JAMES_LOOK_FACTOR = 100 };
 static const int64_t DAY_MS = INT64_C(24) * 3600 * 1000;
 
 struct away {
@@ -26,7 +32,8 @@ struct away {
 
 struct ph_vacations {
     pthread_mutex_t lock;
-    uint64_t looked_us;    /* 0: what is known does not count any more */
+    uint64_t looked_us; /* 0: what is known does not count any more */
+    uint64_t look_took_us;
     unsigned generation;   /* of what is known: a reading that began before a change is none */
     struct ph_arena arena; /* of the list */
     struct away *list;     /* by user */
@@ -69,6 +76,11 @@ static struct ph_uuid id_of_all(void)
     return ph_uuid_from_name(PH_BYTES("#vacation"), PH_BYTES(""), PH_BYTES(""));
 }
 
+static bool uses_james(const struct ph_mailboxes *mailboxes)
+{
+    return ph_db_has_james_tables(mailboxes->db, PH_JAMES_VACATION);
+}
+
 static int64_t take_ms(struct ph_bytes text)
 {
     uint64_t value;
@@ -105,16 +117,35 @@ static int take_entry(const struct ph_annotation *entry, void *ctx)
     return 0;
 }
 
-int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
-                    struct ph_arena *arena, struct ph_vacation *out_vacation, struct ph_error *err)
+/* Reads the settings that apply, and sets *OUT_IS_ANNOTATED if they are the annotations. */
+static int read_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
+                         struct ph_vacation *out_vacation, bool *out_is_annotated, struct ph_error *err)
 {
     struct reading reading = {arena, out_vacation};
     struct ph_uuid id = id_of_user(user);
+    *out_is_annotated = true;
+    if (uses_james(mailboxes)) {
+        int64_t james_us = 0;
+        int64_t own_us = 0;
+        int result = ph_james_vacation_get(mailboxes->db, user, arena, out_vacation, &james_us, err);
+        result = result == PH_OK ? ph_james_vacation_annotations_written(mailboxes->db, &id, &own_us, err)
+                                 : result;
+        *out_is_annotated = own_us > james_us;
+        if (result != PH_OK || !*out_is_annotated) {
+            return result;
+        }
+    }
+    *out_vacation = (struct ph_vacation){0};
+    return ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_entry, &reading, err);
+}
+
+int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                    struct ph_arena *arena, struct ph_vacation *out_vacation, struct ph_error *err)
+{
+    bool is_annotated;
     *out_vacation = (struct ph_vacation){0};
     int result = ph_rights_check_owner(access, user, err);
-    return result == PH_OK
-               ? ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_entry, &reading, err)
-               : result;
+    return result == PH_OK ? read_settings(mailboxes, user, arena, out_vacation, &is_annotated, err) : result;
 }
 
 static void put(struct ph_plan *plan, const struct ph_uuid *id, const char *key, struct ph_bytes value,
@@ -171,6 +202,32 @@ static void forget_list(struct ph_vacations *vacations)
     pthread_mutex_unlock(&vacations->lock);
 }
 
+static int remove_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
+                              struct ph_error *err)
+{
+    struct ph_uuid own = id_of_user(user);
+    struct ph_uuid answered = id_of_answered(user);
+    ph_store_annotation_remove_all(plan, &own);
+    ph_store_annotation_remove_all(plan, &answered);
+    return remove_from_list(mailboxes, user, plan, err);
+}
+
+static int set_in_james(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                        const struct ph_vacation *vacation, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_james_vacation_put(&plan, user, vacation);
+    ph_james_vacation_clear_replies(&plan, user);
+    int result = remove_annotations(mailboxes, user, &plan, err);
+    result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    ph_arena_fini(&arena);
+    forget_list(mailboxes->vacations);
+    return result;
+}
+
 int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                     const struct ph_vacation *vacation, struct ph_error *err)
 {
@@ -194,6 +251,9 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     }
     if (vacation->text.len > PH_VACATION_TEXT_MAX || vacation->html.len > PH_VACATION_TEXT_MAX) {
         return ph_fail(err, PH_EINVALID, "the text is longer than %d bytes", PH_VACATION_TEXT_MAX);
+    }
+    if (uses_james(mailboxes)) {
+        return set_in_james(mailboxes, user, vacation, err);
     }
     struct ph_arena arena;
     struct ph_plan plan;
@@ -228,31 +288,78 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 int ph_vacation_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
                             struct ph_error *err)
 {
-    struct ph_uuid own = id_of_user(user);
-    struct ph_uuid answered = id_of_answered(user);
-    ph_store_annotation_remove_all(plan, &own);
-    ph_store_annotation_remove_all(plan, &answered);
-    return remove_from_list(mailboxes, user, plan, err);
+    if (uses_james(mailboxes)) {
+        ph_james_vacation_remove(plan, user);
+        ph_james_vacation_clear_replies(plan, user);
+    }
+    return remove_annotations(mailboxes, user, plan, err);
+}
+
+struct moving {
+    struct ph_plan plan;
+    struct ph_bytes user;
+    int64_t now_ms;
+};
+
+static int move_reply(const struct ph_annotation *entry, void *ctx)
+{
+    struct moving *moving = ctx;
+    const int64_t age_ms = moving->now_ms - take_ms(entry->value);
+    const int64_t seconds = (PH_VACATION_ANSWER_DAYS * DAY_MS - (age_ms < 0 ? 0 : age_ms)) / 1000;
+    if (seconds > 0) {
+        ph_james_vacation_record_reply(&moving->plan, moving->user, ph_bytes_from(entry->key, 1), seconds);
+    }
+    return 0;
+}
+
+int ph_vacation_move_to_james(struct ph_mailboxes *mailboxes, struct ph_bytes user, bool is_dry_run,
+                              bool *out_is_found, struct ph_error *err)
+{
+    *out_is_found = false;
+    if (!uses_james(mailboxes)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_vacation vacation;
+    struct moving moving = {.user = user, .now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000)};
+    const struct ph_uuid answered = id_of_answered(user);
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&moving.plan, &arena);
+    int result = read_settings(mailboxes, user, &arena, &vacation, out_is_found, err);
+    if (result == PH_OK && *out_is_found && !is_dry_run) {
+        ph_james_vacation_put(&moving.plan, user, &vacation);
+        result = ph_store_annotation_list(mailboxes->db, &answered, PH_BYTES("/"), move_reply, &moving, err);
+        result = result == PH_OK ? ph_db_apply(mailboxes->db, &moving.plan, err) : result;
+        ph_plan_init(&moving.plan, &arena); /* the annotations go only after the copy is durable */
+        result = result == PH_OK ? remove_annotations(mailboxes, user, &moving.plan, err) : result;
+        result = result == PH_OK ? ph_db_apply(mailboxes->db, &moving.plan, err) : result;
+    }
+    ph_arena_fini(&arena);
+    return result;
 }
 
 /* ---- Who is away ---- */
 
-static int take_away(const struct ph_annotation *entry, void *ctx)
+static void add_away(struct ph_bytes user, const struct ph_vacation *vacation, void *ctx)
 {
     struct ph_vacations *vacations = ctx;
     if (vacations->count == AWAY_MAX) {
-        return 0;
+        return;
     }
     if (vacations->count == vacations->capacity) {
         vacations->capacity = vacations->capacity == 0 ? 16 : vacations->capacity * 2;
         vacations->list = ph_realloc(vacations->list, vacations->capacity * sizeof *vacations->list);
     }
+    vacations->list[vacations->count++] =
+        (struct away){ph_arena_bytes(&vacations->arena, user), vacation->from_ms, vacation->to_ms};
+}
+
+static int take_away(const struct ph_annotation *entry, void *ctx)
+{
     size_t blank = ph_bytes_find(entry->value, ' ');
-    vacations->list[vacations->count++] = (struct away){
-        ph_arena_bytes(&vacations->arena, ph_bytes_from(entry->key, 1)),
-        take_ms(ph_bytes_first(entry->value, blank)),
-        take_ms(ph_bytes_from(entry->value, blank + 1)),
-    };
+    const struct ph_vacation vacation = {.from_ms = take_ms(ph_bytes_first(entry->value, blank)),
+                                         .to_ms = take_ms(ph_bytes_from(entry->value, blank + 1))};
+    add_away(ph_bytes_from(entry->key, 1), &vacation, ctx);
     return 0;
 }
 
@@ -271,8 +378,12 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
     struct ph_error ignored = {0};
     struct ph_uuid all = id_of_all();
     struct ph_vacations fresh = {0};
+    const uint64_t started_us = ph_mono_us(mailboxes->clock);
     ph_arena_init(&fresh.arena, 0);
     int result = ph_store_annotation_list(mailboxes->db, &all, PH_BYTES("/"), take_away, &fresh, &ignored);
+    if (result == PH_OK && uses_james(mailboxes)) {
+        result = ph_james_vacation_list(mailboxes->db, add_away, &fresh, &ignored);
+    }
     if (result == PH_OK && fresh.count > 0) {
         qsort(fresh.list, fresh.count, sizeof *fresh.list, compare);
     }
@@ -281,6 +392,7 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
                      "cannot read the vacation settings: %s", ignored.text);
     }
     pthread_mutex_lock(&vacations->lock);
+    vacations->look_took_us = ph_mono_us(mailboxes->clock) - started_us;
     if (vacations->generation != generation || (result != PH_OK && mailboxes->caps.sees_all_changes)) {
         vacations->looked_us = 0; /* the next one looks */
     } else if (result == PH_OK) {
@@ -296,6 +408,40 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
     ph_arena_fini(&fresh.arena);
 }
 
+/* Returns for how long the list is cached. The caller holds the lock. */
+static uint64_t look_interval_us(const struct ph_mailboxes *mailboxes)
+{
+    const uint64_t min_us = JAMES_LOOK_SECONDS * UINT64_C(1000000);
+    const uint64_t max_us = PH_VACATION_LOOK_SECONDS * UINT64_C(1000000);
+    const uint64_t us =
+        uses_james(mailboxes) ? mailboxes->vacations->look_took_us * JAMES_LOOK_FACTOR : max_us;
+    return us < min_us ? min_us : us > max_us ? max_us : us;
+}
+
+static bool is_within(int64_t from_ms, int64_t to_ms, int64_t now_ms)
+{
+    return from_ms <= now_ms && (to_ms == 0 || now_ms < to_ms);
+}
+
+/* Checks FOUND and its neighbours, because a user can be listed twice: in the annotations and in James's table. */
+static bool is_away(const struct ph_vacations *vacations, const struct away *found, int64_t now_ms)
+{
+    const size_t at = (size_t)(found - vacations->list);
+    for (size_t i = at == 0 ? 0 : at - 1; i <= at + 1 && i < vacations->count; i++) {
+        const struct away *away = &vacations->list[i];
+        if (ph_bytes_eq(away->user, found->user) && is_within(away->from_ms, away->to_ms, now_ms)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool ph_vacation_is_active(const struct ph_mailboxes *mailboxes, const struct ph_vacation *vacation)
+{
+    const int64_t now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000);
+    return vacation->is_enabled && is_within(vacation->from_ms, vacation->to_ms, now_ms);
+}
+
 bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
 {
     struct ph_vacations *vacations = mailboxes->vacations;
@@ -303,9 +449,8 @@ bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
     const struct away *found = NULL;
     uint64_t now_us = ph_mono_us(mailboxes->clock);
     pthread_mutex_lock(&vacations->lock);
-    bool is_old = vacations->looked_us == 0 ||
-                  (!mailboxes->caps.sees_all_changes &&
-                   now_us - vacations->looked_us > PH_VACATION_LOOK_SECONDS * UINT64_C(1000000));
+    bool is_old = vacations->looked_us == 0 || (!mailboxes->caps.sees_all_changes &&
+                                                now_us > vacations->looked_us + look_interval_us(mailboxes));
     vacations->looked_us = is_old ? now_us + 1 : vacations->looked_us;
     unsigned generation = vacations->generation;
     pthread_mutex_unlock(&vacations->lock);
@@ -317,7 +462,7 @@ bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
     if (vacations->count > 0) {
         found = bsearch(&wanted, vacations->list, vacations->count, sizeof *vacations->list, compare);
     }
-    bool is_on = found != NULL && found->from_ms <= now_ms && (found->to_ms == 0 || now_ms < found->to_ms);
+    bool is_on = found != NULL && is_away(vacations, found, now_ms);
     pthread_mutex_unlock(&vacations->lock);
     return is_on;
 }
@@ -336,8 +481,8 @@ static int take_time(const struct ph_annotation *entry, void *ctx)
     return 0;
 }
 
-int ph_vacation_is_due(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                       bool *out_is_due, struct ph_error *err)
+static int is_due_by_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
+                                 bool *out_is_due, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_uuid answered = id_of_answered(user);
@@ -351,8 +496,35 @@ int ph_vacation_is_due(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
     return result;
 }
 
+int ph_vacation_is_due(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
+                       struct ph_bytes address, bool *out_is_due, struct ph_error *err)
+{
+    if (!uses_james(mailboxes)) {
+        return is_due_by_annotations(mailboxes, user, reader, out_is_due, err);
+    }
+    bool has_replied = false;
+    *out_is_due = false;
+    int result = ph_james_vacation_has_replied(mailboxes->db, user, address, &has_replied, err);
+    if (result == PH_OK && !has_replied && !ph_bytes_eq(address, reader)) {
+        result = ph_james_vacation_has_replied(mailboxes->db, user, reader, &has_replied, err);
+    }
+    if (result != PH_OK || has_replied) {
+        return result;
+    }
+    /* James cannot clear the annotated replies, so they count only as long as the annotated settings do. */
+    struct ph_arena arena;
+    struct ph_vacation vacation;
+    bool is_annotated;
+    ph_arena_init(&arena, 0);
+    result = read_settings(mailboxes, user, &arena, &vacation, &is_annotated, err);
+    ph_arena_fini(&arena);
+    *out_is_due = result == PH_OK;
+    return result == PH_OK && is_annotated ? is_due_by_annotations(mailboxes, user, reader, out_is_due, err)
+                                           : result;
+}
+
 int ph_vacation_note(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                     struct ph_error *err)
+                     struct ph_bytes address, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -363,7 +535,15 @@ int ph_vacation_note(struct ph_mailboxes *mailboxes, struct ph_bytes user, struc
         key_of_user(reader, &arena),
         ph_bytes_str(
             ph_arena_printf(&arena, "%llu", (unsigned long long)(ph_real_us(mailboxes->clock) / 1000)))};
-    ph_store_annotation_put(&plan, &answered, &entry);
+    if (uses_james(mailboxes)) {
+        const int64_t seconds = PH_VACATION_ANSWER_DAYS * DAY_MS / 1000;
+        ph_james_vacation_record_reply(&plan, user, address, seconds);
+        if (!ph_bytes_eq(address, reader)) {
+            ph_james_vacation_record_reply(&plan, user, reader, seconds);
+        }
+    } else {
+        ph_store_annotation_put(&plan, &answered, &entry);
+    }
     int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;

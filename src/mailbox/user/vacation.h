@@ -41,12 +41,20 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 
 /* Whether USER is away now. */
 bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user);
-/* *OUT_IS_DUE false: READER, a user too, was answered in the last PH_VACATION_ANSWER_DAYS (RFC 3834 section 2). */
+/* *OUT_IS_DUE false: READER, a user too, was answered in the last PH_VACATION_ANSWER_DAYS (RFC 3834 section 2).
+ * ADDRESS is the reader's envelope sender, by which James records its replies. */
 int ph_vacation_is_due(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                       bool *out_is_due, struct ph_error *err) PH_MUST_USE;
+                       struct ph_bytes address, bool *out_is_due, struct ph_error *err) PH_MUST_USE;
 /* He was answered now. */
 int ph_vacation_note(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                     struct ph_error *err) PH_MUST_USE;
+                     struct ph_bytes address, struct ph_error *err) PH_MUST_USE;
+/* Returns whether VACATION is enabled and the current time is within its dates. */
+bool ph_vacation_is_active(const struct ph_mailboxes *mailboxes, const struct ph_vacation *vacation);
+
+/* Finds out whether an earlier release stored USER's settings outside Apache James's tables. Unless IS_DRY_RUN, moves them
+ * there, with the record of replies. Finds nothing in a store without those tables. */
+int ph_vacation_move_to_james(struct ph_mailboxes *mailboxes, struct ph_bytes user, bool is_dry_run,
+                              bool *out_is_found, struct ph_error *err) PH_MUST_USE;
 
 /* ---- For the mailbox layer ---- */
 

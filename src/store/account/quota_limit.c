@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/account/quota_limit.h"
 
-static const struct ph_bytes user_prefix = {(const uint8_t *)"#private&", 9};
+#include "store/account/james_limit.h"
+#include "store/account/quota_limit-private.h"
+
+static const struct ph_bytes user_prefix = {(const uint8_t *)PH_QUOTA_ROOT_PREFIX,
+                                            sizeof PH_QUOTA_ROOT_PREFIX - 1};
 
 static const char *const scope_words[] = {
     [PH_QUOTA_USER] = "user",
@@ -23,7 +27,12 @@ static unsigned find_word(const char *const *words, unsigned count, struct ph_by
     return at;
 }
 
-static struct ph_bytes identifier(struct ph_arena *arena, enum ph_quota_scope scope, struct ph_bytes name)
+const char *ph_quota_scope_word(enum ph_quota_scope scope)
+{
+    return scope_words[scope];
+}
+
+struct ph_bytes ph_quota_identifier(struct ph_arena *arena, enum ph_quota_scope scope, struct ph_bytes name)
 {
     if (scope == PH_QUOTA_GLOBAL) {
         return PH_BYTES("global");
@@ -67,6 +76,9 @@ static int take_limits(struct ph_rows *rows, size_t index, void *ctx, struct ph_
 int ph_store_quota_limits_get(struct ph_db *db, struct ph_bytes user,
                               struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT], struct ph_error *err)
 {
+    if (ph_store_james_limits_apply(db)) {
+        return ph_james_limits_get(db, user, out_limits, err);
+    }
     struct ph_arena arena;
     struct ph_value params[PH_QUOTA_SCOPE_COUNT][2];
     struct ph_db_read reads[PH_QUOTA_SCOPE_COUNT];
@@ -76,7 +88,7 @@ int ph_store_quota_limits_get(struct ph_db *db, struct ph_bytes user,
     for (unsigned i = 0; i < PH_QUOTA_SCOPE_COUNT; i++) {
         struct ph_bytes name = i == PH_QUOTA_DOMAIN ? ph_bytes_from(user, at < user.len ? at + 1 : at) : user;
         params[i][0] = ph_text_str(scope_words[i]);
-        params[i][1] = ph_text(identifier(&arena, i, name));
+        params[i][1] = ph_text(ph_quota_identifier(&arena, i, name));
         reads[i] = (struct ph_db_read){PH_STMT_QUOTA_LIMIT_GET, 2, params[i]};
     }
     int result = ph_db_query_each(db, reads, PH_QUOTA_SCOPE_COUNT, NULL, take_limits, out_limits, err);
@@ -84,16 +96,24 @@ int ph_store_quota_limits_get(struct ph_db *db, struct ph_bytes user,
     return result;
 }
 
-int ph_store_quota_limits_any(struct ph_db *db, bool *out_any, struct ph_error *err)
+static int has_rows(struct ph_db *db, enum ph_stmt stmt, bool *out_any, struct ph_error *err)
 {
     struct ph_rows *rows;
-    int result = ph_db_query_values(db, PH_STMT_QUOTA_LIMIT_ANY, NULL, 0, &rows, err);
+    int result = ph_db_query_values(db, stmt, NULL, 0, &rows, err);
     if (result == PH_OK) {
         result = ph_rows_next(rows, err);
         *out_any = result == 1;
         ph_rows_end(&rows);
     }
     return result < 0 ? result : PH_OK;
+}
+
+int ph_store_quota_limits_any(struct ph_db *db, bool *out_any, struct ph_error *err)
+{
+    int result = has_rows(db, PH_STMT_QUOTA_LIMIT_ANY, out_any, err);
+    return result == PH_OK && !*out_any && ph_store_james_limits_apply(db)
+               ? has_rows(db, PH_STMT_QUOTA_JAMES_ANY, out_any, err)
+               : result;
 }
 
 /* False for a row that is not of mailboxes, or says nothing. */
@@ -123,8 +143,8 @@ static bool read_row(const struct ph_rows *rows, struct ph_quota_limit_row *out_
     return true;
 }
 
-int ph_store_quota_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
-                               void *ctx, struct ph_error *err)
+int ph_store_quota_limit_rows(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
+                              void *ctx, struct ph_error *err)
 {
     struct ph_rows *rows;
     int result = ph_db_query_values(db, PH_STMT_QUOTA_LIMIT_LIST, NULL, 0, &rows, err);
@@ -142,12 +162,20 @@ int ph_store_quota_limits_list(struct ph_db *db, int (*each)(const struct ph_quo
     return result;
 }
 
+int ph_store_quota_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
+                               void *ctx, struct ph_error *err)
+{
+    return ph_store_james_limits_apply(db) ? ph_james_limits_list(db, each, ctx, err)
+                                           : ph_store_quota_limit_rows(db, each, ctx, err);
+}
+
 /* ---- Writing ---- */
 
 void ph_store_quota_limit_put(struct ph_plan *plan, const struct ph_quota_limit_row *row)
 {
     ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_QUOTA_LIMIT_PUT, ph_text_str(scope_words[row->scope]),
-                ph_text(identifier(plan->arena, row->scope, row->name)), ph_text_str(type_words[row->type]),
+                ph_text(ph_quota_identifier(plan->arena, row->scope, row->name)),
+                ph_text_str(type_words[row->type]),
                 ph_i64(row->max == PH_QUOTA_UNLIMITED ? -1 : (int64_t)row->max));
 }
 
@@ -155,5 +183,5 @@ void ph_store_quota_limit_remove(struct ph_plan *plan, enum ph_quota_scope scope
                                  enum ph_quota_type type)
 {
     ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_QUOTA_LIMIT_DELETE, ph_text_str(scope_words[scope]),
-                ph_text(identifier(plan->arena, scope, name)), ph_text_str(type_words[type]));
+                ph_text(ph_quota_identifier(plan->arena, scope, name)), ph_text_str(type_words[type]));
 }

@@ -38,6 +38,9 @@ struct ph_quota_limit_row {
  * during the call. */
 int ph_store_quota_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
                                void *ctx, struct ph_error *err) PH_MUST_USE;
+/* Like ph_store_quota_limits_list, but without the limits of James 3.8 (store/account/james_limit.h). */
+int ph_store_quota_limit_rows(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
+                              void *ctx, struct ph_error *err) PH_MUST_USE;
 
 void ph_store_quota_limit_put(struct ph_plan *plan, const struct ph_quota_limit_row *row);
 void ph_store_quota_limit_remove(struct ph_plan *plan, enum ph_quota_scope scope, struct ph_bytes name,

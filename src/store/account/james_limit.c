@@ -1,0 +1,226 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "store/account/james_limit.h"
+
+#include "db/james_tables.h"
+#include "store/account/quota_limit-private.h"
+
+/* The columns of James's reads. The first two kinds have one column for each enum ph_quota_type. */
+enum { COLUMN_MAX = 0, COLUMN_WRITTEN = PH_QUOTA_TYPE_COUNT, COLUMN_KEY = 2 * PH_QUOTA_TYPE_COUNT };
+enum { READS_PER_NAME = 2 }; /* James's table, then quotaLimit */
+
+static const struct {
+    enum ph_stmt get, list, set;
+} statements[PH_QUOTA_SCOPE_COUNT] = {
+    {PH_STMT_QUOTA_JAMES_USER_GET, PH_STMT_QUOTA_JAMES_USER_LIST, PH_STMT_QUOTA_JAMES_USER_SET},
+    {PH_STMT_QUOTA_JAMES_DOMAIN_GET, PH_STMT_QUOTA_JAMES_DOMAIN_LIST, PH_STMT_QUOTA_JAMES_DOMAIN_SET},
+    {PH_STMT_QUOTA_JAMES_GLOBAL_GET, PH_STMT_QUOTA_JAMES_GLOBAL_LIST, PH_STMT_QUOTA_JAMES_GLOBAL_SET},
+};
+
+/* The newest limits of one name. */
+struct merged {
+    struct ph_quota_limits limits;
+    int64_t written_us[PH_QUOTA_TYPE_COUNT];
+    bool is_in_james; /* James's table has at least one of them */
+};
+
+bool ph_store_james_limits_apply(const struct ph_db *db)
+{
+    return ph_db_has_james_tables(db, PH_JAMES_LIMITS_3_8) && !ph_db_has_james_tables(db, PH_JAMES_USAGE_3_9);
+}
+
+static struct ph_bytes key_of(struct ph_arena *arena, enum ph_quota_scope scope, struct ph_bytes name)
+{
+    return scope == PH_QUOTA_GLOBAL ? PH_BYTES("value") : ph_quota_identifier(arena, scope, name);
+}
+
+/* ---- Reading ---- */
+
+/* Takes the limit in COLUMN if it is the newest so far. James reads -1 as unlimited and a lower value as 0. */
+static void merge(struct merged *merged, unsigned type, const struct ph_rows *rows, unsigned column,
+                  unsigned written_column)
+{
+    int64_t value;
+    int64_t written_us = 0;
+    (void)ph_row_i64(rows, written_column, &written_us);
+    if (ph_row_i64(rows, column, &value) &&
+        (!merged->limits.is_set[type] || written_us > merged->written_us[type])) {
+        merged->limits.is_set[type] = true;
+        merged->limits.max[type] = value == -1 ? PH_QUOTA_UNLIMITED : value < 0 ? 0 : (uint64_t)value;
+        merged->written_us[type] = written_us;
+    }
+}
+
+static void take_james_row(struct merged *merged, const struct ph_rows *rows)
+{
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
+        merge(merged, type, rows, COLUMN_MAX + type, COLUMN_WRITTEN + type);
+        merged->is_in_james = merged->is_in_james || merged->limits.is_set[type];
+    }
+}
+
+static int take_rows(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    struct merged *merged = (struct merged *)ctx + index / READS_PER_NAME;
+    int result;
+    while ((result = ph_rows_next(rows, err)) == 1) {
+        struct ph_bytes type = {0};
+        if (index % READS_PER_NAME == 0) {
+            take_james_row(merged, rows);
+        } else if (ph_row_bytes(rows, 0, &type) && ph_bytes_eq(type, PH_BYTES("count"))) {
+            merge(merged, PH_QUOTA_MESSAGES, rows, 1, 2);
+        } else if (ph_bytes_eq(type, PH_BYTES("size"))) {
+            merge(merged, PH_QUOTA_OCTETS, rows, 1, 2);
+        }
+    }
+    return result;
+}
+
+static void build_reads(struct ph_arena *arena, enum ph_quota_scope scope, struct ph_bytes name,
+                        struct ph_db_read *out_reads)
+{
+    struct ph_value *params = ph_arena_alloc(arena, 3 * sizeof *params);
+    /* Cassandra refuses an empty key. No domain is named "@". */
+    params[0] = ph_text(key_of(arena, scope, name.len == 0 ? PH_BYTES("@") : name));
+    params[1] = ph_text_str(ph_quota_scope_word(scope));
+    params[2] = ph_text(ph_quota_identifier(arena, scope, name));
+    out_reads[0] = (struct ph_db_read){statements[scope].get, 1, params};
+    out_reads[1] = (struct ph_db_read){PH_STMT_QUOTA_LIMIT_GET_DATED, 2, params + 1};
+}
+
+static int read_name(struct ph_db *db, enum ph_quota_scope scope, struct ph_bytes name,
+                     struct merged *out_merged, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_db_read reads[READS_PER_NAME];
+    ph_arena_init(&arena, 512);
+    *out_merged = (struct merged){0};
+    build_reads(&arena, scope, name, reads);
+    int result = ph_db_query_each(db, reads, READS_PER_NAME, NULL, take_rows, out_merged, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_james_limits_get(struct ph_db *db, struct ph_bytes user,
+                        struct ph_quota_limits out_limits[PH_QUOTA_SCOPE_COUNT], struct ph_error *err)
+{
+    enum { READ_COUNT = PH_QUOTA_SCOPE_COUNT * READS_PER_NAME };
+    struct ph_arena arena;
+    struct ph_db_read reads[READ_COUNT];
+    struct merged merged[PH_QUOTA_SCOPE_COUNT] = {0};
+    const size_t at = ph_bytes_find(user, '@');
+    const struct ph_bytes domain = ph_bytes_from(user, at < user.len ? at + 1 : at);
+    ph_arena_init(&arena, 1024);
+    for (unsigned scope = 0; scope < PH_QUOTA_SCOPE_COUNT; scope++) {
+        build_reads(&arena, scope, scope == PH_QUOTA_DOMAIN ? domain : user,
+                    &reads[(size_t)scope * READS_PER_NAME]);
+    }
+    int result = ph_db_query_each(db, reads, READ_COUNT, NULL, take_rows, merged, err);
+    for (unsigned scope = 0; scope < PH_QUOTA_SCOPE_COUNT; scope++) {
+        out_limits[scope] = merged[scope].limits;
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- Listing ---- */
+
+struct listing {
+    struct ph_db *db;
+    int (*each)(const struct ph_quota_limit_row *row, void *ctx);
+    void *ctx;
+    struct ph_error *err;
+    bool has_old_rows; /* quotaLimit is not empty */
+};
+
+/* Reports a row of quotaLimit, unless its name is reported with James's table. */
+static int list_old_row(const struct ph_quota_limit_row *row, void *ctx)
+{
+    struct listing *listing = ctx;
+    struct merged merged;
+    listing->has_old_rows = true;
+    int result = read_name(listing->db, row->scope, row->name, &merged, listing->err);
+    return result != PH_OK || merged.is_in_james ? result : listing->each(row, listing->ctx);
+}
+
+static int list_james_row(const struct listing *listing, enum ph_quota_scope scope,
+                          const struct ph_rows *rows)
+{
+    const struct ph_bytes prefix = PH_BYTES(PH_QUOTA_ROOT_PREFIX);
+    struct ph_bytes name = {0};
+    struct merged merged = {0};
+    (void)ph_row_bytes(rows, COLUMN_KEY, &name);
+    take_james_row(&merged, rows);
+    if (!merged.is_in_james || (scope == PH_QUOTA_USER && !ph_bytes_starts(name, prefix))) {
+        return PH_OK;
+    }
+    name = ph_bytes_from(name, scope == PH_QUOTA_USER ? prefix.len : scope == PH_QUOTA_GLOBAL ? name.len : 0);
+    int result = listing->has_old_rows ? read_name(listing->db, scope, name, &merged, listing->err) : PH_OK;
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        const struct ph_quota_limit_row row = {scope, name, type, merged.limits.max[type]};
+        result = merged.limits.is_set[type] ? listing->each(&row, listing->ctx) : PH_OK;
+    }
+    return result;
+}
+
+static int list_scope(const struct listing *listing, enum ph_quota_scope scope)
+{
+    struct ph_rows *rows;
+    int result = ph_db_query_values(listing->db, statements[scope].list, NULL, 0, &rows, listing->err);
+    if (result != PH_OK) {
+        return result;
+    }
+    while ((result = ph_rows_next(rows, listing->err)) == 1) {
+        result = list_james_row(listing, scope, rows);
+        if (result != PH_OK) {
+            break;
+        }
+    }
+    ph_rows_end(&rows);
+    return result;
+}
+
+int ph_james_limits_list(struct ph_db *db, int (*each)(const struct ph_quota_limit_row *row, void *ctx),
+                         void *ctx, struct ph_error *err)
+{
+    struct listing listing = {.db = db, .each = each, .ctx = ctx, .err = err};
+    int result = ph_store_quota_limit_rows(db, list_old_row, &listing, err);
+    for (unsigned scope = 0; result == PH_OK && scope < PH_QUOTA_SCOPE_COUNT; scope++) {
+        result = list_scope(&listing, scope);
+    }
+    return result;
+}
+
+/* ---- Writing ---- */
+
+void ph_store_limit_set(const struct ph_db *db, struct ph_plan *plan, enum ph_quota_scope scope,
+                        struct ph_bytes name, enum ph_quota_type type, const uint64_t *max)
+{
+    if (ph_db_has_james_tables(db, PH_JAMES_LIMITS_3_8)) {
+        ph_plan_add(plan, PH_STAGE_TRUTH, statements[scope].set, ph_text(key_of(plan->arena, scope, name)),
+                    ph_bool(type == PH_QUOTA_MESSAGES),
+                    max == NULL ? ph_null() : ph_i64(*max == PH_QUOTA_UNLIMITED ? -1 : (int64_t)*max));
+    }
+    if (max == NULL || ph_store_james_limits_apply(db)) {
+        ph_store_quota_limit_remove(plan, scope, name, type);
+    } else {
+        const struct ph_quota_limit_row row = {scope, name, type, *max};
+        ph_store_quota_limit_put(plan, &row);
+    }
+}
+
+int ph_store_james_limit_move(struct ph_db *db, const struct ph_quota_limit_row *row, struct ph_error *err)
+{
+    struct merged merged;
+    int result = read_name(db, row->scope, row->name, &merged, err);
+    if (result != PH_OK || !merged.limits.is_set[row->type]) {
+        return result;
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_limit_set(db, &plan, row->scope, row->name, row->type, &merged.limits.max[row->type]);
+    result = ph_db_apply(db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
