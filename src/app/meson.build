@@ -50,6 +50,7 @@ sources = files(
   'setup/doctor_dns.c',
   'setup/doctor_domain.c',
   'setup/doctor_james.c',
+  'setup/doctor_james_quota.c',
   'setup/doctor_james_blobs.c',
   'setup/doctor_james_users.c',
   'setup/doctor_james_mappings.c',

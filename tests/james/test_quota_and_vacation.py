@@ -8,6 +8,7 @@ import time
 import uuid
 
 import pytest
+from james_doctor import james_findings
 from shared_keyspace import PASSWORD, JamesAccount, User, beside, new_user
 
 from support.account import Account
@@ -200,6 +201,7 @@ def test_a_vacation_set_in_james_is_answered_once(james, posthouse, session, use
         write(server, fresh, user)  # replies are sent in order
         wait_for(lambda: replied_to(session, james, user), {answered.name, fresh.name})
     assert subjects(fresh) == subjects(answered) == [b"Subject: Away"]
+    assert [one for one in james_findings(posthouse) if "vacation reply enabled" in one["what"]]
 
 
 def test_a_vacation_set_in_posthouse_reaches_james(james, posthouse, session, user):
@@ -240,6 +242,7 @@ def test_check_repairs_usage_and_moves_old_settings(node, session, tmp_path):
             write(server, sender, user)
             wait_for(lambda: replied_to(session, james, user), {sender.name})
             assert subjects(sender) == [b"Subject: Old"]
+            assert [one for one in james_findings(server) if "quotaLimit holds" in one["what"]]
             found = json.loads(server.cli("--json", "check", "--repair", "--wait", "1", timeout=600).stdout)
             assert {(one["kind"], one["user"], one["state"]) for one in found} == {
                 (kind, name, "repaired") for kind in ("quota-usage", "quota-limit", "vacation")}  # fmt: skip
