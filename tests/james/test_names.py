@@ -222,7 +222,7 @@ def test_james_without_virtual_hosting(node, tmp_path):
             with login(server, "bob", "another-password") as client:
                 assert client.select("INBOX") == ("OK", [b"3"])
         with login(james, "bob", "another-password") as client:
-            assert client.setacl("INBOX", "ann", "lr")[0] == "OK"
+            assert client.setacl("INBOX", "ann", "lr")[0] == client.subscribe("INBOX")[0] == "OK"
             subscribed = names(client.lsub())
         with login(posthouse, "bob", "another-password") as client:
             assert names(client.lsub()) == subscribed != []
