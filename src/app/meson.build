@@ -57,6 +57,7 @@ sources = files(
   'setup/doctor_james_pop3.c',
   'setup/doctor_james_deployment.c',
   'setup/doctor_james_features.c',
+  'setup/doctor_james_properties.c',
   'setup/doctor_machine.c',
   'setup/doctor_server.c',
   'setup/doctor_store.c',

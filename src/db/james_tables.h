@@ -9,11 +9,12 @@
 #include "db/db.h"
 
 enum ph_james_tables {
-    PH_JAMES_LIMITS_3_8 = 1,   /* maxQuota, domainMaxQuota and defaultMaxQuota2 */
-    PH_JAMES_USAGE_3_8 = 2,    /* currentQuota */
-    PH_JAMES_USAGE_3_9 = 4,    /* quotaCurrentValue */
-    PH_JAMES_VACATION = 8,     /* vacation and vacation_notification_registry */
-    PH_JAMES_ATTACHMENTS = 16, /* attachmentV2 */
+    PH_JAMES_LIMITS_3_8 = 1,       /* maxQuota, domainMaxQuota and defaultMaxQuota2 */
+    PH_JAMES_USAGE_3_8 = 2,        /* currentQuota */
+    PH_JAMES_USAGE_3_9 = 4,        /* quotaCurrentValue */
+    PH_JAMES_VACATION = 8,         /* vacation and vacation_notification_registry */
+    PH_JAMES_ATTACHMENTS = 16,     /* attachmentV2 */
+    PH_JAMES_MIME_PROPERTIES = 32, /* not a table: mediaType and the related columns of messageV3 */
 };
 
 /* Returns whether any of GROUPS is complete. Always false unless the keyspace is shared with James. */

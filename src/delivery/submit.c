@@ -14,6 +14,7 @@
 #include "delivery/sending_limits.h"
 #include "delivery/trace.h"
 #include "delivery/vacation.h"
+#include "mailbox/message/properties.h"
 #include "mailbox/tree/inbox_prefetch.h"
 #include "mailbox/user/quota.h"
 #include "mime/date.h"
@@ -287,7 +288,13 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
     for (unsigned i = 0; i < delivery->targets.count; i++) {
         left += ph_delivery_target_is_out(&delivery->targets.list[i]) ? 0 : 1;
     }
-    int rc = PH_OK;
+    const struct ph_blob_content whole = {
+        .prefix = delivery->is_all_body ? PH_BYTES("\r\n") : PH_BYTES(""),
+        .spool = &delivery->spool,
+        .length = delivery->spool.size,
+    };
+    int rc = ph_message_properties(options->mailboxes, &whole, &delivery->arena, &copies.append.properties,
+                                   &delivery->error);
     const unsigned size = ph_mailboxes_caps(options->mailboxes)->append_batch_max;
     for (; left > size && rc == PH_OK; left -= size) {
         rc = store_batch_retrying(delivery, db, &copies, size);

@@ -125,6 +125,8 @@ enum ph_quota_how {
     PH_QUOTA_TAKEN, /* of a message to add: the caller has taken room for it (ph_quota_take) */
 };
 
+struct ph_james_properties;
+
 /* A message to add: content already put as blobs in the same plan. */
 struct ph_append {
     struct ph_uuid message_id;
@@ -135,8 +137,9 @@ struct ph_append {
     int64_t internal_date_ms;
     struct ph_bytes envelope; /* as ph_summary_finish gives them (mime/summary.h); copied into the plan */
     struct ph_bytes bodystructure;
-    struct ph_bytes preview; /* ph_append_add_preview; ptr NULL: it was not made */
-    bool has_summary;        /* they were made; ptr NULL then means that the column would be too large */
+    struct ph_bytes preview;                      /* ph_append_add_preview; ptr NULL: it was not made */
+    const struct ph_james_properties *properties; /* from mailbox/message/properties.h */
+    bool has_summary; /* they were made; ptr NULL then means that the column would be too large */
     bool
         has_message_row; /* what is written once for a message, and not for each mailbox, stands in this plan already */
     bool create_mailbox; /* where it does not exist; INBOX always is made */

@@ -88,6 +88,7 @@ sources = files(
   'message/flag_words.c',
   'message/flags.c',
   'message/message.c',
+  'message/properties.c',
   'message/summary.c',
   'message/vault.c',
   'tree/adopt.c',

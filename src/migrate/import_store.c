@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "mailbox/cluster/mend.h"
+#include "mailbox/message/properties.h"
 #include "mailbox/user/quota.h"
 #include "migrate/import_existing.h"
 #include "migrate/import_flags.h"
@@ -254,6 +255,11 @@ static int add(struct putting *p, struct item *item, struct ph_plan *plan, struc
     }
     if (result == PH_OK) {
         result = summarize(p, item, &message, err);
+    }
+    if (result == PH_OK) {
+        const struct ph_blob_content whole = {
+            .spool = p->batch, .offset = item->offset, .length = message.total_bytes};
+        result = ph_message_properties(p->store->mailboxes, &whole, p->arena, &message.properties, err);
     }
     if (result != PH_OK) {
         return result;

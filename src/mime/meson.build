@@ -17,6 +17,8 @@ sources = files(
   'grams.c',
   'header.c',
   'html_text.c',
+  'james_properties.c',
+  'james_values.c',
   'lines.c',
   'mail_date.c',
   'message_ids.c',
@@ -44,4 +46,4 @@ unit_tests = files(
   'summary_test.c',
   'transfer_test.c',
 )
-fuzzers = files('fuzz_grams.c', 'fuzz_header.c', 'fuzz_message_ids.c', 'fuzz_mime_address.c', 'fuzz_structure.c', 'fuzz_summary.c', 'fuzz_text.c')
+fuzzers = files('fuzz_grams.c', 'fuzz_header.c', 'fuzz_james_properties.c', 'fuzz_message_ids.c', 'fuzz_mime_address.c', 'fuzz_structure.c', 'fuzz_summary.c', 'fuzz_text.c')

@@ -39,6 +39,7 @@ sources = files(
   'message/listing.c',
   'message/message.c',
   'message/metadata_walk.c',
+  'message/properties.c',
   'message/pop3_listing.c',
   'message/pop3_metadata.c',
   'message/state.c',

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "mailbox/message/summary.h"
+#include "store/cluster/fill_time.h"
 #include "store/message/metadata_walk.h"
 #include "store/task_progress.h"
 
@@ -120,6 +121,29 @@ static bool is_incomplete(const struct ph_message_row *row)
     return !ph_message_row_is_complete(row) || row->envelope.ptr == NULL || row->bodystructure.ptr == NULL;
 }
 
+/* Completes a primary row from its listing row, which is the only other copy where there is no messageV3. Returns PH_ENOTFOUND
+ * only if the message was deleted. */
+static int complete_from_listing(struct denormalizing *d, struct ph_message_row *row, struct ph_error *err)
+{
+    struct ph_metadata_row listed;
+    struct ph_metadata_row primary;
+    bool is_listed;
+    bool exists = false;
+    int result = ph_store_metadata_get(d->db, PH_METADATA_PROJECTION, row, &listed, &is_listed, err);
+    result = result == PH_OK ? ph_store_metadata_get(d->db, PH_METADATA_TRUTH, row, &primary, &exists, err)
+                             : result;
+    if (result != PH_OK || !exists) {
+        return result != PH_OK ? result : ph_fail(err, PH_ENOTFOUND, "the message was deleted");
+    }
+    if (is_listed) {
+        ph_message_row_merge(row, &listed.row);
+    }
+    return ph_message_row_is_complete(row)
+               ? PH_OK
+               : ph_fail(err, PH_ECORRUPT,
+                         "no table has the date, the sizes and the content ids of the message");
+}
+
 static int complete(struct denormalizing *d, const struct ph_metadata_row *found,
                     struct ph_message_row *out_full, struct ph_error *err)
 {
@@ -127,6 +151,9 @@ static int complete(struct denormalizing *d, const struct ph_metadata_row *found
     struct ph_bytes structure = {NULL, 0};
     *out_full = found->row;
     int result = ph_message_places_complete(d->options->mailboxes, out_full, err);
+    if (result == PH_ENOTFOUND && d->table == PH_METADATA_TRUTH && !ph_db_traits(d->db)->is_local) {
+        result = complete_from_listing(d, out_full, err);
+    }
     if (result == PH_OK && (out_full->envelope.ptr == NULL || out_full->bodystructure.ptr == NULL)) {
         result = ph_message_summary(d->options->mailboxes, out_full, out_full->bodystructure.ptr == NULL,
                                     &d->summary, &envelope, &structure, err);
@@ -141,6 +168,51 @@ static bool is_transient(int result)
     return result == PH_EUNAVAILABLE || result == PH_EBUSY || result == PH_EUNKNOWN_OUTCOME;
 }
 
+/* Reads FOUND back, and repeats the write with later timestamps while tombstones hide it. PH_ENOTFOUND: the row was deleted. */
+static int verify(struct denormalizing *d, const struct ph_metadata_row *found,
+                  const struct ph_message_row *full, bool *out_is_filled, struct ph_error *err)
+{
+    for (unsigned attempt = 1;; attempt++) {
+        const uint64_t at_us = ph_fill_time_us(attempt, found->written_us, ph_real_us(d->options->clock));
+        struct ph_metadata_row stored;
+        bool exists;
+        int result = ph_store_metadata_get(d->db, d->table, &found->row, &stored, &exists, err);
+        if (result != PH_OK || !exists) {
+            return result != PH_OK ? result : ph_fail(err, PH_ENOTFOUND, "the message was deleted");
+        }
+        *out_is_filled = !is_incomplete(&stored.row);
+        if (*out_is_filled || attempt == PH_FILL_ATTEMPTS) {
+            return PH_OK;
+        }
+        struct ph_plan plan;
+        ph_plan_init(&plan, &d->arena);
+        ph_store_metadata_fill_at(&plan, d->table, &stored, full, at_us);
+        result = ph_db_apply(d->db, &plan, err);
+        if (result != PH_OK) {
+            return result;
+        }
+    }
+}
+
+static int write_columns(struct denormalizing *d, const struct ph_metadata_row *found,
+                         const struct ph_message_row *full, struct ph_error *err)
+{
+    struct ph_plan plan;
+    ph_arena_reset(&d->arena);
+    ph_plan_init(&plan, &d->arena);
+    ph_store_metadata_fill(&plan, found, full);
+    if (plan.count == 0) {
+        return PH_OK;
+    }
+    bool is_filled = true;
+    int result = ph_db_apply(d->db, &plan, err);
+    if (result == PH_OK && !ph_db_traits(d->db)->is_local) {
+        result = verify(d, found, full, &is_filled, err);
+    }
+    d->counts->filled += result == PH_OK && is_filled ? 1 : 0;
+    return result;
+}
+
 static int fill(struct denormalizing *d, const struct ph_metadata_row *found, struct ph_error *err)
 {
     struct ph_message_row full;
@@ -150,17 +222,11 @@ static int fill(struct denormalizing *d, const struct ph_metadata_row *found, st
         return PH_OK;
     }
     int result = complete(d, found, &full, &why);
+    result = result == PH_OK ? write_columns(d, found, &full, &why) : result;
     if (result == PH_ENOTFOUND) {
         return PH_OK; /* deleted meanwhile */
     }
-    if (result == PH_OK) {
-        struct ph_plan plan;
-        ph_arena_reset(&d->arena);
-        ph_plan_init(&plan, &d->arena);
-        ph_store_metadata_fill(&plan, found, &full);
-        result = plan.count == 0 ? PH_OK : ph_db_apply(d->db, &plan, &why);
-        d->counts->filled += result == PH_OK && plan.count > 0 ? 1 : 0;
-    } else if (result == PH_ECORRUPT) {
+    if (result == PH_ECORRUPT) {
         d->counts->unreadable++;
         result = d->options->unreadable == NULL
                      ? PH_OK

@@ -18,7 +18,7 @@
 struct ph_denormalize_counts {
     uint64_t rows;       /* read in this run */
     uint64_t incomplete; /* of them, that lacked something */
-    uint64_t filled;
+    uint64_t filled;     /* on Cassandra, only rows that were read back complete */
     uint64_t unreadable; /* their content is damaged or not here: they stay as they are */
     double part;         /* how much of all is behind it, from 0 to 1; 0 where that is not known */
     bool was_resumed;

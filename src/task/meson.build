@@ -22,6 +22,7 @@ sources = files(
   'repair/fix_mailboxes.c',
   'repair/fix_pop3.c',
   'repair/fix_pop3_look.c',
+  'repair/fix_properties.c',
   'repair/long_gone.c',
   'repair/orphans.c',
   'repair/james_quotas.c',

@@ -520,7 +520,8 @@ const struct ph_cli_command ph_cli_commands[] = {
                 "the periodic scrub does not. On Cassandra, check runs solve-mailbox-inconsistencies, "
                 "solve-message-inconsistencies, fix-pop3-inconsistencies and remove-orphaned-content, "
                 "always from the start, and as a dry run unless --repair is given. In a keyspace shared "
-                "with James, recompute-counters replaces remove-orphaned-content. --rate and --wait apply "
+                "with James, recompute-counters replaces remove-orphaned-content, and check also adds "
+                "the MIME properties that James needs to messages that lack them. --rate and --wait apply "
                 "only to Cassandra, and --full only to the embedded store.",
     },
     {

@@ -48,5 +48,6 @@ ph_doctor_james_check ph_doctor_james_deployment; /* doctor_james_deployment.c *
 ph_doctor_james_check ph_doctor_james_features;   /* doctor_james_features.c */
 ph_doctor_james_check ph_doctor_james_users;      /* doctor_james_users.c */
 ph_doctor_james_check ph_doctor_james_quota;      /* doctor_james_quota.c */
+ph_doctor_james_check ph_doctor_james_properties; /* doctor_james_properties.c */
 
 #endif

@@ -95,9 +95,9 @@ int ph_cassandra_encode(const struct ph_value *value, enum ph_cql_type type, str
             encode_set(value->bytes, arena, out);
             return PH_OK;
         }
-        /* A blob for a list is one, in the form of the protocol. */
+        /* A blob for a list or a map is already serialized. */
         if (is_text || type == PH_CQL_TYPE_BLOB ||
-            (value->type == PH_VALUE_BLOB && type == PH_CQL_TYPE_LIST)) {
+            (value->type == PH_VALUE_BLOB && (type == PH_CQL_TYPE_LIST || type == PH_CQL_TYPE_MAP))) {
             put(out, value->bytes.ptr, value->bytes.len);
             return PH_OK;
         }

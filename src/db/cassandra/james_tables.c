@@ -30,6 +30,26 @@ static bool is_listed(const struct ph_cql_result *names, const char *name)
     return false;
 }
 
+/* Adds PH_JAMES_MIME_PROPERTIES to *GROUPS if messageV3 has the columns. */
+static int read_property_columns(struct ph_cql_session *session, const char *keyspace, unsigned *groups,
+                                 struct ph_error *err)
+{
+    char text[200];
+    char error[PH_CQL_ERROR_MAX];
+    struct ph_cql_result *names = NULL;
+    snprintf(
+        text, sizeof text,
+        "SELECT column_name FROM system_schema.columns WHERE keyspace_name = '%s' AND table_name = 'messagev3'",
+        keyspace);
+    enum ph_cql_status status = ph_cql_run(session, text, &names, error);
+    if (status != PH_CQL_OK) {
+        return ph_cassandra_fail(err, status, false, "system_schema.columns", error);
+    }
+    *groups |= is_listed(names, "mediatype") ? PH_JAMES_MIME_PROPERTIES : 0;
+    ph_cql_result_free(names);
+    return PH_OK;
+}
+
 int ph_cassandra_james_tables_read(struct ph_cql_session *session, const char *keyspace, unsigned *out_groups,
                                    struct ph_error *err)
 {
@@ -50,11 +70,14 @@ int ph_cassandra_james_tables_read(struct ph_cql_session *session, const char *k
     }
     ph_cql_result_free(names);
     *out_groups = all & ~incomplete;
-    return PH_OK;
+    return read_property_columns(session, keyspace, out_groups, err);
 }
 
 unsigned ph_cassandra_james_tables_of(const char *text)
 {
+    if (strstr(text, "mediaType") != NULL) {
+        return PH_JAMES_MIME_PROPERTIES;
+    }
     struct ph_bytes rest = ph_bytes_str(text);
     for (struct ph_bytes word; (word = ph_bytes_next_word(&rest)).len > 0;) {
         for (size_t i = 0; i < TABLE_COUNT; i++) {

@@ -21,6 +21,7 @@
 #include "imap/place.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/acl/rights.h"
+#include "mailbox/message/properties.h"
 #include "mailbox/user/quota.h"
 #include "mime/summary.h"
 
@@ -468,7 +469,9 @@ static int add_message(struct ph_conn *conn, struct ph_imap_session *session, st
                      .length = message.total_bytes - message.header_bytes},
          .references = 1},
     };
-    int result = ph_blob_put_all(context->blobs, &append->plan, items, 2, err);
+    const struct ph_blob_content whole = {.spool = &append->spool, .length = message.total_bytes};
+    int result = ph_message_properties(context->mailboxes, &whole, &append->arena, &message.properties, err);
+    result = result == PH_OK ? ph_blob_put_all(context->blobs, &append->plan, items, 2, err) : result;
     if (result != PH_OK) {
         return result;
     }

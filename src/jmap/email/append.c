@@ -2,6 +2,7 @@
 #include "jmap/email/append.h"
 
 #include "mailbox/message/copy.h"
+#include "mailbox/message/properties.h"
 #include "mailbox/user/quota.h"
 #include "mime/summary.h"
 
@@ -56,6 +57,10 @@ static int append_one(struct ph_jmap_call *call, const struct ph_jmap_append *ap
                      .length = message.total_bytes - message.header_bytes},
          .references = 1},
     };
+    if (result == PH_OK) {
+        const struct ph_blob_content whole = {.spool = append->content, .length = message.total_bytes};
+        result = ph_message_properties(jmap->mailboxes, &whole, &call->arena, &message.properties, call->err);
+    }
     if (result == PH_OK) {
         ph_summary_finish(&summary, (struct ph_bytes){NULL, 0}, &message.envelope, &message.bodystructure);
         if (!append->is_hidden) {

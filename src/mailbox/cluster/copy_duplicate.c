@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "mailbox/cluster/backend.h"
+#include "mailbox/message/properties.h"
 #include "mailbox/news.h"
 #include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
@@ -78,6 +79,10 @@ static int build_plan(struct ph_transfer *transfer, size_t index, const struct p
     struct ph_spool spool;
     ph_spool_init(&spool, mailboxes->spool_directory, GROUP_BYTES_MAX, UINT64_MAX);
     int result = read_content(mailboxes, &row, &spool, err);
+    if (result == PH_OK) {
+        const struct ph_blob_content whole = {.spool = &spool, .length = spool.size};
+        result = ph_message_properties(mailboxes, &whole, plan->arena, &row.properties, err);
+    }
     if (result == PH_OK && needs_quota) {
         const struct ph_usage usage = {1, row.full_content_octets};
         result = ph_quota_take(mailboxes, transfer->to->user, &usage, PH_QUOTA_KEEP, plan, err);

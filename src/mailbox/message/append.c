@@ -129,6 +129,7 @@ static int add_rows(struct ph_mailboxes *mailboxes, const struct ph_append *mess
         .full_content_octets = message->total_bytes,
         .header_content = message->header_blob,
         .body_content = message->body_blob,
+        .properties = message->properties,
     };
     if (message->has_summary) {
         row.envelope = ph_summary_column(message->envelope);

@@ -107,7 +107,7 @@ void ph_messages_complete(struct ph_mailboxes *mailboxes, struct ph_message_row 
     }
 }
 
-static void fill(struct ph_message_row *row, const struct ph_message_row *from)
+void ph_message_row_merge(struct ph_message_row *row, const struct ph_message_row *from)
 {
     if (!row->has_internal_date && from->has_internal_date) {
         row->internal_date_ms = from->internal_date_ms;
@@ -144,7 +144,7 @@ int ph_message_places_complete(struct ph_mailboxes *mailboxes, struct ph_message
     struct ph_message_row truth;
     int result = ph_store_imap_uid_get(mailboxes->db, &row->message_id, &row->mailbox_id, &truth, err);
     if (result == PH_OK) {
-        fill(row, &truth);
+        ph_message_row_merge(row, &truth);
         result = ph_message_row_complete(mailboxes, row, err);
     }
     return result;

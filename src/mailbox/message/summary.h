@@ -25,6 +25,9 @@ int ph_message_summary(struct ph_mailboxes *mailboxes, struct ph_message_row *ro
 void ph_messages_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, size_t count,
                           struct ph_summary *summary, struct ph_arena *arena);
 
+/* Copies to ROW the dates, sizes and content ids that it lacks and FROM has. */
+void ph_message_row_merge(struct ph_message_row *row, const struct ph_message_row *from);
+
 /* Fills what ROW, of messageIdTable, lacks: from imapUidTable, then from messageV3. PH_ENOTFOUND: the message is gone. */
 int ph_message_places_complete(struct ph_mailboxes *mailboxes, struct ph_message_row *row,
                                struct ph_error *err) PH_MUST_USE;

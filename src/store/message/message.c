@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "store/message/properties.h"
 
 static bool fill_number(const struct ph_rows *rows, unsigned column, uint64_t *number)
 {
@@ -36,6 +37,10 @@ void ph_message_row_fill(struct ph_message_row *row, const struct ph_rows *rows,
 
 void ph_store_message_add(struct ph_plan *plan, const struct ph_message_row *row)
 {
+    if (row->properties != NULL) {
+        ph_store_properties_insert(plan, row);
+        return;
+    }
     uint64_t body_octets = row->full_content_octets - row->body_start_octet;
     ph_plan_add(plan, PH_STAGE_CONTENT, PH_STMT_MESSAGE_INSERT, ph_uuid_value(&row->message_id),
                 ph_time_ms(row->internal_date_ms), ph_i64((int64_t)row->body_start_octet),

@@ -171,6 +171,27 @@ int ph_store_metadata_walk(struct ph_db *db, enum ph_metadata_table table, struc
                                       : walk_tokens(db, table, position, each, ctx, err);
 }
 
+int ph_store_metadata_get(struct ph_db *db, enum ph_metadata_table table, const struct ph_message_row *key,
+                          struct ph_metadata_row *out_row, bool *out_exists, struct ph_error *err)
+{
+    const enum ph_stmt stmt =
+        table == PH_METADATA_TRUTH ? PH_STMT_METADATA_GET_TRUTH : PH_STMT_METADATA_GET_PROJECTION;
+    struct ph_rows *rows;
+    *out_exists = false;
+    int result = ph_db_query(db, &rows, err, stmt, ph_uuid_value(&key->message_id),
+                             ph_uuid_value(&key->mailbox_id), ph_i64((int64_t)key->uid));
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_rows_next(rows, err);
+    if (result == 1) {
+        result = take(rows, out_row, err);
+        *out_exists = result == PH_OK && ph_uuid_eq(&out_row->row.message_id, &key->message_id);
+    }
+    ph_rows_end(&rows);
+    return result;
+}
+
 /* ---- Filling ---- */
 
 static struct ph_value if_lacking(bool has, struct ph_value value)
@@ -178,8 +199,9 @@ static struct ph_value if_lacking(bool has, struct ph_value value)
     return has ? ph_null() : value;
 }
 
-void ph_store_metadata_fill(struct ph_plan *plan, const struct ph_metadata_row *found,
-                            const struct ph_message_row *full)
+void ph_store_metadata_fill_at(struct ph_plan *plan, enum ph_metadata_table table,
+                               const struct ph_metadata_row *found, const struct ph_message_row *full,
+                               uint64_t at_us)
 {
     const struct ph_message_row *row = &found->row;
     bool has_envelope = row->envelope.ptr != NULL || full->envelope.ptr == NULL;
@@ -195,16 +217,24 @@ void ph_store_metadata_fill(struct ph_plan *plan, const struct ph_metadata_row *
         if_lacking(row->has_body_content, ph_blob_id_value(&full->body_content)),
         has_envelope ? ph_null() : ph_blob(full->envelope),
         has_structure ? ph_null() : ph_blob(full->bodystructure),
-        ph_i64((int64_t)found->written_us + 1),
+        ph_i64((int64_t)at_us),
     };
     enum { VALUES = sizeof values / sizeof values[0] };
-    if (!row->has_uid) {
-        /* Not in the projection, and on Cassandra without a whole key. */
-        if (found->written_us == 0) {
-            ph_plan_add_values(plan, PH_STAGE_TRUTH, PH_STMT_METADATA_FILL_TRUTH, 0, values, VALUES);
-        }
-        return;
+    if (table == PH_METADATA_TRUTH) {
+        ph_plan_add_values(plan, PH_STAGE_TRUTH, PH_STMT_METADATA_FILL_TRUTH, 0, values, VALUES);
+    } else {
+        ph_plan_add_values(plan, PH_STAGE_PROJECTION, PH_STMT_METADATA_FILL_PROJECTION, 0, values, VALUES);
     }
-    ph_plan_add_values(plan, PH_STAGE_TRUTH, PH_STMT_METADATA_FILL_TRUTH, 0, values, VALUES);
-    ph_plan_add_values(plan, PH_STAGE_PROJECTION, PH_STMT_METADATA_FILL_PROJECTION, 0, values, VALUES);
+}
+
+void ph_store_metadata_fill(struct ph_plan *plan, const struct ph_metadata_row *found,
+                            const struct ph_message_row *full)
+{
+    /* A row without a UID is not in the projection, and on Cassandra it has no complete key. */
+    if (found->row.has_uid || found->written_us == 0) {
+        ph_store_metadata_fill_at(plan, PH_METADATA_TRUTH, found, full, found->written_us + 1);
+    }
+    if (found->row.has_uid) {
+        ph_store_metadata_fill_at(plan, PH_METADATA_PROJECTION, found, full, found->written_us + 1);
+    }
 }

@@ -4,7 +4,7 @@
  *
  * Promised of the filling: only columns that are absent are written, and a row that was deleted meanwhile does not come
  * back. SQLite updates what is there. On Cassandra an update makes a row, so it has the time at which the row was made: any
- * deletion since is later and hides it.
+ * deletion since is later and hides it. A column that was deleted needs a later time: see store/cluster/fill_time.h.
  */
 #ifndef PH_STORE_METADATA_WALK_H
 #define PH_STORE_METADATA_WALK_H
@@ -33,5 +33,14 @@ int ph_store_metadata_walk(struct ph_db *db, enum ph_metadata_table table, struc
 /* Of FOUND's message in its mailbox: what FOUND lacks and FULL has, in both tables. */
 void ph_store_metadata_fill(struct ph_plan *plan, const struct ph_metadata_row *found,
                             const struct ph_message_row *full);
+
+/* Cassandra only: fills FOUND's row in TABLE alone, with the write timestamp AT_US. */
+void ph_store_metadata_fill_at(struct ph_plan *plan, enum ph_metadata_table table,
+                               const struct ph_metadata_row *found, const struct ph_message_row *full,
+                               uint64_t at_us);
+/* Cassandra only: reads the row of TABLE that has the message, mailbox and UID of KEY. */
+int ph_store_metadata_get(struct ph_db *db, enum ph_metadata_table table, const struct ph_message_row *key,
+                          struct ph_metadata_row *out_row, bool *out_exists,
+                          struct ph_error *err) PH_MUST_USE;
 
 #endif

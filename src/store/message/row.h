@@ -8,6 +8,8 @@
 
 #include "blob/blob_id.h"
 
+struct ph_james_properties;
+
 enum ph_flag {
     PH_FLAG_ANSWERED = 1,
     PH_FLAG_DELETED = 2,
@@ -42,7 +44,8 @@ struct ph_message_row {
     struct ph_bytes preview; /* mime/preview.h; ptr NULL: absent */
     const struct ph_message_kept
         *kept; /* only of a row to add: NULL is a delivery, recent and nothing else */
-    const struct ph_message_row *source; /* only of a row to add: see ph_store_imap_uid_add */
+    const struct ph_message_row *source;          /* only of a row to add: see ph_store_imap_uid_add */
+    const struct ph_james_properties *properties; /* only of a row to add to a keyspace shared with James */
     bool has_uid;
     bool has_twin; /* read: the mailbox has the message under another UID too */
     bool has_internal_date;

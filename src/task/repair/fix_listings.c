@@ -400,6 +400,21 @@ static int list_message(struct fix *fix, const struct ph_message_state *truth, s
     return result == PH_OK ? ph_db_apply(fix->db, &plan, err) : result;
 }
 
+/* Reads the listing back: a tombstone with a later timestamp hides a write that succeeded. */
+static int confirm_listed(struct fix *fix, struct doubt *doubt, struct ph_arena *arena, struct ph_error *err)
+{
+    struct doubt again = *doubt;
+    struct ph_message_state truth;
+    int result = look_for(fix, &again, 1, err);
+    if (result != PH_OK || again.left == PH_FIX_LISTINGS_NONE) {
+        return result;
+    }
+    result = ph_store_message_state_get_sure(fix->db, &doubt->mailbox, &doubt->message, &doubt->uid, 1, arena,
+                                             &truth, err);
+    doubt->left = result == PH_OK && truth.exists ? PH_FIX_LISTINGS_MISSING : doubt->left;
+    return result;
+}
+
 static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -416,6 +431,7 @@ static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error 
             result = list_message(fix, &truth, &arena, err);
             /* Its keywords were added to those that changes of flags had left there; and it may have been deleted meanwhile. */
             result = result == PH_OK ? mend_listed(fix, doubt, 1, err) : result;
+            result = result == PH_OK ? confirm_listed(fix, doubt, &arena, err) : result;
             doubt->found = PH_FIX_LISTINGS_MISSING;
         }
         if (result == PH_OK || result == PH_ECONFLICT) { /* another has its UID */

@@ -186,6 +186,19 @@ static int look_once_more(const struct ph_repair_options *options, const struct 
     return result == PH_OK && !again.has_truth ? apply(options, look, PH_FIX_POP3_STALE, err) : result;
 }
 
+/* Reads the rows back: a cell or a tombstone with a later timestamp hides a write that succeeded. */
+static int confirm(const struct ph_repair_options *options, const struct ph_fix_pop3_look *look,
+                   enum ph_fix_pop3_kind kind, bool *out_is_fixed, struct ph_error *err)
+{
+    struct ph_fix_pop3_look again = {.mailbox = look->mailbox,
+                                     .message = look->message,
+                                     .wants = PH_FIX_POP3_WANTS_TRUTH | PH_FIX_POP3_WANTS_LISTED};
+    enum ph_fix_pop3_kind left;
+    int result = ph_fix_pop3_look_at(options, &again, 1, err);
+    *out_is_fixed = result == PH_OK && !(ph_fix_pop3_judge(&again, &left) && left == kind);
+    return result;
+}
+
 int ph_fix_pop3_mend(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
                      enum ph_fix_pop3_kind kind, bool *out_is_fixed, struct ph_error *err)
 {
@@ -199,6 +212,5 @@ int ph_fix_pop3_mend(const struct ph_repair_options *options, struct ph_fix_pop3
     if (result == PH_OK && kind != PH_FIX_POP3_STALE) {
         result = look_once_more(options, look, err);
     }
-    *out_is_fixed = result == PH_OK;
-    return result;
+    return result == PH_OK ? confirm(options, look, kind, out_is_fixed, err) : result;
 }

@@ -9,6 +9,7 @@
 #include "task/repair/fix_listings.h"
 #include "task/repair/fix_mailboxes.h"
 #include "task/repair/fix_pop3.h"
+#include "task/repair/fix_properties.h"
 #include "task/repair/james_quotas.h"
 #include "task/repair/orphans.h"
 #include "task/repair/recompute_counters.h"
@@ -19,13 +20,8 @@ enum { CHECKPOINT_NAME_BYTES = 64 };
 
 /* Listings are found through their mailboxes, and counters are computed from listings. Content is removed last. */
 const struct ph_repair *const ph_repairs[] = {
-    &ph_repair_mailboxes,
-    &ph_repair_listings,
-    &ph_repair_maildrops,
-    &ph_repair_counters,
-    &ph_repair_james_quotas,
-    &ph_repair_orphans,
-    NULL,
+    &ph_repair_mailboxes,  &ph_repair_listings,     &ph_repair_maildrops, &ph_repair_counters,
+    &ph_repair_properties, &ph_repair_james_quotas, &ph_repair_orphans,   NULL,
 };
 
 const struct ph_repair *ph_repair_find(const char *name)
