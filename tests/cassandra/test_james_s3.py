@@ -32,7 +32,8 @@ def rename(session, keyspace, service, header, body):
     for old, new in zip((row.headercontent, row.bodycontent), files, strict=True):
         new.parent.mkdir(parents=True, exist_ok=True)
         (service.root / BUCKET / old).rename(new)
-    session.execute(f"UPDATE {keyspace}.messageV3 SET headerContent = %s, bodyContent = %s WHERE messageId = %s", [header, body, row.messageid])
+    session.execute(f"UPDATE {keyspace}.messageV3 SET headerContent = %s, bodyContent = %s WHERE messageId = %s",
+                    [header, body, row.messageid])  # fmt: skip
     session.execute(f"UPDATE {keyspace}.imapUidTable SET headerContent = %s, bodyContent = null WHERE messageId = %s "
                     "AND mailboxId = %s AND uid = %s", [header, place.messageid, place.mailboxid, place.uid])  # fmt: skip
     return files

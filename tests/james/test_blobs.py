@@ -170,7 +170,8 @@ def test_other_generation_settings_are_detected_and_encryption_is_refused(tmp_pa
             server.stop()
             [row] = stored_messages(session, james, first)
             stream = b"\x28" + bytes(range(39)) + bytes(row.bodystartoctet + 16)  # header, ciphertext and tag
-            session.execute(f"UPDATE {james.keyspace}.blobParts SET data = %s WHERE id = %s AND chunkNumber = 0", [stream, row.headercontent])
+            session.execute(f"UPDATE {james.keyspace}.blobParts SET data = %s WHERE id = %s AND chunkNumber = 0",
+                            [stream, row.headercontent])  # fmt: skip
             refusal = server.cli("serve", check=False)
             assert refusal.returncode != 0 and b"James's content is encrypted" in refusal.stderr, refusal
             assert any("James's content is encrypted" in finding["what"] for finding in james_findings(server))
