@@ -10,6 +10,7 @@
 #include "blob/blob_id.h"
 #include "blob/format/chunk.h"
 #include "blob/s3/answer.h"
+#include "blob/james/name.h"
 
 enum { RAW_MAX = 1 << 16 };
 
@@ -26,6 +27,8 @@ static void try_name(struct ph_bytes text)
     struct ph_blob_id again;
     assert(ph_blob_id_parse(ph_bytes_str(out), &again) == PH_OK);
     assert(ph_blob_id_eq(&id, &again) && id.has_uuid == again.has_uuid && id.copies == again.copies);
+    const struct ph_james_blob_name name = ph_james_blob_name_parse(&id);
+    assert(name.family <= INT32_MAX && name.generation <= PH_JAMES_GENERATION_MAX);
 }
 
 static void try_chunk(struct ph_bytes stored, uint16_t raw_length)
