@@ -16,6 +16,21 @@ int ph_api_change_mapping(struct ph_api_call *call, const char *operation, const
     return ph_api_no_content(call);
 }
 
+/* Adding an alias or group member again succeeds. The other conflict, an address that is a user, does not. */
+static int add_unless_user(struct ph_api_call *call, const char *type)
+{
+    struct ph_bytes address;
+    int result = ph_address_canonical(ph_api_path_value(call, "address"), &call->arena, &address, NULL);
+    if (result == PH_OK) {
+        result = ph_user_check(call->api->admin->accounts, address, call->err);
+    }
+    if (result != PH_OK && result != PH_ENOTFOUND && result != PH_EINVALID) {
+        return result;
+    }
+    *call->err = (struct ph_error){0};
+    return ph_api_change_mapping(call, "alias add", type, result == PH_OK ? PH_OK : PH_ECONFLICT);
+}
+
 static bool has_type(const json_t *item, const char *type)
 {
     return strcmp(json_string_value(json_object_get(item, "type")), type) == 0;
@@ -141,7 +156,7 @@ int ph_api_group_get(struct ph_api_call *call)
 
 int ph_api_group_put(struct ph_api_call *call)
 {
-    return ph_api_change_mapping(call, "alias add", "group", PH_ECONFLICT);
+    return add_unless_user(call, "group");
 }
 
 int ph_api_group_delete(struct ph_api_call *call)
@@ -188,7 +203,7 @@ int ph_api_alias_get(struct ph_api_call *call)
 
 int ph_api_alias_put(struct ph_api_call *call)
 {
-    return ph_api_change_mapping(call, "alias add", "alias", PH_ECONFLICT);
+    return add_unless_user(call, "alias");
 }
 
 int ph_api_alias_delete(struct ph_api_call *call)

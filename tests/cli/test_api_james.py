@@ -71,3 +71,12 @@ def test_allowed_from_headers_lists_only_what_submission_accepts(server, api):
     assert api.ask("GET", f"/users/{BOB}/allowedFromHeaders") == (200, [BOB])
     status, problem = api.ask("GET", "/users/nobody@example.org/allowedFromHeaders")
     assert (status, problem["details"]) == (404, problem["detail"])
+
+
+def test_an_alias_or_group_with_the_address_of_a_user_is_refused(server, api):
+    server.user_add(BOB, PASSWORD)
+    for path in (f"/address/aliases/{USER}/sources/{BOB}", f"/address/groups/{BOB}/{USER}"):
+        status, error = api.ask("PUT", path)
+        assert (status, error["message"]) == (409, f"{BOB} is a user: use a forward instead")
+    for path in (f"/address/aliases/{USER}/sources/info.{BOB}", f"/address/groups/team.{BOB}/{USER}"):
+        assert [api.ask("PUT", path)[0] for _ in range(2)] == [204, 204]

@@ -47,6 +47,8 @@ DIFFERENCES = {
     "new mailbox with `*` in its name": {"PUT /users/$v/mailboxes/a%2Ab": {"HTTP": (400, 204)}},
     "deleting all mailboxes of a user": {"GET /users/$u/mailboxes (all deleted)": {"length": (0, 1)}},
     "alias or group with the address of a user": {
+        "PUT /address/aliases/$u/sources/$v": {"HTTP": (204, 409)},
+        "PUT /address/groups/$u/$v": {"HTTP": (204, 409)},
         "GET /address/aliases/$u (the source is a user)": {"length": (1, 0)},
         "GET /address/groups/$u": {"HTTP": (200, 404)},
     },
