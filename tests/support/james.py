@@ -27,6 +27,7 @@ SOURCES = pathlib.Path(__file__).with_name("james-server")
 CASSANDRA_VERSION = "4.1.10"  # James 3.8 calls dateof(), which Cassandra 5 has removed
 PROTOCOLS = ("imap", "pop3", "lmtp", "smtp", "managesieve", "webadmin")
 START_SECONDS = 600
+START_ATTEMPTS = 4
 
 
 def class_path():
@@ -99,6 +100,16 @@ class James:
         return james
 
     def start(self):
+        """James gives some schema changes a fixed ten seconds, and exits if a busy node takes longer. The next start continues."""
+        for _ in range(START_ATTEMPTS - 1):
+            try:
+                return self.start_once()
+            except AssertionError:
+                if "DriverTimeoutException" not in self.log_text():
+                    raise
+        return self.start_once()
+
+    def start_once(self):
         assert self.process is None, "James is running"
         options = ["-Xmx2g", "-XX:+UseParallelGC"] if self.is_measured else ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
         command = [
