@@ -99,7 +99,8 @@ static const struct feature features[] = {
         .select = {.table = "usermailboxacl", .columns = "DISTINCT username"},
         .name_column = "username",
         .what = "users with rights on another user's mailbox",
-        .why = "Posthouse applies James's ACLs, but cannot change them in a shared keyspace.",
+        .why =
+            "Posthouse shows these mailboxes to IMAP clients and applies James's ACLs, but cannot change the ACLs.",
         .remedy =
             "keep one James running for SETACL and DELETEACL, or leave the shared keyspace; see docs/james.md",
     },

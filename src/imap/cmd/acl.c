@@ -10,6 +10,10 @@
 static enum ph_step refuse_identifier(struct ph_conn *conn, struct ph_imap_session *session,
                                       const struct ph_error *err)
 {
+    if (err->code == PH_EINVALID &&
+        ph_mailboxes_caps(ph_imap_context_of(conn)->mailboxes)->acl_is_read_only) {
+        return ph_imap_no(conn, session, "[CANNOT] Rights can be changed only through Apache James");
+    }
     return err->code == PH_EINVALID
                ? ph_imap_no(conn, session,
                             "[CANNOT] Unknown user, or the owner, whose rights cannot be changed")

@@ -420,6 +420,21 @@ static int complete(struct ph_view_rows *rows, struct ph_message_row *row, struc
     return result;
 }
 
+/* Make the next sync reload the view. James expunges without a MODSEQ, so a missing row is the only sign of it. */
+static void suspect_unlogged_expunge(struct ph_view_session *session, uint32_t uid)
+{
+    struct ph_view *view = session->view;
+    if (!view->caps->has_unlogged_expunges) {
+        return;
+    }
+    pthread_mutex_lock(&view->lock);
+    if (ph_view_list_get(view->list, uid) != NULL) {
+        view->is_doubtful = true;
+        view->looked_us = 0;
+    }
+    pthread_mutex_unlock(&view->lock);
+}
+
 int ph_view_rows_next(struct ph_view_rows *rows, struct ph_view_row *out_row, struct ph_error *err)
 {
     if (rows->page_at == rows->page_count) {
@@ -441,6 +456,7 @@ int ph_view_rows_next(struct ph_view_rows *rows, struct ph_view_row *out_row, st
         .message = {.id = wanted->message->id, .uid = wanted->message->uid, .has_uid = true},
     };
     if (!wanted->is_there) {
+        suspect_unlogged_expunge(rows->session, wanted->message->uid);
         return 1;
     }
     if (wanted->kept != NULL) {
