@@ -1,11 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """`posthouse doctor` on a James keyspace."""
 
+import contextlib
 import ipaddress
 import json
 import os
 import subprocess
 
+from shared_keyspace import DATACENTER
+
+from support.cql_relay import CqlRelay
 from support.dns import NameServer
 
 
@@ -22,3 +26,17 @@ def doctor(server, *options):
 def james_findings(server, *options):
     """The findings of the `james` check. `options` are global options, such as "--set", "KEY=VALUE"."""
     return [finding for finding in doctor(server, *options) if finding["check"] == "james"]
+
+
+def statements_of_doctor(server, node, session):
+    """The CQL of every statement that `doctor` sends to the node."""
+    with contextlib.closing(CqlRelay(node, session, DATACENTER)) as relay:
+        original = server.config["cassandra"]
+        server.config["cassandra"] = original | {"contact_points": [f"{relay.address}:{relay.port}"]}
+        server.write_config()
+        try:
+            doctor(server)
+        finally:
+            server.config["cassandra"] = original
+            server.write_config()
+        return set(relay.executed)

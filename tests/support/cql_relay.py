@@ -12,7 +12,7 @@ import threading
 import uuid
 
 HEADER = struct.Struct(">BBhBI")  # version, flags, stream, opcode, length
-ERROR, STARTUP, READY, RESULT, PREPARE, EXECUTE, BATCH = 0x00, 0x01, 0x02, 0x08, 0x09, 0x0A, 0x0D
+ERROR, STARTUP, READY, QUERY, RESULT, PREPARE, EXECUTE, BATCH = 0x00, 0x01, 0x02, 0x07, 0x08, 0x09, 0x0A, 0x0D
 LOCAL_QUORUM, SERIAL = 6, 8
 ADDRESSES = ("127.0.0.1", "127.0.0.2")
 PEERS_TABLE = "test_relay.peers"
@@ -55,6 +55,7 @@ class CqlRelay:
         self.node = (node.address, node.port)
         self.lock = threading.Lock()
         self.texts = {}  # prepared id -> CQL
+        self.executed = set()  # the CQL of every statement that a client has run
         self.pattern = self.reply = self.held = None
         self.attempts = self.after = 0
         self.address = ADDRESSES[0]
@@ -115,8 +116,16 @@ class CqlRelay:
             self.held = request
             return True
 
+    def record(self, opcode, body):
+        with self.lock:
+            if opcode == QUERY:
+                self.executed.add(body[4:4 + int.from_bytes(body[:4])].decode())
+            elif opcode in (EXECUTE, BATCH):
+                self.executed.update(text for id_, text in self.texts.items() if id_ in body)
+
     def forward_requests(self, client, upstream, preparing, sending):
         for version, flags, stream, opcode, body in frames(client):
+            self.record(opcode, body)
             if opcode == PREPARE:
                 text = body[4:].replace(b"tokens FROM system.peers", b"tokens FROM " + PEERS_TABLE.encode())
                 preparing[stream] = text.decode()

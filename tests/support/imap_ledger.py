@@ -18,7 +18,7 @@ import dataclasses
 import re
 
 from support.imap import Client, Refused, copied_pairs
-from support.octets import assert_same, without_trace
+from support.octets import assert_same
 
 NAMES = ["Archive", "Archive.2026", "Drafts", "Work", "Work.old", "Work.old.er"]
 FLAGS = [b"\\Seen", b"\\Answered", b"\\Flagged", b"\\Draft", b"\\Deleted", b"$Work", b"later"]
@@ -136,6 +136,8 @@ class Step:
 
 
 class ImapClient:
+    names = NAMES
+
     def __init__(self, ledger, account):
         self.ledger = ledger
         self.account = account
@@ -169,7 +171,7 @@ class ImapClient:
 
     def _work(self, client, chance):
         own = [name for name in self.known.folders if name != "INBOX"]
-        free = [name for name in NAMES if name not in own]
+        free = [name for name in self.names if name not in own]
         if free and (len(own) < 2 or chance.random() < 0.1):
             name = chance.choice(free)
             self._do(lambda known, _: known.create(name), lambda: client.command(b"CREATE " + name.encode()))
@@ -337,7 +339,7 @@ class ImapClient:
             assert token in self.contents, f"{self.account.user} has {token}, which he never put there"
             content, is_delivered = self.contents[token]
             octets = items[b"BODY[]"]
-            assert_same(without_trace(octets) if is_delivered else octets, content)
+            assert_same(self.ledger.without_trace(octets) if is_delivered else octets, content)
 
     @staticmethod
     def _check_status(client, name, messages):

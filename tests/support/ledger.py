@@ -39,6 +39,9 @@ class Copy:
 
 
 class Ledger:
+    without_trace = staticmethod(without_trace)  # removes the header fields that delivery adds
+    imap_client = ImapClient
+
     def __init__(self, accounts, seed, mark=lambda: 0, imap_accounts=0):
         """`mark` tells where we are in the crash model's own order; what it returned is compared with `until`.
         `imap_accounts`: how many of the accounts have an IMAP client too."""
@@ -49,7 +52,7 @@ class Ledger:
         self.copies = {}  # (user, token) -> Copy
         self.number = 0
         self.failures = []  # of clients that were told what cannot be
-        self.imap_clients = [ImapClient(self, account) for account in accounts[:imap_accounts]]
+        self.imap_clients = [self.imap_client(self, account) for account in accounts[:imap_accounts]]
 
     # ---- Load ----
 
@@ -154,7 +157,7 @@ class Ledger:
                 held[token] = hashlib.sha256(message).digest()
                 copy = self.copies.get((account.user, token))
                 assert copy is not None, f"{account.user} holds {token}, which nobody sent him"
-                assert_same(without_trace(message), copy.content)
+                assert_same(self.without_trace(message), copy.content)
                 assert not happened(copy.deleted_at), f"{token} is back in the mailbox of {account.user}"
                 assert not happened(copy.moved_at), f"{token} is back in the INBOX of {account.user}"
                 assert copy.move_tried_at is None or token not in moved, f"{account.user} has {token} here and there"
