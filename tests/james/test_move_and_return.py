@@ -25,6 +25,7 @@ MOVE, RETURN = "Moving to Posthouse", "Moving back to James"
 ROUTING = re.compile(r"\b(Close|Route) ([^.]+?) (?:on|to) (James|Posthouse)\b")
 PROTOCOLS = ("imap", "pop3", "lmtp")
 OPERATIONS_PER_STEP = 10
+REINDEX = 'curl -fsS -X POST "$JAMES/mailboxes?task=reIndex"'  # the only step not tested: it needs OpenSearch
 
 
 def steps(heading):
@@ -81,11 +82,14 @@ class Operator:
             special[command]()
         elif program == "posthouse":
             self.posthouse.cli(*arguments, timeout=600)
+        elif command == REINDEX:
+            status, answer = self.james.request("POST", "/mailboxes?task=reIndex")
+            assert status == 400 and "Supported values" in answer["details"], "this James has a search index: run the command"
         elif program == "sleep":
             subprocess.run([program, *arguments], check=True)
         else:
             assert program == "curl" and '"$JAMES/' in command, command
-            self.curl(command)
+            self.await_empty_queue(command)
 
     def doctor(self):
         statements = statements_of_doctor(self.posthouse, self.james.node, self.session)
@@ -94,18 +98,13 @@ class Operator:
         assert [finding for finding in findings if finding["state"] == "wrong"] == []
         assert any("open IMAP sessions on James" in finding["what"] for finding in findings)
 
-    def curl(self, command):
+    def await_empty_queue(self, command):
         environment = {"PATH": os.environ["PATH"], "JAMES": "http://{}:{}".format(*self.james.address("webadmin"))}
 
         def request():
             return json.loads(subprocess.run(["sh", "-c", command], env=environment, stdout=subprocess.PIPE, timeout=300, check=True).stdout)
 
-        answer = request()
-        if "taskId" in answer:
-            report = self.james.admin("GET", f"/tasks/{answer['taskId']}/await")
-            assert report["status"] == "completed", report
-        else:
-            wait_until(lambda: request()["size"] == 0, "an empty queue")
+        wait_until(lambda: request()["size"] == 0, "an empty queue")
 
 
 def new_user_with_inbox_only(james):
