@@ -35,7 +35,8 @@ def steps(heading):
 
 def routing(step):
     """(verb, protocol, server) of each routing instruction."""
-    return [(verb, protocol, server) for verb, names, server in ROUTING.findall(step) for protocol in PROTOCOLS if protocol in names.lower()]
+    found = ROUTING.findall(step)
+    return [(verb, protocol, server) for verb, names, server in found for protocol in PROTOCOLS if protocol in names.lower()]
 
 
 def test_the_page_keeps_imap_clients_off_james_while_posthouse_writes():
@@ -102,7 +103,7 @@ class Operator:
         environment = {"PATH": os.environ["PATH"], "JAMES": "http://{}:{}".format(*self.james.address("webadmin"))}
 
         def request():
-            return json.loads(subprocess.run(["sh", "-c", command], env=environment, stdout=subprocess.PIPE, timeout=300, check=True).stdout)
+            return json.loads(subprocess.check_output(["sh", "-c", command], env=environment, timeout=300))
 
         wait_until(lambda: request()["size"] == 0, "an empty queue")
 
