@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Compiled Sieve scripts (RFC 5228 and the extensions of ph_sieve_capabilities).
+ *
+ * A compiled script is immutable and does not refer to its source. Any number of threads may run it, and may take and drop
+ * references. Compiling does no I/O: an included script is looked up when the including script runs.
+ */
+#ifndef PH_SIEVE_SCRIPT_H
+#define PH_SIEVE_SCRIPT_H
+
+#include "base/bytes.h"
+#include "base/error.h"
+
+enum {
+    PH_SIEVE_SCRIPT_BYTES_MAX = 1 << 20,
+    PH_SIEVE_NAME_CHARACTERS_MAX = 128, /* of a script's name, RFC 5804 section 1.6 */
+    PH_SIEVE_REDIRECTS_DEFAULT = 4,
+};
+
+#define PH_SIEVE_NOTIFY_METHODS "mailto"
+
+/* The first error of a compilation or of a run. */
+struct ph_sieve_diagnostic {
+    unsigned line;   /* from 1 */
+    unsigned column; /* from 1, in characters */
+    char text[240];  /* the cause, without the position: one line of valid UTF-8 */
+};
+
+struct ph_sieve_script;
+
+/* Compiles SOURCE, whose lines end in CRLF or LF. Fails with PH_EINVALID, or with PH_ELIMIT if the script exceeds a budget; both
+ * fill *OUT_DIAGNOSTIC. */
+int ph_sieve_compile(struct ph_bytes source, struct ph_sieve_script **out_script,
+                     struct ph_sieve_diagnostic *out_diagnostic) PH_MUST_USE;
+
+struct ph_sieve_script *ph_sieve_script_ref(struct ph_sieve_script *script);
+/* Drops a reference and clears *SCRIPT, which may be NULL. */
+void ph_sieve_script_unref(struct ph_sieve_script **script);
+
+/* Returns the approximate memory that SCRIPT holds, for caches. */
+size_t ph_sieve_script_bytes(const struct ph_sieve_script *script);
+/* Tests whether SCRIPT names CAPABILITY ("vacation") in a require command or an ihave test. */
+bool ph_sieve_script_uses(const struct ph_sieve_script *script, const char *capability);
+
+/* Returns the name of capability INDEX, or NULL after the last. */
+const char *ph_sieve_capability(size_t index);
+
+#endif
