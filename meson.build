@@ -138,6 +138,7 @@ layers = [
   'auth',
   'mailbox',
   'mailauth',
+  'sieve',
   'queue',
   'delivery',
   'outbound',
