@@ -138,6 +138,7 @@ layers = [
   'auth',
   'mailbox',
   'mailauth',
+  'milter',
   'sieve',
   'queue',
   'delivery',

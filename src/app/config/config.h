@@ -50,6 +50,11 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     X(PH_CONFIG_TLS_LEVEL_MAY, "may")         \
     X(PH_CONFIG_TLS_LEVEL_ENCRYPT, "encrypt") \
     X(PH_CONFIG_TLS_LEVEL_VERIFY, "verify")
+#define PH_CONFIG_CHOICES_milter_action(X)   \
+    X(PH_CONFIG_MILTER_TEMPFAIL, "tempfail") \
+    X(PH_CONFIG_MILTER_ACCEPT, "accept")     \
+    X(PH_CONFIG_MILTER_REJECT, "reject")     \
+    X(PH_CONFIG_MILTER_QUARANTINE, "quarantine")
 #define PH_CONFIG_CHOICES_ip_versions(X) \
     X(PH_CONFIG_IP_ALL, "all") X(PH_CONFIG_IP_V4, "ipv4") X(PH_CONFIG_IP_V6, "ipv6")
 #define PH_CONFIG_CHOICES_quota_reply(X) \
@@ -83,6 +88,7 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     SET(outbound_mode)             \
     SET(dnssec)                    \
     SET(tls_level)                 \
+    SET(milter_action)             \
     SET(ip_versions)               \
     SET(page_bytes)                \
     SET(separator)                 \

@@ -6,6 +6,7 @@
 #include "auth/address.h"
 #include "dns/endpoint.h"
 #include "mailbox/tree/defaults.h"
+#include "milter/address.h"
 #include "outbound/route/domain.h"
 
 static bool is_hostname(struct ph_bytes text)
@@ -221,6 +222,26 @@ static bool is_folder(struct ph_bytes text)
     return is_valid;
 }
 
+static bool is_milter(struct ph_bytes text)
+{
+    struct ph_milter_address address;
+    return is_printable(text) && ph_milter_address_parse(text, &address);
+}
+
+static bool is_intake(struct ph_bytes text)
+{
+    return ph_bytes_eq(text, PH_BYTES("smtp")) || ph_bytes_eq(text, PH_BYTES("submission")) ||
+           ph_bytes_eq(text, PH_BYTES("lmtp")) || ph_bytes_eq(text, PH_BYTES("sendmail"));
+}
+
+static bool is_service(struct ph_bytes text)
+{
+    bool is_url = (ph_bytes_starts(text, PH_BYTES("http://")) && text.len > 7) ||
+                  (ph_bytes_starts(text, PH_BYTES("https://")) && text.len > 8);
+    return text.len == 0 || ph_bytes_eq(text, PH_BYTES("auto")) || ph_bytes_eq(text, PH_BYTES("off")) ||
+           (is_url && text.len <= 500 && is_printable(text) && ph_bytes_find(text, ' ') == text.len);
+}
+
 static const struct {
     bool (*is_valid)(struct ph_bytes text);
     const char *what;
@@ -250,6 +271,9 @@ static const struct {
     [PH_CONFIG_KIND_ORIGIN] = {is_origin, "an origin such as https://webmail.example.org, without a path"},
     [PH_CONFIG_KIND_FOLDER] =
         {is_folder, "a mailbox name such as Sent, or a name and a special use such as Gesendet \\Sent"},
+    [PH_CONFIG_KIND_MILTER] = {is_milter, "an address such as 127.0.0.1:11332 or unix:/run/example.sock"},
+    [PH_CONFIG_KIND_INTAKE] = {is_intake, "smtp, submission, lmtp or sendmail"},
+    [PH_CONFIG_KIND_SERVICE] = {is_service, "a URL such as http://127.0.0.1:11334, auto or off"},
     [PH_CONFIG_KIND_CONTACT] = {is_contact, "a URI such as mailto:postmaster@example.org, or \"\""},
 };
 

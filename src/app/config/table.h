@@ -41,6 +41,9 @@ enum ph_config_kind {
     PH_CONFIG_KIND_PERCENT,   /* 1 to 100 */
     PH_CONFIG_KIND_ORIGIN,    /* SCHEME://HOST, with an optional port */
     PH_CONFIG_KIND_CONTACT,   /* a mailto: or https: URI, or nothing */
+    PH_CONFIG_KIND_MILTER,    /* HOST:PORT or unix:/PATH; see milter/address.h */
+    PH_CONFIG_KIND_INTAKE,    /* smtp, submission, lmtp or sendmail */
+    PH_CONFIG_KIND_SERVICE,   /* an http: or https: URL, auto, off, or nothing */
     PH_CONFIG_KIND_FOLDER,    /* a mailbox name, with an optional special-use attribute */
 };
 
