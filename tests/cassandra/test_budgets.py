@@ -130,7 +130,9 @@ def test_a_recipient_that_the_server_does_not_remember_is_looked_up_once(variant
     with Server({section: variant.server.config[section] for section in ("store", "cassandra")}) as other:
         with Costs(other).of() as cost:
             deliver(Account(other, owner.user, owner.password), SMALL, 3)
-    assert {name: cost.names.get(name) for name in LOOK_UPS} == LOOK_UPS, cost.names
+    # In James, the mappings of *@domain also apply to users, so a shared keyspace reads that row too.
+    wanted = LOOK_UPS | {"MAPPING_GET": 2} if variant.is_shared else LOOK_UPS
+    assert {name: cost.names.get(name) for name in wanted} == wanted, cost.names
 
 
 def test_a_delivery_writes_no_column_that_says_nothing(variant, owner, session):
