@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/annotation.h"
 
+#include "base/hash.h"
 #include "base/utf8.h"
+
+enum { MARK_SECONDS_MAX = 366 * 86400, MARKS_PER_PURGE = 64 };
 
 int ph_store_annotation_take(struct ph_rows *rows, struct ph_bytes prefix,
                              int (*each)(const struct ph_annotation *annotation, void *ctx), void *ctx,
@@ -58,4 +61,40 @@ void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, 
 void ph_store_annotation_remove_all(struct ph_plan *plan, const struct ph_uuid *id)
 {
     ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_ANNOTATION_DELETE_ALL, ph_uuid_value(id));
+}
+
+int ph_store_mark_is_set(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes key, int64_t now_ms,
+                         bool *out_is_set, struct ph_error *err)
+{
+    struct ph_rows *rows;
+    struct ph_bytes value;
+    uint64_t expires_ms = 0;
+    *out_is_set = false;
+    int result = ph_db_query(db, &rows, err, PH_STMT_ANNOTATION_GET, ph_uuid_value(id), ph_text(key));
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_rows_next(rows, err);
+    *out_is_set = result == 1 && ph_row_bytes(rows, 0, &value) && ph_bytes_to_u64(value, &expires_ms) &&
+                  expires_ms > (uint64_t)now_ms;
+    ph_rows_end(&rows);
+    return result > 0 ? PH_OK : result;
+}
+
+void ph_store_mark_set(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key,
+                       int64_t now_ms, uint64_t seconds)
+{
+    const int64_t ttl = seconds > MARK_SECONDS_MAX ? MARK_SECONDS_MAX : seconds == 0 ? 1 : (int64_t)seconds;
+    const int64_t expires_ms = now_ms + ttl * 1000;
+    const struct ph_bytes value = ph_bytes_str(ph_arena_printf(plan->arena, "%lld", (long long)expires_ms));
+    if (!ph_db_traits(db)->is_local) {
+        /* Cassandra rounds the start of a TTL down to a second. */
+        ph_plan_add(plan, PH_STAGE_END, PH_STMT_ANNOTATION_PUT_EXPIRING, ph_uuid_value(id), ph_text(key),
+                    ph_text(value), ph_i64(ttl + 1));
+        return;
+    }
+    ph_store_annotation_put(plan, id, &(struct ph_annotation){key, value});
+    if (ph_hash_bytes(key) % MARKS_PER_PURGE == 0) {
+        ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_ANNOTATION_PURGE, ph_uuid_value(id), ph_i64(now_ms));
+    }
 }

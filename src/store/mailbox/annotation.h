@@ -30,4 +30,11 @@ void ph_store_annotation_put(struct ph_plan *plan, const struct ph_uuid *id,
 void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key);
 void ph_store_annotation_remove_all(struct ph_plan *plan, const struct ph_uuid *id);
 
+/* A mark is an entry that expires. Its key starts with "#", and its value is the Unix time of its expiry in milliseconds. */
+int ph_store_mark_is_set(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes key, int64_t now_ms,
+                         bool *out_is_set, struct ph_error *err) PH_MUST_USE;
+/* Sets the mark for SECONDS, but for a year at most. Without transactions, it is written after the rest of PLAN. */
+void ph_store_mark_set(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key,
+                       int64_t now_ms, uint64_t seconds);
+
 #endif
