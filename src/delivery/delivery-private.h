@@ -9,6 +9,7 @@
 #include <stdatomic.h>
 
 #include "delivery/delivery.h"
+#include "delivery/edit.h"
 #include "delivery/outgoing.h"
 #include "delivery/targets.h"
 #include "mime/header.h"
@@ -23,6 +24,7 @@ struct ph_delivery_recipient {
     unsigned remote_count;
     bool is_direct;                         /* it is itself its one remote address */
     bool is_loop;                           /* it has forwarded this message before */
+    bool is_removed;                        /* by a filter; is_loop is set too */
     char loop_token[PH_SRS_DIGEST_LEN + 1]; /* empty unless it is mapped to outside addresses */
     struct ph_bytes domain;                 /* the local domain that forwards it; else empty */
     unsigned notify;                        /* of enum ph_notify */
@@ -62,6 +64,9 @@ struct ph_delivery {
     uint64_t expected_bytes;   /* as the client said; 0: it did not */
     int failure;               /* why it cannot be stored, or PH_OK */
     struct ph_error error;
+    struct ph_bytes trace_fields; /* added by filters, above Received */
+    struct ph_spam_verdict spam;
+    bool is_sender_verified; /* by SPF */
     struct ph_vacation_answer *answers; /* delivery/vacation.h */
     struct ph_outgoing outgoing;
     struct ph_uuid id;

@@ -143,6 +143,9 @@ void ph_delivery_free(struct ph_delivery **delivery)
     one->is_all_body = false;
     one->is_exempt = false;
     one->expected_bytes = 0;
+    one->trace_fields = (struct ph_bytes){0};
+    one->spam = (struct ph_spam_verdict){0};
+    one->is_sender_verified = false;
     one->failure = PH_OK;
     one->error = (struct ph_error){0};
 
@@ -244,7 +247,8 @@ unsigned ph_delivery_recipient_count(const struct ph_delivery *delivery)
 int ph_delivery_recipient_result(const struct ph_delivery *delivery, unsigned index)
 {
     const struct ph_delivery_recipient *recipient = &delivery->recipients[index];
-    int result = recipient->remote_count > 0 && !recipient->is_loop ? PH_OK : PH_ECONFLICT;
+    const bool is_queued = recipient->remote_count > 0 && !recipient->is_loop;
+    int result = is_queued || recipient->is_removed ? PH_OK : PH_ECONFLICT;
     for (unsigned i = 0; i < recipient->target_count; i++) {
         const struct ph_delivery_target *target = &delivery->targets.list[recipient->targets[i]];
         if (!ph_delivery_target_is_out(target)) {

@@ -51,6 +51,9 @@ struct ph_deliveries_options {
         *postmaster; /* a local address: mail for the postmaster of a local domain that has none, and for
                                   the bare <postmaster> of RFC 5321 section 4.5.1; NULL for none */
     bool checks_from_header; /* of PH_SUBMITTER_USER */
+    const char *spam_header; /* see delivery/spam_header.h; NULL for none */
+    const char *spam_score_header;
+    const char *authserv_id; /* our name in Authentication-Results; NULL if senders are not checked */
     struct ph_sending_options sending;
 };
 

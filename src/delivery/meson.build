@@ -2,6 +2,7 @@
 
 sources = files(
   'delivery.c',
+  'edit.c',
   'enqueue.c',
   'from.c',
   'header_text.c',
@@ -17,6 +18,7 @@ sources = files(
   'sender.c',
   'sending.c',
   'sending_limits.c',
+  'spam_header.c',
   'srs.c',
   'submit.c',
   'targets.c',

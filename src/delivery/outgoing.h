@@ -24,6 +24,7 @@ struct ph_remote {
     const char *address;
     bool is_local;  /* a local recipient of a delayed message */
     bool is_listed; /* in the queue message */
+    bool is_wanted; /* used while recipients are removed (edit.c) */
 };
 
 /* Zeroed at the start of a delivery. Everything but `normalized` and `report` is in the delivery's arena. */

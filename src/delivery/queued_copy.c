@@ -136,6 +136,7 @@ static void put_trace(struct ph_buf *out, const struct ph_delivery *delivery, ui
     trace.is_utf8 = false;
     const struct ph_bytes only =
         delivery->recipient_count == 1 ? delivery->recipients[0].address : (struct ph_bytes){0};
+    ph_buf_bytes(out, delivery->trace_fields);
     ph_trace_put_received(out, &trace, delivery->shared->options.hostname, delivery->id_text, only, now_us);
 }
 
@@ -183,8 +184,8 @@ static int build(struct ph_delivery *delivery)
     }
     const size_t body = find_fields(header, &fields);
     ph_remotes_mark_loops(delivery, fields);
-    struct ph_buf text =
-        PH_BUF(fields.len + PH_TRACE_BYTES_MAX + (size_t)delivery->recipient_count * LOOP_FIELD_BYTES);
+    struct ph_buf text = PH_BUF(fields.len + delivery->trace_fields.len + PH_TRACE_BYTES_MAX +
+                                (size_t)delivery->recipient_count * LOOP_FIELD_BYTES);
     put_header(&text, delivery, fields);
     const struct ph_bytes prefix = ph_arena_bytes(&delivery->arena, ph_buf_view(&text));
     outgoing->sign.content = (struct ph_blob_content){prefix, spool, body, spool->size - body};

@@ -12,6 +12,7 @@
 #include "delivery/delivery-private.h"
 #include "delivery/sender.h"
 #include "delivery/sending_limits.h"
+#include "delivery/spam_header.h"
 #include "delivery/trace.h"
 #include "delivery/vacation.h"
 #include "mailbox/message/properties.h"
@@ -88,6 +89,15 @@ static void read_facts(struct ph_delivery *delivery, struct ph_bytes header, str
     }
 }
 
+static void read_spam_header(struct ph_delivery *delivery, struct ph_bytes header)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_spam_verdict verdict =
+        ph_spam_header_read(header, options->spam_header, options->spam_score_header);
+    verdict.has_score = verdict.has_score && !delivery->spam.has_score; /* a milter's score is more recent */
+    ph_delivery_set_spam(delivery, &verdict);
+}
+
 static int check_loops(struct ph_delivery *delivery, const struct header_facts *facts)
 {
     if (facts->received > delivery->shared->options.hops_max) {
@@ -116,6 +126,7 @@ static void put_common(struct ph_delivery *delivery, const struct ph_trace *trac
     const char *hostname = delivery->shared->options.hostname;
     struct ph_bytes only =
         delivery->recipient_count == 1 ? delivery->recipients[0].address : (struct ph_bytes){NULL, 0};
+    ph_buf_bytes(out, delivery->trace_fields);
     ph_trace_put_received(out, trace, hostname, delivery->id_text, only, now_us);
     out_added->at = out->len;
     if (trace->is_submission && !facts->has_message_id) {
@@ -331,11 +342,12 @@ static int prepare(struct ph_delivery *delivery, const struct ph_trace *trace)
         return rc;
     }
     read_facts(delivery, header, &facts);
+    read_spam_header(delivery, header);
     rc = check_loops(delivery, &facts);
     if (rc != PH_OK) {
         return rc;
     }
-    struct ph_buf common = PH_BUF(header.len + PH_TRACE_BYTES_MAX);
+    struct ph_buf common = PH_BUF(header.len + delivery->trace_fields.len + PH_TRACE_BYTES_MAX);
     struct span added;
     put_common(delivery, trace, now_us, header, &facts, &common, &added);
     rc = common.has_overflowed

@@ -39,6 +39,8 @@ static void keep(void *ctx, struct ph_bytes content)
         if (rc != PH_OK) {
             ph_smtp_log_trouble(conn, &err);
             refuse_content(transaction, ph_smtp_reply_of(PH_SMTP_AT_MESSAGE, rc));
+        } else if (transaction->discarded_by == NULL) {
+            ph_smtp_filters_content(session, content);
         }
     }
 }
@@ -72,11 +74,19 @@ static void enter(struct ph_conn *conn, struct ph_smtp_session *session, enum ph
 
 /* ---- DATA ---- */
 
+static enum ph_step answer_data(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    if (ph_smtp_filters_refused(session)) {
+        return ph_smtp_filters_refuse(conn, session, 1);
+    }
+    enter(conn, session, PH_SMTP_IN_DATA);
+    return ph_smtp_respond(conn, PH_SMTP_REPLY_SEND_DATA);
+}
+
 enum ph_step ph_smtp_data(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
 {
     (void)argument;
-    enter(conn, session, PH_SMTP_IN_DATA);
-    return ph_smtp_respond(conn, PH_SMTP_REPLY_SEND_DATA);
+    return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_DATA, answer_data);
 }
 
 enum ph_step ph_smtp_data_input(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes input,

@@ -19,6 +19,7 @@ void ph_smtp_end_transaction(struct ph_smtp_session *session)
     session->transaction = NULL;
     session->state = session->hello != NULL ? PH_SMTP_READY : PH_SMTP_START;
     if (transaction != NULL) {
+        ph_smtp_filters_reset(session);
         ph_delivery_free(&transaction->delivery);
         free(transaction->sender);
         free(transaction);
@@ -30,9 +31,12 @@ static enum ph_smtp_reply reply_to_bad_parameter(int rc)
     return rc == PH_ENOTFOUND ? PH_SMTP_REPLY_UNKNOWN_PARAMETER : PH_SMTP_REPLY_BAD_PARAMETER;
 }
 
-static enum ph_submitter submitter_of(struct ph_conn *conn, const struct ph_smtp_session *session)
+enum ph_submitter ph_smtp_submitter_of(struct ph_conn *conn, const struct ph_smtp_session *session)
 {
     const struct ph_smtp_context *context = ph_smtp_context_of(conn);
+    if (context->local != NULL) {
+        return PH_SUBMITTER_LOCAL;
+    }
     if (session->user != NULL) {
         return PH_SUBMITTER_USER;
     }
@@ -53,7 +57,7 @@ static void begin_transaction(struct ph_conn *conn, struct ph_smtp_session *sess
     if (ph_smtp_context_of(conn)->local != NULL) {
         ph_smtp_local_set_submitter(conn, transaction->delivery);
     } else {
-        ph_delivery_set_submitter(transaction->delivery, submitter_of(conn, session),
+        ph_delivery_set_submitter(transaction->delivery, ph_smtp_submitter_of(conn, session),
                                   ph_bytes_str(session->user));
     }
     transaction->sender = ph_bytes_dup(sender);
@@ -69,6 +73,16 @@ static bool needs_own_address(struct ph_conn *conn, const struct ph_smtp_session
 {
     return session->protocol == PH_SMTP_SUBMISSION && path->len > 0 &&
            !ph_smtp_context_of(conn)->may_send_as_others;
+}
+
+static enum ph_step answer_mail(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    if (!ph_smtp_filters_refused(session)) {
+        return ph_smtp_respond(conn, PH_SMTP_REPLY_SENDER_OK);
+    }
+    const enum ph_step step = ph_smtp_filters_refuse(conn, session, 1);
+    ph_smtp_end_transaction(session);
+    return step;
 }
 
 enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
@@ -105,7 +119,8 @@ enum ph_step ph_smtp_mail(struct ph_conn *conn, struct ph_smtp_session *session,
     ph_delivery_expect(session->transaction->delivery, parameters.size);
     ph_delivery_set_dsn(session->transaction->delivery, parameters.ret,
                         ph_smtp_xtext_decode(parameters.envelope_id, ph_conn_arena(conn)));
-    return ph_smtp_respond(conn, PH_SMTP_REPLY_SENDER_OK);
+    ph_smtp_filters_set_command(session, PH_BYTES(""), argument);
+    return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_MAIL, answer_mail);
 }
 
 /* Or nobody could say later why mail did not come. */
@@ -122,6 +137,17 @@ static void log_refused(struct ph_conn *conn, const struct ph_smtp_session *sess
     ph_log_u64(&line, "reply", session->last_code);
     ph_log_str(&line, "result", ph_error_name(err->code));
     ph_log_end(&line);
+}
+
+static enum ph_step answer_rcpt(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    if (ph_smtp_filters_refused(session)) {
+        ph_delivery_drop_last_recipient(session->transaction->delivery);
+        return ph_smtp_filters_refuse(conn, session, 1);
+    }
+    session->transaction->accepted++;
+    session->state = PH_SMTP_RCPT;
+    return ph_smtp_respond(conn, PH_SMTP_REPLY_RECIPIENT_OK);
 }
 
 enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
@@ -171,8 +197,8 @@ enum ph_step ph_smtp_rcpt(struct ph_conn *conn, struct ph_smtp_session *session,
     }
     ph_delivery_set_recipient_dsn(transaction->delivery, index, parameters.notify,
                                   ph_smtp_xtext_decode(parameters.original, ph_conn_arena(conn)));
-    session->state = PH_SMTP_RCPT;
-    return ph_smtp_respond(conn, PH_SMTP_REPLY_RECIPIENT_OK);
+    ph_smtp_filters_set_command(session, ph_smtp_path_address(&path), argument);
+    return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_RCPT, answer_rcpt);
 }
 
 enum ph_step ph_smtp_rset(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)

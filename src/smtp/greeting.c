@@ -39,32 +39,46 @@ static void put_extensions(struct ph_conn *conn, const struct ph_smtp_session *s
                     "250 HELP\r\n");
 }
 
-enum ph_step ph_smtp_ehlo(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+static enum ph_step answer_hello(struct ph_conn *conn, struct ph_smtp_session *session)
 {
+    const struct ph_smtp_context *context = ph_smtp_context_of(conn);
+    struct ph_buf *out = ph_conn_out(conn);
     struct ph_error err = {0};
-    const char *local = ph_smtp_context_of(conn)->local == NULL ? "" : ph_smtp_local_extension(conn, &err);
+    if (ph_smtp_filters_refused(session)) {
+        const enum ph_step step = ph_smtp_filters_refuse(conn, session, 1);
+        free(session->hello);
+        session->hello = NULL;
+        session->state = PH_SMTP_START;
+        session->needs_hello = true;
+        return step;
+    }
+    const char *local =
+        context->local != NULL && session->is_extended ? ph_smtp_local_extension(conn, &err) : "";
     if (local == NULL) {
         return ph_smtp_fail(conn, PH_SMTP_AT_RECIPIENT, &err);
     }
-    ph_smtp_greet(session, argument, true);
-    struct ph_buf *out = ph_conn_out(conn);
-    ph_buf_printf(out, "250-%s\r\n", ph_smtp_context_of(conn)->hostname);
+    ph_buf_printf(out, "250%c%s\r\n", session->is_extended ? '-' : ' ', context->hostname);
     if (local[0] != '\0') {
         ph_buf_printf(out, "250-%s\r\n", local);
     }
-    put_extensions(conn, session, out);
+    if (session->is_extended) {
+        put_extensions(conn, session, out);
+    }
     session->last_code = 250;
     ph_smtp_count_useless(conn);
     return PH_STEP_AGAIN;
 }
 
+enum ph_step ph_smtp_ehlo(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
+{
+    ph_smtp_greet(session, argument, true);
+    return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_HELO, answer_hello);
+}
+
 enum ph_step ph_smtp_helo(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)
 {
     ph_smtp_greet(session, argument, false);
-    ph_buf_printf(ph_conn_out(conn), "250 %s\r\n", ph_smtp_context_of(conn)->hostname);
-    session->last_code = 250;
-    ph_smtp_count_useless(conn);
-    return PH_STEP_AGAIN;
+    return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_HELO, answer_hello);
 }
 
 enum ph_step ph_smtp_starttls(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes argument)

@@ -5,6 +5,7 @@ sources = files(
   'content.c',
   'data.c',
   'envelope.c',
+  'filter.c',
   'greeting.c',
   'line.c',
   'local.c',

@@ -56,6 +56,12 @@ static void log_message(struct ph_conn *conn, const struct ph_smtp_session *sess
     ph_log_u64(&line, "size", transaction->size);
     ph_log_u64(&line, "reply", session->last_code);
     ph_log_str(&line, "result", result);
+    if (transaction->discarded_by != NULL) {
+        ph_log_str(&line, "filter", transaction->discarded_by);
+    }
+    if (ph_delivery_spam(transaction->delivery)->is_spam) {
+        ph_log_str(&line, "spam", "yes");
+    }
     ph_log_u64(&line, "duration_us", now_us - transaction->begun_us);
     ph_log_end(&line);
     ph_conn_end_span(conn, "message", session->last_code >= TEMPORARY, now_us - transaction->begun_us);
@@ -67,7 +73,7 @@ enum ph_step ph_smtp_refuse_message(struct ph_conn *conn, struct ph_smtp_session
     if (session->protocol != PH_SMTP_LMTP) {
         return ph_smtp_refuse(conn, reply);
     }
-    unsigned count = ph_delivery_recipient_count(session->transaction->delivery);
+    unsigned count = session->transaction->accepted;
     for (unsigned i = 0; i < count; i++) {
         /* One message, one error. */
         (void)(i == 0 ? ph_smtp_refuse(conn, reply) : ph_smtp_respond(conn, reply));
@@ -90,7 +96,7 @@ static void respond_stored(struct ph_conn *conn, struct ph_smtp_session *session
         put_stored(conn, session);
         return;
     }
-    for (unsigned i = 0; i < ph_delivery_recipient_count(delivery); i++) {
+    for (unsigned i = 0; i < session->transaction->accepted; i++) {
         int result = ph_delivery_recipient_result(delivery, i);
         if (result == PH_OK) {
             put_stored(conn, session);
@@ -100,14 +106,19 @@ static void respond_stored(struct ph_conn *conn, struct ph_smtp_session *session
     }
 }
 
-static enum ph_step refuse_and_end(struct ph_conn *conn, struct ph_smtp_session *session,
-                                   enum ph_smtp_reply reply, const char *result)
+static void end_refused(struct ph_conn *conn, struct ph_smtp_session *session, const char *result)
 {
-    enum ph_step step = ph_smtp_refuse_message(conn, session, reply);
     unsigned outcome = session->last_code < PERMANENT ? PH_DELIVERY_DEFERRED : PH_DELIVERY_REFUSED;
     ph_conn_count(conn, PH_COUNT_DELIVERIES + outcome, 1);
     log_message(conn, session, result, ph_mono_us(ph_conn_clock(conn)));
     ph_smtp_end_transaction(session);
+}
+
+static enum ph_step refuse_and_end(struct ph_conn *conn, struct ph_smtp_session *session,
+                                   enum ph_smtp_reply reply, const char *result)
+{
+    enum ph_step step = ph_smtp_refuse_message(conn, session, reply);
+    end_refused(conn, session, result);
     return step;
 }
 
@@ -150,11 +161,33 @@ static void stored(void *ctx, int result)
     ph_conn_resume(conn);
 }
 
-enum ph_step ph_smtp_finish_message(struct ph_conn *conn, struct ph_smtp_session *session)
+static unsigned reply_count(const struct ph_smtp_session *session)
+{
+    return session->protocol == PH_SMTP_LMTP ? session->transaction->accepted : 1;
+}
+
+/* The reply is that of a stored message, so that the sender learns nothing about the filter. */
+static enum ph_step discard_message(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    for (unsigned i = 0; i < reply_count(session); i++) {
+        put_stored(conn, session);
+    }
+    session->useful_us = ph_mono_us(ph_conn_clock(conn));
+    log_message(conn, session, "discarded", session->useful_us);
+    ph_smtp_end_transaction(session);
+    return PH_STEP_AGAIN;
+}
+
+static enum ph_step submit_message(struct ph_conn *conn, struct ph_smtp_session *session)
 {
     struct ph_smtp_transaction *transaction = session->transaction;
-    if (transaction->refusal != PH_SMTP_NO_REPLY) {
-        return refuse_and_end(conn, session, transaction->refusal, "refused");
+    if (ph_smtp_filters_refused(session)) {
+        enum ph_step step = ph_smtp_filters_refuse(conn, session, reply_count(session));
+        end_refused(conn, session, "filtered");
+        return step;
+    }
+    if (transaction->discarded_by != NULL || !ph_delivery_has_recipients(transaction->delivery)) {
+        return discard_message(conn, session);
     }
     const char *tls = "";
     if (ph_conn_is_tls(conn)) {
@@ -178,4 +211,21 @@ enum ph_step ph_smtp_finish_message(struct ph_conn *conn, struct ph_smtp_session
     session->resume = message_stored;
     ph_delivery_submit(transaction->delivery, &trace, stored, conn);
     return PH_STEP_PARK;
+}
+
+static enum ph_step filter_chunks(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    return ph_smtp_filters_refused(session)
+               ? submit_message(conn, session)
+               : ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_MESSAGE, submit_message);
+}
+
+enum ph_step ph_smtp_finish_message(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    if (session->transaction->refusal != PH_SMTP_NO_REPLY) {
+        return refuse_and_end(conn, session, session->transaction->refusal, "refused");
+    }
+    return session->state == PH_SMTP_CHUNKS
+               ? ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_DATA, filter_chunks)
+               : ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_MESSAGE, submit_message);
 }

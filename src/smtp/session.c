@@ -19,6 +19,16 @@ enum {
 
 _Static_assert(sizeof(struct ph_smtp_session) <= 256, "thousands of sessions are idle at a time");
 
+static enum ph_step send_greeting(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    if (ph_smtp_filters_refused(session)) {
+        return ph_smtp_filters_refuse(conn, session, 1);
+    }
+    ph_buf_printf(ph_conn_out(conn), "220 %s %s Posthouse\r\n", ph_smtp_context_of(conn)->hostname,
+                  session->protocol == PH_SMTP_LMTP ? "LMTP" : "ESMTP");
+    return PH_STEP_AGAIN;
+}
+
 static enum ph_step open_session(struct ph_conn *conn, enum ph_smtp_protocol protocol)
 {
     struct ph_smtp_session *session = ph_conn_session(conn);
@@ -28,9 +38,8 @@ static enum ph_step open_session(struct ph_conn *conn, enum ph_smtp_protocol pro
     session->opened_us = ph_mono_us(ph_conn_clock(conn));
     session->useful_us = session->opened_us;
     ph_conn_set_timeout(conn, context->command_timeout_ms);
-    ph_buf_printf(ph_conn_out(conn), "220 %s %s Posthouse\r\n", context->hostname,
-                  protocol == PH_SMTP_LMTP ? "LMTP" : "ESMTP");
-    return PH_STEP_AGAIN;
+    ph_smtp_filters_open(conn, session);
+    return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_CONNECT, send_greeting);
 }
 
 static enum ph_step open_smtp(struct ph_conn *conn)
@@ -139,7 +148,7 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *se
     }
     /* As in Postfix, HELO is optional. A client that has used STARTTLS must send EHLO again (RFC 3207 section 4.2). */
     if (row->run == ph_smtp_mail && session->state == PH_SMTP_START && session->protocol == PH_SMTP_SMTP &&
-        !session->has_started_tls) {
+        !session->needs_hello) {
         ph_smtp_greet(session, PH_BYTES(""), false);
     }
     if ((row->states & session->state) == 0) {
@@ -292,7 +301,7 @@ static void service_tls_started(struct ph_conn *conn)
     session->user = NULL;
     free(session->hello);
     session->hello = NULL;
-    session->has_started_tls = true;
+    session->needs_hello = true;
     ph_smtp_end_transaction(session);
 }
 
@@ -342,6 +351,7 @@ static void service_closed(struct ph_conn *conn, enum ph_close_reason reason)
     log_session(conn, session, reason);
     ph_smtp_forget_login(session);
     ph_smtp_end_transaction(session);
+    ph_smtp_filters_close(session);
     free(session->user);
     free(session->hello);
 }

@@ -12,18 +12,17 @@
 #define PH_SMTP_SESSION_H
 
 #include "smtp/data.h"
+#include "smtp/filter.h"
 #include "smtp/line.h"
 #include "smtp/reply.h"
 #include "smtp/smtp.h"
 
+struct ph_smtp_filtering;
 struct ph_smtp_session;
 
 typedef enum ph_step ph_smtp_handler(struct ph_conn *conn, struct ph_smtp_session *session,
                                      struct ph_bytes argument);
 typedef enum ph_step ph_smtp_continue(struct ph_conn *conn, struct ph_smtp_session *session);
-
-/* Bits: a command's row says which have it. */
-enum ph_smtp_protocol { PH_SMTP_SMTP = 1, PH_SMTP_SUBMISSION = 2, PH_SMTP_LMTP = 4 };
 
 /* Bits: a command's row says in which it may come. */
 enum ph_smtp_state {
@@ -46,7 +45,9 @@ enum ph_smtp_mode {
 /* From MAIL to its end. */
 struct ph_smtp_transaction {
     struct ph_delivery *delivery;
-    char *sender; /* for the log */
+    char *sender;             /* for the log */
+    const char *discarded_by; /* the filter that discards the message; NULL: none */
+    unsigned accepted;        /* RCPT commands; a filter may add more recipients */
     bool is_utf8;
     uint64_t begun_us;
     uint64_t complete_us;             /* when its last octets had come */
@@ -65,7 +66,7 @@ struct ph_smtp_session {
     enum ph_smtp_state state;
     enum ph_smtp_mode mode;
     bool is_extended;       /* EHLO or LHLO, not HELO */
-    bool has_started_tls;   /* by STARTTLS */
+    bool needs_hello;       /* after STARTTLS, or a greeting that a filter refused */
     bool is_last_chunk;     /* the BDAT under way */
     bool is_login_too_long; /* the line being passed over was an answer of AUTH */
     unsigned error_count;   /* since the last message stored */
@@ -85,7 +86,8 @@ struct ph_smtp_session {
     char *user;  /* who is logged in; NULL for nobody */
     struct ph_login *login;
     struct ph_smtp_transaction *transaction;
-    const char *end; /* why the session ended, where the net layer does not know better */
+    struct ph_smtp_filtering *filtering; /* NULL: no filter applies */
+    const char *end;                     /* why the session ended, where the net layer does not know better */
 };
 
 static inline const struct ph_smtp_context *ph_smtp_context_of(struct ph_conn *conn)
@@ -111,6 +113,22 @@ enum ph_step ph_smtp_fail(struct ph_conn *conn, enum ph_smtp_step_of what, const
 /* Returns PH_STEP_CLOSE. END says why, for the log. */
 enum ph_step ph_smtp_hang_up(struct ph_conn *conn, enum ph_smtp_reply reply, const char *end);
 void ph_smtp_log_trouble(struct ph_conn *conn, const struct ph_error *err);
+
+/* ---- Filters (filter.c) ---- */
+
+void ph_smtp_filters_open(struct ph_conn *conn, struct ph_smtp_session *session);
+/* Records the arguments of MAIL or RCPT for the next stage. */
+void ph_smtp_filters_set_command(struct ph_smtp_session *session, struct ph_bytes recipient,
+                                 struct ph_bytes parameters);
+/* Runs STAGE, parking if necessary, and then NEXT, which must check ph_smtp_filters_refused. */
+enum ph_step ph_smtp_filters_run(struct ph_conn *conn, struct ph_smtp_session *session,
+                                 enum ph_smtp_stage stage, ph_smtp_continue *next);
+bool ph_smtp_filters_refused(const struct ph_smtp_session *session);
+/* Logs the refusal and sends its reply COUNT times. Call it before the transaction or the greeting changes. */
+enum ph_step ph_smtp_filters_refuse(struct ph_conn *conn, struct ph_smtp_session *session, unsigned count);
+void ph_smtp_filters_content(struct ph_smtp_session *session, struct ph_bytes content);
+void ph_smtp_filters_reset(struct ph_smtp_session *session);
+void ph_smtp_filters_close(struct ph_smtp_session *session);
 
 /* ---- The table of commands (commands.c) ---- */
 
@@ -145,6 +163,7 @@ enum ph_step ph_smtp_login_line(struct ph_conn *conn, struct ph_smtp_session *se
 bool ph_smtp_may_plaintext(struct ph_conn *conn);
 /* envelope.c */
 ph_smtp_handler ph_smtp_mail, ph_smtp_rcpt, ph_smtp_rset;
+enum ph_submitter ph_smtp_submitter_of(struct ph_conn *conn, const struct ph_smtp_session *session);
 /* Forgets it, if there is one: the state is READY, or START where nobody greeted. */
 void ph_smtp_end_transaction(struct ph_smtp_session *session);
 /* content.c */

@@ -26,6 +26,7 @@ enum ph_smtp_bare_newline {
     PH_SMTP_BARE_NEWLINE_ACCEPT, /* store it as it came */
 };
 
+struct ph_smtp_filter;
 struct ph_smtp_local;
 
 struct ph_smtp_context {
@@ -48,6 +49,8 @@ struct ph_smtp_context {
     size_t plaintext_network_count;
     const struct ph_network *relay_networks;
     size_t relay_network_count;
+    const struct ph_smtp_filter *const *filters; /* smtp/filter.h; they run in this order */
+    size_t filter_count;
     const struct ph_smtp_local *local; /* of the sendmail socket (smtp/local.h); otherwise NULL */
     enum ph_smtp_bare_newline bare_newline;
     bool may_talk_early; /* false: input behind a command that must end a pipelined group ends the session */
