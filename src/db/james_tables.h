@@ -15,6 +15,7 @@ enum ph_james_tables {
     PH_JAMES_VACATION = 8,         /* vacation and vacation_notification_registry */
     PH_JAMES_ATTACHMENTS = 16,     /* attachmentV2 */
     PH_JAMES_MIME_PROPERTIES = 32, /* not a table: mediaType and the related columns of messageV3 */
+    PH_JAMES_SIEVE = 64,           /* sieve, sieve_active, sieve_space, sieve_quota and sieve_cluster_quota */
 };
 
 /* Returns whether any of GROUPS is complete. Always false unless the keyspace is shared with James. */

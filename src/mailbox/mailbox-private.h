@@ -21,6 +21,7 @@
 struct ph_defaults;
 struct ph_list_cache;
 struct ph_run_cache;
+struct ph_scripts;
 struct ph_text_index;
 
 struct ph_mailboxes {
@@ -45,6 +46,7 @@ struct ph_mailboxes {
     struct ph_threads *threads; /* of JMAP: which message is in which */
     struct ph_quotas *quotas;
     struct ph_vacations *vacations;
+    struct ph_scripts *scripts;
     struct ph_text_index *texts;  /* NULL: there is none */
     struct ph_history *history;   /* the same */
     struct ph_defaults *defaults; /* NULL: there are no default mailboxes */

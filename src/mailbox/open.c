@@ -18,6 +18,7 @@
 #include "mailbox/tree/defaults.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/quotas.h"
+#include "mailbox/user/scripts.h"
 #include "mailbox/view/run_cache.h"
 #include "mailbox/view/views.h"
 
@@ -99,6 +100,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->threads = ph_threads_new();
     mailboxes->quotas = ph_quotas_new(mailboxes, &options->quota);
     mailboxes->vacations = ph_vacations_new();
+    mailboxes->scripts = ph_scripts_new(mailboxes);
     /* Fill these caches now, so that the first delivery needs no extra reads. */
     (void)ph_quota_is_in_use(mailboxes);
     (void)ph_vacation_is_on(mailboxes, PH_BYTES(""));
@@ -118,6 +120,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
         ph_defaults_free(&(*mailboxes)->defaults);
         ph_feeds_free(&(*mailboxes)->feeds);
         ph_threads_free(&(*mailboxes)->threads);
+        ph_scripts_free(&(*mailboxes)->scripts);
         ph_vacations_free(&(*mailboxes)->vacations);
         ph_quotas_free(&(*mailboxes)->quotas);
         ph_run_cache_free(&(*mailboxes)->rows);

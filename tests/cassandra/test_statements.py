@@ -15,7 +15,8 @@ def prepared_of(session, keyspace):
 def test_all_are_prepared_when_a_server_starts(variant, session):
     listed = json.loads(variant.server.cli("--json", "schema", "statements").stdout)
     # These keyspaces lack the tables that only James creates.
-    listed = [one for one in listed if not one["statement"].startswith(("QUOTA_JAMES_", "USAGE_JAMES_", "VACATION_", "CONTENT_ATTACHMENT_"))]
+    listed = [one for one in listed if not one["statement"].startswith(("QUOTA_JAMES_", "USAGE_JAMES_", "VACATION_", "SCRIPT_JAMES_",
+                                                                      "CONTENT_ATTACHMENT_"))]
     wanted = {re.sub(r"^[?][0-9]+[+-] |\s+", " ", one["text"]).strip() for one in listed if one["text"]}
     bare = {text.replace(f" {variant.keyspace}.", " ") for text in prepared_of(session, variant.keyspace)}
     assert len(bare) >= len({re.sub(r"[?][0-9]+[a-z]?", "?", text) for text in wanted})

@@ -33,7 +33,8 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     X(PH_CONFIG_PROTOCOL_POP3, "pop3")             \
     X(PH_CONFIG_PROTOCOL_IMAP, "imap")             \
     X(PH_CONFIG_PROTOCOL_JMAP, "jmap")             \
-    X(PH_CONFIG_PROTOCOL_ADMIN, "admin")
+    X(PH_CONFIG_PROTOCOL_ADMIN, "admin")           \
+    X(PH_CONFIG_PROTOCOL_MANAGESIEVE, "managesieve")
 #define PH_CONFIG_CHOICES_listener_tls(X) \
     X(PH_CONFIG_TLS_NONE, "none")         \
     X(PH_CONFIG_TLS_STARTTLS, "starttls") \

@@ -18,6 +18,7 @@
 #include "db/sqlite/sqlite.h"
 #include "mailauth/signer.h"
 #include "mailbox/tree/defaults.h"
+#include "mailbox/user/scripts.h"
 #include "queue/queue.h"
 #include "task/check/history_last.h"
 
@@ -286,6 +287,11 @@ static int open_mailboxes(struct ph_layers *layers, struct ph_error *err)
     };
     int result = ph_mailboxes_new(&options, &layers->mailboxes, err);
     free(text_index);
+    if (result == PH_OK) {
+        const struct ph_config_limits *limits = &layers->config->root->limits;
+        ph_scripts_set_limits(layers->mailboxes,
+                              &(struct ph_script_limits){limits->sieve_scripts, limits->sieve_script_bytes});
+    }
     const struct ph_config_mailboxes *folders = &layers->config->root->mailboxes;
     return result == PH_OK ? ph_defaults_configure(layers->mailboxes, folders->defaults,
                                                    folders->defaults_count, ph_db_separator(layers->db), err)

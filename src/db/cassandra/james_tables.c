@@ -17,6 +17,11 @@ static const struct {
     {"vacation", PH_JAMES_VACATION},
     {"vacation_notification_registry", PH_JAMES_VACATION},
     {"attachmentv2", PH_JAMES_ATTACHMENTS},
+    {"sieve", PH_JAMES_SIEVE},
+    {"sieve_active", PH_JAMES_SIEVE},
+    {"sieve_space", PH_JAMES_SIEVE},
+    {"sieve_quota", PH_JAMES_SIEVE},
+    {"sieve_cluster_quota", PH_JAMES_SIEVE},
 };
 enum { TABLE_COUNT = sizeof tables / sizeof tables[0] };
 

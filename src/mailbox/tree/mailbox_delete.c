@@ -20,6 +20,7 @@
 #include "mailbox/tree/retired_ids.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/devices.h"
+#include "mailbox/user/scripts.h"
 #include "mailbox/user/quota.h"
 #include "store/cluster/catch_up.h"
 #include "store/cluster/pop3_floor.h"
@@ -275,6 +276,7 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
         result = result == PH_OK ? ph_devices_forget_user(mailboxes, user, &plan, err) : result;
         result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
     }
+    result = result == PH_OK ? ph_scripts_remove_user(mailboxes, user, err) : result;
     if (result == PH_OK) {
         result = ph_acl_forget_user(mailboxes, user, err);
     }

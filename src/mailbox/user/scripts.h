@@ -32,7 +32,7 @@ void ph_scripts_set_limits(struct ph_mailboxes *mailboxes, const struct ph_scrip
 struct ph_script_info {
     struct ph_uuid id; /* survives renaming and new content */
     struct ph_bytes name;
-    uint64_t version; /* a hash of the content */
+    uint64_t version; /* changes with the content */
     uint64_t size_bytes;
     bool is_active;
 };
@@ -61,7 +61,7 @@ int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *acces
 int ph_script_name_check(struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 
 /* Checks whether a script of SIZE_BYTES could be stored as NAME. PH_EINVALID: a bad name. PH_ELIMIT: the script is too large
- * (SIZE_BYTES exceeds max_bytes), or else the user has too many. */
+ * (SIZE_BYTES exceeds max_bytes), the user has too many, or James's Sieve quota would be exceeded. */
 int ph_scripts_check_space(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                            struct ph_bytes user, struct ph_bytes name, uint64_t size_bytes,
                            struct ph_error *err) PH_MUST_USE;
@@ -88,7 +88,8 @@ int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *ac
 
 struct ph_active_script {
     bool exists;
-    uint64_t state; /* as in struct ph_script_list, so it also changes with a script that the active one includes */
+    uint64_t
+        state; /* as in struct ph_script_list, so it also changes with a script that the active one includes */
     size_t name_len;
     uint8_t name[PH_SCRIPT_NAME_MAX];
 };

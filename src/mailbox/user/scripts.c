@@ -1,0 +1,398 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Every change reads the user's catalog, checks it, and applies one plan, under a lock that orders this process's changes.
+ * scripts-private.h describes the two layouts.
+ */
+#include <pthread.h>
+#include <xxhash.h>
+
+#include "base/cache.h"
+#include "base/mem.h"
+#include "base/utf8.h"
+#include "db/james_tables.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/user/script_cache.h"
+#include "mailbox/user/scripts-private.h"
+
+enum { LOCKS = 64 };
+static const uint64_t SECOND_US = 1000000;
+
+struct ph_scripts {
+    const struct ph_script_layout *layout;
+    struct ph_script_limits limits;
+    struct ph_script_cache *cache;
+    atomic_bool is_in_use;           /* false: no user has a script, so deliveries read nothing */
+    _Atomic uint64_t usage_check_us; /* when to read is_in_use again */
+    pthread_mutex_t locks[LOCKS];    /* by hash of the user */
+};
+
+/* Rereads the flag when that is due. While the store does not answer, scripts are assumed to exist. */
+static bool is_in_use(struct ph_mailboxes *mailboxes, struct ph_scripts *scripts, uint64_t now_us)
+{
+    if (atomic_load(&scripts->is_in_use) || now_us < atomic_load(&scripts->usage_check_us)) {
+        return atomic_load(&scripts->is_in_use);
+    }
+    struct ph_error ignored = {0};
+    bool is_used = false;
+    if (scripts->layout->is_in_use(mailboxes->db, &is_used, &ignored) != PH_OK) {
+        return true;
+    }
+    if (is_used) {
+        atomic_store(&scripts->is_in_use, true);
+    }
+    atomic_store(&scripts->usage_check_us, mailboxes->caps.sees_all_changes
+                                               ? UINT64_MAX
+                                               : now_us + scripts->layout->usage_check_seconds * SECOND_US);
+    return atomic_load(&scripts->is_in_use);
+}
+
+struct ph_scripts *ph_scripts_new(struct ph_mailboxes *mailboxes)
+{
+    struct ph_scripts *scripts = ph_zalloc(sizeof *scripts);
+    scripts->layout = ph_db_has_james_tables(mailboxes->db, PH_JAMES_SIEVE) ? &ph_script_layout_james
+                                                                            : &ph_script_layout_annotations;
+    scripts->limits = (struct ph_script_limits){PH_SCRIPTS_DEFAULT_MAX_COUNT, PH_SCRIPTS_DEFAULT_MAX_BYTES};
+    scripts->cache = ph_script_cache_new(
+        mailboxes->caps.sees_all_changes ? PH_CACHE_FOREVER : PH_SCRIPTS_CACHE_SECONDS * SECOND_US);
+    for (size_t i = 0; i < LOCKS; i++) {
+        pthread_mutex_init(&scripts->locks[i], NULL);
+    }
+    (void)is_in_use(mailboxes, scripts,
+                    ph_mono_us(mailboxes->clock)); /* spares the first delivery the read */
+    return scripts;
+}
+
+void ph_scripts_free(struct ph_scripts **scripts)
+{
+    if (*scripts != NULL) {
+        for (size_t i = 0; i < LOCKS; i++) {
+            pthread_mutex_destroy(&(*scripts)->locks[i]);
+        }
+        ph_script_cache_free(&(*scripts)->cache);
+        free(*scripts);
+        *scripts = NULL;
+    }
+}
+
+const struct ph_script_limits *ph_scripts_limits(const struct ph_mailboxes *mailboxes)
+{
+    return &mailboxes->scripts->limits;
+}
+
+void ph_scripts_set_limits(struct ph_mailboxes *mailboxes, const struct ph_script_limits *limits)
+{
+    mailboxes->scripts->limits = *limits;
+}
+
+/* ---- Reading ---- */
+
+static uint64_t state_of(const struct ph_script_list *list)
+{
+    uint64_t state = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct ph_script_info *script = &list->items[i];
+        state = XXH3_64bits_withSeed(script->id.b, sizeof script->id.b, state + script->is_active);
+        state = XXH3_64bits_withSeed(script->name.ptr, script->name.len, state ^ script->version);
+    }
+    return state;
+}
+
+/* Reads CATALOG. *OUT_LIST is a copy in its arena; the caller frees the catalog's array. */
+static int read_catalog(struct ph_script_catalog *catalog, struct ph_script_list *out_list,
+                        struct ph_error *err)
+{
+    *out_list = (struct ph_script_list){0};
+    int result = catalog->mailboxes->scripts->layout->read(catalog, err);
+    if (result == PH_OK && catalog->scripts.count > 0) {
+        out_list->count = catalog->scripts.count;
+        out_list->items =
+            ph_arena_copy(catalog->arena, catalog->scripts.items, out_list->count * sizeof *out_list->items);
+        for (size_t i = 0; i < out_list->count; i++) {
+            out_list->items[i].is_active =
+                catalog->active.len > 0 && ph_bytes_eq(out_list->items[i].name, catalog->active);
+        }
+        out_list->state = state_of(out_list);
+    }
+    return result;
+}
+
+static int read_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_arena *arena,
+                     struct ph_script_list *out_list, struct ph_error *err)
+{
+    struct ph_script_catalog catalog = {.mailboxes = mailboxes, .user = user, .arena = arena};
+    int result = read_catalog(&catalog, out_list, err);
+    ph_array_fini(&catalog.scripts);
+    return result;
+}
+
+int ph_scripts_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                    struct ph_arena *arena, struct ph_script_list *out_list, struct ph_error *err)
+{
+    *out_list = (struct ph_script_list){0};
+    int result = ph_rights_check_owner(access, user, err);
+    return result == PH_OK ? read_list(mailboxes, user, arena, out_list, err) : result;
+}
+
+static int fail_not_found(struct ph_bytes name, struct ph_error *err)
+{
+    if (name.len > 128 || ph_script_name_check(name, NULL) != PH_OK) {
+        return ph_fail(err, PH_ENOTFOUND, "there is no script with this name");
+    }
+    return ph_fail(err, PH_ENOTFOUND, "there is no script named \"%.*s\"", (int)name.len,
+                   (const char *)name.ptr);
+}
+
+static int read_content(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
+                        struct ph_error *err)
+{
+    int result = ph_script_name_check(name, NULL) == PH_OK
+                     ? catalog->mailboxes->scripts->layout->get(catalog, name, out_content, err)
+                     : PH_ENOTFOUND;
+    return result == PH_ENOTFOUND ? fail_not_found(name, err) : result;
+}
+
+int ph_scripts_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                   struct ph_bytes name, struct ph_arena *arena, struct ph_bytes *out_content,
+                   struct ph_error *err)
+{
+    struct ph_script_catalog catalog = {.mailboxes = mailboxes, .user = user, .arena = arena};
+    int result = ph_rights_check_owner(access, user, err);
+    return result == PH_OK ? read_content(&catalog, name, out_content, err) : result;
+}
+
+int ph_scripts_active(struct ph_mailboxes *mailboxes, struct ph_bytes user,
+                      struct ph_active_script *out_active, struct ph_error *err)
+{
+    struct ph_scripts *scripts = mailboxes->scripts;
+    const uint64_t now_us = ph_mono_us(mailboxes->clock);
+    uint64_t generation = 0;
+    out_active->exists = false;
+    out_active->state = 0;
+    out_active->name_len = 0;
+    if (!is_in_use(mailboxes, scripts, now_us) ||
+        ph_script_cache_get(scripts->cache, user, now_us, out_active, &generation)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_script_list list;
+    ph_arena_init(&arena, 0);
+    int result = read_list(mailboxes, user, &arena, &list, err);
+    const struct ph_script_info *active = ph_script_list_active(&list);
+    /* James accepts names that RFC 5804 forbids. Such a script cannot be read, so it counts as inactive. */
+    if (active != NULL && ph_script_name_check(active->name, NULL) == PH_OK) {
+        out_active->exists = true;
+        out_active->state = list.state;
+        out_active->name_len = active->name.len;
+        memcpy(out_active->name, active->name.ptr, active->name.len);
+    }
+    if (result == PH_OK && (mailboxes->caps.sees_all_changes || list.count == 0)) {
+        ph_script_cache_put(scripts->cache, user, now_us, out_active, generation);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- Changing ---- */
+
+struct change {
+    const struct ph_script_layout *layout;
+    struct ph_arena arena;
+    struct ph_script_catalog catalog;
+    struct ph_script_list list;
+    pthread_mutex_t *lock;
+};
+
+/* Locks and reads USER's scripts. ACCESS is NULL for the server itself. end_change must follow, also after a failure. */
+static int begin_change(struct change *change, struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                        struct ph_bytes user, struct ph_error *err)
+{
+    *change = (struct change){
+        .layout = mailboxes->scripts->layout,
+        .catalog = {.mailboxes = mailboxes, .user = user, .arena = &change->arena},
+        .lock = &mailboxes->scripts->locks[ph_hash_bytes(user) % LOCKS],
+    };
+    ph_arena_init(&change->arena, 0);
+    ph_plan_init(&change->catalog.plan, &change->arena);
+    pthread_mutex_lock(change->lock);
+    int result = access != NULL ? ph_rights_check_owner(access, user, err) : PH_OK;
+    return result == PH_OK ? read_catalog(&change->catalog, &change->list, err) : result;
+}
+
+/* Applies the plan if RESULT is PH_OK, and releases CHANGE. */
+static int end_change(struct change *change, int result, struct ph_error *err)
+{
+    struct ph_script_catalog *catalog = &change->catalog;
+    if (result == PH_OK && catalog->plan.count > 0) {
+        struct ph_scripts *scripts = catalog->mailboxes->scripts;
+        atomic_store(&scripts->is_in_use, true);
+        result = ph_db_apply(catalog->mailboxes->db, &catalog->plan, err);
+        ph_script_cache_invalidate(scripts->cache, catalog->user); /* a failed plan may have applied too */
+    }
+    pthread_mutex_unlock(change->lock);
+    ph_array_fini(&catalog->scripts);
+    ph_arena_fini(&change->arena);
+    return result;
+}
+
+static int check_quota(struct change *change, const struct ph_script_info *old, uint64_t size_bytes,
+                       struct ph_error *err)
+{
+    uint64_t quota_bytes = UINT64_MAX;
+    uint64_t total_bytes = size_bytes;
+    if (change->layout->quota == NULL || (old != NULL && size_bytes <= old->size_bytes)) {
+        return PH_OK;
+    }
+    for (size_t i = 0; i < change->list.count; i++) {
+        total_bytes += &change->list.items[i] == old ? 0 : change->list.items[i].size_bytes;
+    }
+    int result = change->layout->quota(&change->catalog, &quota_bytes, err);
+    if (result == PH_OK && total_bytes > quota_bytes) {
+        return ph_fail(err, PH_ELIMIT, "the scripts would exceed the Sieve quota of %llu bytes",
+                       (unsigned long long)quota_bytes);
+    }
+    return result;
+}
+
+static int check_space(struct change *change, struct ph_bytes name, uint64_t size_bytes, struct ph_error *err)
+{
+    const struct ph_script_limits *limits = ph_scripts_limits(change->catalog.mailboxes);
+    const struct ph_script_info *old = ph_script_list_find(&change->list, name);
+    int result = ph_script_name_check(name, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (size_bytes > limits->max_bytes) {
+        return ph_fail(err, PH_ELIMIT, "the script is larger than %zu bytes", limits->max_bytes);
+    }
+    if (old == NULL && change->list.count >= limits->max_count) {
+        return ph_fail(err, PH_ELIMIT, "a user can have at most %u scripts", limits->max_count);
+    }
+    return check_quota(change, old, size_bytes, err);
+}
+
+int ph_scripts_check_space(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                           struct ph_bytes user, struct ph_bytes name, uint64_t size_bytes,
+                           struct ph_error *err)
+{
+    struct change change;
+    int result = begin_change(&change, mailboxes, access, user, err);
+    return end_change(&change, result == PH_OK ? check_space(&change, name, size_bytes, err) : result, err);
+}
+
+static int read_info(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes name,
+                     struct ph_script_info *out_info, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_script_list list;
+    ph_arena_init(&arena, 0);
+    int result = read_list(mailboxes, user, &arena, &list, err);
+    const struct ph_script_info *script = ph_script_list_find(&list, name);
+    if (script != NULL) {
+        *out_info = *script;
+        out_info->name = name;
+    } else if (result == PH_OK) {
+        result = fail_not_found(name, err); /* deleted concurrently */
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                   struct ph_bytes name, struct ph_bytes content, struct ph_script_info *out_info,
+                   struct ph_error *err)
+{
+    struct change change;
+    int result = begin_change(&change, mailboxes, access, user, err);
+    result = result == PH_OK ? check_space(&change, name, content.len, err) : result;
+    if (result == PH_OK && change.layout->needs_utf8 && !ph_utf8_is_valid(content)) {
+        result = ph_fail(err, PH_EINVALID, "the script must be UTF-8 in a keyspace shared with James");
+    }
+    if (result == PH_OK) {
+        const struct ph_script_info *old = ph_script_list_find(&change.list, name);
+        const struct ph_script_info script =
+            old != NULL ? *old
+                        : (struct ph_script_info){.id = ph_uuid_gen_next(mailboxes->ids), .name = name};
+        change.layout->put(&change.catalog, &script, content, script.size_bytes);
+        /* A race between nodes can leave a deleted script's name as the active one. A new script must not inherit that. */
+        if (old == NULL && ph_bytes_eq(change.catalog.active, name)) {
+            change.layout->activate(&change.catalog, NULL, NULL);
+        }
+    }
+    result = end_change(&change, result, err);
+    return result == PH_OK && out_info != NULL ? read_info(mailboxes, user, name, out_info, err) : result;
+}
+
+int ph_scripts_activate(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                        struct ph_bytes name, struct ph_error *err)
+{
+    struct change change;
+    int result = begin_change(&change, mailboxes, access, user, err);
+    const struct ph_script_info *script = name.len > 0 ? ph_script_list_find(&change.list, name) : NULL;
+    if (result == PH_OK && name.len > 0 && script == NULL) {
+        result = fail_not_found(name, err);
+    }
+    if (result == PH_OK && change.list.count > 0) {
+        change.layout->activate(&change.catalog, ph_script_list_active(&change.list), script);
+    }
+    return end_change(&change, result, err);
+}
+
+static int plan_rename(struct change *change, struct ph_bytes name, struct ph_bytes new_name,
+                       struct ph_error *err)
+{
+    const struct ph_script_info *script = ph_script_list_find(&change->list, name);
+    struct ph_bytes content = {0};
+    if (script == NULL) {
+        return fail_not_found(name, err);
+    }
+    if (ph_script_list_find(&change->list, new_name) != NULL) {
+        return ph_fail(err, PH_ECONFLICT, "a script with the new name already exists");
+    }
+    int result = ph_script_name_check(new_name, err);
+    result = result == PH_OK ? read_content(&change->catalog, name, &content, err) : result;
+    if (result == PH_OK) {
+        struct ph_script_info renamed = *script;
+        renamed.name = new_name;
+        change->layout->put(&change->catalog, &renamed, content, 0);
+        if (script->is_active || ph_bytes_eq(change->catalog.active, new_name)) {
+            change->layout->activate(&change->catalog, NULL, script->is_active ? &renamed : NULL);
+        }
+        change->layout->remove(&change->catalog, script);
+    }
+    return result;
+}
+
+int ph_scripts_rename(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                      struct ph_bytes name, struct ph_bytes new_name, struct ph_error *err)
+{
+    struct change change;
+    int result = begin_change(&change, mailboxes, access, user, err);
+    return end_change(&change, result == PH_OK ? plan_rename(&change, name, new_name, err) : result, err);
+}
+
+int ph_scripts_delete(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
+                      struct ph_bytes name, struct ph_error *err)
+{
+    struct change change;
+    int result = begin_change(&change, mailboxes, access, user, err);
+    const struct ph_script_info *script = ph_script_list_find(&change.list, name);
+    if (result == PH_OK && script == NULL) {
+        result = fail_not_found(name, err);
+    } else if (result == PH_OK && script->is_active) {
+        result = ph_fail(err, PH_ECONFLICT, "the script is active; deactivate it first");
+    } else if (result == PH_OK) {
+        change.layout->remove(&change.catalog, script);
+    }
+    return end_change(&change, result, err);
+}
+
+int ph_scripts_remove_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
+{
+    struct change change;
+    int result = begin_change(&change, mailboxes, NULL, user, err);
+    if (result == PH_ECORRUPT || (result == PH_OK && change.list.count > 0)) {
+        change.layout->remove_all(&change.catalog);
+        result = PH_OK;
+    }
+    return end_change(&change, result, err);
+}
