@@ -79,8 +79,33 @@ static void write_text(struct ph_dkim_body *body, struct ph_bytes text)
     body->has_text = true;
 }
 
+/* Passes everything on, except the line endings at the end of PIECE, which is not empty. */
+static void feed_simple(struct ph_dkim_body *body, struct ph_bytes piece)
+{
+    if (body->holds_cr && piece.ptr[0] == '\n') {
+        body->held_newlines++;
+        piece = ph_bytes_from(piece, 1);
+    } else if (body->holds_cr) {
+        write_text(body, PH_BYTES("\r"));
+    }
+    body->holds_cr = piece.len > 0 && piece.ptr[piece.len - 1] == '\r';
+    piece.len -= body->holds_cr ? 1 : 0;
+    uint64_t newlines = 0;
+    for (; piece.len >= 2 && memcmp(piece.ptr + piece.len - 2, "\r\n", 2) == 0; piece.len -= 2) {
+        newlines++;
+    }
+    if (piece.len > 0) {
+        write_text(body, piece);
+    }
+    body->held_newlines += newlines;
+}
+
 void ph_dkim_body_feed(struct ph_dkim_body *body, struct ph_bytes piece)
 {
+    if (body->is_simple && piece.len > 0) {
+        feed_simple(body, piece);
+        return;
+    }
     while (piece.len > 0) {
         const uint8_t c = piece.ptr[0];
         const bool follows_cr = body->holds_cr;
@@ -107,7 +132,7 @@ void ph_dkim_body_end(struct ph_dkim_body *body)
     if (body->holds_cr) {
         write_text(body, PH_BYTES("\r"));
     }
-    if (body->has_text) {
+    if (body->has_text || body->is_simple) {
         body->write(body->ctx, PH_BYTES("\r\n"));
     }
 }

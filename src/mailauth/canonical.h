@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The "relaxed" canonicalization of DKIM (RFC 6376 sections 3.4.2 and 3.4.4), for signers and verifiers.
+ * The canonicalizations of DKIM (RFC 6376 section 3.4), for signers and verifiers.
  *
  * The functions are pure and accept any bytes. Only CRLF ends a line; a bare CR or LF is content.
  */
@@ -15,11 +15,12 @@ void ph_dkim_relaxed_field(const struct ph_header_field *field, struct ph_buf *o
 
 typedef void ph_dkim_write(void *ctx, struct ph_bytes bytes);
 
-/* A body that arrives in pieces. Set `write` and `ctx`, and zero the rest. The output does not depend on where the
- * pieces are split. */
+/* A body that arrives in pieces. Set `write`, `ctx` and `is_simple`, and zero the rest. The output does not depend
+ * on where the pieces are split. */
 struct ph_dkim_body {
     ph_dkim_write *write;
     void *ctx;
+    bool is_simple;         /* otherwise relaxed */
     uint64_t held_newlines; /* written only if more text follows */
     bool holds_space;       /* written only if more text follows on the same line */
     bool holds_cr;          /* the last byte was a CR */

@@ -208,6 +208,16 @@ static void check_source(struct ph_config_document *document, const char *key, i
     free(text);
 }
 
+static void check_dmarc_reports(struct ph_config_document *document)
+{
+    const int sender = find_key(document, "dmarc_reports", "sender");
+    if (!is_empty(document, sender) && !says(document, "outbound", "mode", "direct") &&
+        !says(document, "outbound", "mode", "relay")) {
+        ph_config_document_problem(document, sender, "dmarc_reports.sender",
+                                   "requires outbound.mode: direct or relay");
+    }
+}
+
 void ph_config_check_agreement(struct ph_config_document *document)
 {
     check_source(document, "source_ipv4", AF_INET);
@@ -216,6 +226,7 @@ void ph_config_check_agreement(struct ph_config_document *document)
         need(document, "outbound", "relay_host", "outbound.mode: relay");
     }
     check_history(document);
+    check_dmarc_reports(document);
     check_cassandra(document);
     check_content(document);
     int listeners = ph_config_node_get(document, PH_CONFIG_ROOT_NODE, "listeners");
