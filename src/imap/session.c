@@ -40,7 +40,7 @@ static enum ph_step service_open(struct ph_conn *conn)
     session->state = PH_IMAP_NOT_AUTHENTICATED;
     session->mode = PH_IMAP_MODE_COMMAND;
     session->separator = ph_mailboxes_separator(context->mailboxes);
-    if (ph_db_traits(ph_mailboxes_db(context->mailboxes))->is_shared) {
+    if (ph_mailboxes_caps(context->mailboxes)->has_james_names) {
         session->james_mailboxes = context->mailboxes;
     }
     session->opened_us = ph_mono_us(ph_conn_clock(conn));

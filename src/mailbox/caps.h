@@ -73,6 +73,8 @@ struct ph_mailbox_caps {
     bool metadata_is_text;
     /* Only the owner of a mailbox can have private metadata entries on it. */
     bool private_metadata_is_owner_only;
+    /* Subscriptions and clients use Apache James's namespaces (mailbox/tree/james_names.h). */
+    bool has_james_names;
 };
 
 struct ph_mailboxes;

@@ -49,6 +49,7 @@ static void share_with_james(struct ph_mailbox_caps *caps)
     caps->acl_is_read_only = true;
     caps->metadata_is_text = true;
     caps->private_metadata_is_owner_only = true;
+    caps->has_james_names = true;
 }
 
 int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailboxes **out_mailboxes,

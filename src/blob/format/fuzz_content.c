@@ -9,8 +9,8 @@
 
 #include "blob/blob_id.h"
 #include "blob/format/chunk.h"
-#include "blob/s3/answer.h"
 #include "blob/james/name.h"
+#include "blob/s3/answer.h"
 
 enum { RAW_MAX = 1 << 16 };
 

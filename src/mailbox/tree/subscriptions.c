@@ -9,7 +9,7 @@
 
 static bool has_james_rows(struct ph_mailboxes *mailboxes)
 {
-    return ph_db_traits(ph_mailboxes_db(mailboxes))->is_shared;
+    return ph_mailboxes_caps(mailboxes)->has_james_names;
 }
 
 void ph_subscription_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, struct ph_bytes user,
