@@ -12,11 +12,11 @@
 #include "dns/resolver.h"
 
 enum ph_dmarc_result {
-    PH_DMARC_NONE, /* the domain has no policy */
+    PH_DMARC_NONE, /* the domain has no usable policy */
     PH_DMARC_PASS,
     PH_DMARC_FAIL,
     PH_DMARC_TEMPERROR,
-    PH_DMARC_PERMERROR, /* the author domain is malformed, or its record has no usable policy */
+    PH_DMARC_PERMERROR, /* the author domain is malformed */
 };
 
 enum ph_dmarc_policy { PH_DMARC_POLICY_NONE, PH_DMARC_POLICY_QUARANTINE, PH_DMARC_POLICY_REJECT };
@@ -68,7 +68,7 @@ struct ph_dmarc_outcome {
     bool is_policy_lowered; /* by t=y or pct */
     bool is_spf_aligned;    /* passed and aligned */
     bool is_dkim_aligned;
-    const char *reason; /* the cause of an error; otherwise empty */
+    const char *reason; /* the cause of `none` or an error; otherwise empty */
 };
 
 /* OUTCOME is valid during the call, which must not block. */

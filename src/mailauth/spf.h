@@ -3,7 +3,7 @@
  * SPF (RFC 7208): whether a client may use a domain in MAIL FROM or HELO.
  *
  * Nothing blocks, and the resolver caches the lookups. The completion runs exactly once: on the resolver's thread, or
- * before the call returns. A check cannot be cancelled; stopping the resolver ends it. A DNS failure never gives `fail`.
+ * before the call returns. A check cannot be cancelled; stopping the resolver ends it.
  */
 #ifndef PH_MAILAUTH_SPF_H
 #define PH_MAILAUTH_SPF_H
@@ -31,8 +31,9 @@ enum {
 struct ph_spf_request {
     struct ph_address client;
     const char *helo;
-    const char *sender;   /* without angle brackets. NULL or empty: check the HELO identity, as for a null sender */
-    const char *receiver; /* this server's host name, for %{r}; may be NULL */
+    const char
+        *sender; /* without angle brackets. NULL or empty: check the HELO identity, as for a null sender */
+    const char *receiver;         /* this server's host name, for %{r}; may be NULL */
     const struct ph_clock *clock; /* NULL: the system clock */
     uint32_t timeout_ms;          /* no lookup starts after this time; 0: PH_SPF_TIMEOUT_MS */
 };
@@ -40,10 +41,13 @@ struct ph_spf_request {
 /* All texts are printable ASCII, and none is NULL. */
 struct ph_spf_outcome {
     enum ph_spf_result result;
-    bool is_helo;            /* the HELO identity was checked */
-    const char *domain;      /* the checked domain, in lowercase A-labels; empty if it is malformed */
-    const char *reason;      /* the matching mechanism, or the cause of `none` or an error; may quote the record */
+    bool is_helo;       /* the HELO identity was checked */
+    const char *domain; /* the checked domain, in lowercase A-labels; empty if it is malformed */
+    const char *reason; /* the matching mechanism, or the cause of `none` or an error; may quote the record */
     const char *explanation; /* for `fail`: the domain's own text (exp=), or empty */
+    /* A lookup for `ptr` or %{p} failed, which RFC 7208 treats as no match, and the result is not `pass`. A later check
+     * may pass, so this result must not cause a permanent rejection. */
+    bool has_ignored_dns_failure;
 };
 
 /* OUTCOME is valid during the call, which must not block. */
