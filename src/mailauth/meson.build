@@ -26,6 +26,9 @@ sources = files(
 needs = [openssl, idn2]
 unit_tests = files(
   'canonical_test.c',
+  'dmarc/verdict_test.c',
+  'dnsbl_test.c',
+  'spf/check_test.c',
   'verifier_test.c',
 )
 contract_tests = files('signer_contract_test.c')
@@ -33,4 +36,7 @@ fuzzers = files(
   'fuzz_dkim_canonical.c',
   'fuzz_dkim_signature.c',
   'fuzz_dkim_verifier.c',
+  'fuzz_dmarc.c',
+  'fuzz_dnsbl.c',
+  'fuzz_spf.c',
 )
