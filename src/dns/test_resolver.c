@@ -56,8 +56,12 @@ static void put_rdata(struct ph_buf *rdata, enum ph_rr_type type, struct ph_byte
     } else if (type == PH_RR_CNAME || type == PH_RR_PTR) {
         put_name(rdata, value);
     } else if (type == PH_RR_TXT) {
-        ph_buf_byte(rdata, (uint8_t)value.len);
-        ph_buf_bytes(rdata, value);
+        do {
+            const struct ph_bytes string = ph_bytes_first(value, UINT8_MAX);
+            ph_buf_byte(rdata, (uint8_t)string.len);
+            ph_buf_bytes(rdata, string);
+            value = ph_bytes_from(value, string.len);
+        } while (value.len > 0);
     } else {
         for (size_t i = 0; i + 1 < value.len; i += 2) {
             const char digits[] = {(char)value.ptr[i], (char)value.ptr[i + 1], '\0'};
