@@ -34,14 +34,14 @@ void ph_dmarc_reports_count(struct ph_dmarc_reports *reports, const struct ph_dm
 typedef int ph_dmarc_report_send(void *ctx, const char *recipient, struct ph_bytes message,
                                  struct ph_error *err);
 
-/* Everything is borrowed until ph_dmarc_reports_free. */
+/* Everything except the path is borrowed until ph_dmarc_reports_free. */
 struct ph_dmarc_reports_options {
     struct ph_resolver *resolver;
     const struct ph_clock *clock;
     const struct ph_log *log;
     const char *path; /* of the file with the counts */
     const char *hostname;
-    const char *organization;
+    const char *organization;  /* empty: the sender's domain */
     const char *sender;        /* the From address */
     unsigned interval_seconds; /* periods start at its multiples in Unix time */
     size_t memory_max_bytes;
@@ -53,9 +53,9 @@ struct ph_dmarc_reports_options {
 struct ph_dmarc_reports *ph_dmarc_reports_new(const struct ph_dmarc_reports_options *options);
 /* Starts the thread that sends and saves. */
 int ph_dmarc_reports_start(struct ph_dmarc_reports *reports, struct ph_error *err) PH_MUST_USE;
-/* Ends the thread. Counting continues. Stop the resolver first, or this may wait for a lookup. */
+/* Tells the thread to send nothing more, without waiting. Counting continues. */
 void ph_dmarc_reports_stop(struct ph_dmarc_reports *reports);
-/* Stops, and saves the counts. */
+/* Stops, waits for the thread, and saves the counts. Stop the resolver first, or this may wait for a lookup. */
 void ph_dmarc_reports_free(struct ph_dmarc_reports **reports);
 
 #endif

@@ -5,6 +5,7 @@ sources = files(
   'dmarc/tags.c',
   'dmarc/verdict.c',
   'dmarc/walk.c',
+  'dmarc_reports.c',
   'dnsbl.c',
   'key.c',
   'keys.c',
@@ -12,6 +13,9 @@ sources = files(
   'names.c',
   'public_key.c',
   'record.c',
+  'report_counts.c',
+  'report_destination.c',
+  'report_text.c',
   'signature.c',
   'signature_field.c',
   'signed_content.c',
@@ -23,10 +27,11 @@ sources = files(
   'tags.c',
   'verifier.c',
 )
-needs = [openssl, idn2]
+needs = [openssl, idn2, jansson, zlib]
 unit_tests = files(
   'canonical_test.c',
   'dmarc/verdict_test.c',
+  'dmarc_reports_test.c',
   'dnsbl_test.c',
   'spf/check_test.c',
   'verifier_test.c',
@@ -38,5 +43,6 @@ fuzzers = files(
   'fuzz_dkim_verifier.c',
   'fuzz_dmarc.c',
   'fuzz_dnsbl.c',
+  'fuzz_report_address.c',
   'fuzz_spf.c',
 )

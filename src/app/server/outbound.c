@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/server/outbound.h"
 
+#include <stdlib.h>
 #include <sys/resource.h>
 
 #include "app/server/router.h"
+#include "base/wait.h"
+#include "delivery/sending.h"
 
 /* Stalled destinations must leave file descriptors for incoming connections and the store. */
 static unsigned connections_max(unsigned configured)
@@ -76,6 +79,66 @@ static int open_runner(struct ph_server_outbound *outbound, struct ph_layers *la
     return ph_runner_new(&options, &outbound->runner, err);
 }
 
+static void on_stored(void *ctx, int result)
+{
+    ph_wait_done(ctx, result);
+}
+
+/* Many report addresses do not work, so no bounce is requested. The runner logs each failure. */
+static int send_report(void *ctx, const char *recipient, struct ph_bytes message, struct ph_error *err)
+{
+    static const struct ph_trace trace = {
+        .protocol = "local", .tls = "", .is_utf8 = true, .is_submission = true};
+    const struct ph_layers *layers = ctx;
+    struct ph_delivery *delivery =
+        ph_delivery_new(layers->deliveries, ph_bytes_str(layers->config->root->dmarc_reports.sender));
+    ph_delivery_set_submitter(delivery, PH_SUBMITTER_LOCAL, PH_BYTES(""));
+    unsigned index;
+    int result = ph_delivery_add_recipient(delivery, ph_bytes_str(recipient), &index, err);
+    if (result == PH_OK) {
+        ph_delivery_set_recipient_dsn(delivery, index, PH_NOTIFY_NEVER, PH_BYTES(""));
+        result = ph_delivery_write(delivery, message, err);
+    }
+    if (result == PH_OK) {
+        struct ph_wait wait;
+        ph_wait_init(&wait);
+        ph_delivery_submit(delivery, &trace, on_stored, &wait);
+        result = ph_wait_end(&wait);
+        *err = *ph_delivery_error(delivery);
+    }
+    ph_delivery_free(&delivery);
+    return result;
+}
+
+static int open_reports(struct ph_server_outbound *outbound, struct ph_layers *layers, struct ph_error *err)
+{
+    const struct ph_config_dmarc_reports *config = &layers->config->root->dmarc_reports;
+    if (config->sender[0] == '\0') {
+        return PH_OK;
+    }
+    const int result = ph_app_resolver_new(layers->config, layers->log, &outbound->report_resolver, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    char *path = ph_layers_path(layers->config, "dmarc-reports.jsonl");
+    const struct ph_dmarc_reports_options options = {
+        .resolver = outbound->report_resolver,
+        .clock = &ph_clock_system,
+        .log = layers->log,
+        .path = path,
+        .hostname = layers->config->root->hostname,
+        .organization = config->organization,
+        .sender = config->sender,
+        .interval_seconds = config->interval_seconds,
+        .memory_max_bytes = (size_t)config->memory_bytes,
+        .send = send_report,
+        .ctx = layers,
+    };
+    outbound->dmarc_reports = ph_dmarc_reports_new(&options);
+    free(path);
+    return ph_dmarc_reports_start(outbound->dmarc_reports, err);
+}
+
 int ph_server_outbound_open(struct ph_server_outbound *outbound, struct ph_layers *layers,
                             struct ph_pool *pool, struct ph_error *err)
 {
@@ -86,7 +149,10 @@ int ph_server_outbound_open(struct ph_server_outbound *outbound, struct ph_layer
     if (result == PH_OK) {
         result = open_clients(outbound, layers, pool, err);
     }
-    return result == PH_OK ? open_runner(outbound, layers, pool, err) : result;
+    if (result == PH_OK) {
+        result = open_runner(outbound, layers, pool, err);
+    }
+    return result == PH_OK ? open_reports(outbound, layers, err) : result;
 }
 
 void ph_server_outbound_start(struct ph_server_outbound *outbound)
@@ -98,6 +164,9 @@ void ph_server_outbound_start(struct ph_server_outbound *outbound)
 
 void ph_server_outbound_stop(struct ph_server_outbound *outbound)
 {
+    if (outbound->dmarc_reports != NULL) {
+        ph_dmarc_reports_stop(outbound->dmarc_reports);
+    }
     if (outbound->runner != NULL) {
         ph_runner_stop(outbound->runner);
     }
@@ -105,6 +174,12 @@ void ph_server_outbound_stop(struct ph_server_outbound *outbound)
 
 void ph_server_outbound_close(struct ph_server_outbound *outbound)
 {
+    if (outbound->dmarc_reports != NULL) {
+        ph_dmarc_reports_stop(outbound->dmarc_reports);
+        ph_resolver_stop(outbound->report_resolver);
+        ph_dmarc_reports_free(&outbound->dmarc_reports);
+        ph_resolver_free(&outbound->report_resolver);
+    }
     ph_runner_free(&outbound->runner);
     if (outbound->router != NULL) {
         ph_router_free(&outbound->router);

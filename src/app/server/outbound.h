@@ -8,6 +8,7 @@
 
 #include "app/storage/layers.h"
 #include "jmap/account/submission_track.h"
+#include "mailauth/dmarc_reports.h"
 #include "outbound/runner.h"
 
 struct ph_server_outbound {
@@ -15,6 +16,8 @@ struct ph_server_outbound {
     struct ph_smtp_clients *clients;
     struct ph_submission_store submissions;
     struct ph_runner *runner;
+    struct ph_resolver *report_resolver;
+    struct ph_dmarc_reports *dmarc_reports; /* NULL unless they are configured */
 };
 
 /* Call ph_server_outbound_close after a failure too. */
