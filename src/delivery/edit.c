@@ -252,6 +252,12 @@ void ph_delivery_set_spam(struct ph_delivery *delivery, const struct ph_spam_ver
     }
 }
 
+void ph_delivery_quarantine(struct ph_delivery *delivery)
+{
+    ph_delivery_set_spam(delivery, &(struct ph_spam_verdict){.is_tested = true, .is_spam = true});
+    delivery->outgoing.is_quarantined = true;
+}
+
 const struct ph_spam_verdict *ph_delivery_spam(const struct ph_delivery *delivery)
 {
     return &delivery->spam;

@@ -64,6 +64,8 @@ struct ph_spam_verdict {
 
 /* Merges VERDICT into the delivery's: is_tested and is_spam stay set, and the last score counts. */
 void ph_delivery_set_spam(struct ph_delivery *delivery, const struct ph_spam_verdict *verdict);
+/* Files the local copies into Junk, and puts the copy for outside recipients on hold in the queue. */
+void ph_delivery_quarantine(struct ph_delivery *delivery);
 /* From ph_delivery_submit on, it includes what the configured spam header says. */
 const struct ph_spam_verdict *ph_delivery_spam(const struct ph_delivery *delivery);
 

@@ -113,7 +113,7 @@ static int apply_limits(struct ph_delivery *delivery, unsigned outside, struct p
     }
     const int result = ph_sending_limits_take(limits, outgoing->account, outside, &delivery->plan,
                                               &outgoing->limit, &delivery->error);
-    message->is_held = outgoing->limit != NULL;
+    message->is_held = message->is_held || outgoing->limit != NULL;
     return result;
 }
 
@@ -128,6 +128,7 @@ int ph_enqueue(struct ph_delivery *delivery)
         .ret = outgoing->ret,
         .is_8bit = outgoing->is_8bit,
         .needs_utf8 = outgoing->trace.is_utf8 && outgoing->has_utf8_header,
+        .is_held = outgoing->is_quarantined,
         .not_before_us = outgoing->not_before_us,
         .recipients = ph_arena_alloc(&delivery->arena, outgoing->remotes.count * sizeof *message.recipients),
     };

@@ -34,6 +34,7 @@ struct ph_outgoing {
     const char *envelope_id; /* NULL: none */
     enum ph_return ret;
     uint64_t not_before_us;
+    bool is_quarantined;
     struct ph_map remotes;
     /* From ph_delivery_submit on. */
     struct ph_trace trace;

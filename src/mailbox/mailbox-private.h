@@ -23,6 +23,7 @@ struct ph_list_cache;
 struct ph_run_cache;
 struct ph_scripts;
 struct ph_text_index;
+struct ph_transfer_observer;
 
 struct ph_mailboxes {
     const struct ph_mailbox_backend *backend;
@@ -47,9 +48,10 @@ struct ph_mailboxes {
     struct ph_quotas *quotas;
     struct ph_vacations *vacations;
     struct ph_scripts *scripts;
-    struct ph_text_index *texts;  /* NULL: there is none */
-    struct ph_history *history;   /* the same */
-    struct ph_defaults *defaults; /* NULL: there are no default mailboxes */
+    struct ph_text_index *texts;           /* NULL: there is none */
+    struct ph_history *history;            /* the same */
+    struct ph_defaults *defaults;          /* NULL: there are no default mailboxes */
+    struct ph_transfer_observer *observer; /* may be NULL */
     struct ph_node node;
     unsigned news_interval_ms;
     bool shares_with_anyone;

@@ -146,11 +146,15 @@ enum ph_step ph_smtp_filters_run(struct ph_conn *conn, struct ph_smtp_session *s
         .conn = conn,
         .helo = session->hello == NULL ? "" : session->hello,
         .user = session->user,
+        .mechanism = session->mechanism,
         .submitter = ph_smtp_submitter_of(conn, session),
         .delivery = transaction == NULL ? NULL : transaction->delivery,
         .sender = transaction == NULL ? NULL : transaction->sender,
         .recipient = stage == PH_SMTP_STAGE_RCPT ? filtering->recipient : NULL,
-        .parameters = stage == PH_SMTP_STAGE_MAIL || stage == PH_SMTP_STAGE_RCPT ? filtering->parameters : "",
+        .parameters =
+            stage == PH_SMTP_STAGE_MAIL || stage == PH_SMTP_STAGE_RCPT || stage == PH_SMTP_STAGE_UNKNOWN
+                ? filtering->parameters
+                : "",
     };
     filtering->next = next;
     filtering->at = 0;
@@ -207,7 +211,7 @@ static void put_reply(struct ph_buf *out, unsigned code, struct ph_bytes reply)
 
 static void log_refusal(struct ph_conn *conn, const struct ph_smtp_filtering *filtering, const char *reply)
 {
-    static const char *const stages[] = {"connect", "helo", "mail", "rcpt", "data", "message"};
+    static const char *const stages[] = {"connect", "helo", "mail", "rcpt", "data", "message", "unknown"};
     const struct ph_smtp_filter_call *call = &filtering->call;
     struct ph_log_line line;
     ph_conn_log(conn, &line, PH_LOG_INFO, "filter-refused");

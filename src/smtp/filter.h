@@ -27,6 +27,7 @@ enum ph_smtp_stage {
     PH_SMTP_STAGE_RCPT,
     PH_SMTP_STAGE_DATA,    /* before 354; with BDAT, right before PH_SMTP_STAGE_MESSAGE */
     PH_SMTP_STAGE_MESSAGE, /* the content is complete, and may be read and changed (delivery/edit.h) */
+    PH_SMTP_STAGE_UNKNOWN, /* an unknown command, whose line is in `parameters`; it is refused in any case */
 };
 
 enum ph_smtp_verdict {
@@ -42,6 +43,7 @@ struct ph_smtp_filter_call {
     struct ph_conn *conn;         /* for the peer, TLS, the log and metrics; only on a worker */
     const char *helo;             /* empty if there was none */
     const char *user;             /* NULL: not logged in */
+    const char *mechanism;        /* of the login */
     enum ph_submitter submitter;  /* PH_SUBMITTER_STRANGER unless the client may relay */
     struct ph_delivery *delivery; /* from MAIL on; otherwise NULL */
     const char *sender;           /* from MAIL on, without <> */

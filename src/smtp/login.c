@@ -2,6 +2,7 @@
 /*
  * AUTH: RFC 4954, on top of auth/conn_login.h.
  */
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "auth/conn_login.h"
@@ -65,6 +66,10 @@ enum ph_step ph_smtp_auth(struct ph_conn *conn, struct ph_smtp_session *session,
     }
     if (ph_auth_needs_tls(context->auth, may_plaintext, mechanism)) {
         return ph_smtp_refuse(conn, PH_SMTP_REPLY_TLS_REQUIRED);
+    }
+    memset(session->mechanism, 0, sizeof session->mechanism);
+    for (size_t i = 0; i < mechanism.len && i + 1 < sizeof session->mechanism; i++) {
+        session->mechanism[i] = (char)toupper(mechanism.ptr[i]);
     }
     session->resume = login_resumed;
     if (ph_conn_login_begin(conn, context->auth, "submission", mechanism,

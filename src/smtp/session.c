@@ -127,6 +127,16 @@ static enum ph_step refuse_unknown(struct ph_conn *conn, struct ph_smtp_session 
     return ph_smtp_refuse(conn, reply);
 }
 
+static enum ph_step answer_unknown(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    if (!ph_smtp_filters_refused(session)) {
+        return refuse_unknown(conn, session, PH_SMTP_REPLY_UNKNOWN_COMMAND);
+    }
+    session->unknown_count++;
+    ph_conn_count_command(conn, 0, true, 0);
+    return ph_smtp_filters_refuse(conn, session, 1);
+}
+
 static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *session, struct ph_bytes line,
                                 bool is_last_input)
 {
@@ -137,7 +147,8 @@ static enum ph_step run_command(struct ph_conn *conn, struct ph_smtp_session *se
     }
     const struct ph_smtp_row *row = ph_smtp_row_find(verb);
     if (row == NULL || (row->protocols & session->protocol) == 0) {
-        return refuse_unknown(conn, session, PH_SMTP_REPLY_UNKNOWN_COMMAND);
+        ph_smtp_filters_set_command(session, PH_BYTES(""), line);
+        return ph_smtp_filters_run(conn, session, PH_SMTP_STAGE_UNKNOWN, answer_unknown);
     }
     session->row = row;
     if (row->run == NULL) {

@@ -82,8 +82,9 @@ struct ph_smtp_session {
     uint64_t line_us;    /* when the first octets of a line came that is not complete; 0: there is none */
     const struct ph_smtp_row *row; /* the command that runs */
     ph_smtp_continue *resume;
-    char *hello; /* what the client calls itself */
-    char *user;  /* who is logged in; NULL for nobody */
+    char *hello;        /* what the client calls itself */
+    char *user;         /* who is logged in; NULL for nobody */
+    char mechanism[16]; /* of the login, in uppercase */
     struct ph_login *login;
     struct ph_smtp_transaction *transaction;
     struct ph_smtp_filtering *filtering; /* NULL: no filter applies */

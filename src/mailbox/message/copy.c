@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "mailbox/history.h"
 #include "mailbox/message/copy-private.h"
+#include "mailbox/message/observer.h"
 #include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "store/message/state.h"
@@ -287,6 +288,21 @@ void ph_message_tell_transfer(struct ph_mailboxes *mailboxes, const struct ph_ac
     }
 }
 
+void ph_mailboxes_observe_transfers(struct ph_mailboxes *mailboxes, struct ph_transfer_observer *observer)
+{
+    mailboxes->observer = observer;
+}
+
+void ph_transfer_notify(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                        const struct ph_mailbox *from, const struct ph_mailbox *to, const struct ph_uuid *ids,
+                        size_t count)
+{
+    const bool is_client = access->by != NULL && !access->is_administrator;
+    if (is_client && count > 0 && mailboxes->observer != NULL) {
+        mailboxes->observer->transferred(mailboxes->observer, from, to, ids, count);
+    }
+}
+
 static int transfer_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                         const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
                         const struct ph_mailbox *to, bool is_move, size_t *out_count, struct ph_error *err)
@@ -302,6 +318,7 @@ static int transfer_all(struct ph_mailboxes *mailboxes, const struct ph_access *
     free(numbers);
     if (result == PH_OK && *out_count > 0) {
         ph_message_tell_transfer(mailboxes, access, from, ids, count, to, is_move);
+        ph_transfer_notify(mailboxes, access, from, to, ids, count);
     }
     return result;
 }

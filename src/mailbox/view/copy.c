@@ -8,6 +8,7 @@
 #include "mailbox/acl/rights.h"
 #include "mailbox/history.h"
 #include "mailbox/message/copy_imap.h"
+#include "mailbox/message/observer.h"
 #include "mailbox/user/quota.h"
 #include "mailbox/view/session.h"
 
@@ -131,6 +132,19 @@ static void log_history(struct ph_view_session *session, const struct ph_transfe
     free(ids);
 }
 
+static void notify_observer(struct ph_view_session *session, const struct ph_transfer *transfer)
+{
+    struct ph_uuid *ids = ph_alloc((transfer->count + 1) * sizeof *ids);
+    size_t count = 0;
+    for (size_t i = 0; i < transfer->count; i++) {
+        if (transfer->numbers[i].uid != 0) {
+            ids[count++] = transfer->copy_ids[i];
+        }
+    }
+    ph_transfer_notify(session->mailboxes, &session->access, transfer->from, transfer->to, ids, count);
+    free(ids);
+}
+
 /* Fill in WRITE's results, also for the part that was done before a failure. */
 static void report(struct ph_view_session *session, const struct ph_transfer *transfer,
                    const struct picking *picking, struct ph_view_write *write)
@@ -139,6 +153,7 @@ static void report(struct ph_view_session *session, const struct ph_transfer *tr
     bool is_source_current = true;
     write->count = transfer->done_count;
     log_history(session, transfer);
+    notify_observer(session, transfer);
     if (mailboxes->backend->view_finish_copy != NULL) {
         is_source_current = mailboxes->backend->view_finish_copy(session, transfer);
     }

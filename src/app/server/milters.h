@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The server's milters, and the training of rspamd, from the configuration.
+ */
+#ifndef PH_APP_SERVER_MILTERS_H
+#define PH_APP_SERVER_MILTERS_H
+
+#include "app/config/config.h"
+#include "milter/training.h"
+#include "smtp/milter.h"
+
+struct ph_server_milters {
+    struct ph_smtp_milter *list;
+    size_t count;
+    struct ph_jobs *lookups;      /* NULL: no milter has a host name */
+    struct ph_resolver *resolver; /* for the host names of SMTP clients */
+    struct ph_training *training; /* NULL: off */
+};
+
+/* Reports whether the configuration needs outgoing connections for a milter or for training. */
+bool ph_server_milters_connect(const struct ph_config_root *root);
+
+/* Opens the milters, unless they are open already. They outlive a change of the store's profile. ROOT is borrowed. */
+int ph_server_milters_open(struct ph_server_milters *milters, const struct ph_config_root *root,
+                           struct ph_pool *pool, const struct ph_log *log, struct ph_error *err) PH_MUST_USE;
+/* Starts the training, if it is configured. End it with ph_training_free before MAILBOXES are closed. */
+int ph_server_milters_train(struct ph_server_milters *milters, const struct ph_config_root *root,
+                            struct ph_mailboxes *mailboxes, const struct ph_log *log,
+                            struct ph_error *err) PH_MUST_USE;
+/* Completes the DNS lookups that sessions are waiting for. */
+void ph_server_milters_stop(struct ph_server_milters *milters);
+/* Call it after the pool has stopped. */
+void ph_server_milters_close(struct ph_server_milters *milters);
+
+#endif
