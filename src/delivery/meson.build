@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
+  'auth_results.c',
   'delivery.c',
   'edit.c',
   'enqueue.c',
@@ -30,10 +31,11 @@ unit_tests = files(
   'newline_test.c',
   'recipient_test.c',
   'sending_limits_test.c',
+  'spam_header_test.c',
   'srs_test.c',
   'targets_test.c',
   'trace_test.c',
 )
 contract_tests = files('delivery_contract_test.c', 'refusal_contract_test.c')
 test_support = files('test_delivery.c')
-fuzzers = files('fuzz_from.c', 'fuzz_header_text.c', 'fuzz_original.c', 'fuzz_srs.c')
+fuzzers = files('fuzz_filter_headers.c', 'fuzz_from.c', 'fuzz_header_text.c', 'fuzz_original.c', 'fuzz_srs.c')

@@ -16,6 +16,9 @@ sources = files(
   'path.c',
   'reply.c',
   'respond.c',
+  'sender_auth/filter.c',
+  'sender_auth/results_field.c',
+  'sender_auth/verdict.c',
   'session.c',
 )
 needs = [idn2]

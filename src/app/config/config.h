@@ -56,6 +56,11 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     X(PH_CONFIG_MILTER_ACCEPT, "accept")     \
     X(PH_CONFIG_MILTER_REJECT, "reject")     \
     X(PH_CONFIG_MILTER_QUARANTINE, "quarantine")
+#define PH_CONFIG_CHOICES_sender_action(X) \
+    X(PH_CONFIG_SENDER_MARK, "mark")       \
+    X(PH_CONFIG_SENDER_JUNK, "junk")       \
+    X(PH_CONFIG_SENDER_DEFER, "defer")     \
+    X(PH_CONFIG_SENDER_REJECT, "reject")
 #define PH_CONFIG_CHOICES_ip_versions(X) \
     X(PH_CONFIG_IP_ALL, "all") X(PH_CONFIG_IP_V4, "ipv4") X(PH_CONFIG_IP_V6, "ipv6")
 #define PH_CONFIG_CHOICES_quota_reply(X) \
@@ -90,6 +95,7 @@ enum { PH_CONFIG_LEVEL_NEWEST = 1 };
     SET(dnssec)                    \
     SET(tls_level)                 \
     SET(milter_action)             \
+    SET(sender_action)             \
     SET(ip_versions)               \
     SET(page_bytes)                \
     SET(separator)                 \

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/config/kind.h"
 
+#include <stdlib.h>
 #include <sys/un.h>
 
 #include "auth/address.h"
 #include "dns/endpoint.h"
+#include "mailauth/dnsbl.h"
 #include "mailbox/tree/defaults.h"
 #include "milter/address.h"
 #include "outbound/route/domain.h"
@@ -242,6 +244,31 @@ static bool is_service(struct ph_bytes text)
            (is_url && text.len <= 500 && is_printable(text) && ph_bytes_find(text, ' ') == text.len);
 }
 
+static bool is_blocklist(struct ph_bytes text)
+{
+    struct ph_error err;
+    char *list = ph_bytes_dup(text);
+    bool is_valid = is_printable(text) && ph_dnsbl_validate(list, &err) == PH_OK;
+    free(list);
+    return is_valid;
+}
+
+static bool is_field(struct ph_bytes text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] <= ' ' || text.ptr[i] >= 0x7F || text.ptr[i] == ':') {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_field_rule(struct ph_bytes text)
+{
+    const struct ph_bytes name = ph_bytes_trim(ph_bytes_first(text, ph_bytes_find(text, ':')));
+    return text.len == 0 || (name.len > 0 && is_field(name) && is_printable(text));
+}
+
 static const struct {
     bool (*is_valid)(struct ph_bytes text);
     const char *what;
@@ -271,6 +298,10 @@ static const struct {
     [PH_CONFIG_KIND_ORIGIN] = {is_origin, "an origin such as https://webmail.example.org, without a path"},
     [PH_CONFIG_KIND_FOLDER] =
         {is_folder, "a mailbox name such as Sent, or a name and a special use such as Gesendet \\Sent"},
+    [PH_CONFIG_KIND_BLOCKLIST] = {is_blocklist,
+                                  "a DNS zone such as bl.example.org or \"bl.example.org=127.0.0.[2..4]\""},
+    [PH_CONFIG_KIND_FIELD] = {is_field, "a header name such as X-Spam-Score, or \"\""},
+    [PH_CONFIG_KIND_FIELD_RULE] = {is_field_rule, "a header such as \"X-Spam-Flag: YES\", or \"\""},
     [PH_CONFIG_KIND_MILTER] = {is_milter, "an address such as 127.0.0.1:11332 or unix:/run/example.sock"},
     [PH_CONFIG_KIND_INTAKE] = {is_intake, "smtp, submission, lmtp or sendmail"},
     [PH_CONFIG_KIND_SERVICE] = {is_service, "a URL such as http://127.0.0.1:11334, auto or off"},

@@ -23,28 +23,31 @@ enum ph_config_type {
 
 /* What a text must be. */
 enum ph_config_kind {
-    PH_CONFIG_KIND_HOSTNAME,  /* letters, digits, hyphens and dots */
-    PH_CONFIG_KIND_PATH,      /* absolute */
-    PH_CONFIG_KIND_ADDRESS,   /* IP:PORT, [IPv6]:PORT, unix:/PATH */
-    PH_CONFIG_KIND_NETWORK,   /* ADDRESS/BITS, or one address */
-    PH_CONFIG_KIND_MODE,      /* 0660 */
-    PH_CONFIG_KIND_SEPARATOR, /* one character, or none */
-    PH_CONFIG_KIND_MAILBOX,   /* user@example.org, or nothing */
-    PH_CONFIG_KIND_LINE,      /* printable, one line */
-    PH_CONFIG_KIND_FILE,      /* absolute, or nothing */
-    PH_CONFIG_KIND_NODE,      /* HOST, HOST:PORT, [IPv6]:PORT */
-    PH_CONFIG_KIND_KEYSPACE,  /* of Cassandra: lower case letters, digits and _ */
-    PH_CONFIG_KIND_RELAY,     /* HOST, HOST:PORT, [HOST]:PORT, or nothing */
-    PH_CONFIG_KIND_RESOLVER,  /* IP, IP:PORT, [IPv6]:PORT */
-    PH_CONFIG_KIND_DOMAIN,    /* example.org, or nothing */
-    PH_CONFIG_KIND_DOMAINS,   /* example.org, .example.org, or an asterisk */
-    PH_CONFIG_KIND_PERCENT,   /* 1 to 100 */
-    PH_CONFIG_KIND_ORIGIN,    /* SCHEME://HOST, with an optional port */
-    PH_CONFIG_KIND_CONTACT,   /* a mailto: or https: URI, or nothing */
-    PH_CONFIG_KIND_MILTER,    /* HOST:PORT or unix:/PATH; see milter/address.h */
-    PH_CONFIG_KIND_INTAKE,    /* smtp, submission, lmtp or sendmail */
-    PH_CONFIG_KIND_SERVICE,   /* an http: or https: URL, auto, off, or nothing */
-    PH_CONFIG_KIND_FOLDER,    /* a mailbox name, with an optional special-use attribute */
+    PH_CONFIG_KIND_HOSTNAME,   /* letters, digits, hyphens and dots */
+    PH_CONFIG_KIND_PATH,       /* absolute */
+    PH_CONFIG_KIND_ADDRESS,    /* IP:PORT, [IPv6]:PORT, unix:/PATH */
+    PH_CONFIG_KIND_NETWORK,    /* ADDRESS/BITS, or one address */
+    PH_CONFIG_KIND_MODE,       /* 0660 */
+    PH_CONFIG_KIND_SEPARATOR,  /* one character, or none */
+    PH_CONFIG_KIND_MAILBOX,    /* user@example.org, or nothing */
+    PH_CONFIG_KIND_LINE,       /* printable, one line */
+    PH_CONFIG_KIND_FILE,       /* absolute, or nothing */
+    PH_CONFIG_KIND_NODE,       /* HOST, HOST:PORT, [IPv6]:PORT */
+    PH_CONFIG_KIND_KEYSPACE,   /* of Cassandra: lower case letters, digits and _ */
+    PH_CONFIG_KIND_RELAY,      /* HOST, HOST:PORT, [HOST]:PORT, or nothing */
+    PH_CONFIG_KIND_RESOLVER,   /* IP, IP:PORT, [IPv6]:PORT */
+    PH_CONFIG_KIND_DOMAIN,     /* example.org, or nothing */
+    PH_CONFIG_KIND_DOMAINS,    /* example.org, .example.org, or an asterisk */
+    PH_CONFIG_KIND_PERCENT,    /* 1 to 100 */
+    PH_CONFIG_KIND_ORIGIN,     /* SCHEME://HOST, with an optional port */
+    PH_CONFIG_KIND_CONTACT,    /* a mailto: or https: URI, or nothing */
+    PH_CONFIG_KIND_MILTER,     /* HOST:PORT or unix:/PATH; see milter/address.h */
+    PH_CONFIG_KIND_INTAKE,     /* smtp, submission, lmtp or sendmail */
+    PH_CONFIG_KIND_SERVICE,    /* an http: or https: URL, auto, off, or nothing */
+    PH_CONFIG_KIND_BLOCKLIST,  /* ZONE or ZONE=FILTER */
+    PH_CONFIG_KIND_FIELD,      /* the name of a header field, or nothing */
+    PH_CONFIG_KIND_FIELD_RULE, /* NAME, NAME: VALUE, or nothing */
+    PH_CONFIG_KIND_FOLDER,     /* a mailbox name, with an optional special-use attribute */
 };
 
 struct ph_config_section;

@@ -47,6 +47,7 @@ static void leave(struct ph_server *server)
     ph_http_services_hold(&server->http);
     ph_pool_await_sessions(server->pool, PATIENCE_MS);
     ph_notify_alive();
+    ph_server_inbound_stop(&server->inbound);
     ph_auth_hurry(server->layers.auth);
     ph_pool_end_sessions(server->pool, GRACE_MS);
     ph_notify_alive();

@@ -12,6 +12,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "app/config/sender_auth.h"
 #include "app/config/sendmail_socket.h"
 #include "app/server/sandbox_resolver.h"
 #include "base/mem.h"
@@ -257,7 +258,8 @@ static bool sends_mail(const struct ph_config *config)
 /* Whether the server connects to others by itself. */
 static bool may_connect(const struct ph_config *config)
 {
-    return is_cassandra(config) || sends_mail(config) || config->root->jmap.push != PH_CONFIG_PUSH_OFF;
+    return is_cassandra(config) || sends_mail(config) || ph_config_checks_senders(config->root) ||
+           config->root->jmap.push != PH_CONFIG_PUSH_OFF;
 }
 
 /* Allows a file that the configuration names; an empty PATH means none. */
@@ -362,6 +364,8 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
     }
     if (sends_mail(config)) {
         add_outbound(&readable, root);
+    } else if (ph_config_checks_senders(root)) {
+        add_configured(&readable, root->dns.trust_anchor_file);
     }
     const struct ph_paths paths = {
         .writable = (const char *const *)writable.paths,

@@ -217,6 +217,7 @@ static void stop_by_signal(void *ctx, int number)
     if (has_store) {
         ph_tasks_stop(server->tasks);
     }
+    ph_server_inbound_stop(&server->inbound);
     ph_server_outbound_stop(&server->outbound);
     ph_pool_stop(server->pool);
     if (has_store) {
@@ -348,11 +349,24 @@ static int open_tasks(struct ph_server *server, struct ph_error *err)
     return result == PH_OK ? ph_schedule_new(&schedule, &server->schedule, err) : result;
 }
 
+static void set_smtp_filters(struct ph_server *server)
+{
+    server->smtp.filters = &server->inbound.filter;
+    server->smtp.filter_count = server->inbound.filter != NULL ? 1 : 0;
+    server->sendmail.context.filters = server->smtp.filters;
+    server->sendmail.context.filter_count = server->smtp.filter_count;
+}
+
 int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
 {
+    int result = ph_server_inbound_open(&server->inbound, server->config, &server->log, err);
     ph_server_fill_contexts(server);
-    int result = ph_server_outbound_open(&server->outbound, &server->layers, server->pool, err);
+    set_smtp_filters(server);
+    if (result == PH_OK) {
+        result = ph_server_outbound_open(&server->outbound, &server->layers, server->pool, err);
+    }
     server->admin.runner = server->outbound.runner;
+    server->inbound.auth.reports = server->outbound.dmarc_reports;
     if (result == PH_OK) {
         result = open_health(server, err);
     }
@@ -368,6 +382,7 @@ void ph_server_end_work(struct ph_server *server)
     ph_health_free(&server->health); /* it looks at all that follows */
     ph_schedule_free(&server->schedule);
     ph_tasks_free(&server->tasks);
+    ph_server_inbound_close(&server->inbound);
     ph_server_outbound_close(&server->outbound);
 }
 

@@ -18,6 +18,7 @@
 #include "app/cli/cli.h"
 #include "app/config/config.h"
 #include "app/server/http_services.h"
+#include "app/server/inbound.h"
 #include "app/server/outbound.h"
 #include "app/server/sandbox.h"
 #include "app/server/sendmail_listener.h"
@@ -57,6 +58,7 @@ struct ph_server {
     struct ph_admin_context admin_context;
     struct ph_health *health;
     struct ph_http_services http;
+    struct ph_server_inbound inbound;
     struct ph_server_outbound outbound;
     struct ph_tasks *tasks;
     struct ph_schedule *schedule;

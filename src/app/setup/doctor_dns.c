@@ -6,6 +6,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "app/config/sender_auth.h"
 #include "app/server/router.h"
 #include "app/setup/doctor_domain.h"
 #include "app/setup/init.h"
@@ -170,22 +171,46 @@ static void check_dnssec(struct ph_doctor_lookups *look)
     }
 }
 
-/* Uses the resolver of a server that sends. One that does not send has none, so the C library's is the default. */
+/* Every list must have the address 127.0.0.2 (RFC 5782 section 5). */
+static void check_blocklists(struct ph_doctor_lookups *look)
+{
+    const struct ph_config_sender_auth *config = &look->doctor->config->root->sender_auth;
+    for (unsigned i = 0; i < config->blocklists_count && !look->is_over; i++) {
+        const char *zone = config->blocklists[i];
+        const int len = (int)strcspn(zone, "=");
+        char name[PH_DNS_TEXT_MAX];
+        struct ph_dns_records found;
+        snprintf(name, sizeof name, "2.0.0.127.%.*s", len, zone);
+        if (ph_doctor_find(look, name, PH_DNS_A, &found) &&
+            (found.count == 0 || strncmp(found.list[0], "127.", 4) != 0 ||
+             strncmp(found.list[0], "127.255.255.", 12) == 0)) {
+            ph_doctor_wrong(look->doctor,
+                            "The list does not exist, or refuses this resolver, so it blocks nothing.",
+                            "correct sender_auth.blocklists, or set dns.resolvers to a resolver of your own",
+                            "the blocklist %.*s does not list the test address 127.0.0.2", len, zone);
+        }
+    }
+}
+
+/* Uses the resolver of a server that sends or checks senders. Any other has none, so the C library's is the default. */
 static void open_dns(struct ph_doctor_lookups *look, const struct ph_log *log)
 {
     const struct ph_config *config = look->doctor->config;
     const bool sends = config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF;
     struct ph_resolver *resolver = NULL;
     struct ph_error err = {0};
-    int result = sends || config->root->dns.resolvers_count > 0
+    const bool checks = ph_config_checks_senders(config->root);
+    int result = sends || checks || config->root->dns.resolvers_count > 0
                      ? ph_app_resolver_new(config, log, &resolver, &err)
                      : PH_OK;
     if (result == PH_OK) {
         result = ph_dns_open(resolver, &look->dns, &err);
     }
     look->is_over = result != PH_OK;
-    if (result != PH_OK && sends) {
-        ph_doctor_wrong(look->doctor, "The server cannot look up where to send mail.",
+    if (result != PH_OK && (sends || checks)) {
+        ph_doctor_wrong(look->doctor,
+                        sends ? "The server cannot look up where to send mail."
+                              : "The server cannot check senders.",
                         "correct the dns section of the configuration", "%s", err.text);
     } else if (result != PH_OK) {
         ph_doctor_note(look->doctor, "%s", err.text);
@@ -202,6 +227,7 @@ void ph_doctor_dns(struct ph_doctor *doctor)
     open_dns(&look, &log);
     check_host(&look);
     check_dnssec(&look);
+    check_blocklists(&look);
     if (ph_zone_has_smtp_listener(doctor->config)) {
         check_key(&look);
     }

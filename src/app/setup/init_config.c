@@ -31,6 +31,17 @@ static void put_sending(const struct ph_init_plan *plan, struct ph_buf *text)
     }
 }
 
+static void put_sender_checks(struct ph_buf *text)
+{
+    ph_buf_str(text,
+               "\n# Checks of incoming mail (docs/filtering.md). An action is mark, junk, defer or reject.\n"
+               "sender_auth:\n  spf: true\n  dkim: true\n  dmarc: true\n"
+               "  spf_fail: mark\n  dmarc_quarantine: junk\n  dmarc_reject: junk\n"
+               "  # Mail from these clients is not checked. Add gateways and backup MX hosts.\n"
+               "  trusted_networks: [127.0.0.0/8, \"::1\"]\n"
+               "  # blocklists: [bl.example.org]\n");
+}
+
 void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
 {
     ph_buf_str(text, "# Posthouse configuration, written by `posthouse init`. posthouse.yaml(5) lists "
@@ -67,6 +78,7 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
                      "mode: \"0660\"}\n");
     ph_buf_printf(text, "\ntls:\n  certificates:\n    - certificate: \"%s\"\n      key: \"%s\"\n",
                   plan->certificate, plan->key);
+    put_sender_checks(text);
     put_sending(plan, text);
 }
 

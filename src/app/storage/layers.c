@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/config/sender_auth.h"
 #include "app/storage/cassandra.h"
 #include "app/storage/s3.h"
 #include "base/mem.h"
@@ -345,6 +346,9 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .hops_max = root->limits.hops,
         .subaddress_separator = root->smtp.subaddress_separator[0],
         .postmaster = root->smtp.postmaster[0] == '\0' ? NULL : root->smtp.postmaster,
+        .spam_header = root->spam.header,
+        .spam_score_header = root->spam.score_header,
+        .authserv_id = ph_config_authserv_id(root),
         .sending.queue = is_sending(layers) ? layers->queue : NULL,
         .sending.signer = layers->signer,
         .sending.rand = &ph_rand_system,

@@ -7,6 +7,7 @@
 
 #include "base/utf8.h"
 #include "base/wait.h"
+#include "delivery/auth_results.h"
 #include "delivery/sending.h"
 #include "jmap/account/identity.h"
 #include "jmap/account/submission_log.h"
@@ -236,6 +237,7 @@ static int deliver(struct ph_jmap_message *message, struct ph_submission *submis
     }
     if (result == PH_OK) {
         struct ph_wait wait;
+        (void)ph_delivery_strip_auth_results(delivery);
         ph_wait_init(&wait);
         ph_delivery_submit(delivery, &trace, delivered, &wait);
         result = ph_wait_end(&wait);
