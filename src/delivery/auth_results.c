@@ -112,8 +112,10 @@ unsigned ph_auth_results_strip(struct ph_bytes fields, const char *authserv_id, 
             continue;
         }
         count++;
-        if (out->len > 0 && ends_with_crlf(field) && !ends_with_crlf(ph_buf_view(out))) {
-            out->len--; /* the previous line's bare newline must not become the end of a field */
+        /* A bare newline before the removed field must not join the lines around it. */
+        if (out->len > 0 && !ends_with_crlf(ph_buf_view(out)) &&
+            (ends_with_crlf(field) || out->ptr[out->len - 1] == '\r')) {
+            out->len--;
             ph_buf_str(out, "\r\n");
         }
     }

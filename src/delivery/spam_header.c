@@ -28,7 +28,7 @@ static bool starts_with_word(struct ph_bytes value, struct ph_bytes word)
     if (!ph_bytes_istarts(value, word)) {
         return false;
     }
-    const uint8_t next = value.len == word.len ? ' ' : (uint8_t)ph_ascii_lower((char)value.ptr[word.len]);
+    const uint8_t next = value.len <= word.len ? ' ' : (uint8_t)ph_ascii_lower((char)value.ptr[word.len]);
     return !is_digit(next) && (next < 'a' || next > 'z');
 }
 
