@@ -32,6 +32,7 @@ sources = files(
   'config/table.c',
   'server/contexts.c',
   'server/http_services.c',
+  'server/milters.c',
   'server/notify.c',
   'server/outbound.c',
   'server/profile_change.c',

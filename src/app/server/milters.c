@@ -73,10 +73,10 @@ static int add_milter(struct ph_server_milters *milters, const struct ph_config_
     return result;
 }
 
-int ph_server_milters_open(struct ph_server_milters *milters, const struct ph_config_root *root,
-                           struct ph_pool *pool, const struct ph_log *log, struct ph_error *err)
+static int add_milters(struct ph_server_milters *milters, const struct ph_config_root *root,
+                       struct ph_pool *pool, const struct ph_log *log, struct ph_error *err)
 {
-    if (root->milters_count == 0 || milters->list != NULL) {
+    if (root->milters_count == 0) {
         return PH_OK;
     }
     const struct ph_resolver_options dns = {
@@ -128,8 +128,8 @@ static int read_password(const char *path, char *out, struct ph_error *err)
                : ph_fail(err, PH_EINVALID, "rspamd.password_file: %.160s: the first line is empty", path);
 }
 
-int ph_server_milters_train(struct ph_server_milters *milters, const struct ph_config_root *root,
-                            struct ph_mailboxes *mailboxes, const struct ph_log *log, struct ph_error *err)
+static int start_training(struct ph_server_milters *milters, const struct ph_config_root *root,
+                          struct ph_mailboxes *mailboxes, const struct ph_log *log, struct ph_error *err)
 {
     char url[URL_MAX];
     char password[PASSWORD_MAX] = {0};
@@ -147,6 +147,14 @@ int ph_server_milters_train(struct ph_server_milters *milters, const struct ph_c
     return result;
 }
 
+int ph_server_milters_open(struct ph_server_milters *milters, const struct ph_layers *layers,
+                           struct ph_pool *pool, const struct ph_log *log, struct ph_error *err)
+{
+    const struct ph_config_root *root = layers->config->root;
+    const int result = add_milters(milters, root, pool, log, err);
+    return result == PH_OK ? start_training(milters, root, layers->mailboxes, log, err) : result;
+}
+
 void ph_server_milters_stop(struct ph_server_milters *milters)
 {
     if (milters->resolver != NULL) {
@@ -156,6 +164,7 @@ void ph_server_milters_stop(struct ph_server_milters *milters)
 
 void ph_server_milters_close(struct ph_server_milters *milters)
 {
+    ph_training_free(&milters->training);
     if (milters->lookups != NULL) {
         ph_jobs_free(&milters->lookups);
     }

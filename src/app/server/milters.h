@@ -6,6 +6,7 @@
 #define PH_APP_SERVER_MILTERS_H
 
 #include "app/config/config.h"
+#include "app/storage/layers.h"
 #include "milter/training.h"
 #include "smtp/milter.h"
 
@@ -20,16 +21,12 @@ struct ph_server_milters {
 /* Reports whether the configuration needs outgoing connections for a milter or for training. */
 bool ph_server_milters_connect(const struct ph_config_root *root);
 
-/* Opens the milters, unless they are open already. They outlive a change of the store's profile. ROOT is borrowed. */
-int ph_server_milters_open(struct ph_server_milters *milters, const struct ph_config_root *root,
+/* Opens the milters and starts the training, as far as they are configured. Call ph_server_milters_close after a failure too. */
+int ph_server_milters_open(struct ph_server_milters *milters, const struct ph_layers *layers,
                            struct ph_pool *pool, const struct ph_log *log, struct ph_error *err) PH_MUST_USE;
-/* Starts the training, if it is configured. End it with ph_training_free before MAILBOXES are closed. */
-int ph_server_milters_train(struct ph_server_milters *milters, const struct ph_config_root *root,
-                            struct ph_mailboxes *mailboxes, const struct ph_log *log,
-                            struct ph_error *err) PH_MUST_USE;
 /* Completes the DNS lookups that sessions are waiting for. */
 void ph_server_milters_stop(struct ph_server_milters *milters);
-/* Call it after the pool has stopped. */
+/* Call it after the pool has ended its connections, and before the layers are closed. */
 void ph_server_milters_close(struct ph_server_milters *milters);
 
 #endif

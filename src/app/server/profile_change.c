@@ -48,6 +48,7 @@ static void leave(struct ph_server *server)
     ph_pool_await_sessions(server->pool, PATIENCE_MS);
     ph_notify_alive();
     ph_server_inbound_stop(&server->inbound);
+    ph_server_milters_stop(&server->milters);
     ph_auth_hurry(server->layers.auth);
     ph_pool_end_sessions(server->pool, GRACE_MS);
     ph_notify_alive();

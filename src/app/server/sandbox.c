@@ -14,6 +14,7 @@
 
 #include "app/config/sender_auth.h"
 #include "app/config/sendmail_socket.h"
+#include "app/server/milters.h"
 #include "app/server/sandbox_resolver.h"
 #include "base/mem.h"
 #include "mime/charset.h"
@@ -258,8 +259,8 @@ static bool sends_mail(const struct ph_config *config)
 /* Whether the server connects to others by itself. */
 static bool may_connect(const struct ph_config *config)
 {
-    return is_cassandra(config) || sends_mail(config) || ph_config_checks_senders(config->root) ||
-           config->root->jmap.push != PH_CONFIG_PUSH_OFF;
+    return is_cassandra(config) || ph_server_milters_connect(config->root) || sends_mail(config) ||
+           ph_config_checks_senders(config->root) || config->root->jmap.push != PH_CONFIG_PUSH_OFF;
 }
 
 /* Allows a file that the configuration names; an empty PATH means none. */
@@ -298,6 +299,7 @@ static void add_remote(struct path_list *readable, const struct ph_config_root *
                                  s3->key_file,
                                  s3->tls_ca_file,
                                  root->jmap.push_ca_file,
+                                 root->rspamd.password_file,
                                  root->history.token_file,
                                  root->history.tls_ca_file};
     add_target(readable, "/etc/resolv.conf");

@@ -218,6 +218,7 @@ static void stop_by_signal(void *ctx, int number)
         ph_tasks_stop(server->tasks);
     }
     ph_server_inbound_stop(&server->inbound);
+    ph_server_milters_stop(&server->milters);
     ph_server_outbound_stop(&server->outbound);
     ph_pool_stop(server->pool);
     if (has_store) {
@@ -351,15 +352,25 @@ static int open_tasks(struct ph_server *server, struct ph_error *err)
 
 static void set_smtp_filters(struct ph_server *server)
 {
-    server->smtp.filters = &server->inbound.filter;
-    server->smtp.filter_count = server->inbound.filter != NULL ? 1 : 0;
-    server->sendmail.context.filters = server->smtp.filters;
-    server->sendmail.context.filter_count = server->smtp.filter_count;
+    size_t count = 0;
+    free(server->smtp_filters);
+    server->smtp_filters = ph_alloc((server->milters.count + 1) * sizeof(const struct ph_smtp_filter *));
+    if (server->inbound.filter != NULL) {
+        server->smtp_filters[count++] = server->inbound.filter;
+    }
+    for (size_t i = 0; i < server->milters.count; i++) {
+        server->smtp_filters[count++] = &server->milters.list[i].filter;
+    }
+    server->sendmail.context.filters = server->smtp.filters = server->smtp_filters;
+    server->sendmail.context.filter_count = server->smtp.filter_count = count;
 }
 
 int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
 {
     int result = ph_server_inbound_open(&server->inbound, server->config, &server->log, err);
+    if (result == PH_OK) {
+        result = ph_server_milters_open(&server->milters, &server->layers, server->pool, &server->log, err);
+    }
     ph_server_fill_contexts(server);
     set_smtp_filters(server);
     if (result == PH_OK) {
@@ -383,6 +394,7 @@ void ph_server_end_work(struct ph_server *server)
     ph_schedule_free(&server->schedule);
     ph_tasks_free(&server->tasks);
     ph_server_inbound_close(&server->inbound);
+    ph_server_milters_close(&server->milters);
     ph_server_outbound_close(&server->outbound);
 }
 
@@ -448,6 +460,7 @@ static void undo(struct ph_server *server)
         ph_layers_close(&server->layers);
     }
     ph_sendmail_listener_fini(&server->sendmail);
+    free(server->smtp_filters);
     free(server->plaintext_networks.list);
     free(server->relay_networks.list);
     free(server->proxy_networks.list);

@@ -19,6 +19,7 @@
 #include "app/config/config.h"
 #include "app/server/http_services.h"
 #include "app/server/inbound.h"
+#include "app/server/milters.h"
 #include "app/server/outbound.h"
 #include "app/server/sandbox.h"
 #include "app/server/sendmail_listener.h"
@@ -59,6 +60,8 @@ struct ph_server {
     struct ph_health *health;
     struct ph_http_services http;
     struct ph_server_inbound inbound;
+    struct ph_server_milters milters;
+    const struct ph_smtp_filter **smtp_filters;
     struct ph_server_outbound outbound;
     struct ph_tasks *tasks;
     struct ph_schedule *schedule;
