@@ -56,7 +56,8 @@ struct ph_sieve_env {
     const char *host;
     const char *remote_host;
     const char *remote_ip;
-    bool is_after_delivery; /* filtering stored mail: location "MS" and phase "post", not "MDA" and "during" */
+    bool
+        is_after_delivery; /* filtering stored mail: location "MS" and phase "post", not "MDA" and "during" */
 
     unsigned redirects_max; /* normally PH_SIEVE_REDIRECTS_DEFAULT; 0 forbids redirect */
 
