@@ -13,8 +13,10 @@ import dkim
 import pytest
 from incoming import connection
 from name_server import NameServer
-from sending import PASSWORD, USER, letter, submit
+from sending import PASSWORD, USER, inbox, letter, submit
 
+from support import queue_admin
+from support.jmap import Jmap
 from support.process import run
 
 GOOD, BAD, LISTED, TRUSTED, RELAY = (f"198.51.100.{host}" for host in (1, 2, 3, 4, 5))
@@ -196,6 +198,16 @@ def test_forged_results_are_removed_unless_the_client_is_trusted(make_mx):
     with connection(server, "lmtp", BAD) as client:
         client.sendmail("carol@example.com", [USER], forged)
     assert_unchecked(forged)
+
+
+def test_forged_results_are_removed_from_jmap_submissions(make_mx):
+    listeners = [{"protocol": "jmap", "address": "127.0.0.1:0", "tls": "none"},
+                 {"protocol": "imap", "address": "127.0.0.1:0", "tls": "starttls"}]
+    server = make_mx(listeners=listeners, spf=True)
+    with Jmap(server.address("jmap", "none"), USER, PASSWORD) as jmap:
+        queue_admin.send(jmap, queue_admin.draft(jmap, f"{FORGED[0]}\r\n".encode() + letter(to=USER)))
+    (delivered,) = (message for message in inbox(server) if b"Delivered-To:" in message)
+    assert delivered.endswith(letter(to=USER)) and b"Authentication-Results" not in delivered
 
 
 def test_nothing_changes_without_the_keys(make_mx):
