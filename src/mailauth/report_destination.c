@@ -2,6 +2,8 @@
 /* Without the verification, any domain could have this server mail reports to a victim. */
 #include "mailauth/report_destination.h"
 
+#include <stdio.h>
+
 #include "base/wait.h"
 #include "dns/rdata.h"
 #include "mailauth/record.h"
