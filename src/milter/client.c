@@ -199,7 +199,8 @@ static const struct ph_service service = {
 
 /* ---- Connecting ---- */
 
-static void connect_to(struct ph_milter *milter, struct ph_address address)
+/* After a success, the connection may already be running on a worker. */
+static int connect_to(struct ph_milter *milter, struct ph_address address, struct ph_error *err)
 {
     const struct ph_milter_options *options = milter->options;
     address.port = options->address.endpoint.port;
@@ -210,11 +211,7 @@ static void connect_to(struct ph_milter *milter, struct ph_address address)
         .service = &service,
         .context = milter,
     };
-    struct ph_error err = {0};
-    if (ph_client_connect(options->pool, &client, &err) != PH_OK) {
-        milter->failure = err;
-        end_connection(milter);
-    }
+    return ph_client_connect(options->pool, &client, err);
 }
 
 /* Prefers IPv4, because a milter on a host with both kinds of address often listens on IPv4 only. */
@@ -225,7 +222,7 @@ static void look_up(struct ph_job *job)
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found = NULL;
     const int code = getaddrinfo(host, NULL, &hints, &found);
-    if (code != 0) {
+    if (code != 0 || found == NULL) {
         (void)ph_fail(&milter->failure, PH_EUNAVAILABLE, "cannot resolve %.160s: %s", host,
                       gai_strerror(code));
         end_connection(milter);
@@ -238,7 +235,11 @@ static void look_up(struct ph_job *job)
     struct ph_address address;
     ph_address_from_sockaddr(best->ai_addr, &address);
     freeaddrinfo(found);
-    connect_to(milter, address);
+    struct ph_error err = {0};
+    if (connect_to(milter, address, &err) != PH_OK) {
+        milter->failure = err;
+        end_connection(milter);
+    }
 }
 
 /* ---- For the session ---- */
@@ -249,11 +250,14 @@ struct ph_milter *ph_milter_open(const struct ph_milter_options *options)
     milter->lookup.run = look_up;
     milter->options = options;
     pthread_mutex_init(&milter->lock, NULL);
+    struct ph_error err = {0};
     if (options->address.path[0] != '\0' || options->address.endpoint.is_ip) {
-        connect_to(milter, options->address.endpoint.address);
+        err.code = connect_to(milter, options->address.endpoint.address, &err);
     } else if (ph_jobs_submit(options->lookups, &milter->lookup) != PH_OK) {
-        (void)ph_fail(&milter->failure, PH_EBUSY, "too many host name lookups are waiting");
-        end_connection(milter);
+        (void)ph_fail(&err, PH_EBUSY, "too many host name lookups are waiting");
+    }
+    if (err.code != PH_OK) {
+        milter->error = err;
     }
     return milter;
 }
