@@ -148,6 +148,7 @@ layers = [
   'pop3',
   'imap',
   'smtp',
+  'managesieve',
   'jmap',
   'admin',
   'api',

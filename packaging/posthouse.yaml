@@ -37,6 +37,8 @@ listeners:
   - {protocol: pop3, address: "0.0.0.0:995", tls: implicit}
   - {protocol: imap, address: "0.0.0.0:143", tls: starttls}
   - {protocol: imap, address: "0.0.0.0:993", tls: implicit}
+  # Editing of Sieve filters.
+  - {protocol: managesieve, address: "0.0.0.0:4190", tls: starttls}
 
 tls:
   # The first certificate is used for clients without SNI. SIGHUP reloads the files.

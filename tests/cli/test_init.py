@@ -119,7 +119,7 @@ def test_standard_ports_and_all_addresses(setup):
     assert ours == [
         ("smtp", "starttls", "0.0.0.0:25"), ("submission", "starttls", "0.0.0.0:587"), ("submission", "implicit", "0.0.0.0:465"),
         ("pop3", "starttls", "0.0.0.0:110"), ("pop3", "implicit", "0.0.0.0:995"),
-        ("imap", "starttls", "0.0.0.0:143"), ("imap", "implicit", "0.0.0.0:993")]
+        ("imap", "starttls", "0.0.0.0:143"), ("imap", "implicit", "0.0.0.0:993"), ("managesieve", "starttls", "0.0.0.0:4190")]
 
 
 def test_files_are_for_those_who_need_them(setup):
@@ -200,7 +200,7 @@ def test_on_a_terminal_it_asks(setup):
     answer(b"DNS name of this host", b"mx.example.org")
     answer(b"[example.org]: ", b"")
     answer(b"First user, or none [postmaster]: ", b"alice")
-    answer(b"imaps=993]: ", PORTS.encode())
+    answer(b"managesieve=4190]: ", PORTS.encode())
     answer(b"[none]: ", b"")
     answer(b"Password: ", PASSWORD.encode())
     answer(b"Repeat password: ", PASSWORD.encode())

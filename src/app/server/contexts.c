@@ -102,6 +102,16 @@ void ph_server_fill_contexts(struct ph_server *server)
         .login_timeout_ms = root->imap.login_seconds * 1000U,
         .progress_ms = root->imap.progress_ms,
     };
+    server->managesieve = (struct ph_managesieve_context){
+        .mailboxes = server->layers.mailboxes,
+        .auth = server->layers.auth,
+        .plaintext_networks = server->plaintext_networks.list,
+        .plaintext_network_count = server->plaintext_networks.count,
+        .max_redirects = root->sieve.max_redirects,
+        .errors_max = root->limits.errors,
+        .timeout_ms = root->managesieve.idle_seconds * 1000U,
+        .login_timeout_ms = root->managesieve.login_seconds * 1000U,
+    };
     server->smtp = (struct ph_smtp_context){
         .deliveries = server->layers.deliveries,
         .accounts = server->layers.accounts,

@@ -82,6 +82,7 @@ static const struct {
     [PH_CONFIG_PROTOCOL_IMAP] = {&ph_imap_service, "imap"},
     [PH_CONFIG_PROTOCOL_ADMIN] = {NULL, "admin"}, /* not the pool's: HTTP, as the next */
     [PH_CONFIG_PROTOCOL_JMAP] = {NULL, "jmap"},
+    [PH_CONFIG_PROTOCOL_MANAGESIEVE] = {&ph_managesieve_service, "managesieve"},
 };
 
 static const struct {
@@ -98,6 +99,7 @@ static void *context_of(struct ph_server *server, enum ph_config_protocol protoc
     switch (protocol) {
     case PH_CONFIG_PROTOCOL_POP3: return &server->pop3;
     case PH_CONFIG_PROTOCOL_IMAP: return &server->imap;
+    case PH_CONFIG_PROTOCOL_MANAGESIEVE: return &server->managesieve;
     default: return &server->smtp;
     }
 }

@@ -26,6 +26,7 @@
 #include "app/server/signals.h"
 #include "app/storage/layers.h"
 #include "imap/imap.h"
+#include "managesieve/managesieve.h"
 #include "pop3/pop3.h"
 #include "smtp/smtp.h"
 
@@ -53,6 +54,7 @@ struct ph_server {
     struct ph_login_delays *login_delays;
     struct ph_pop3_context pop3;
     struct ph_imap_context imap;
+    struct ph_managesieve_context managesieve;
     struct ph_smtp_context smtp;
     struct ph_sendmail_listener sendmail;
     struct ph_admin admin;

@@ -56,12 +56,9 @@ static const struct feature features[] = {
     {
         .select = {.table = "sieve_active", .columns = "user_name"},
         .name_column = "user_name",
-        .is_problem = true,
         .what = "users with an active Sieve script",
-        .why =
-            "Posthouse does not run Sieve: their mail goes to INBOX and is not filed, redirected or rejected.",
-        .remedy = "keep delivering these users' mail through James, or replace the scripts with forwards and "
-                  "client-side filters",
+        .why = "Posthouse runs these scripts too. If one does not compile, the user's mail goes to INBOX.",
+        .remedy = "check each script with `posthouse sieve test USER < MESSAGE`",
     },
     {
         .select = {.table = "eventstore", .columns = "DISTINCT aggregateid"},

@@ -26,7 +26,8 @@
     X(POP3, "pop3", "pop3", "starttls", 110)                     \
     X(POP3S, "pop3s", "pop3", "implicit", 995)                   \
     X(IMAP, "imap", "imap", "starttls", 143)                     \
-    X(IMAPS, "imaps", "imap", "implicit", 993)
+    X(IMAPS, "imaps", "imap", "implicit", 993)                   \
+    X(MANAGESIEVE, "managesieve", "managesieve", "starttls", 4190)
 
 enum ph_init_service {
 #define PH_INIT_ENUM(name, word, protocol, tls, port) PH_INIT_##name,

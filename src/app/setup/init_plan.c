@@ -44,6 +44,7 @@ static struct ph_bytes next_item(struct ph_bytes *rest)
 int ph_init_parse_ports(struct ph_init_plan *plan, const char *text, struct ph_error *err)
 {
     struct ph_bytes rest = ph_bytes_str(text);
+    unsigned named = 0;
     while (rest.len > 0) {
         struct ph_bytes item = next_item(&rest);
         size_t equals = ph_bytes_find(item, '=');
@@ -61,9 +62,14 @@ int ph_init_parse_ports(struct ph_init_plan *plan, const char *text, struct ph_e
         } else {
             return ph_fail(err, PH_EINVALID,
                            "ports: expected NAME=PORT or NAME=none, where NAME is one of smtp submission "
-                           "submissions pop3 pop3s imap imaps, found \"%.*s\"",
+                           "submissions pop3 pop3s imap imaps managesieve, found \"%.*s\"",
                            (int)item.len, (const char *)item.ptr);
         }
+        named |= 1U << i;
+    }
+    /* A list that was complete before ManageSieve existed must not open another port. */
+    if (named == (1U << PH_INIT_MANAGESIEVE) - 1) {
+        plan->ports[PH_INIT_MANAGESIEVE] = PH_INIT_NO_PORT;
     }
     return PH_OK;
 }

@@ -205,6 +205,10 @@ static void add_services(struct builder *b)
                     b->root->hostname);
     }
     add_jmap(b);
+    const int sieve_port = find_port(b->root, PH_CONFIG_PROTOCOL_MANAGESIEVE, PH_CONFIG_TLS_STARTTLS);
+    if (sieve_port != NO_PORT) {
+        add_service(b, "_sieve", 0, sieve_port, b->root->hostname);
+    }
 }
 
 /* ---- The zone ---- */
