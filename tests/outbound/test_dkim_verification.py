@@ -116,7 +116,7 @@ def dkimpy_passes(message, records):
     return passes
 
 
-@pytest.mark.parametrize("count", [150, pytest.param(2000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("count", [150, pytest.param(2000, marks=[pytest.mark.long, pytest.mark.timeout(900)])])
 def test_agrees_with_dkimpy(verify, count):
     rng = random.Random(count)
     keys = {"20270101": rsa_key(1024), "large.rsa": rsa_key(2048), "ed": ed25519_key(1)}

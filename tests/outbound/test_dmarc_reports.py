@@ -129,7 +129,9 @@ def test_a_report_says_what_the_memory_limit_left_out(make_reporter, sink):
     until(lambda: accounted() == 10)
 
 
-def test_reports_need_sending(make_reporter):
-    result = make_reporter().cli("--set", "outbound.mode=off", "check-config", check=False)
-    assert result.returncode != 0
-    assert b"dmarc_reports.sender: requires outbound.mode" in result.stderr
+def test_reports_need_sending_and_dmarc(make_reporter):
+    server = make_reporter()
+    for key, value in [("outbound.mode", "off"), ("sender_auth.dmarc", "false")]:
+        result = server.cli("--set", f"{key}={value}", "check-config", check=False)
+        assert result.returncode != 0
+        assert f"dmarc_reports.sender: requires {key}".encode() in result.stderr

@@ -216,6 +216,10 @@ static void check_dmarc_reports(struct ph_config_document *document)
         ph_config_document_problem(document, sender, "dmarc_reports.sender",
                                    "requires outbound.mode: direct or relay");
     }
+    if (!is_empty(document, sender) && !says(document, "sender_auth", "dmarc", "true")) {
+        ph_config_document_problem(document, sender, "dmarc_reports.sender",
+                                   "requires sender_auth.dmarc: true");
+    }
 }
 
 void ph_config_check_agreement(struct ph_config_document *document)
