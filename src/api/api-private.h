@@ -68,6 +68,8 @@ int ph_api_run(struct ph_api_call *call, const char *operation, ph_api_each *eac
                json_t **out_result) PH_MUST_USE;
 /* The same with SECRET as its content, which the operation wipes. */
 int ph_api_run_with(struct ph_api_call *call, const char *operation, struct ph_bytes secret) PH_MUST_USE;
+/* Like ph_api_run, with the request's body as the operation's content. */
+int ph_api_run_with_body(struct ph_api_call *call, const char *operation, json_t **out_result) PH_MUST_USE;
 /* The first item of the operation as a new reference; PH_ENOTFOUND where there is none. */
 int ph_api_first(struct ph_api_call *call, const char *operation, json_t **out_item) PH_MUST_USE;
 
@@ -136,6 +138,9 @@ ph_api_handler ph_api_deleted, ph_api_deleted_find, ph_api_deleted_restore, ph_a
 ph_api_handler ph_api_queues, ph_api_queue_get, ph_api_queue_mails, ph_api_queue_mails_delete,
     ph_api_queue_mails_act, ph_api_queue_flush, ph_api_queue_mail_get, ph_api_queue_mail_delete,
     ph_api_queue_mail_act;
+/* sieve.c */
+ph_api_handler ph_api_sieve_list, ph_api_sieve_get, ph_api_sieve_put, ph_api_sieve_delete,
+    ph_api_sieve_activate, ph_api_sieve_deactivate, ph_api_sieve_test, ph_api_sieve_apply;
 /* vacation.c */
 ph_api_handler ph_api_vacation_get, ph_api_vacation_put, ph_api_vacation_delete;
 /* server.c */

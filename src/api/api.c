@@ -161,7 +161,8 @@ bool ph_api_admit(void *ctx, const struct ph_http_request *request, uint64_t *ou
     begin_call(&call, ctx, request, response, &err);
     bool is_admitted = find_route(&call) && authorize(&call);
     if (is_admitted) {
-        *out_content_max = JSON_BYTES_MAX;
+        *out_content_max =
+            call.route->content == PH_API_FILE ? call.api->admin->message_max_bytes : JSON_BYTES_MAX;
         is_admitted = !is_over(ph_http_header(request, "Content-Length"), *out_content_max);
         if (!is_admitted) {
             ph_api_problem(response, PH_HTTP_TOO_LARGE, "the request body is too large");
@@ -175,7 +176,8 @@ static int parse_content(struct ph_api_call *call)
 {
     enum ph_api_content kind = call->route->content;
     struct ph_spool *spool = call->request->content;
-    if (kind == PH_API_NO_CONTENT || (kind == PH_API_JSON_OR_NOTHING && spool->size == 0)) {
+    if (kind == PH_API_NO_CONTENT || kind == PH_API_FILE ||
+        (kind == PH_API_JSON_OR_NOTHING && spool->size == 0)) {
         return PH_OK;
     }
     size_t len = (size_t)spool->size; /* bounded by admit */

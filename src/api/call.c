@@ -114,6 +114,11 @@ int ph_api_run_with(struct ph_api_call *call, const char *operation, struct ph_b
     return result;
 }
 
+int ph_api_run_with_body(struct ph_api_call *call, const char *operation, json_t **out_result)
+{
+    return run(call, operation, call->request->content, NULL, NULL, out_result);
+}
+
 static int keep_first(struct ph_api_call *call, const json_t *item, void *ctx)
 {
     json_t **kept = ctx;

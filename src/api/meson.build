@@ -16,6 +16,7 @@ sources = files(
   'routes.c',
   'senders.c',
   'server.c',
+  'sieve.c',
   'task_james.c',
   'tasks.c',
   'vacation.c',

@@ -55,6 +55,10 @@
     X(NAME, "name", "string", "only the queued message with this name")                                \
     X(AFTER, "after", "string", "start after the queued message with this name")                       \
     X(DELAYED, "delayed", "flag", "required, as in James")                                             \
+    X(ACTIVATE, "activate", "flag", "also make it the active script")                                  \
+    X(DISCARD, "discard", "flag", "delete the messages that the script discards")                      \
+    X(MAIL_FROM, "mailFrom", "string", "envelope sender; <> for the null sender")                      \
+    X(RCPT_TO, "rcptTo", "string", "envelope recipient; default: the user")                            \
     X(MIN_RATIO, "minOccupationRatio", "number", "minimum fraction of the quota in use")               \
     X(MAX_RATIO, "maxOccupationRatio", "number", "maximum fraction of the quota in use")
 
@@ -72,7 +76,13 @@ struct ph_api_parameter_info {
 extern const struct ph_api_parameter_info ph_api_parameters[PH_API_PARAMETER_COUNT];
 
 /* What comes with a request. */
-enum ph_api_content { PH_API_NO_CONTENT, PH_API_JSON, PH_API_JSON_OR_NOTHING, PH_API_PLAIN_TEXT };
+enum ph_api_content {
+    PH_API_NO_CONTENT,
+    PH_API_JSON,
+    PH_API_JSON_OR_NOTHING,
+    PH_API_PLAIN_TEXT,
+    PH_API_FILE, /* any bytes, as many as a message may have; passed to the operation unparsed */
+};
 
 struct ph_api_call;
 

@@ -13,6 +13,7 @@ sources = files(
   'cli/operation.c',
   'cli/output.c',
   'cli/output_queue.c',
+  'cli/output_sieve.c',
   'cli/progress.c',
   'cli/remote.c',
   'cli/restore_user.c',

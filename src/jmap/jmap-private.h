@@ -33,6 +33,7 @@ enum ph_jmap_capability { /* by | */
                           PH_JMAP_QUOTA = 8,
                           PH_JMAP_VACATION = 16,
                           PH_JMAP_BLOB = 32,
+                          PH_JMAP_SIEVE = 64,
 };
 /* What there is of accounts that others share. */
 enum { PH_JMAP_SHARED = PH_JMAP_MAIL | PH_JMAP_BLOB };

@@ -52,6 +52,7 @@ struct ph_jmap {
     unsigned upload_status;
     uint64_t message_max_bytes;
     unsigned recipients_max; /* of one message */
+    unsigned redirects_max;  /* of one run of a Sieve script */
     char subaddress_separator;
     bool may_send_as_others;
 };

@@ -3,6 +3,8 @@
 sources = files(
   'account/identity.c',
   'account/quota.c',
+  'account/sieve.c',
+  'account/sieve_set.c',
   'account/submission.c',
   'account/submission_envelope.c',
   'account/submission_log.c',

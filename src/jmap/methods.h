@@ -42,6 +42,8 @@ ph_jmap_method ph_jmap_vacation_get, ph_jmap_vacation_set;
 ph_jmap_method ph_jmap_blob_upload, ph_jmap_blob_get, ph_jmap_blob_lookup;
 /* blob_copy.c */
 ph_jmap_method ph_jmap_blob_copy;
+/* sieve.c, sieve_set.c */
+ph_jmap_method ph_jmap_sieve_get, ph_jmap_sieve_query, ph_jmap_sieve_set, ph_jmap_sieve_validate;
 /* quota.c */
 ph_jmap_method ph_jmap_quota_get, ph_jmap_quota_changes, ph_jmap_quota_query, ph_jmap_quota_query_changes;
 

@@ -60,8 +60,9 @@ static bool is_control_file(const char *name)
 {
     const char *extension = strrchr(name, '.');
     return strncmp(name, "dovecot-", 8) == 0 || strncmp(name, "dovecot.", 8) == 0 ||
-           strncmp(name, "courier", 7) == 0 || strcmp(name, "subscriptions") == 0 ||
-           strcmp(name, "maildirsize") == 0 || (extension != NULL && strcmp(extension, ".sieve") == 0);
+           strncmp(name, ".dovecot.", 9) == 0 || strncmp(name, "courier", 7) == 0 ||
+           strcmp(name, "subscriptions") == 0 || strcmp(name, "maildirsize") == 0 ||
+           (extension != NULL && strcmp(extension, ".sieve") == 0);
 }
 
 static enum ph_tree_step visit(struct ph_source *source, const struct ph_tree_entry *entry)

@@ -84,6 +84,7 @@ API_CONTENTS = {
     "DkimOptions": {"selector": "one", "algorithm": "ed25519"}, "DkimImport": {"privateKey": "not a key"}, "QueueFlush": {"delayed": False},
     "Password": {"password": "correct-horse-battery"}, "DomainName": b"other.example.com", "Limit": 1000000, "Names": ["$victim"],
     "Quota": {"count": 1000000, "size": None}, "Vacation": {"enabled": True, **VACATION},
+    "SieveScript": b'require "fileinto"; if header :contains "subject" "tea" { fileinto "Tea"; }', "Message": b"Subject: tea\r\n\r\nGreen.\r\n",
     "DeletedQuery": {"combinator": "and", "limit": 2, "criteria": [
         {"fieldName": "subject", "operator": "containsIgnoreCase", "value": "TEA"}, {"fieldName": "recipients", "operator": "contains", "value": "a@example.org"},
         {"fieldName": "deletionDate", "operator": "afterOrEquals", "value": DATE}, {"fieldName": "originMailboxes", "operator": "equals", "value": "INBOX"}]},

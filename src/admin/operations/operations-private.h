@@ -53,6 +53,11 @@ ph_operation_run ph_op_mailbox_subscribe_all;
 ph_operation_run ph_op_mailbox_rights, ph_op_mailbox_grant, ph_op_mailbox_revoke;
 /* operations_deliver.c */
 ph_operation_run ph_op_deliver;
+/* Passes the message file in the request's content, from OFFSET on, to WRITE: with CRLF line ends, and without a byte order mark
+ * or an mbox "From " line. */
+typedef int ph_op_message_writer(void *ctx, struct ph_bytes lines, struct ph_error *err);
+int ph_op_read_message(struct ph_operation *op, uint64_t offset, ph_op_message_writer *write,
+                       void *ctx) PH_MUST_USE;
 /* operations_backup.c */
 ph_operation_run ph_op_backup;
 /* operations_check.c */
@@ -93,6 +98,9 @@ ph_operation_run ph_op_token_create, ph_op_token_list, ph_op_token_revoke;
 
 /* operations_vacation.c */
 ph_operation_run ph_op_vacation_show, ph_op_vacation_set, ph_op_vacation_end;
+/* sieve.c, sieve_trace.c, sieve_apply.c */
+ph_operation_run ph_op_sieve_put, ph_op_sieve_get, ph_op_sieve_list, ph_op_sieve_activate,
+    ph_op_sieve_deactivate, ph_op_sieve_delete, ph_op_import_script, ph_op_sieve_test, ph_op_sieve_apply;
 /* operations_task.c */
 ph_operation_run ph_op_task_submit, ph_op_task_list, ph_op_task_show, ph_op_task_await, ph_op_task_cancel,
     ph_op_task_forget;

@@ -15,6 +15,7 @@
 
 #include "admin/account_import.h"
 #include "admin/operations/operations-private.h"
+#include "admin/script_import.h"
 #include "migrate/files.h"
 
 enum { PROBLEMS_MAX = 100 };
@@ -350,6 +351,14 @@ int ph_op_account_import(struct ph_operation *op)
         .ask_ctx = &transfer,
     };
     result = read_folder(&transfer, path, &store, &counts);
+    if (result == PH_OK) {
+        struct ph_script_import scripts = {&store, false, json_array(), say_problem, &transfer};
+        const struct ph_script_receiver receiver = ph_script_import_receiver(&scripts);
+        result = ph_source_scripts_read(path, &receiver, op->err);
+        json_object_set_new(op->result, "scripts",
+                            json_integer((json_int_t)json_array_size(scripts.scripts)));
+        json_decref(scripts.scripts);
+    }
     arrive(&transfer, result, counts.found, counts.octets);
     json_object_update_new(op->result, ph_account_import_counts(&counts));
     /* What a task has found is trouble elsewhere. */

@@ -75,12 +75,18 @@
     X(FROM, "--from", 0, "DATE", "start date, such as 2026-12-24 or 2026-12-24T12:00:00Z; default now")     \
     X(UNTIL, "--until", 0, "DATE", "end date; default: until vacation end is run")                          \
     X(ALL, "--all", 0, NULL, "select all queued messages")                                                  \
-    X(RECIPIENT, "--recipient", 0, "ADDRESS", "select messages with this pending recipient")                \
+    X(RECIPIENT, "--recipient", 0, "ADDRESS",                                                               \
+      "pending recipient (queue), or envelope recipient (sieve test)")                                      \
     X(STATE, "--state", 0, "STATE", "select messages that are new, deferred, scheduled or held")            \
     X(LIMIT, "--limit", 0, "NUMBER", "list at most this many messages")                                     \
     X(AFTER, "--after", 0, "ID", "start after this message")                                                \
     X(SELECTOR, "--selector", 0, "NAME", "DKIM selector; default: the algorithm and the date")              \
     X(ALGORITHM, "--algorithm", 0, "NAME", "rsa (2048 bits, the default) or ed25519")                       \
+    X(ACTIVATE, "--activate", 0, NULL, "also make it the active script")                                    \
+    X(SCRIPT, "--script", 0, "FILE", "run the Sieve script in FILE instead of a stored one")                \
+    X(DISCARD, "--discard", 0, NULL, "delete the messages that the script discards")                        \
+    X(SIEVE_PORT, "--sieve-port", 0, "PORT",                                                                \
+      "also copy Sieve scripts from this ManageSieve port, usually 4190")                                   \
     X(FORCE, "--force", 0, NULL, "init: replace the configuration; dkim activate: skip the DNS check")
 
 enum ph_cli_option {
@@ -109,8 +115,11 @@ enum ph_cli_content {
     PH_CLI_CONTENT_NONE,
     PH_CLI_CONTENT_NEW_PASSWORD, /* asked twice on a terminal */
     PH_CLI_CONTENT_PASSWORD,
-    PH_CLI_CONTENT_KEY,     /* the file that the last argument names */
-    PH_CLI_CONTENT_MESSAGE, /* standard input */
+    PH_CLI_CONTENT_KEY,           /* the file that the last argument names */
+    PH_CLI_CONTENT_MESSAGE,       /* standard input */
+    PH_CLI_CONTENT_SCRIPT,        /* the file that the third argument names, or standard input */
+    PH_CLI_CONTENT_SCRIPT_OPTION, /* the file of --script, if given */
+    PH_CLI_CONTENT_SCRIPT_INPUT,  /* the same, followed by a message on standard input */
 };
 
 /* What it prints. */
@@ -125,6 +134,9 @@ enum ph_cli_output {
     PH_CLI_OUTPUT_HEALTH,   /* a list; exit code 69 where something is unhealthy */
     PH_CLI_OUTPUT_QUEUE,    /* a list of queued messages */
     PH_CLI_OUTPUT_QUEUED,   /* one of them */
+    PH_CLI_OUTPUT_SCRIPT,   /* the text of a script; with --json, an object that contains it */
+    PH_CLI_OUTPUT_TRACE,    /* a script's trace and actions; exit code 65 after a runtime error */
+    PH_CLI_OUTPUT_FILTERED, /* a list of changes and its totals; exit code 65 if any failed */
     PH_CLI_OUTPUT_FINDINGS, /* a list of what is wrong: exit code 65 where something of it stays */
 };
 

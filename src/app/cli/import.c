@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "admin/account_import.h"
+#include "admin/script_import.h"
 #include "app/cli/channel.h"
 #include "app/cli/progress.h"
 #include "app/cli/remote.h"
@@ -27,6 +28,8 @@ struct run {
     const char *spool_directory;
     struct ph_buf password; /* at the other server, of all who have none of their own */
     json_t *accounts;       /* of the result, for --json */
+    unsigned sieve_port;    /* 0: none given */
+    bool has_left_scripts;  /* mail came from a server, and its scripts did not */
     int worst;              /* of all accounts */
     int store_trouble;      /* the store's, which is everybody's */
 };
@@ -177,6 +180,44 @@ static int import_source(struct account *account, struct ph_source *source, stru
     return result;
 }
 
+static void print_script(const struct account *account, const json_t *script)
+{
+    const char *state = json_string_value(json_object_get(script, "state"));
+    printf("%s Sieve script ", account->user);
+    ph_cli_print_plain(stdout, json_string_value(json_object_get(script, "name")));
+    printf(": %s%s\n",
+           strcmp(state, "present") == 0 ? "already imported"
+           : strcmp(state, "kept") == 0  ? "not imported; the different script of that name is kept"
+           : is_dry(account->run)        ? "to import"
+                                         : "imported",
+           json_is_true(json_object_get(script, "active")) ? ", active" : "");
+}
+
+/* REMOTE is NULL for files. Mail that goes below --mailbox is an archive, whose scripts are not wanted. */
+static int import_scripts(struct account *account, const char *path, const struct ph_remote_options *remote,
+                          struct ph_error *err)
+{
+    struct run *run = account->run;
+    if (run->sieve_port == 0 && ph_cli_has(run->call, PH_CLI_MAILBOX)) {
+        return PH_OK;
+    }
+    if (run->sieve_port == 0 && remote != NULL) {
+        run->has_left_scripts = true;
+        json_object_set_new(account->result, "scripts", json_null());
+        return PH_OK;
+    }
+    struct ph_script_import import = {&account->store, ph_cli_has(run->call, PH_CLI_DELETE), json_array(),
+                                      on_problem, account};
+    const struct ph_script_receiver receiver = ph_script_import_receiver(&import);
+    json_object_set_new(account->result, "scripts", import.scripts);
+    int result = remote == NULL ? ph_source_scripts_read(path, &receiver, err)
+                                : ph_source_scripts_fetch(remote, run->sieve_port, &receiver, err);
+    for (size_t i = 0; !ph_cli_has(run->call, PH_CLI_JSON) && i < json_array_size(import.scripts); i++) {
+        print_script(account, json_array_get(import.scripts, i));
+    }
+    return result;
+}
+
 static int import_account(struct run *run, const struct ph_cli_account *whose)
 {
     const char *user = whose->user;
@@ -226,6 +267,9 @@ static int import_account(struct run *run, const struct ph_cli_account *whose)
         result = import_source(&account, source, &counts, &err);
     }
     ph_source_close(&source);
+    if (result == PH_OK) {
+        result = import_scripts(&account, path, options.remote, &err);
+    }
     json_object_set_new(account.result, "total", ph_account_import_counts(&counts));
     if (result != PH_OK) {
         fprintf(stderr, "posthouse: %s: ", user);
@@ -278,6 +322,17 @@ static int check_call(const struct ph_cli_call *call, enum ph_source_format *out
     return PH_OK;
 }
 
+static int take_sieve_port(const struct ph_cli_call *call, unsigned *out_port, struct ph_error *err)
+{
+    const char *text = call->values[PH_CLI_SIEVE_PORT];
+    uint64_t port = 0;
+    if (text != NULL && (!ph_bytes_to_u64(ph_bytes_str(text), &port) || port == 0 || port > UINT16_MAX)) {
+        return ph_fail(err, PH_EINVALID, "--sieve-port: expected a port such as 4190, found \"%.60s\"", text);
+    }
+    *out_port = (unsigned)port;
+    return PH_OK;
+}
+
 static void print_result(struct run *run)
 {
     if (ph_cli_has(run->call, PH_CLI_JSON)) {
@@ -285,6 +340,9 @@ static void print_result(struct run *run)
         json_dumpf(result, stdout, JSON_INDENT(2));
         fputc('\n', stdout);
         json_decref(result);
+    } else if (run->has_left_scripts) {
+        puts(
+            "Sieve scripts were not copied. If the server has ManageSieve, run again with --sieve-port 4190.");
     }
 }
 
@@ -292,7 +350,8 @@ int ph_cli_import(const struct ph_cli_call *call)
 {
     struct run run = {.call = call};
     struct ph_error err = {0};
-    if (check_call(call, &run.format, &err) != PH_OK) {
+    if (check_call(call, &run.format, &err) != PH_OK ||
+        take_sieve_port(call, &run.sieve_port, &err) != PH_OK) {
         (void)ph_cli_report(call, &err);
         return EX_USAGE;
     }

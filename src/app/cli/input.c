@@ -92,23 +92,31 @@ static int read_password(const struct ph_cli_call *call, struct ph_spool *conten
 
 /* ---- Messages ---- */
 
-static int read_message(struct ph_spool *content, struct ph_error *err)
+/* Appends all that FD has to CONTENT. A read error has the class CLASS. */
+static int read_all(int fd, const char *name, int class, struct ph_spool *content, struct ph_error *err)
 {
     uint8_t *piece = ph_alloc(PIECE_BYTES);
     int result = PH_OK;
     while (result == PH_OK) {
-        ssize_t got = read(STDIN_FILENO, piece, PIECE_BYTES);
+        ssize_t got = read(fd, piece, PIECE_BYTES);
         if (got == 0) {
             break;
         }
         if (got > 0) {
             result = ph_spool_write(content, ph_bytes_of(piece, (size_t)got), err);
         } else if (errno != EINTR) {
-            result = ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot read standard input");
+            result = ph_fail_errno(err, class, errno, "cannot read %.160s", name);
         }
     }
     free(piece);
-    if (result == PH_OK && content->size == 0) {
+    return result;
+}
+
+static int read_message(struct ph_spool *content, struct ph_error *err)
+{
+    const uint64_t before = content->size;
+    int result = read_all(STDIN_FILENO, "standard input", PH_EUNAVAILABLE, content, err);
+    if (result == PH_OK && content->size == before) {
         result = ph_fail(err, PH_EINVALID, "expected a message on standard input, found nothing");
     }
     return result;
@@ -135,13 +143,41 @@ static int read_key(const char *path, struct ph_spool *content, struct ph_error 
     return result;
 }
 
+/* Reads a Sieve script from PATH, or from standard input for "-". */
+static int read_script(const char *path, struct ph_spool *content, struct ph_error *err)
+{
+    if (strcmp(path, "-") == 0) {
+        int result = read_all(STDIN_FILENO, "standard input", PH_EUNAVAILABLE, content, err);
+        /* An empty script is valid, but a forgotten redirection must not erase a user's rules. */
+        return result == PH_OK && content->size == 0
+                   ? ph_fail(err, PH_EINVALID, "expected a Sieve script on standard input, found nothing")
+                   : result;
+    }
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return ph_fail_errno(err, errno == EACCES ? PH_EDENIED : PH_EINVALID, errno, "%.160s", path);
+    }
+    int result = read_all(fd, path, PH_EINVALID, content, err);
+    close(fd);
+    return result;
+}
+
+int ph_input_script_option(const struct ph_cli_call *call, struct ph_spool *content, struct ph_error *err)
+{
+    const char *path = call->values[PH_CLI_SCRIPT];
+    return path == NULL ? PH_OK : read_script(path, content, err);
+}
+
 int ph_input_content(const struct ph_cli_call *call, struct ph_spool *content, struct ph_error *err)
 {
     switch (call->command->content) {
     case PH_CLI_CONTENT_NEW_PASSWORD:
     case PH_CLI_CONTENT_PASSWORD: return read_password(call, content, err);
+    case PH_CLI_CONTENT_SCRIPT_INPUT:
     case PH_CLI_CONTENT_MESSAGE: return read_message(content, err);
     case PH_CLI_CONTENT_KEY: return read_key(call->words[call->word_count - 1], content, err);
+    case PH_CLI_CONTENT_SCRIPT: return read_script(call->word_count > 2 ? call->words[2] : "-", content, err);
+    case PH_CLI_CONTENT_SCRIPT_OPTION:
     case PH_CLI_CONTENT_NONE: break;
     }
     return PH_OK;

@@ -13,6 +13,10 @@
 int ph_input_content(const struct ph_cli_call *call, struct ph_spool *content,
                      struct ph_error *err) PH_MUST_USE;
 
+/* Reads the file of --script, if that option is given. Call it before ph_input_content. */
+int ph_input_script_option(const struct ph_cli_call *call, struct ph_spool *content,
+                           struct ph_error *err) PH_MUST_USE;
+
 /* Likewise a password alone, into PASSWORD, which the caller wipes. */
 int ph_input_password(const struct ph_cli_call *call, struct ph_buf *password,
                       struct ph_error *err) PH_MUST_USE;

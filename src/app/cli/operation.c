@@ -140,6 +140,7 @@ static const struct {
     {PH_CLI_STATE, "state"},
     {PH_CLI_LIMIT, "limit"},
     {PH_CLI_AFTER, "after"},
+    {PH_CLI_SCRIPT, "script"},
 };
 
 int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config *config, json_t *object,
@@ -158,6 +159,11 @@ int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config 
     put_flag(call, PH_CLI_FULL, object, "full");
     put_flag(call, PH_CLI_REPAIR, object, "repair");
     put_flag(call, PH_CLI_INCREMENTAL, object, "incremental");
+    put_flag(call, PH_CLI_ACTIVATE, object, "activate");
+    put_flag(call, PH_CLI_DISCARD, object, "discard");
+    if (call->command->output == PH_CLI_OUTPUT_SCRIPT) {
+        put_flag(call, PH_CLI_JSON, object, "inline");
+    }
     if (result == PH_OK) {
         result = complete_directory(object, err);
     }
@@ -279,6 +285,12 @@ static int exit_code(const struct ph_cli_call *call, int result, const json_t *a
         json_int_t found = json_integer_value(json_object_get(answer, "found"));
         return found == json_integer_value(json_object_get(answer, "repaired")) ? EX_OK : EX_DATAERR;
     }
+    if (result == PH_OK && call->command->output == PH_CLI_OUTPUT_TRACE) {
+        return json_is_string(json_object_get(answer, "error")) ? EX_DATAERR : EX_OK;
+    }
+    if (result == PH_OK && call->command->output == PH_CLI_OUTPUT_FILTERED) {
+        return json_integer_value(json_object_get(answer, "failed")) > 0 ? EX_DATAERR : EX_OK;
+    }
     /* Whoever hands over mail keeps it and tries again, unless that is of no use. */
     if (result == PH_EUNAVAILABLE && call->command->content == PH_CLI_CONTENT_MESSAGE) {
         return EX_TEMPFAIL;
@@ -303,6 +315,10 @@ int ph_cli_operation(const struct ph_cli_call *call)
     int result = ph_cli_put_arguments(call, config, arguments, &err);
     if (result == PH_OK) {
         result = ph_input_confirm(call, &err);
+    }
+    if (result == PH_OK && ph_cli_has(call, PH_CLI_SCRIPT)) {
+        result = ph_input_script_option(call, &content, &err);
+        json_object_set_new(arguments, "script_bytes", json_integer((json_int_t)content.size));
     }
     if (result == PH_OK) {
         result = ph_input_content(call, &content, &err);

@@ -6,12 +6,14 @@
 #include <unistd.h>
 
 #include "app/cli/output_queue.h"
+#include "app/cli/output_sieve.h"
 #include "base/bytes.h"
 
 static bool is_list_of(const struct ph_cli_command *command)
 {
     return command->output == PH_CLI_OUTPUT_LIST || command->output == PH_CLI_OUTPUT_FINDINGS ||
-           command->output == PH_CLI_OUTPUT_HEALTH || command->output == PH_CLI_OUTPUT_QUEUE;
+           command->output == PH_CLI_OUTPUT_HEALTH || command->output == PH_CLI_OUTPUT_QUEUE ||
+           command->output == PH_CLI_OUTPUT_FILTERED;
 }
 
 void ph_output_begin(struct ph_output *output, const struct ph_cli_call *call, FILE *out, bool is_terminal)
@@ -36,7 +38,9 @@ static bool is_json(const struct ph_output *output)
 static size_t json_flags(const struct ph_output *output)
 {
     enum ph_cli_output kind = output->call->command->output;
-    return kind == PH_CLI_OUTPUT_QUEUE || kind == PH_CLI_OUTPUT_QUEUED ? JSON_ENSURE_ASCII : 0;
+    return kind == PH_CLI_OUTPUT_QUEUE || kind == PH_CLI_OUTPUT_QUEUED || kind == PH_CLI_OUTPUT_TRACE
+               ? JSON_ENSURE_ASCII
+               : 0;
 }
 
 /* ---- Lists ---- */
@@ -382,6 +386,8 @@ void ph_output_end(struct ph_output *output, const json_t *result)
         ph_output_queue_message(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_DKIM_KEY) {
         print_dkim_key(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_TRACE) {
+        ph_output_sieve_trace(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_STATUS) {
         print_status(output, result);
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {
@@ -389,6 +395,10 @@ void ph_output_end(struct ph_output *output, const json_t *result)
     }
     if (result != NULL && kind == PH_CLI_OUTPUT_FINDINGS && !is_json(output)) {
         print_sum(result);
+    }
+    if (result != NULL && kind == PH_CLI_OUTPUT_FILTERED && !is_json(output)) {
+        (void)fflush(output->out);
+        ph_output_sieve_totals(stderr, result);
     }
     json_decref(output->rows);
     output->rows = NULL;

@@ -24,7 +24,7 @@ const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT] = {
 /* Those of the commands that may be tasks. */
 #define TASK_OPTIONS                                                                                \
     (OPTION(DRY_RUN) | OPTION(RATE) | OPTION(WAIT) | OPTION(AGE) | OPTION(ANEW) | OPTION(MAILBOX) | \
-     OPTION(FULL) | OPTION(REPAIR) | OPTION(DAYS) | OPTION(YES))
+     OPTION(FULL) | OPTION(REPAIR) | OPTION(DAYS) | OPTION(DISCARD) | OPTION(YES))
 
 const struct ph_cli_command ph_cli_commands[] = {
     {
@@ -239,6 +239,7 @@ const struct ph_cli_command ph_cli_commands[] = {
         .arguments = "USER",
         .summary = "Turn off a user's vacation auto-reply.",
     },
+#include "app/cli/table_sieve.def"
     {
         .name = "mailbox list",
         .arguments = "USER",
@@ -370,7 +371,7 @@ const struct ph_cli_command ph_cli_commands[] = {
         .name = "import",
         .arguments = "[USER] [PATH]",
         .options = OPTION(FORMAT) | OPTION(MAILBOX) | OPTION(UIDL_FORMAT) | OPTION(MAP) | OPTION(VERIFY) |
-                   OPTION(DRY_RUN) | OPTION(DELETE) | REMOTE_OPTIONS,
+                   OPTION(DRY_RUN) | OPTION(DELETE) | OPTION(SIEVE_PORT) | REMOTE_OPTIONS,
         .kind = PH_CLI_KIND_IMPORT,
         .summary = "Import a user's mail from another IMAP server, a Maildir, or mbox, .eml or .emlx files.",
         .text =
@@ -380,7 +381,8 @@ const struct ph_cli_command ph_cli_commands[] = {
             "mail again. Dovecot and Courier UIDLs are read from their files in the Maildir. A "
             "repeated import adds new or missing messages and copies flag changes, but does not bring "
             "back messages deleted since. A PATH such as imaps://USER@HOST/ is an account on another "
-            "server; imap:// uses STARTTLS. Exit code 65 means that the listed messages were skipped "
+            "server; imap:// uses STARTTLS. Sieve scripts are copied from a Dovecot home directory, or "
+            "from a server with --sieve-port. Exit code 65 means that the listed messages were skipped "
             "and all others were imported.",
     },
     {

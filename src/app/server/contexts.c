@@ -171,6 +171,7 @@ void ph_server_fill_contexts(struct ph_server *server)
         .websocket_origins = root->jmap.websocket_origins,
         .websocket_origin_count = root->jmap.websocket_origins_count,
         .upload_status = root->jmap.upload_status,
+        .redirects_max = root->sieve.max_redirects,
         .message_max_bytes = root->limits.message_bytes,
         .recipients_max = root->limits.recipients,
         .subaddress_separator = root->smtp.subaddress_separator[0],

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "jmap/blob/blobs.h"
 
+#include "jmap/account/sieve.h"
 #include "jmap/email/append.h"
 #include "jmap/email/message.h"
 #include "jmap/mailbox/folders.h"
@@ -126,6 +127,9 @@ int ph_jmap_open_blob(struct ph_jmap_call *call, const char *id, struct ph_jmap_
     struct ph_jmap_blob_id blob;
     struct ph_email email = {0};
     const struct ph_jmap_folders *folders;
+    if (id[0] == 's') {
+        return ph_jmap_sieve_open_blob(call, id, reader);
+    }
     if (!ph_jmap_blob_id_parse(id, &blob)) {
         return ph_fail(call->err, PH_ENOTFOUND, "no blob has this id");
     }

@@ -4,7 +4,8 @@
  *
  *     m<message id>     a message, as it is stored
  *     u<message id>     what the user uploaded: kept for a day in a mailbox that nobody sees (mailbox/hidden.h)
- *     ..._1-2           behind either, as often as wanted: the part 1.2 of that, without its transfer encoding
+ *     s...              a Sieve script (jmap/account/sieve.h)
+ *     ..._1-2           after m or u, as often as wanted: the part 1.2 of that, without its transfer encoding
  *
  * Only what is in the user's own mailboxes is found.
  */

@@ -7,6 +7,7 @@
 
 #include "base/mem.h"
 #include "base/utf8.h"
+#include "jmap/account/sieve.h"
 #include "jmap/blob/blobs.h"
 #include "jmap/core/budget.h"
 #include "jmap/email/compose.h"
@@ -402,6 +403,8 @@ static int look_up(struct ph_jmap_call *call, const char *id, const void *ctx, j
             json_array_append(ids, json_object_get(object, "id"));
         } else if (is_message && strcmp(name, "Thread") == 0) {
             json_array_append(ids, json_object_get(object, "threadId"));
+        } else if (result == PH_OK && strcmp(name, "SieveScript") == 0) {
+            result = ph_jmap_sieve_look_up_blob(call, id, ids);
         }
         for (unsigned i = 0; is_message && strcmp(name, "Mailbox") == 0 && i < email->mailbox_count; i++) {
             char mailbox[PH_UUID_TEXT_LEN + 1];
@@ -411,6 +414,10 @@ static int look_up(struct ph_jmap_call *call, const char *id, const void *ctx, j
         json_object_set_new(matched, name, ids);
     }
     json_decref(object);
+    if (result != PH_OK) {
+        json_decref(matched);
+        return result;
+    }
     *out_object = json_pack("{s:s, s:o}", "id", id, "matchedIds", matched);
     return PH_OK;
 }
@@ -424,7 +431,8 @@ int ph_jmap_blob_lookup(struct ph_jmap_call *call)
     json_array_foreach(types, index, type)
     {
         const char *name = json_is_string(type) ? json_string_value(type) : "";
-        if (strcmp(name, "Email") != 0 && strcmp(name, "Mailbox") != 0 && strcmp(name, "Thread") != 0) {
+        if (strcmp(name, "Email") != 0 && strcmp(name, "Mailbox") != 0 && strcmp(name, "Thread") != 0 &&
+            strcmp(name, "SieveScript") != 0) {
             return ph_jmap_refuse(call, "unknownDataType", "blob lookup is not supported for type %.40s",
                                   name);
         }

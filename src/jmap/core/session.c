@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "delivery/sending.h"
+#include "jmap/account/sieve.h"
 #include "jmap/account/submission_log.h"
 #include "jmap/core/accounts.h"
 #include "jmap/push/vapid.h"
@@ -18,6 +19,7 @@ static const struct {
     {"urn:ietf:params:jmap:quota", PH_JMAP_QUOTA},
     {"urn:ietf:params:jmap:vacationresponse", PH_JMAP_VACATION},
     {"urn:ietf:params:jmap:blob", PH_JMAP_BLOB},
+    {"urn:ietf:params:jmap:sieve", PH_JMAP_SIEVE},
 };
 enum { CAPABILITY_COUNT = sizeof capabilities / sizeof capabilities[0] };
 
@@ -60,6 +62,14 @@ static json_t *core(const struct ph_jmap *jmap)
                      "i;unicode-casemap", "i;ascii-casemap");
 }
 
+static json_t *server_capability(const struct ph_jmap *jmap, enum ph_jmap_capability capability)
+{
+    if (capability == PH_JMAP_SIEVE) {
+        return json_pack("{s:s}", "implementation", "Posthouse");
+    }
+    return capability == PH_JMAP_CORE ? core(jmap) : json_object();
+}
+
 static json_t *submission(const struct ph_jmap *jmap)
 {
     if (!ph_deliveries_can_send(jmap->deliveries)) {
@@ -84,10 +94,11 @@ static json_t *account_capability(const struct ph_jmap *jmap, enum ph_jmap_capab
                          "mayCreateTopLevelMailbox", is_own);
     case PH_JMAP_SUBMISSION: return submission(jmap);
     case PH_JMAP_BLOB:
-        return json_pack("{s:I, s:i, s:[s, s, s], s:[s, s]}", "maxSizeBlobSet",
+        return json_pack("{s:I, s:i, s:[s, s, s, s], s:[s, s]}", "maxSizeBlobSet",
                          (json_int_t)jmap->message_max_bytes, "maxDataSources", PH_JMAP_SOURCES_MAX,
-                         "supportedTypeNames", "Email", "Mailbox", "Thread", "supportedDigestAlgorithms",
-                         "sha-256", "sha-512");
+                         "supportedTypeNames", "Email", "Mailbox", "Thread", "SieveScript",
+                         "supportedDigestAlgorithms", "sha-256", "sha-512");
+    case PH_JMAP_SIEVE: return ph_jmap_sieve_capability(jmap);
     case PH_JMAP_CORE:
     case PH_JMAP_QUOTA:
     case PH_JMAP_VACATION: break;
@@ -164,7 +175,8 @@ json_t *ph_jmap_session(const struct ph_jmap *jmap, const struct ph_http_request
     json_t *primary = json_object();
     for (size_t i = 0; i < CAPABILITY_COUNT; i++) {
         bool is_core = capabilities[i].capability == PH_JMAP_CORE;
-        json_object_set_new(general, capabilities[i].uri, is_core ? core(jmap) : json_object());
+        json_object_set_new(general, capabilities[i].uri,
+                            server_capability(jmap, capabilities[i].capability));
         json_object_set_new(own, capabilities[i].uri,
                             account_capability(jmap, capabilities[i].capability, true));
         if (!is_core) {
