@@ -32,6 +32,8 @@ struct ph_delivery_recipient {
 };
 
 struct ph_jobs;
+struct ph_notice;
+struct ph_compiled_scripts;
 struct ph_vacation_answer;
 
 struct ph_deliveries {
@@ -42,6 +44,8 @@ struct ph_deliveries {
     struct ph_jobs *letters;                /* delivery/letter.h; NULL: none are written */
     atomic_uint_least64_t letters_until_us; /* no more are written from then on; 0: no end */
     struct ph_sending *sending;             /* NULL: sending is off */
+    struct ph_compiled_scripts *scripts;
+    pthread_mutex_t create_lock; /* held while a delivery creates a mailbox */
 };
 
 struct ph_delivery {
@@ -66,8 +70,13 @@ struct ph_delivery {
     struct ph_error error;
     struct ph_bytes trace_fields; /* added by filters, above Received */
     struct ph_spam_verdict spam;
-    bool is_sender_verified; /* by SPF */
+    bool is_sender_verified;            /* by SPF */
     struct ph_vacation_answer *answers; /* delivery/vacation.h */
+    struct ph_notice *notices;          /* delivery/notice.h */
+    bool skips_filing;                  /* it goes to its targets' mailboxes without any script */
+    bool is_rejected;                   /* see ph_delivery_is_rejected */
+    struct ph_spool *redirected_body;   /* NULL: no redirect is queued */
+    bool has_8bit_body;                 /* of redirected_body */
     struct ph_outgoing outgoing;
     struct ph_uuid id;
     char id_text[PH_UUID_TEXT_LEN + 1];
@@ -91,6 +100,11 @@ static inline bool ph_delivery_is_only_queued(const struct ph_delivery *delivery
 /* A mailbox that no address names. */
 int ph_delivery_add_target(struct ph_delivery *delivery, const struct ph_target *target,
                            struct ph_error *err) PH_MUST_USE;
+
+/* remote.c: resolves an ADDRESS from a user's script, which may be outside. PH_EDENIED: no mail can be sent to it. Errors are in
+ * the delivery's error. */
+int ph_delivery_resolve_for_user(struct ph_delivery *delivery, struct ph_bytes address,
+                                 struct ph_resolved *out_resolved) PH_MUST_USE;
 
 /* quota_warning.c: letters to users whose accounts are getting full. */
 void ph_quota_warnings_start(struct ph_deliveries *deliveries);

@@ -11,7 +11,9 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "delivery/compiled.h"
 #include "delivery/letter.h"
+#include "delivery/notice.h"
 #include "delivery/vacation.h"
 
 enum {
@@ -35,7 +37,11 @@ int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_del
         return ph_fail_errno(err, PH_EUNAVAILABLE, rc, "cannot create a mutex");
     }
     *out_deliveries = deliveries;
-    rc = ph_sending_start(deliveries, err);
+    pthread_mutex_init(&deliveries->create_lock, NULL);
+    rc = ph_compiled_scripts_new(options, &deliveries->scripts, err);
+    if (rc == PH_OK) {
+        rc = ph_sending_start(deliveries, err);
+    }
     if (rc == PH_OK) {
         rc = ph_letters_start(deliveries, err);
     }
@@ -72,6 +78,8 @@ void ph_deliveries_free(struct ph_deliveries **deliveries)
         next = one->next;
         destroy(one);
     }
+    ph_compiled_scripts_free(&(*deliveries)->scripts);
+    pthread_mutex_destroy(&(*deliveries)->create_lock);
     pthread_mutex_destroy(&(*deliveries)->lock);
     free(*deliveries);
     *deliveries = NULL;
@@ -121,7 +129,12 @@ void ph_delivery_free(struct ph_delivery **delivery)
     }
     *delivery = NULL;
     ph_vacations_end(one, false);
+    ph_notices_end(one, false);
     ph_report_end(one, false);
+    if (one->redirected_body != NULL) {
+        ph_spool_fini(one->redirected_body);
+        one->redirected_body = NULL;
+    }
     if (one->outgoing.normalized != NULL) {
         ph_spool_fini(one->outgoing.normalized);
         free(one->outgoing.normalized);
@@ -142,6 +155,9 @@ void ph_delivery_free(struct ph_delivery **delivery)
     one->header_end = (struct ph_header_end){0};
     one->is_all_body = false;
     one->is_exempt = false;
+    one->skips_filing = false;
+    one->is_rejected = false;
+    one->has_8bit_body = false;
     one->expected_bytes = 0;
     one->trace_fields = (struct ph_bytes){0};
     one->spam = (struct ph_spam_verdict){0};
@@ -255,6 +271,7 @@ int ph_delivery_recipient_result(const struct ph_delivery *delivery, unsigned in
             return PH_OK;
         }
         result = target->is_full ? PH_EOVERQUOTA : result;
+        result = target->is_rejected && result == PH_ECONFLICT ? PH_EDENIED : result;
     }
     return result;
 }

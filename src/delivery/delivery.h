@@ -33,6 +33,17 @@ struct ph_sending_options {
     unsigned user_limit_per_day;
 };
 
+/* See delivery/filter.h. */
+struct ph_sieve_options {
+    char *const *before; /* paths of the administrator's scripts */
+    unsigned before_count;
+    char *const *after;
+    unsigned after_count;
+    const char *global_directory; /* for include :global; NULL for none */
+    unsigned redirects_max;
+    bool allows_any_from; /* the :from of vacation and notify need not be the user's */
+};
+
 struct ph_deliveries_options {
     struct ph_mailboxes *mailboxes;
     struct ph_blob_store *blobs;
@@ -53,7 +64,9 @@ struct ph_deliveries_options {
     bool checks_from_header; /* of PH_SUBMITTER_USER */
     const char *spam_header; /* see delivery/spam_header.h; NULL for none */
     const char *spam_score_header;
-    const char *authserv_id; /* our name in Authentication-Results; NULL if senders are not checked */
+    const char *authserv_id;     /* our name in Authentication-Results; NULL if senders are not checked */
+    bool has_subaddress_folders; /* user+Folder is filed into Folder */
+    struct ph_sieve_options sieve;
     struct ph_sending_options sending;
 };
 
@@ -111,6 +124,11 @@ void ph_delivery_submit(struct ph_delivery *delivery, const struct ph_trace *tra
  * message has been in that very mailbox before (our Delivered-To stands in it), or PH_EOVERQUOTA because the account is full. INDEX as
  * ph_delivery_add_recipient gave it. */
 int ph_delivery_recipient_result(const struct ph_delivery *delivery, unsigned index);
+/* Reports whether the delivery failed with PH_EDENIED because Sieve scripts rejected it for every recipient. */
+bool ph_delivery_is_rejected(const struct ph_delivery *delivery);
+/* Returns the reason (UTF-8, possibly several lines) if a Sieve script rejected the message for this recipient, whose result is
+ * then PH_EDENIED. Otherwise returns NULL. */
+const char *ph_delivery_rejection(const struct ph_delivery *delivery, unsigned index);
 const struct ph_error *ph_delivery_error(const struct ph_delivery *delivery);
 /* The text id that the Received field carries and the log shows; stable once submitted. */
 const char *ph_delivery_id(const struct ph_delivery *delivery);

@@ -67,12 +67,13 @@ struct ph_listed {
 
 const struct ph_listed *ph_original_listed(struct ph_bytes header, struct ph_arena *arena)
 {
+    static const char *const names[] = {"To", "Cc", "Bcc", "Resent-To", "Resent-Cc", "Resent-Bcc", NULL};
     struct ph_listed *listed = ph_arena_alloc(arena, sizeof *listed);
     struct ph_header_field field;
     size_t left = LISTED_BYTES_MAX;
     listed->count = 0;
     while (left > 0 && ph_header_next(&header, &field)) {
-        if (ph_header_is(&field, PH_BYTES("To")) || ph_header_is(&field, PH_BYTES("Cc"))) {
+        if (has_word(field.name, names)) {
             struct ph_bytes some = ph_bytes_first(field.value, left);
             struct ph_mime_address_reader reader = ph_mime_addresses(some);
             while (listed->count < LISTED_MAX &&

@@ -15,7 +15,7 @@ bool ph_original_is_automatic(struct ph_bytes header);
 /* The same, by the envelope's sender. */
 bool ph_original_is_role(struct ph_bytes sender);
 
-/* The addresses in To and Cc. */
+/* The addresses in To, Cc, Bcc and their Resent- forms (RFC 5230 section 4.5). */
 struct ph_listed;
 const struct ph_listed *ph_original_listed(struct ph_bytes header, struct ph_arena *arena);
 bool ph_original_is_listed(const struct ph_listed *listed, struct ph_bytes address);

@@ -77,6 +77,7 @@ static int deliver(struct ph_deliveries *deliveries, struct ph_bytes user, struc
     const struct ph_target target = {user, PH_BYTES("INBOX")};
     struct ph_delivery *delivery = ph_delivery_new(deliveries, (struct ph_bytes){NULL, 0});
     delivery->is_exempt = true;
+    delivery->skips_filing = true;
     int result = ph_delivery_add_target(delivery, &target, err);
     if (result == PH_OK) {
         return ph_letter_send(&delivery, text, err);

@@ -170,6 +170,21 @@ int ph_delivery_resolve(struct ph_delivery *delivery, struct ph_bytes address,
                                   : result;
 }
 
+int ph_delivery_resolve_for_user(struct ph_delivery *delivery, struct ph_bytes address,
+                                 struct ph_resolved *out_resolved)
+{
+    const enum ph_submitter submitter = delivery->outgoing.submitter;
+    delivery->outgoing.submitter = PH_SUBMITTER_NETWORK;
+    const int result = ph_delivery_resolve(delivery, address, out_resolved, &delivery->error);
+    delivery->outgoing.submitter = submitter;
+    if (!ph_deliveries_can_send(delivery->shared) && (result == PH_EDENIED || delivery->needs_sending)) {
+        delivery->needs_sending = false;
+        return ph_fail(&delivery->error, PH_EDENIED,
+                       "this server sends no mail to outside addresses (outbound.mode is off)");
+    }
+    return result == PH_ENOTFOUND || result == PH_EINVALID || result == PH_ELIMIT ? PH_EDENIED : result;
+}
+
 bool ph_delivery_needs_sending(const struct ph_delivery *delivery)
 {
     return delivery->needs_sending;

@@ -9,7 +9,7 @@
  * An address that stands for several mailboxes (a group) is one recipient, of which nobody can refuse a part: as long as one of them
  * has room all get the message. None is lost in silence.
  */
-#include "delivery/delivery-private.h"
+#include "delivery/filing.h"
 #include "delivery/trace.h"
 #include "mailbox/history.h"
 #include "mailbox/user/quota.h"
@@ -56,10 +56,22 @@ int ph_delivery_look_for_room(struct ph_delivery *delivery, struct ph_targets ta
 static int take(struct ph_delivery *delivery, struct ph_delivery_target *target, uint64_t octets,
                 enum ph_quota_how how)
 {
+    const uint64_t copies = ph_filing_copy_count(target);
+    if (copies == 0) {
+        return PH_OK;
+    }
     struct ph_buf trace = PH_BUF(PH_TRACE_BYTES_MAX);
     ph_trace_put_return_path(&trace, delivery->sender);
     ph_trace_put_delivered_to(&trace, target->target.user);
-    const struct ph_usage usage = {1, octets + trace.len};
+    struct ph_usage usage = {copies, copies * (octets + trace.len)};
+    for (const struct ph_filed_copy *copy = target->filing == NULL ? NULL : target->filing->copies;
+         copy != NULL; copy = copy->next) {
+        if (copy->header.ptr != NULL) {
+            usage.octets += copy->header.len + delivery->spool.size - ph_delivery_header_bytes(delivery);
+            usage.octets -= octets + trace.len;
+        }
+    }
+    how = target->is_redirect_target ? PH_QUOTA_PASS : how;
     ph_buf_fini(&trace);
     int result = ph_quota_take(delivery->shared->options.mailboxes, target->target.user, &usage, how,
                                &delivery->plan, &delivery->error);
@@ -127,7 +139,7 @@ static int take_room(struct ph_delivery *delivery, bool has_reply_each, uint64_t
         return PH_OK;
     }
     for (unsigned i = 0; result == PH_OK && i < delivery->targets.count; i++) {
-        if (!delivery->targets.list[i].is_loop) {
+        if (!ph_delivery_target_is_out(&delivery->targets.list[i])) {
             result = take(delivery, &delivery->targets.list[i], octets, how);
         }
     }

@@ -192,7 +192,7 @@ int ph_delivery_from_queue(struct ph_deliveries *deliveries, const struct ph_que
         ph_delivery_submit(delivery, &trace, wake, &wait);
         result = ph_wait_end(&wait);
         if (result != PH_OK) {
-            (void)ph_fail(err, result, "%s", delivery->error.text);
+            result = ph_fail(err, delivery->is_rejected ? PH_EINVALID : result, "%s", delivery->error.text);
         }
     }
     ph_delivery_free(&delivery);

@@ -9,7 +9,8 @@
  * body, because a plan that fails removes the content that it wrote.
  */
 #include "base/mem.h"
-#include "delivery/delivery-private.h"
+#include "delivery/filing.h"
+#include "delivery/notice.h"
 #include "delivery/sender.h"
 #include "delivery/sending_limits.h"
 #include "delivery/spam_header.h"
@@ -21,7 +22,7 @@
 #include "mime/date.h"
 
 enum { ID_AGE_MAX_US = 10 * 1000 * 1000, USER_AGE_MAX_US = 1000 * 1000 };
-enum { BATCH_TRIES = 4 };
+enum { BATCH_TRIES = 4, PIECE_BYTES = 32768 };
 
 /* What the header says that delivery must know. */
 struct header_facts {
@@ -169,11 +170,25 @@ static int put_content(struct ph_delivery *delivery, struct ph_plan *plan,
     return rc;
 }
 
+static int append_copy(struct ph_delivery *delivery, struct ph_plan *plan, const struct ph_target *target,
+                       const struct ph_blob_content *header, unsigned body_references,
+                       struct ph_append *append)
+{
+    append->header_bytes = header->prefix.len + header->length;
+    append->total_bytes = append->header_bytes + delivery->spool.size - ph_delivery_header_bytes(delivery);
+    int rc = put_content(delivery, plan, header, body_references, append);
+    if (rc != PH_OK) {
+        return rc;
+    }
+    struct ph_access access = {.user = target->user, .is_administrator = true, .by = &delivery->by};
+    return ph_mailbox_append(delivery->shared->options.mailboxes, &access, target->user, target->mailbox,
+                             append, plan, &delivery->error);
+}
+
 static int add_to_mailbox(struct ph_delivery *delivery, struct ph_plan *plan, const struct ph_target *target,
                           struct ph_buf *prefix, struct ph_bytes common, uint64_t header_from,
                           unsigned body_references, struct ph_append *append)
 {
-    const struct ph_deliveries_options *options = &delivery->shared->options;
     ph_buf_clear(prefix);
     ph_trace_put_return_path(prefix, delivery->sender);
     ph_trace_put_delivered_to(prefix, target->user);
@@ -187,15 +202,51 @@ static int add_to_mailbox(struct ph_delivery *delivery, struct ph_plan *plan, co
         .offset = header_from,
         .length = ph_delivery_header_bytes(delivery) - header_from,
     };
-    append->header_bytes = header.prefix.len + header.length;
-    append->total_bytes = append->header_bytes + delivery->spool.size - ph_delivery_header_bytes(delivery);
-    int rc = put_content(delivery, plan, &header, body_references, append);
-    if (rc != PH_OK) {
-        return rc;
+    return append_copy(delivery, plan, target, &header, body_references, append);
+}
+
+/* Feeds SUMMARY the message with HEADER instead of its own. */
+static int summarize_edited(struct ph_delivery *delivery, struct ph_bytes header, struct ph_summary *summary)
+{
+    uint8_t piece[PIECE_BYTES];
+    const uint64_t size = delivery->spool.size;
+    ph_summary_header(summary, header);
+    for (uint64_t at = ph_delivery_header_bytes(delivery); at < size; at += PIECE_BYTES) {
+        const size_t len = size - at < PIECE_BYTES ? (size_t)(size - at) : PIECE_BYTES;
+        const int rc = ph_spool_read(&delivery->spool, at, piece, len, &delivery->error);
+        if (rc != PH_OK) {
+            return rc;
+        }
+        ph_summary_body(summary, ph_bytes_of(piece, len));
     }
-    struct ph_access access = {.user = target->user, .is_administrator = true, .by = &delivery->by};
-    return ph_mailbox_append(options->mailboxes, &access, target->user, target->mailbox, append, plan,
-                             &delivery->error);
+    return PH_OK;
+}
+
+/* Adds a copy with a HEADER of its own, for which the summary and James's properties are computed again. */
+static int add_edited(struct ph_delivery *delivery, struct ph_plan *plan, const struct ph_target *target,
+                      struct ph_bytes header, unsigned body_references, struct ph_append *append)
+{
+    const uint64_t body_at = ph_delivery_header_bytes(delivery);
+    const struct ph_blob_content whole = {header, &delivery->spool, body_at, delivery->spool.size - body_at};
+    struct ph_append edited = *append;
+    struct ph_summary summary;
+    ph_summary_init(&summary);
+    int rc = edited.has_summary ? summarize_edited(delivery, header, &summary) : PH_OK;
+    if (rc == PH_OK && edited.has_summary) {
+        ph_summary_finish(&summary, PH_BYTES(""), &edited.envelope, &edited.bodystructure);
+        edited.preview = (struct ph_bytes){0};
+        ph_append_add_preview(&edited, ph_summary_tree(&summary), &delivery->spool, body_at,
+                              &delivery->arena);
+        rc = ph_message_properties(delivery->shared->options.mailboxes, &whole, &delivery->arena,
+                                   &edited.properties, &delivery->error);
+    }
+    if (rc == PH_OK) {
+        const struct ph_blob_content content = {.prefix = header, .spool = &delivery->spool};
+        rc = append_copy(delivery, plan, target, &content, body_references, &edited);
+        append->body_blob = edited.body_blob;
+    }
+    ph_summary_fini(&summary);
+    return rc;
 }
 
 /* Of a message that has no header it would take the first line for one. */
@@ -216,8 +267,49 @@ struct copies {
     struct ph_bytes common;
     uint64_t header_from;
     unsigned next_target;
+    const struct ph_filed_copy *next_copy; /* of the target before next_target; NULL: it has no more */
     unsigned added;
 };
+
+/* Advances to the next copy, and returns its target. *OUT_FILED is NULL for a plain copy. */
+static const struct ph_delivery_target *next_copy(struct ph_delivery *delivery, struct copies *copies,
+                                                  const struct ph_filed_copy **out_filed)
+{
+    while (copies->next_copy == NULL) {
+        struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
+        ph_inboxes_prefetch(delivery->shared->options.mailboxes, users,
+                            prefetch_window(delivery, copies->next_target, users));
+        const struct ph_delivery_target *one = &delivery->targets.list[copies->next_target++];
+        if (ph_delivery_target_is_out(one)) {
+            continue;
+        }
+        if (one->filing == NULL) {
+            *out_filed = NULL;
+            return one;
+        }
+        copies->next_copy = one->filing->copies;
+    }
+    *out_filed = copies->next_copy;
+    copies->next_copy = copies->next_copy->next;
+    return &delivery->targets.list[copies->next_target - 1];
+}
+
+static int add_copy(struct ph_delivery *delivery, struct ph_plan *plan, struct copies *copies,
+                    struct ph_target target, const struct ph_filed_copy *filed, unsigned body_references)
+{
+    copies->append.origin = NULL;
+    if (filed != NULL) {
+        target.mailbox = filed->mailbox;
+    }
+    if (filed != NULL && (filed->kept.flags != PH_FLAG_RECENT || filed->kept.keywords.len > 0)) {
+        const struct ph_append_origin origin = {.kept = filed->kept};
+        copies->append.origin = ph_arena_copy(&delivery->arena, &origin, sizeof origin);
+    }
+    return filed != NULL && filed->header.ptr != NULL
+               ? add_edited(delivery, plan, &target, filed->header, body_references, &copies->append)
+               : add_to_mailbox(delivery, plan, &target, &copies->prefix, copies->common, copies->header_from,
+                                body_references, &copies->append);
+}
 
 /* Adds the next COUNT copies to PLAN. */
 static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsigned count,
@@ -226,13 +318,9 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
     const struct ph_deliveries_options *options = &delivery->shared->options;
     const bool has_one_body = ph_blob_shares(options->blobs);
     int rc = PH_OK;
-    for (unsigned i = 0; i < count && rc == PH_OK;) {
-        struct ph_bytes users[PH_ACCOUNTS_PREFETCH_MAX];
-        ph_inboxes_prefetch(options->mailboxes, users, prefetch_window(delivery, copies->next_target, users));
-        const struct ph_delivery_target *one = &delivery->targets.list[copies->next_target++];
-        if (ph_delivery_target_is_out(one)) {
-            continue;
-        }
+    for (unsigned i = 0; i < count && rc == PH_OK; i++) {
+        const struct ph_filed_copy *filed;
+        const struct ph_delivery_target *one = next_copy(delivery, copies, &filed);
         /* The first copy has the id of the delivery, so that the log leads to the message. Checking the quotas of a
          * large group can take so long that this id would expire. A queued copy takes precedence. */
         if (copies->added++ > 0 || delivery->outgoing.remotes.count > 0 ||
@@ -240,9 +328,7 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
             copies->append.message_id = ph_uuid_gen_next(options->ids);
         }
         unsigned body_references = !has_one_body ? 1 : i == 0 ? count : 0;
-        rc = add_to_mailbox(delivery, plan, &one->target, &copies->prefix, copies->common,
-                            copies->header_from, body_references, &copies->append);
-        i++;
+        rc = add_copy(delivery, plan, copies, one->target, filed, body_references);
     }
     return rc;
 }
@@ -268,8 +354,10 @@ static int store_batch_retrying(struct ph_delivery *delivery, struct ph_db *db, 
                                 unsigned count)
 {
     const unsigned first_target = copies->next_target;
+    const struct ph_filed_copy *first_copy = copies->next_copy;
     for (unsigned tries_left = copies->added > 0 ? BATCH_TRIES : 1;;) {
         copies->next_target = first_target;
+        copies->next_copy = first_copy;
         const int rc = store_batch(delivery, db, copies, count);
         const bool is_temporary = rc == PH_EUNAVAILABLE || rc == PH_EUNKNOWN_OUTCOME || rc == PH_EBUSY;
         if (!is_temporary || --tries_left == 0) {
@@ -297,7 +385,8 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
     summarize(delivery, ph_bytes_first(ph_bytes_from(common, added.at), added.len), &copies.append);
     unsigned left = 0;
     for (unsigned i = 0; i < delivery->targets.count; i++) {
-        left += ph_delivery_target_is_out(&delivery->targets.list[i]) ? 0 : 1;
+        const struct ph_delivery_target *one = &delivery->targets.list[i];
+        left += ph_delivery_target_is_out(one) ? 0 : ph_filing_copy_count(one);
     }
     const struct ph_blob_content whole = {
         .prefix = delivery->is_all_body ? PH_BYTES("\r\n") : PH_BYTES(""),
@@ -328,6 +417,14 @@ static int trouble_of_store(struct ph_delivery *delivery, int rc)
     return rc;
 }
 
+static int decide_filing(struct ph_delivery *delivery, const struct ph_trace *trace, struct ph_bytes common,
+                         struct ph_bytes rest)
+{
+    const struct ph_filing_input input = {.trace = trace, .common = common, .rest = rest};
+    const int rc = ph_filing_decide(delivery, &input);
+    return delivery->is_rejected ? rc : trouble_of_store(delivery, rc);
+}
+
 static int prepare(struct ph_delivery *delivery, const struct ph_trace *trace)
 {
     struct ph_bytes header;
@@ -350,17 +447,22 @@ static int prepare(struct ph_delivery *delivery, const struct ph_trace *trace)
     struct ph_buf common = PH_BUF(header.len + delivery->trace_fields.len + PH_TRACE_BYTES_MAX);
     struct span added;
     put_common(delivery, trace, now_us, header, &facts, &common, &added);
-    rc = common.has_overflowed
-             ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
-             : trouble_of_store(delivery, ph_delivery_take_room(delivery, trace->has_reply_each,
-                                                                common.len + delivery->spool.size -
-                                                                    facts.return_path_end));
+    rc = common.has_overflowed ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
+                               : decide_filing(delivery, trace, ph_buf_view(&common),
+                                               ph_bytes_from(header, facts.return_path_end));
+    if (rc == PH_OK) {
+        const uint64_t size = common.len + delivery->spool.size - facts.return_path_end;
+        rc = trouble_of_store(delivery, ph_delivery_take_room(delivery, trace->has_reply_each, size));
+    }
     if (rc == PH_OK && delivery->targets.count > 0) {
         rc = trouble_of_store(
             delivery, make_plan(delivery, ph_buf_view(&common), added, facts.return_path_end, now_us));
     }
     if (rc == PH_OK && delivery->outgoing.remotes.count > 0) {
         rc = trouble_of_store(delivery, ph_enqueue(delivery));
+    }
+    if (rc == PH_OK) {
+        rc = trouble_of_store(delivery, ph_filing_add_to_plan(delivery, trace, header));
     }
     if (rc == PH_OK) {
         ph_vacations_prepare(delivery, header);
@@ -378,7 +480,11 @@ static void on_stored(struct ph_plan *plan, int result, void *ctx)
     } else {
         result = ph_enqueue_confirm(delivery);
     }
+    if (result == PH_OK && delivery->redirected_body != NULL) {
+        result = ph_queue_confirm(delivery->shared->options.sending.queue, &delivery->error);
+    }
     ph_vacations_end(delivery, result == PH_OK);
+    ph_notices_end(delivery, result == PH_OK);
     ph_report_end(delivery, result == PH_OK);
     delivery->done(delivery->done_ctx, trouble_of_store(delivery, result));
 }

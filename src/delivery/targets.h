@@ -10,15 +10,24 @@
 #include "base/uuid.h"
 #include "delivery/recipient.h"
 
+struct ph_filing;
+
+enum ph_target_state { PH_TARGET_UNDECIDED, PH_TARGET_DECIDING, PH_TARGET_DECIDED };
+
 struct ph_delivery_target {
     struct ph_target target;
-    bool is_loop; /* the message has been there: no copy */
-    bool is_full; /* nor here: the account is over quota */
+    bool is_loop;     /* the message has been there: no copy */
+    bool is_full;     /* nor here: the account is over quota */
+    bool is_rejected; /* by a Sieve script */
+    bool
+        is_redirect_target; /* another user's script relies on this copy, so a full account cannot refuse it any more */
+    enum ph_target_state state; /* of the filing */
+    struct ph_filing *filing;   /* delivery/filing.h; NULL: one copy in the target's mailbox */
 };
 
 static inline bool ph_delivery_target_is_out(const struct ph_delivery_target *target)
 {
-    return target->is_loop || target->is_full;
+    return target->is_loop || target->is_full || target->is_rejected;
 }
 
 struct ph_target_set {

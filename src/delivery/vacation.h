@@ -7,6 +7,12 @@
 #define PH_DELIVERY_VACATION_H
 
 #include "delivery/delivery-private.h"
+#include "sieve/run.h"
+
+/* Notes the reply that the vacation ACTION of target INDEX asks for, if the message qualifies. RECIPIENT is the user's address
+ * in the envelope. It replaces the reply of the user's vacation settings. */
+void ph_vacations_add(struct ph_delivery *delivery, unsigned index, struct ph_bytes recipient,
+                      const struct ph_sieve_action *action, struct ph_bytes header);
 
 /* Notes in DELIVERY whom to answer once it is stored. HEADER: as it came. */
 void ph_vacations_prepare(struct ph_delivery *delivery, struct ph_bytes header);

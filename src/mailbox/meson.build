@@ -107,6 +107,7 @@ sources = files(
   'tree/uid_validity.c',
   'tree/uses.c',
   'user/devices.c',
+  'user/duplicates.c',
   'user/james_usage.c',
   'user/james_vacation.c',
   'user/quota.c',

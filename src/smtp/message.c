@@ -6,11 +6,12 @@
  */
 #include <stdlib.h>
 
+#include "base/utf8.h"
 #include "delivery/sending.h"
 #include "smtp/local.h"
 #include "smtp/session.h"
 
-enum { TEMPORARY = 400, PERMANENT = 500 };
+enum { TEMPORARY = 400, PERMANENT = 500, REASON_LINE_MAX = 400, REASON_LINES_MAX = 20 };
 
 /* RFC 3848, RFC 6531 section 4.3: (UTF8 | E) (SMTP | LMTP) [S] [A]. */
 static const char *protocol_name(struct ph_conn *conn, const struct ph_smtp_session *session)
@@ -52,6 +53,7 @@ static void log_message(struct ph_conn *conn, const struct ph_smtp_session *sess
     ph_log_str(&line, "sender", transaction->sender);
     ph_log_u64(&line, "recipients", ph_delivery_recipient_count(transaction->delivery));
     log_left_out(&line, "loops", transaction->delivery, PH_ECONFLICT);
+    log_left_out(&line, "rejected", transaction->delivery, PH_EDENIED);
     log_left_out(&line, "full", transaction->delivery, PH_EOVERQUOTA);
     ph_log_u64(&line, "size", transaction->size);
     ph_log_u64(&line, "reply", session->last_code);
@@ -89,6 +91,40 @@ static void put_stored(struct ph_conn *conn, struct ph_smtp_session *session)
     session->last_code = 250;
 }
 
+/* Appends one line of a rejection and removes it from *REST. A reply has printable ASCII only (RFC 5429 section 2.1.1). */
+static void put_reason_line(struct ph_buf *out, struct ph_bytes *rest)
+{
+    uint32_t code;
+    for (size_t len = 0; rest->len > 0 && len < REASON_LINE_MAX; len++) {
+        if (!ph_utf8_next(rest, &code)) {
+            *rest = (struct ph_bytes){0};
+        } else if (code == '\n') {
+            break;
+        } else if (code != '\r') {
+            ph_buf_byte(out, code < ' ' ? ' ' : code > '~' ? '?' : (uint8_t)code);
+        }
+    }
+    ph_buf_str(out, "\r\n");
+}
+
+static void put_rejection(struct ph_conn *conn, struct ph_smtp_session *session, const char *reason)
+{
+    struct ph_bytes rest = ph_bytes_str(reason + strspn(reason, " \t\r\n"));
+    while (rest.len > 0 && rest.ptr[rest.len - 1] <= ' ') {
+        rest.len--;
+    }
+    rest = rest.len > 0 ? rest : PH_BYTES("The recipient's filter rejected the message");
+    struct ph_buf line = PH_BUF(REASON_LINE_MAX + 2);
+    for (unsigned count = 1; rest.len > 0 && count <= REASON_LINES_MAX; count++) {
+        ph_buf_clear(&line);
+        put_reason_line(&line, &rest);
+        ph_buf_str(ph_conn_out(conn), rest.len > 0 && count < REASON_LINES_MAX ? "550-5.7.1 " : "550 5.7.1 ");
+        ph_buf_bytes(ph_conn_out(conn), ph_buf_view(&line));
+    }
+    ph_buf_fini(&line);
+    session->last_code = 550;
+}
+
 static void respond_stored(struct ph_conn *conn, struct ph_smtp_session *session)
 {
     const struct ph_delivery *delivery = session->transaction->delivery;
@@ -100,6 +136,8 @@ static void respond_stored(struct ph_conn *conn, struct ph_smtp_session *session
         int result = ph_delivery_recipient_result(delivery, i);
         if (result == PH_OK) {
             put_stored(conn, session);
+        } else if (result == PH_EDENIED) {
+            put_rejection(conn, session, ph_delivery_rejection(delivery, i));
         } else {
             ph_smtp_respond(conn, ph_smtp_reply_here(conn, PH_SMTP_AT_MESSAGE, result));
         }
@@ -122,6 +160,22 @@ static enum ph_step refuse_and_end(struct ph_conn *conn, struct ph_smtp_session 
     return step;
 }
 
+/* Sieve scripts have rejected the message for every recipient. */
+static enum ph_step refuse_rejected(struct ph_conn *conn, struct ph_smtp_session *session)
+{
+    const struct ph_smtp_transaction *transaction = session->transaction;
+    const char *first = NULL;
+    for (unsigned i = 0; first == NULL; i++) {
+        first = ph_delivery_rejection(transaction->delivery, i);
+    }
+    for (unsigned i = 0; i < (session->protocol == PH_SMTP_LMTP ? transaction->accepted : 1); i++) {
+        const char *own = ph_delivery_rejection(transaction->delivery, i);
+        put_rejection(conn, session, own != NULL ? own : first);
+    }
+    end_refused(conn, session, "rejected");
+    return PH_STEP_AGAIN;
+}
+
 static void count_stored(struct ph_conn *conn, const struct ph_smtp_transaction *transaction)
 {
     ph_conn_count(conn, PH_COUNT_DELIVERIES + PH_DELIVERY_STORED, 1);
@@ -135,6 +189,9 @@ static enum ph_step message_stored(struct ph_conn *conn, struct ph_smtp_session 
     int result = transaction->result;
     uint64_t now_us = ph_mono_us(ph_conn_clock(conn));
     ph_conn_observe(conn, PH_COUNT_DELIVERY_DURATION, now_us - transaction->complete_us);
+    if (ph_delivery_is_rejected(transaction->delivery)) {
+        return refuse_rejected(conn, session);
+    }
     if (result != PH_OK) {
         ph_smtp_log_trouble(conn, ph_delivery_error(transaction->delivery));
         return refuse_and_end(conn, session, ph_smtp_reply_here(conn, PH_SMTP_AT_MESSAGE, result),

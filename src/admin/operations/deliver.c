@@ -106,6 +106,11 @@ static int submit(struct ph_operation *op, struct ph_delivery *delivery)
     }
     json_object_set_new(op->result, "id", json_string(ph_delivery_id(delivery)));
     for (unsigned i = 0; i < ph_delivery_recipient_count(delivery); i++) {
+        const char *reason = ph_delivery_rejection(delivery, i);
+        if (reason != NULL) {
+            return ph_fail(op->err, PH_EDENIED, "the filter of recipient %u rejected the message: %.*s",
+                           i + 1, (int)strcspn(reason, "\r\n"), reason);
+        }
         if (ph_delivery_recipient_result(delivery, i) != PH_OK) {
             return ph_fail(
                 op->err, PH_ECONFLICT,

@@ -311,6 +311,19 @@ static void add_remote(struct path_list *readable, const struct ph_config_root *
     }
 }
 
+static void add_sieve(struct path_list *readable, const struct ph_config_sieve *sieve)
+{
+    for (unsigned i = 0; i < sieve->before_count; i++) {
+        add_configured(readable, sieve->before[i]);
+    }
+    for (unsigned i = 0; i < sieve->after_count; i++) {
+        add_configured(readable, sieve->after[i]);
+    }
+    if (sieve->global_directory[0] != '\0') {
+        add(readable, sieve->global_directory);
+    }
+}
+
 static int restrict_paths(const struct ph_config *config, const char *config_path, int *out_version,
                           struct ph_error *err)
 {
@@ -345,6 +358,7 @@ static int restrict_paths(const struct ph_config *config, const char *config_pat
         add(&readable, of_system[i]);
     }
     add_file(&readable, config_path);
+    add_sieve(&readable, &root->sieve);
     for (unsigned i = 0; i < root->tls.certificates_count; i++) {
         add_file(&readable, root->tls.certificates[i].certificate);
         add_file(&readable, root->tls.certificates[i].key);

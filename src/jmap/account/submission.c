@@ -188,6 +188,10 @@ static json_t *first_event(const struct ph_submission *submission, const struct 
             json_object_set_new(outcomes, email, json_string(queued));
         } else if (ph_delivery_recipient_result(delivery, index) == PH_OK) {
             json_object_set_new(outcomes, email, ph_submission_status("250 2.0.0 Delivered", "yes"));
+        } else if (ph_delivery_rejection(delivery, index) != NULL) {
+            json_object_set_new(
+                outcomes, email,
+                ph_submission_status("550 5.7.1 The recipient's filter rejected the message", "no"));
         } else {
             json_object_set_new(outcomes, email, ph_submission_status("554 5.4.6 Mail loop detected", "no"));
         }
@@ -242,7 +246,9 @@ static int deliver(struct ph_jmap_message *message, struct ph_submission *submis
         ph_delivery_submit(delivery, &trace, delivered, &wait);
         result = ph_wait_end(&wait);
         count(jmap, delivery, result);
-        if (result != PH_OK) {
+        if (ph_delivery_is_rejected(delivery)) {
+            result = refuse(refusal, "forbiddenToSend", NULL, "the recipient's filter rejected the message");
+        } else if (result != PH_OK) {
             (void)ph_fail(call->err, result, "%s", ph_delivery_error(delivery)->text);
         }
     }

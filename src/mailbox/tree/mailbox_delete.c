@@ -20,8 +20,9 @@
 #include "mailbox/tree/retired_ids.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/devices.h"
-#include "mailbox/user/scripts.h"
+#include "mailbox/user/duplicates.h"
 #include "mailbox/user/quota.h"
+#include "mailbox/user/scripts.h"
 #include "store/cluster/catch_up.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/mailbox/acl.h"
@@ -272,6 +273,7 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
         ph_uses_forget_user(user, &plan);
         ph_retired_ids_forget_user(user, &plan);
         ph_metadata_forget_user(user, &plan);
+        ph_duplicates_remove_user(user, &plan);
         result = ph_vacation_forget_user(mailboxes, user, &plan, err);
         result = result == PH_OK ? ph_devices_forget_user(mailboxes, user, &plan, err) : result;
         result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;

@@ -4,6 +4,7 @@
  *
  *     of the user        /enabled /from /to /subject /text /html
  *     of the user        who was answered -> when, in an id of its own, which goes whenever the user says something else
+ *                        In the same id, marks for Sieve replies: "#reader", and "#reader handle".
  *     of all together    the user -> "from to": who is away, in one read
  *
  * A keyspace with Apache James's vacation tables has the settings there instead. Annotations that an earlier release
@@ -496,8 +497,8 @@ static int is_due_by_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes
     return result;
 }
 
-int ph_vacation_is_due(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                       struct ph_bytes address, bool *out_is_due, struct ph_error *err)
+static int is_due_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
+                              struct ph_bytes address, bool *out_is_due, struct ph_error *err)
 {
     if (!uses_james(mailboxes)) {
         return is_due_by_annotations(mailboxes, user, reader, out_is_due, err);
@@ -523,8 +524,8 @@ int ph_vacation_is_due(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
                                            : result;
 }
 
-int ph_vacation_note(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                     struct ph_bytes address, struct ph_error *err)
+static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
+                            struct ph_bytes address, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -545,6 +546,58 @@ int ph_vacation_note(struct ph_mailboxes *mailboxes, struct ph_bytes user, struc
         ph_store_annotation_put(&plan, &answered, &entry);
     }
     int result = ph_db_apply(mailboxes->db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static struct ph_bytes mark_of(struct ph_bytes reader, struct ph_bytes handle, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "#%s%s%s", ph_arena_strdup(arena, reader),
+                                        handle.len > 0 ? " " : "", ph_arena_strdup(arena, handle)));
+}
+
+int ph_vacation_is_due(struct ph_mailboxes *mailboxes, const struct ph_vacation_reply *reply,
+                       bool *out_is_due, struct ph_error *err)
+{
+    const bool is_sieve = reply->handle.len > 0;
+    const struct ph_uuid answered = id_of_answered(reply->user);
+    struct ph_arena arena;
+    bool is_marked = false;
+    *out_is_due = true;
+    if (is_sieve && reply->seconds == 0) {
+        return PH_OK;
+    }
+    ph_arena_init(&arena, 0);
+    int result = ph_store_mark_is_set(mailboxes->db, &answered, mark_of(reply->reader, reply->handle, &arena),
+                                      (int64_t)(ph_real_us(mailboxes->clock) / 1000), &is_marked, err);
+    ph_arena_fini(&arena);
+    *out_is_due = result == PH_OK && !is_marked;
+    if (*out_is_due && (!is_sieve || ph_vacation_is_on(mailboxes, reply->user))) {
+        result = is_due_by_settings(mailboxes, reply->user, reply->reader, reply->address, out_is_due, err);
+    }
+    return result;
+}
+
+int ph_vacation_note(struct ph_mailboxes *mailboxes, const struct ph_vacation_reply *reply,
+                     struct ph_error *err)
+{
+    if (reply->handle.len == 0) {
+        return note_by_settings(mailboxes, reply->user, reply->reader, reply->address, err);
+    }
+    if (reply->seconds == 0) {
+        return PH_OK;
+    }
+    const struct ph_uuid answered = id_of_answered(reply->user);
+    const int64_t now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000);
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_mark_set(mailboxes->db, &plan, &answered, mark_of(reply->reader, reply->handle, &arena), now_ms,
+                      reply->seconds);
+    ph_store_mark_set(mailboxes->db, &plan, &answered, mark_of(reply->reader, PH_BYTES(""), &arena), now_ms,
+                      reply->seconds);
+    const int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
 }

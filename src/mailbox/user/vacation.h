@@ -41,13 +41,22 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
 
 /* Whether USER is away now. */
 bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user);
-/* *OUT_IS_DUE false: READER, a user too, was answered in the last PH_VACATION_ANSWER_DAYS (RFC 3834 section 2).
- * ADDRESS is the reader's envelope sender, by which James records its replies. */
-int ph_vacation_is_due(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                       struct ph_bytes address, bool *out_is_due, struct ph_error *err) PH_MUST_USE;
-/* He was answered now. */
-int ph_vacation_note(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
-                     struct ph_bytes address, struct ph_error *err) PH_MUST_USE;
+
+/* A reply by the user's vacation settings, or by a Sieve vacation action. */
+struct ph_vacation_reply {
+    struct ph_bytes user;
+    struct ph_bytes reader;  /* the canonical name of the user or outside address that gets it */
+    struct ph_bytes address; /* the reader's envelope sender, by which James records its replies */
+    struct ph_bytes handle;  /* of the Sieve action; empty for the settings */
+    uint64_t seconds;        /* of the Sieve action; the settings reply every PH_VACATION_ANSWER_DAYS */
+};
+/* Checks the record of replies (RFC 3834 section 2). Sieve replies count for each handle (RFC 5230 section 4.2). A reader whom the
+ * settings have answered gets no Sieve reply while they are on, and the reverse. */
+int ph_vacation_is_due(struct ph_mailboxes *mailboxes, const struct ph_vacation_reply *reply,
+                       bool *out_is_due, struct ph_error *err) PH_MUST_USE;
+/* Records that REPLY was sent now. */
+int ph_vacation_note(struct ph_mailboxes *mailboxes, const struct ph_vacation_reply *reply,
+                     struct ph_error *err) PH_MUST_USE;
 /* Returns whether VACATION is enabled and the current time is within its dates. */
 bool ph_vacation_is_active(const struct ph_mailboxes *mailboxes, const struct ph_vacation *vacation);
 
