@@ -143,3 +143,13 @@ def test_a_stop_of_the_server_says_goodbye_and_stores_no_half_message(own):
         client.close()
     own.start()
     assert count(own, user) == 0
+
+
+def test_a_forward_to_another_server_is_deferred_while_sending_is_off(own):
+    own.stop()
+    own.cli("--set", "outbound.mode=direct", "alias", "add", "away@example.org", "bob@example.net")
+    own.start()
+    client = Smtp(own).hello().envelope()
+    reply = client.say("RCPT TO:<away@example.org>", 451)
+    assert reply == "4.3.5 This address forwards to another server, but sending is off (outbound.mode)"
+    client.quit()
