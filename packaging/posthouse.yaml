@@ -51,6 +51,13 @@ tls:
 outbound:
   mode: direct
 
+# Checks of incoming mail (docs/filtering.md). An action is mark, junk, defer or reject.
+sender_auth:
+  spf: true
+  dkim: true
+  dmarc: true
+  trusted_networks: ["127.0.0.0/8", "::1"]
+
 smtp:
   # Users may put only their own addresses in the From header.
   check_from_header: true

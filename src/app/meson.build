@@ -33,6 +33,7 @@ sources = files(
   'config/table.c',
   'server/contexts.c',
   'server/http_services.c',
+  'server/inbound.c',
   'server/milters.c',
   'server/notify.c',
   'server/outbound.c',

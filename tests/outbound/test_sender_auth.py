@@ -235,3 +235,27 @@ def test_a_stop_defers_a_session_that_waits_for_dns(make_mx):
 def test_doctor_reports_a_blocklist_that_does_not_work(make_mx):
     found = make_mx(blocklists=["bl.example"]).cli("doctor", check=False).stdout.decode()
     assert "the blocklist bl.example does not list the test address 127.0.0.2" in found
+
+
+def test_junk_actions(make_mx):
+    server = make_mx(dmarc=True, spf_none="junk", blocklists=["bl.example"], blocklist_action="junk")
+    for source, sender, mailbox in [(GOOD, "a@example.com", "INBOX"), (BAD, "a@example.com", "Junk"), (BAD, "a@soft.example", "Junk"),
+                                    (BAD, "a@example.net", "Junk"), (BAD, "a@invalid.example", "INBOX")]:
+        assert send(server, source, sender).startswith("250 ")
+        assert take(server)[0] == mailbox, sender
+    assert send(server, LISTED, "a@invalid.example").startswith("250 ")
+    mailbox, content = take(server)
+    assert mailbox == "Junk" and b"\r\nX-Blocklist: bl.example=127.0.0.2\r\n" in content
+
+
+def test_junk_by_the_header_of_an_earlier_filter(make_mx):
+    server = make_mx({"spam": {"header": "X-Spam-Status: Yes"}})
+    for value, mailbox in [("\r\n YES, score=7.0", "Junk"), ("No, tests=BAYES_00", "INBOX")]:
+        message = f"x-spam-status:{value}\r\n".encode() + letter()
+        assert send(server, BAD, message=message).startswith("250 ")
+        assert take(server)[0] == mailbox
+        with connection(server, "lmtp") as client:
+            client.sendmail("carol@example.com", [USER], message)
+        assert take(server)[0] == mailbox
+        server.deliver(message, USER)
+        assert take(server)[0] == mailbox
