@@ -55,7 +55,7 @@ static bool is_utf16(struct ph_bytes start)
     return ph_bytes_starts(start, PH_BYTES("\xFF\xFE")) || ph_bytes_starts(start, PH_BYTES("\xFE\xFF"));
 }
 
-static int write_message(struct ph_operation *op, struct ph_delivery *delivery)
+int ph_op_read_message(struct ph_operation *op, uint64_t offset, ph_op_message_writer *write, void *ctx)
 {
     struct ph_spool *content = op->request->content;
     struct ph_buf converted = PH_BUF((size_t)2 * PIECE_BYTES);
@@ -66,32 +66,38 @@ static int write_message(struct ph_operation *op, struct ph_delivery *delivery)
     bool converts = false;
     uint8_t last = '\n';
     int result = PH_OK;
-    for (uint64_t at = 0; result == PH_OK && content != NULL && at < content->size; at += PIECE_BYTES) {
+    for (uint64_t at = offset; result == PH_OK && content != NULL && at < content->size; at += PIECE_BYTES) {
         uint64_t left = content->size - at;
         struct ph_bytes text = ph_bytes_of(piece, left < PIECE_BYTES ? (size_t)left : PIECE_BYTES);
         result = ph_spool_read(content, at, piece, text.len, op->err);
         if (result != PH_OK) {
             break;
         }
-        converts = converts || (at == 0 && is_utf16(text) && ph_charset_open(&utf16, PH_BYTES("utf-16")));
+        converts =
+            converts || (at == offset && is_utf16(text) && ph_charset_open(&utf16, PH_BYTES("utf-16")));
         if (converts) {
             ph_buf_clear(&converted);
             ph_charset_convert(&utf16, text, &converted);
             text = ph_buf_view(&converted);
         }
-        text = ph_bytes_from(text, at == 0 ? ph_message_prefix_len(text) : 0);
+        text = ph_bytes_from(text, at == offset ? ph_message_prefix_len(text) : 0);
         ph_buf_clear(&lines);
         ph_newline_convert(&newline, text, &lines);
         last = text.len > 0 ? text.ptr[text.len - 1] : last;
-        result = ph_delivery_write(delivery, ph_buf_view(&lines), op->err);
+        result = write(ctx, ph_buf_view(&lines), op->err);
     }
     if (result == PH_OK && last != '\n') {
-        result = ph_delivery_write(delivery, PH_BYTES("\r\n"), op->err);
+        result = write(ctx, PH_BYTES("\r\n"), op->err);
     }
     ph_charset_close(&utf16);
     ph_buf_fini(&converted);
     ph_buf_fini(&lines);
     return result;
+}
+
+static int write_to_delivery(void *ctx, struct ph_bytes lines, struct ph_error *err)
+{
+    return ph_delivery_write(ctx, lines, err);
 }
 
 static int submit(struct ph_operation *op, struct ph_delivery *delivery)
@@ -154,7 +160,7 @@ int ph_op_deliver(struct ph_operation *op)
     struct ph_delivery *delivery = ph_delivery_new(op->admin->deliveries, sender);
     result = add_recipients(op, delivery);
     if (result == PH_OK) {
-        result = write_message(op, delivery);
+        result = ph_op_read_message(op, 0, write_to_delivery, delivery);
     }
     if (result == PH_OK) {
         result = submit(op, delivery);

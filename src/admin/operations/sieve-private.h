@@ -4,7 +4,8 @@
 #define PH_ADMIN_OPERATIONS_SIEVE_PRIVATE_H
 
 #include "admin/operations/operations-private.h"
-#include "sieve/script.h"
+#include "delivery/filter.h"
+#include "mime/header.h"
 
 /* The script that `sieve test` or `sieve apply` runs. */
 struct ph_op_script {
@@ -16,5 +17,20 @@ struct ph_op_script {
 /* Compiles the first "script_bytes" of the request's content, or else USER's script "name", or else the active script. */
 int ph_op_script_load(struct ph_operation *op, struct ph_bytes user,
                       struct ph_op_script *out_script) PH_MUST_USE;
+
+/* A message for a script to run on. */
+struct ph_op_message {
+    struct ph_spool spool;
+    struct ph_header_end header_end;
+};
+
+void ph_op_message_init(struct ph_operation *op, struct ph_op_message *message);
+/* Appends to CTX, a struct ph_op_message. */
+ph_op_message_writer ph_op_message_write;
+/* Describes MESSAGE for ph_filter_run, with the envelope that its header shows. Texts are in ARENA. */
+int ph_op_message_describe(struct ph_op_message *message, struct ph_arena *arena,
+                           struct ph_filter_message *out_message, struct ph_error *err) PH_MUST_USE;
+/* Reports whether the script discarded the message: no action stores, redirects or rejects it. */
+bool ph_op_is_discarded(const struct ph_filter_result *result);
 
 #endif

@@ -1,0 +1,193 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`posthouse sieve`: storing and testing scripts, the same through the admin API, and importing a Dovecot user's scripts."""
+
+import json
+
+import pytest
+
+from conftest import PASSWORD, SETTINGS, USER, Store
+from test_api import Api, token
+
+SCRIPT = 'require ["fileinto", "imap4flags"];\nif header :contains "subject" "Grüße" {\n  fileinto :flags "\\\\Seen" "Tea";\n}\n'.encode()
+BROKEN = b'require "fileinto";\n\n  filein "Tea";\n'
+MESSAGE = "From: Bob <bob@example.net>\nTo: alice@example.org\nSubject: Grüße\n\nGreen tea.\n".encode()
+
+
+def names(store, user=USER):
+    return {script["name"]: script["active"] for script in store.json("sieve", "list", user)}
+
+
+def actions(result):
+    return [(action["action"], action.get("mailbox")) for action in result["actions"]]
+
+
+@pytest.mark.asan
+def test_life_of_a_script(store, tmp_path):
+    store.add_alice()
+    assert store.error("sieve", "get", USER) == (67, "not found")
+    (tmp_path / "tea.sieve").write_bytes(SCRIPT)
+    store.cli("sieve", "put", USER, "tea", tmp_path / "tea.sieve")
+    assert store.json("sieve", "put", USER, "other one", "--activate", stdin=b"keep;") == {"name": "other one", "active": True, "bytes": 5}
+    store.cli("sieve", "activate", USER, "tea")
+    assert store.lines("sieve", "list", USER) == ["other one\tno\t5", f"tea\tyes\t{len(SCRIPT)}"]
+    assert store.cli("sieve", "get", USER).stdout == SCRIPT
+    assert store.json("sieve", "get", USER, "other one")["script"] == "keep;"
+    assert store.error("sieve", "delete", USER, "tea") == (73, "conflict")
+    assert store.error("sieve", "activate", USER, "") == (67, "not found")
+    store.cli("sieve", "deactivate", USER)
+    store.cli("sieve", "delete", USER, "tea")
+    assert names(store) == {"other one": False}
+
+
+def test_bad_input_leaves_the_stored_script(online, tmp_path):
+    online.add_alice().cli("sieve", "put", USER, "tea", stdin=SCRIPT)
+    refused = online.cli("sieve", "put", USER, "tea", stdin=BROKEN, check=False)
+    assert refused.returncode == 65 and b"tea: line 3, column 3: " in refused.stderr and b"filein" in refused.stderr
+    assert online.error("sieve", "put", USER, "tea") == (65, "invalid")
+    assert online.error("sieve", "put", USER, "tea", tmp_path / "none") == (65, "invalid")
+    assert online.error("sieve", "put", USER, "tea", stdin=b"#" * (2 << 20)) == (65, "limit")
+    assert online.error("sieve", "put", USER, "a\nb", stdin=b"keep;") == (65, "invalid")
+    assert online.error("sieve", "put", "nobody@example.org", "tea", stdin=SCRIPT) == (67, "not found")
+    online.cli("sieve", "put", USER, "tea", "--dry-run", "--activate", stdin=b"discard;")
+    assert online.cli("sieve", "get", USER, "tea").stdout == SCRIPT and names(online) == {"tea": False}
+
+
+def test_files_of_other_editors(online):
+    online.add_alice()
+    text = SCRIPT.decode()
+    files = [text.encode(encoding) for encoding in ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be")]
+    files += [SCRIPT.replace(b"\n", end) for end in (b"\r\n", b"\r", b"\r\r\n")] + [SCRIPT + b"\x1a"]
+    for file in files:
+        online.cli("sieve", "put", USER, "tea", stdin=file)
+        assert online.cli("sieve", "get", USER, "tea").stdout.replace(b"\r\n", b"\n") == SCRIPT, file
+    refused = online.cli("sieve", "put", USER, "tea", stdin=text.encode("cp1252"), check=False)
+    assert refused.returncode == 65 and b"line 2" in refused.stderr and b"UTF-8" in refused.stderr
+
+
+@pytest.mark.asan
+def test_trace_shows_steps_and_actions_and_changes_nothing(store):
+    store.add_alice().cli("sieve", "put", USER, "tea", "--activate", stdin=SCRIPT)
+    before = store.lines("mailbox", "list", USER)
+    result = store.json("sieve", "test", USER, stdin=MESSAGE)
+    assert actions(result) == [("fileinto", "Tea")] and result["error"] is None
+    assert result["actions"][0]["flags"] == ["\\Seen"] and "does not exist" in result["actions"][0]["warning"]
+    assert {2, 3} <= {step["line"] for step in result["trace"]}
+    text = store.cli("sieve", "test", USER, "tea", stdin=b"Subject: coffee\n\n").stdout.decode()
+    assert "tea:2" in text and "keep" in text.split("Actions:")[1]
+    assert store.lines("mailbox", "list", USER) == before
+
+
+def test_trace_of_a_file_with_an_envelope(online, tmp_path):
+    online.add_alice()
+    script = tmp_path / "draft.sieve"
+
+    def run(text, *words, message=MESSAGE):
+        script.write_text(text)
+        done = online.cli("--json", "sieve", "test", USER, "--script", script, *words, stdin=message, check=False)
+        return done.returncode, json.loads(done.stdout)
+
+    envelope = 'require ["envelope", "fileinto", "variables"]; if envelope :matches "%s" "*" { fileinto "<${1}>"; }'
+    assert actions(run(envelope % "from")[1]) == [("fileinto", "<bob@example.net>")]
+    assert actions(run(envelope % "from", message=b"Return-Path: <x@example.net>\n" + MESSAGE)[1]) == [("fileinto", "<x@example.net>")]
+    assert actions(run(envelope % "from", "--sender", "<>")[1]) == [("fileinto", "<>")]
+    assert actions(run(envelope % "to", "--recipient", "alice+a@example.org")[1]) == [("fileinto", "<alice+a@example.org>")]
+    assert actions(run('require "body"; if body :contains "green" { discard; }')[1]) == [("discard", None)]
+    for _ in range(2):
+        duplicate = run('require "duplicate"; if duplicate { discard; }', message=b"Message-ID: <1@example.net>\n\n")[1]
+        assert actions(duplicate)[-1] == ("keep", "INBOX")
+    code, result = run('require "include";\ninclude "missing";')
+    assert (code, actions(result)) == (65, [("keep", "INBOX")]) and "line 2" in result["error"]
+    assert names(online) == {}
+
+
+@pytest.mark.asan
+def test_admin_api():
+    listeners = [{"protocol": "admin", "address": "127.0.0.1:0", "tls": "none"}]
+    with Store(settings=SETTINGS, listeners=listeners) as server:
+        server.add_alice().deliver(MESSAGE, USER)
+        server.cli("mailbox", "create", USER, "Tea")
+        api = Api(server, token(server))
+        path = f"/sieve/{USER}/scripts"
+        large = SCRIPT + b"# a comment\n" * 20000
+        assert api.raw("PUT", f"{path}/tea?activate=true", large)[0].status == 204
+        assert api.raw("PUT", f"{path}/b?activate=False", b"keep;")[0].status == 204
+        assert api.raw("PUT", f"{path}/b?activate=maybe", b"keep;")[0].status == 400
+        assert api.raw("PUT", "/sieve/nobody@example.org/scripts/b", b"keep;")[0].status == 404
+        response, problem = api.raw("PUT", f"{path}/b", BROKEN)
+        assert response.status == 400 and b"line 3, column 3" in problem
+        assert [(one["name"], one["active"]) for one in api.ask("GET", path)[1]] == [("b", False), ("tea", True)]
+        assert api.raw("GET", f"{path}/tea")[1] == large
+        trace = api.raw("POST", f"{path}/tea/test?mailFrom=a@example.net", MESSAGE)[1]
+        assert actions(json.loads(trace)) == [("fileinto", "Tea")]
+        task = api.ask("POST", f"{path}/tea/apply")[1]["taskId"]
+        assert api.ask("GET", f"/tasks/{task}/await")[1]["status"] == "completed"
+        assert len(server.lines("message", "list", USER, "--mailbox", "Tea")) == 1
+        assert api.status("DELETE", f"{path}/tea") == 409
+        assert api.status("POST", f"{path}/b/activate") == api.status("DELETE", f"{path}/tea") == 204
+        assert api.status("DELETE", f"/sieve/{USER}/active") == 204
+        assert names(server) == {"b": False}
+
+
+# ---- Import ----
+
+
+def imported(store, *words, code=0):
+    done = store.cli("--json", "import", *words, check=False)
+    assert done.returncode == code, done.stderr
+    account = json.loads(done.stdout)["accounts"][0]
+    return {script["name"]: script["state"] for script in account["scripts"]}, [one["where"] for one in account["problems"]]
+
+
+@pytest.fixture
+def home(tmp_path):
+    for directory in ("Maildir/cur", "Maildir/new", "sieve/tmp"):
+        (tmp_path / directory).mkdir(parents=True)
+    (tmp_path / "sieve/roundcube.sieve").write_bytes(SCRIPT)
+    (tmp_path / "sieve/old.sieve").write_bytes(b"keep;")
+    (tmp_path / "sieve/old.svbin").write_bytes(b"\xca\xfe")
+    (tmp_path / ".dovecot.sieve").symlink_to("/home/elsewhere/sieve/roundcube.sieve")
+    return tmp_path
+
+
+@pytest.mark.asan
+def test_import_from_a_dovecot_home(store, home):
+    store.add_alice()
+    maildir = home / "Maildir"
+    assert imported(store, USER, maildir, "--dry-run") == ({"roundcube": "imported", "old": "imported"}, [])
+    store.cli("import", USER, maildir, "--mailbox", "Archive")
+    assert names(store) == {}
+    imported(store, USER, maildir)
+    assert names(store) == {"roundcube": True, "old": False}
+    store.cli("sieve", "put", USER, "old", "--activate", stdin=b"stop;")
+    assert imported(store, USER, maildir) == ({"roundcube": "present", "old": "kept"}, [])
+    assert store.cli("sieve", "get", USER).stdout == b"stop;"
+    assert imported(store, USER, maildir, "--delete") == ({"roundcube": "present", "old": "imported"}, [])
+    assert store.cli("sieve", "get", USER).stdout == SCRIPT
+
+
+def test_import_names_the_scripts_that_it_leaves_out(online, home):
+    online.add_alice()
+    (home / "sieve/pipe.sieve").write_bytes(b'require "vnd.dovecot.pipe";')
+    (home / "sieve/link.sieve").symlink_to("old.sieve")
+    (home / ".dovecot.sieve").unlink()
+    (home / ".dovecot.sieve").write_bytes(b"stop;")
+    scripts, problems = imported(online, USER, home / "Maildir", code=65)
+    assert sorted(problems) == ["Sieve script link.sieve", "Sieve script pipe"] and len(scripts) == 3
+    assert names(online) == {"roundcube": False, "old": False, "dovecot.orig": True}
+
+
+def test_import_through_managesieve(online, tmp_path):
+    online.add_alice()
+    listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "starttls"} for protocol in ("imap", "managesieve")]
+    with Store(settings=SETTINGS, listeners=listeners) as source:
+        source.add_alice().cli("sieve", "put", USER, 'tée "1"', "--activate", stdin=SCRIPT)
+        source.cli("sieve", "put", USER, "old", stdin=b"keep;")
+        (tmp_path / "password").write_text(PASSWORD)
+        (tmp_path / "password").chmod(0o600)
+        url = f"imap://127.0.0.1:{source.port('imap')}/"
+        words = [USER, url, "--password-file", tmp_path / "password", "--ca", source.authority.certificate]
+        assert b"Sieve scripts were not copied" in online.cli("import", *words).stdout
+        assert imported(online, *words, "--sieve-port", str(source.port("managesieve")))[0] == {'tée "1"': "imported", "old": "imported"}
+        wrong = online.cli("import", *words, "--sieve-port", str(source.port("imap")), check=False)
+        assert wrong.returncode == 65 and b"not ManageSieve" in wrong.stderr
+    assert online.cli("sieve", "get", USER).stdout == SCRIPT
