@@ -130,8 +130,11 @@ static void match_part(struct ph_sieve_match *match, const struct ph_part *part,
     if (part->kind == PH_PART_MULTIPART) {
         match_multipart(match, part);
     } else if (part->kind == PH_PART_MESSAGE && part->children != NULL) {
-        (void)ph_sieve_match_value(
-            match, ph_bytes_first(content_of(run, part), (size_t)part->children->header_bytes));
+        struct ph_bytes header = ph_bytes_first(content_of(run, part), (size_t)part->children->header_bytes);
+        if (header.len >= 4 && ph_bytes_eq(ph_bytes_from(header, header.len - 4), PH_BYTES("\r\n\r\n"))) {
+            header.len -= 2;
+        }
+        (void)ph_sieve_match_value(match, header);
     } else {
         struct ph_buf text = PH_BUF(PH_SIEVE_BODY_BYTES_MAX);
         (void)decode(run, part, strips_html, SIZE_MAX, &text);

@@ -5,7 +5,7 @@
 
 enum {
     DUPLICATE_SECONDS = 7 * PH_SIEVE_DAY_SECONDS,
-    DUPLICATE_SECONDS_MAX = 30 * PH_SIEVE_DAY_SECONDS,
+    DUPLICATE_SECONDS_MAX = 365 * PH_SIEVE_DAY_SECONDS,
     LOOKUP_WORK = PH_SIEVE_WORK_MAX / 1000, /* a callback may read the store */
 };
 
@@ -30,6 +30,21 @@ static bool test_string(struct ph_sieve_run *run, const struct ph_sieve_node *no
         }
     }
     return ph_sieve_match_end(&match);
+}
+
+static bool test_size(struct ph_sieve_run *run, const struct ph_sieve_node *node)
+{
+    const struct ph_sieve_message *message = &run->message;
+    uint64_t size = run->env->size_bytes;
+    if (message->is_edited && ph_sieve_spend(run, message->header.count)) {
+        const uint64_t original = run->env->header.len - (message->has_empty_line ? 2 : 0);
+        size -= original < size ? original : size;
+        for (size_t i = 0; i < message->header.count; i++) {
+            size += message->header.items[i].whole.len;
+        }
+    }
+    const uint64_t limit = node->arguments[0]->number;
+    return ph_sieve_has(node, PH_SIEVE_TAG(OVER)) ? size > limit : size < limit;
 }
 
 static bool test_environment(struct ph_sieve_run *run, const struct ph_sieve_node *node)
@@ -151,9 +166,7 @@ bool ph_sieve_test(struct ph_sieve_run *run, const struct ph_sieve_node *node)
     case PH_SIEVE_OP_HEADER:
     case PH_SIEVE_OP_ADDRESS:
     case PH_SIEVE_OP_EXISTS: return ph_sieve_test_fields(run, node);
-    case PH_SIEVE_OP_SIZE:
-        return ph_sieve_has(node, PH_SIEVE_TAG(OVER)) ? run->env->size_bytes > node->arguments[0]->number
-                                                      : run->env->size_bytes < node->arguments[0]->number;
+    case PH_SIEVE_OP_SIZE: return test_size(run, node);
     case PH_SIEVE_OP_ENVELOPE: return ph_sieve_test_envelope(run, node);
     case PH_SIEVE_OP_BODY: return ph_sieve_test_body(run, node);
     case PH_SIEVE_OP_DATE:

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The tests date and currentdate (RFC 5260). */
-#include "mime/date.h"
-
 #include "base/date_split.h"
 #include "mime/mail_date.h"
 #include "sieve/run-private.h"
 
 enum { JULIAN_1970 = 40587 /* the Modified Julian Day of 1970-01-01 */ };
+
+static const char DAYS[] = "SunMonTueWedThuFriSat";
+static const char MONTHS[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
 
 struct moment {
     int64_t seconds;
@@ -101,7 +102,10 @@ static void put_part(struct ph_buf *out, struct ph_bytes part, struct moment mom
     } else if (is_iso || ph_bytes_ieq(part, PH_BYTES("zone"))) {
         put_zone(out, moment.zone, is_iso ? ":" : "");
     } else if (ph_bytes_ieq(part, PH_BYTES("std11"))) {
-        ph_date_put_zone(out, moment.seconds, moment.zone);
+        ph_buf_printf(out, "%.3s, %02d %.3s %04d %02d:%02d:%02d ", &DAYS[(size_t)3 * (size_t)t->tm_wday],
+                      t->tm_mday, &MONTHS[(size_t)3 * (size_t)t->tm_mon], t->tm_year + 1900, t->tm_hour,
+                      t->tm_min, t->tm_sec);
+        put_zone(out, moment.zone, "");
     } else if (ph_bytes_ieq(part, PH_BYTES("julian"))) {
         int64_t midnight =
             moment.seconds + (int64_t)moment.zone * 60 - (t->tm_hour * 3600 + t->tm_min * 60 + t->tm_sec);

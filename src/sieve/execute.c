@@ -152,7 +152,7 @@ static const struct ph_sieve_included *load(struct ph_sieve_run *run, struct ph_
         ph_sieve_fail(run, code, "the included script '%.*s' does not compile: line %u, column %u: %s",
                       PH_SIEVE_QUOTE(name), why.line, why.column, why.text);
     }
-    if (!ph_sieve_found(run, code, "an included script")) {
+    if (!ph_sieve_found(run, code, "an included script") || included.script == NULL) {
         return NULL;
     }
     ph_array_push(&run->included, included);

@@ -26,7 +26,7 @@ static void match_address(struct ph_sieve_match *match, struct ph_bytes local, s
         while (end < local.len && !ph_sieve_is_in(local.ptr[end], delimiters)) {
             end++;
         }
-        if (ph_sieve_has(node, PH_SIEVE_TAG(DETAIL)) && end == local.len) {
+        if (ph_sieve_has(node, PH_SIEVE_TAG(DETAIL)) && end == local.len && !ph_sieve_counts(node)) {
             return;
         }
         value = ph_sieve_has(node, PH_SIEVE_TAG(USER)) ? ph_bytes_first(local, end)
@@ -57,7 +57,8 @@ static void match_addresses(struct ph_sieve_match *match, struct ph_sieve_field 
         if (address.kind != PH_MIME_ADDRESS_MAILBOX) {
             continue;
         }
-        if (address.mailbox.len == 0 || address.host.len == 0) {
+        if (address.mailbox.len == 0 || address.host.len == 0 ||
+            ph_bytes_find(address.host, '@') < address.host.len) {
             has_invalid = true;
         } else {
             match_address(match, address.mailbox, address.host);

@@ -29,3 +29,5 @@ sources = files(
   'variables.c',
 )
 needs = [sodium]
+unit_tests = files('run_test.c')
+fuzzers = files('fuzz_sieve.c')

@@ -131,7 +131,7 @@ struct ph_bytes ph_sieve_field_text(struct ph_sieve_run *run, struct ph_sieve_fi
         ph_buf_clear(&run->text);
         ph_encoded_words_decode(ph_bytes_trim(ph_buf_view(&unfolded)), &run->text);
         ph_buf_fini(&unfolded);
-        value = ph_sieve_keep_text(run, ph_sieve_view(run, &run->text));
+        value = ph_sieve_keep_text(run, ph_bytes_trim(ph_sieve_view(run, &run->text)));
     }
     value = value.len == 0 ? PH_BYTES("") : value;
     field->text = run->code == PH_OK ? value : field->text;
