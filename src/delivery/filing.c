@@ -428,6 +428,7 @@ static int add_target_to_plan(struct ph_delivery *delivery, const struct ph_deli
                                                .sender = delivery->sender,
                                                .reason = one->reason,
                                                .recipient = one->recipient,
+                                               .remote_host = "",
                                                .ids = {&delivery->id, 0, 1}};
         ph_history_tell(mailboxes, &access, &event, &delivery->plan);
     }
