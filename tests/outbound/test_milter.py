@@ -1,0 +1,279 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The milter client against a scripted milter: every stage, verdict and modification, and failures."""
+
+import concurrent.futures
+import contextlib
+import smtplib
+import struct
+import threading
+import time
+
+import pytest
+from folders import messages_in
+from incoming import STRANGER, connection, receive
+from network import new_address
+from scripted_milter import CLOSE, SILENT, Milter, packet, texts
+from sending import PASSWORD, USER, inbox, submit
+
+from support.process import until
+from support.queue_admin import queued
+
+BOB, CAROL = "bob@example.org", "carol@example.org"
+MESSAGE = b"From: carol@example.com\r\nSubject:  one\r\n\ttwo\r\nX-Tag: a\r\nX-Tag: b\r\n\r\nHello.\r\n"
+LARGE = MESSAGE + b"0123456789abcdef\r\n" * 20_000
+CONTINUE, ACCEPT = packet("c"), packet("a")
+
+
+@pytest.fixture
+def make_milter():
+    with contextlib.ExitStack() as stack:
+        yield lambda *script, **options: stack.enter_context(contextlib.closing(Milter(*script, **options)))
+
+
+@pytest.fixture
+def filtered(make_server):
+    def make(*milters, settings=None, **keys):
+        items = [{"address": getattr(milter, "address", milter)} | keys for milter in milters]
+        server = make_server(settings={"milters": items, "dns": {"resolvers": ["127.0.0.1"]}} | (settings or {}))
+        server.user_add(USER, PASSWORD)
+        return server
+
+    return make
+
+
+def refusal(server, message=MESSAGE):
+    """The first command that is refused, with the code and the text."""
+    try:
+        with connection(server) as client:
+            for name, step, argument in (("MAIL", client.mail, STRANGER), ("RCPT", client.rcpt, USER), ("END", client.data, message)):
+                if (reply := step(argument))[0] != 250:
+                    return name, *reply
+    except smtplib.SMTPConnectError as error:
+        return "CONNECT", error.smtp_code, error.smtp_error
+    except smtplib.SMTPDataError as error:
+        return "DATA", error.smtp_code, error.smtp_error
+    return None
+
+
+def test_every_stage_is_reported_with_its_macros(make_milter, filtered):
+    milter = make_milter()
+    server = filtered(milter)
+    with connection(server) as client:
+        port = client.sock.getsockname()[1]
+        assert client.docmd("WHAT", "now")[0] == 500
+        client.sendmail(STRANGER, [USER], MESSAGE, mail_options=["BODY=8BITMIME"])
+    assert milter.codes() == "OCHUMRTLLLLNBEAQ"
+    assert milter.arguments("C") == [b"localhost\x004" + struct.pack("!H", port) + b"127.0.0.1\0"]
+    assert [texts(milter.arguments(code)[0]) for code in "HUMR"] == [
+        ["mx.example.com"], ["WHAT now"], [f"<{STRANGER}>", f"size={len(MESSAGE)}", "BODY=8BITMIME"], [f"<{USER}>"]]  # fmt: skip
+    assert texts(milter.arguments("L")[1]) == ["Subject", " one\n\ttwo"]
+    assert milter.arguments("B") == [b"Hello.\r\n"]
+    assert milter.macros("C").keys() == {"j", "{daemon_name}", "{daemon_addr}", "v", "_"}
+    assert milter.macros("M")["{mail_addr}"] == STRANGER
+    assert milter.macros("R")["{rcpt_addr}"] == USER
+    [stored] = inbox(server)
+    assert stored.endswith(MESSAGE)
+    assert milter.macros("E")["i"].encode() in stored
+
+
+def test_a_milter_selects_events_replies_and_macros(make_milter, filtered, tmp_path_factory):
+    lists = struct.pack("!I", 5) + b"{auth_type}, {auth_authen} {client_addr} {missing}\0"
+    silent = make_milter(options=sum(SILENT.values()) | 0x100000, macro_lists=lists, path=tmp_path_factory.mktemp("m") / "s")
+    nothing, old = make_milter(options=0x37F), make_milter(version=2)
+    server = filtered(silent, nothing, old.address.replace("127.0.0.1", "inet:localhost"))
+    message = LARGE.replace(b"carol@example.com", USER.encode())
+    submit(server, [USER], message)
+    assert silent.codes() == "OCHMRTLLLLNBBBBBBEAQ"
+    assert b"".join(silent.arguments("B")) == message.split(b"\r\n\r\n")[1]
+    assert texts(silent.arguments("L")[1]) == ["Subject", "  one\n\ttwo"]
+    assert silent.macros("E") == {"{auth_type}": "PLAIN", "{auth_authen}": USER, "{client_addr}": "127.0.0.1"}
+    assert nothing.codes() == "OEAQ"
+    assert "T" not in old.codes()
+
+
+def test_the_client_name_is_verified_in_the_dns(make_milter, filtered, dns):
+    good, forged = new_address(), new_address()
+    names = "".join(f"{'.'.join(reversed(ip.split('.')))}.in-addr.arpa. PTR mx.example.com.\n" for ip in (good, forged))
+    dns.publish(f"{names}mx.example.com. A {good}")
+    milter = make_milter()
+    server = filtered(milter, settings={"dns": dns.settings})
+    for source in (good, forged):
+        receive(server, [USER], source=source)
+    assert [arguments.split(b"\0")[0].decode() for arguments in milter.arguments("C")] == ["mx.example.com", f"[{forged}]"]
+
+
+@pytest.mark.asan
+@pytest.mark.tsan
+def test_every_modification_is_applied_and_the_next_milter_sees_it(make_milter, filtered):
+    changes = [
+        packet("p"),
+        packet("h", "X-Last", "one\n two\n\nInjected: no"),
+        packet("i", 1, "X-Second", "2"),
+        packet("i", 0, "X-First", "1"),
+        packet("m", 1, "subject", "changed"),
+        packet("m", 2, "X-Tag", ""),
+        packet("m", 1, "X-Missing", "added"),
+        packet("e", "<new@example.com>", "SIZE=1"),
+        packet("+", f"<{BOB}>"),
+        packet("2", CAROL, "NOTIFY=NEVER"),
+        packet("-", f"<{USER}>"),
+        packet("b", b"new\r"),
+        packet("b", b"\n" + b"line\n" * 50_000 + b"end"),
+    ]
+    first, second = make_milter({"E": b"".join(changes) + ACCEPT}), make_milter()
+    server = filtered(first, second)
+    for user in (BOB, CAROL):
+        server.user_add(user, PASSWORD)
+    receive(server, [USER], MESSAGE)
+    body = b"new\r\n" + b"line\r\n" * 50_000 + b"end\r\n"
+    header = (b"X-First: 1\r\nX-Second: 2\r\nFrom: carol@example.com\r\nsubject: changed\r\nX-Tag: a\r\n"
+              b"X-Last: one\r\n two\r\n\tInjected: no\r\nX-Missing: added\r\n\r\n")  # fmt: skip
+    assert inbox(server) == []
+    for user in (BOB, CAROL):
+        [stored] = inbox(server, user)
+        assert stored.startswith(b"Return-Path: <new@example.com>\r\n")
+        assert stored.endswith(header + body)
+    assert texts(second.arguments("L")[0]) == ["X-First", "1"]
+    assert b"".join(second.arguments("B")) == body
+
+
+def test_verdicts_at_every_stage(make_milter, filtered):
+    milter = make_milter()
+    server = filtered(milter)
+    usual = milter.script
+    for code, command in zip("CHMRTLNBE", ["MAIL", "MAIL", "MAIL", "RCPT", "DATA", "END", "END", "END", "END"], strict=True):
+        milter.script = usual | {code: packet("t")}
+        assert refusal(server)[:2] == (command, 451), code
+        milter.script = usual | {code: packet("r")}
+        assert refusal(server)[:2] == (("CONNECT", 554) if code == "C" else (command, 550)), code
+        milter.script = usual | {code: packet("y", "452-4.7.0 100%% sure\r\n452 4.7.0 later")}
+        assert refusal(server) == (command, 452, b"4.7.0 100% sure\n4.7.0 later"), code
+        if code not in "CH":
+            milter.script = usual | {code: packet("d")}
+            assert refusal(server) is None, code
+    assert inbox(server) == []
+    for code in "CHMRTLNB":
+        milter.script = usual | {"E": packet("r"), code: ACCEPT}
+        assert refusal(server) is None, code
+    assert len(inbox(server)) == 8
+
+
+def test_a_verdict_covers_one_recipient_or_one_message(make_milter, filtered):
+    milter = make_milter({"M": lambda arguments, _: ACCEPT if b"friend" in arguments else CONTINUE,
+                          "R": lambda arguments, _: packet("r") if USER.encode() in arguments else CONTINUE,
+                          "B": packet("s")})  # fmt: skip
+    server = filtered(milter)
+    server.user_add(BOB, PASSWORD)
+    with connection(server) as client:
+        assert client.sendmail("friend@example.com", [USER], MESSAGE) == {}
+        assert list(client.sendmail(STRANGER, [USER, BOB], LARGE)) == [USER]
+    assert milter.codes() == "OCHMAMRRTLLLLNBEAQ"
+    assert (len(inbox(server)), len(inbox(server, BOB))) == (1, 1)
+
+
+def test_protocols_select_the_mail_and_pipelined_chunks_are_filtered(make_milter, filtered):
+    milter = make_milter({"E": packet("h", "X-Seen", "yes") + CONTINUE})
+    server = filtered(milter.address.replace("127.0.0.1", "0x7f000001"), protocols=["lmtp"])  # a name for getaddrinfo, without DNS
+    receive(server, [USER], MESSAGE)
+    with connection(server, "lmtp") as client:
+        client.send(f"MAIL FROM:<>\r\nRCPT TO:<{USER}>\r\nBDAT {len(MESSAGE)} LAST\r\n".encode() + MESSAGE)
+        assert [client.getreply()[0] for _ in range(3)] == [250] * 3
+    assert milter.codes() == "OCHMRTLLLLNBEAQ"
+    assert [b"X-Seen: yes" in message for message in inbox(server)] == [False, True]
+
+
+@pytest.mark.tsan
+def test_sessions_wait_for_a_milter_without_a_thread(make_milter, filtered):
+    count = 20
+    barrier = threading.Barrier(count, timeout=60)
+
+    def wait_for_all(*_):
+        barrier.wait()
+        return CONTINUE
+
+    server = filtered(make_milter({"E": wait_for_all}), settings={"workers": {"threads": 2, "threads_max": 2}})
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        assert list(pool.map(refusal, [server] * count)) == [None] * count
+    assert len(inbox(server)) == count
+
+
+def test_only_a_verdict_that_the_milter_wrote_files_into_junk(make_milter, filtered):
+    milter = make_milter()
+    server = filtered(milter)
+    receive(server, [USER], b"X-Spam: Yes\r\n" + MESSAGE)
+    for field, value in (("X-Spam-Status", "No, score=1.0"), ("X-Spam", "Yes"), ("X-Spam-Flag", "YES"), ("X-Spam-Status", "Yes, score=9")):
+        milter.script["E"] = packet("h", field, value) + CONTINUE
+        receive(server, [USER], MESSAGE)
+    assert (len(inbox(server)), len(messages_in(server, "Junk"))) == (2, 3)
+
+
+def test_quarantine_files_into_junk_and_holds_outgoing_mail(make_milter, make_sender, make_sink):
+    milter = make_milter({"E": packet("q", "a virus") + ACCEPT})
+    server = make_sender(relay=make_sink().address, milters=[{"address": milter.address}])
+    submit(server, [USER, "dave@example.net"])
+    assert (len(inbox(server)), len(messages_in(server, "Junk"))) == (0, 1)
+    [item] = queued(server)
+    assert item["state"] == "held"
+    assert [event["reason"] for event in server.events("quarantined")] == ["a virus"]
+
+
+@pytest.mark.asan
+def test_a_broken_milter_defers_mail(make_milter, filtered):
+    milter = make_milter()
+    server = filtered(milter)
+    usual = milter.script
+    faults = [
+        ("O", b"HTTP/1.1 400 Bad Request\r\n", "is this a milter"),
+        ("O", packet("O", 1, 0, 0), "version 1"),
+        ("M", CLOSE, "closed the connection"),
+        ("R", packet("h", "X-Early", "1"), "unexpected reply"),
+        ("B", CLOSE, "closed the connection"),
+        ("E", packet("h", "Bad Name", "1"), "malformed change"),
+        ("E", packet("y", "250 fine"), "no 4xx or 5xx"),
+        ("E", packet("+", "<nobody@example.org>") + ACCEPT, "nobody@example.org"),
+    ]
+    for code, reply, reason in faults:
+        milter.script = usual | {code: reply}
+        assert refusal(server, LARGE)[1] == 451, reason
+        assert reason in server.events("milter-failed")[-1]["reason"]
+    assert inbox(server) == []
+
+
+@pytest.mark.parametrize(("action", "code", "stored"), [("tempfail", 451, (0, 0)), ("reject", 550, (0, 0)),
+                                                        ("accept", None, (1, 0)), ("quarantine", None, (0, 1))])  # fmt: skip
+def test_the_default_action_applies_to_an_unreachable_milter(make_milter, filtered, action, code, stored):
+    milter = make_milter()
+    milter.close()
+    server = filtered(milter, default_action=action)
+    found = refusal(server)
+    assert (found and found[1]) == code
+    assert (len(inbox(server)), len(messages_in(server, "Junk"))) == stored
+    assert "cannot connect" in server.events("milter-failed")[0]["reason"]
+
+
+def test_a_silent_milter_times_out(make_milter, filtered):
+    server = filtered(make_milter({"E": b""}), content_seconds=1)
+    assert refusal(server)[:2] == ("END", 451)
+    assert "timeout" in server.events("milter-failed")[0]["reason"]
+
+
+@pytest.mark.long
+def test_progress_restarts_the_timeout(make_milter, filtered):
+    def work(_, peer):
+        for _ in range(24):
+            time.sleep(0.25)
+            peer.sendall(packet("p"))
+        return CONTINUE
+
+    assert refusal(filtered(make_milter({"E": work}), content_seconds=4)) is None
+
+
+@pytest.mark.tsan
+def test_a_stalled_milter_does_not_prevent_a_stop(make_milter, filtered):
+    milter = make_milter({"M": b""})
+    server = filtered(milter, command_seconds=3600, settings={"workers": {"stop_seconds": 0}})
+    with contextlib.closing(smtplib.SMTP(*server.address("smtp"), local_hostname="mx.example.com", timeout=60)) as client:
+        client.send(f"MAIL FROM:<{STRANGER}>\r\n")
+        until(lambda: milter.arguments("M"))
+        server.stop()
+    assert server.events("stopped")

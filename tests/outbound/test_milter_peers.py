@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""rspamd and OpenDKIM as milters, and the training of rspamd. Both ask only the test's name server."""
+
+import contextlib
+import http.server
+import json
+import socket
+import subprocess
+import threading
+import urllib.request
+
+import pytest
+from folders import imap, messages_in, transfer
+from incoming import STRANGER, connection, receive
+from sending import PASSWORD, USER, inbox, letter, submit
+
+from support.jmap import Jmap
+from support.process import WITH_US, end, program, run, until
+from support.zones import signatures
+
+LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
+             for protocol, tls in (("smtp", "starttls"), ("imap", "starttls"), ("jmap", "none"))]  # fmt: skip
+GTUBE = "XJS*C4JDBQADN1.NSBN3*2IDNEN*GTUBE-STANDARD-ANTI-UBE-TEST-EMAIL*C.34X"
+WORDS = "apple bridge candle dragon engine forest garden harbour island jacket kettle ladder meadow needle orange pencil"
+
+
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+@pytest.fixture
+def start_daemon(tmp_path):
+    with contextlib.ExitStack() as stack:
+
+        def start(name, *arguments, ports):
+            log = tmp_path / f"{name}.out"
+            output = stack.enter_context(log.open("wb"))
+            process = subprocess.Popen([*WITH_US, program(name), *map(str, arguments)], stdin=subprocess.DEVNULL, stdout=output,
+                                       stderr=output, cwd=tmp_path, start_new_session=True)  # fmt: skip
+            stack.callback(end, process, 0)
+            until(lambda: process.poll() is not None or all(map(is_listening, ports)), 240)
+            assert process.poll() is None, log.read_text()
+
+        yield start
+
+
+@pytest.fixture
+def rspamd(start_daemon, dns, tmp_path):
+    """Debian's configuration, with the test's name server, Redis for the statistics, and patterns that select an action."""
+    dns.publish("mx.example.com. A 192.0.2.25")
+    local = tmp_path / "local.d"
+    local.mkdir()
+    (local / "options.inc").write_text(f'dns {{ nameserver = ["{dns.address}"]; }}\nenable_test_patterns = true;\n'
+                                       "disable_hyperscan = true;\ntask_timeout = 120s;\n")  # fmt: skip
+    (local / "classifier-bayes.conf").write_text('servers = "127.0.0.1:6379";\ntimeout = 60s;\n')
+    start_daemon("redis-server", "--bind", "127.0.0.1", "--save", "", ports=[6379])
+    variables = [f"--var={name}={tmp_path}" for name in ("LOCAL_CONFDIR", "DBDIR", "RUNDIR", "LOGDIR")]
+    start_daemon("rspamd", "--no-fork", "--insecure", "-c", "/etc/rspamd/rspamd.conf", *variables, ports=[11332, 11333, 11334])
+
+
+def learned():
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open("http://127.0.0.1:11334/stat", timeout=60) as response:
+        return json.load(response)["learned"]
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)
+def test_rspamd_rejects_files_into_junk_and_learns(rspamd, make_server, dns):
+    server = make_server(settings={"milters": [{"address": "127.0.0.1:11332"}], "dns": dns.settings})
+    server.user_add(USER, PASSWORD)
+    script = b'require ["spamtest", "relational", "comparator-i;ascii-numeric", "editheader"];\n' + b"".join(
+        b'if spamtest :value "eq" :comparator "i;ascii-numeric" "%d" { addheader "X-Spamtest" "%d"; }\n' % (n, n) for n in range(11))
+    server.cli("sieve", "put", USER, "score", "--activate", stdin=script)
+    head = b"Date: Mon, 5 Jan 2026 10:00:00 +0000\r\nMessage-ID: <1@example.com>\r\nMIME-Version: 1.0\r\nContent-Type: text/plain\r\n"
+    with connection(server) as client:
+        client.sock.settimeout(240)
+        client.sendmail(STRANGER, [USER], head + letter("Lunch", STRANGER, USER, f"{WORDS}\r\n"))
+        client.sendmail(STRANGER, [USER], letter("Offer", STRANGER, USER, f"Y{GTUBE[1:]}\r\n{WORDS[::-1]}\r\n"))
+        client.mail(STRANGER)
+        client.rcpt(USER)
+        assert client.data(letter("Virus", STRANGER, USER, f"{GTUBE}\r\n")) == (554, b"5.7.1 Gtube pattern")
+    [ham], [spam] = inbox(server), messages_in(server, "Junk")
+    assert b"X-Spam:" not in ham and b"X-Spamtest: 1\r\n" in ham
+    assert b"X-Spam: Yes\r\n" in spam and b"X-Spamtest: 10\r\n" in spam
+    transfer(server, "MOVE", "INBOX", "Junk")
+    until(lambda: server.events("trained") or server.events("training-failed"), 240)
+    assert server.events("training-failed") == []
+    assert learned() == 1
+
+
+def test_opendkim_signs_and_verifies(start_daemon, make_sender, make_sink, dns, tmp_path):
+    run(program("opendkim-genkey"), "-D", tmp_path, "-d", "example.org", "-s", "mail")
+    strings = (tmp_path / "mail.txt").read_text().split('"')[1::2]
+    dns.publish("mail._domainkey.example.org. TXT " + " ".join(f'"{string}"' for string in strings))
+    (tmp_path / "internal").write_text("192.0.2.99\n")
+    (tmp_path / "opendkim.conf").write_text(
+        f"Mode sv\nSocket inet:8891@127.0.0.1\nDomain example.org\nSelector mail\nKeyFile {tmp_path}/mail.private\n"
+        f"RequireSafeKeys no\nInternalHosts {tmp_path}/internal\nCanonicalization simple/simple\n"
+        f"Nameservers {dns.address}\nTrustAnchorFile {dns.trust_anchor}\nDNSTimeout 60\n")  # fmt: skip
+    start_daemon("opendkim", "-f", "-x", tmp_path / "opendkim.conf", ports=[8891])
+    sink = make_sink()
+    server = make_sender(relay=sink.address, dns=dns, milters=[{"address": "inet:8891@127.0.0.1"}])
+    submit(server, ["bob@example.net"], letter(subject=" folded \r\n\t twice", body="Hello.  \r\n" * 20_000))
+    signed = sink.wait()[0].data
+    assert [tags["s"] for tags in signatures(signed[signed.index(b"DKIM-Signature:") :], lambda _: "".join(strings))] == ["mail"]
+    receive(server, [USER], signed)
+    receive(server, [USER], signed.replace(b"Hello.", b"Hello!", 1))
+    good, changed = inbox(server)
+    assert b"dkim=pass" in good and b"dkim=fail" in changed
+
+
+class Controller(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        message = self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.lessons.append((self.path, message, self.headers["Deliver-To"], self.headers["Password"]))
+        self.send_response(500 if b"unlearnable" in message else 200)
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def controller():
+    with http.server.HTTPServer(("127.0.0.1", 0), Controller) as made:
+        made.lessons = []
+        threading.Thread(target=made.serve_forever, args=(0.05,), daemon=True).start()
+        yield made
+        made.shutdown()
+
+
+@pytest.mark.asan
+@pytest.mark.tsan
+def test_moves_into_and_out_of_junk_train(controller, make_server, tmp_path):
+    (tmp_path / "password").write_text("secret\n")
+    keys = {"controller_url": f"http://127.0.0.1:{controller.server_port}/", "password_file": str(tmp_path / "password")}
+    server = make_server(settings={"rspamd": keys, "listeners": LISTENERS})
+    server.user_add(USER, PASSWORD)
+    bad, one, two = letter("unlearnable"), letter("one", body="long line\r\n" * 30_000), letter("two")
+    with imap(server) as client:
+        assert client.create("Unwanted (USE (\\Junk))")[0] == "OK"
+        for message in (bad, one, two):
+            client.append("INBOX", None, None, message)
+    expected = []
+
+    def expect(*lessons):
+        expected.extend((path, message, USER, "secret") for path, message in lessons)
+        until(lambda: len(controller.lessons) >= len(expected))
+        assert controller.lessons == expected
+
+    transfer(server, "COPY", "INBOX", "Archive")
+    transfer(server, "MOVE", "INBOX", "Unwanted", "1:2")
+    expect(("/learnspam", bad), ("/learnspam", one))
+    transfer(server, "MOVE", "Unwanted", "Trash")
+    transfer(server, "COPY", "Unwanted", "Archive")
+    expect(("/learnham", one))
+    with Jmap(server.address("jmap", "none"), USER, PASSWORD) as jmap:
+        ids = {mailbox["name"].upper(): mailbox["id"] for mailbox in jmap.call("Mailbox/get")["list"]}
+        [email] = jmap.call("Email/query", filter={"inMailbox": ids["INBOX"]})["ids"]
+        for target, path in (("UNWANTED", "/learnspam"), ("INBOX", "/learnham")):
+            jmap.call("Email/set", update={email: {"mailboxIds": {ids[target]: True}}})
+            expect((path, two))
+    assert ["replied 500" in event["reason"] for event in server.events("training-failed")] == [True]
