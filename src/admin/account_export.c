@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "migrate/scripts.h"
+
 struct export
 {
     const struct ph_account_export_options *options;
@@ -198,6 +200,61 @@ static int export_mailbox(struct export *export, const json_t *mailbox, struct p
     return result;
 }
 
+/* ---- Sieve scripts ---- */
+
+static int take_script(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)err;
+    json_array_append(ctx, item);
+    return PH_OK;
+}
+
+static int take_script_text(void *ctx, struct ph_bytes piece, struct ph_error *err)
+{
+    struct ph_buf *text = ctx;
+    ph_buf_bytes(text, piece);
+    return text->has_overflowed ? ph_fail(err, PH_ELIMIT, "the script is too large") : PH_OK;
+}
+
+static int export_script(struct export *export, const json_t *script, struct ph_error *err)
+{
+    const char *name = json_string_value(json_object_get(script, "name"));
+    struct ph_buf text = PH_BUF(PH_SOURCE_SCRIPT_BYTES_MAX);
+    const struct ph_admin_sink sink = {&text, NULL, take_script_text};
+    json_t *answer = NULL;
+    int result =
+        ask(export, "sieve get", json_pack("{s:s, s:s}", "user", export->options->user, "name", name), &sink,
+            &answer, err);
+    if (result == PH_OK) {
+        result = ph_export_script(export->exporter, name, ph_buf_view(&text),
+                                  json_is_true(json_object_get(script, "active")), err);
+    } else if (result == PH_ENOTFOUND) {
+        say_problem(export, "Sieve scripts", err->text); /* renamed or deleted since the listing */
+        result = PH_OK;
+    }
+    json_decref(answer);
+    ph_buf_fini(&text);
+    return result;
+}
+
+static int export_scripts(struct export *export, struct ph_error *err)
+{
+    json_t *scripts = json_array();
+    const struct ph_admin_sink sink = {scripts, take_script, NULL};
+    json_t *answer = NULL;
+    int result =
+        ask(export, "sieve list", json_pack("{s:s}", "user", export->options->user), &sink, &answer, err);
+    if (result == PH_EINVALID || result == PH_ENOTFOUND) {
+        result = PH_OK; /* an older server has neither the operation nor scripts */
+    }
+    for (size_t i = 0; result == PH_OK && i < json_array_size(scripts); i++) {
+        result = export_script(export, json_array_get(scripts, i), err);
+    }
+    json_decref(answer);
+    json_decref(scripts);
+    return result;
+}
+
 /* ---- All of them ---- */
 
 static int list_mailboxes(struct export *export, struct ph_error *err)
@@ -235,6 +292,9 @@ int ph_account_export(const struct ph_account_export_options *options,
         if (result == PH_OK) {
             result = export_mailbox(&export, mailbox, err);
         }
+    }
+    if (result == PH_OK && options->format == PH_EXPORT_MAILDIR && options->mailbox == NULL) {
+        result = export_scripts(&export, err);
     }
     if (result == PH_OK && ph_export_keywords_lost(export.exporter) > 0) {
         say_problem(&export, "keywords",

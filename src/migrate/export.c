@@ -16,6 +16,7 @@
 #include "migrate/format/dovecot_keywords.h"
 #include "migrate/format/mbox.h"
 #include "migrate/format/uidlist.h"
+#include "migrate/scripts.h"
 
 enum { OUT_BYTES = 1 << 18, FILE_NAME_MAX = 255 };
 
@@ -31,6 +32,8 @@ struct ph_exporter {
     uint64_t uid_next;
     /* Maildir */
     struct ph_buf subscriptions; /* migrate/format/subscriptions_file.h, the first version */
+    struct ph_buf scripts;       /* the script index */
+    unsigned script_count;
     struct ph_buf uidlist;
     struct ph_dovecot_keywords keywords;
     struct ph_arena arena; /* of the keywords */
@@ -158,6 +161,10 @@ int ph_export_end(struct ph_exporter **exporter_ptr, bool has_failed, struct ph_
         result =
             write_file(exporter, exporter->fd, "subscriptions", ph_buf_view(&exporter->subscriptions), err);
     }
+    if (!has_failed && result == PH_OK && exporter->script_count > 0) {
+        result = write_file(exporter, exporter->fd, "sieve/" PH_SCRIPT_INDEX_FILE,
+                            ph_buf_view(&exporter->scripts), err);
+    }
     if (!has_failed && result == PH_OK && syncfs(exporter->fd) != 0) {
         result = trouble("cannot sync the export to disk", err);
     }
@@ -170,6 +177,7 @@ int ph_export_end(struct ph_exporter **exporter_ptr, bool has_failed, struct ph_
     close(exporter->fd);
     ph_buf_fini(&exporter->out);
     ph_buf_fini(&exporter->subscriptions);
+    ph_buf_fini(&exporter->scripts);
     ph_buf_fini(&exporter->uidlist);
     ph_buf_fini(&exporter->uidl);
     ph_arena_fini(&exporter->arena);
@@ -180,6 +188,29 @@ int ph_export_end(struct ph_exporter **exporter_ptr, bool has_failed, struct ph_
 uint64_t ph_export_keywords_lost(const struct ph_exporter *exporter)
 {
     return exporter->keywords_lost;
+}
+
+/* ---- Sieve scripts ---- */
+
+int ph_export_script(struct ph_exporter *exporter, const char *name, struct ph_bytes text, bool is_active,
+                     struct ph_error *err)
+{
+    static const char directory[] = "sieve/";
+    char path[sizeof directory + FILE_NAME_MAX];
+    if (exporter->script_count++ == 0) {
+        ph_buf_init(&exporter->scripts, LIST_BYTES_MAX);
+        if (mkdirat(exporter->fd, "sieve", 0700) != 0) {
+            return trouble("sieve", err);
+        }
+    }
+    /* A name that cannot be a file name is kept only in the index. No other file starts with a dot. */
+    if (name[0] == '.' || strchr(name, '/') != NULL || strlen(name) > FILE_NAME_MAX - strlen(".sieve")) {
+        (void)snprintf(path, sizeof path, "%s.%u.sieve", directory, exporter->script_count);
+    } else {
+        (void)snprintf(path, sizeof path, "%s%s.sieve", directory, name);
+    }
+    ph_buf_printf(&exporter->scripts, "%c%s/%s\n", is_active ? '*' : '-', path + strlen(directory), name);
+    return write_file(exporter, exporter->fd, path, text, err);
 }
 
 /* ---- Mailboxes ---- */

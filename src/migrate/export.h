@@ -44,6 +44,10 @@ int ph_export_octets(struct ph_exporter *exporter, struct ph_bytes octets, struc
 /* IS_WHOLE false: forget it. */
 int ph_export_message_end(struct ph_exporter *exporter, bool is_whole, struct ph_error *err) PH_MUST_USE;
 int ph_export_mailbox_end(struct ph_exporter *exporter, struct ph_error *err) PH_MUST_USE;
+/* Writes a Sieve script of a Maildir export to sieve/NAME.sieve, as Pigeonhole stores it, and lists it in the script index
+ * (migrate/scripts.h). Call it between mailboxes. */
+int ph_export_script(struct ph_exporter *exporter, const char *name, struct ph_bytes text, bool is_active,
+                     struct ph_error *err) PH_MUST_USE;
 /* Everything on disk, unless HAS_FAILED. */
 int ph_export_end(struct ph_exporter **exporter, bool has_failed, struct ph_error *err) PH_MUST_USE;
 

@@ -11,6 +11,10 @@
 /* Limits of one source. The store applies its own limits afterwards. */
 enum { PH_SOURCE_SCRIPT_BYTES_MAX = 4 << 20, PH_SOURCE_SCRIPTS_MAX = 1000 };
 
+/* The script index, which an export writes into the directory of the scripts. It has a line "*FILE/NAME" for the active script and
+ * "-FILE/NAME" for the others. */
+#define PH_SCRIPT_INDEX_FILE "posthouse-scripts"
+
 struct ph_script_receiver {
     void *ctx;
     /* NAME and TEXT are valid during the call. An error ends the reading. */

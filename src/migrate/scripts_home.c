@@ -23,6 +23,7 @@ struct reading {
     int directory;
     const char *directory_name;
     char active[NAME_MAX + 1]; /* the file that the link names; empty: none */
+    struct ph_buf index;       /* of the directory; empty: none */
     bool has_active;
     unsigned count;
 };
@@ -45,6 +46,24 @@ static int read_script(struct reading *reading, int directory, const char *file,
     return result;
 }
 
+/* Finds FILE in the script index. */
+static bool find_in_index(const struct reading *reading, const char *file, struct ph_bytes *out_name,
+                          bool *out_is_active)
+{
+    for (struct ph_bytes rest = ph_buf_view(&reading->index); rest.len > 0;) {
+        const struct ph_bytes line = ph_bytes_first(rest, ph_bytes_find(rest, '\n'));
+        const size_t slash = ph_bytes_find(line, '/');
+        if (slash < line.len &&
+            ph_bytes_eq(ph_bytes_from(ph_bytes_first(line, slash), 1), ph_bytes_str(file))) {
+            *out_name = ph_bytes_from(line, slash + 1);
+            *out_is_active = line.ptr[0] == '*';
+            return true;
+        }
+        rest = ph_bytes_from(rest, line.len + 1);
+    }
+    return false;
+}
+
 static int visit(void *ctx, const char *file)
 {
     struct reading *reading = ctx;
@@ -57,9 +76,16 @@ static int visit(void *ctx, const char *file)
         return ph_fail(reading->err, PH_EINVALID, "%s: more than %d Sieve scripts", reading->directory_name,
                        PH_SOURCE_SCRIPTS_MAX);
     }
-    char name[NAME_MAX + 1];
-    (void)snprintf(name, sizeof name, "%.*s", (int)(extension - file), file);
-    return read_script(reading, reading->directory, file, name, strcmp(file, reading->active) == 0);
+    struct ph_bytes name = ph_bytes_of(file, (size_t)(extension - file));
+    bool is_active = false;
+    (void)find_in_index(reading, file, &name, &is_active);
+    if (reading->active[0] != '\0') {
+        is_active = strcmp(file, reading->active) == 0; /* Dovecot has used the directory since the export */
+    }
+    char *text = ph_bytes_dup(name);
+    int result = read_script(reading, reading->directory, file, text, is_active);
+    free(text);
+    return result;
 }
 
 static void read_link(struct reading *reading, int directory)
@@ -87,7 +113,13 @@ static int read_directory(struct reading *reading, int home, const char *name)
     }
     reading->directory_name = name;
     read_link(reading, reading->directory);
-    int result = ph_files_list(reading->directory, visit, reading, reading->err);
+    reading->index = PH_BUF(PH_SOURCE_SCRIPT_BYTES_MAX);
+    int result = ph_files_read(reading->directory, PH_SCRIPT_INDEX_FILE, &reading->index, &problem);
+    if (result != PH_OK && result != PH_ENOTFOUND) {
+        reading->receiver->problem(reading->receiver->ctx, PH_SCRIPT_INDEX_FILE, problem.text);
+    }
+    result = ph_files_list(reading->directory, visit, reading, reading->err);
+    ph_buf_fini(&reading->index);
     close(reading->directory);
     return result;
 }

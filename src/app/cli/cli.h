@@ -53,7 +53,8 @@
     X(DOMAIN, "--domain", 0, "DOMAIN", "domain to accept mail for (init), or recipient domain (queue)")     \
     X(USER, "--user", 0, "USER", "first user (init), token owner, sender (queue), or user to restore")      \
     X(PORTS, "--ports", 0, "PORTS",                                                                         \
-      "NAME=PORT,... for smtp, submission, submissions, pop3, pop3s, imap, imaps; PORT may be none")        \
+      "NAME=PORT,... for smtp, submission, submissions, pop3, pop3s, imap, imaps, managesieve; "            \
+      "PORT may be none")                                                                                   \
     X(ADDRESS, "--address", 0, "IPS", "IP addresses to listen on; default all")                             \
     X(CERTIFICATE, "--certificate", 0, "FILE", "existing certificate (PEM)")                                \
     X(KEY, "--key", 0, "FILE", "private key of the certificate (PEM)")                                      \

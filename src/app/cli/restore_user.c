@@ -11,12 +11,14 @@
 #include <sysexits.h>
 
 #include "admin/account_restore.h"
+#include "admin/script_import.h"
 #include "admin/user_record.h"
 #include "app/cli/channel.h"
 #include "app/cli/remote.h"
 #include "app/config/check_config.h"
 #include "app/storage/layers.h"
 #include "auth/address.h"
+#include "mailbox/user/scripts.h"
 #include "task/backup/backup.h"
 
 struct run {
@@ -31,6 +33,7 @@ struct run {
     bool is_user_missing;
     struct ph_account_restore_counts total;
     json_t *mailboxes;
+    json_t *scripts; /* names of the restored Sieve scripts */
     json_t *problems;
 };
 
@@ -72,10 +75,11 @@ static void on_problem(void *ctx, const char *where, const char *text)
 static void print_result(const struct run *run)
 {
     if (ph_cli_has(run->call, PH_CLI_JSON)) {
-        json_t *result = json_pack("{s:o, s:s, s:b, s:b, s:O, s:o, s:O}", "user", ph_cli_text(run->user),
-                                   "generation", run->generation.generation, "dry_run", run->is_dry,
-                                   "user_was_missing", run->is_user_missing, "mailboxes", run->mailboxes,
-                                   "total", counts_json(&run->total), "problems", run->problems);
+        json_t *result =
+            json_pack("{s:o, s:s, s:b, s:b, s:O, s:o, s:O, s:O}", "user", ph_cli_text(run->user),
+                      "generation", run->generation.generation, "dry_run", run->is_dry, "user_was_missing",
+                      run->is_user_missing, "mailboxes", run->mailboxes, "total", counts_json(&run->total),
+                      "scripts", run->scripts, "problems", run->problems);
         json_dumpf(result, stdout, JSON_INDENT(2));
         fputc('\n', stdout);
         json_decref(result);
@@ -124,6 +128,46 @@ static int restore_login(struct run *run, const struct ph_user_row *row, struct 
     return result;
 }
 
+static void report_script(struct run *run, const char *name)
+{
+    json_array_append_new(run->scripts, ph_cli_text(name));
+    if (!ph_cli_has(run->call, PH_CLI_JSON)) {
+        printf("%s: Sieve script \"%s\" %s\n", run->user, name, run->is_dry ? "to restore" : "restored");
+    }
+}
+
+/* Adds the scripts whose names the user no longer has. One that was active is activated unless another one is. */
+static int restore_scripts(struct run *run, struct ph_arena *arena, struct ph_error *err)
+{
+    const struct ph_bytes user = ph_bytes_str(run->user);
+    const struct ph_access access = {.user = user, .is_administrator = true};
+    const struct ph_account_import account = {
+        .user = run->user, .is_dry = run->is_dry, .ask = ask_live, .ask_ctx = run->live};
+    struct ph_script_import import = {
+        .account = &account, .scripts = json_array(), .problem = on_problem, .ctx = run};
+    const struct ph_script_receiver receiver = ph_script_import_receiver(&import);
+    struct ph_script_list list;
+    int result = ph_scripts_list(run->layers.mailboxes, &access, user, arena, &list, err);
+    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+        const char *name = ph_arena_strdup(arena, list.items[i].name);
+        struct ph_bytes text;
+        if (run->is_dry && run->is_user_missing) {
+            report_script(run, name);
+            continue;
+        }
+        result = ph_scripts_get(run->layers.mailboxes, &access, user, list.items[i].name, arena, &text, err);
+        result = result == PH_OK ? receiver.script(receiver.ctx, name, text, list.items[i].is_active, err)
+                                 : result;
+        const char *state = json_string_value(json_object_get(json_array_get(import.scripts, 0), "state"));
+        if (state != NULL && strcmp(state, "imported") == 0) {
+            report_script(run, name);
+        }
+        json_array_clear(import.scripts);
+    }
+    json_decref(import.scripts);
+    return result;
+}
+
 static int restore_account(struct run *run, const struct ph_config *config, struct ph_arena *arena,
                            struct ph_error *err)
 {
@@ -152,6 +196,9 @@ static int restore_account(struct run *run, const struct ph_config *config, stru
         .problem = on_problem,
     };
     result = result == PH_OK ? ph_account_restore(&restore, err) : result;
+    if (result == PH_OK && restore.mailbox == NULL) {
+        result = restore_scripts(run, arena, err);
+    }
     ph_channel_close(&run->live);
     return result;
 }
@@ -219,6 +266,7 @@ int ph_cli_restore_user(const struct ph_cli_call *call)
     struct run run = {.call = call,
                       .is_dry = ph_cli_has(call, PH_CLI_DRY_RUN),
                       .mailboxes = json_array(),
+                      .scripts = json_array(),
                       .problems = json_array()};
     struct ph_error err = {0};
     struct ph_arena arena;
@@ -236,6 +284,7 @@ int ph_cli_restore_user(const struct ph_cli_call *call)
         code = ph_cli_report(call, &err);
     }
     json_decref(run.mailboxes);
+    json_decref(run.scripts);
     json_decref(run.problems);
     ph_arena_fini(&arena);
     ph_config_free(&config);
