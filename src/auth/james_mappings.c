@@ -26,6 +26,7 @@ struct walk {
     struct ph_arena *arena;
     struct ph_error *err;
     char separator;
+    bool refuses_all_loops;
     struct ph_map visits;
     struct ph_james_target **last;
     unsigned depth;
@@ -154,6 +155,8 @@ static int apply_rows(struct walk *walk, struct ph_bytes rows, struct ph_bytes a
             **last = (struct ph_james_target){.address = target,
                                               .has_given_local_part = kind == PH_JAMES_MAPPING_DOMAIN ||
                                                                       kind == PH_JAMES_MAPPING_REGEX};
+            (*last)->may_close_loop = kind == PH_JAMES_MAPPING_ALIAS || kind == PH_JAMES_MAPPING_GROUP ||
+                                      kind == PH_JAMES_MAPPING_FORWARD;
             last = &(*last)->next;
         }
     }
@@ -360,7 +363,9 @@ static int expand(struct walk *walk, struct ph_bytes address, bool has_given_loc
     for (const struct ph_james_target *target = step.targets; target != NULL && result == PH_OK;
          target = target->next) {
         prefetched = (prefetched > 0 ? prefetched : prefetch(walk, target)) - 1;
-        result = expand(walk, target->address, target->has_given_local_part);
+        if (walk->refuses_all_loops || !target->may_close_loop || find_visit(walk, target->address) == NULL) {
+            result = expand(walk, target->address, target->has_given_local_part);
+        }
     }
     walk->depth--;
     visit->is_open = false;
@@ -381,7 +386,8 @@ int ph_james_check_loop(struct ph_accounts *accounts, const struct ph_mapping *m
                         struct ph_bytes stored, struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_james_target *targets = NULL;
-    struct walk walk = {.accounts = accounts, .arena = arena, .err = err, .last = &targets};
+    struct walk walk = {
+        .accounts = accounts, .arena = arena, .err = err, .refuses_all_loops = true, .last = &targets};
     struct ph_bytes start = mapping->target;
     walk.visits.arena = arena;
     if (ph_bytes_eq(mapping->source, mapping->target)) {

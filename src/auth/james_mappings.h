@@ -7,8 +7,9 @@
  * - A forward to the address itself keeps a copy. Any other mapping to itself cancels all mappings of the address.
  * - An error mapping or a loop anywhere refuses the whole recipient.
  *
- * There are two additions. An unknown "name+tag" is tried without its tag. A catch-all in the form that Posthouse writes
- * ("*@domain" with aliases only) does not take the mail of users.
+ * There are three additions. An unknown "name+tag" is tried without its tag. A catch-all in the form that Posthouse writes
+ * ("*@domain" with aliases only) does not take the mail of users. An alias, group or forward that closes a loop is skipped,
+ * because earlier releases stored such loops and delivered to their other targets.
  *
  * Threads: any. Blocking: the store.
  */
@@ -35,6 +36,7 @@ struct ph_james_target {
     struct ph_bytes address;   /* canonical */
     bool is_outside;           /* otherwise it is a user */
     bool has_given_local_part; /* it came through a domain or regex mapping, so the client influenced it */
+    bool may_close_loop;       /* it came through an alias, group or forward */
 };
 
 bool ph_accounts_is_shared_with_james(const struct ph_accounts *accounts);

@@ -15,12 +15,14 @@ struct survey {
     struct ph_arena arena; /* for the current row */
     json_t *domains;       /* the local domains, as keys */
     json_t *catch_alls;    /* by domain: whether "*@domain" has only aliases */
+    json_t *aliased;       /* the domains that are an alias of another, as keys */
     bool has_catch_all;
     struct ph_doctor_james_tally outside;
     struct ph_doctor_james_tally unsupported;
     struct ph_doctor_james_tally foreign;
     struct ph_doctor_james_tally unlisted;
     struct ph_doctor_james_tally caught;
+    struct ph_doctor_james_tally redirected;
 };
 
 static bool take_domain(json_t *row, void *ctx)
@@ -92,6 +94,9 @@ static bool take_mapping(json_t *row, void *ctx)
         json_object_set_new(survey->catch_alls, domain, json_boolean(is_alias));
         survey->has_catch_all = survey->has_catch_all || is_alias;
     }
+    if (strcmp(user, "*") == 0 && ph_bytes_starts(ph_bytes_str(stored), PH_BYTES("domainAlias:"))) {
+        json_object_set_new(survey->aliased, domain, json_true());
+    }
     check_mapping(survey, source, stored);
     return true;
 }
@@ -121,14 +126,15 @@ static bool take_user(json_t *row, void *ctx)
     struct survey *survey = ctx;
     const char *name = ph_doctor_james_text(row, "name");
     const char *at = strrchr(name, '@');
-    if (at == NULL || !json_is_true(json_object_get(survey->catch_alls, at + 1))) {
+    const bool is_aliased = at != NULL && json_object_get(survey->aliased, at + 1) != NULL;
+    if (at == NULL || !(is_aliased || json_is_true(json_object_get(survey->catch_alls, at + 1)))) {
         return true;
     }
     ph_arena_reset(&survey->arena);
     const char *local = ph_arena_printf(&survey->arena, "%.*s", (int)(at - name), name);
     if (!has_mapping(survey, local, at + 1, NULL) &&
         !has_mapping(survey, "*", at + 1, ph_arena_printf(&survey->arena, "alias:%s", name))) {
-        ph_doctor_james_count(&survey->caught, name);
+        ph_doctor_james_count(is_aliased ? &survey->redirected : &survey->caught, name);
     }
     return true;
 }
@@ -162,6 +168,10 @@ static void report(const struct survey *survey)
     advise(survey, &survey->caught, "users whose mail James gives to a catch-all alias",
            "Posthouse delivers their mail to their own mailboxes.",
            "to exempt them in James too, run posthouse alias remove and alias add for the catch-all");
+    advise(
+        survey, &survey->redirected, "users whose mail a domain alias sends to another domain",
+        "James and Posthouse both redirect it. Earlier Posthouse releases delivered it to these users.",
+        "to keep a user's mail, replace the domain alias with aliases, or forward the user to their own address in James");
     advise(survey, &survey->foreign, "mappings whose source is not in a local domain",
            "Posthouse does not apply them.", "add the domain, or remove the mappings in James");
     advise(survey, &survey->unlisted, "address, domain, regex and error mappings",
@@ -174,13 +184,16 @@ void ph_doctor_james_mappings(struct ph_doctor_james *james)
     static const struct ph_app_select domains = {.table = "domains", .columns = "domain"};
     static const struct ph_app_select mappings = {.table = "rrt", .columns = "user, domain, mapping"};
     static const struct ph_app_select users = {.table = "user", .columns = "name"};
-    struct survey survey = {.james = james, .domains = json_object(), .catch_alls = json_object()};
+    struct survey survey = {
+        .james = james, .domains = json_object(), .catch_alls = json_object(), .aliased = json_object()};
     ph_arena_init(&survey.arena, 0);
     if (ph_doctor_james_read(james, &domains, take_domain, &survey) &&
         ph_doctor_james_read(james, &mappings, take_mapping, &survey) &&
-        (!survey.has_catch_all || ph_doctor_james_read(james, &users, take_user, &survey))) {
+        ((!survey.has_catch_all && json_object_size(survey.aliased) == 0) ||
+         ph_doctor_james_read(james, &users, take_user, &survey))) {
         report(&survey);
     }
+    json_decref(survey.aliased);
     json_decref(survey.catch_alls);
     json_decref(survey.domains);
     ph_arena_fini(&survey.arena);

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Mappings that an earlier release stored in a keyspace shared with James."""
+
+import ipaddress
+import os
+import subprocess
+
+import pytest
+from one_node import DOMAIN
+
+from support.account import Account
+from support.dns import NameServer
+from support.posthouse import Server
+
+PASSWORD = "correct-horse-battery"
+
+
+@pytest.fixture(scope="module")
+def server(make_keyspace):
+    with Server(make_keyspace(shared_with_james=True)) as started:
+        started.domain_add(DOMAIN)
+        yield started
+
+
+def store_mapping(server, session, source, mapping):
+    keyspace = server.config["cassandra"]["keyspace"]
+    session.execute(f"INSERT INTO {keyspace}.rrt (user, domain, mapping) VALUES (%s, %s, %s)", [*source.split("@"), mapping])
+
+
+def test_users_who_forward_to_each_other_get_one_copy_each(server, session):
+    ann, bob = f"ann@{DOMAIN}", f"bob@{DOMAIN}"
+    for user in (ann, bob):
+        server.user_add(user, PASSWORD)
+        for target in (ann, bob):
+            store_mapping(server, session, user, f"forward:{target}")
+    server.restart()  # empties the cache of mappings
+    server.deliver(b"Subject: loop\r\n\r\ntext\r\n", ann)
+    assert [Account(server, user, PASSWORD).count() for user in (ann, bob)] == [1, 1]
+
+
+def test_a_new_loop_is_refused(server):
+    cat, dan = f"cat@{DOMAIN}", f"dan@{DOMAIN}"
+    for user in (cat, dan):
+        server.user_add(user, PASSWORD)
+    server.alias_add(cat, dan, "forward")
+    refused = server.cli("alias", "add", dan, cat, "--type", "forward", check=False)
+    assert refused.returncode != 0 and b"loop" in refused.stderr
+
+
+def test_doctor_names_the_users_of_an_aliased_domain(server, session):
+    server.domain_add("old.example")
+    server.user_add("eve@old.example", PASSWORD)
+    store_mapping(server, session, "*@old.example", f"domainAlias:{DOMAIN}")
+    with NameServer({}, str(ipaddress.ip_address("127.128.0.0") + os.getpid())) as names:
+        command = [*names.prefix(), server.binary, "--config", server.config_path, "--json", "doctor"]
+        result = subprocess.run(command, capture_output=True, timeout=600, check=False)
+    assert b"a domain alias sends to another domain: 1 (eve@old.example)" in result.stdout, result.stderr
