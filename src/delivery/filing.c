@@ -91,7 +91,7 @@ static struct ph_filed_copy *add_copy(struct decision *d, struct ph_bytes mailbo
     if (*link == NULL) {
         *link = ph_arena_alloc(arena, sizeof **link);
         **link = (struct ph_filed_copy){.mailbox = mailbox, .kept.flags = PH_FLAG_RECENT};
-        if (d->input->redirect_depth > 0 || (action != NULL && action->header.ptr != NULL)) {
+        if (d->input->is_redirected || (action != NULL && action->header.ptr != NULL)) {
             (*link)->header = ph_arena_bytes(arena, header_of(d, action));
         }
         d->filing->copy_count++;
@@ -255,7 +255,7 @@ static void put_header(struct ph_buf *out, const struct decision *d)
     struct ph_header_field field;
     ph_trace_put_return_path(out, d->delivery->sender);
     ph_trace_put_delivered_to(out, d->user);
-    while (d->input->redirect_depth > 0 && ph_header_next(&rest, &field)) {
+    while (d->input->is_redirected && ph_header_next(&rest, &field)) {
         if (!ph_header_is(&field, PH_BYTES("Return-Path"))) {
             ph_buf_bytes(out, field.whole);
         }
@@ -290,7 +290,7 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
     return result;
 }
 
-int ph_filing_decide_target(struct ph_delivery *delivery, unsigned index, const struct ph_filing_input *input)
+static int decide_target(struct ph_delivery *delivery, unsigned index, const struct ph_filing_input *input)
 {
     const struct ph_compiled_scripts *scripts = delivery->shared->scripts;
     struct ph_delivery_target *target = &delivery->targets.list[index];
@@ -307,7 +307,7 @@ int ph_filing_decide_target(struct ph_delivery *delivery, unsigned index, const 
     const bool has_scripts = active.exists ||
                              ph_compiled_scripts_admin(scripts, PH_SCRIPTS_BEFORE)->count > 0 ||
                              ph_compiled_scripts_admin(scripts, PH_SCRIPTS_AFTER)->count > 0;
-    if (!has_scripts && !delivery->spam.is_spam && input->redirect_depth == 0 &&
+    if (!has_scripts && !delivery->spam.is_spam && !input->is_redirected &&
         subaddress_folder(delivery, d.user, input).len == 0) {
         return PH_OK;
     }
@@ -325,6 +325,20 @@ int ph_filing_decide_target(struct ph_delivery *delivery, unsigned index, const 
     delivery->targets.list[index].state = PH_TARGET_DECIDED;
     ph_buf_fini(&header);
     return result;
+}
+
+int ph_filing_decide_target(struct ph_delivery *delivery, unsigned index, const struct ph_filing_input *input)
+{
+    const unsigned named_by = delivery->targets.list[index].named_by;
+    if (named_by == 0) {
+        return decide_target(delivery, index, input);
+    }
+    const struct ph_delivery_recipient *recipient = &delivery->recipients[named_by - 1];
+    struct ph_filing_input named = *input->received;
+    named.recipient = recipient->address;
+    named.is_only_target = recipient->target_count == 1;
+    named.redirect_depth = input->redirect_depth;
+    return decide_target(delivery, index, &named);
 }
 
 /* Records a rejection in the history: once PLAN is done, or now if it is NULL. */
@@ -367,15 +381,17 @@ static int check_rejections(struct ph_delivery *delivery)
 
 int ph_filing_decide(struct ph_delivery *delivery, const struct ph_filing_input *input)
 {
-    int result = PH_OK;
-    for (unsigned i = 0; result == PH_OK && i < delivery->recipient_count && !delivery->skips_filing; i++) {
-        const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
-        struct ph_filing_input named = *input;
-        named.recipient = recipient->address;
-        named.is_only_target = recipient->target_count == 1;
-        for (unsigned k = 0; result == PH_OK && k < recipient->target_count; k++) {
-            result = ph_filing_decide_target(delivery, recipient->targets[k], &named);
+    struct ph_filing_input received = *input;
+    received.received = &received;
+    for (unsigned i = delivery->recipient_count; i > 0; i--) {
+        const struct ph_delivery_recipient *recipient = &delivery->recipients[i - 1];
+        for (unsigned k = 0; k < recipient->target_count; k++) {
+            delivery->targets.list[recipient->targets[k]].named_by = i;
         }
+    }
+    int result = PH_OK;
+    for (unsigned i = 0; result == PH_OK && i < delivery->targets.count && !delivery->skips_filing; i++) {
+        result = ph_filing_decide_target(delivery, i, &received);
     }
     if (result != PH_OK) {
         return result == PH_EDENIED || result == PH_EINVALID ? PH_EUNAVAILABLE : result;

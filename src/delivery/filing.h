@@ -58,11 +58,13 @@ static inline unsigned ph_filing_copy_count(const struct ph_delivery_target *tar
 /* The message on its way to one user. */
 struct ph_filing_input {
     const struct ph_trace *trace;
-    struct ph_bytes common;    /* what follows Delivered-To in the usual header, up to REST */
-    struct ph_bytes rest;      /* of the usual header */
-    struct ph_bytes recipient; /* the envelope recipient */
-    bool is_only_target;       /* the recipient leads to no other user */
-    unsigned redirect_depth;   /* above 0, COMMON is the header of the user who redirected it */
+    struct ph_bytes common;                 /* what follows Delivered-To in the usual header, up to REST */
+    struct ph_bytes rest;                   /* of the usual header */
+    struct ph_bytes recipient;              /* the envelope recipient */
+    bool is_only_target;                    /* the recipient leads to no other user */
+    unsigned redirect_depth;                /* how many scripts are waiting for this decision */
+    bool is_redirected;                     /* COMMON is the header of the user who redirected it */
+    const struct ph_filing_input *received; /* the message as it arrived, without a recipient */
 };
 
 /* ---- filing.c ---- */
@@ -70,7 +72,8 @@ struct ph_filing_input {
 /* Sets `filing` of every target that does not get one plain copy in INBOX, and adds the targets of local redirects. PH_EDENIED:
  * every recipient rejects the message. Other errors are the store's. */
 int ph_filing_decide(struct ph_delivery *delivery, const struct ph_filing_input *input) PH_MUST_USE;
-/* Decides for one target, unless that has been done. */
+/* Decides for one target, unless that has been done. A target that the envelope names gets the message as it arrived, even if a
+ * redirect reaches it first. */
 int ph_filing_decide_target(struct ph_delivery *delivery, unsigned index,
                             const struct ph_filing_input *input) PH_MUST_USE;
 void ph_filing_add_event(struct ph_delivery *delivery, struct ph_filing *filing, const char *name,

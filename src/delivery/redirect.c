@@ -57,7 +57,7 @@ static int redirect_to_user(struct ph_delivery *delivery, const struct ph_target
     if (delivery->targets.list[index].is_loop || delivery->targets.list[index].state == PH_TARGET_DECIDING) {
         return ph_fail(err, PH_EDENIED, "mail loop");
     }
-    delivery->targets.list[index].is_redirect_target = true;
+    delivery->targets.list[index].ignores_quota = true;
     result = ph_filing_decide_target(delivery, index, input);
     if (result == PH_OK && delivery->targets.list[index].is_rejected) {
         return ph_fail(err, PH_EDENIED, "the recipient's filter rejected the message");
@@ -159,7 +159,10 @@ int ph_redirect_prepare(struct ph_delivery *delivery, unsigned index, struct ph_
                                              .common = header,
                                              .recipient = address,
                                              .is_only_target = resolved.targets.count == 1,
-                                             .redirect_depth = input->redirect_depth + 1};
+                                             .redirect_depth = input->redirect_depth + 1,
+                                             .is_redirected = true,
+                                             .received = input->received};
+        delivery->targets.list[index].ignores_quota |= resolved.targets.count > 0;
         result = redirect_to_users(delivery, resolved.targets, &next);
     }
     if (result == PH_OK) {
@@ -273,6 +276,7 @@ int ph_redirect_enqueue(struct ph_delivery *delivery, struct ph_bytes user,
         .id = ph_uuid_gen_next(options->ids),
         .user = ph_arena_strdup(&delivery->arena, user),
         .envelope_id = "",
+        .is_held = delivery->outgoing.is_quarantined,
         .recipients = redirect->recipients,
         .recipient_count = redirect->recipient_count,
     };

@@ -71,7 +71,7 @@ static int take(struct ph_delivery *delivery, struct ph_delivery_target *target,
             usage.octets -= octets + trace.len;
         }
     }
-    how = target->is_redirect_target ? PH_QUOTA_PASS : how;
+    how = target->ignores_quota ? PH_QUOTA_PASS : how;
     ph_buf_fini(&trace);
     int result = ph_quota_take(delivery->shared->options.mailboxes, target->target.user, &usage, how,
                                &delivery->plan, &delivery->error);

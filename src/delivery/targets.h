@@ -19,8 +19,9 @@ struct ph_delivery_target {
     bool is_loop;     /* the message has been there: no copy */
     bool is_full;     /* nor here: the account is over quota */
     bool is_rejected; /* by a Sieve script */
-    bool
-        is_redirect_target; /* another user's script relies on this copy, so a full account cannot refuse it any more */
+    /* It sends or receives a local redirect. A refusal over quota would lose that copy, or repeat it at every retry. */
+    bool ignores_quota;
+    unsigned named_by; /* 1 + the index of the first recipient that leads here; 0: only a redirect does */
     enum ph_target_state state; /* of the filing */
     struct ph_filing *filing;   /* delivery/filing.h; NULL: one copy in the target's mailbox */
 };
