@@ -236,6 +236,11 @@ static int execute_all(struct decision *d, const struct ph_filter_result *outcom
         d->delivery->targets.list[d->index].is_rejected = true;
         return PH_OK;
     }
+    if (filing->rejection != NULL && filing->copies == NULL) {
+        filing->skips_auto_reply = true;
+        ph_filing_add_event(d->delivery, filing, "discarded",
+                            "a Sieve script rejected it after an earlier script had redirected it", NULL);
+    }
     filing->rejection = NULL;
     if (d->keep != NULL || filing->error != NULL) {
         return keep(d);

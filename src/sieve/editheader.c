@@ -36,7 +36,9 @@ void ph_sieve_add_header(struct ph_sieve_run *run, const struct ph_sieve_node *n
     if (value.len > ADDED_BYTES_MAX) {
         ph_sieve_fail(run, PH_ELIMIT, "the header field is longer than %d bytes", ADDED_BYTES_MAX);
     }
-    if (!expand_name(run, node, &name) || !ph_sieve_spend(run, 8 * value.len)) {
+    /* A redirect would carry a forged result to another user. RFC 5293 section 6 requires ignoring a forbidden change. */
+    if (!expand_name(run, node, &name) || ph_bytes_ieq(name, PH_BYTES("authentication-results")) ||
+        !ph_sieve_spend(run, 8 * value.len)) {
         return;
     }
     ph_buf_clear(&run->text);
