@@ -209,9 +209,12 @@ static bool percent_decode(struct ph_bytes text, struct ph_buf *out)
 static bool put_extended(struct ph_bytes value, struct ph_buf *out)
 {
     const size_t charset_end = ph_bytes_find(value, '\'');
+    if (charset_end == 0 || charset_end >= value.len) {
+        return false;
+    }
     const struct ph_bytes rest = ph_bytes_from(value, charset_end + 1);
     const size_t language_end = ph_bytes_find(rest, '\'');
-    if (charset_end == 0 || language_end == rest.len) {
+    if (language_end == rest.len) {
         return false;
     }
     struct ph_buf bytes = PH_BUF(VALUE_BYTES_MAX);
