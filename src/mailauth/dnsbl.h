@@ -21,9 +21,10 @@ enum ph_dnsbl_result {
 /* The answer of one list. All texts are printable ASCII, and none is NULL. */
 struct ph_dnsbl_answer {
     enum ph_dnsbl_result result;
-    const char *zone;   /* without the filter */
-    const char *code;   /* for LISTED: the matching address, such as "127.0.0.2" */
-    const char *reason; /* for LISTED: the list's TXT record (200 bytes at most), or empty. For FAILED: the cause */
+    const char *zone; /* without the filter */
+    const char *code; /* for LISTED: the matching address, such as "127.0.0.2" */
+    const char
+        *reason; /* for LISTED: the list's TXT record (200 bytes at most), or empty. For FAILED: the cause */
 };
 
 /* ANSWERS has one entry for each list, in their order. It is valid during the call, which must not block. */

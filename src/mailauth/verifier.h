@@ -30,8 +30,8 @@ enum ph_dkim_status {
  * and parentheses. `identity` and `signature` can contain characters that need a quoted string. */
 struct ph_dkim_result {
     enum ph_dkim_status status;
-    const char *reason;    /* a constant. After a pass it is empty, unless l= leaves part of the body unsigned */
-    const char *domain;    /* header.d: lowercase A-labels */
+    const char *reason; /* a constant. After a pass it is empty, unless l= leaves part of the body unsigned */
+    const char *domain; /* header.d: lowercase A-labels */
     const char *selector;  /* header.s */
     const char *identity;  /* header.i, if the signature has the tag */
     const char *algorithm; /* header.a */
