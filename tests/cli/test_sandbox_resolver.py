@@ -13,10 +13,9 @@ ADDRESS = "127.77.0.54"  # other tests use dns.ADDRESS at the same time
 
 
 @pytest.fixture
-def name_server(monkeypatch):
-    monkeypatch.setattr(dns, "ADDRESS", ADDRESS)
+def name_server():
     records = {(f"{name}.example.org", "A"): ["127.0.0.1"] for name in ("before", "after", "short")}
-    with dns.NameServer(records) as one:
+    with dns.NameServer(records, ADDRESS) as one:
         yield one
 
 

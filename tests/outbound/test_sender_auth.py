@@ -17,6 +17,7 @@ from sending import PASSWORD, USER, inbox, letter, submit
 
 from support import queue_admin
 from support.jmap import Jmap
+from support.metrics import metrics_of
 from support.process import run
 
 GOOD, BAD, LISTED, TRUSTED, RELAY = (f"198.51.100.{host}" for host in (1, 2, 3, 4, 5))
@@ -132,6 +133,10 @@ def test_results_are_recorded_above_our_received_field(make_mx, zone):
     assert results_of(server, GOOD, "a@invalid.example", b"Subject: no author\r\n\r\n") == [
         "spf=permerror smtp.mailfrom=invalid.example", "dkim=none", "dmarc=permerror"]
     assert [line["spf"] for line in server.events("sender-auth")] == ["pass", "fail", "fail", "pass", "permerror"]
+    metrics = metrics_of(server)
+    assert metrics.by("posthouse_spf_results_total", "result") == {"pass": 2, "fail": 2, "permerror": 1}
+    assert metrics.by("posthouse_dkim_results_total", "result") == {"pass": 2, "fail": 1, "none": 2}
+    assert metrics.by("posthouse_dmarc_results_total", "result") == {"pass": 3, "fail": 1, "permerror": 1}
 
 
 @pytest.mark.parametrize("client", [GOOD, "2001:db8:1::1", BAD])
@@ -162,6 +167,7 @@ def test_rejections(make_mx):
     # The blocklist refuses the query for this address, which is no listing.
     assert send(server, GOOD) == "451 4.7.20 No passing DKIM signature: the result is none"
     assert [line["result"] for line in server.events("blocklist")] == ["listed", "failed"]
+    assert metrics_of(server).by("posthouse_blocklist_results_total", "result") == {"unlisted": 5, "listed": 1, "failed": 1}
 
 
 def test_a_dns_failure_is_never_permanent(make_mx, zone):
