@@ -12,7 +12,7 @@ from support.process import run
 
 # None of these is in a local domain.
 OUTSIDE = [
-    "victim@example.net", "VICTIM@EXAMPLE.NET", "victim@example.net.", "alice@example.org.", "victim@example.org.example.net",
+    "victim@example.net", "VICTIM@EXAMPLE.NET", "victim@example.net.", "alice@example.org..", "victim@example.org.example.net",
     "victim@sub.example.org", "@example.org:victim@example.net", "@example.org,@example.org:victim@example.net",
     "victim@example.net@example.org", "alice@example.org@example.net", '"alice@example.org"@example.net', '"victim@example.net"',
     "victim%example.net", "example.net!victim", "victim@[127.0.0.1]", "victim@[IPv6:::1]", "victim@[198.51.100.9]", "victim@localhost",
@@ -23,7 +23,7 @@ OUTSIDE = [
 ROUTED = [
     "victim%example.net@example.org", "example.net!victim@example.org", '"victim@example.net"@example.org',
     '"victim%example.net"@EXAMPLE.ORG', "@example.net:victim%example.net@example.org", "postmaster%example.net@example.org",
-    "victim%example.net@\uff45xample.org",
+    "victim%example.net@\uff45xample.org", "victim%example.net@example.org.",
 ]  # fmt: skip
 FORGED = [
     "SRS0=AAAAAAAA=AA=example.net=victim@example.org", "srs0==aa=example.net=victim@example.org",
@@ -44,7 +44,8 @@ def test_it_is_no_open_relay(make_sender, make_sink):
         assert client.mail(USER)[0] == 530
 
     server.alias_add("@example.org", USER)
-    local = [*ROUTED, "alice+victim%example.net@example.org", "@example.net:alice@example.org", "srs1-alerts@example.org", "postmaster"]
+    local = [*ROUTED, "alice+victim%example.net@example.org", "@example.net:alice@example.org", "srs1-alerts@example.org", "postmaster",
+             "alice@example.org."]
     with connection(server) as client:
         assert [one for one in OUTSIDE + FORGED if rcpt_code(client, one, "") not in (501, 550)] == []
         for one in local:
