@@ -465,11 +465,12 @@ int ph_text_index_stats(struct ph_mailboxes *mailboxes, struct ph_text_index_sta
     if (index == NULL) {
         return PH_OK;
     }
-    int result = ph_text_entries_stats(index->entries, &entries, err);
     pthread_mutex_lock(&index->lock);
     out_stats->waiting = index->waiting + (index->is_working ? 1U : 0U);
     out_stats->waiting += index->is_renewed && out_stats->waiting == 0 ? 1U : 0U;
     pthread_mutex_unlock(&index->lock);
+    /* Counted after the queue is read, so that the counts are final when nothing is waiting. */
+    int result = ph_text_entries_stats(index->entries, &entries, err);
     out_stats->mailboxes = atomic_load(&index->known);
     out_stats->messages = entries.entries;
     out_stats->octets = entries.octets;
