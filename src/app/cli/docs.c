@@ -60,7 +60,7 @@ static void describe_value(const struct ph_config_key *key, char *out, size_t si
         [PH_CONFIG_KIND_MAILBOX] = "user",        [PH_CONFIG_KIND_LINE] = "text",
         [PH_CONFIG_KIND_FILE] = "absolute path",  [PH_CONFIG_KIND_NODE] = "node",
         [PH_CONFIG_KIND_KEYSPACE] = "keyspace",   [PH_CONFIG_KIND_PERCENT] = "percentage",
-        [PH_CONFIG_KIND_RELAY] = "host",          [PH_CONFIG_KIND_RESOLVER] = "address",
+        [PH_CONFIG_KIND_RELAY] = "host",          [PH_CONFIG_KIND_RESOLVER] = "name server",
         [PH_CONFIG_KIND_DOMAIN] = "domain",       [PH_CONFIG_KIND_DOMAINS] = "domain",
         [PH_CONFIG_KIND_ORIGIN] = "origin",       [PH_CONFIG_KIND_CONTACT] = "URI",
         [PH_CONFIG_KIND_MILTER] = "address",      [PH_CONFIG_KIND_INTAKE] = "protocol",
