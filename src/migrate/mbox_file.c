@@ -49,7 +49,7 @@ struct ph_mbox_file {
     bool is_packed;
     struct ph_spool unpacked;
     struct ph_mbox parser;
-    uint8_t *piece; /* what was read and not yet parsed: REST, at its front or behind */
+    uint8_t *piece; /* the read buffer; REST is the part of it that is not yet parsed */
     struct ph_bytes rest;
     bool is_at_end;
     struct ph_error peek_error; /* of a read ahead, which cannot return one */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Simulates all paths through the automaton in lockstep (Pike's algorithm). Threads are ordered by where their match began, then
- * by priority. Of two threads that reach one instruction at one position, the first survives.
+ * by priority. If two threads reach one instruction at one position, the first survives.
  */
 #include <stdlib.h>
 

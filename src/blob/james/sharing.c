@@ -20,7 +20,7 @@ struct message {
     uint64_t body_bytes;
 };
 
-/* James compresses only large blobs, and only from the day that it is told to. */
+/* James compresses only large blobs, and only those stored after compression was enabled. */
 enum { NEWEST, LARGEST, FIRST_OTHER };
 
 struct sample {

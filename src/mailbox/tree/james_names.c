@@ -97,7 +97,7 @@ struct ph_bytes ph_james_name_parse(struct ph_bytes self, struct ph_bytes name, 
     if (!take(&rest, PH_BYTES(PH_JAMES_PRIVATE ".")) || rest.len == 0) {
         return name;
     }
-    /* A user name without a domain cannot be told from a folder's name. */
+    /* A user name without a domain cannot be distinguished from a folder name. */
     struct ph_bytes inner = rest;
     const bool names_self =
         domain_suffix(self).len > 0 && take(&inner, self) && take(&inner, PH_BYTES(".")) && inner.len > 0;
