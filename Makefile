@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # The commands of this tree. Each is a script in tools/. `make help` lists them.
 
-.PHONY: help run check test test-long test-cluster bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
+.PHONY: help run check test test-ci test-all test-long test-cluster bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
 .DEFAULT_GOAL := help
+
+# tools/run-tests installs what its suites need beyond these.
+RUN_TESTS = tools/install-packages build cassandra test && exec tools/run-tests
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-13s %s\n", $$1, $$2 }' Makefile
@@ -11,16 +14,22 @@ run: ## install what is missing, build, and start a server with a demo user and 
 	@tools/install-packages build && exec tools/run-demo
 
 check: ## the fast tests, to run before each commit: format, includes, lint, and the unit, CLI and wire tests on SQLite
-	@tools/install-packages build cassandra test && exec tools/run-tests --check $(ARGS)
+	@$(RUN_TESTS) --check $(ARGS)
 
-test: ## install what is missing, build, and run the tests (ARGS=--thorough: also with S3, and more tests under each sanitizer)
-	@tools/install-packages build cassandra test deb && exec tools/run-tests $(ARGS)
+test: ## install what is missing, build, and test both engines (ARGS="--only cli": one suite; ARGS=--list: the suites)
+	@$(RUN_TESTS) $(ARGS)
+
+test-ci: ## what CI runs after `make test`: linters, AddressSanitizer, and real mail servers and clients, which it installs
+	@$(RUN_TESTS) --tier ci $(ARGS)
+
+test-all: ## every test there is, for hours (ARGS="--only fuzz": one suite; ARGS=--resume: only what has not passed yet)
+	@$(RUN_TESTS) --tier all $(ARGS)
 
 test-long: ## the long tests: hundreds of kills, every fault of a loop, an old keyspace of 10,000 messages, twelve minutes of IMAP sessions against a model, the installation from source, a current SQLite (needs micromamba)
-	@tools/install-packages build cassandra test deb && exec tools/run-tests --quick --long --only faults --only wire --only outbound --only cassandra --only james --only sqlite --only packaging $(ARGS)
+	@$(RUN_TESTS) --quick --long --only faults --only wire --only outbound --only cassandra --only james --only sqlite --only packaging $(ARGS)
 
 test-cluster: ## the cluster tests, including the long ones, on two datacenters of three Cassandra nodes each
-	@tools/install-packages build cassandra test && exec tools/run-tests --quick --long --only unit --only cluster $(ARGS)
+	@$(RUN_TESTS) --quick --long --only unit --only cluster $(ARGS)
 
 bench: ## compare a release build with Dovecot, Cyrus and Postfix (ARGS="--quick", "--without-peers", "--million")
 	@tools/install-packages build bench && exec tools/run-bench $(ARGS)
@@ -35,19 +44,19 @@ deb: ## build the Debian package into build/deb and check it with lintian
 	@tools/install-packages build cassandra deb && exec tools/build-deb
 
 fuzz: ## fuzz every parser for a minute each (ARGS="--seconds 600 --only NAME" for more)
-	@tools/install-packages build test && exec tools/run-fuzz $(ARGS)
+	@tools/install-packages build test fuzz && exec tools/run-fuzz $(ARGS)
 
 format: ## format the C sources with clang-format
-	@tools/check-format --fix
+	@tools/install-packages lint && exec tools/check-format --fix
 
 lint: ## run the linters on every file that is not in tools/lint-exempt.txt (ARGS="FILE..." for other files)
-	@tools/install-packages build cassandra test && exec tools/lint $(ARGS)
+	@tools/install-packages build cassandra test lint && exec tools/lint $(ARGS)
 
 tidy: ## run clang-tidy on all shipped C sources, including the exempt ones
 	@tools/lint $$(find src bench -name '*.[ch]' ! -name 'fuzz_*' ! -name '*_test.c' | sort)
 
 check-deps: ## list the missing Debian packages
-	@tools/install-packages --check build cassandra test deb && echo "Nothing is missing."
+	@tools/install-packages --check build cassandra test lint peers fuzz deb && echo "Nothing is missing."
 
 clean: ## remove the build output (keeps the demo's data)
 	@rm -rf build

@@ -4,15 +4,33 @@
 
 import itertools
 import os
+import sys
 
 import pytest
 
-from support import checkers
+from support import checkers, peers
 from support.account import Account
 from support.posthouse import Server
 
 DOMAIN = "example.org"
 numbers = itertools.count(1)
+Server.hash_cost = {"argon2_memory_kib": 64, "argon2_passes": 1, "pbkdf2_iterations": 1000}
+sys.addaudithook(peers.check_event)
+RESTARTS_MAX = 20  # of the shared fixtures in one process; a broken build would otherwise start a node for each test
+FAILED = pytest.StashKey[bool]()
+restarts = itertools.count()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    peers.begin_test(item)
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_teardown(item):
+    """Ends the shared fixtures after a failed test, so that what it left behind cannot fail the following tests."""
+    if item.stash.get(FAILED, False) and next(restarts) < RESTARTS_MAX:
+        item.session._setupstate.teardown_exact(None)
 
 
 def pytest_collection_modifyitems(config, items):
@@ -79,6 +97,7 @@ def pytest_runtest_makereport(item, call):
         item.user_properties.append((checkers.PROPERTY, call.when))
         report.user_properties.append((checkers.PROPERTY, call.when))
     if report.failed:
+        item.stash[FAILED] = True
         for value in getattr(item, "funcargs", {}).values():
             if isinstance(value, Server):
                 report.sections.append(("log of the server", value.log_tail()))

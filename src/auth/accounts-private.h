@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "auth/accounts.h"
+#include "auth/james_password.h"
 #include "auth/name_cache.h"
 #include "auth/password.h"
 #include "store/account/user.h"
@@ -16,6 +17,7 @@ struct ph_accounts {
     struct ph_db *db;
     const struct ph_rand *rand;
     struct ph_password_cost cost;
+    char james_algorithm[PH_JAMES_PASSWORD_ALGORITHM_MAX];
     char *default_domain; /* canonical, or NULL */
     bool is_shared_with_james;
     bool can_send;

@@ -55,6 +55,7 @@ int ph_accounts_new(const struct ph_accounts_options *options, struct ph_account
     accounts->rand = options->rand;
     accounts->cost.memory_kib = options->argon2_memory_kib;
     accounts->cost.passes = options->argon2_passes;
+    ph_james_password_algorithm(options->pbkdf2_iterations, accounts->james_algorithm);
     accounts->is_shared_with_james = options->is_shared_with_james;
     accounts->can_send = options->can_send;
     accounts->names = ph_name_cache_new(options->clock, options->rand, CACHE_ENTRIES, CACHE_SECONDS);

@@ -21,6 +21,7 @@ struct ph_accounts_options {
     const struct ph_rand *rand;
     unsigned argon2_memory_kib;
     unsigned argon2_passes;
+    unsigned pbkdf2_iterations; /* with is_shared_with_james; 0: the default */
     const char *default_domain; /* of login names without one; NULL or empty: none */
     bool is_shared_with_james;  /* passwords are set in a form that James verifies, and never renewed */
     bool can_send;              /* mappings may have outside targets */

@@ -28,8 +28,9 @@ static int start(struct ph_auth *auth, struct ph_error *err)
     ph_rand_fill(options->rand, password, sizeof password);
     struct ph_bytes nobody = ph_bytes_of(password, sizeof password);
     bool is_shared = options->accounts->is_shared_with_james;
-    auth->nobody_alg = ph_bytes_str(is_shared ? ph_james_password_algorithm : ph_password_alg);
-    int result = is_shared ? ph_james_password_hash((struct ph_bytes){0}, nobody, auth->nobody_hash, err)
+    auth->nobody_alg = ph_bytes_str(is_shared ? options->accounts->james_algorithm : ph_password_alg);
+    int result = is_shared ? ph_james_password_hash(options->accounts->james_algorithm, (struct ph_bytes){0},
+                                                    nobody, auth->nobody_hash, err)
                            : ph_password_hash(nobody, &options->accounts->cost, auth->nobody_hash, err);
     _Static_assert(sizeof auth->nobody_secret == PH_STORE_FIRST_SECRET_BYTES, "backups read it too");
     if (result == PH_OK) {

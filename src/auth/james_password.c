@@ -14,11 +14,6 @@
 #include "base/mem.h"
 #include "base/utf8.h"
 
-#define RENEWED_ITERATIONS 210000
-#define TEXT_OF(number) TEXT_OF_(number)
-#define TEXT_OF_(number) #number
-const char ph_james_password_algorithm[] = "PBKDF2-SHA512-" TEXT_OF(RENEWED_ITERATIONS) "-512/plain";
-
 enum { DIGEST_MAX = 1024, ITERATIONS_MAX = 10000000, DEFAULT_ITERATIONS = 1000, DEFAULT_BITS = 512 };
 enum { LINE_OCTETS = 57, GROUP_OCTETS = 3 };
 
@@ -235,13 +230,19 @@ int ph_james_password_verify(struct ph_bytes algorithm_text, struct ph_bytes has
 
 /* ---- Hashing ---- */
 
+void ph_james_password_algorithm(unsigned iterations, char out_name[PH_JAMES_PASSWORD_ALGORITHM_MAX])
+{
+    snprintf(out_name, PH_JAMES_PASSWORD_ALGORITHM_MAX, "PBKDF2-SHA512-%u-512/plain",
+             iterations != 0 ? iterations : PH_JAMES_PASSWORD_ITERATIONS);
+}
+
 /* Lines of 76 characters, each with CRLF, the last too: James compares the text. */
-int ph_james_password_hash(struct ph_bytes user, struct ph_bytes prepared,
+int ph_james_password_hash(const char *algorithm_name, struct ph_bytes user, struct ph_bytes prepared,
                            char out_hash[PH_JAMES_PASSWORD_HASH_MAX], struct ph_error *err)
 {
     struct algorithm algorithm;
     uint8_t computed[DIGEST_MAX];
-    (void)parse(ph_bytes_str(ph_james_password_algorithm), &algorithm);
+    (void)parse(ph_bytes_str(algorithm_name), &algorithm);
     int result = compute(&algorithm, false, user, prepared, computed, err);
     char *at = out_hash;
     for (size_t from = 0; result == PH_OK && from < algorithm.size; from += LINE_OCTETS) {

@@ -27,10 +27,15 @@ int ph_james_password_check_new(struct ph_bytes password, struct ph_error *err) 
 int ph_james_password_verify(struct ph_bytes algorithm, struct ph_bytes hash, struct ph_bytes user,
                              struct ph_bytes prepared, struct ph_error *err) PH_MUST_USE;
 
-/* What James verifies too: PBKDF2-SHA512, of a cost that is good today. */
-enum { PH_JAMES_PASSWORD_HASH_MAX = 96 };
-extern const char ph_james_password_algorithm[];
-int ph_james_password_hash(struct ph_bytes user, struct ph_bytes prepared,
+/* New hashes are PBKDF2-SHA512, which James verifies too. */
+enum {
+    PH_JAMES_PASSWORD_HASH_MAX = 96,
+    PH_JAMES_PASSWORD_ALGORITHM_MAX = 40,
+    PH_JAMES_PASSWORD_ITERATIONS = 210000
+};
+/* Writes James's name for that algorithm. ITERATIONS 0: PH_JAMES_PASSWORD_ITERATIONS. */
+void ph_james_password_algorithm(unsigned iterations, char out_name[PH_JAMES_PASSWORD_ALGORITHM_MAX]);
+int ph_james_password_hash(const char *algorithm_name, struct ph_bytes user, struct ph_bytes prepared,
                            char out_hash[PH_JAMES_PASSWORD_HASH_MAX], struct ph_error *err) PH_MUST_USE;
 
 #endif

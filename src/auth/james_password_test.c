@@ -179,9 +179,12 @@ static void what_is_hashed_is_as_james_writes_it(void **state)
 {
     (void)state;
     char hash[PH_JAMES_PASSWORD_HASH_MAX];
-    assert_int_equal(ph_james_password_hash(PH_BYTES("alice@example.org"), ph_bytes_str(secret), hash, NULL),
-                     PH_OK);
-    assert_string_equal(known[KNOWN_COUNT - 1].algorithm, ph_james_password_algorithm);
+    char algorithm[PH_JAMES_PASSWORD_ALGORITHM_MAX];
+    ph_james_password_algorithm(0, algorithm);
+    assert_int_equal(
+        ph_james_password_hash(algorithm, PH_BYTES("alice@example.org"), ph_bytes_str(secret), hash, NULL),
+        PH_OK);
+    assert_string_equal(known[KNOWN_COUNT - 1].algorithm, algorithm);
     assert_string_equal(known[KNOWN_COUNT - 1].hash, hash);
 }
 

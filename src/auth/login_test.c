@@ -195,7 +195,7 @@ static void nothing_is_renewed_where_james_reads_it_too(void **state)
         PH_OK);
     ph_auth_forget(t.auth, PH_BYTES("alice@example.org"));
     stored_row(&row);
-    assert_true(ph_bytes_eq(row.alg, ph_bytes_str(ph_james_password_algorithm)));
+    assert_true(ph_bytes_eq(row.alg, PH_BYTES("PBKDF2-SHA512-210000-512/plain")));
     assert_false(row.has_scram);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "new"), PH_OK);
     assert_int_equal(ph_test_log_in(&t, 1, "alice@example.org", "secret"), PH_EDENIED);

@@ -78,14 +78,15 @@ static int hash_prepared(struct ph_accounts *accounts, struct ph_bytes prepared,
                          struct ph_user_row *row, struct ph_error *err)
 {
     char hash[PH_PASSWORD_HASH_MAX];
-    int result = accounts->is_shared_with_james ? ph_james_password_hash(row->name, prepared, hash, err)
-                                                : ph_password_hash(prepared, &accounts->cost, hash, err);
+    int result = accounts->is_shared_with_james
+                     ? ph_james_password_hash(accounts->james_algorithm, row->name, prepared, hash, err)
+                     : ph_password_hash(prepared, &accounts->cost, hash, err);
     if (result != PH_OK) {
         return result;
     }
     row->password = ph_bytes_str(ph_arena_strdup(arena, ph_bytes_str(hash)));
     if (accounts->is_shared_with_james) {
-        row->alg = ph_bytes_str(ph_james_password_algorithm);
+        row->alg = ph_bytes_str(accounts->james_algorithm);
     } else {
         row->alg = ph_bytes_str(ph_password_alg);
         derive_scram(accounts, prepared, arena, row);

@@ -4,6 +4,7 @@ Posthouse on it, in keyspaces that are emptied between tests."""
 
 import contextlib
 import fcntl
+import functools
 import itertools
 import os
 import tempfile
@@ -15,7 +16,7 @@ from cassandra import ConsistencyLevel
 from one_node import DATACENTER, DOMAIN, on_cassandra
 
 from support.account import Account
-from support.cassandra import Node
+from support.cassandra import PATIENCE, Node
 from support.certificates import Authority
 from support.cluster import open_session
 from support.posthouse import Server
@@ -31,7 +32,7 @@ def node(tmp_path_factory):
         address, port = place.rsplit(":", 1)
         yield types.SimpleNamespace(address=address, port=int(port))
         return
-    own = Node(tmp_path_factory.mktemp("cassandra"), heap_mib=2048)
+    own = Node(tmp_path_factory.mktemp("cassandra"), heap_mib=2048, patience=PATIENCE)
     try:
         yield own.start()
     finally:
@@ -112,15 +113,26 @@ def make_keyspace(kept_keyspaces):
         yield make
 
 
-@pytest.fixture(scope="session", params=["lwt-free own", "lwt-free shared", "deferred own", "lwt own", "lwt shared"])
-def variant(request, kept_keyspaces):
+@pytest.fixture(scope="session")
+def variant_of(kept_keyspaces):
+    """variant_of("lwt own"): starts each server at its first use, and keeps it for the other files."""
+    with kept_keyspaces.maker() as make, contextlib.ExitStack() as servers:
+
+        @functools.cache
+        def start(name):
+            profile, kind = name.split()
+            server = servers.enter_context(Server(make(profile=profile, shared_with_james=kind == "shared")))
+            server.domain_add(DOMAIN)
+            return types.SimpleNamespace(
+                server=server, profile=profile, is_shared=kind == "shared", keyspace=server.config["cassandra"]["keyspace"])
+
+        yield start
+
+
+@pytest.fixture(scope="module", params=["lwt-free own", "lwt-free shared", "deferred own", "lwt own", "lwt shared"])
+def variant(request, variant_of):
     """A server on each kind of keyspace: `server`, `profile`, `is_shared` with James, `keyspace`."""
-    profile, kind = request.param.split()
-    with (kept_keyspaces.maker() as make,
-          Server(make(profile=profile, shared_with_james=kind == "shared")) as server):  # fmt: skip
-        server.domain_add(DOMAIN)
-        yield types.SimpleNamespace(
-            server=server, profile=profile, is_shared=kind == "shared", keyspace=server.config["cassandra"]["keyspace"])
+    return variant_of(request.param)
 
 
 @pytest.fixture

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Names that the tests of this folder share."""
 
+from support.cassandra import PATIENT_REQUEST_MS
+
 DATACENTER = "dc1"
 DOMAIN = "example.org"
 
@@ -10,7 +12,7 @@ def on_cassandra(node, keyspace, **of_cassandra):
     return {
         "store": {"engine": "cassandra"},
         "cassandra": {"contact_points": [f"{node.address}:{node.port}"], "local_datacenter": DATACENTER, "keyspace": keyspace,
-                      **of_cassandra},
+                      "request_timeout_ms": PATIENT_REQUEST_MS, **of_cassandra},
     }  # fmt: skip
 
 

@@ -18,6 +18,8 @@ from support.jmap import Jmap, Refused
 from support.jmap_copy import Copy
 from support.posthouse import Server
 
+pytestmark = pytest.mark.founding
+
 PASSWORD = "correct-horse-battery"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": "starttls" if protocol in ("pop3", "imap") else "none"}
              for protocol in ("lmtp", "pop3", "imap", "jmap")]  # fmt: skip

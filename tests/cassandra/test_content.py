@@ -11,6 +11,8 @@ from one_node import DOMAIN
 from support.account import Account
 from support.posthouse import Server
 
+pytestmark = pytest.mark.founding
+
 PASSWORD = "correct-horse-battery"
 HEADER = b"From: a@example.net\r\nSubject: content\r\n\r\n"
 CHUNK = 100 * 1024

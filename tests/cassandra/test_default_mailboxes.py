@@ -11,6 +11,8 @@ from support import defaults
 from support.account import Account
 from support.posthouse import Server
 
+pytestmark = pytest.mark.founding
+
 
 def add_account(server, name):
     account = Account(server, f"{name}@{DOMAIN}", "correct-horse-battery")

@@ -11,6 +11,8 @@ from test_email_index import new_user, server_of
 from support.jmap import Jmap, Refused
 from support.jmap_index import import_old_mail, inbox_of
 
+pytestmark = pytest.mark.founding
+
 
 @pytest.fixture(scope="module")
 def server(kept_keyspaces):

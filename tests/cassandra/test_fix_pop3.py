@@ -13,6 +13,8 @@ from one_node import DOMAIN
 from support.account import Account
 from support.posthouse import Server
 
+pytestmark = pytest.mark.founding
+
 MAIL = b"Subject: one\r\n\r\nbody\r\n"
 
 

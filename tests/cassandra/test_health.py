@@ -8,6 +8,8 @@ from one_node import DATACENTER
 
 from support.posthouse import Server
 
+pytestmark = pytest.mark.founding
+
 
 @pytest.fixture(scope="module", params=["lwt-free", "lwt"])
 def server(make_keyspace, request):

@@ -23,6 +23,8 @@ from imap_model import Stress  # noqa: E402
 from servers import WireServer  # noqa: E402
 from transcript import Runner  # noqa: E402
 
+pytestmark = pytest.mark.founding
+
 NEWS_SECONDS = 2
 # This transcript names a UID, and here a refused COPY has used some up.
 EMBEDDED = {"quota.txt"}

@@ -6,6 +6,8 @@ import pytest
 from support import lifecycle
 from support.posthouse import Server
 
+pytestmark = pytest.mark.founding
+
 
 @pytest.fixture(scope="module", params=["deferred", pytest.param("lwt", marks=pytest.mark.long)])
 def nodes(make_keyspace, request):

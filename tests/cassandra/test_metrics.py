@@ -5,11 +5,14 @@ import json
 import time
 import urllib.request
 
+import pytest
 from one_node import DATACENTER, DOMAIN
 
 from support.account import Account
 from support.metrics import metrics_of
 from support.posthouse import Server
+
+pytestmark = pytest.mark.founding
 
 USER = f"alice@{DOMAIN}"
 

@@ -18,10 +18,12 @@ def store(request, kept_keyspaces):
 
 
 @pytest.mark.parametrize("store", [{"profile": "lwt-free"}, {"profile": "lwt"}], indirect=True, ids=["free", "lwt"])
+@pytest.mark.peer
 def test_upgrade_and_repeat(store):
     user_lists.check_upgrade_and_repeat(store)
 
 
+@pytest.mark.peer
 def test_round_trip(store):
     user_lists.check_round_trip(store)
 
@@ -30,6 +32,7 @@ def test_aliases(store):
     user_lists.check_aliases(store)
 
 
+@pytest.mark.peer
 def test_several_batches(store):
     hashed = dovecot_hash("SSHA")
     text = "".join(f"u{number}@example.org:{hashed}\n" for number in range(520))
@@ -38,6 +41,7 @@ def test_several_batches(store):
 
 
 @pytest.mark.parametrize("store", [{"shared_with_james": True}], indirect=True, ids=["shared"])
+@pytest.mark.peer
 def test_a_shared_keyspace_takes_only_what_james_verifies(store):
     text = f"ida@example.org:{{PLAIN}}long enough\njon@example.org:{dovecot_hash('SSHA')}\n"
     totals, messages = run_import(store, "user", text)

@@ -47,6 +47,7 @@ def key_digest(address):
 @pytest.mark.asan
 @pytest.mark.tsan
 @pytest.mark.parametrize("challenge", ["http-01", "tls-alpn-01"])
+@pytest.mark.peer
 def test_all_listeners_get_the_certificate_and_its_renewal(ca, challenge):
     with server_for(ca, "http", "jmap", challenges=[challenge], contact="admin@example.org") as server:
         addresses = [server.address("pop3", "implicit"), server.address("jmap", "implicit")]
@@ -119,6 +120,7 @@ def test_the_second_challenge_is_tried_and_files_stay_in_use(ca):
             trust.wrap_socket(plain, server_hostname=HOST)
 
 
+@pytest.mark.peer
 def test_it_starts_without_the_ca_and_renews_when_due():
     with Pebble(certificateValidityPeriod=3) as ca, server_for(ca, "http", retry_seconds=1) as server:
         assert "BEGIN CERTIFICATE" in ssl.get_server_certificate(server.address("pop3", "implicit"))

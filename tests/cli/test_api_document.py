@@ -9,6 +9,8 @@ import pytest
 from conftest import PASSWORD, SETTINGS, USER, Store
 from support.packages import environment
 
+pytestmark = pytest.mark.peer
+
 SCHEMATHESIS = "schemathesis==4.32.5"
 # No test of what it should refuse: a name may be any text here.
 CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance"

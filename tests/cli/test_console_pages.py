@@ -12,6 +12,8 @@ from support.damage import change
 from support.lists import ADMIN, Lists
 from support.packages import environment
 
+pytestmark = pytest.mark.peer
+
 SCRIPT = pathlib.Path(__file__).parents[1] / "support" / "console_browser.py"
 MARKUP = "<img src=x onerror=alert(1)>"
 

@@ -31,6 +31,7 @@ def generate(store, selector, domain=DOMAIN):
 
 
 @pytest.mark.asan
+@pytest.mark.peer
 def test_keys_are_generated_rotated_and_removed(store):
     store.domain_add(DOMAIN)
     printed = store.cli("dkim", "generate", "Example.ORG").stdout.decode()
@@ -129,6 +130,7 @@ def values(zone, purpose):
 
 
 @pytest.mark.asan
+@pytest.mark.peer
 def test_records_fit_the_listeners_and_the_mode(offline):
     offline.config["listeners"] = [
         {"protocol": protocol, "address": address, "tls": tls}
@@ -159,6 +161,7 @@ def test_records_fit_the_listeners_and_the_mode(offline):
     assert values(zone, "srv")["_jmap._tcp.example.org"] == "0 1 443 web.example.org."
 
 
+@pytest.mark.peer
 def test_records_of_an_international_domain_in_another_zone_than_the_host(offline):
     offline.domain_add("bücher.example")
     generate(offline, "one", "bücher.example")

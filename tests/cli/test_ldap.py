@@ -17,6 +17,8 @@ from support.slapd import BASE, MANAGER, MANAGER_PASSWORD, Slapd, free_ports
 
 from conftest import PASSWORD, SETTINGS, USER, Store
 
+pytestmark = pytest.mark.peer
+
 BOB = "bob@example.org"
 SECRET = "bob's (pass)word*"
 

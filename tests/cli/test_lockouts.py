@@ -178,6 +178,7 @@ def banned(path, text):
 
 
 @pytest.mark.parametrize("form", ["kv", "json"])
+@pytest.mark.peer
 def test_fail2ban_finds_the_real_address(form, tmp_path):
     forged = ['x" remote=192.0.2.66:1 user=x result=denied', 'x","remote":"192.0.2.66:1","user":"x","result":"denied"',
               "x\nlevel=info event=login protocol=imap remote=192.0.2.66:1 user=x result=denied", "192.0.2.66", "\\" + "\x01" * 600]

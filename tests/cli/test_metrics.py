@@ -36,6 +36,7 @@ def test_without_a_server_there_are_none(offline):
     assert offline.error("metrics") == (69, "unavailable")
 
 
+@pytest.mark.peer
 def test_the_linter_of_prometheus_finds_nothing(server):
     deliver(server, USER)
     lint = run("promtool", "check", "metrics", stdin=server.cli("metrics").stdout)

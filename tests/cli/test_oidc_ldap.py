@@ -12,6 +12,8 @@ from support.identity_provider import AUDIENCE, Provider
 from support.logins import DENIED, OK, PROTOCOLS, TEMPORARY, jmap_response, listeners, with_password, with_token
 from support.slapd import BASE, Slapd
 
+pytestmark = pytest.mark.peer
+
 BOB = "bob@example.org"
 
 

@@ -133,6 +133,7 @@ def test_failures_are_throttled_like_other_logins():
             self_service.pop3_count(server, user)
 
 
+@pytest.mark.peer
 def test_outside_forwarding_can_be_turned_off():
     with contextlib.closing(Sink()) as sink, started(outbound={"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}) as server:
         user, page = new_user(server, "alice")
@@ -151,6 +152,7 @@ def test_outside_forwarding_can_be_turned_off():
         assert kept == {"targets": ["home@example.net"], "keep_copy": True, "allows_outside": False}
 
 
+@pytest.mark.peer
 def test_a_directory_user_signs_in_but_cannot_change_the_password(tmp_path):
     user = "bob@example.org"
     slapd = Slapd(tmp_path / "slapd", *Authority(tmp_path / "authority").issue())

@@ -8,6 +8,8 @@ import pytest
 from conftest import SETTINGS, USER, Store
 from support import pigeonhole
 
+pytestmark = pytest.mark.peer
+
 
 @pytest.mark.parametrize("seeds", [range(25), pytest.param(range(25, 100), marks=pytest.mark.long)], ids=["short", "long"])
 def test_same_results_as_pigeonhole(seeds, tmp_path):

@@ -79,6 +79,7 @@ def test_clients_see_the_same_after_several_passes(stack):
     assert "another pass would delete new mail" in refusal(source, target)
 
 
+@pytest.mark.peer
 def test_the_queue_is_sent_once(stack):
     sink = stack.enter_context(contextlib.closing(Sink()))
     check_queue(store(stack, sink=sink), store(stack, sink=sink), sink)

@@ -39,6 +39,7 @@ def logs_in(server, user, password):
 
 
 @pytest.mark.asan
+@pytest.mark.peer
 def test_every_scheme_logs_in_and_is_upgraded(server):
     hashes = [dovecot_hash(scheme) for scheme in SCHEMES]
     hashes += [crypt(setting) for setting in ["$y$j75$saltsalt", "$gy$j75$saltsalt", "$7$6U..../....salt", "_J9..salt"]]
@@ -51,6 +52,7 @@ def test_every_scheme_logs_in_and_is_upgraded(server):
     assert all(one["password"].startswith("{ARGON2ID}") and one["scram"] for one in exported(server).values())
 
 
+@pytest.mark.peer
 def test_lock_markers_in_a_csv_are_not_passwords(server):
     markers = ["*", "!", "!!", "*LK*", "!" + dovecot_hash("SSHA"), "*LK*" + crypt("$6$salt")]
     users = {f"u{number}@example.org": marker for number, marker in enumerate(markers)}
@@ -72,11 +74,13 @@ def test_argon2_with_several_lanes(server):
 
 @pytest.mark.asan
 @pytest.mark.tsan
+@pytest.mark.peer
 def test_upgrade_and_repeat(site):
     user_lists.check_upgrade_and_repeat(site)
 
 
 @pytest.mark.asan
+@pytest.mark.peer
 def test_round_trip(server):
     user_lists.check_round_trip(server)
 
@@ -87,6 +91,7 @@ def test_aliases(site):
 
 
 @pytest.mark.asan
+@pytest.mark.peer
 def test_every_bad_line_is_named(server, tmp_path):
     good = dovecot_hash("SHA512-CRYPT")
     server.cli("alias", "add", "alias@example.org", "ida@example.org")
@@ -163,6 +168,7 @@ def test_csv_as_spreadsheets_save_it(server):
     assert exported(server)["ida@example.org"]["display_name"] == "Ida Müller"
 
 
+@pytest.mark.peer
 def test_ambiguous_csv_is_refused(server):
     digest = dovecot_hash("PLAIN-MD5").split("}")[1]
     text = f'user,password,quota,room\na@example.org,{digest}\nb@example.org,long enough,500\n'
@@ -177,6 +183,7 @@ def test_ambiguous_csv_is_refused(server):
         assert server.error("user", "import", "-", stdin=data) == (65, "invalid")
 
 
+@pytest.mark.peer
 def test_several_batches_and_a_private_export(site, tmp_path):
     hashed = dovecot_hash("SSHA")
     text = "".join(f"u{number}@example.org:{hashed}\n" for number in [*range(1200), 0])

@@ -33,6 +33,7 @@ def living(cluster, lame):
             if sum(node is not lame for node in cluster.nodes_of(place.name)) > cluster.nodes_each // 2]
 
 
+@pytest.mark.founding
 def test_the_load_alone(scenario):
     """The measure of the others: without a fault nobody is told anything but yes."""
     since = scenario.fault("none")
@@ -80,7 +81,7 @@ def test_a_cassandra_node_is_paused(scenario, cluster):
     scenario.judge()
 
 
-@pytest.mark.parametrize("profile", ["lwt-free", pytest.param("deferred", marks=pytest.mark.long)])
+@pytest.mark.parametrize("profile", [pytest.param("lwt-free", marks=pytest.mark.founding), pytest.param("deferred", marks=pytest.mark.long)])
 def test_the_link_between_datacenters_is_cut(scenario, cluster):
     with scenario.load:
         scenario.steady(BEFORE)

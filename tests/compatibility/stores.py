@@ -2,12 +2,16 @@
 """The kinds of store that are recorded, and the servers that run on them."""
 
 import contextlib
+import json
 import os
 import pathlib
+import shutil
+import tarfile
 import tempfile
 
+import keyspace_dump
 from cassandra import ConsistencyLevel
-from support.cassandra import Node
+from support.cassandra import PATIENCE, PATIENT_REQUEST_MS, Node
 from support.cluster import open_session
 from support.posthouse import BINARY, Server
 
@@ -20,10 +24,43 @@ KEYSPACES = {
     "lwt-free": ("lwt-free", False),
     "lwt-james": ("lwt", True),
 }
+# Stores of the previous release that a release has upgraded and added to. name: (their kind, whether `schema finalize` has run)
+UPGRADED = {
+    "sqlite-upgraded": ("sqlite", False),
+    "deferred-upgraded": ("deferred", False),
+    "lwt-free-finalized": ("lwt-free", True),
+}
+
+
+def base_kind(name):
+    return UPGRADED.get(name, [name])[0]
 
 
 def release_names():
     return sorted(path.name for path in RELEASES.iterdir())
+
+
+def store_names(release):
+    with tarfile.open(RELEASES / release / "stores.tar.xz") as archive:
+        return sorted(name for name in archive.getnames() if "/" not in name)
+
+
+def unpack(release, directory):
+    with tarfile.open(RELEASES / release / "stores.tar.xz") as archive:
+        archive.extractall(directory)
+    return directory
+
+
+def server_on_copy(recorded, cassandra, settings, binary=BINARY):
+    """Returns a stopped server on a copy of the store in the folder RECORDED. CASSANDRA is needed only for a keyspace."""
+    kind = base_kind(recorded.name)
+    if kind == "sqlite":
+        server = make_server(sqlite_settings() | settings, binary)
+        shutil.copytree(recorded / "data", server.data_dir, dirs_exist_ok=True)
+        return server
+    keyspace = cassandra.new_keyspace_name()
+    keyspace_dump.load(cassandra.session, keyspace, json.loads((recorded / "keyspace.json").read_text()))
+    return make_server(cassandra.settings(kind, keyspace) | settings, binary)
 
 
 def make_server(settings, binary=BINARY):
@@ -65,7 +102,7 @@ class Cassandra:
         return {
             "store": {"engine": "cassandra"},
             "cassandra": {"contact_points": [self.contact_point], "local_datacenter": DATACENTER, "keyspace": keyspace,
-                          "profile": profile, "shared_with_james": is_shared},
+                          "profile": profile, "shared_with_james": is_shared, "request_timeout_ms": PATIENT_REQUEST_MS},
         }  # fmt: skip
 
 
@@ -77,7 +114,7 @@ def connect_cassandra():
         if place:
             address, port = place.rsplit(":", 1)
         else:
-            node = Node(stack.enter_context(tempfile.TemporaryDirectory(prefix="posthouse-cassandra-")), heap_mib=1024)
+            node = Node(stack.enter_context(tempfile.TemporaryDirectory(prefix="posthouse-cassandra-")), heap_mib=1024, patience=PATIENCE)
             stack.callback(node.kill)
             node.start()
             address, port = node.address, node.port

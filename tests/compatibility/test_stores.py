@@ -2,15 +2,15 @@
 """Stores written by a release open with all their data, and keep working."""
 
 import contextlib
+import functools
 import json
 import poplib
 import shutil
 import sqlite3
 import subprocess
-import tarfile
 import time
 
-import keyspace_dump
+import features
 import pytest
 import snapshot
 import stores
@@ -29,13 +29,15 @@ from support.account import Account
 from support.imap import Client
 
 
-@pytest.fixture(scope="module", params=stores.release_names())
-def release(request, tmp_path_factory):
-    """The directory with the unpacked stores of a release."""
-    directory = tmp_path_factory.mktemp(request.param)
-    with tarfile.open(stores.RELEASES / request.param / "stores.tar.xz") as archive:
-        archive.extractall(directory)
-    return directory
+# RELEASE/STORE, and RELEASE/STORE/backup for the backup of a SQLite store.
+STORES = [f"{release}/{name}" for release in stores.release_names() for name in stores.store_names(release)]
+STORES += [f"{name}/backup" for name in STORES if "/sqlite" in name]
+
+
+@pytest.fixture(scope="module")
+def unpacked(tmp_path_factory):
+    """unpacked(RELEASE): the directory with its stores."""
+    return functools.cache(lambda release: stores.unpack(release, tmp_path_factory.mktemp(release)))
 
 
 @pytest.fixture(scope="module")
@@ -56,34 +58,46 @@ def start_after_upgrade(server):
         server.start()
 
 
-@pytest.fixture(params=["sqlite", "backup", *stores.KEYSPACES])
-def kind(request):
-    return request.param
+@pytest.fixture
+def recorded(unpacked, store):
+    release, name = store.split("/")[:2]
+    return unpacked(release) / name
 
 
 @pytest.fixture
-def recorded(release, kind):
-    return release / ("sqlite" if kind == "backup" else kind)
+def kind(recorded):
+    return stores.base_kind(recorded.name)
 
 
 @pytest.fixture
-def upgraded(request, recorded, kind):
+def recording(recorded):
+    return json.loads((recorded / "expected.json").read_text())
+
+
+@pytest.fixture
+def outsider():
+    with features.accepting_relay() as account:
+        yield account
+
+
+@pytest.fixture
+def upgraded(request, store, recorded, recording, kind):
     """The current binary, running on a copy of a recorded store."""
-    if kind in stores.KEYSPACES:
-        cassandra = request.getfixturevalue("cassandra")
-        keyspace = cassandra.new_keyspace_name()
-        keyspace_dump.load(cassandra.session, keyspace, json.loads((recorded / "keyspace.json").read_text()))
-        server = stores.make_server(cassandra.settings(kind, keyspace))
+    settings = {}
+    if "features" in recording:
+        settings = features.settings("{}:{}".format(*request.getfixturevalue("outsider").server.address("smtp")))
+    if store.endswith("/backup"):
+        server = stores.make_server(stores.sqlite_settings() | settings)
     else:
-        server = stores.make_server(stores.sqlite_settings())
+        server = stores.server_on_copy(recorded, request.getfixturevalue("cassandra") if kind in stores.KEYSPACES else None, settings)
     with contextlib.closing(server):
-        if kind == "sqlite":
-            shutil.copytree(recorded / "data", server.data_dir, dirs_exist_ok=True)
-        elif kind == "backup":
+        if store.endswith("/backup"):
             server.cli("backup", "--verify", recorded / "backup")
             server.cli("restore", recorded / "backup")
         start_after_upgrade(server)
         yield server
+    if kind in stores.KEYSPACES:  # each table makes the next one slower to create
+        request.getfixturevalue("cassandra").session.execute(f"DROP KEYSPACE {server.config['cassandra']['keyspace']}")
 
 
 def assert_unchanged(server, expected):
@@ -180,12 +194,12 @@ def check_online_upgrade(server, expected):
     assert_unchanged(server, expected)
 
 
-def test_a_released_store_is_complete_and_accepts_changes(upgraded, recorded, kind):
-    recording = json.loads((recorded / "expected.json").read_text())
+@pytest.mark.parametrize("store", STORES)
+def test_a_released_store_is_complete_and_accepts_changes(request, store, upgraded, recording, kind):
     expected = recording["snapshot"]
     assert_unchanged(upgraded, expected)
 
-    if kind == "deferred":
+    if store in ("65c5c32/deferred", "c0b48e1/deferred-upgraded"):
         check_online_upgrade(upgraded, expected)
 
     # An optional schema upgrade and a restart change nothing either.
@@ -196,6 +210,8 @@ def test_a_released_store_is_complete_and_accepts_changes(upgraded, recorded, ki
 
     check_credentials(upgraded, recording["tokens"])
     check_unread_mail(upgraded)
+    if "features" in recording:
+        features.check(upgraded, recording["features"], request.getfixturevalue("outsider"), can_log_in)
     if kind not in stores.KEYSPACES:
         upgraded.cli("check", "--full")
         assert json.loads(upgraded.cli("--json", "queue", "list").stdout) == []
@@ -203,11 +219,25 @@ def test_a_released_store_is_complete_and_accepts_changes(upgraded, recorded, ki
     check_changes_to_old_rows(upgraded, expected)
 
 
-def test_the_recorded_wal_holds_mail_that_the_database_file_lacks(release, tmp_path):
+@pytest.mark.peer
+@pytest.mark.parametrize("store", ["c0b48e1/sqlite", "c0b48e1/sqlite-upgraded/backup", "c0b48e1/deferred"])
+def test_a_released_account_keeps_its_directory_link(store, upgraded):
+    features.check_directory_link(upgraded)
+
+
+@pytest.mark.parametrize(("store", "schema"), [("65c5c32/sqlite", 5), ("c0b48e1/sqlite-upgraded", 6), ("c0b48e1/sqlite", 7)])
+def test_each_released_sqlite_schema_is_recorded(store, schema, recorded, tmp_path):
+    shutil.copytree(recorded / "data", tmp_path / "data")
+    with contextlib.closing(sqlite3.connect(tmp_path / "data/posthouse.db")) as database:
+        assert database.execute("PRAGMA user_version").fetchone()[0] == schema
+
+
+@pytest.mark.parametrize("release", stores.release_names())
+def test_the_recorded_wal_holds_mail_that_the_database_file_lacks(unpacked, release, tmp_path):
     def count_messages(directory, *names):
         directory.mkdir()
         for name in names:
-            shutil.copy(release / "sqlite/data" / name, directory)
+            shutil.copy(unpacked(release) / "sqlite/data" / name, directory)
         with contextlib.closing(sqlite3.connect(directory / "posthouse.db")) as database:
             return database.execute("SELECT count(*) FROM imapUidTable").fetchone()[0]
 

@@ -53,6 +53,9 @@ COMMITLOG = {
 
 # Those of the configuration that Cassandra ships.
 TIMEOUTS_MS = {"read_ms": 5000, "range_ms": 10000, "write_ms": 2000, "contention_ms": 1000}
+# The factor for tests that are not about timeouts, so that a busy machine does not fail them. Their clients wait longer still.
+PATIENCE = 10
+PATIENT_REQUEST_MS = 120_000
 
 # Limits fit a heap of 256 MiB and more.
 CONFIGURATION = """\

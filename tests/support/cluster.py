@@ -324,4 +324,6 @@ def open_session(addresses, port, datacenter, is_alone=False, level=ConsistencyL
         load_balancing_policy=policy, consistency_level=level, request_timeout=timeout, retry_policy=RetryPolicy())
     return Session(Client(
         addresses, port=port, protocol_version=5, execution_profiles={EXEC_PROFILE_DEFAULT: profile}, connect_timeout=30,
-        control_connection_timeout=30))  # fmt: skip
+        control_connection_timeout=30,
+        # Otherwise the driver reads the schema again after each change by any test.
+        schema_metadata_enabled=False, token_metadata_enabled=False))  # fmt: skip

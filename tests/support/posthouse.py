@@ -39,6 +39,8 @@ TCP_LISTENERS = [
 class Server:
     """One posthouse on one data directory. Use as a context manager, or call close()."""
 
+    hash_cost = {}  # hash settings of servers that set none. tests/conftest.py lowers them; benchmarks keep the defaults.
+
     def __init__(self, settings=None, listeners=None, binary=BINARY, host="127.0.0.1", prefix=()):
         """`settings` are configuration keys over the defaults below; `listeners`, if given, replace the standard ones.
         `host` is where it listens, `prefix` what runs its commands, such as nsenter."""
@@ -64,6 +66,8 @@ class Server:
             "auth": {"plaintext_networks": ["127.0.0.0/8", "10.77.0.0/16", "::1/128"], "failures_before_delay": 10000, "failures": 10000},
             **(settings or {}),
         }
+        if self.binary == BINARY:  # an earlier release does not know every key
+            self.config["auth"] = self.hash_cost | self.config["auth"]
         self.config.setdefault("listeners", self.standard_listeners() if listeners is None else listeners)
         self.write_config()
 

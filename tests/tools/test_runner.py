@@ -3,12 +3,11 @@
 
 import dataclasses
 import json
-import runpy
 import shutil
 import sys
 
 import pytest
-from testrun import results, retry, scheduler
+from testrun import commands, journal, report, results, retry, scheduler, suites
 from testrun import task as task_module
 from testrun.task import ROOT, Result, Task
 
@@ -144,8 +143,107 @@ test('passes', sh, args: ['-c', 'echo "[ RUN      ] quick"; echo "[       OK ] q
 test('hangs', sh, args: ['-c', 'echo "[ RUN      ] endless"; sleep 600'], suite: 'unit')
 """)
     setup = Task("build:release", ["meson", "setup", "build/release"], [], results.read_build)
-    meson_task = runpy.run_path(str(ROOT / "tools/run-tests"))["meson_task"]
-    unit = dataclasses.replace(meson_task("unit:release", [setup.name], [], 1, {}), stall_s=300)
+    unit = dataclasses.replace(commands.meson_task("unit:release", [setup.name], [], 1, {}), stall_s=300)
     scheduler.Scheduler([setup, unit], 1).run()
     assert unit.result.passed == 1 and unit.result.failures == ["release hangs: endless"], unit.result.tail
     assert "killed: no output" in unit.result.tail and unit.result.again == ["hangs"]
+
+
+def run_sample(tree, source, *options):
+    """Runs pytest with the real conftest.py on one file. Returns the result."""
+    (tree / "tests/sample").mkdir(parents=True)
+    for name in ("conftest.py", "pytest.ini"):
+        shutil.copy(ROOT / "tests" / name, tree / "tests")
+    (tree / "tests/sample/test_sample.py").write_text(source)
+    command = [sys.executable, "-m", "pytest", "-q", *options, f"--junitxml={tree}/sample-release.xml", "tests/sample"]
+    task = Task("sample:release", command, [], results.read_pytest, env={"PYTHONPATH": str(ROOT / "tests")})
+    scheduler.Scheduler([task], 1).run()
+    return task.result
+
+
+def test_the_test_after_a_failure_gets_new_shared_fixtures(tree):
+    result = run_sample(tree, """
+import pytest
+
+@pytest.fixture(scope="session")
+def connections():
+    return []
+
+def test_that_leaks(connections):
+    connections.append("open")
+    assert False
+
+def test_next(connections):
+    assert connections == []
+    connections.append("kept")
+
+def test_after_a_success(connections):
+    assert connections == ["kept"]
+""")
+    assert (short(result.failures), result.passed) == ({"test_that_leaks"}, 2), result.tail
+
+
+def test_only_a_marked_test_may_start_a_peer(tree):
+    result = run_sample(tree, """
+import subprocess
+import pytest
+from support import peers
+
+peers.SECTION = "test"  # stands for a section that is installed
+peers.STRICT_SUITES = ["sample"]
+
+def test_unmarked():
+    subprocess.run(["setpriv", "git", "--version"])
+
+@pytest.mark.peer
+def test_marked():
+    subprocess.run(["git", "--version"], check=True)
+""")
+    assert (short(result.failures), result.passed) == ({"test_unmarked"}, 1), result.tail
+
+
+def test_the_tiers_hold_every_suite_once():
+    steps = [step.name for tier in suites.TIERS for step in suites.select([tier], [])]
+    assert sorted(steps) == sorted({step.name for step in suites.select(suites.TIERS, [])})
+    folders = {path.parent.name for path in (ROOT / "tests").glob("*/test_*.py")}
+    assert folders <= set(suites.SUITES)
+    assert not [step.name for step in suites.select(["test"], []) if step.packages]
+    assert [step.name for step in suites.select(["test"], ["fuzz", "wire:tsan"])] == ["wire:tsan", "fuzz:fuzz"]
+
+
+def test_a_resumed_run_repeats_only_what_did_not_pass(tree, monkeypatch):
+    monkeypatch.setattr(journal, "LOGS", tree)
+
+    def make(**env):
+        return [Task(name, [name], [], results.read_single, env=env, step="sample") for name in ("true", "false")]
+
+    scheduler.Scheduler(make(), 1, journal.Journal().record).run()
+    again = make()
+    assert [journal.Journal().restore(task) for task in again] == [True, False]
+    assert again[0].result.passed == 1
+    assert not journal.Journal().restore(make(POSTHOUSE_TEST_LONG="1")[0])
+
+
+def test_an_overrun_of_the_budget_warns_and_does_not_fail(capsys):
+    task = Task("cli:release", [], [], results.read_single, step="cli:release", cpu_seconds=1e6)
+    task.result = Result(passed=1, durations={"test_slow": 9.0})
+    report.report_costs([task], True)
+    assert report.summarize([task]) == 0
+    printed = capsys.readouterr().out
+    assert "over budget" in printed and "9.0 s  test_slow" in printed
+
+
+def test_a_silent_build_shows_its_progress(capsys, monkeypatch):
+    monkeypatch.setattr(scheduler, "PROGRESS_SECONDS", 0.05)
+    shown = f"{task_module.LOGS}/shown"
+    report_progress = report.report_progress
+
+    def report_and_release(seconds, active, waiting):
+        is_begun = any("7/9" in report.progress_of(task) for task in active)
+        report_progress(seconds, active, waiting)
+        if is_begun:
+            open(shown, "w").close()
+
+    monkeypatch.setattr(scheduler, "report_progress", report_and_release)
+    run(Task("build", ["sh", "-c", f"echo '[7/9] Compiling'; until [ -e {shown} ]; do sleep 0.05; done"], [], results.read_build))
+    assert "build 7/9" in capsys.readouterr().out

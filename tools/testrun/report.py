@@ -1,7 +1,27 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Prints one line for each finished task, and the summary of the run."""
+"""Prints the progress of a run, one line for each finished task, and the summary."""
 
+import collections
+import contextlib
+import re
+
+from testrun import suites
 from testrun.task import ROOT, Task
+
+SLOWEST_TESTS = 10
+# How ninja and tools/lint, pytest, and meson show their progress.
+PROGRESS = re.compile(rb"^\[(\d+/\d+)\]|\[ *(\d+%)\]$|^ *(\d+/\d+) ", re.M)
+
+
+def progress_of(task: Task) -> str:
+    with contextlib.suppress(OSError):
+        if found := PROGRESS.findall(task.log.read_bytes()):
+            return f"{task.name} {b''.join(found[-1]).decode()}"
+    return task.name
+
+
+def report_progress(seconds: float, active: list[Task], waiting: int) -> None:
+    print(f"     [{seconds // 60:.0f}:{seconds % 60 // 1:02.0f}] {', '.join(map(progress_of, active))}; {waiting} more to start", flush=True)
 
 
 def report(task: Task) -> None:
@@ -14,6 +34,22 @@ def report(task: Task) -> None:
         counts += f", {len(result.skips)} skipped"
     name = f"{task.name} again" if task.is_second else task.name
     print(f"{verdict:4} {name:24} {task.seconds:6.1f} s ({task.cpu_seconds:5.0f} s of CPU) {counts}", flush=True)
+
+
+def report_costs(tasks: list[Task], has_budgets: bool) -> None:
+    """Prints the CPU time of each step with its budget, and the slowest tests. An overrun does not fail the run."""
+    used: dict[str, float] = collections.defaultdict(float)
+    for task in tasks:
+        used[task.step or task.name] += task.cpu_seconds
+    print(f"\n{'CPU seconds':26} {'used':>6} {'budget' if has_budgets else '':>6}")
+    for name, seconds in used.items():
+        if (budget := suites.budget_of(name)) is not None and seconds > 0:
+            warning = "  warning: over budget (tools/testrun/suites.py)" if seconds > budget else ""
+            print(f"  {name:24} {seconds:6.0f}" + (f" {budget:6}{warning}" if has_budgets else ""))
+    print(f"  {'total':24} {sum(used.values()):6.0f}")
+    durations = collections.Counter({name: seconds for task in tasks for name, seconds in task.result.durations.items()})
+    if durations:
+        print("\nSlowest tests:", *(f"{seconds:8.1f} s  {name}" for name, seconds in durations.most_common(SLOWEST_TESTS)), sep="\n")
 
 
 def summarize(tasks: list[Task]) -> int:

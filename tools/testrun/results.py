@@ -56,6 +56,7 @@ def read_meson(task: Task, status: int, output: str) -> Result:
         skipped = set(re.findall(r"^\[  SKIPPED \] (\S+)", out, re.M)) & set(started)
         failed = [name for name in started if name not in passed and name not in skipped]
         result.passed += len(passed)
+        result.durations[f"{task.name} {run['name'].split(' / ')[-1]}"] = run.get("duration", 0.0)
         result.skips += [f"{kind} {run['name']}: {name}" for name in sorted(skipped)]
         if run["result"] != "OK" and not failed:
             failed = [f"({run['result'].lower()})"]
@@ -110,6 +111,7 @@ def read_pytest(task: Task, status: int, output: str) -> Result:
     failed = {}  # by name, because a test appears twice if its teardown fails too
     for case in cases:
         name = f"{task.name} {case.get('classname')}::{case.get('name')}"
+        result.durations[name] = float(case.get("time", 0))
         if case.find("failure") is not None or case.find("error") is not None:
             failed[name] = case
             if case.find(f"properties/property[@name='{checkers.PROPERTY}']") is not None:

@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -11,17 +12,20 @@ from collections.abc import Callable
 
 from support import progress
 
-from testrun.report import report
+from testrun.report import report, report_progress
 from testrun.task import ROOT, Result, Task
+
+PROGRESS_SECONDS = 30.0
 
 
 class Scheduler:
-    def __init__(self, tasks: list[Task], lanes: int) -> None:
+    def __init__(self, tasks: list[Task], lanes: int, on_end: Callable[[Task], None] = lambda _: None) -> None:
         self.lanes = lanes
+        self.on_end = on_end
         self.changed = threading.Condition()  # guards the members below
         self.waiting = list(tasks)
         self.succeeded: dict[str, bool] = {}  # of each finished task
-        self.building = 0
+        self.active: list[Task] = []
         self.running: dict[str, subprocess.Popen[bytes]] = {}
         self.stopped = False
 
@@ -29,8 +33,13 @@ class Scheduler:
         lanes = [threading.Thread(target=self.lane, daemon=True) for _ in range(self.lanes)]
         for lane in lanes:
             lane.start()
+        started = time.monotonic()
         for lane in lanes:
-            lane.join()
+            lane.join(PROGRESS_SECONDS)
+            while lane.is_alive():
+                with self.changed:
+                    report_progress(time.monotonic() - started, self.active, len(self.waiting))
+                lane.join(PROGRESS_SECONDS)
 
     def stop(self) -> None:
         """Kills the running commands and starts no more."""
@@ -53,7 +62,7 @@ class Scheduler:
             self.execute(task)
             with self.changed:
                 self.succeeded[task.name] = not task.result.failures
-                self.building -= task.is_build
+                self.active.remove(task)
                 self.changed.notify_all()
 
     def take(self) -> Task | None:
@@ -65,10 +74,13 @@ class Scheduler:
                 self.succeeded[task.name] = False
                 report(task)
         ready = [task for task in self.waiting if all(self.succeeded.get(need) for need in task.needs)]
-        chosen = min(ready, key=lambda task: task.is_build and self.building > 0, default=None)
+        is_building = any(task.is_build for task in self.active)
+        chosen = min(ready, key=lambda task: task.is_build and is_building, default=None)
+        if chosen is not None and self.active and any(task.is_alone for task in [chosen, *self.active]):
+            return None
         if chosen is not None:
             self.waiting.remove(chosen)
-            self.building += chosen.is_build
+            self.active.append(chosen)
         elif not self.waiting:
             self.changed.notify_all()
         return chosen
@@ -76,12 +88,19 @@ class Scheduler:
     def execute(self, task: Task) -> None:
         started = time.monotonic()
         try:
+            if task.service is not None:
+                shutil.rmtree(task.service.directory / "data", ignore_errors=True)  # of a first try
+                task.service.start()
             status, output = call(task, task.command) if callable(task.command) else self.spawn(task, task.command)
             task.result = task.read(task, status, output)
         except Exception as error:  # without a result, the task would count as passed
             task.result = Result(failures=[task.name], tail=f"the test runner failed: {error!r}")
+        if task.service is not None:
+            task.cpu_seconds += task.service.cpu_seconds()
+            task.service.kill()
         task.seconds = time.monotonic() - started
         if not self.stopped:
+            self.on_end(task)
             report(task)
 
     def spawn(self, task: Task, command: list[str]) -> tuple[int, str]:

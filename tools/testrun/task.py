@@ -5,6 +5,8 @@ import dataclasses
 import pathlib
 from collections.abc import Callable
 
+from support.cassandra import Node
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build"
 LOGS = BUILD / "test-logs"
@@ -21,6 +23,7 @@ class Result:
     again: list[str] = dataclasses.field(default_factory=list)  # arguments that make pytest or meson repeat the failures
     final: list[str] = dataclasses.field(default_factory=list)  # failures that no second try can clear
     late: list[str] = dataclasses.field(default_factory=list)  # tests that passed only at the second try
+    durations: dict[str, float] = dataclasses.field(default_factory=dict)  # seconds of each test or test program
 
 
 @dataclasses.dataclass
@@ -31,7 +34,10 @@ class Task:
     read: Callable[["Task", int, str], Result]  # makes the result from the exit status and the output
     stall_s: int = 900  # the command's limit on time without progress; see tests/support/progress.py
     env: dict[str, str] = dataclasses.field(default_factory=dict)
+    step: str = ""  # its row in the table of suites; empty for a build or a download
+    service: Node | None = None  # runs for as long as the command does
     is_build: bool = False
+    is_alone: bool = False  # no other task runs at the same time
     is_second: bool = False  # whether this is a second try
     result: Result = dataclasses.field(default_factory=Result)
     seconds: float = 0.0

@@ -213,6 +213,7 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
         .rand = &ph_rand_system,
         .argon2_memory_kib = config->argon2_memory_kib,
         .argon2_passes = config->argon2_passes,
+        .pbkdf2_iterations = config->pbkdf2_iterations,
         .default_domain = config->default_domain,
         .is_shared_with_james = is_cassandra(layers) && layers->config->root->cassandra.shared_with_james,
         .can_send = layers->config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,

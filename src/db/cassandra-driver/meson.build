@@ -14,6 +14,7 @@ cassandra_library = custom_target(
     cargo.full_path(),
     cassandra_target_dir,
     '@OUTPUT@',
+    get_option('cassandra_profile'),
   ],
   output: 'libposthouse_cassandra_driver.a',
   depend_files: files(

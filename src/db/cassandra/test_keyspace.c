@@ -12,7 +12,8 @@
 #include "db/cassandra/schema.h"
 #include "db/test_store.h"
 
-enum { TABLES_MAX = 64, TABLE_NAME_MAX = 64, TEXT_MAX = 256, RUNS_MAX = 64 };
+enum { PATIENT_REQUEST_MS = 120000 }; /* a busy machine must not fail a test */
+enum { TABLES_MAX = 128, TABLE_NAME_MAX = 64, TEXT_MAX = 256, RUNS_MAX = 64 };
 
 /* Whether that name, of the kernel's and in no directory, was still free. It is this process's until it ends. */
 static bool take_name(const char *text)
@@ -56,7 +57,10 @@ void ph_test_keyspace_options(enum ph_cassandra_profile profile, bool is_shared,
              profile == PH_CASSANDRA_LWT_FREE ? "free" : ph_cassandra_profile_name(profile),
              is_shared ? "_james" : "");
     *out_options = (struct ph_cassandra_options){
-        .driver = {.contact_points = &address, .contact_point_count = 1, .local_datacenter = "dc1"},
+        .driver = {.contact_points = &address,
+                   .contact_point_count = 1,
+                   .local_datacenter = "dc1",
+                   .request_timeout_ms = PATIENT_REQUEST_MS},
         .keyspace = {.name = name, .profile = profile, .is_shared = is_shared},
         .prepares_when_used = true,
         .leaves_schema = true,

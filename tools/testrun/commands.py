@@ -1,0 +1,184 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the steps of the table of suites into tasks."""
+
+import dataclasses
+import os
+import shlex
+import subprocess
+
+from support import james, s3
+from support.cassandra import Node, jars
+
+from testrun import suites
+from testrun.results import read_build, read_cargo, read_meson, read_pytest, read_single
+from testrun.suites import Step
+from testrun.task import BUILD, ROOT, Task
+
+PYTHON = "/usr/bin/python3"
+FUZZ_SECONDS = 2
+# Suites that mostly wait run this many of their files in parallel, each with its own servers.
+PROCESSES = {"cassandra": 3, "cli": 3, "clients": 3, "migration": 2, "faults": 2, "hostile": 2, "wire": 2, "outbound": 3}
+# The marks that divide a suite into steps. Other steps of the release build take the whole suite.
+MARKS = {
+    "cassandra:founding": "founding", "cassandra:release": "not founding",
+    "cli:release": "not peer", "cli:peers": "peer",
+    "compatibility:release": "not peer", "compatibility:peers": "peer",
+    "cluster:founding": "founding", "cluster:release": "not founding",
+}  # fmt: skip
+
+
+@dataclasses.dataclass(frozen=True)
+class Depth:
+    """How much of each suite runs."""
+
+    is_fast: bool = False  # without the tests marked `slow`
+    is_thorough: bool = False  # with those marked `thorough`, and with every test under each sanitizer
+    is_long: bool = False  # with those marked `long`, and with longer loops
+
+
+def sanitizer_env(kind: str, reports: object = None) -> dict[str, str]:
+    common = f":log_path={reports}" if reports else ""
+    return {
+        "asan": {
+            "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1" + common,
+            "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1" + common,
+        },
+        "tsan": {"TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1" + common},
+    }.get(kind, {})
+
+
+def sanitizer_prefix(kind: str) -> list[str]:
+    """ThreadSanitizer cannot place its shadow memory if addresses are randomized too widely."""
+    prefix = ["setarch", "-R"]
+    try:
+        return prefix if kind == "tsan" and subprocess.run([*prefix, "true"], capture_output=True).returncode == 0 else []
+    except OSError:
+        return []
+
+
+def build_task(kind: str) -> Task:
+    command = ["tools/build", "--cassandra=quick", kind]
+    return Task(f"build:{kind}", command, [], read_build, env={"FUZZ_OPTIMIZATION": "0"}, is_build=True)
+
+
+def meson_task(name: str, needs: list[str], options: list[str], stall_s: int, env: dict[str, str]) -> Task:
+    """NAME is SUITE:BUILD. STALL_S limits each test program's time without progress."""
+    suite, kind = name.split(":")
+    wrapper = shlex.join([str(ROOT / "tools" / "run-watched"), str(stall_s)])
+    command = ["meson", "test", "-C", f"build/{kind}", "--no-rebuild", "--logbase", suite, "-t", "0", "--wrapper", wrapper]
+    # Meson prints a line only when a program ends, and the wrapper already watches each program.
+    return Task(name, sanitizer_prefix(kind) + command + options, needs, read_meson, 8 * stall_s, env)
+
+
+def unit_task(kind: str, depth: Depth, node: Node | None) -> Task:
+    """Only the release build uses NODE: two builds would share keyspaces, and the driver is not instrumented."""
+    env = sanitizer_env(kind) | ({"POSTHOUSE_TEST_LONG": "1"} if depth.is_long else {})
+    stall_s = 900 if depth.is_long else 300
+    if kind != "release" or node is None:
+        return meson_task(f"unit:{kind}", [f"build:{kind}"], ["--num-processes", "2", "--no-suite", "cassandra"], stall_s, env)
+    env["POSTHOUSE_TEST_CASSANDRA"] = f"{node.address}:{node.port}"
+    task = meson_task("unit:release", ["build:release", "cassandra:fetch"], ["--num-processes", "3"], stall_s, env)
+    task.service = node
+    return task
+
+
+def cargo_task() -> Task:
+    """The driver's own tests. The release build has fetched its crates; cargo's output stays in the user's cache."""
+    manifest = "src/db/cassandra-driver/Cargo.toml"
+    task = Task("unit:driver", ["cargo", "test", "--locked", "--lib", "--manifest-path", manifest], ["build:release"], read_cargo)
+    task.env = {"CARGO_TARGET_DIR": str(s3.CACHE.parent / "cargo"), "CARGO_PROFILE_DEV_DEBUG": "false", "CARGO_TERM_COLOR": "never"}
+    return task
+
+
+def marks_of(step: Step, depth: Depth) -> list[str]:
+    if step.build != "release":
+        return [] if depth.is_thorough else [step.build]
+    marks = [MARKS[step.name]] if step.name in MARKS else []
+    return marks + ([] if depth.is_thorough else ["not thorough"]) + (["not slow"] if depth.is_fast else [])
+
+
+def pytest_task(step: Step, depth: Depth) -> Task:
+    task = Task(step.name, [], [] if step.suite == "tools" else [f"build:{step.build}"], read_pytest)
+    task.env = sanitizer_env(step.build, task.reports)
+    task.env |= {"POSTHOUSE_BIN": str(BUILD / step.build / "posthouse"), "POSTHOUSE_BUILD": step.build}
+    timeout_s = 900 if step.suite == "cluster" else 300  # up to six Cassandra nodes on one machine
+    if step.build == "release":
+        task.env["POSTHOUSE_STRESS_SECONDS"] = os.environ.get("POSTHOUSE_STRESS_SECONDS", "4" if depth.is_fast else "10")
+    if depth.is_long:
+        timeout_s = 2400
+        task.env |= {"POSTHOUSE_TEST_LONG": "1", "KILLS": "300", "FAULT_STEP": "1", "POSTHOUSE_STRESS_SECONDS": "120"}
+    # pytest prints a character after each test. Its timeout comes first, because it names the test that hangs.
+    task.stall_s = max(1800, timeout_s + 600)
+    task.command = [
+        *sanitizer_prefix(step.build), PYTHON, "-m", "pytest", "-q", "-ra", "--durations=25", f"--timeout={timeout_s}",
+        f"--junitxml={task.log.with_suffix('.xml')}", f"tests/{step.suite}",
+    ]  # fmt: skip
+    if marks := marks_of(step, depth):
+        task.command += ["-m", " and ".join(marks)]
+    if step.suite in PROCESSES:
+        task.command += [f"--numprocesses={PROCESSES[step.suite]}", "--dist=loadfile"]
+    if step.suite in ("cassandra", "cluster", "compatibility"):
+        task.needs.append("cassandra:fetch")
+    if step.suite == "cassandra" and depth.is_thorough:
+        task.needs.append("s3:fetch")
+    if step.suite == "james":
+        task.needs.append("james:fetch")
+    # Nothing else keeps its deadlines next to six Cassandra nodes.
+    task.is_alone = step.suite == "cluster" and depth.is_long
+    return task
+
+
+def current_sqlite_tasks() -> list[Task]:
+    """Runs the tests that depend on SQLite's behavior again, with a current library in place of the system's."""
+    library = {"LD_LIBRARY_PATH": str(BUILD / "current-sqlite" / "lib")}
+    fetch = Task("sqlite:fetch", ["tools/fetch-sqlite", str(BUILD / "current-sqlite")], ["build:release"], read_single)
+    unit = meson_task("sqlite:release", [fetch.name], ["--num-processes", "2", "--no-suite", "cassandra"], 300, library)
+    cli = pytest_task(Step("cli:sqlite", "all", 0), Depth())
+    assert isinstance(cli.command, list)
+    cli.command += ["-k", "test_check"]
+    cli.needs, cli.env = [fetch.name], cli.env | library
+    return [fetch, unit, cli]
+
+
+def check_tasks() -> list[Task]:
+    binary = {"POSTHOUSE_BIN": str(BUILD / "release" / "posthouse")}
+    paths = [path for path in sorted((ROOT / "tools").glob("check-*")) if os.access(path, os.X_OK)]
+    return [Task(f"checks:{path.name}", [f"tools/{path.name}"], ["build:release"], read_single, env=binary) for path in paths]
+
+
+def fuzz_tasks() -> list[Task]:
+    command = ["tools/run-fuzz", "--no-build", "--seconds", str(FUZZ_SECONDS), "--only"]
+    names = [path.stem for path in sorted((ROOT / "src").rglob("fuzz_*.c"))]
+    tasks = [Task(f"fuzz:{name}", [*command, name], ["build:fuzz"], read_single, 120) for name in names]
+    return [*tasks, Task("fuzz:sessions", [*command, "sessions"], ["build:asan"], read_single, 300)]
+
+
+def tasks_of(step: Step, depth: Depth, node: Node | None) -> list[Task]:
+    if step.name == "unit:driver":
+        return [cargo_task()]
+    match step.suite:
+        case "lint":
+            return [Task(step.name, ["tools/lint"], [], read_single)]
+        case "checks":
+            return check_tasks()
+        case "unit":
+            return [unit_task(step.build, depth, node)]
+        case "sqlite":
+            return current_sqlite_tasks()
+        case "fuzz":
+            return fuzz_tasks()
+    return [pytest_task(step, depth)]
+
+
+def make_tasks(steps: list[Step], depth: Depth, node: Node | None) -> list[Task]:
+    """Returns the tasks of STEPS after the downloads and builds that they need. NODE: Cassandra for the contract suites."""
+    tests = []
+    for step in steps:
+        for task in tasks_of(step, depth, node):
+            task.step = step.name
+            tests.append(task)
+    downloads = {"cassandra:fetch": jars, "james:fetch": james.fetch, "s3:fetch": s3.program}
+    preparations = [build_task(step.part) for step in suites.STEPS if step.suite == "build"]
+    preparations += [Task(name, fetch, [], read_build) for name, fetch in downloads.items()]
+    wanted = {need for task in tests for need in task.needs}
+    return [task for task in preparations if task.name in wanted] + tests
