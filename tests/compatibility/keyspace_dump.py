@@ -79,7 +79,9 @@ def row_statements(name, table, row, started_us):
     writes = collections.defaultdict(dict)
     for column, value, write_time, ttl in row["cells"]:
         if column in table["static"]:
-            yield insert, [json.dumps({**{part: key[part] for part in table["partition_key"]}, column: value}), write_time, ttl]
+            partition = " AND ".join(f'"{part}" = fromJson(%s)' for part in table["partition_key"])
+            yield (f'UPDATE {name} USING TIMESTAMP %s AND TTL %s SET "{column}" = fromJson(%s) WHERE {partition}',
+                   [write_time, ttl, json.dumps(value), *(json.dumps(key[part]) for part in table["partition_key"])])  # fmt: skip
         elif is_multi_cell(table["types"][column]):
             yield (f'UPDATE {name} USING TIMESTAMP %s AND TTL %s SET "{column}" = "{column}" + fromJson(%s) WHERE {where}',
                    [write_time, ttl, json.dumps(value), *key_values])  # fmt: skip
