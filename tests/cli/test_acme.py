@@ -73,6 +73,7 @@ def test_all_listeners_get_the_certificate_and_its_renewal(ca, challenge):
         assert key_digest(addresses[0]) != digest
 
 
+@pytest.mark.peer
 def test_a_name_that_fails_blocks_no_other_and_backs_off(ca):
     server = server_for(ca, "jmap", names=(HOST, "mta-sts.example.org"))
     server.config["listeners"].append({"protocol": "smtp", "address": "127.0.0.1:0", "tls": "starttls"})
@@ -100,6 +101,7 @@ def test_a_name_that_fails_blocks_no_other_and_backs_off(ca):
         assert (after - before).total_seconds() >= 900  # acme.retry_seconds, doubled
 
 
+@pytest.mark.peer
 def test_the_second_challenge_is_tried_and_files_stay_in_use(ca):
     server = server_for(ca, "http", "jmap", names=("imap.example.org",), tls="files")
     server.config["acme"]["names"] = ["imap.example.org"]

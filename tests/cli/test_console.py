@@ -78,6 +78,7 @@ print(json.dumps(trouble))
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
+@pytest.mark.peer
 def test_an_operator_works_with_it(tmp_path):
     python = environment(PLAYWRIGHT) / "python"
     listeners = [{"protocol": "admin", "address": "127.0.0.1:0", "tls": "none"}, {"protocol": "lmtp", "address": "127.0.0.1:0", "tls": "none"}]

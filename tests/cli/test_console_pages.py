@@ -35,6 +35,7 @@ def populate(server):
 
 @pytest.mark.slow
 @pytest.mark.timeout(900)
+@pytest.mark.peer
 def test_every_page(tmp_path):
     python = environment(PLAYWRIGHT) / "python"
     with Store(settings={**SETTINGS, "vault": {"days": 30}}, listeners=ADMIN) as server:
