@@ -304,7 +304,14 @@ void ph_client_set_deadline(struct ph_conn *conn, unsigned ms)
 bool ph_client_protect(struct ph_conn *conn)
 {
     unsigned char none = 0;
-    return atomic_compare_exchange_strong(&conn->close_request, &none, PH_CLOSE_PROTECTED);
+    if (!atomic_compare_exchange_strong(&conn->close_request, &none, PH_CLOSE_PROTECTED)) {
+        return false;
+    }
+    const bool is_refused = atomic_load(&conn->listener->pool->refuses_protection);
+    if (is_refused) {
+        ph_client_unprotect(conn);
+    }
+    return !is_refused;
 }
 
 void ph_client_unprotect(struct ph_conn *conn)

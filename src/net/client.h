@@ -6,7 +6,7 @@
  * - open() is called once the connection is established (with implicit TLS, after the handshake). closed() is always
  *   called, even if open() was not. PH_STEP_TLS starts a client handshake, and tls_started() may write output.
  * - It is not a session: the session metrics, the connection list and the limits for incoming connections ignore it.
- * - A drain does not wait for it. A stop closes it immediately, unless it is protected (ph_client_protect).
+ * - A drain waits for it, and a stop gives it the grace period, only while it is protected (ph_client_protect).
  * - After a failed write, output is discarded and input() still gets what the peer sent before it closed.
  *
  * Threads: any for ph_client_connect; the other functions are for the connection's owner.
@@ -44,7 +44,7 @@ const char *ph_client_failure(const struct ph_conn *conn);
 /* Closes with PH_CLOSE_TIMEOUT after MS from now, whatever is transferred until then. With 0, the idle timeout applies. */
 void ph_client_set_deadline(struct ph_conn *conn, unsigned ms);
 
-/* Lets the connection use the grace period of a stop, until ph_client_unprotect. False: it is being closed already. */
+/* Makes a drain or a stop wait for the connection, until ph_client_unprotect. False: it is too late for that. */
 bool ph_client_protect(struct ph_conn *conn) PH_MUST_USE;
 void ph_client_unprotect(struct ph_conn *conn);
 

@@ -130,21 +130,29 @@ bool ph_pool_is_draining(const struct ph_pool *pool)
     return atomic_load(&pool->is_draining);
 }
 
-static unsigned count_sessions(struct ph_pool *pool)
+bool ph_pool_is_closing(const struct ph_pool *pool)
 {
-    unsigned count = 0;
+    return atomic_load(&pool->has_closed_listeners);
+}
+
+static struct ph_drain_count count_open(struct ph_pool *pool)
+{
+    struct ph_drain_count count = {0};
     pthread_mutex_lock(&pool->list_lock);
-    for (const struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
-        count += is_session(conn);
+    for (struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
+        count.sessions += is_session(conn);
+        count.deliveries += atomic_load(&conn->close_request) == PH_CLOSE_PROTECTED;
     }
     pthread_mutex_unlock(&pool->list_lock);
     return count;
 }
 
-bool ph_pool_is_drained(struct ph_pool *pool, unsigned *out_left)
+bool ph_pool_is_drained(struct ph_pool *pool, struct ph_drain_count *out_left)
 {
     bool is_over = atomic_load(&pool->is_stopping);
-    *out_left = is_over ? atomic_load(&pool->drain_left) : count_sessions(pool);
+    *out_left = is_over ? (struct ph_drain_count){atomic_load(&pool->drain_left),
+                                                  atomic_load(&pool->drain_deliveries_left)}
+                        : count_open(pool);
     return is_over;
 }
 
@@ -184,7 +192,15 @@ bool ph_drain_round(struct ph_pool *pool, uint64_t now_ms)
         end_resting(pool);
     }
     bool nobody_comes = atomic_load(&pool->accepting) == 0; /* else the next round sees who that is */
-    unsigned left = count_sessions(pool);
-    atomic_store(&pool->drain_left, left);
-    return is_closing && ((left == 0 && nobody_comes) || now_ms >= atomic_load(&pool->drain_end_ms));
+    const bool is_late = now_ms >= atomic_load(&pool->drain_end_ms);
+    struct ph_drain_count left = count_open(pool);
+    if (is_closing && (is_late || (left.sessions + left.deliveries == 0 && nobody_comes))) {
+        /* A delivery that sent its final dot now would have only the grace period of the stop for the reply. */
+        atomic_store(&pool->refuses_protection, true);
+        left = count_open(pool);
+    }
+    atomic_store(&pool->drain_left, left.sessions);
+    atomic_store(&pool->drain_deliveries_left, left.deliveries);
+    return is_closing && atomic_load(&pool->refuses_protection) &&
+           (is_late || (left.sessions + left.deliveries == 0 && nobody_comes));
 }

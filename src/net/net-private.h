@@ -186,8 +186,10 @@ struct ph_pool {
 
     /* The drain: connections.c. */
     atomic_bool is_draining;
-    _Atomic uint64_t drain_close_ms;  /* when the listeners close */
-    _Atomic uint64_t drain_end_ms;    /* when who is left has to go */
+    _Atomic uint64_t drain_close_ms; /* when the listeners close */
+    _Atomic uint64_t drain_end_ms;   /* when who is left has to go */
+    atomic_bool refuses_protection;  /* ph_client_protect fails: the drain is about to end */
+    atomic_uint drain_deliveries_left;
     atomic_uint drain_left;           /* how many that were */
     atomic_bool has_closed_listeners; /* and each session ends as soon as it is at rest */
 

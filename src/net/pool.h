@@ -113,8 +113,14 @@ unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *u
  * sets both times anew. */
 void ph_pool_drain(struct ph_pool *pool, unsigned delay_ms, unsigned timeout_ms);
 bool ph_pool_is_draining(const struct ph_pool *pool);
-/* True once it is over; *OUT_LEFT is how many sessions there are, or were left then. */
-bool ph_pool_is_drained(struct ph_pool *pool, unsigned *out_left);
+/* Reports whether the delay of a drain is over. */
+bool ph_pool_is_closing(const struct ph_pool *pool);
+struct ph_drain_count {
+    unsigned sessions;
+    unsigned deliveries; /* outgoing connections that await the reply to a message (ph_client_protect) */
+};
+/* True once it is over; *OUT_LEFT is what is open now, or was left then. */
+bool ph_pool_is_drained(struct ph_pool *pool, struct ph_drain_count *out_left);
 
 struct ph_pool_stats {
     unsigned connections;

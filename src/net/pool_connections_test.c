@@ -213,7 +213,7 @@ static void test_drain(void **state)
 {
     struct fixture *f = *state;
     struct ph_test_client operator;
-    unsigned left = 0;
+    struct ph_drain_count left = {0};
     ph_test_connect(&operator, f->operators_bound, NULL);
     ph_test_expect(&operator, "hello");
     ask(&f->other, "engage\r\n", "ok");
@@ -223,7 +223,7 @@ static void test_drain(void **state)
     ph_test_pool_settle(&f->pool);
     assert_true(ph_pool_is_draining(f->pool.pool));
     assert_false(ph_pool_is_drained(f->pool.pool, &left));
-    assert_int_equal(left, 1);
+    assert_int_equal(left.sessions, 1);
     /* What was begun goes on, over as many commands as it takes; so do operators. */
     ask(&f->other, "x\r\n", "1 x");
     ask(&operator, "x\r\n", "1 x");
@@ -258,14 +258,14 @@ static void test_drain_with_a_delay(void **state)
 static void test_drain_ends_in_time(void **state)
 {
     struct fixture *f = *state;
-    unsigned left = 0;
+    struct ph_drain_count left = {0};
     ask(&f->client, "engage\r\n", "ok");
     ph_test_send(&f->other, "half of a li");
     ph_test_pool_settle(&f->pool);
     ph_pool_drain(f->pool.pool, 0, TIMEOUT_MS);
     ph_test_pool_settle(&f->pool);
     assert_false(ph_pool_is_drained(f->pool.pool, &left));
-    assert_int_equal(left, 2);
+    assert_int_equal(left.sessions, 2);
     ask(&f->other, "ne\r\n", "1 half of a line");
     ph_test_expect(&f->other, "goodbye shutdown");
     ph_test_pool_settle(&f->pool);
@@ -273,7 +273,7 @@ static void test_drain_ends_in_time(void **state)
     ph_test_expect(&f->client, "goodbye shutdown");
     ph_test_expect_end(&f->client);
     assert_true(ph_pool_is_drained(f->pool.pool, &left));
-    assert_int_equal(left, 1);
+    assert_int_equal(left.sessions, 1);
     ph_test_pool_join(&f->pool);
 }
 

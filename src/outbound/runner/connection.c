@@ -373,7 +373,8 @@ static void continue_after_record(struct ph_outgoing *connection)
         release(connection);
     } else if (!connection->is_reusable) {
         connection->state = CLOSING;
-    } else if (runner->is_stopping || ph_destination_must_yield(destination) ||
+    } else if (runner->is_stopping || ph_pool_is_closing(runner->options.pool) ||
+               ph_destination_must_yield(destination) ||
                now_us >= connection->ready_us + runner->options.limits.reuse_seconds * PH_RETRY_SECOND_US) {
         quit(connection);
     } else {
