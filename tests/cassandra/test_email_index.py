@@ -4,6 +4,7 @@
 import contextlib
 import imaplib
 import itertools
+import re
 import time
 import uuid
 
@@ -13,7 +14,17 @@ from test_budgets import Costs
 
 from support.account import Account
 from support.jmap import Jmap
-from support.jmap_index import check_random_account, check_threads, first_pages, import_old_mail, inbox_of, message, scanned
+from support.jmap_index import (
+    check_filtered_changes,
+    check_random_account,
+    check_threads,
+    filtered_queries,
+    first_pages,
+    import_old_mail,
+    inbox_of,
+    message,
+    scanned,
+)
 from support.posthouse import Server
 
 PROFILES = ["deferred", *(pytest.param(name, marks=pytest.mark.long) for name in ("lwt-free", "lwt"))]
@@ -54,6 +65,25 @@ def test_the_index_agrees_with_a_scan(server):
             imap = stack.enter_context(imaplib.IMAP4(*server.address("imap")))
             imap.login(account.user, account.password)
         check_random_account(jmap, account, imap, seed=3, rounds=3)
+
+
+def test_changes_of_filtered_queries(server):
+    with new_user(server) as (account, jmap):
+        check_filtered_changes(jmap, account, seed=5, rounds=2)
+
+
+def test_a_filtered_page_lists_no_mailbox(server):
+    """Where most messages match, only the index, the primary rows and the bodies of the first results are read."""
+    with new_user(server) as (account, jmap):
+        import_old_mail(account, 300)
+        for query in filtered_queries(jmap)[1]:
+            with Costs(server).of() as cost:
+                state = jmap.call("Email/query", **query, limit=30)["queryState"]
+            listings = [name for name in cost.names if re.match(r"(MESSAGE_ID|MESSAGE_LIST|ALLOTMENT|POP3_METADATA)", name)]
+            assert not listings and cost.count < (3 if "text" in query["filter"] else 1) * 80, cost.names
+            with Costs(server).of() as cost:
+                assert jmap.call("Email/queryChanges", **query, sinceQueryState=state)["newQueryState"] == state
+            assert cost.count < 10, cost.names
 
 
 def test_a_first_page_does_not_cost_more_in_a_larger_account(server):

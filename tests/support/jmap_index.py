@@ -48,9 +48,8 @@ def first_pages(jmap, inbox):
 
 
 def scanned(jmap, query):
-    """The index knows no sizes, so this condition makes the server read every message."""
-    conditions = [{"minSize": 0}, *([query["filter"]] if query.get("filter") else [])]
-    return jmap.call("Email/query", **{**query, "filter": {"operator": "AND", "conditions": conditions}})
+    """The index has only one order, so a second comparator makes the server read every message."""
+    return jmap.call("Email/query", **{**query, "sort": 2 * query.get("sort", by_date(False))})
 
 
 def check_threads(jmap):
@@ -72,6 +71,9 @@ def check_pages(jmap, rng, mailboxes, times=8):
         where = rng.choice([{}, {"inMailbox": rng.choice(mailboxes)}])
         if rng.random() < 0.3:
             where[rng.choice(["before", "after"])] = f"2015-01-0{rng.randint(1, 9)}T00:00:00Z"
+        if rng.random() < 0.5:
+            where |= rng.choice([{"notKeyword": "$seen"}, {"hasKeyword": "$flagged"}, {"inMailboxOtherThan": [rng.choice(mailboxes)]},
+                                 {"text": "cup"}, {"from": "sender3"}])
         query = {"filter": where or None, "sort": by_date(rng.random() < 0.5), "collapseThreads": rng.random() < 0.5}
         everything = scanned(jmap, query)["ids"]
         query |= {"limit": rng.choice([0, 1, 3, 20]), "calculateTotal": rng.random() < 0.5}
@@ -82,6 +84,42 @@ def check_pages(jmap, rng, mailboxes, times=8):
         found, expected = jmap.call("Email/query", **query), scanned(jmap, query)
         for name in ("ids", "position", "total", "canCalculateChanges"):
             assert found.get(name) == expected.get(name), (name, query)
+
+
+def filtered_queries(jmap):
+    """Returns queries that most messages of import_old_mail match."""
+    other = jmap.call("Mailbox/set", create={"new": {"name": "Other"}})["created"]["new"]["id"]
+    filters = [{"inMailbox": inbox_of(jmap), "notKeyword": "$seen"}, {"inMailboxOtherThan": [other]}, {"text": "cup"}]
+    return other, [{"filter": where, "sort": by_date(is_ascending)} for where in filters for is_ascending in (False, True)]
+
+
+def check_filtered_changes(jmap, account, seed, rounds):
+    """Follows queries whose states digest only their first results, with changes before and after that boundary."""
+    rng = random.Random(seed)
+    import_old_mail(account, 150)
+    other, queries = filtered_queries(jmap)
+    everything = scanned(jmap, {})["ids"]
+    lists = [scanned(jmap, query)["ids"] for query in queries]
+    states = [jmap.call("Email/query", **query, limit=PAGE)["queryState"] for query in queries]
+    for number in range(rounds):
+        flagged, read, moved, destroyed = rng.sample(everything, 4)
+        everything.remove(destroyed)
+        jmap.call("Email/set", destroy=[destroyed], update={
+            flagged: {"keywords/$flagged": True}, read: {"keywords/$seen": True}, moved: {"mailboxIds": {other: True}}})
+        account.deliver(message(1000 + number, 1000 + number))
+        for at, query in enumerate(queries):
+            changes = jmap.call("Email/queryChanges", **query, sinceQueryState=states[at], calculateTotal=number % 2 == 1)
+            is_keyword_filter = "notKeyword" in query["filter"]
+            if flagged in (lists[at][:64] if is_keyword_filter else lists[at]):
+                assert flagged not in changes["removed"], query
+            lists[at] = [one for one in lists[at] if one not in changes["removed"]]
+            for added in changes["added"]:
+                lists[at].insert(added["index"], added["id"])
+            assert lists[at] == scanned(jmap, query)["ids"], query
+            page = jmap.call("Email/query", **query, position=70, limit=PAGE)
+            assert page["ids"] == lists[at][70:70 + PAGE]
+            states[at] = changes["newQueryState"]
+            assert page["queryState"] == states[at] == jmap.call("Email/query", **query, calculateTotal=True)["queryState"]
 
 
 class RandomAccount:

@@ -9,7 +9,7 @@ import pytest
 
 from support.account import Account
 from support.jmap import Jmap
-from support.jmap_index import check_random_account, check_threads, import_old_mail, scanned
+from support.jmap_index import check_filtered_changes, check_random_account, check_threads, import_old_mail, scanned
 from support.posthouse import Server
 
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
@@ -35,6 +35,12 @@ def test_the_index_agrees_with_a_scan(account, seed):
     with client_of(account) as jmap, imaplib.IMAP4(*account.server.address("imap")) as imap:
         imap.login(account.user, account.password)
         check_random_account(jmap, account, imap, seed, rounds=6)
+
+
+@pytest.mark.asan
+def test_changes_of_filtered_queries(account):
+    with client_of(account) as jmap:
+        check_filtered_changes(jmap, account, seed=1, rounds=8)
 
 
 def test_a_store_without_the_index_gets_one(account):

@@ -75,6 +75,12 @@ static int open_content(struct ph_jmap_message *message, bool is_header)
     return result;
 }
 
+int ph_jmap_message_reader(struct ph_jmap_message *message, struct ph_message_reader **out_reader)
+{
+    *out_reader = &message->reader;
+    return open_content(message, false);
+}
+
 /* Appends up to SIZE octets from OFFSET of the whole message on, at least one. */
 static int read_some(struct ph_jmap_message *message, uint64_t offset, uint64_t size, struct ph_buf *out)
 {

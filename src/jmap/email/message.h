@@ -42,6 +42,9 @@ int ph_jmap_message_text_fields(struct ph_jmap_message *message, struct ph_bytes
                                 struct ph_bytes *out_fields) PH_MUST_USE;
 /* Where its parts are (mime/structure.h). */
 int ph_jmap_message_tree(struct ph_jmap_message *message, const struct ph_part **out_root) PH_MUST_USE;
+/* Opens all of a stored message's content, unless it is open. The reader stays the message's. */
+int ph_jmap_message_reader(struct ph_jmap_message *message,
+                           struct ph_message_reader **out_reader) PH_MUST_USE;
 /* Appends SIZE octets from OFFSET of the body on, as they are stored. */
 int ph_jmap_message_read(struct ph_jmap_message *message, uint64_t offset, uint64_t size,
                          struct ph_buf *out) PH_MUST_USE;

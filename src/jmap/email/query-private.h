@@ -8,6 +8,9 @@
 
 enum { SORTS_MAX = 8 };
 
+/* Not an error: reading every message is cheaper, or the only way. Negative, so that it ends a date scan. */
+enum { PH_JMAP_NEEDS_SCAN = -1000 };
+
 enum by {
     BY_RECEIVED,
     BY_SIZE,
@@ -46,6 +49,7 @@ struct querying {
     struct ph_jmap_thread_keywords thread_keywords;
     struct ph_jmap_absent *absent;
     bool collapses;
+    bool has_head_state; /* the query state digests only the first results: query_changes.h */
     struct ph_jmap_candidate *candidates; /* by id */
     size_t candidate_count;
     struct result *results;
@@ -71,6 +75,10 @@ int ph_jmap_query_sort(struct querying *querying) PH_MUST_USE;
 int ph_jmap_query_scan(struct querying *querying, struct ph_jmap_email_results *out_results) PH_MUST_USE;
 
 /* ---- Reading the index ---- */
+
+/* Clears IS_KEPT for those of COUNT messages that do not match the filter, which has no condition on threads. */
+int ph_jmap_query_judge_ids(struct querying *querying, const struct ph_jmap_folders *folders,
+                            const struct ph_uuid *ids, size_t count, bool *is_kept) PH_MUST_USE;
 
 /* Answers Email/query, or Email/queryChanges if SINCE is not NULL, from the email index. Sets *OUT_IS_ANSWERED to false if the
  * query is of another kind or the index cannot be used. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Email/query and Email/queryChanges (RFC 8621 sections 4.4 and 4.5). A query by date is answered from the email index
- * (query_page.c). Any other filters and sorts every message.
+ * (query_page.c), unless few messages match. Any other filters and sorts every message.
  */
 #include "jmap/email/query-private.h"
 #include "jmap/methods.h"
@@ -16,7 +16,15 @@ static void list_results(const struct querying *querying, struct ph_jmap_email_r
     for (size_t i = 0; i < querying->count; i++) {
         ids[i] = querying->results[i].candidate->id;
     }
-    out_results->sort_bit_count = 0;
+    *out_results = (struct ph_jmap_email_results){0};
+    if (querying->has_head_state) {
+        int64_t *dates = ph_arena_alloc(&call->arena, (querying->count + 1) * sizeof *dates);
+        for (size_t i = 0; i < querying->count; i++) {
+            dates[i] = querying->results[i].candidate->date_ms;
+        }
+        out_results->dates = dates;
+        out_results->is_descending = querying->sorts[0].is_descending;
+    }
     for (size_t at = 0; at < querying->sort_count; at++) {
         if (querying->sorts[at].by != BY_KEYWORD) {
             continue;
@@ -64,6 +72,20 @@ static bool can_calculate_changes(const struct querying *querying)
     return !querying->collapses && querying->thread_keywords.count == 0;
 }
 
+/* Lists no changes, without reading a message, if the Email state is still that of SINCE. */
+static int answer_unchanged(struct ph_jmap_call *call, const char *state, const char *since,
+                            bool *out_is_answered)
+{
+    const size_t end = strcspn(since, "~");
+    bool wants_total = false;
+    const int result = ph_jmap_bool(call, "calculateTotal", &wants_total);
+    *out_is_answered = result == PH_OK && !wants_total && ph_jmap_query_state_has_digest(since) &&
+                       strlen(state) == end && memcmp(state, since, end) == 0;
+    return *out_is_answered
+               ? ph_jmap_answer_query_changes(call, &(struct ph_jmap_results){.state = since}, NULL, NULL, 0)
+               : result;
+}
+
 /* SINCE is NULL for Email/query. */
 static int answer(struct querying *querying, const char *since)
 {
@@ -71,21 +93,35 @@ static int answer(struct querying *querying, const char *since)
     struct ph_jmap_email_results results;
     const char *state = NULL;
     bool is_answered = false;
-    int result = ph_jmap_query_by_date(querying, since, &is_answered);
+    /* The state first: a change in between is then reported again instead of never. */
+    int result = can_calculate_changes(querying) ? ph_jmap_email_state(call, &state) : PH_OK;
+    if (result == PH_OK && state != NULL && since != NULL) {
+        result = answer_unchanged(call, state, since, &is_answered);
+    }
+    result = result == PH_OK && !is_answered ? ph_jmap_query_by_date(querying, since, &is_answered) : result;
     if (result != PH_OK || is_answered) {
         return result;
     }
-    /* The state first: a change in between is then reported again instead of never. */
-    result = can_calculate_changes(querying) ? ph_jmap_email_state(call, &state) : PH_OK;
-    result = result == PH_OK ? ph_jmap_query_scan(querying, &results) : result;
+    result = ph_jmap_query_scan(querying, &results);
+    if (result == PH_OK && querying->has_head_state && state == NULL) {
+        result = ph_jmap_email_state(call, &state);
+        results.found.is_state_only = true;
+    }
     if (result != PH_OK) {
         return result;
     }
     if (state != NULL) {
         results.found.state = ph_jmap_email_query_state(call, state, &results);
     }
-    return since == NULL ? ph_jmap_answer_query(call, &results.found)
-                         : ph_jmap_answer_email_query_changes(call, since, &results);
+    if (since == NULL) {
+        return ph_jmap_answer_query(call, &results.found);
+    }
+    struct ph_jmap_changes changes;
+    result = ph_jmap_email_query_changes_find(call, since, &changes);
+    result = result == PH_OK ? ph_jmap_answer_email_query_changes(&changes, since, querying->filter, &results)
+                             : result;
+    ph_jmap_changes_fini(&changes);
+    return result;
 }
 
 int ph_jmap_email_query(struct ph_jmap_call *call)

@@ -3,72 +3,141 @@
  * Clients hide a message that is listed as removed, even if it is also listed as added. So a message is listed only if it
  * entered or left the results, or if its sort keys changed. A query state is the Email state, "~", and the digest of the
  * results (jmap/email/query_digest.h). If the digest gives no answer, every changed message that may have been a result
- * is listed as removed, as RFC 8620 allows.
+ * is listed as removed, as RFC 8620 allows. That also applies past a digested head, except to a result whose change cannot have
+ * affected the filter.
  */
 #include "jmap/email/query_changes.h"
 
 #include "jmap/email/query_digest.h"
-#include "jmap/state/changes.h"
 
 enum {
     SUSPECTS_MAX = 2 * PH_JMAP_CHANGES_MAX,
     WORD_BYTES = 8,
-    DIGEST_BYTES = PH_QUERY_DIGEST_WORDS * WORD_BYTES
+    DIGEST_BYTES = PH_QUERY_DIGEST_WORDS * WORD_BYTES,
+    HEAD_STATE_BYTES = DIGEST_BYTES + WORD_BYTES + PH_UUID_BYTES, /* with the boundary */
 };
 
 /* What is known about one changed message. */
 struct verdict {
     bool is_result;
+    bool is_past_head;
     unsigned sort_bits;
     bool was_result;
     bool is_in_place; /* it was a result with the same sort keys */
 };
 
+/* The part of a query state after "~". */
+struct summary {
+    bool has_digest; /* false in a state from an earlier release */
+    bool has_boundary;
+    struct ph_query_digest digest;
+    struct ph_query_boundary boundary;
+};
+
+static unsigned sort_bits_of(const struct ph_jmap_email_results *results, size_t at)
+{
+    return results->sort_bits == NULL ? 0 : results->sort_bits[at];
+}
+
+static void put_word(uint64_t word, uint8_t *out)
+{
+    for (unsigned i = 0; i < WORD_BYTES; i++) {
+        out[i] = (uint8_t)(word >> (8 * i));
+    }
+}
+
+static uint64_t take_word(const uint8_t *bytes)
+{
+    uint64_t word = 0;
+    for (unsigned i = 0; i < WORD_BYTES; i++) {
+        word |= (uint64_t)bytes[i] << (8 * i);
+    }
+    return word;
+}
+
 const char *ph_jmap_email_query_state(struct ph_jmap_call *call, const char *email_state,
                                       const struct ph_jmap_email_results *results)
 {
+    const bool has_head = results->dates != NULL && results->found.count > PH_QUERY_HEAD;
+    const size_t count = has_head ? PH_QUERY_HEAD : results->found.count;
     struct ph_query_digest digest = {0};
-    uint8_t bytes[DIGEST_BYTES];
+    uint8_t bytes[HEAD_STATE_BYTES];
     struct ph_buf text = PH_BUF(SIZE_MAX);
-    for (size_t i = 0; i < results->found.count; i++) {
-        ph_query_digest_toggle(&digest, &results->found.ids[i], results->sort_bits[i]);
+    for (size_t i = 0; i < count; i++) {
+        ph_query_digest_toggle(&digest, &results->found.ids[i], sort_bits_of(results, i));
     }
-    for (unsigned i = 0; i < DIGEST_BYTES; i++) {
-        bytes[i] = (uint8_t)(digest.words[i / WORD_BYTES] >> (8 * (i % WORD_BYTES)));
+    for (size_t i = 0; i < PH_QUERY_DIGEST_WORDS; i++) {
+        put_word(digest.words[i], bytes + (i * WORD_BYTES));
+    }
+    if (has_head) {
+        put_word((uint64_t)results->dates[count - 1], bytes + DIGEST_BYTES);
+        memcpy(bytes + DIGEST_BYTES + WORD_BYTES, results->found.ids[count - 1].b, PH_UUID_BYTES);
     }
     ph_buf_str(&text, email_state);
     ph_buf_byte(&text, '~');
-    ph_jmap_put_base64(ph_bytes_of(bytes, sizeof bytes), &text);
+    ph_jmap_put_base64(ph_bytes_of(bytes, has_head ? HEAD_STATE_BYTES : DIGEST_BYTES), &text);
     const char *state = ph_arena_strdup(&call->arena, ph_buf_view(&text));
     ph_buf_fini(&text);
     return state;
 }
 
-/* Returns false if TEXT is not a digest, as in a state from an earlier release. */
-static bool parse_digest(struct ph_bytes text, struct ph_query_digest *out_digest)
+static struct summary parse_summary(const char *state)
 {
+    const struct ph_bytes all = ph_bytes_str(state);
+    const struct ph_bytes text = ph_bytes_from(all, ph_bytes_find(all, '~') + 1);
     struct ph_buf bytes = PH_BUF(text.len + 4);
-    bool is_digest = text.len > 0 && text.len < (size_t)2 * DIGEST_BYTES &&
-                     ph_jmap_take_base64(text, &bytes) && bytes.len == DIGEST_BYTES;
-    *out_digest = (struct ph_query_digest){0};
-    for (unsigned i = 0; is_digest && i < DIGEST_BYTES; i++) {
-        out_digest->words[i / WORD_BYTES] |= (uint64_t)bytes.ptr[i] << (8 * (i % WORD_BYTES));
+    struct summary summary = {0};
+    if (text.len > 0 && text.len < (size_t)2 * HEAD_STATE_BYTES && ph_jmap_take_base64(text, &bytes)) {
+        summary.has_boundary = bytes.len == HEAD_STATE_BYTES;
+        summary.has_digest = summary.has_boundary || bytes.len == DIGEST_BYTES;
+    }
+    for (size_t i = 0; summary.has_digest && i < PH_QUERY_DIGEST_WORDS; i++) {
+        summary.digest.words[i] = take_word(bytes.ptr + (i * WORD_BYTES));
+    }
+    if (summary.has_boundary) {
+        summary.boundary.date_ms = (int64_t)take_word(bytes.ptr + DIGEST_BYTES);
+        memcpy(summary.boundary.id.b, bytes.ptr + DIGEST_BYTES + WORD_BYTES, PH_UUID_BYTES);
     }
     ph_buf_fini(&bytes);
-    return is_digest;
+    return summary;
 }
 
-/* Marks the changed messages that are results now, and removes the unchanged results from DIGEST. */
+bool ph_jmap_query_state_has_digest(const char *state)
+{
+    return parse_summary(state).has_digest;
+}
+
+bool ph_jmap_query_state_boundary(const char *state, struct ph_query_boundary *out_boundary)
+{
+    const struct summary summary = parse_summary(state);
+    *out_boundary = summary.boundary;
+    return summary.has_boundary;
+}
+
+bool ph_jmap_query_is_past(const struct ph_jmap_email_results *results, size_t at,
+                           const struct ph_query_boundary *boundary)
+{
+    const int64_t date_ms = results->dates[at];
+    const int order = date_ms != boundary->date_ms ? (date_ms < boundary->date_ms ? -1 : 1)
+                                                   : ph_uuid_compare(&results->found.ids[at], &boundary->id);
+    return results->is_descending ? order < 0 : order > 0;
+}
+
+/* Marks the changed messages that are results now, and removes the unchanged results from the digest. */
 static void match_results(const struct ph_jmap_changes *changes, const struct ph_jmap_email_results *results,
-                          struct verdict *verdicts, struct ph_query_digest *digest)
+                          struct verdict *verdicts, struct summary *summary)
 {
     for (size_t i = 0; i < results->found.count; i++) {
         const struct ph_jmap_change *change = ph_jmap_changes_of(changes, &results->found.ids[i]);
-        if (change == NULL) {
-            ph_query_digest_toggle(digest, &results->found.ids[i], results->sort_bits[i]);
-        } else {
-            verdicts[change - changes->list].is_result = true;
-            verdicts[change - changes->list].sort_bits = results->sort_bits[i];
+        const bool is_past_head =
+            summary->has_boundary && ph_jmap_query_is_past(results, i, &summary->boundary);
+        if (change != NULL) {
+            struct verdict *verdict = &verdicts[change - changes->list];
+            verdict->is_result = true;
+            verdict->is_past_head = is_past_head;
+            verdict->sort_bits = sort_bits_of(results, i);
+        } else if (!is_past_head) {
+            ph_query_digest_toggle(&summary->digest, &results->found.ids[i], sort_bits_of(results, i));
         }
     }
 }
@@ -110,21 +179,59 @@ static bool find_earlier_results(const struct ph_jmap_changes *changes, unsigned
     return true;
 }
 
-static int answer(const struct ph_jmap_changes *changes, struct ph_bytes digest_text,
-                  const struct ph_jmap_email_results *results)
+/* What a filter depends on that can change. */
+struct dependence {
+    bool on_keywords;
+    bool on_mailboxes;
+};
+
+static int note_dependence(struct ph_jmap_call *call, const char *name, const json_t *value, void *ctx)
+{
+    struct dependence *dependence = ctx;
+    (void)call;
+    (void)value;
+    dependence->on_keywords |= strstr(name, "Keyword") != NULL;
+    dependence->on_mailboxes |= strstr(name, "Mailbox") != NULL;
+    return PH_OK;
+}
+
+/* The digest proves nothing about a message that is past the head, or that is no result and so has no known place. */
+static int judge_past_head(const struct ph_jmap_changes *changes, const json_t *filter,
+                           struct verdict *verdicts)
+{
+    struct dependence dependence = {0};
+    const int result = ph_jmap_check_filter(changes->call, filter, note_dependence, &dependence);
+    for (size_t i = 0; i < changes->count; i++) {
+        const struct ph_jmap_change *change = &changes->list[i];
+        struct verdict *verdict = &verdicts[i];
+        if (verdict->is_past_head || !verdict->is_result) {
+            verdict->was_result |= change->existed;
+            verdict->is_in_place = verdict->is_result && change->surely_existed && !change->came_back &&
+                                   !dependence.on_keywords &&
+                                   !(dependence.on_mailboxes && change->has_new_copy);
+        }
+    }
+    return result;
+}
+
+int ph_jmap_answer_email_query_changes(const struct ph_jmap_changes *changes, const char *since,
+                                       const json_t *filter, const struct ph_jmap_email_results *results)
 {
     struct ph_arena *arena = &changes->call->arena;
     struct verdict *verdicts = ph_arena_zalloc(arena, (changes->count + 1) * sizeof *verdicts);
-    struct ph_query_digest digest;
-    bool has_digest = parse_digest(digest_text, &digest);
+    struct summary summary = parse_summary(since);
     for (size_t i = 0; i < changes->count; i++) {
         verdicts[i].was_result = changes->list[i].existed;
     }
-    if (has_digest && changes->count > 0) {
-        match_results(changes, results, verdicts, &digest);
-        if (!find_earlier_results(changes, results->sort_bit_count, false, &digest, verdicts)) {
+    if (summary.has_digest && changes->count > 0 && (!summary.has_boundary || results->dates != NULL)) {
+        match_results(changes, results, verdicts, &summary);
+        if (!find_earlier_results(changes, results->sort_bit_count, false, &summary.digest, verdicts)) {
             /* A message that arrived during the query can be both a result and newer than the state. */
-            (void)find_earlier_results(changes, results->sort_bit_count, true, &digest, verdicts);
+            (void)find_earlier_results(changes, results->sort_bit_count, true, &summary.digest, verdicts);
+        }
+        const int result = summary.has_boundary ? judge_past_head(changes, filter, verdicts) : PH_OK;
+        if (result != PH_OK) {
+            return result;
         }
     }
     struct ph_uuid *ids = ph_arena_alloc(arena, (changes->count + 1) * sizeof *ids);
@@ -139,19 +246,13 @@ static int answer(const struct ph_jmap_changes *changes, struct ph_bytes digest_
     return ph_jmap_answer_query_changes(changes->call, &results->found, ids, is_new, count);
 }
 
-int ph_jmap_answer_email_query_changes(struct ph_jmap_call *call, const char *since,
-                                       const struct ph_jmap_email_results *results)
+int ph_jmap_email_query_changes_find(struct ph_jmap_call *call, const char *since,
+                                     struct ph_jmap_changes *out_changes)
 {
-    struct ph_jmap_changes changes = {.call = call, .max = PH_JMAP_CHANGES_MAX};
-    struct ph_bytes state = ph_bytes_str(since);
-    size_t end = ph_bytes_find(state, '~');
-    int result = ph_jmap_changes_find(&changes, ph_arena_strdup(&call->arena, ph_bytes_first(state, end)));
-    if (result == PH_OK && changes.has_more) {
-        result = ph_jmap_refuse(call, "tooManyChanges", "cannot calculate the changes: run the query again");
-    }
-    if (result == PH_OK) {
-        result = answer(&changes, ph_bytes_from(state, end + 1), results);
-    }
-    ph_jmap_changes_fini(&changes);
-    return result;
+    *out_changes = (struct ph_jmap_changes){.call = call, .max = PH_JMAP_CHANGES_MAX};
+    const int result = ph_jmap_changes_find(
+        out_changes, ph_arena_strdup(&call->arena, ph_bytes_of(since, strcspn(since, "~"))));
+    return result == PH_OK && out_changes->has_more
+               ? ph_jmap_refuse(call, "tooManyChanges", "cannot calculate the changes: run the query again")
+               : result;
 }

@@ -4,19 +4,43 @@
 #define PH_JMAP_QUERY_CHANGES_H
 
 #include "jmap/core/query.h"
+#include "jmap/state/changes.h"
+
+/* The state of a filtered query by date digests only its head: so many first results. A page then needs no others. */
+enum { PH_QUERY_HEAD = 64 };
 
 struct ph_jmap_email_results {
     struct ph_jmap_results found;
-    const uint8_t *sort_bits; /* per result: one bit for each comparator that tests a keyword */
+    const uint8_t *sort_bits; /* per result: one bit for each comparator that tests a keyword; NULL: all 0 */
     unsigned sort_bit_count;
+    /* Unless NULL, the state digests only the head. FOUND may then be incomplete, if it has more results than the head. */
+    const int64_t *dates;
+    bool is_descending;
+};
+
+/* The last result of a head. */
+struct ph_query_boundary {
+    int64_t date_ms;
+    struct ph_uuid id;
 };
 
 /* Returns the query state for EMAIL_STATE and RESULTS, in the call's arena. */
 const char *ph_jmap_email_query_state(struct ph_jmap_call *call, const char *email_state,
                                       const struct ph_jmap_email_results *results);
+bool ph_jmap_query_state_has_digest(const char *state);
+/* Returns false if STATE digests all results, or none. */
+bool ph_jmap_query_state_boundary(const char *state, struct ph_query_boundary *out_boundary);
+/* Reports whether the result at AT comes after BOUNDARY. */
+bool ph_jmap_query_is_past(const struct ph_jmap_email_results *results, size_t at,
+                           const struct ph_query_boundary *boundary);
 
-/* Responds with the difference between the results at the query state SINCE and RESULTS. */
-int ph_jmap_answer_email_query_changes(struct ph_jmap_call *call, const char *since,
+/* Finds the messages that changed since the query state SINCE. ph_jmap_changes_fini is owed in any case. */
+int ph_jmap_email_query_changes_find(struct ph_jmap_call *call, const char *since,
+                                     struct ph_jmap_changes *out_changes) PH_MUST_USE;
+/* Responds with the difference between the results at SINCE and RESULTS. These must reach past the boundary of SINCE, and include
+ * every changed message that is a result. */
+int ph_jmap_answer_email_query_changes(const struct ph_jmap_changes *changes, const char *since,
+                                       const json_t *filter,
                                        const struct ph_jmap_email_results *results) PH_MUST_USE;
 
 #endif

@@ -145,15 +145,18 @@ static int read_batch(struct querying *querying, const struct wanted *wanted, si
     int result = ph_emails_read_listed(call->request->jmap->mailboxes, &call->request->access,
                                        &querying->mail->folders->mailboxes[first->folders[0]], &part, 1, ids,
                                        count, &batch.arena, emails, call->err);
+    struct ph_emails_ahead *ahead = ph_emails_ahead_new(call->request->jmap->mailboxes, emails, count);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (emails[i].mailbox_count > 0) {
             struct ph_jmap_message message;
             ph_jmap_message_init(&message, &batch, &emails[i], NULL);
+            message.ahead = ahead;
             result = use(querying, wanted[i].index, wanted[i].candidate, &message);
             ph_jmap_message_fini(&message);
         }
         result = result == PH_OK ? check_time(querying) : result;
     }
+    ph_emails_ahead_free(&ahead);
     ph_arena_fini(&batch.arena);
     return result;
 }
@@ -226,6 +229,76 @@ static int judge_all(struct querying *querying)
         result = check_time(querying);
     }
     return result == PH_OK ? ph_jmap_query_read_each(querying, open, open_count, judge_message) : result;
+}
+
+/* ---- Judging some messages by their primary rows ---- */
+
+static int judge_email(struct querying *querying, struct ph_jmap_call *batch, struct ph_email *email,
+                       struct ph_emails_ahead *ahead, bool *out_is_result)
+{
+    size_t *folders = ph_arena_alloc(&batch->arena, email->mailbox_count * sizeof *folders);
+    for (unsigned i = 0; i < email->mailbox_count; i++) {
+        folders[i] = (size_t)(email->mailboxes[i] - querying->mail->folders->mailboxes);
+    }
+    const struct ph_jmap_candidate candidate = {.id = email->id,
+                                                .folders = folders,
+                                                .folder_count = email->mailbox_count,
+                                                .flags = email->flags,
+                                                .keywords = email->keywords,
+                                                .size = email->row.full_content_octets,
+                                                .date_ms = email->row.internal_date_ms};
+    struct ph_jmap_message message;
+    int result = PH_OK;
+    enum ph_jmap_match match = judge(querying, &candidate, NULL, &result);
+    if (match == PH_JMAP_MAYBE) {
+        ph_jmap_message_init(&message, batch, email, NULL);
+        message.ahead = ahead;
+        match = judge(querying, &candidate, &message, &result);
+        ph_jmap_message_fini(&message);
+    }
+    *out_is_result = result == PH_OK && match == PH_JMAP_YES;
+    return result == PH_OK || result == PH_ENOTFOUND ? check_time(querying) : result;
+}
+
+int ph_jmap_query_judge_ids(struct querying *querying, const struct ph_jmap_folders *folders,
+                            const struct ph_uuid *ids, size_t count, bool *is_kept)
+{
+    struct ph_jmap_call *call = querying->call;
+    struct ph_jmap_request *request = call->request;
+    struct ph_jmap_call batch = {.request = request, .arguments = call->arguments, .err = call->err};
+    struct ph_jmap_mail without_rolls = {.folders = folders};
+    size_t first;
+    size_t end;
+    size_t wanted_count = 0;
+    querying->mail = &without_rolls;
+    find_folders(querying, &first, &end);
+    ph_arena_init(&batch.arena, 0);
+    struct ph_uuid *wanted = ph_arena_alloc(&batch.arena, (count + 1) * sizeof *wanted);
+    struct ph_email *emails = ph_arena_alloc(&batch.arena, (count + 1) * sizeof *emails);
+    for (size_t i = 0; i < count; i++) {
+        wanted[wanted_count] = ids[i];
+        wanted_count += is_kept[i] ? 1 : 0;
+    }
+    int result = ph_jmap_find_absent(call, querying->mail, first, end, querying->filter, &querying->absent);
+    if (result == PH_OK && wanted_count > 0) {
+        const struct ph_emails_options options = {.rows = request->rows};
+        result = ph_emails_read(request->jmap->mailboxes, &request->access, folders->mailboxes + first,
+                                end - first, wanted, wanted_count, &options, &batch.arena, emails, call->err);
+    }
+    struct ph_emails_ahead *ahead = ph_emails_ahead_new(request->jmap->mailboxes, emails, wanted_count);
+    for (size_t i = 0, at = 0; result == PH_OK && i < count; i++) {
+        struct ph_email *email = is_kept[i] ? &emails[at++] : NULL;
+        is_kept[i] = false;
+        if (email != NULL && email->mailbox_count > 0) {
+            result = ph_message_row_is_complete(&email->row)
+                         ? judge_email(querying, &batch, email, ahead, &is_kept[i])
+                         : PH_JMAP_NEEDS_SCAN;
+        }
+    }
+    ph_emails_ahead_free(&ahead);
+    ph_arena_fini(&batch.arena);
+    querying->mail = NULL;
+    return result;
 }
 
 int ph_jmap_query_filter(struct querying *querying)

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Email/query and Email/queryChanges from the email index: sorted by receivedAt alone, and filtered at most by inMailbox,
- * before and after. Only the results up to the last one in the response are read. A response that needs more than
- * RESULTS_MAX of them, or a total that is not stored, comes from the full scan, with the same order and state.
+ * Email/query and Email/queryChanges from the email index, for queries that are sorted by receivedAt alone. Only the results up to
+ * the last one in the response are read. A response that needs more than RESULTS_MAX of them, or a total that is not stored, comes
+ * from the full scan, with the same order and state.
  *
- * The state cannot carry a digest of all results, as other queries do (query_changes.c). It needs none: a message enters or
- * leaves these results only when it appears in or disappears from the mailbox, which the changes report.
+ * The index decides inMailbox, before and after. With only these, the state needs no digest of the results (query_changes.c): a
+ * message enters or leaves them only when it appears in or disappears from the mailbox, which the changes report.
+ * Other conditions are applied to each message that the index yields. If few match, the full scan takes over.
  */
 #include <stdlib.h>
 
@@ -18,6 +19,8 @@
 #include "mailbox/email/rows.h"
 
 enum { RESULTS_MAX = 5000, FIRST_STEP = 32 };
+/* A filtered page gives up after this many messages, plus so many for each result. */
+enum { JUDGED_MAX = 48, JUDGED_PER_RESULT = 5 };
 
 /* Ends the state if the results are those of the Email state, or if mail changed while they were read. */
 static const char exact_suffix[] = "~d";
@@ -28,6 +31,10 @@ struct page {
     struct ph_jmap_call *call;
     struct ph_date_order order;
     const char *mailbox_id; /* NULL: the whole account */
+    const json_t *excluded; /* the value of an inMailboxOtherThan that every result must meet, or NULL */
+    bool is_filtered;       /* by more than the index decides */
+    size_t judged;
+    size_t matched;
     const struct ph_jmap_folders *folders;
     const struct ph_mailbox *mailboxes;
     size_t mailbox_count;
@@ -38,7 +45,7 @@ struct page {
 
 /* ---- Which queries ---- */
 
-static bool take_condition(struct page *page, const char *name, const json_t *value)
+static void take_condition(struct page *page, const char *name, const json_t *value)
 {
     const char *text = json_string_value(value);
     int64_t date = 0;
@@ -49,31 +56,49 @@ static bool take_condition(struct page *page, const char *name, const json_t *va
     } else if (strcmp(name, "before") == 0 && ph_rfc3339_parse(text, &date, NULL)) {
         page->order.before_ms = date < page->order.before_ms ? date : page->order.before_ms;
     } else {
-        return false;
+        page->excluded = strcmp(name, "inMailboxOtherThan") == 0 ? value : page->excluded;
+        page->is_filtered = true;
     }
-    return true;
 }
 
 /* FILTER has been validated, which also limits its depth. */
-static bool take_filter(struct page *page, const json_t *filter)
+static void take_filter(struct page *page, const json_t *filter)
 {
     const char *kind = json_string_value(json_object_get(filter, "operator"));
-    bool is_taken = kind == NULL || strcmp(kind, "AND") == 0;
     const char *name;
     size_t index;
     json_t *value;
-    if (kind != NULL) {
+    if (kind == NULL) {
+        json_object_foreach((json_t *)(uintptr_t)filter, name, value)
+        {
+            take_condition(page, name, value);
+        }
+    } else if (strcmp(kind, "AND") == 0) {
         json_array_foreach(json_object_get(filter, "conditions"), index, value)
         {
-            is_taken = is_taken && take_filter(page, value);
+            take_filter(page, value);
         }
-        return is_taken;
+    } else {
+        page->is_filtered = true;
     }
-    json_object_foreach((json_t *)(uintptr_t)filter, name, value)
-    {
-        is_taken = is_taken && take_condition(page, name, value);
+}
+
+static void leave_out_excluded(struct page *page)
+{
+    struct ph_mailbox *kept = ph_arena_alloc(&page->call->arena, (page->folders->count + 1) * sizeof *kept);
+    bool *is_excluded = ph_arena_zalloc(&page->call->arena, page->folders->count + 1);
+    for (size_t i = 0; i < json_array_size(page->excluded); i++) {
+        const char *text = json_string_value(json_array_get(page->excluded, i));
+        const char *id = text == NULL ? NULL : ph_jmap_real_id(page->call, text);
+        const struct ph_jmap_folder *folder = id == NULL ? NULL : ph_jmap_find_folder(page->folders, id);
+        is_excluded[folder == NULL ? page->folders->count : (size_t)(folder - page->folders->list)] = true;
     }
-    return is_taken;
+    page->mailbox_count = 0;
+    for (size_t i = 0; i < page->folders->count; i++) {
+        kept[page->mailbox_count] = page->folders->mailboxes[i];
+        page->mailbox_count += is_excluded[i] ? 0 : 1;
+    }
+    page->mailboxes = kept;
 }
 
 static int open_index(struct page *page, bool *out_is_usable)
@@ -94,6 +119,8 @@ static int open_index(struct page *page, bool *out_is_usable)
         }
         page->mailboxes += folder - page->folders->list;
         page->mailbox_count = 1;
+    } else if (page->excluded != NULL) {
+        leave_out_excluded(page);
     }
     return ph_email_index_open(call->request->jmap->mailboxes, &call->request->access, page->mailboxes,
                                page->mailbox_count, out_is_usable, call->err);
@@ -109,6 +136,9 @@ static int compare_ids(const void *a, const void *b)
 static int read_all(struct page *page)
 {
     struct ph_jmap_email_results results;
+    if (page->is_filtered && !page->has_all) {
+        return PH_JMAP_NEEDS_SCAN;
+    }
     int result = page->has_all ? PH_OK : ph_jmap_query_scan(page->querying, &results);
     if (result == PH_OK && !page->has_all) {
         page->found = results.found;
@@ -275,6 +305,89 @@ static int find_changes(struct page *page, const char *state, const char *since)
     return result;
 }
 
+/* ---- Filtered pages ---- */
+
+static int judge_entries(const struct ph_uuid *ids, size_t count, bool *is_kept, void *ctx)
+{
+    struct page *page = ctx;
+    if (page->judged > JUDGED_MAX + (JUDGED_PER_RESULT * page->matched)) {
+        return PH_JMAP_NEEDS_SCAN;
+    }
+    const int result = ph_jmap_query_judge_ids(page->querying, page->folders, ids, count, is_kept);
+    for (size_t i = 0; i < count; i++) {
+        page->judged++;
+        page->matched += is_kept[i] ? 1 : 0;
+    }
+    return result;
+}
+
+static struct ph_jmap_email_results results_of(const struct page *page)
+{
+    return (struct ph_jmap_email_results){.found = page->found,
+                                          .dates = ph_date_scan_dates(page->scan),
+                                          .is_descending = page->order.is_descending};
+}
+
+/* Reads through BOUNDARY, and through the changed messages that are results. */
+static int read_for_changes(struct page *page, const struct ph_jmap_changes *changes,
+                            const struct ph_query_boundary *boundary)
+{
+    if (changes->count > PH_QUERY_HEAD) {
+        return PH_JMAP_NEEDS_SCAN;
+    }
+    struct ph_uuid ids[PH_QUERY_HEAD];
+    bool is_result[PH_QUERY_HEAD];
+    size_t count = 0;
+    size_t end;
+    for (size_t i = 0; i < changes->count; i++) {
+        ids[i] = changes->list[i].id;
+        is_result[i] = changes->list[i].exists;
+    }
+    int result = ph_jmap_query_judge_ids(page->querying, page->folders, ids, changes->count, is_result);
+    for (size_t i = 0; i < changes->count; i++) {
+        ids[count] = ids[i];
+        count += is_result[i] ? 1 : 0;
+    }
+    result = result == PH_OK ? read_through(page, ids, count, &end) : result;
+    while (result == PH_OK && !page->has_all) {
+        const struct ph_jmap_email_results results = results_of(page);
+        if (ph_jmap_query_is_past(&results, page->found.count - 1, boundary)) {
+            break;
+        }
+        result = read_first(page, page->found.count + FIRST_STEP);
+    }
+    return result;
+}
+
+static int answer_filtered(struct page *page, const char *state, const char *since)
+{
+    struct ph_jmap_call *call = page->call;
+    struct ph_jmap_changes changes = {.call = call};
+    struct ph_query_boundary boundary;
+    bool wants_total = false;
+    int result = ph_jmap_bool(call, "calculateTotal", &wants_total);
+    if (result == PH_OK && (wants_total || page->mailbox_count == 0 ||
+                            (since != NULL && !ph_jmap_query_state_boundary(since, &boundary)))) {
+        return PH_JMAP_NEEDS_SCAN;
+    }
+    ph_date_scan_filter(page->scan, judge_entries, page);
+    if (result == PH_OK) {
+        result = since == NULL ? read_window(page) : ph_jmap_email_query_changes_find(call, since, &changes);
+    }
+    result = result == PH_OK ? read_first(page, PH_QUERY_HEAD + 1) : result;
+    result = result == PH_OK && since != NULL ? read_for_changes(page, &changes, &boundary) : result;
+    if (result == PH_OK) {
+        struct ph_jmap_email_results results = results_of(page);
+        results.found.state = ph_jmap_email_query_state(call, state, &results);
+        results.found.is_state_only = page->order.collapses;
+        result = since == NULL
+                     ? ph_jmap_answer_query(call, &results.found)
+                     : ph_jmap_answer_email_query_changes(&changes, since, page->querying->filter, &results);
+    }
+    ph_jmap_changes_fini(&changes);
+    return result;
+}
+
 int ph_jmap_query_by_date(struct querying *querying, const char *since, bool *out_is_answered)
 {
     struct page page = {.querying = querying,
@@ -286,9 +399,10 @@ int ph_jmap_query_by_date(struct querying *querying, const char *since, bool *ou
     const char *state = NULL;
     *out_is_answered = false;
     if (querying->sort_count != 1 || querying->sorts[0].by != BY_RECEIVED ||
-        !take_filter(&page, querying->filter)) {
+        querying->thread_keywords.count > 0) {
         return PH_OK;
     }
+    take_filter(&page, querying->filter);
     int result = open_index(&page, out_is_answered);
     if (result != PH_OK || !*out_is_answered) {
         return result;
@@ -303,7 +417,13 @@ int ph_jmap_query_by_date(struct querying *querying, const char *since, bool *ou
     request->rows_state = ph_arena_strdup(&request->arena, ph_bytes_str(state));
     page.scan = ph_date_scan_new(request->jmap->mailboxes, page.mailboxes, page.mailbox_count, &page.order,
                                  request->rows);
-    result = since == NULL ? answer_query(&page, state) : find_changes(&page, state, since);
+    querying->has_head_state = page.is_filtered;
+    if (page.is_filtered) {
+        result = answer_filtered(&page, state, since);
+    } else {
+        result = since == NULL ? answer_query(&page, state) : find_changes(&page, state, since);
+    }
     ph_date_scan_free(&page.scan);
-    return result;
+    *out_is_answered = result != PH_JMAP_NEEDS_SCAN;
+    return *out_is_answered ? result : PH_OK;
 }

@@ -30,7 +30,8 @@ struct ph_jmap_absent {
     struct entry *entries; /* by message */
     size_t count;
     size_t capacity;
-    size_t seen; /* entries of the current mailbox */
+    struct ph_arena *arena;
+    size_t *seen; /* entries of each mailbox */
 };
 
 static int collect(struct ph_jmap_call *call, const char *name, const json_t *value, void *ctx)
@@ -68,10 +69,15 @@ static void take(const struct ph_text_known *known, void *ctx)
     for (unsigned i = 0; i < absent->text_count; i++) {
         entry.lacks |= lacks(&absent->texts[i], known) ? 1U << i : 0;
     }
-    absent->seen++;
-    if (absent->count < absent->capacity) {
-        absent->entries[absent->count++] = entry;
+    if (absent->count == absent->capacity) {
+        absent->capacity = absent->capacity == 0 ? 256 : 4 * absent->capacity;
+        struct entry *entries = ph_arena_alloc(absent->arena, absent->capacity * sizeof *entries);
+        if (absent->count > 0) {
+            memcpy(entries, absent->entries, absent->count * sizeof *entries);
+        }
+        absent->entries = entries;
     }
+    absent->entries[absent->count++] = entry;
 }
 
 static int by_message(const void *a, const void *b)
@@ -79,32 +85,40 @@ static int by_message(const void *a, const void *b)
     return memcmp(((const struct entry *)a)->message.b, ((const struct entry *)b)->message.b, PH_UUID_BYTES);
 }
 
-int ph_jmap_find_absent(struct ph_jmap_call *call, const struct ph_jmap_mail *mail, size_t first, size_t end,
-                        const json_t *filter, struct ph_jmap_absent **out_absent)
+static int ask_index(struct ph_jmap_call *call, const struct ph_jmap_folders *folders, size_t first,
+                     size_t end, const json_t *filter, struct ph_jmap_absent **out_absent)
 {
-    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
     struct ph_jmap_absent *absent = ph_arena_zalloc(&call->arena, sizeof *absent);
     int result = ph_jmap_check_filter(call, filter, collect, absent);
-    *out_absent = absent->text_count == 0 ? NULL : absent;
     if (result != PH_OK || absent->text_count == 0) {
         return result;
     }
+    *out_absent = absent;
+    absent->arena = &call->arena;
+    absent->seen = ph_arena_zalloc(&call->arena, (end + 1) * sizeof *absent->seen);
     for (size_t i = first; i < end; i++) {
-        absent->capacity += mail->rolls[i].count;
-    }
-    absent->entries = ph_arena_alloc(&call->arena, (absent->capacity + 1) * sizeof *absent->entries);
-    for (size_t i = first; i < end; i++) {
-        const struct ph_uuid *mailbox = &mail->folders->list[i].mailbox->id;
-        absent->seen = 0;
-        ph_text_index_ask(mailboxes, mailbox, 1, UINT32_MAX, take, absent);
-        if (mail->rolls[i].count >= absent->seen + WORTH_MESSAGES || absent->seen > mail->rolls[i].count) {
-            ph_text_index_want(mailboxes, mailbox);
-        }
+        const size_t before = absent->count;
+        ph_text_index_ask(call->request->jmap->mailboxes, &folders->list[i].mailbox->id, 1, UINT32_MAX, take,
+                          absent);
+        absent->seen[i] = absent->count - before;
     }
     if (absent->count > 0) {
         qsort(absent->entries, absent->count, sizeof *absent->entries, by_message);
     }
     return PH_OK;
+}
+
+int ph_jmap_find_absent(struct ph_jmap_call *call, const struct ph_jmap_mail *mail, size_t first, size_t end,
+                        const json_t *filter, struct ph_jmap_absent **absent)
+{
+    const int result = *absent != NULL ? PH_OK : ask_index(call, mail->folders, first, end, filter, absent);
+    for (size_t i = first; *absent != NULL && mail->rolls != NULL && i < end; i++) {
+        const size_t seen = (*absent)->seen[i];
+        if (mail->rolls[i].count >= seen + WORTH_MESSAGES || seen > mail->rolls[i].count) {
+            ph_text_index_want(call->request->jmap->mailboxes, &mail->folders->list[i].mailbox->id);
+        }
+    }
+    return result;
 }
 
 bool ph_jmap_is_absent(const struct ph_jmap_absent *absent, const struct ph_uuid *message, const char *name,

@@ -10,10 +10,10 @@
 
 struct ph_jmap_absent; /* the arena's of the call */
 
-/* Of the mailboxes FIRST to END. *OUT_ABSENT NULL: the filter asks for no text. Where much has to be read, the mailbox is in the index from
- * then on. */
+/* Asks the index about the mailboxes FIRST to END, which must be the same for each call. *ABSENT is NULL at first, and stays so if the
+ * filter asks for no text. If MAIL has rolls, a mailbox in which much has to be read is indexed from then on. */
 int ph_jmap_find_absent(struct ph_jmap_call *call, const struct ph_jmap_mail *mail, size_t first, size_t end,
-                        const json_t *filter, struct ph_jmap_absent **out_absent) PH_MUST_USE;
+                        const json_t *filter, struct ph_jmap_absent **absent) PH_MUST_USE;
 /* Whether MESSAGE has not the text of the condition NAME ("text" or "body") with VALUE; ABSENT may be NULL. */
 bool ph_jmap_is_absent(const struct ph_jmap_absent *absent, const struct ph_uuid *message, const char *name,
                        const json_t *value);

@@ -124,16 +124,16 @@ static int look_into_body(struct ph_jmap_message *message, struct looking *looki
     struct ph_jmap_call *call = message->call;
     struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
     const struct ph_part *root;
-    struct ph_message_reader reader;
+    struct ph_message_reader *reader;
     struct ph_message_text text;
     int result = ph_jmap_message_tree(message, &root);
     if (result != PH_OK) {
         return result;
     }
-    result = ph_email_open(mailboxes, message->email, PH_MESSAGE_WHOLE, &reader, call->err);
+    result = ph_jmap_message_reader(message, &reader);
     ph_message_text_init(&text, mailboxes);
     if (result == PH_OK) {
-        ph_message_text_begin(&text, &reader, root);
+        ph_message_text_begin(&text, reader, root);
     }
     while (result == PH_OK && !has_all(looking)) {
         struct ph_message_piece piece;
@@ -145,7 +145,6 @@ static int look_into_body(struct ph_jmap_message *message, struct looking *looki
         feed(looking, piece.text, piece.is_last);
     }
     ph_message_text_fini(&text);
-    ph_message_close(&reader);
     return result;
 }
 

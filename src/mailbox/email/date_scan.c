@@ -48,7 +48,10 @@ struct ph_date_scan {
     struct cursor **reading; /* of each read in flight */
     uint64_t settled_us;
     unsigned purges;
+    ph_date_filter *filter; /* may be NULL */
+    void *filter_ctx;
     PH_ARRAY(struct ph_uuid) ids;
+    PH_ARRAY(int64_t) dates;
     PH_ARRAY(struct ph_uuid) keys; /* of each result: its thread if threads are collapsed, else its id */
     struct ph_hash_index by_key;
 };
@@ -74,6 +77,17 @@ struct ph_date_scan *ph_date_scan_new(struct ph_mailboxes *mailboxes, const stru
     }
     ph_hash_index_reserve(&scan->by_key, READ_MIN);
     return scan;
+}
+
+void ph_date_scan_filter(struct ph_date_scan *scan, ph_date_filter *filter, void *ctx)
+{
+    scan->filter = filter;
+    scan->filter_ctx = ctx;
+}
+
+const int64_t *ph_date_scan_dates(const struct ph_date_scan *scan)
+{
+    return scan->dates.items;
 }
 
 /* ---- Removal markers ---- */
@@ -111,6 +125,7 @@ void ph_date_scan_free(struct ph_date_scan **scan)
         ph_array_fini(&self->cursors[i].entries.list);
     }
     ph_array_fini(&self->ids);
+    ph_array_fini(&self->dates);
     ph_array_fini(&self->keys);
     ph_hash_index_fini(&self->by_key);
     free(self->cursors);
@@ -327,12 +342,20 @@ static int read_batch(struct ph_date_scan *scan, size_t size, struct ph_error *e
     int result = more < 0 ? more
                           : ph_email_index_verify(scan->mailboxes, scan->list, scan->count, entries, count,
                                                   scan->order.collapses, scan->rows, is_visible, err);
+    if (result == PH_OK && scan->filter != NULL) {
+        struct ph_uuid ids[PH_INDEX_VERIFY_MAX];
+        for (size_t i = 0; i < count; i++) {
+            ids[i] = entries[i].id;
+        }
+        result = scan->filter(ids, count, is_visible, scan->filter_ctx);
+    }
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         const struct ph_uuid *key = key_of(scan, &entries[i]);
         if (is_visible[i] && !has_result(scan, key)) {
             ph_hash_index_add(&scan->by_key, ph_hash_uuid(key), (uint32_t)scan->keys.count);
             ph_array_push(&scan->keys, *key);
             ph_array_push(&scan->ids, entries[i].id);
+            ph_array_push(&scan->dates, entries[i].date_ms);
         }
     }
     return result == PH_OK ? more : result;

@@ -45,6 +45,11 @@ struct ph_date_scan *ph_date_scan_new(struct ph_mailboxes *mailboxes, const stru
                                       size_t count, const struct ph_date_order *order,
                                       struct ph_email_rows *rows);
 void ph_date_scan_free(struct ph_date_scan **scan);
+/* Clears IS_KEPT for those of COUNT messages that are no results. Their rows have been loaded. An error ends the read. */
+typedef int ph_date_filter(const struct ph_uuid *ids, size_t count, bool *is_kept, void *ctx);
+void ph_date_scan_filter(struct ph_date_scan *scan, ph_date_filter *filter, void *ctx);
+/* Returns the date of each result so far. Valid until the next read. */
+const int64_t *ph_date_scan_dates(const struct ph_date_scan *scan);
 /* Returns at least the first WANTED messages, or all if there are fewer. *OUT_IDS is valid until the next call. */
 int ph_date_scan_read(struct ph_date_scan *scan, size_t wanted, const struct ph_uuid **out_ids,
                       size_t *out_count, struct ph_error *err) PH_MUST_USE;
