@@ -68,6 +68,9 @@ struct ph_db {
     _Atomic(const char *) missing_tables[PH_DB_OPTIONAL_TABLES_MAX]; /* optional.h; NULL: added since */
     unsigned missing_table_count;
     atomic_uint_fast64_t finalized_us;
+    atomic_bool is_derived_idle; /* optional.h, as the next two */
+    atomic_bool is_derived_incomplete;
+    atomic_bool wants_derived;
     atomic_uint_fast64_t rounds;
     atomic_uint all_lists_written; /* lists.h */
     atomic_uint lists_written[PH_LIST_PLACES];

@@ -71,6 +71,21 @@ uint64_t ph_db_finalized_us(const struct ph_db *db)
     return db->engine->traits.is_local ? PH_DB_FINALIZED_AT_CREATION : atomic_load(&db->finalized_us);
 }
 
+void ph_db_want_derived(struct ph_db *db)
+{
+    atomic_store(&db->wants_derived, true);
+}
+
+bool ph_db_is_derived_idle(const struct ph_db *db)
+{
+    return atomic_load(&db->is_derived_idle);
+}
+
+bool ph_db_trusts_derived(const struct ph_db *db)
+{
+    return ph_db_finalized_us(db) != 0 && !atomic_load(&db->is_derived_incomplete);
+}
+
 void ph_db_set_finalized(struct ph_db *db, uint64_t finalized_us)
 {
     atomic_store(&db->finalized_us, finalized_us);
@@ -350,4 +365,18 @@ void ph_db_close(struct ph_db **db)
         (*db)->engine->close(*db);
         *db = NULL;
     }
+}
+
+static _Thread_local bool is_thread_bulk;
+
+bool ph_db_set_bulk(bool is_bulk)
+{
+    const bool was_bulk = is_thread_bulk;
+    is_thread_bulk = is_bulk;
+    return was_bulk;
+}
+
+bool ph_db_is_bulk(void)
+{
+    return is_thread_bulk;
 }

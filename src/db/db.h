@@ -35,6 +35,11 @@ struct ph_db_traits {
 };
 const struct ph_db_traits *ph_db_traits(const struct ph_db *db);
 
+/* Marks what the calling thread reads and submits from now on as bulk work, which gives way to deliveries and interactive commands
+ * when Cassandra is busy. Returns the previous mark. */
+bool ph_db_set_bulk(bool is_bulk);
+bool ph_db_is_bulk(void);
+
 /* ---- Reading ---- */
 
 /* Starts a read. *OUT_ROWS holds a connection of the engine: be done with it soon, and always call ph_rows_end. Params are copied. */

@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
+  'cassandra/admission.c',
   'cassandra/cell.c',
   'cassandra/cluster.c',
   'cassandra/cql.c',
+  'cassandra/derived.c',
   'cassandra/disk.c',
   'cassandra/finalize.c',
   'cassandra/james_tables.c',
@@ -48,6 +50,7 @@ if with_cassandra
   needs += [cassandra_driver, xxhash]
 endif
 unit_tests = files(
+  'cassandra/admission_test.c',
   'cassandra/cell_test.c',
   'cassandra/cql_test.c',
   'cassandra/slices_test.c',

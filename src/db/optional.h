@@ -30,6 +30,12 @@ static inline bool ph_db_trusts_table(const struct ph_db *db, const char *table)
     return ph_db_finalized_us(db) != 0 && ph_db_has_table(db, table);
 }
 
+/* The change log and the email index are written only after some process has asked for them (db/cassandra/derived.h). Until then
+ * they are idle, and the engine leaves their statements out of plans. They can be trusted some seconds after the request. */
+void ph_db_want_derived(struct ph_db *db);
+bool ph_db_is_derived_idle(const struct ph_db *db);
+bool ph_db_trusts_derived(const struct ph_db *db);
+
 /* Sets the result of ph_db_finalized_us for this process only. For the engine and for tests. */
 void ph_db_set_finalized(struct ph_db *db, uint64_t finalized_us);
 

@@ -68,6 +68,13 @@ void ph_plan_expire(struct ph_plan *plan, uint64_t at_us)
     }
 }
 
+void ph_plan_keep_together(struct ph_plan_entry *first)
+{
+    for (struct ph_plan_entry *entry = first; entry != NULL; entry = entry->next) {
+        entry->joins_previous = entry != first;
+    }
+}
+
 void ph_plan_hook_add(struct ph_plan *plan, struct ph_plan_hook *hook)
 {
     hook->next = NULL;

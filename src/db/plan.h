@@ -46,8 +46,9 @@ struct ph_plan_entry {
     enum ph_plan_stage stage;
     int required; /* 0, or the class to fail with if the statement changes no row */
     unsigned param_count;
-    bool goes_first;    /* of TRUTH: no PROJECTION is sent before it is acknowledged */
-    uint64_t behind_us; /* see ph_plan_date_behind */
+    bool goes_first;     /* of TRUTH: no PROJECTION is sent before it is acknowledged */
+    bool joins_previous; /* see ph_plan_keep_together */
+    uint64_t behind_us;  /* see ph_plan_date_behind */
     struct ph_value params[];
 };
 
@@ -106,6 +107,9 @@ void ph_plan_expire(struct ph_plan *plan, uint64_t at_us);
 /* Where the higher timestamp wins: what the entries from FIRST on add or delete of a message wins over its row of WRITTEN_US, which may be
  * of a clock that is ahead. */
 void ph_plan_date_behind(struct ph_plan_entry *first, uint64_t written_us);
+
+/* The writes of the entries from FIRST on that have one key and one stage are not split into several batches. */
+void ph_plan_keep_together(struct ph_plan_entry *first);
 
 /* HOOK lives in the plan's arena, or longer than the plan. */
 void ph_plan_hook_add(struct ph_plan *plan, struct ph_plan_hook *hook);

@@ -28,11 +28,17 @@ static void over(struct ph_plan *plan, int result, void *ctx)
         }
         ph_log_end(&line);
     }
+    if (background->retry != NULL) {
+        ph_retries_report(background->retries, background->retry, result);
+    }
     ph_arena_fini(&background->arena);
     free(background);
 }
 
 void ph_background_submit(struct ph_background *background, struct ph_db *db)
 {
+    if (background->retry != NULL) {
+        ph_retries_expect(background->retries);
+    }
     ph_db_submit(db, &background->plan, over, background);
 }

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "db/db.h"
+#include "mailbox/retries.h"
 
 struct ph_background {
     struct ph_arena arena;
@@ -15,6 +16,8 @@ struct ph_background {
     const struct ph_log *log;
     const char *event;
     enum ph_log_level level;
+    struct ph_retries *retries; /* may be set, together with: */
+    struct ph_retry *retry;     /* what is queued there if the plan fails */
 };
 
 /* EVENT (a constant) is logged at LEVEL when it is done, and as a warning where it fails. */

@@ -13,6 +13,7 @@
 #include "mailbox/maildrop/ahead.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/maildrop/lock.h"
+#include "mailbox/maildrop/turns.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/tree/path_cache.h"
 #include "mailbox/uid_policy.h"
@@ -43,6 +44,7 @@ struct ph_mailboxes {
     struct ph_shares_cache *shares;
     struct ph_uid_policy *uids;
     struct ph_maildrop_locks *maildrop_locks;
+    struct ph_turns *deletion_turns;
     struct ph_views *views;
     struct ph_crew *readers;     /* who help to read a large mailbox */
     struct ph_run_cache *rows;   /* NULL: others have the store too */

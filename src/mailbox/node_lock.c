@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/node_lock.h"
 
+#include "base/mem.h"
 #include "net/pool.h"
 
 enum { RENEW_AFTER_US = 30 * 1000 * 1000, LOOKS = 3, LOOK_PAUSE_MS = 50 };
@@ -101,12 +102,46 @@ void ph_node_lock_released(struct ph_node_lock *lock)
     lock->is_held = false;
 }
 
+/* Every attempt has the same timestamp, so that none removes a later lock of this node. */
+struct release {
+    struct ph_retry retry;
+    struct ph_node *node;
+    struct ph_uuid mailbox;
+    uint64_t timestamp_us;
+};
+
+static void add_release(const struct release *release, struct ph_plan *plan)
+{
+    ph_store_maildrop_node_remove(plan, &release->mailbox, &release->node->id, release->timestamp_us);
+}
+
+static int release_again(struct ph_retry *retry, struct ph_error *err)
+{
+    const struct release *release = (const struct release *)retry;
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    add_release(release, &plan);
+    const int result = ph_db_apply(release->node->db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
 void ph_node_lock_release(struct ph_node_lock *lock)
 {
     if (lock->is_held) {
+        struct release *release = ph_alloc(sizeof *release);
+        *release = (struct release){
+            .retry = {.attempt = release_again, .what = "release a maildrop lock", .bytes = sizeof *release},
+            .node = lock->node,
+            .mailbox = lock->mailbox,
+            .timestamp_us = next_timestamp(lock->node)};
         struct ph_background *background =
             ph_background_new(lock->node->log, PH_LOG_DEBUG, "maildrop-lock-released");
-        ph_node_lock_release_with(lock, &background->plan);
+        background->retries = lock->node->retries;
+        background->retry = &release->retry;
+        add_release(release, &background->plan);
         lock->is_held = false;
         ph_background_submit(background, lock->node->db);
     }

@@ -26,6 +26,7 @@ struct ph_node {
     struct ph_db *db;
     const struct ph_clock *clock;
     const struct ph_log *log;
+    struct ph_retries *retries;
     atomic_uint_fast64_t last_us; /* timestamp of a row; they ascend, also where the clock stands */
 };
 

@@ -90,6 +90,8 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->node.db = options->db;
     mailboxes->node.clock = options->clock;
     mailboxes->node.log = options->log;
+    mailboxes->node.retries = ph_retries_new(options->log);
+    mailboxes->deletion_turns = ph_turns_new();
     mailboxes->paths = ph_path_cache_new(PATH_CACHE_SLOTS, mailboxes->caps.path_cache_ttl_ms * UINT64_C(1000),
                                          options->clock);
     mailboxes->shares = ph_shares_cache_new();
@@ -128,6 +130,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
 void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
 {
     if (*mailboxes != NULL) {
+        ph_retries_stop((*mailboxes)->node.retries);
         ph_counts_free(&(*mailboxes)->counts);
         ph_text_index_free(&(*mailboxes)->texts);
         ph_block_index_free(&(*mailboxes)->text_blocks);
@@ -149,6 +152,8 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
         (*mailboxes)->backend->close(*mailboxes);
         ph_shares_cache_free(&(*mailboxes)->shares);
         ph_path_cache_free(&(*mailboxes)->paths);
+        ph_retries_free(&(*mailboxes)->node.retries);
+        ph_turns_free(&(*mailboxes)->deletion_turns);
         free(*mailboxes);
         *mailboxes = NULL;
     }

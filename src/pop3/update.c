@@ -39,6 +39,18 @@ static void delete_done(void *ctx, int result)
     ph_conn_resume(conn);
 }
 
+static enum ph_step start_deleting(struct ph_conn *conn, struct ph_pop3_session *session)
+{
+    session->resume = delete_resumed;
+    ph_maildrop_delete(session->drop, session->is_deleted, delete_done, conn);
+    return PH_STEP_PARK;
+}
+
+static void turn_begun(void *ctx)
+{
+    ph_conn_resume(ctx);
+}
+
 enum ph_step ph_pop3_quit(struct ph_conn *conn, struct ph_pop3_session *session,
                           const struct ph_pop3_command *command)
 {
@@ -49,7 +61,8 @@ enum ph_step ph_pop3_quit(struct ph_conn *conn, struct ph_pop3_session *session,
         return bye(conn, session);
     }
     session->state = PH_POP3_UPDATE;
-    session->resume = delete_resumed;
-    ph_maildrop_delete(session->drop, session->is_deleted, delete_done, conn);
-    return PH_STEP_PARK;
+    session->resume = start_deleting;
+    return ph_maildrop_await_turn(session->drop, session->deleted, turn_begun, conn)
+               ? PH_STEP_PARK
+               : start_deleting(conn, session);
 }

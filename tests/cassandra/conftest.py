@@ -19,7 +19,7 @@ from support.account import Account
 from support.cassandra import PATIENCE, Node
 from support.certificates import Authority
 from support.cluster import open_session
-from support.posthouse import Server
+from support.posthouse import WITH_JMAP, Server
 
 numbers = itertools.count(1)
 
@@ -77,12 +77,12 @@ class Keyspaces:
         """See make_keyspace."""
         taken = []
 
-        def make(profile="lwt-free", shared_with_james=False, **of_cassandra):
+        def make(profile="lwt-free", shared_with_james=False, serves_jmap=True, **of_cassandra):
             name = self.take(profile, shared_with_james)
             taken.append((profile, shared_with_james, name))
             settings = on_cassandra(
                 self.node, name, profile=profile, shared_with_james=shared_with_james, **of_cassandra)  # fmt: skip
-            server = Server(settings)
+            server = Server(settings, listeners=WITH_JMAP if serves_jmap else None)
             try:
                 server.cli("schema", "create", "--replication", f"{DATACENTER}=1", timeout=300)
             finally:

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A relay in front of one Cassandra node that holds a chosen request back and delivers it later (CQL protocol v4).
+"""A relay in front of one Cassandra node that holds a chosen request back and delivers it later, fails
+chosen statements, or limits the rate of requests (CQL protocol v4).
 
 The driver retries and speculates only on another node, so the relay presents the node twice: it listens on two
 loopback addresses and redirects the driver's query of system.peers to a table that names the second one."""
@@ -9,6 +10,7 @@ import re
 import socket
 import struct
 import threading
+import time
 import uuid
 
 HEADER = struct.Struct(">BBhBI")  # version, flags, stream, opcode, length
@@ -58,6 +60,10 @@ class CqlRelay:
         self.executed = set()  # the CQL of every statement that a client has run
         self.pattern = self.reply = self.held = None
         self.attempts = self.after = 0
+        self.fails_all = False
+        self.per_second = None  # the most requests that reach the node; the others wait in line
+        self.free_at = 0
+        self.passed = 0  # requests that have reached the node
         self.address = ADDRESSES[0]
         self.sockets = [socket.create_server((self.address, 0))]
         self.port = self.sockets[0].getsockname()[1]
@@ -75,7 +81,27 @@ class CqlRelay:
         """Lets `after` requests whose CQL matches pass, and holds the next. The client gets the error `reply`, or no response."""
         with self.lock:
             self.pattern, self.reply, self.held, self.attempts = re.compile(pattern), reply, None, 0
-            self.after = after
+            self.after, self.fails_all = after, False
+
+    @contextlib.contextmanager
+    def failing(self, pattern, reply, after=0):
+        """Lets `after` requests whose CQL matches pass, and answers all later ones with the error `reply`."""
+        self.hold(pattern, reply, after)
+        self.fails_all = True
+        try:
+            yield
+        finally:
+            self.pattern = None
+
+    def await_turn(self):
+        with self.lock:
+            self.passed += 1
+            if self.per_second is None:
+                return
+            # After a late wake-up of this thread, up to 50 ms are made up for.
+            self.free_at = max(self.free_at, time.monotonic() - 0.05) + 1 / self.per_second
+            pause = self.free_at - time.monotonic()
+        time.sleep(max(pause, 0))
 
     def release(self):
         """Sends the held request to the node and waits until it has been executed."""
@@ -111,7 +137,7 @@ class CqlRelay:
             if not self.pattern or not any(id_ in body and self.pattern.search(text) for id_, text in self.texts.items()):
                 return False
             self.attempts += 1
-            if self.attempts != self.after + 1:
+            if self.attempts <= self.after or (self.attempts > self.after + 1 and not self.fails_all):
                 return False
             self.held = request
             return True
@@ -131,7 +157,10 @@ class CqlRelay:
                 preparing[stream] = text.decode()
                 body = struct.pack(">I", len(text)) + text
             request = frame(version, stream, opcode, body, flags)
-            if opcode not in (EXECUTE, BATCH) or not self.takes(request, body):
+            if opcode not in (EXECUTE, BATCH):
+                upstream.sendall(request)
+            elif not self.takes(request, body):
+                self.await_turn()
                 upstream.sendall(request)
             elif self.reply:
                 with sending:

@@ -34,6 +34,8 @@ TCP_LISTENERS = [
     ("lmtp", "none"), ("pop3", "starttls"), ("pop3", "implicit"), ("imap", "starttls"),
     ("imap", "implicit"),
 ]
+# A keyspace that is created with these has the change log and the email index from the start.
+WITH_JMAP = [{"protocol": "jmap", "address": "127.0.0.1:0", "tls": "none"}]
 
 
 class Server:

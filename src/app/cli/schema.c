@@ -266,11 +266,12 @@ int ph_cli_schema(const struct ph_cli_call *call)
         code = statements(call, config, &err);
     } else {
         code = work(call, config,
-                    strcmp(what, "create") == 0     ? PH_APP_SCHEMA_CREATE
-                    : strcmp(what, "check") == 0    ? PH_APP_SCHEMA_CHECK
-                    : strcmp(what, "restored") == 0 ? PH_APP_SCHEMA_RESTORED
-                    : strcmp(what, "finalize") == 0 ? PH_APP_SCHEMA_FINALIZE
-                                                    : PH_APP_SCHEMA_UPGRADE,
+                    strcmp(what, "create") == 0         ? PH_APP_SCHEMA_CREATE
+                    : strcmp(what, "check") == 0        ? PH_APP_SCHEMA_CHECK
+                    : strcmp(what, "restored") == 0     ? PH_APP_SCHEMA_RESTORED
+                    : strcmp(what, "finalize") == 0     ? PH_APP_SCHEMA_FINALIZE
+                    : strcmp(what, "stop-derived") == 0 ? PH_APP_SCHEMA_STOP_DERIVED
+                                                        : PH_APP_SCHEMA_UPGRADE,
                     &err);
     }
     ph_config_free(&config);

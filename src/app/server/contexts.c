@@ -38,12 +38,7 @@ static int reload_by_request(void *ctx, struct ph_error *err)
 /* Only the operator knows by which address clients come. */
 static const char *jmap_url(const struct ph_config_root *root)
 {
-    for (unsigned i = 0; i < root->listeners_count; i++) {
-        if (root->listeners[i].protocol == PH_CONFIG_PROTOCOL_JMAP && root->jmap.url[0] != '\0') {
-            return root->jmap.url;
-        }
-    }
-    return NULL;
+    return ph_app_serves_jmap(root) && root->jmap.url[0] != '\0' ? root->jmap.url : NULL;
 }
 
 int ph_server_prepare_contexts(struct ph_server *server, struct ph_error *err)

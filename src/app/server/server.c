@@ -13,9 +13,11 @@
 #include "admin/client.h"
 #include "app/config/check_config.h"
 #include "app/server/notify.h"
+#include "app/storage/cassandra.h"
 #include "auth/throttle.h"
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "db/optional.h"
 #include "mailbox/view/view.h"
 
 /* Descriptors besides those of connections: listeners, the store, spools, the standard ones. */
@@ -211,6 +213,9 @@ static int open_pool(struct ph_server *server, struct ph_error *err)
     }
     for (unsigned i = 0; result == PH_OK && i < root->listeners_count; i++) {
         result = listen_one(server, &root->listeners[i], err);
+    }
+    if (result == PH_OK && ph_app_serves_jmap(root)) {
+        ph_db_want_derived(server->layers.db);
     }
     return result == PH_OK ? ph_sendmail_listener_open(server, err) : result;
 }

@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "db/cassandra/cassandra.h"
+#include "db/cassandra/derived.h"
 #include "db/cassandra/finalize.h"
 #include "db/cassandra/presence.h"
 
@@ -294,6 +295,14 @@ int ph_app_cassandra_schema(const struct ph_config *config, const struct ph_app_
         break;
     case PH_APP_SCHEMA_RESTORED: result = take_up(session, &request->keyspace, each, ctx, err); break;
     case PH_APP_SCHEMA_FINALIZE: result = finalize(session, &request->keyspace, each, ctx, err); break;
+    case PH_APP_SCHEMA_STOP_DERIVED:
+        result = ph_cassandra_derived_stop(session, &request->keyspace, err);
+        if (result == PH_OK) {
+            each(
+                "the change log and the email index are empty, and are not written until a server needs them",
+                NULL, ctx);
+        }
+        break;
     }
     size_t reported = 0;
     for (size_t i = 0; i < findings.count; i++) {

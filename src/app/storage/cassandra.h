@@ -36,6 +36,7 @@ enum ph_app_schema_work {
     PH_APP_SCHEMA_UPGRADE,
     PH_APP_SCHEMA_RESTORED, /* the tables came back from a copy */
     PH_APP_SCHEMA_FINALIZE,
+    PH_APP_SCHEMA_STOP_DERIVED,
 };
 
 struct ph_app_schema_request {
@@ -101,6 +102,16 @@ static inline enum ph_cassandra_profile ph_app_cassandra_profile_of(enum ph_conf
     return profiles[profile];
 }
 
+static inline bool ph_app_serves_jmap(const struct ph_config_root *root)
+{
+    for (unsigned i = 0; i < root->listeners_count; i++) {
+        if (root->listeners[i].protocol == PH_CONFIG_PROTOCOL_JMAP) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struct ph_config *config)
 {
     const struct ph_config_cassandra *section = &config->root->cassandra;
@@ -110,6 +121,7 @@ static inline struct ph_cassandra_keyspace ph_app_cassandra_keyspace(const struc
         .is_shared = section->shared_with_james,
         .is_sending = config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF,
         .has_slash_separator = config->root->mailboxes.separator == PH_CONFIG_SEPARATOR_SLASH,
+        .derived = {.is_on_demand = !ph_app_serves_jmap(config->root)},
     };
 }
 

@@ -45,6 +45,10 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
     if (request->work == PH_APP_SCHEMA_RESTORED) {
         return ph_fail(err, PH_EINVALID, "use posthouse restore to restore a SQLite store");
     }
+    if (request->work == PH_APP_SCHEMA_STOP_DERIVED) {
+        return ph_fail(err, PH_EINVALID,
+                       "a SQLite store has no derived tables to stop: it builds its indexes on first use");
+    }
     if (request->work == PH_APP_SCHEMA_FINALIZE) {
         return finalize_sqlite(config->root->data_dir, each, ctx, err);
     }

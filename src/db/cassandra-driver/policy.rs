@@ -17,6 +17,7 @@ use scylla::cluster::{ClusterState, Node, NodeRef};
 use scylla::errors::{DbError, RequestAttemptError, WriteType};
 use scylla::policies::load_balancing::{DefaultPolicy, FallbackPlan, LoadBalancingPolicy, RoutingInfo};
 use scylla::policies::retry::{RequestInfo, RetryDecision, RetryPolicy, RetrySession};
+use scylla::policies::speculative_execution::{Context, SpeculativeExecutionPolicy};
 use scylla::routing::Shard;
 
 use crate::error;
@@ -51,6 +52,32 @@ pub struct NodeFigures {
     pub is_stalled: AtomicBool,
 }
 
+/// Limits the requests that are sent again because of slowness to a burst, and then to a tenth of the successful ones.
+/// Without it, a cluster that is short of CPU would get each request up to four times.
+#[derive(Debug, Default)]
+pub struct Budget {
+    debt: AtomicU64,
+}
+
+impl Budget {
+    const COST: u64 = 10;
+    const BURST: u64 = 32;
+
+    fn earn(&self) {
+        let _ = self.debt.fetch_update(Relaxed, Relaxed, |debt| debt.checked_sub(1));
+    }
+
+    /// Pays for one more attempt, if there is enough left.
+    pub fn spend(&self) -> bool {
+        let spent = |debt| Some(debt + Self::COST).filter(|debt| *debt <= Self::BURST * Self::COST);
+        self.debt.fetch_update(Relaxed, Relaxed, spent).is_ok()
+    }
+
+    fn has_left(&self) -> bool {
+        self.debt.load(Relaxed) <= (Self::BURST - 1) * Self::COST
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Figures {
     pub requests: AtomicU64,
@@ -58,6 +85,7 @@ pub struct Figures {
     pub retries: AtomicU64,
     pub timeouts: AtomicU64,
     pub serial_timeouts: AtomicU64,
+    pub budget: Budget,
     stalled_count: AtomicIsize,
     nodes: RwLock<HashMap<u128, Arc<NodeFigures>>>,
 }
@@ -120,6 +148,7 @@ impl LoadBalancingPolicy for Nodes {
         let figures = self.figures.node(node.host_id.as_u128());
         figures.requests.fetch_add(1, Relaxed);
         figures.total_us.fetch_add(latency.as_micros() as u64, Relaxed);
+        self.figures.budget.earn();
     }
 
     fn on_request_failure(&self, _: &RoutingInfo, _: Duration, node: NodeRef<'_>, _: &RequestAttemptError) {
@@ -184,7 +213,36 @@ impl Attempts {
             }
             tried.is_serial
         });
-        decide(&mut self.was_retried, error, is_idempotent, is_serial.unwrap_or(is_serial_level))
+        let decision = decide(&mut self.was_retried, error, is_idempotent, is_serial.unwrap_or(is_serial_level));
+        if decision != RetryDecision::DontRetry && is_sign_of_load(error) && !self.figures.budget.spend() {
+            return RetryDecision::DontRetry;
+        }
+        decision
+    }
+}
+
+fn is_sign_of_load(error: &RequestAttemptError) -> bool {
+    matches!(
+        error,
+        RequestAttemptError::DbError(DbError::Overloaded | DbError::ReadTimeout { .. } | DbError::WriteTimeout { .. }, _)
+    )
+}
+
+/// Sends an idempotent request to a second node after `interval`, while the budget lasts. The crate asks when the request
+/// starts, so request.rs pays for it afterwards.
+#[derive(Debug)]
+pub struct Speculation {
+    pub figures: Arc<Figures>,
+    pub interval: Duration,
+}
+
+impl SpeculativeExecutionPolicy for Speculation {
+    fn max_retry_count(&self, _: &Context) -> usize {
+        self.figures.budget.has_left().into()
+    }
+
+    fn retry_interval(&self, _: &Context) -> Duration {
+        self.interval
     }
 }
 
@@ -296,6 +354,18 @@ mod tests {
         assert_eq!(decide(&mut was, &unavailable(), false, false), NO);
         assert_eq!(decide(&mut was, &answered(DbError::IsBootstrapping), false, false), NEXT);
         assert_eq!(decide(&mut was, &answered(DbError::SyntaxError), true, false), NO);
+    }
+
+    #[test]
+    fn retries_after_timeouts_have_a_budget() {
+        let figures = Arc::<Figures>::default();
+        let fail = |error| Attempts { figures: figures.clone(), was_retried: Was::default() }.on_failure(&error, true, false);
+        let retried = (0..100).filter(|_| fail(write_timeout(WriteType::Simple)) == NEXT).count();
+        assert_eq!(retried as u64, Budget::BURST);
+        assert!(!figures.budget.has_left());
+        assert_eq!(fail(unavailable()), NEXT);
+        (0..Budget::COST).for_each(|_| figures.budget.earn());
+        assert_eq!([(); 2].map(|()| fail(write_timeout(WriteType::Simple))), [NEXT, NO]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use scylla::errors::ExecutionError;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
@@ -212,7 +212,12 @@ async fn send(site: &Site, what: &What) -> Answer {
 
 /// Runs WHAT in one datacenter. MAY_REPEAT: on a second coordinator too, if the first one stalls.
 pub async fn attempt(site: &Site, what: &What, is_serial: bool, may_repeat: bool) -> Box<ph_cql_result> {
-    finish(is_serial, pin!(stall::send_around_stalls(site, may_repeat, || send(site, what)))).await
+    let started = Instant::now();
+    let result = finish(is_serial, pin!(stall::send_around_stalls(site, may_repeat, || send(site, what)))).await;
+    if started.elapsed() > site.speculation_interval {
+        site.figures.budget.spend();
+    }
+    result
 }
 
 /// Runs FUTURE and makes a result of it. It is borrowed because it is kilobytes, which each move would copy.

@@ -14,7 +14,6 @@ use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use scylla::client::{PoolSize, SelfIdentity};
 use scylla::policies::host_filter::DcHostFilter;
-use scylla::policies::speculative_execution::SimpleSpeculativeExecutionPolicy;
 use scylla::statement::Consistency;
 use tokio::runtime::Handle;
 
@@ -22,7 +21,7 @@ use crate::each_quorum::Remotes;
 use crate::error::{self, Failure};
 use crate::ffi::{Metrics, NODE_TEXT_MAX, Node, Options, Status, array, put_error, put_text, text};
 use crate::handover::{self, Inside};
-use crate::policy::{Again, Figures, Nodes};
+use crate::policy::{Again, Figures, Nodes, Speculation};
 use crate::queue::{self, Queue};
 use crate::runtime::{self, Threads};
 use crate::timestamps::{self, Timestamps};
@@ -56,6 +55,7 @@ impl ph_cql_session {
 pub struct Site {
     pub session: Arc<Session>,
     pub figures: Arc<Figures>,
+    pub speculation_interval: Duration,
 }
 
 /// What requests hold of their session.
@@ -206,9 +206,9 @@ impl Template {
             .retry_policy(Arc::new(Again { figures: figures.clone() }))
             // A node that lives answers in two seconds, if only that others did not: one that says nothing for half
             // of the time is stuck, and another is asked as well. For idempotent statements only.
-            .speculative_execution_policy(Some(Arc::new(SimpleSpeculativeExecutionPolicy {
-                max_retry_count: 1,
-                retry_interval: self.request_timeout / 2,
+            .speculative_execution_policy(Some(Arc::new(Speculation {
+                figures: figures.clone(),
+                interval: self.request_timeout / 2,
             })))
             .build();
         let builder = self.builder.clone().known_nodes(contact_points);
@@ -218,7 +218,7 @@ impl Template {
             .host_filter(Arc::new(DcHostFilter::new(datacenter.to_string())));
         let session = builder.build().await.map_err(|error| error::of_connect(&error))?;
         wait_connected(&session, datacenter, self.connect_timeout).await?;
-        Ok(Site { session: Arc::new(session), figures })
+        Ok(Site { session: Arc::new(session), figures, speculation_interval: self.request_timeout / 2 })
     }
 }
 

@@ -5,10 +5,9 @@
  * Any number of processes work on one keyspace at once; none owns anything. What a plan and a read mean here is in
  * db/plan.h ("Rounds") and db/db.h; what each statement is in CQL, and at which consistency level, in cql_*.def.
  *
- * Bounded: at most `requests_max` requests are under way and `queue_max` wait to be; a read or a plan beyond that fails
- * at once, and so does one that has waited for half the request timeout, with PH_EUNAVAILABLE. So while Cassandra
- * does not answer, no caller waits for longer than one and a half times the timeout, and nothing piles up. When it
- * answers again the driver finds that out itself.
+ * At most `requests_max` requests are in flight, fewer while Cassandra is slow (admission.h). The others wait. A read or a plan
+ * fails at once with PH_EUNAVAILABLE if `queue_max` requests of its lane wait. If Cassandra does not answer at all, no caller waits
+ * for longer than one and a half times the request timeout. The driver reconnects by itself.
  *
  * Promised of a plan that was reported done: profile lwt-free: a quorum of the local datacenter has it; the others get
  * it, also after a link was cut. Profile lwt: a quorum of all replicas has it, and what is conditional was agreed on by

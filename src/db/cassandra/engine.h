@@ -7,9 +7,11 @@
 
 #include <pthread.h>
 
+#include "db/cassandra/admission.h"
 #include "db/cassandra/cassandra.h"
 #include "db/cassandra/cell.h"
 #include "db/cassandra/cql.h"
+#include "db/cassandra/derived.h"
 #include "db/cassandra/presence.h"
 #include "db/db-private.h"
 
@@ -22,6 +24,7 @@ struct ph_cassandra_statement {
     struct ph_cql_ready ready;
     bool leaves_null_alone; /* an INSERT */
     bool is_conditional;    /* needs consensus */
+    bool has_timestamp;     /* USING TIMESTAMP */
     int key_param;          /* of `ready`: the whole key of its partition; -1: no single one is */
     uint8_t types[PH_CQL_PARAMS_MAX];
     uint8_t column_types[PH_CQL_COLUMNS_MAX]; /* of the answer */
@@ -33,6 +36,7 @@ struct ph_cassandra_texts {
     unsigned count;
     unsigned roles;       /* bit N: one has role N */
     bool asks_everywhere; /* one has that level */
+    bool is_derived;      /* derived.h */
 };
 
 struct ph_cassandra_prepared {
@@ -64,6 +68,8 @@ const struct ph_cassandra_statement *ph_cassandra_statement(const struct ph_cass
 struct ph_cassandra;
 
 struct ph_cassandra_request {
+    struct ph_admission_item
+        item; /* the first member. Its operation is a monotonic time; 0: when it is sent */
     struct ph_cassandra *engine;
     const struct ph_cassandra_statement *statement;
     /* Called once; takes *ANSWER by setting it NULL. RESULT is PH_OK or a class: PH_EUNAVAILABLE and PH_EBUSY say that
@@ -74,13 +80,14 @@ struct ph_cassandra_request {
     unsigned index;        /* the caller's */
     bool is_admitted;      /* part of something that has begun: it may wait however many do */
     bool is_flushed_later; /* by who sends it, who has more: ph_cql_queue */
-    bool was_sent;
-    uint64_t queued_ms;
+    bool is_bulk;
+    bool may_repeat; /* after a timeout of a congested cluster, with a new default timestamp */
+    unsigned repeats;
+    uint64_t expires_us; /* see ph_plan_expire */
     uint64_t started_us;
     struct ph_span span; /* of whoever made it */
     struct ph_arena arena;
     struct ph_bytes paging;
-    struct ph_cassandra_request *next;
     struct ph_cassandra_request *also; /* goes with it, as one batch, and has no life of its own */
     unsigned value_count;
     struct ph_cql_value values[PH_CQL_PARAMS_MAX];
@@ -89,13 +96,8 @@ struct ph_cassandra_request {
 struct ph_cassandra_requests {
     pthread_mutex_t lock;
     pthread_cond_t is_idle;
-    unsigned max;
-    unsigned queue_max;
-    unsigned timeout_ms;
-    unsigned under_way;
-    unsigned queued;
-    struct ph_cassandra_request *first;
-    struct ph_cassandra_request **last;
+    struct ph_admission admission;
+    unsigned accepted; /* waiting, in flight, or in their completion */
     atomic_uint_fast64_t refused;
 };
 
@@ -118,8 +120,9 @@ int ph_cassandra_request_new(struct ph_cassandra *engine, const struct ph_cassan
                              struct ph_error *err) PH_MUST_USE;
 /* One that is not to be sent, and what was to go with it. */
 void ph_cassandra_request_drop(struct ph_cassandra_request *request);
-/* Sends it now or when its turn comes; may call done() before it returns, where it cannot wait. */
-void ph_cassandra_request_send(struct ph_cassandra_request *request);
+/* Sends it now or when its turn comes; may call done() before it returns, where it cannot wait. Returns whether it
+ * was sent now. */
+bool ph_cassandra_request_send(struct ph_cassandra_request *request);
 /* Sends it now, with all that is to go with it, as one batch. DONE gets the answer, and REQUEST stays the caller's. */
 void ph_cassandra_request_execute_batch(const struct ph_cassandra_request *request,
                                         const struct ph_cql_settings *settings, ph_cql_completion done,
@@ -188,6 +191,7 @@ struct ph_cassandra {
     struct ph_cassandra_requests requests;
     struct ph_cassandra_disk disk;
     struct ph_cassandra_presence presence;
+    struct ph_cassandra_derived derived;
     struct ph_cassandra_removals *removals;
     struct ph_cassandra_upgrade_watch *upgrade_watch;
     pthread_mutex_t lock; /* of plans */

@@ -78,7 +78,7 @@ int ph_cassandra_finalize(struct ph_cql_session *session, const struct ph_cassan
         poll(NULL, 0, (PH_CASSANDRA_BRIEF_SECONDS + 1) * 1000); /* until running commands have a row */
         result = await_processes(session, found.name, err);
     }
-    return result == PH_OK
-               ? ph_cassandra_finalized_put(session, found.name, ph_real_us(&ph_clock_system), err)
-               : result;
+    return result == PH_OK ? ph_cassandra_finalized_put(session, found.name, ph_real_us(&ph_clock_system),
+                                                        keyspace->derived.is_on_demand, err)
+                           : result;
 }

@@ -136,12 +136,13 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
                                  struct ph_cassandra_remembered *out_remembered, struct ph_error *err)
 {
     *out_remembered = (struct ph_cassandra_remembered){0};
+    uint64_t on_demand_us = 0;
     char text[320];
     snprintf(
         text, sizeof text,
-        "SELECT name, value FROM %s.settings WHERE name IN ('profile', 'shared_with_james', '%s', '%s', '%s', '%s', '%s')",
+        "SELECT name, value FROM %s.settings WHERE name IN ('profile', 'shared_with_james', '%s', '%s', '%s', '%s', '%s', '%s', '%s')",
         name, PH_CASSANDRA_IDENTITY, PH_CASSANDRA_CHANGE, PH_CASSANDRA_REKEY, PH_CASSANDRA_FINALIZED,
-        PH_DB_SEPARATOR_SETTING);
+        PH_DB_SEPARATOR_SETTING, PH_CASSANDRA_FINALIZED_ON_DEMAND, PH_CASSANDRA_DERIVED_WANTED);
     struct ph_cql_result *found = NULL;
     int result = ph_cassandra_ask(session, text, PH_CQL_LOCAL_QUORUM, NULL, 0, &found, err);
     if (result != PH_OK) {
@@ -152,6 +153,10 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
             result = take_profile(value_in(found, row), name, out_remembered, err);
         } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_FINALIZED)) {
             (void)!ph_bytes_to_u64(value_in(found, row), &out_remembered->finalized_us);
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_FINALIZED_ON_DEMAND)) {
+            (void)!ph_bytes_to_u64(value_in(found, row), &on_demand_us);
+        } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_DERIVED_WANTED)) {
+            out_remembered->derived.is_wanted = true;
         } else if (ph_cassandra_cell_is(found, row, 0, "shared_with_james")) {
             out_remembered->is_shared = ph_cassandra_cell_is(found, row, 1, "true");
         } else if (ph_cassandra_cell_is(found, row, 0, PH_CASSANDRA_IDENTITY)) {
@@ -167,6 +172,10 @@ int ph_cassandra_remembered_read(struct ph_cql_session *session, const char *nam
     out_remembered->has_old_keys =
         out_remembered->has_old_keys && out_remembered->profile == PH_CASSANDRA_LWT;
     out_remembered->has_slash_separator = out_remembered->has_slash_separator && !out_remembered->is_shared;
+    if (out_remembered->refuses_old_releases && out_remembered->finalized_us == 0 && on_demand_us != 0) {
+        out_remembered->finalized_us = on_demand_us;
+        out_remembered->derived.is_on_demand = true;
+    }
     out_remembered->finalized_us = out_remembered->refuses_old_releases ? out_remembered->finalized_us : 0;
     ph_cql_result_free(found);
     return result;
@@ -267,11 +276,13 @@ int ph_cassandra_profile_put(struct ph_cql_session *session, const struct ph_cas
 }
 
 int ph_cassandra_finalized_put(struct ph_cql_session *session, const char *keyspace, uint64_t finalized_us,
-                               struct ph_error *err)
+                               bool is_on_demand, struct ph_error *err)
 {
     char value[24];
     snprintf(value, sizeof value, "%llu", (unsigned long long)finalized_us);
-    return ph_cassandra_setting_put(session, keyspace, PH_CASSANDRA_FINALIZED, value, err);
+    return ph_cassandra_setting_put(session, keyspace,
+                                    is_on_demand ? PH_CASSANDRA_FINALIZED_ON_DEMAND : PH_CASSANDRA_FINALIZED,
+                                    value, err);
 }
 
 /* Records the separator and finalizes the keyspace, unless it already has mailboxes. One that is taken over from James keeps '.',
@@ -291,8 +302,10 @@ static int put_new_settings(struct ph_cql_session *session, const struct ph_cass
     if (keyspace->has_slash_separator) {
         result = ph_cassandra_setting_put(session, keyspace->name, PH_DB_SEPARATOR_SETTING, "/", err);
     }
+    const bool is_on_demand = keyspace->derived.is_on_demand;
+    const uint64_t finalized_us = is_on_demand ? ph_real_us(&ph_clock_system) : PH_DB_FINALIZED_AT_CREATION;
     return result == PH_OK
-               ? ph_cassandra_finalized_put(session, keyspace->name, PH_DB_FINALIZED_AT_CREATION, err)
+               ? ph_cassandra_finalized_put(session, keyspace->name, finalized_us, is_on_demand, err)
                : result;
 }
 

@@ -28,6 +28,12 @@ enum ph_cassandra_profile {
     PH_CASSANDRA_PROFILE_COUNT
 };
 
+/* See derived.h. */
+struct ph_cassandra_derived_state {
+    bool is_on_demand; /* the change log and the email index are not complete */
+    bool is_wanted;
+};
+
 struct ph_cassandra_keyspace {
     const char *name; /* as ph_cassandra_keyspace_name_is_valid wants it */
     enum ph_cassandra_profile profile;
@@ -39,6 +45,8 @@ struct ph_cassandra_keyspace {
     /* db/separator.h. Recorded for a new keyspace; opening a keyspace replaces it with the recorded value. */
     bool has_slash_separator;
     uint64_t finalized_us; /* db/optional.h; set by opening the keyspace */
+    /* Whether creating or finalizing it leaves the derived tables idle. Opening it replaces this with the recorded state. */
+    struct ph_cassandra_derived_state derived;
 };
 
 /* Lower case letters, digits and _, a letter first, 48 at most: what needs no quotes. */
@@ -78,6 +86,9 @@ static inline unsigned ph_cassandra_variant(const struct ph_cassandra_keyspace *
 #define PH_CASSANDRA_REKEY "rekey"
 /* The result of ph_db_finalized_us (db/optional.h), once the keyspace is finalized. */
 #define PH_CASSANDRA_FINALIZED "finalized"
+/* The same for a keyspace whose derived tables are written on demand (derived.h). It is ignored once "finalized" exists. */
+#define PH_CASSANDRA_FINALIZED_ON_DEMAND "finalized_on_demand"
+#define PH_CASSANDRA_DERIVED_WANTED "derived_wanted"
 /* Follows the name in the setting "profile" to lock out releases without derived tables: they refuse a profile that they do not know. */
 #define PH_CASSANDRA_FINALIZED_SUFFIX "/finalized"
 
@@ -91,6 +102,7 @@ struct ph_cassandra_remembered {
     bool has_slash_separator;
     bool refuses_old_releases;
     uint64_t finalized_us;
+    struct ph_cassandra_derived_state derived;
 };
 
 /* PH_EINVALID: there is no keyspace NAME, or it has no table `settings`. PH_ECORRUPT: a profile that is none. */
@@ -107,7 +119,7 @@ int ph_cassandra_setting_put(struct ph_cql_session *session, const char *keyspac
 int ph_cassandra_profile_put(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
                              bool refuses_old_releases, struct ph_error *err) PH_MUST_USE;
 int ph_cassandra_finalized_put(struct ph_cql_session *session, const char *keyspace, uint64_t finalized_us,
-                               struct ph_error *err) PH_MUST_USE;
+                               bool is_on_demand, struct ph_error *err) PH_MUST_USE;
 /* Returns the profile name in VALUE, a value of the setting "profile". */
 struct ph_bytes ph_cassandra_profile_in(struct ph_bytes value);
 /* PH_OK, or PH_EINVALID with what differs. PH_EUNAVAILABLE: its profile is being changed. */

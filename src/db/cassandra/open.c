@@ -31,8 +31,8 @@ static void remote_stats(struct ph_db *db, struct ph_db_remote_stats *out_stats)
     struct ph_cql_metrics metrics = {0};
     ph_cql_session_metrics(engine->session, &metrics);
     pthread_mutex_lock(&engine->requests.lock);
-    uint64_t under_way = engine->requests.under_way;
-    uint64_t queued = engine->requests.queued;
+    uint64_t under_way = engine->requests.admission.in_flight;
+    uint64_t queued = engine->requests.admission.waiting;
     pthread_mutex_unlock(&engine->requests.lock);
     *out_stats = (struct ph_db_remote_stats){
         .requests = metrics.requests,
@@ -160,12 +160,14 @@ static int verify(const struct ph_cassandra_options *options, struct ph_cassandr
                   struct ph_error *err)
 {
     struct ph_schema_findings findings = {0};
+    const uint64_t asked_us = ph_mono_us(&ph_clock_system);
     int result = ph_cassandra_presence_begin(&engine->presence, engine->session, &engine->keyspace,
                                              options->prepares_when_used, options->log, err);
     if (result == PH_OK) {
         result = ph_cassandra_schema_verify(engine->session, &engine->keyspace, &findings, err);
     }
     note_missing_tables(&engine->db, &findings);
+    ph_cassandra_derived_note(engine, &engine->keyspace.derived, asked_us);
     ph_db_set_finalized(&engine->db, engine->keyspace.finalized_us);
     engine->db.has_slash_separator = engine->keyspace.has_slash_separator;
     for (size_t i = 0; result != PH_OK && i < findings.count; i++) {

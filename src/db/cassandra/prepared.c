@@ -30,6 +30,7 @@ void ph_cassandra_prepared_init(struct ph_cassandra_prepared *prepared, struct p
                 texts->count++;
                 texts->roles |= 1U << info->role;
                 texts->asks_everywhere |= info->level == PH_CQL_LEVEL_EVERYWHERE;
+                texts->is_derived |= ph_cassandra_derived_is_in(info->text);
             }
         }
     }
@@ -112,6 +113,7 @@ static int prepare_text(struct ph_cassandra_prepared *prepared, enum ph_cql_id i
     int result = ph_cql_make_ready(info->text, prepared->keyspace, &statement->ready, err);
     if (result == PH_OK) {
         statement->leaves_null_alone = strstr(statement->ready.text, "INSERT ") != NULL;
+        statement->has_timestamp = strstr(statement->ready.text, " TIMESTAMP ") != NULL;
         enum ph_cql_status status = ph_cql_prepare(prepared->session, statement->ready.text,
                                                    &statement->settings, &statement->handle, error);
         if (status != PH_CQL_OK) {

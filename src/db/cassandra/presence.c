@@ -155,12 +155,12 @@ bool ph_cassandra_presence_renew(struct ph_cassandra_presence *presence)
     return !atomic_load_explicit(&presence->is_outdated, memory_order_relaxed);
 }
 
-void ph_cassandra_presence_set_upgraded(struct ph_cassandra_presence *presence)
+void ph_cassandra_presence_set_upgraded(struct ph_cassandra_presence *presence, bool is_upgraded)
 {
     if (presence->session == NULL) {
         return;
     }
-    atomic_store(&presence->is_upgraded, true);
+    atomic_store(&presence->is_upgraded, is_upgraded);
     pthread_mutex_lock(&presence->lock);
     const bool has_row = presence->has_row;
     pthread_mutex_unlock(&presence->lock);

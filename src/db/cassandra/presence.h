@@ -56,8 +56,8 @@ static inline int ph_cassandra_fail_outdated(struct ph_error *err)
                    "the keyspace's profile was changed after this process started: reload or "
                    "restart it with the new profile");
 }
-/* Reports in this process's row that it writes all optional tables (db/optional.h). Does not wait. */
-void ph_cassandra_presence_set_upgraded(struct ph_cassandra_presence *presence);
+/* Reports in this process's row whether it writes all optional tables (db/optional.h). Does not wait. */
+void ph_cassandra_presence_set_upgraded(struct ph_cassandra_presence *presence, bool is_upgraded);
 void ph_cassandra_presence_end(struct ph_cassandra_presence *presence);
 
 /* Those that live, "mx1 (1234), mx2 (5678)" as far as there is room, and how many; without OWN (NULL: none), and those that offer to follow to

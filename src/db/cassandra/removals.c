@@ -109,7 +109,9 @@ static void look_and_remove(struct ph_cassandra *engine, struct attempt *attempt
     }
     request->done = on_holder;
     request->ctx = attempt;
-    ph_cassandra_request_send(request);
+    request->is_bulk = true;
+    request->is_admitted = true; /* the lane's places bound it */
+    (void)ph_cassandra_request_send(request);
 }
 
 /* ---- A batch, on the thread of its lane ---- */
@@ -275,7 +277,7 @@ uint64_t ph_cassandra_removals_waiting(struct ph_cassandra_removals *removals)
 static int open_lane(struct ph_cassandra_removals *removals, struct lane *lane, struct ph_error *err)
 {
     lane->owner = removals;
-    lane->place_count = (removals->engine->requests.max + SHARE - 1) / SHARE;
+    lane->place_count = (removals->engine->requests.admission.in_flight_max + SHARE - 1) / SHARE;
     sem_init(&lane->places, 0, lane->place_count);
     return ph_jobs_new(1, WAITING_MAX / BATCH_MAX - 1, "removals", &lane->jobs, err);
 }

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * One CQL statement on its way, and the door that lets a bounded number of them out.
+ * One CQL statement in flight. admission.h decides when it is sent; its timeout starts then.
  *
- * The driver answers every request within the request timeout, so places become free at least that often, and whoever
- * waits at the door is let out with what is left of his time, or sent home then. Trying again (another node, after a
- * timeout or a lost connection) is the driver's business, within the same timeout and only for what is idempotent.
+ * The driver answers every request within the request timeout. It also retries idempotent ones on another node, within that time.
  */
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "db/cassandra/engine.h"
 
-enum { REQUEST_ARENA_BYTES = 512 };
+enum { REQUEST_ARENA_BYTES = 512, REPEATS_MAX = 2 };
 static const uint64_t ROWS_US = 60 * 1000 * 1000; /* PH_POP3_LATE_MS */
 static const uint64_t EARLIER_US = 3600ULL * 1000 * 1000;
 static const int64_t FALLING_FROM_US = 4102444800000000; /* the year 2100 */
@@ -19,16 +17,16 @@ static const int64_t FALLING_FROM_US = 4102444800000000; /* the year 2100 */
 void ph_cassandra_requests_init(struct ph_cassandra_requests *requests, unsigned max, unsigned queue_max,
                                 unsigned timeout_ms)
 {
-    *requests = (struct ph_cassandra_requests){.max = max, .queue_max = queue_max, .timeout_ms = timeout_ms};
+    *requests = (struct ph_cassandra_requests){0};
+    ph_admission_init(&requests->admission, max, queue_max, timeout_ms);
     pthread_mutex_init(&requests->lock, NULL);
     pthread_cond_init(&requests->is_idle, NULL);
-    requests->last = &requests->first;
 }
 
 void ph_cassandra_requests_drain(struct ph_cassandra_requests *requests)
 {
     pthread_mutex_lock(&requests->lock);
-    while (requests->under_way > 0 || requests->queued > 0) {
+    while (requests->accepted > 0) {
         pthread_cond_wait(&requests->is_idle, &requests->lock);
     }
     pthread_mutex_unlock(&requests->lock);
@@ -36,6 +34,7 @@ void ph_cassandra_requests_drain(struct ph_cassandra_requests *requests)
 
 void ph_cassandra_requests_fini(struct ph_cassandra_requests *requests)
 {
+    ph_admission_fini(&requests->admission);
     pthread_cond_destroy(&requests->is_idle);
     pthread_mutex_destroy(&requests->lock);
 }
@@ -201,75 +200,79 @@ void ph_cassandra_request_execute_batch(const struct ph_cassandra_request *reque
     free(handles);
 }
 
-/* LEFT_MS: of its time, where it has waited for a place; else 0. Then the caller's own answer keeps the session open for the flush. */
-static void execute(struct ph_cassandra_request *request, uint32_t left_ms)
+/* HAS_WAITED: its sender has gone on, and will not flush the driver's queue for it. */
+static void execute(struct ph_cassandra_request *request, bool has_waited)
 {
     struct ph_cql_session *session = request->engine->session;
-    request->was_sent = true;
     request->started_us = ph_mono_us(request->engine->db.clock);
     if (request->also != NULL) {
-        struct ph_cql_settings settings = request->statement->settings;
-        settings.timeout_ms = left_ms;
-        ph_cassandra_request_execute_batch(request, &settings, on_answer, request);
-    } else if (request->is_flushed_later || left_ms != 0) {
+        ph_cassandra_request_execute_batch(request, &request->statement->settings, on_answer, request);
+    } else if (request->is_flushed_later && !has_waited) {
         ph_cql_queue(session, request->statement->handle, request->values, request->value_count,
-                     request->paging.ptr, request->paging.len, left_ms, on_answer, request);
-        if (left_ms != 0) {
-            ph_cql_flush(session);
-        }
+                     request->paging.ptr, request->paging.len, 0, on_answer, request);
     } else {
         ph_cql_execute(session, request->statement->handle, request->values, request->value_count,
                        request->paging.ptr, request->paging.len, on_answer, request);
     }
 }
 
-static void turn_away(struct ph_cassandra_request *request, int class)
+static bool is_write(const struct ph_cassandra_request *request)
 {
-    struct ph_error err = {0};
-    atomic_fetch_add_explicit(&request->engine->requests.refused, 1, memory_order_relaxed);
-    (void)ph_fail(&err, class, "%s: too many requests are queued for Cassandra",
-                  request->statement->info->name);
-    finish(request, class, NULL, &err);
+    return ph_stmt_info(request->statement->info->stmt)->kind == PH_STMT_WRITE;
 }
 
-/* Gives the place of a request that is answered to those that wait. */
-static void let_out(struct ph_cassandra *engine)
+static void turn_away(struct ph_cassandra_request *request, const char *reason)
 {
+    struct ph_error err = {0};
+    const int class = request->repeats > 0 && is_write(request) ? PH_EUNKNOWN_OUTCOME : PH_EUNAVAILABLE;
+    atomic_fetch_add_explicit(&request->engine->requests.refused, 1, memory_order_relaxed);
+    finish(request, ph_fail(&err, class, "%s: %s", request->statement->info->name, reason), NULL, &err);
+}
+
+/* Sends what may be sent now. IS_SILENT: first fails what waits at the distance of LANE. Ends the count of the request that was
+ * answered, after which the engine may be closed. */
+static void dispatch(struct ph_cassandra *engine, unsigned lane, bool is_silent)
+{
+    unsigned finished = 1;
     struct ph_cassandra_requests *requests = &engine->requests;
-    bool has_place = true;
-    while (has_place) {
-        pthread_mutex_lock(&requests->lock);
-        struct ph_cassandra_request *request = requests->first;
+    pthread_mutex_lock(&requests->lock);
+    for (;;) {
+        struct ph_admission_item *evicted = is_silent ? ph_admission_evict(&requests->admission, lane) : NULL;
+        struct ph_cassandra_request *request =
+            (struct ph_cassandra_request *)(evicted != NULL ? evicted
+                                                            : ph_admission_next(&requests->admission));
         if (request == NULL) {
-            requests->under_way--;
-            if (requests->under_way == 0) {
-                pthread_cond_broadcast(&requests->is_idle);
-            }
-            pthread_mutex_unlock(&requests->lock);
-            return;
+            break;
         }
-        requests->first = request->next;
-        if (requests->first == NULL) {
-            requests->last = &requests->first;
+        const bool is_expired =
+            request->expires_us != 0 && ph_real_us(engine->db.clock) >= request->expires_us;
+        if (evicted == NULL && is_expired) {
+            ph_admission_leave(&requests->admission, request->item.lane, PH_ADMISSION_OTHER, 0, 0);
         }
-        requests->queued--;
-        const uint64_t waited_ms = ph_mono_ms(engine->db.clock) - request->queued_ms;
-        has_place = waited_ms > requests->timeout_ms / 2; /* it is not used */
         pthread_mutex_unlock(&requests->lock);
-        if (has_place) {
-            turn_away(request, PH_EUNAVAILABLE);
+        if (evicted != NULL || is_expired) {
+            turn_away(request, evicted != NULL ? "Cassandra does not answer"
+                                               : "the write timed out before it was sent to Cassandra");
+            finished++;
         } else {
-            execute(request, requests->timeout_ms - (uint32_t)waited_ms);
+            execute(request, true);
         }
+        pthread_mutex_lock(&requests->lock);
     }
+    requests->accepted -= finished;
+    if (requests->accepted == 0) {
+        pthread_cond_broadcast(&requests->is_idle);
+    }
+    pthread_mutex_unlock(&requests->lock);
 }
 
 static int class_of(const struct ph_cassandra_request *request, enum ph_cql_status status, const char *text,
                     struct ph_error *err)
 {
     const struct ph_cql_info *info = request->statement->info;
-    bool is_write = ph_stmt_info(info->stmt)->kind == PH_STMT_WRITE;
-    int class = ph_cassandra_fail(err, status, is_write, info->name, text);
+    int class = ph_cassandra_fail(err, status, is_write(request), info->name, text);
+    class =
+        class == PH_EUNAVAILABLE && request->repeats > 0 && is_write(request) ? PH_EUNKNOWN_OUTCOME : class;
     /* The statements are ours: one that Cassandra does not understand is our mistake, and one that it does not permit
      * the operator's, not the user's. */
     class = class == PH_EINVALID ? PH_EBUG : class == PH_EDENIED ? PH_EUNAVAILABLE : class;
@@ -284,7 +287,8 @@ static void on_answer(void *ctx, struct ph_cql_result *answer)
     struct ph_error err = {0};
     enum ph_cql_status status = ph_cql_result_status(answer);
     int result = status == PH_CQL_OK ? PH_OK : class_of(request, status, ph_cql_result_error(answer), &err);
-    uint64_t took_us = ph_mono_us(engine->db.clock) - request->started_us;
+    const uint64_t now_us = ph_mono_us(engine->db.clock);
+    const uint64_t took_us = now_us - request->started_us;
     for (const struct ph_cassandra_request *one = request; one != NULL; one = one->also) {
         enum ph_stmt stmt = one->statement->info->stmt;
         ph_db_count(&engine->db, stmt, &one->span, took_us, result != PH_OK);
@@ -292,38 +296,62 @@ static void on_answer(void *ctx, struct ph_cql_result *answer)
             ph_db_count_conditional(&engine->db, stmt);
         }
     }
-    finish(request, result, answer, &err);
-    /* The last touch: whoever closes waits for it. */
-    let_out(engine);
+    struct ph_admission *admission = &engine->requests.admission;
+    const unsigned lane = request->item.lane;
+    const bool is_timeout = status == PH_CQL_TIMEOUT || status == PH_CQL_OVERLOADED;
+    const enum ph_admission_outcome failure = is_timeout ? PH_ADMISSION_TIMED_OUT : PH_ADMISSION_OTHER;
+    pthread_mutex_lock(&engine->requests.lock);
+    ph_admission_leave(admission, lane, result == PH_OK ? PH_ADMISSION_ANSWERED : failure,
+                       request->started_us, now_us);
+    const bool is_silent =
+        is_timeout && took_us >= admission->timeout_us / 4 && ph_admission_is_silent(admission, lane, now_us);
+    const bool is_repeated = is_timeout && request->may_repeat && request->repeats < REPEATS_MAX &&
+                             ph_admission_is_congested(admission, lane, now_us);
+    if (is_repeated) {
+        /* It waits for a place under the lowered limit, so a repeat adds no load. */
+        request->repeats++;
+        engine->requests.accepted++;
+        ph_admission_queue(admission, &request->item);
+    }
+    pthread_mutex_unlock(&engine->requests.lock);
+    if (is_repeated) {
+        ph_cql_result_free(answer);
+    } else {
+        finish(request, result, answer, &err);
+    }
+    dispatch(engine, lane, is_silent);
 }
 
-void ph_cassandra_request_send(struct ph_cassandra_request *request)
+static bool crosses_datacenters(const struct ph_cassandra_statement *statement)
 {
-    struct ph_cassandra_requests *requests = &request->engine->requests;
-    if (!ph_cassandra_presence_renew(&request->engine->presence)) {
+    const enum ph_cql_consistency level = statement->settings.consistency;
+    return statement->is_conditional || (level != PH_CQL_LOCAL_QUORUM && level != PH_CQL_LOCAL_ONE);
+}
+
+bool ph_cassandra_request_send(struct ph_cassandra_request *request)
+{
+    struct ph_cassandra *engine = request->engine;
+    if (!ph_cassandra_presence_renew(&engine->presence)) {
         struct ph_error err = {0};
         finish(request, ph_cassandra_fail_outdated(&err), NULL, &err);
-        return;
+        return false;
     }
-    enum { NOW, LATER, NEVER } when = NOW;
-    pthread_mutex_lock(&requests->lock);
-    if (requests->under_way < requests->max) {
-        requests->under_way++;
-    } else if (requests->queued < requests->queue_max || request->is_admitted) {
-        when = LATER;
-        request->queued_ms = ph_mono_ms(request->engine->db.clock);
-        requests->queued++;
-        *requests->last = request;
-        requests->last = &request->next;
-    } else {
-        when = NEVER;
+    request->item.lane = (request->is_bulk ? (unsigned)PH_ADMISSION_BULK : 0U) |
+                         (crosses_datacenters(request->statement) ? (unsigned)PH_ADMISSION_REMOTE : 0U);
+    if (request->item.operation == 0) {
+        request->item.operation = ph_mono_us(engine->db.clock);
     }
-    pthread_mutex_unlock(&requests->lock);
-    if (when == NOW) {
-        execute(request, 0);
-    } else if (when == NEVER) {
-        turn_away(request, PH_EUNAVAILABLE);
+    pthread_mutex_lock(&engine->requests.lock);
+    const enum ph_admission_verdict verdict =
+        ph_admission_enter(&engine->requests.admission, &request->item, request->is_admitted);
+    engine->requests.accepted += verdict == PH_ADMISSION_REFUSED ? 0 : 1;
+    pthread_mutex_unlock(&engine->requests.lock);
+    if (verdict == PH_ADMISSION_SEND) {
+        execute(request, false);
+    } else if (verdict == PH_ADMISSION_REFUSED) {
+        turn_away(request, "too many requests are queued for Cassandra");
     }
+    return verdict == PH_ADMISSION_SEND;
 }
 
 /* ---- Answers ---- */

@@ -311,10 +311,12 @@ static int forget_index_states(const struct restoring *r)
 
 /* Snapshots of different nodes are not simultaneous, so derived tables may disagree with the messages. A new time of finalization
  * invalidates every position in the change log, and with them the JMAP states and the stored counts. */
-static int distrust_derived_tables(const struct restoring *r)
+static int distrust_derived_tables(const struct restoring *r, bool is_on_demand)
 {
     const int result = forget_index_states(r);
-    return result == PH_OK ? ph_cassandra_finalized_put(r->session, r->keyspace, r->now_us, r->err) : result;
+    return result == PH_OK
+               ? ph_cassandra_finalized_put(r->session, r->keyspace, r->now_us, is_on_demand, r->err)
+               : result;
 }
 
 int ph_cassandra_schema_restored(struct ph_cql_session *session, const struct ph_cassandra_keyspace *keyspace,
@@ -333,7 +335,7 @@ int ph_cassandra_schema_restored(struct ph_cql_session *session, const struct ph
     ph_schema_findings_free(&findings);
     *out_mailboxes = 0;
     if (result == PH_OK && verified.finalized_us != 0) {
-        result = distrust_derived_tables(&r);
+        result = distrust_derived_tables(&r, verified.derived.is_on_demand);
     }
     if (result == PH_OK && keyspace->profile == PH_CASSANDRA_LWT_FREE) {
         return PH_OK; /* nothing is counted */

@@ -166,6 +166,9 @@ static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_stateme
     request->done = on_page;
     request->ctx = rows;
     request->is_admitted = is_admitted;
+    request->is_bulk = ph_db_is_bulk();
+    /* The timeout of a patient read says that its slice is too large. */
+    request->may_repeat = statement->info->role != PH_CQL_ROLE_READ_PATIENT;
     request->paging = ph_arena_bytes(&request->arena, ph_bytes_of(paging, paging_len));
     rows->coming_statement = statement;
     rows->has_coming = true;
@@ -175,7 +178,7 @@ static int ask(struct ph_cassandra_rows *rows, const struct ph_cassandra_stateme
         request->is_flushed_later = true;
         atomic_fetch_add(&rows->round->left, 1);
     }
-    ph_cassandra_request_send(request);
+    (void)ph_cassandra_request_send(request);
     return PH_OK;
 }
 

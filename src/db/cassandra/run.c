@@ -11,7 +11,12 @@
 #include "db/cassandra/removals.h"
 #include "db/cassandra/run.h"
 
-enum { WINDOW = 128, RUN_ARENA_BYTES = 1024, LOG_EVERY_MS = 1000 };
+enum {
+    WINDOW = 128,
+    BULK_REMOVAL_ENTRIES = 100, /* about a dozen messages */
+    RUN_ARENA_BYTES = 1024,
+    LOG_EVERY_MS = 1000,
+};
 
 static void pump(struct ph_cassandra_run *run);
 
@@ -117,6 +122,17 @@ static int judge(struct ph_cassandra_run *run, const struct ph_cassandra_job *jo
 
 static void send_page(struct ph_cassandra_run *run, unsigned index, const struct ph_cql_result *after);
 
+static bool removes_messages(const struct ph_plan *plan)
+{
+    return (plan->stages & (1U << PH_STAGE_REMOVE_TRUTH)) != 0;
+}
+
+/* The messages are gone once their primary rows are. If removing their content fails, removals.h repeats that. */
+static bool can_be_put_off(const struct ph_cassandra_run *run, const struct ph_cassandra_job *job)
+{
+    return run->engine->prepared.texts[job->entry->stmt].asks_everywhere && removes_messages(run->plan);
+}
+
 static void on_answer(struct ph_cassandra_request *request, int result, struct ph_cql_result **answer,
                       struct ph_error *err)
 {
@@ -136,14 +152,18 @@ static void on_answer(struct ph_cassandra_request *request, int result, struct p
         bool has_changed =
             job->statement->info->role != PH_CQL_ROLE_CONDITIONAL || result != PH_OK || is_applied(*answer);
         run->is_visible = run->is_visible || has_changed;
+        run->has_removed = run->has_removed || job->entry->stage == PH_STAGE_REMOVE_TRUTH;
     }
     if (result == PH_OK) {
         result = judge(run, job, answer, &goes_on, err);
     }
-    if (result != PH_OK) {
+    if ((result == PH_EUNAVAILABLE || result == PH_EUNKNOWN_OUTCOME) && can_be_put_off(run, job)) {
+        run->has_failed_removal = true;
+    } else if (result != PH_OK) {
         fail(run, result, err);
-        goes_on = false;
     }
+    goes_on = goes_on && result == PH_OK;
+    run->window = WINDOW;
     struct ph_cql_result *page = *answer;
     if (result == PH_OK && job->statement->info->role == PH_CQL_ROLE_EACH_READ) {
         keep(run, job, answer);
@@ -194,7 +214,11 @@ static int make_request(struct ph_cassandra_run *run, const struct ph_cassandra_
 {
     int result = make_plain_request(run, job, out_request, err);
     if (result == PH_OK) {
-        (*out_request)->span = run->plan->span; /* this thread may be anybody's */
+        struct ph_cassandra_request *request = *out_request;
+        request->span = run->plan->span; /* this thread may be anybody's */
+        request->item.operation = run->begun_us;
+        request->is_bulk = run->is_bulk;
+        request->expires_us = run->plan->expires_us;
     }
     return result;
 }
@@ -217,6 +241,18 @@ static int make_requests(struct ph_cassandra_run *run, const struct ph_cassandra
     return result;
 }
 
+/* A repeated write gets a later default timestamp, with which a visible row could overwrite a change that followed it. */
+static bool may_repeat(const struct ph_cassandra_job *job)
+{
+    bool may = true;
+    for (unsigned i = 0; may && i < job->together; i++) {
+        const enum ph_plan_stage stage = job[i].entry->stage;
+        may = job[i].statement->settings.is_idempotent &&
+              (job[i].statement->has_timestamp || (stage != PH_STAGE_TRUTH && stage != PH_STAGE_PROJECTION));
+    }
+    return may;
+}
+
 /* The failure to make a request is the job's answer. */
 static void send_page(struct ph_cassandra_run *run, unsigned index, const struct ph_cql_result *after)
 {
@@ -237,11 +273,18 @@ static void send_page(struct ph_cassandra_run *run, unsigned index, const struct
     request->done = on_answer;
     request->ctx = run;
     request->index = index;
+    request->may_repeat = may_repeat(&run->jobs[index]);
     pthread_mutex_lock(&run->lock);
-    request->is_admitted = run->has_sent;
+    const bool is_first = !run->has_sent;
     run->has_sent = true;
     pthread_mutex_unlock(&run->lock);
-    ph_cassandra_request_send(request);
+    request->is_admitted = !is_first;
+    /* The first request is sent by the pump, so the run is still there afterwards. */
+    if (ph_cassandra_request_send(request) && is_first) {
+        pthread_mutex_lock(&run->lock);
+        run->window = WINDOW;
+        pthread_mutex_unlock(&run->lock);
+    }
 }
 
 static void ignore(struct ph_cassandra_request *request, int result, struct ph_cql_result **answer,
@@ -260,7 +303,7 @@ static void send_loose(struct ph_cassandra_run *run, unsigned index)
     struct ph_error err = {0};
     if (make_requests(run, &run->jobs[index], &request, &err) == PH_OK) {
         request->done = ignore;
-        ph_cassandra_request_send(request);
+        (void)ph_cassandra_request_send(request);
     }
     pthread_mutex_lock(&run->lock);
     run->under_way--;
@@ -312,13 +355,18 @@ static void finish(struct ph_cassandra_run *run)
             !ph_cassandra_removals_own(plan)) {
             log_failure(engine, plan);
         }
-    } else if (run->puts_off) {
+    }
+    /* An interrupted plan may have removed some primary rows. Content that is still referenced stays. */
+    if (result == PH_OK ? run->puts_off : run->has_removed) {
         ph_cassandra_removals_add(engine->removals, plan);
     }
     for (unsigned i = 0; i < plan->count; i++) {
         for (struct ph_cassandra_seen *seen = run->seen[i]; seen != NULL; seen = seen->next) {
             ph_cql_result_free(seen->answer);
         }
+    }
+    if (run->skips_derived) {
+        ph_cassandra_derived_end_plan(&engine->derived);
     }
     free(run->jobs);
     ph_arena_fini(&run->arena);
@@ -359,7 +407,11 @@ static void pump(struct ph_cassandra_run *run)
         if (run->result != PH_OK) {
             run->next_job = run->job_count;
         }
-        if (run->next_job < run->job_count && run->under_way < WINDOW) {
+        while (run->has_failed_removal && run->next_job < run->job_count &&
+               can_be_put_off(run, &run->jobs[run->next_job])) {
+            run->next_job += run->jobs[run->next_job].together;
+        }
+        if (run->next_job < run->job_count && run->under_way < run->window) {
             what = SEND;
             job = run->next_job;
             run->next_job += run->jobs[job].together;
@@ -370,6 +422,7 @@ static void pump(struct ph_cassandra_run *run)
         } else {
             what = run->result != PH_OK || ph_cassandra_steps_are_over(run) ? FINISH : STEP;
             run->next_job = 0;
+            run->puts_off = run->puts_off || run->has_failed_removal;
         }
         pthread_mutex_unlock(&run->lock);
         switch (what) {
@@ -426,6 +479,11 @@ void ph_cassandra_submit(struct ph_db *db, struct ph_plan *plan)
     run->engine = engine;
     run->plan = plan;
     run->puts_off = ph_cassandra_removals_are_put_off(engine, plan);
+    run->is_bulk = ph_db_is_bulk() || ph_cassandra_removals_own(plan) ||
+                   (removes_messages(plan) && plan->count > BULK_REMOVAL_ENTRIES);
+    run->skips_derived = ph_cassandra_derived_begin_plan(&engine->derived);
+    run->window = run->is_bulk ? 1 : WINDOW;
+    run->begun_us = ph_mono_us(db->clock);
     plan->time_us = plan->time_us != 0 ? plan->time_us : ph_real_us(db->clock);
     ph_arena_init(&run->arena, RUN_ARENA_BYTES);
     pthread_mutex_init(&run->lock, NULL);

@@ -37,6 +37,9 @@ struct ph_cassandra_run {
     bool *is_early;    /* of each entry: written with the content of the same key, a round before its stage */
     bool puts_off;     /* what asks every datacenter: removals.h */
     struct ph_cassandra_seen **seen; /* of each entry */
+    bool skips_derived;              /* derived.h */
+    bool is_bulk;
+    uint64_t begun_us;
 
     /* Of whoever pumps. */
     unsigned step;
@@ -46,7 +49,11 @@ struct ph_cassandra_run {
 
     pthread_mutex_t lock; /* of the rest */
     bool is_pumping;
-    bool has_sent; /* anything of the plan: the rest may wait however many do */
+    bool has_sent;           /* anything of the plan: the rest may wait however many do */
+    bool has_removed;        /* a primary row, or may have */
+    bool has_failed_removal; /* of content */
+    unsigned
+        window; /* 1 while the first request of a bulk plan waits, so that a waiting plan takes one place in the queue */
     unsigned next_job;
     unsigned under_way;
     int result; /* the first failure */

@@ -102,7 +102,11 @@ void ph_cassandra_jobs_gather(struct ph_cassandra_run *run)
         }
         size_t bytes = bytes_of(run->jobs[i].entry);
         struct group *group = find(groups, &index, &key, is_loose);
-        if (group->count == 0 || group->count == BATCH_MAX || group->bytes + bytes > BATCH_BYTES_MAX) {
+        const struct ph_plan_entry *entry = run->jobs[i].entry;
+        const bool is_full = group->count >= BATCH_MAX || group->bytes + bytes > BATCH_BYTES_MAX;
+        const bool is_joined = group->count > 0 && !is_loose && entry->stage == PH_STAGE_REMOVE_PROJECTION &&
+                               (entry->joins_previous || run->jobs[group->last].entry == entry);
+        if (group->count == 0 || (is_full && !is_joined)) {
             *group = (struct group){.key = key, .is_loose = is_loose, .first = i};
         } else {
             links[group->last].next = i + 1;

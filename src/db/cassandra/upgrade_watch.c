@@ -34,7 +34,7 @@ static bool lacks_tables(const struct ph_db *db)
 
 static bool awaits_finalization(const struct ph_cassandra *engine)
 {
-    return !engine->keyspace.is_shared && ph_db_finalized_us(&engine->db) == 0;
+    return !engine->keyspace.is_shared && !ph_db_trusts_derived(&engine->db);
 }
 
 static bool is_listed(const struct ph_schema_findings *findings, const char *table)
@@ -71,8 +71,14 @@ static void poll_tables(struct ph_cassandra_upgrade_watch *watch)
     if (has_found && watch->prepares_all) {
         (void)!ph_cassandra_prepare_all(&engine->prepared, &engine->db, &ignored);
     }
-    if (!lacks_tables(&engine->db)) {
-        ph_cassandra_presence_set_upgraded(&engine->presence);
+}
+
+/* Updates the presence row once this process writes all tables. */
+static void report_upgraded(struct ph_cassandra *engine)
+{
+    if (!atomic_load(&engine->presence.is_upgraded) && !lacks_tables(&engine->db) &&
+        ph_cassandra_derived_is_written(&engine->derived)) {
+        ph_cassandra_presence_set_upgraded(&engine->presence, true);
     }
 }
 
@@ -80,12 +86,30 @@ static void poll_finalization(struct ph_cassandra *engine)
 {
     struct ph_cassandra_remembered recorded;
     struct ph_error ignored = {0};
-    if (ph_cassandra_remembered_read(engine->session, engine->keyspace.name, &recorded, &ignored) == PH_OK &&
-        recorded.finalized_us != 0) {
-        ph_db_set_finalized(&engine->db, recorded.finalized_us);
+    const uint64_t asked_us = ph_mono_us(&ph_clock_system);
+    const bool was_finalized = ph_db_finalized_us(&engine->db) != 0;
+    if (ph_cassandra_remembered_read(engine->session, engine->keyspace.name, &recorded, &ignored) != PH_OK ||
+        recorded.finalized_us == 0) {
+        return;
+    }
+    /* Readers must never see the tables as complete together with an outdated time. */
+    atomic_store(&engine->db.is_derived_incomplete, true);
+    ph_db_set_finalized(&engine->db, recorded.finalized_us);
+    if (recorded.derived.is_on_demand && !recorded.derived.is_wanted &&
+        atomic_load(&engine->presence.is_upgraded)) {
+        ph_cassandra_presence_set_upgraded(&engine->presence, false);
+    }
+    ph_cassandra_derived_note(engine, &recorded.derived, asked_us);
+    if (!was_finalized) {
         ph_log_event(engine->log, PH_LOG_INFO, "schema-finalized", "keyspace %s is finalized",
                      engine->keyspace.name);
+    } else if (!recorded.derived.is_on_demand) {
+        ph_log_event(engine->log, PH_LOG_INFO, "derived-tables-started",
+                     "every server now writes the change log and the email index");
     }
+    (void)ph_cassandra_presence_renew(&engine->presence);
+    report_upgraded(engine);
+    ph_cassandra_derived_poll(engine, &recorded.derived);
 }
 
 /* Returns false if the watch is stopping. */
@@ -109,6 +133,7 @@ static void run(struct ph_job *job)
     while ((lacks_tables(&engine->db) || awaits_finalization(engine)) && pause_until_due(watch)) {
         if (lacks_tables(&engine->db)) {
             poll_tables(watch);
+            report_upgraded(engine);
         }
         if (awaits_finalization(engine)) {
             poll_finalization(engine);
@@ -120,11 +145,9 @@ int ph_cassandra_upgrade_watch_new(struct ph_cassandra *engine, bool prepares_al
                                    struct ph_cassandra_upgrade_watch **out_watch, struct ph_error *err)
 {
     *out_watch = NULL;
-    if (!lacks_tables(&engine->db)) {
-        ph_cassandra_presence_set_upgraded(&engine->presence);
-        if (!awaits_finalization(engine)) {
-            return PH_OK;
-        }
+    report_upgraded(engine);
+    if (!lacks_tables(&engine->db) && !awaits_finalization(engine)) {
+        return PH_OK;
     }
     struct ph_cassandra_upgrade_watch *watch = ph_zalloc(sizeof *watch);
     pthread_condattr_t monotonic;

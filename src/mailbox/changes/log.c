@@ -21,7 +21,7 @@ bool ph_change_log_is_written(const struct ph_mailboxes *mailboxes)
 
 bool ph_change_log_is_trusted(const struct ph_mailboxes *mailboxes)
 {
-    return mailboxes->change_log != NULL && ph_db_trusts_table(mailboxes->db, "changelog");
+    return ph_change_log_is_written(mailboxes) && ph_db_trusts_derived(mailboxes->db);
 }
 
 /* ---- Owners ---- */

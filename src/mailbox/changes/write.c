@@ -5,9 +5,10 @@
  * A crash must not leave a visible change without an entry, so the entry is written before the change or atomically with it. A
  * reader must not see an entry before its change, so the entry is marked as done when the plan has ended.
  */
+#include "db/optional.h"
 #include "mailbox/changes/log-private.h"
 
-/* So few new messages fit into one batch with the entry (db/cassandra/together.c). */
+/* So few messages fit into one batch with the entry (db/cassandra/together.c). */
 enum { ATOMIC_CHANGES_MAX = 8 };
 
 /* The changes of one plan to one account. Lives in the plan's arena. */
@@ -23,33 +24,28 @@ struct entry {
     uint64_t last_us; /* of its last row */
 };
 
-/* Reports whether the entry is one mutation with the listing rows of new messages, which follow their primary rows. */
-static bool is_atomic(const struct entry *entry)
+/* Reports whether all changes are of KIND, and their listing rows can be one mutation with the entry. */
+static bool fits_listing_batch(const struct entry *entry, enum ph_change_kind kind)
 {
-    bool is_atomic = entry->count <= ATOMIC_CHANGES_MAX;
-    for (size_t i = 0; is_atomic && i < entry->count; i++) {
-        is_atomic = entry->changes[i].kind == PH_CHANGE_ADDED &&
-                    ph_uuid_eq(&entry->changes[i].mailbox, &entry->account);
+    bool fits = entry->count <= ATOMIC_CHANGES_MAX;
+    for (size_t i = 0; fits && i < entry->count; i++) {
+        fits = entry->changes[i].kind == kind && ph_uuid_eq(&entry->changes[i].mailbox, &entry->account);
     }
-    return is_atomic;
+    return fits;
 }
 
-/* Returns the last stage that precedes the changes to the primary rows. */
+/* Returns the last stage that writes the entry no later than its changes. */
 static enum ph_plan_stage stage_before_changes(const struct entry *entry)
 {
-    for (size_t i = 0; i < entry->count; i++) {
-        if (entry->changes[i].kind != PH_CHANGE_EXPUNGED) {
-            return PH_STAGE_CONTENT;
-        }
-    }
-    return PH_STAGE_REMOVE_PROJECTION;
+    return fits_listing_batch(entry, PH_CHANGE_EXPUNGED) ? PH_STAGE_REMOVE_PROJECTION : PH_STAGE_CONTENT;
 }
 
 static void add_rows(struct ph_plan *plan, struct ph_plan_hook *hook)
 {
     struct entry *entry = (struct entry *)hook;
     struct ph_change_log *log = entry->log;
-    const bool is_done = entry->is_alone || is_atomic(entry);
+    /* The listing rows of new messages follow their primary rows. */
+    const bool is_done = entry->is_alone || fits_listing_batch(entry, PH_CHANGE_ADDED);
     const enum ph_plan_stage stage = is_done ? PH_STAGE_PROJECTION : stage_before_changes(entry);
     for (size_t at = 0; at < entry->count; at += PH_CHANGE_ROW_ITEMS_MAX) {
         const size_t left = entry->count - at;
@@ -77,7 +73,7 @@ static void finish(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     (void)plan;
     const struct entry *entry = (const struct entry *)hook;
     struct ph_change_log *log = entry->log;
-    if (entry->time_us == 0) {
+    if (entry->time_us == 0 || ph_db_is_derived_idle(log->mailboxes->db)) {
         return;
     }
     if (result == PH_OK) {

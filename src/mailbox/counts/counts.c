@@ -15,6 +15,9 @@
 
 static const char TABLE[] = "countpages";
 
+/* Up to this size, summing the listings once a minute costs less than logging every change. */
+enum { SUMMED_MESSAGES_MAX = 5000 };
+
 struct ph_counts {
     struct ph_count_residents *residents;
     struct ph_recounts *recounts;
@@ -168,7 +171,11 @@ int ph_counts_usage(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct
         *out_is_unknown = false;
     }
     if (!ph_counts_are_stored(mailboxes)) {
-        return mailboxes->backend->read_usage(mailboxes, user, out_usage, err);
+        const int summed = mailboxes->backend->read_usage(mailboxes, user, out_usage, err);
+        if (summed == PH_OK && may_be_unknown && out_usage->messages > SUMMED_MESSAGES_MAX) {
+            ph_db_want_derived(mailboxes->db);
+        }
+        return summed;
     }
     struct ph_count_snapshot snapshot;
     ph_count_snapshot_init(&snapshot, mailboxes, user);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Brings a snapshot up to date. The change log only says which messages to read: their state comes from their primary rows.
- * So a repeated entry, an entry of a failed plan, and two entries for one deletion do no harm.
+ * Brings a snapshot up to date. The change log only says which messages to read: their state comes from their primary rows,
+ * or from the listing after a large deletion. So a repeated entry, an entry of a failed plan, and two entries for one deletion do no harm.
  */
 #include "mailbox/changes/log.h"
 #include "mailbox/counts/scan.h"
@@ -13,6 +13,8 @@
 
 /* Beyond BACKLOG_MAX changes, and a quarter of the messages, a full count is cheaper than a read for each change. */
 enum { PAGE_MESSAGES = 512, BACKLOG_MAX = 4096 };
+/* From this many expunges on, one listing is cheaper than their primary rows, if it has up to LISTED_PER_EXPUNGE rows for each. */
+enum { EXPUNGES_FOR_LISTING = 32, LISTED_PER_EXPUNGE = 10 };
 
 static void set_position(struct ph_count_snapshot *snapshot, const struct ph_change_position *position)
 {
@@ -60,6 +62,49 @@ static int by_mailbox_and_message(const void *a, const void *b)
     return order != 0 ? order : memcmp(&left->message, &right->message, sizeof left->message);
 }
 
+static int by_message(const void *a, const void *b)
+{
+    return memcmp(&((const struct ph_pop3_entry *)a)->message_id,
+                  &((const struct ph_pop3_entry *)b)->message_id, sizeof(struct ph_uuid));
+}
+
+/* Removes from IDS the messages that were only expunged and are not listed any more, and adds them to ENTRIES as gone. */
+static int take_unlisted(struct ph_count_snapshot *snapshot, const struct ph_uuid *mailbox,
+                         struct ph_uuid *ids, const bool *is_expunged, size_t *count,
+                         struct ph_count_entries *entries, struct ph_error *err)
+{
+    size_t expunged = 0;
+    for (size_t i = 0; i < *count; i++) {
+        expunged += is_expunged[i] ? 1 : 0;
+    }
+    if (expunged < EXPUNGES_FOR_LISTING) {
+        return PH_OK;
+    }
+    const size_t max = expunged * LISTED_PER_EXPUNGE;
+    struct ph_pop3_entry *listed = NULL;
+    size_t listed_count = 0;
+    const int result =
+        ph_listing_read(snapshot->mailboxes, mailbox, max, &listed, &listed_count, NULL, NULL, err);
+    if (result == PH_OK && listed_count < max) {
+        size_t kept = 0;
+        if (listed_count > 0) {
+            qsort(listed, listed_count, sizeof *listed, by_message);
+        }
+        for (size_t i = 0; i < *count; i++) {
+            const struct ph_pop3_entry wanted = {.message_id = ids[i]};
+            if (is_expunged[i] && (listed_count == 0 || bsearch(&wanted, listed, listed_count, sizeof wanted,
+                                                                by_message) == NULL)) {
+                ph_array_push(entries, ph_count_entry_gone(ph_count_key(mailbox), &ids[i]));
+            } else {
+                ids[kept++] = ids[i];
+            }
+        }
+        *count = kept;
+    }
+    free(listed);
+    return result;
+}
+
 /* Skips the mailboxes that the table does not have yet: add_new_mailboxes reads them later. */
 static int apply_page(struct ph_count_snapshot *snapshot, const struct ph_change_page *page,
                       struct ph_arena *arena, struct ph_error *err)
@@ -70,6 +115,7 @@ static int apply_page(struct ph_count_snapshot *snapshot, const struct ph_change
     struct ph_change *changes = ph_arena_copy(arena, page->changes, page->count * sizeof *changes);
     struct ph_uuid *ids = ph_arena_alloc(arena, page->count * sizeof *ids);
     struct ph_message_state *states = ph_arena_alloc(arena, page->count * sizeof *states);
+    bool *is_expunged = ph_arena_alloc(arena, page->count * sizeof *is_expunged);
     struct ph_count_entries entries = {0};
     int result = PH_OK;
     qsort(changes, page->count, sizeof *changes, by_mailbox_and_message);
@@ -78,13 +124,19 @@ static int apply_page(struct ph_count_snapshot *snapshot, const struct ph_change
         size_t count = 0;
         for (; at < page->count && ph_uuid_eq(&changes[at].mailbox, mailbox); at++) {
             if (count == 0 || !ph_uuid_eq(&ids[count - 1], &changes[at].message)) {
+                is_expunged[count] = true;
                 ids[count++] = changes[at].message;
             }
+            is_expunged[count - 1] = is_expunged[count - 1] && changes[at].kind == PH_CHANGE_EXPUNGED;
         }
         if (ph_count_table_mailbox(&snapshot->table, ph_count_key(mailbox)) == NULL) {
             continue;
         }
-        result = ph_store_message_state_get(snapshot->mailboxes->db, mailbox, ids, count, arena, states, err);
+        result = take_unlisted(snapshot, mailbox, ids, is_expunged, &count, &entries, err);
+        if (result == PH_OK && count > 0) {
+            result =
+                ph_store_message_state_get(snapshot->mailboxes->db, mailbox, ids, count, arena, states, err);
+        }
         for (size_t i = 0; result == PH_OK && i < count; i++) {
             result = add_state(snapshot, &states[i], &entries, err);
         }

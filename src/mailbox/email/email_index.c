@@ -241,7 +241,7 @@ int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *
                         struct ph_error *err)
 {
     int result = PH_OK;
-    *out_is_usable = has_index(mailboxes) && ph_db_finalized_us(mailboxes->db) != 0;
+    *out_is_usable = has_index(mailboxes) && ph_db_trusts_derived(mailboxes->db);
     if (!*out_is_usable || count == 0) {
         return PH_OK;
     }

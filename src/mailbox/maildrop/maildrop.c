@@ -15,7 +15,7 @@
 #include "mailbox/user/quota.h"
 #include "net/pool.h"
 
-enum { COMING_MS = 60 * 1000 };
+enum { COMING_MS = 60 * 1000, SMALL_DELETION_MAX = 12 };
 
 _Static_assert(sizeof(struct ph_maildrop_entry) == sizeof(struct ph_pop3_entry) &&
                    offsetof(struct ph_maildrop_entry, size) == offsetof(struct ph_pop3_entry, size),
@@ -109,6 +109,7 @@ void ph_maildrop_close(struct ph_maildrop **drop)
 {
     if (*drop != NULL) {
         assert((*drop)->listing == NULL && (*drop)->asked == NULL);
+        ph_turn_end((*drop)->mailboxes->deletion_turns, &(*drop)->turn);
         ph_node_lock_release(&(*drop)->lock);
         ph_maildrop_unlock((*drop)->mailboxes->maildrop_locks, ph_bytes_str((*drop)->user));
         ph_ahead_forget(&(*drop)->ahead);
@@ -313,6 +314,15 @@ static int plan_deletion(struct deletion *deletion, const bool *is_deleted, stru
     return result;
 }
 
+bool ph_maildrop_await_turn(struct ph_maildrop *drop, size_t count, void (*done)(void *ctx), void *ctx)
+{
+    if (count <= SMALL_DELETION_MAX || ph_db_traits(drop->mailboxes->db)->is_local) {
+        return false;
+    }
+    drop->turn = (struct ph_turn){.messages = count, .begin = done, .ctx = ctx};
+    return !ph_turn_take(drop->mailboxes->deletion_turns, &drop->turn);
+}
+
 void ph_maildrop_delete(struct ph_maildrop *drop, const bool *is_deleted, void (*done)(void *ctx, int result),
                         void *ctx)
 {
@@ -323,15 +333,17 @@ void ph_maildrop_delete(struct ph_maildrop *drop, const bool *is_deleted, void (
     ph_arena_init(&deletion->arena, 16U << 10);
     ph_plan_init(&deletion->plan, &deletion->arena);
     struct ph_error err = {0};
+    const bool was_bulk = ph_db_set_bulk(drop->turn.messages > 0);
     int result = is_deleted == NULL ? PH_OK : plan_deletion(deletion, is_deleted, &err);
     if (result == PH_OK) {
         ph_node_lock_release_with(&drop->lock, &deletion->plan);
     }
     if (result != PH_OK || deletion->plan.count == 0) {
         finish(deletion, result);
-        return;
+    } else {
+        ph_db_submit(drop->mailboxes->db, &deletion->plan, deleted, deletion);
     }
-    ph_db_submit(drop->mailboxes->db, &deletion->plan, deleted, deletion);
+    (void)ph_db_set_bulk(was_bulk);
 }
 
 /* ---- The lock across nodes ---- */

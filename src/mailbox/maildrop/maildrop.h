@@ -19,6 +19,7 @@
 #include "mailbox/history.h"
 #include "mailbox/mailbox.h"
 #include "mailbox/maildrop/ahead.h"
+#include "mailbox/maildrop/turns.h"
 #include "mailbox/node_lock.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/message/pop3_listing.h"
@@ -41,6 +42,7 @@ struct ph_maildrop {
     uint64_t list_version;      /* before that */
     struct ph_pop3_floor floor;
     struct ph_node_lock lock;
+    struct ph_turn turn; /* of its deletion */
     struct ph_ahead ahead;
     struct ph_message_asking *asked; /* between ph_maildrop_ask and ph_maildrop_read */
     struct ph_by by;                 /* whose session it is */
@@ -77,6 +79,10 @@ bool ph_maildrop_ask(struct ph_maildrop *drop, size_t at, enum ph_message_part p
 void ph_maildrop_renew(struct ph_maildrop *drop);
 /* Whether an orderly end has something to write even if no message is marked: ph_maildrop_delete then, with NULL. */
 bool ph_maildrop_has_end(const struct ph_maildrop *drop);
+
+/* Call it before deleting COUNT messages. Returns true if the deletion has to wait for others: DONE is then called on any thread
+ * when it may begin, and the maildrop must stay open until then. The turn ends when the maildrop is closed. */
+bool ph_maildrop_await_turn(struct ph_maildrop *drop, size_t count, void (*done)(void *ctx), void *ctx);
 
 /* Deletes the messages whose bit is set in IS_DELETED (count bools; NULL: none), a thousand in a plan, 16,000 in profile lwt-free:
  * those of all plans but the last are gone before this returns, the last when DONE is called, on a thread of the store, as ph_db_submit says, or before

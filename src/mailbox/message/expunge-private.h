@@ -20,6 +20,10 @@ int ph_expunge_by_rows(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
                        const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
                        size_t *out_found, struct ph_error *err) PH_MUST_USE;
 
+/* Adds to PLAN the rest of an interrupted expunge of ROWS, which are of one mailbox and have no listing rows. */
+int ph_expunge_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_row *rows, size_t count,
+                        struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
+
 /* Add to PLAN the log entry and the notifications for GONE. The parameters are those of ph_expunge_log_add. */
 int ph_expunge_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                         const struct ph_news_item *gone, size_t count, bool has_uids, struct ph_plan *plan,

@@ -11,6 +11,7 @@
 #include "mailbox/listener.h"
 #include "mailbox/message/expunge-private.h"
 #include "mailbox/message/expunge_log.h"
+#include "mailbox/message/unfinished.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
@@ -41,6 +42,8 @@ struct expunging {
     struct ph_uuid *from_james; /* messages whose content is yet to be removed; NULL while there are none */
     size_t from_james_count;
     size_t count_max;
+    bool
+        is_unlisted; /* an earlier plan has removed the listing rows, and has changed James's counters with them */
 };
 
 static void remove_content(struct expunging *expunging, const struct ph_uuid *id,
@@ -95,10 +98,13 @@ static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *ro
     struct ph_message_row gone = *row;
     gone.is_late = mailboxes->caps.has_floors && (expunging->has_late || ph_pop3_is_late(row));
     ph_email_index_remove(mailboxes, plan, row);
-    ph_listeners_expunged(plan, &gone);
-    if (row->has_uid) {
+    if (!expunging->is_unlisted) {
+        ph_listeners_expunged(plan, &gone);
+    }
+    if (row->has_uid && !expunging->is_unlisted) {
         ph_store_message_id_remove(plan, expunging->mailbox, row->uid, id);
     }
+    ph_plan_keep_together(*first);
     if (goes_by_uid(expunging, row)) {
         ph_store_imap_uid_remove_one(plan, id, expunging->mailbox, row->uid);
     } else {
@@ -115,9 +121,9 @@ static int expunge_one(const struct ph_uuid *id, const struct ph_message_row *ro
     return ph_james_usage_tally(mailboxes, row, &expunging->removed, err);
 }
 
-int ph_expunge_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
-                        const struct ph_news_item *gone, size_t count, bool has_uids, struct ph_plan *plan,
-                        const struct ph_value **out_modseq, struct ph_error *err)
+static int announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                    const struct ph_news_item *gone, size_t count, bool has_uids, struct ph_plan *plan,
+                    const struct ph_value **out_modseq, struct ph_error *err)
 {
     *out_modseq = NULL;
     if (count == 0) {
@@ -128,11 +134,36 @@ int ph_expunge_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *ma
     return result;
 }
 
+int ph_expunge_announce(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                        const struct ph_news_item *gone, size_t count, bool has_uids, struct ph_plan *plan,
+                        const struct ph_value **out_modseq, struct ph_error *err)
+{
+    ph_unfinished_watch(mailboxes, mailbox, gone, count, plan);
+    return announce(mailboxes, mailbox, gone, count, has_uids, plan, out_modseq, err);
+}
+
+int ph_expunge_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_row *rows, size_t count,
+                        struct ph_plan *plan, struct ph_error *err)
+{
+    const struct ph_uuid *mailbox = &rows[0].mailbox_id;
+    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL, {0}, NULL, 0, count, true};
+    const struct ph_value *modseq;
+    int result = PH_OK;
+    expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        result = expunge_one(&rows[i].message_id, &rows[i], &expunging, err);
+    }
+    result = result == PH_OK ? remove_james_content(&expunging, err) : result;
+    return result == PH_OK ? announce(mailboxes, mailbox, expunging.gone, count, true, plan, &modseq, err)
+                           : result;
+}
+
 int ph_expunge_with(ph_expunge_reader *read, struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                     const struct ph_uuid *ids, size_t count, bool has_late, struct ph_plan *plan,
                     size_t *out_found, struct ph_error *err)
 {
-    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0, NULL, {0}, NULL, 0, count};
+    struct expunging expunging = {mailboxes, mailbox, plan, has_late, false, 0,
+                                  NULL,      {0},     NULL, 0,        count, false};
     const struct ph_value *modseq;
     expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
     int result = read(mailboxes->db, mailbox, ids, count, expunge_one, &expunging, err);
@@ -161,7 +192,7 @@ int ph_expunge_listed(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
                       const struct ph_news_item *items, size_t count, bool only_marked, struct ph_plan *plan,
                       size_t *out_found, const struct ph_value **out_modseq, struct ph_error *err)
 {
-    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL, {0}, NULL, 0, count};
+    struct expunging expunging = {mailboxes, mailbox, plan, true, true, 0, NULL, {0}, NULL, 0, count, false};
     *out_modseq = NULL;
     struct ph_uuid *ids = ph_arena_alloc(plan->arena, count * sizeof *ids);
     uint64_t *uids = ph_arena_alloc(plan->arena, count * sizeof *uids);

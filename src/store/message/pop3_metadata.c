@@ -24,6 +24,13 @@ static void add_uidl(struct ph_plan *plan, enum ph_stmt stmt, const struct ph_uu
                 ph_i64((int64_t)size), ph_text(uidl), is_id ? ph_uuid_value(&id) : ph_null());
 }
 
+void ph_store_pop3_metadata_add_at(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
+                                   const struct ph_uuid *message_id, uint64_t size, uint64_t timestamp_us)
+{
+    ph_plan_add(plan, PH_STAGE_PROJECTION, PH_STMT_POP3_METADATA_INSERT_AT, ph_uuid_value(mailbox_id),
+                ph_uuid_value(message_id), ph_i64((int64_t)size), ph_i64((int64_t)timestamp_us));
+}
+
 void ph_store_pop3_metadata_add_uidl(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                      const struct ph_uuid *message_id, uint64_t size, struct ph_bytes uidl)
 {

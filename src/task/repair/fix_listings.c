@@ -7,6 +7,7 @@
 #include "mailbox/cluster/mend.h"
 #include "mailbox/deferred/list_floor.h"
 #include "mailbox/message/flag_words.h"
+#include "mailbox/message/unfinished.h"
 #include "store/mailbox/path.h"
 #include "store/message/id.h"
 #include "store/message/metadata_walk.h"
@@ -428,6 +429,12 @@ static int settle_message(struct fix *fix, struct doubt *doubt, struct ph_error 
     doubt->found = doubt->left;
     if (result == PH_OK && truth.exists && is_of_mailbox && doubt->found != PH_FIX_LISTINGS_NONE) {
         if (!fix->run.options->is_dry_run) {
+            result = ph_unfinished_complete(fix->run.options->mailboxes, &truth, 1, err);
+        }
+        if (!truth.exists) {
+            doubt->found = PH_FIX_LISTINGS_UNFINISHED;
+            doubt->left = PH_FIX_LISTINGS_NONE;
+        } else if (result == PH_OK && !fix->run.options->is_dry_run) {
             result = list_message(fix, &truth, &arena, err);
             /* Its keywords were added to those that changes of flags had left there; and it may have been deleted meanwhile. */
             result = result == PH_OK ? mend_listed(fix, doubt, 1, err) : result;

@@ -27,7 +27,9 @@
       "makes the mailbox list it")                                                                                                     \
     X(RETURNED, "listing-returned",                                                                                                    \
       "a message expunged more than gc_grace_seconds ago still exists: a replica missed the deletion, or the expunge was interrupted", \
-      "nothing: the user can delete it again; run `nodetool repair` within gc_grace_seconds")
+      "nothing: the user can delete it again; run `nodetool repair` within gc_grace_seconds")                                          \
+    X(UNFINISHED, "listing-deletion-unfinished", "the deletion of a message was interrupted",                                          \
+      "completes the deletion")
 
 enum ph_fix_listings_kind {
     PH_FIX_LISTINGS_NONE,

@@ -36,4 +36,9 @@ bool ph_fix_pop3_judge(const struct ph_fix_pop3_look *look, enum ph_fix_pop3_kin
 int ph_fix_pop3_mend(const struct ph_repair_options *options, struct ph_fix_pop3_look *look,
                      enum ph_fix_pop3_kind kind, bool *out_is_fixed, struct ph_error *err) PH_MUST_USE;
 
+/* Removes the message if it is unlisted because its deletion was interrupted (mailbox/message/unfinished.h). */
+int ph_fix_pop3_complete_deletion(const struct ph_repair_options *options,
+                                  const struct ph_fix_pop3_look *look, bool *out_was_deleted,
+                                  struct ph_error *err) PH_MUST_USE;
+
 #endif

@@ -53,7 +53,11 @@ static int settle_one(struct fix *fix, struct ph_fix_pop3_look *look, struct ph_
         return result;
     }
     struct ph_repair_finding finding = {.kind = kind, .mailbox = look->mailbox, .message = look->message};
-    if (!fix->run.options->is_dry_run) {
+    if (!fix->run.options->is_dry_run && look->has_truth && !look->is_listed) {
+        result = ph_fix_pop3_complete_deletion(fix->run.options, look, &finding.is_repaired, err);
+        finding.kind = finding.is_repaired ? PH_FIX_POP3_UNFINISHED : kind;
+    }
+    if (result == PH_OK && !fix->run.options->is_dry_run && !finding.is_repaired) {
         result = ph_fix_pop3_mend(fix->run.options, look, kind, &finding.is_repaired, err);
     }
     return result == PH_OK ? ph_repair_report(&fix->run, &finding, err) : result;

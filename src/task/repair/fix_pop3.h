@@ -17,16 +17,18 @@
 #include "task/repair/repair.h"
 
 /* X(CONSTANT, "name", "the problem", "what the repair does") */
-#define PH_FIX_POP3_KINDS(X)                                                                                 \
-    X(STALE, "maildrop-stale", "the maildrop lists a message that does not exist",                           \
-      "removes it from the maildrop")                                                                        \
-    X(MISSING, "maildrop-missing", "a message is missing from the maildrop", "adds it to the maildrop")      \
-    X(SIZE, "maildrop-size", "the maildrop lists the wrong size for a message", "writes the actual size")    \
-    X(HIDDEN, "maildrop-hidden",                                                                             \
-      "a message is below the maildrop's low watermark, so POP3 does not list it", "makes POP3 list it")     \
-    X(RETURNED, "maildrop-returned",                                                                         \
-      "a deleted message reappeared because a replica missed the deletion for longer than gc_grace_seconds", \
-      "makes POP3 list it, because it may come from a restored backup; run `nodetool repair` within gc_grace_seconds")
+#define PH_FIX_POP3_KINDS(X)                                                                                           \
+    X(STALE, "maildrop-stale", "the maildrop lists a message that does not exist",                                     \
+      "removes it from the maildrop")                                                                                  \
+    X(MISSING, "maildrop-missing", "a message is missing from the maildrop", "adds it to the maildrop")                \
+    X(SIZE, "maildrop-size", "the maildrop lists the wrong size for a message", "writes the actual size")              \
+    X(HIDDEN, "maildrop-hidden",                                                                                       \
+      "a message is below the maildrop's low watermark, so POP3 does not list it", "makes POP3 list it")               \
+    X(RETURNED, "maildrop-returned",                                                                                   \
+      "a deleted message reappeared because a replica missed the deletion for longer than gc_grace_seconds",           \
+      "makes POP3 list it, because it may come from a restored backup; run `nodetool repair` within gc_grace_seconds") \
+    X(UNFINISHED, "maildrop-deletion-unfinished", "the deletion of a message was interrupted",                         \
+      "completes the deletion")
 
 enum ph_fix_pop3_kind {
 #define PH_FIX_POP3_ENUM(name, text, meaning, repair) PH_FIX_POP3_##name,

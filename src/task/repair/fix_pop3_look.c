@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/email/email_index.h"
+#include "mailbox/message/unfinished.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/message/imap_uid.h"
 #include "store/message/message.h"
@@ -86,6 +87,22 @@ int ph_fix_pop3_make_sure(const struct ph_repair_options *options, struct ph_fix
     if (result == PH_OK) {
         note_truth(look, truth.exists ? &truth.row : NULL);
     }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_fix_pop3_complete_deletion(const struct ph_repair_options *options,
+                                  const struct ph_fix_pop3_look *look, bool *out_was_deleted,
+                                  struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_message_state truth = {0};
+    ph_arena_init(&arena, 1024);
+    int result =
+        ph_store_message_state_get(options->db, &look->mailbox, &look->message, 1, &arena, &truth, err);
+    const bool existed = truth.exists;
+    result = result == PH_OK ? ph_unfinished_complete(options->mailboxes, &truth, 1, err) : result;
+    *out_was_deleted = result == PH_OK && existed && !truth.exists;
     ph_arena_fini(&arena);
     return result;
 }

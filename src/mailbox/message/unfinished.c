@@ -1,0 +1,200 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mailbox/message/unfinished.h"
+
+#include <stdlib.h>
+
+#include "base/mem.h"
+#include "mailbox/mailbox-private.h"
+#include "mailbox/message/expunge-private.h"
+#include "store/message/id.h"
+#include "store/message/pop3_metadata.h"
+
+enum {
+    BATCH = 250,
+    AFTER_FAILURE_MS = 200,
+    LATE_WRITE_MS = 60 * 1000, /* by then, a write that timed out has been applied or dropped */
+};
+
+/* ---- Telling an expunge from a delivery ---- */
+
+struct suspects {
+    struct ph_message_state **states;
+    size_t count;
+    size_t kept;
+};
+
+static int keep_if_absent(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    struct suspects *suspects = ctx;
+    const int result = ph_rows_next(rows, err);
+    if (result == 0) {
+        suspects->states[suspects->kept++] = suspects->states[index];
+    }
+    return result < 0 ? result : PH_OK;
+}
+
+/* Drops the suspects that have a row in the maildrop, or in the IMAP listing. */
+static int drop_listed(struct ph_db *db, struct suspects *suspects, bool in_maildrop, struct ph_arena *arena,
+                       struct ph_error *err)
+{
+    if (suspects->count == 0) {
+        return PH_OK;
+    }
+    struct ph_db_read *reads = ph_arena_alloc(arena, suspects->count * sizeof *reads);
+    struct ph_value *params = ph_arena_alloc(arena, 2 * suspects->count * sizeof *params);
+    for (size_t i = 0; i < suspects->count; i++) {
+        const struct ph_message_row *row = &suspects->states[i]->row;
+        reads[i] = in_maildrop
+                       ? ph_store_pop3_size_read(false, &row->mailbox_id, &row->message_id, &params[2 * i])
+                       : ph_store_message_id_read(&row->mailbox_id, row->uid, &params[2 * i]);
+    }
+    suspects->kept = 0;
+    const int result = ph_db_query_each(db, reads, suspects->count, NULL, keep_if_absent, suspects, err);
+    suspects->count = suspects->kept;
+    return result;
+}
+
+/* Leaves the suspects whose maildrop row has a tombstone. */
+static int probe(struct ph_mailboxes *mailboxes, struct suspects *suspects, struct ph_arena *arena,
+                 struct ph_error *err)
+{
+    struct ph_plan plan;
+    size_t kept = 0;
+    ph_plan_init(&plan, arena);
+    for (size_t i = 0; i < suspects->count; i++) {
+        struct ph_message_row row = suspects->states[i]->row;
+        struct ph_error cause = {0};
+        const int result =
+            row.has_full_content_octets ? PH_OK : ph_message_row_complete(mailboxes, &row, &cause);
+        if (result == PH_OK) {
+            ph_store_pop3_metadata_add_at(&plan, &row.mailbox_id, &row.message_id, row.full_content_octets,
+                                          row.written_us);
+            suspects->states[kept++] = suspects->states[i];
+        } else if (result != PH_ENOTFOUND) {
+            return ph_fail(err, result, "%s", cause.text);
+        }
+    }
+    suspects->count = kept;
+    const int result = kept == 0 ? PH_OK : ph_db_apply(mailboxes->db, &plan, err);
+    return result == PH_OK ? drop_listed(mailboxes->db, suspects, true, arena, err) : result;
+}
+
+static int remove_rows(struct ph_mailboxes *mailboxes, const struct suspects *suspects,
+                       struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_message_row *rows = ph_arena_alloc(arena, suspects->count * sizeof *rows);
+    struct ph_plan plan;
+    ph_plan_init(&plan, arena);
+    for (size_t i = 0; i < suspects->count; i++) {
+        rows[i] = suspects->states[i]->row;
+    }
+    int result = ph_expunge_unlisted(mailboxes, rows, suspects->count, &plan, err);
+    result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    if (result == PH_OK) {
+        for (size_t i = 0; i < suspects->count; i++) {
+            suspects->states[i]->exists = false;
+        }
+        char mailbox[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(&rows[0].mailbox_id, mailbox);
+        ph_log_event(mailboxes->log, PH_LOG_INFO, "deletion-completed",
+                     "completed the interrupted deletion of %zu messages in mailbox %s", suspects->count,
+                     mailbox);
+    }
+    return result;
+}
+
+int ph_unfinished_complete(struct ph_mailboxes *mailboxes, struct ph_message_state *states, size_t count,
+                           struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct suspects suspects = {.states = (struct ph_message_state **)ph_arena_alloc(
+                                    &arena, (count + 1) * sizeof(struct ph_message_state *))};
+    for (size_t i = 0; i < count; i++) {
+        if (states[i].exists && states[i].row.written_us != 0) {
+            suspects.states[suspects.count++] = &states[i];
+        }
+    }
+    int result = drop_listed(mailboxes->db, &suspects, false, &arena, err);
+    result = result == PH_OK ? drop_listed(mailboxes->db, &suspects, true, &arena, err) : result;
+    result = result == PH_OK ? probe(mailboxes, &suspects, &arena, err) : result;
+    result = result == PH_OK && suspects.count > 0 ? remove_rows(mailboxes, &suspects, &arena, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- In the background ---- */
+
+struct queued {
+    struct ph_retry retry;
+    struct ph_mailboxes *mailboxes;
+    struct ph_uuid mailbox;
+    size_t count;
+    struct ph_uuid ids[];
+};
+
+static int attempt(struct ph_retry *retry, struct ph_error *err)
+{
+    const struct queued *queued = (const struct queued *)retry;
+    const bool was_bulk = ph_db_set_bulk(true);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_message_state *states = ph_arena_alloc(&arena, queued->count * sizeof *states);
+    int result = ph_store_message_state_get(queued->mailboxes->db, &queued->mailbox, queued->ids,
+                                            queued->count, &arena, states, err);
+    result = result == PH_OK ? ph_unfinished_complete(queued->mailboxes, states, queued->count, err) : result;
+    ph_arena_fini(&arena);
+    (void)ph_db_set_bulk(was_bulk);
+    return result;
+}
+
+void ph_unfinished_queue(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                         const struct ph_uuid *ids, size_t count, unsigned delay_ms)
+{
+    for (size_t at = 0; at < count; at += BATCH) {
+        const size_t size = count - at < BATCH ? count - at : BATCH;
+        const size_t bytes = sizeof(struct queued) + (size * sizeof *ids);
+        struct queued *queued = ph_zalloc(bytes);
+        queued->retry = (struct ph_retry){.attempt = attempt,
+                                          .what = "complete an interrupted deletion",
+                                          .bytes = bytes,
+                                          .again_ms = LATE_WRITE_MS};
+        queued->mailboxes = mailboxes;
+        queued->mailbox = *mailbox;
+        queued->count = size;
+        memcpy(queued->ids, ids + at, size * sizeof *ids);
+        ph_retries_add(mailboxes->node.retries, &queued->retry, delay_ms);
+    }
+}
+
+struct watch {
+    struct ph_plan_hook hook;
+    struct ph_mailboxes *mailboxes;
+    struct ph_uuid mailbox;
+    const struct ph_news_item *gone;
+    size_t count;
+};
+
+static void on_done(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
+{
+    const struct watch *watch = (const struct watch *)hook;
+    (void)plan;
+    if (result == PH_EUNKNOWN_OUTCOME) {
+        struct ph_uuid *ids = ph_alloc(watch->count * sizeof *ids);
+        for (size_t i = 0; i < watch->count; i++) {
+            ids[i] = watch->gone[i].id;
+        }
+        ph_unfinished_queue(watch->mailboxes, &watch->mailbox, ids, watch->count, AFTER_FAILURE_MS);
+        free(ids);
+    }
+}
+
+void ph_unfinished_watch(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                         const struct ph_news_item *gone, size_t count, struct ph_plan *plan)
+{
+    if (count > 0 && !ph_db_traits(mailboxes->db)->is_all_or_nothing) {
+        struct watch *watch = ph_arena_alloc(plan->arena, sizeof *watch);
+        *watch = (struct watch){{.done = on_done}, mailboxes, *mailbox, gone, count};
+        ph_plan_hook_add(plan, &watch->hook);
+    }
+}
