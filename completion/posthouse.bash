@@ -21,7 +21,7 @@ _posthouse() {
         [queue]="list show retry hold release delete lanes takeover"
         [index]="status rebuild"
         [task]="submit list show await cancel"
-        [schema]="create check upgrade finalize restored statements"
+        [schema]="create check upgrade finalize stop-derived restored statements"
         [store]="migrate"
         [token]="create list revoke"
         [connection]="list close"

@@ -66,7 +66,8 @@ class Keyspaces:
     def take(self, profile, is_shared):
         free = self.free.setdefault((profile, is_shared), [])
         name = free.pop() if free else f"test_{self.slot}_{next(self.numbers)}_{profile}_{is_shared}".replace("-", "_").lower()
-        for row in list(self.session.execute("SELECT table_name, count FROM system_views.local_write_latency WHERE keyspace_name = %s", [name])):
+        query = "SELECT table_name, count FROM system_views.local_write_latency WHERE keyspace_name = %s"
+        for row in list(self.session.execute(query, [name])):
             if row.count != self.writes.get((name, row.table_name), 0):
                 self.session.execute(f"TRUNCATE {name}.{row.table_name}", timeout=60)
                 self.writes[name, row.table_name] = row.count

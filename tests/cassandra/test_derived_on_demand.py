@@ -15,7 +15,7 @@ from support.jmap_index import by_date, check_threads, import_old_mail, message,
 from support.posthouse import WITH_JMAP, Server
 from support.process import until
 
-POP3_SITE = [{"protocol": "lmtp", "address": "127.0.0.1:0", "tls": "none"}, {"protocol": "pop3", "address": "127.0.0.1:0", "tls": "starttls"}]
+POP3_SITE = [{"protocol": name, "address": "127.0.0.1:0", "tls": tls} for name, tls in (("lmtp", "none"), ("pop3", "starttls"))]
 DERIVED = ("changelog", "emailbydate", "emailbythread")
 
 
@@ -46,7 +46,7 @@ def delete_first(account, count):
 
 
 def writes_of_a_delivery(account):
-    account.deliver(message(0, 0))
+    account.deliver(*[message(0, 0)] * 2)  # creates the inbox, and caches it
     with Costs(account.server).of(times=5) as cost:
         account.deliver(*[message(0, 0)] * 5)
     return cost.count + cost.log.get("PUT", 0)
@@ -61,13 +61,17 @@ def test_a_pop3_site_writes_four_rows_for_a_delivery(settings, session, quota):
         assert derived_rows(session, settings) == 0
 
 
-def test_jmap_is_turned_on_at_one_server_and_off_again(settings, session):
+@pytest.mark.parametrize("times", [1, pytest.param(2, marks=pytest.mark.long)])
+def test_jmap_is_turned_on_at_one_server_and_off_again(settings, session, times):
     with pop3_site(settings) as account:
-        for _ in range(2):
+        for _ in range(times):
             account.deliver(*(message(number, number // 2) for number in range(6)))
             delete_first(account, 2)
-            with Server(settings, listeners=WITH_JMAP) as other, Jmap(other.address("jmap", "none"), account.user, account.password) as jmap:
-                copy = Copy(jmap)
+            with Server(settings, listeners=WITH_JMAP) as other, \
+                    Jmap(other.address("jmap", "none"), account.user, account.password) as jmap:
+                copy = Copy(jmap, knows_threads=False)
+                copy.mailboxes = {one["id"]: one for one in jmap.call("Mailbox/get", ids=None)["list"]}
+                copy.begin_anew()
 
                 def change(other=other, copy=copy):
                     account.deliver(message(7, 7), message(8, 7))

@@ -21,7 +21,8 @@ from support.process import until
 MAIL = b"Subject: one\r\n\r\nbody\r\n"
 COUNT = 3
 TRUTH_REMOVAL = r"DELETE FROM \w+\.imapUidTable"
-VARIANTS = ["lwt-free own", "deferred own", "lwt own", *(pytest.param(name, marks=pytest.mark.long) for name in ("lwt-free shared", "lwt shared"))]
+VARIANTS = ["lwt-free own", "deferred own",
+            *(pytest.param(name, marks=pytest.mark.long) for name in ("lwt own", "lwt-free shared", "lwt shared"))]
 numbers = itertools.count()
 
 
@@ -35,8 +36,8 @@ def site(request, kept_keyspaces, node, shared_session):
         settings["cassandra"]["contact_points"] = [f"{relay.address}:{relay.port}"]
         with Server(settings, listeners=listeners) as server:
             server.domain_add(DOMAIN)
-            yield types.SimpleNamespace(server=server, relay=relay, has_imap=profile != "lwt-free", keyspace=settings["cassandra"]["keyspace"],
-                                        session=shared_session)
+            yield types.SimpleNamespace(server=server, relay=relay, has_imap=profile != "lwt-free", session=shared_session,
+                                        keyspace=settings["cassandra"]["keyspace"])
 
 
 def jmap_of(account):
@@ -146,7 +147,8 @@ def statements_of(site, operation):
         yield
 
     run(operation, filled_account(site), recording())
-    return sorted(text for text in site.relay.executed if not re.search(r"\.(tasks|settings|clusternode|auditlog|auditbuckets)\b|system", text))
+    unrelated = r"\.(tasks|settings|clusternode|auditlog|auditbuckets)\b|system"
+    return sorted(text for text in site.relay.executed if not re.search(unrelated, text))
 
 
 def check_each_statement(site, operation):
@@ -156,7 +158,7 @@ def check_each_statement(site, operation):
     for text in texts:
         account = filled_account(site)
         ids = account.uidl()
-        run(operation, account, site.relay.failing(re.escape(text), cql_relay.write_timeout()))
+        run(operation, account, site.relay.failing(re.escape(text), cql_relay.unknown_error()))
         try:
             until(lambda account=account, ids=ids: primary_rows(site, ids) == listing_rows(site, ids) == usage(account), 20)
         except (AssertionError, TimeoutError):
@@ -180,7 +182,7 @@ def test_each_statement_of_the_other_deletions_fails(site):
 
 
 def crash_before_the_primary_rows(site, account):
-    with site.relay.failing(TRUTH_REMOVAL, cql_relay.write_timeout()):
+    with site.relay.failing(TRUTH_REMOVAL, cql_relay.unknown_error()):
         run(pop3_quit, account, contextlib.nullcontext())
         site.server.kill9()
     # A restarted server has a new node id, so the lock of the killed one would stay until it expires.
@@ -193,7 +195,7 @@ def crash_before_the_primary_rows(site, account):
 def test_a_repair_tells_a_crashed_deletion_from_a_crashed_delivery(site, command, kind):
     deleter, receiver = filled_account(site), filled_account(site)
     ids = deleter.uidl()
-    with site.relay.failing(r"INSERT INTO \w+\.pop3metadata", cql_relay.write_timeout()):
+    with site.relay.failing(r"INSERT INTO \w+\.pop3metadata", cql_relay.unknown_error()):
         assert site.server.cli("deliver", receiver.user, stdin=MAIL, check=False).returncode != 0
     crash_before_the_primary_rows(site, deleter)
     assert (primary_rows(site, ids), receiver.count()) == (COUNT, COUNT)
@@ -215,7 +217,7 @@ def test_a_reader_of_the_change_log_completes_a_crashed_deletion(site):
 @pytest.mark.parametrize("site", ["lwt-free own"], indirect=True)
 def test_content_removal_never_fails_a_quit(site):
     account = filled_account(site)
-    with site.relay.failing(r"SELECT mailboxId FROM \w+\.imapUidTable WHERE messageId = \? LIMIT 1", cql_relay.write_timeout()):
+    with site.relay.failing(r"SELECT mailboxId FROM \w+\.imapUidTable WHERE messageId = \? LIMIT 1", cql_relay.unknown_error()):
         site.relay.executed.clear()
         steps = pop3_quit(account)
         assert [*steps] == [None]
@@ -229,7 +231,7 @@ def test_a_lock_release_is_repeated(site):
         return list(site.session.execute(f"SELECT * FROM {site.keyspace}.maildroplock"))
 
     account = filled_account(site)
-    with site.relay.failing(r"DELETE FROM \w+\.maildroplock", cql_relay.write_timeout()):
+    with site.relay.failing(r"DELETE FROM \w+\.maildroplock", cql_relay.unknown_error()):
         run(pop3_quit, account, contextlib.nullcontext())
         until(lambda: site.relay.attempts > 6)
         assert locks()

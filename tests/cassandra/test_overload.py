@@ -3,7 +3,6 @@
 
 import concurrent.futures
 import contextlib
-import json
 import smtplib
 import threading
 
@@ -12,6 +11,7 @@ from one_node import DATACENTER, DOMAIN
 
 from support import cql_relay
 from support.account import Account
+from support.metrics import metrics_of
 from support.posthouse import Server
 
 MAIL = b"Subject: one\r\n\r\nbody\r\n"
@@ -25,14 +25,14 @@ def test_a_slow_cluster_refuses_nothing_and_repeats_nothing(kept_keyspaces, node
     with kept_keyspaces.maker() as make, contextlib.closing(cql_relay.CqlRelay(node, session, DATACENTER)) as relay:
         settings = make(profile=profile, serves_jmap=False) | {"auth": {"hash_queue": 1000}}
         settings["cassandra"] |= {"contact_points": [f"{relay.address}:{relay.port}"], "request_timeout_ms": TIMEOUT_MS}
-        listeners = [{"protocol": "lmtp", "address": "127.0.0.1:0", "tls": "none"}, {"protocol": "pop3", "address": "127.0.0.1:0"}]
+        listeners = [{"protocol": name, "address": "127.0.0.1:0", "tls": tls} for name, tls in (("lmtp", "none"), ("pop3", "starttls"))]
         with Server(settings, listeners=listeners) as server, concurrent.futures.ThreadPoolExecutor(USERS + 1) as pool:
             server.domain_add(DOMAIN)
             receiver, *accounts = [Account(server, f"busy{number}@{DOMAIN}", "correct-horse-battery") for number in range(USERS + 1)]
             for account in (receiver, *accounts):
                 server.user_add(account.user, account.password)
             list(pool.map(lambda account: account.deliver(*[MAIL] * MESSAGES), accounts))
-            ready = threading.Barrier(USERS + 1, timeout=120)
+            ready = threading.Barrier(USERS + 1, timeout=30)
 
             def empty(account):
                 with account.pop3() as client:
@@ -43,7 +43,8 @@ def test_a_slow_cluster_refuses_nothing_and_repeats_nothing(kept_keyspaces, node
 
             relay.per_second, before = 250, relay.passed
             deletions = [pool.submit(empty, account) for account in accounts]
-            ready.wait()
+            with contextlib.suppress(threading.BrokenBarrierError):  # the results below name the cause
+                ready.wait()
             delivered = 0
             with smtplib.LMTP(*server.address("lmtp", "none"), timeout=120) as client:
                 while not all(deletion.done() for deletion in deletions):
@@ -56,4 +57,4 @@ def test_a_slow_cluster_refuses_nothing_and_repeats_nothing(kept_keyspaces, node
             # In one queue with the deletions, a delivery would wait for thousands of requests.
             assert delivered >= 10
             assert passed <= 4.5 * USERS * MESSAGES + 3 * delivered + 15 * USERS
-            assert json.loads(server.cli("--json", "status").stdout)["cassandra"]["refused"] == 0
+            assert metrics_of(server).get("posthouse_cassandra_refused_total") == 0

@@ -81,7 +81,7 @@ print(json.dumps(trouble))
 @pytest.mark.peer
 def test_an_operator_works_with_it(tmp_path):
     python = environment(PLAYWRIGHT) / "python"
-    listeners = [{"protocol": "admin", "address": "127.0.0.1:0", "tls": "none"}, {"protocol": "lmtp", "address": "127.0.0.1:0", "tls": "none"}]
+    listeners = [{"protocol": name, "address": "127.0.0.1:0", "tls": "none"} for name in ("admin", "lmtp")]
     with Store(settings={**SETTINGS, "vault": {"days": 30}}, listeners=listeners) as server:
         server.add_alice()
         server.deliver(b"Subject: tea\r\n\r\n", USER)

@@ -81,7 +81,8 @@ def test_a_cassandra_node_is_paused(scenario, cluster):
     scenario.judge()
 
 
-@pytest.mark.parametrize("profile", [pytest.param("lwt-free", marks=pytest.mark.founding), pytest.param("deferred", marks=pytest.mark.long)])
+@pytest.mark.parametrize("profile", [pytest.param("lwt-free", marks=pytest.mark.founding),
+                                     pytest.param("deferred", marks=pytest.mark.long)])
 def test_the_link_between_datacenters_is_cut(scenario, cluster):
     with scenario.load:
         scenario.steady(BEFORE)

@@ -100,7 +100,8 @@ def ask(server, *words):
 def read_listings(server):
     found = {command: ask(server, *command.split()) for command in LISTINGS}
     return {
-        command: sorted(([row[member] for member in LISTINGS[command].split()] for row in (rows if isinstance(rows, list) else [rows])), key=str)
+        command: sorted(([row[member] for member in LISTINGS[command].split()] for row in (rows if isinstance(rows, list) else [rows])),
+                        key=str)
         for command, rows in found.items()
     }  # fmt: skip
 
@@ -144,7 +145,8 @@ def check_queue(server, recorded, outsider):
 
     until(is_sent)
     received = outsider.fetch()
-    assert sorted(one.rpartition(b"\r\n\r\n")[2] for one in received) == [b"Text of %s.\r\n" % name for name in (b"deferred", b"held", b"new")]
+    bodies = sorted(one.rpartition(b"\r\n\r\n")[2] for one in received)
+    assert bodies == [b"Text of %s.\r\n" % name for name in (b"deferred", b"held", b"new")]
     for one in received:
         signed = one[one.index(b"DKIM-Signature:"):]
         assert len(signatures(signed, recorded["dkim_records"].get)) == 2, one

@@ -157,7 +157,7 @@ class Cluster:
         self.repeat(lambda: self.make_probe(nodes[0].datacenter))
         level = ConsistencyLevel.ALL if whole else ConsistencyLevel.LOCAL_QUORUM
         for node in nodes:
-            self.repeat(lambda: self.probe(node, level))
+            self.repeat(lambda node=node: self.probe(node, level))
 
     def make_probe(self, datacenter):
         """Fails while a datacenter is unknown, or nodes have not agreed on the schema."""
@@ -267,7 +267,7 @@ class Cluster:
         self.alter(session, name, self.replication())
 
     def alter(self, session, name, replication):
-        """Sets the replication of a keyspace, and waits until the running nodes agree on it. The driver alone gives up after ten seconds."""
+        """Sets the replication of a keyspace, and waits until the running nodes agree. The driver alone gives up after ten seconds."""
         session.execute(f"ALTER KEYSPACE {name} WITH replication = {replication}")
         assert session.cluster.control_connection.wait_for_schema_agreement(wait_time=SETTLE_SECONDS)
 

@@ -28,6 +28,11 @@ def write_timeout():
     return struct.pack(">I", 0x1100) + string(b"held") + struct.pack(">HII", LOCAL_QUORUM, 0, 1) + string(b"SIMPLE")
 
 
+def unknown_error():
+    """The outcome is unknown, as after a timeout, but the driver reports it at once instead of waiting to speculate."""
+    return struct.pack(">I", 0x1FFF) + string(b"held")
+
+
 def unavailable(consistency):
     return struct.pack(">I", 0x1000) + string(b"held") + struct.pack(">HII", consistency, 2, 1)
 

@@ -41,5 +41,6 @@ def check_event(event, arguments):
     words = [os.fsdecode(word) for word in arguments[1]]
     # A command that runs through setpriv or env has its program further on.
     for word in words if os.path.basename(words[0]) in ("setpriv", "env") else words[:1]:
-        if word.startswith(str(packages.CACHE)) or (word in programs() or word.startswith("/usr/") and os.path.basename(word) in programs()):
+        name = os.path.basename(word) if word.startswith("/usr/") else word
+        if word.startswith(str(packages.CACHE)) or name in programs():
             raise AssertionError(f"this test starts {word}, which `make test` does not install: mark it with pytest.mark.peer")

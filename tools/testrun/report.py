@@ -21,7 +21,8 @@ def progress_of(task: Task) -> str:
 
 
 def report_progress(seconds: float, active: list[Task], waiting: int) -> None:
-    print(f"     [{seconds // 60:.0f}:{seconds % 60 // 1:02.0f}] {', '.join(map(progress_of, active))}; {waiting} more to start", flush=True)
+    clock = f"{seconds // 60:.0f}:{seconds % 60 // 1:02.0f}"
+    print(f"     [{clock}] {', '.join(map(progress_of, active))}; {waiting} more to start", flush=True)
 
 
 def report(task: Task) -> None:

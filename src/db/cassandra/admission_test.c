@@ -35,7 +35,7 @@ struct cluster {
     uint64_t latency_max_us;
 };
 
-static void send(struct cluster *cluster, struct ph_admission_item *item)
+static void send_item(struct cluster *cluster, struct ph_admission_item *item)
 {
     const size_t at = (cluster->first + cluster->count++) % IN_FLIGHT_MAX;
     assert_true(cluster->count <= IN_FLIGHT_MAX);
@@ -49,7 +49,7 @@ static void offer(struct cluster *cluster, struct ph_admission_item *item, unsig
     const enum ph_admission_verdict verdict = ph_admission_enter(&admission, item, false);
     assert_int_not_equal(verdict, PH_ADMISSION_REFUSED);
     if (verdict == PH_ADMISSION_SEND) {
-        send(cluster, item);
+        send_item(cluster, item);
     }
 }
 
@@ -70,7 +70,7 @@ static void serve(struct cluster *cluster, unsigned per_second, unsigned seconds
         ph_admission_leave(&admission, item->lane, PH_ADMISSION_ANSWERED, sent_us, cluster->now_us);
         for (struct ph_admission_item *next = ph_admission_next(&admission); next != NULL;
              next = ph_admission_next(&admission)) {
-            send(cluster, next);
+            send_item(cluster, next);
         }
         offer(cluster, item, item->lane);
     }

@@ -316,7 +316,7 @@ static int plan_deletion(struct deletion *deletion, const bool *is_deleted, stru
 
 bool ph_maildrop_await_turn(struct ph_maildrop *drop, size_t count, void (*done)(void *ctx), void *ctx)
 {
-    if (count <= SMALL_DELETION_MAX || ph_db_traits(drop->mailboxes->db)->is_local) {
+    if (count <= SMALL_DELETION_MAX || !drop->mailboxes->caps.has_remote_reads) {
         return false;
     }
     drop->turn = (struct ph_turn){.messages = count, .begin = done, .ctx = ctx};

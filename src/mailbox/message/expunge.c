@@ -151,7 +151,8 @@ int ph_expunge_unlisted(struct ph_mailboxes *mailboxes, const struct ph_message_
     int result = PH_OK;
     expunging.gone = ph_arena_zalloc(plan->arena, count * sizeof *expunging.gone);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = expunge_one(&rows[i].message_id, &rows[i], &expunging, err);
+        const struct ph_uuid id = rows[i].message_id;
+        result = expunge_one(&id, &rows[i], &expunging, err);
     }
     result = result == PH_OK ? remove_james_content(&expunging, err) : result;
     return result == PH_OK ? announce(mailboxes, mailbox, expunging.gone, count, true, plan, &modseq, err)

@@ -192,7 +192,7 @@ static void on_done(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
 void ph_unfinished_watch(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                          const struct ph_news_item *gone, size_t count, struct ph_plan *plan)
 {
-    if (count > 0 && !ph_db_traits(mailboxes->db)->is_all_or_nothing) {
+    if (count > 0 && !mailboxes->caps.has_transactions) {
         struct watch *watch = ph_arena_alloc(plan->arena, sizeof *watch);
         *watch = (struct watch){{.done = on_done}, mailboxes, *mailbox, gone, count};
         ph_plan_hook_add(plan, &watch->hook);
