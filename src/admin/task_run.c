@@ -140,6 +140,7 @@ enum ph_task_run_state ph_task_run_state(struct ph_task_run *run)
 static void *thread_main(void *arg)
 {
     pthread_setname_np(pthread_self(), "ph-task");
+    (void)ph_db_set_bulk(true);
     struct ph_task_run *run = arg;
     const struct ph_by by = {.protocol =
                                  run->operation}; /* so the history says what deleted somebody's mail */

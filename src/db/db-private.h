@@ -19,6 +19,10 @@ struct ph_db_engine {
     bool counts_itself;
     int (*query)(struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params, unsigned param_count,
                  struct ph_rows **out_rows, struct ph_error *err);
+    /* A query in two halves, for db/ahead.h; NULL in a local engine. send points READ's parameters to a copy in the rows, or returns
+     * NULL. receive waits, and on failure ends the rows. */
+    struct ph_rows *(*send)(struct ph_db *db, struct ph_db_read *read);
+    int (*receive)(struct ph_rows **rows, struct ph_error *err);
     /* As ph_db_query_each. NULL: the front
      * runs one read behind the other. Rows are given to ph_db_rows_begin before EACH sees them. */
     int (*query_each)(struct ph_db *db, const struct ph_db_read *reads, size_t count, struct ph_plan *beside,

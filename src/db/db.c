@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "db/ahead.h"
 #include "db/cluster.h"
 #include "db/db-private.h"
 #include "db/james_tables.h"
@@ -156,7 +157,10 @@ int ph_db_query_values(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
 {
     assert(ph_stmt_info(stmt)->kind == PH_STMT_READ);
     uint64_t started_us = ph_mono_us(db->clock);
-    *out_rows = NULL;
+    *out_rows = ph_db_ahead_take(db, &(struct ph_db_read){stmt, param_count, params});
+    if (*out_rows != NULL) {
+        return db->engine->receive(out_rows, err);
+    }
     int result = db->engine->query(db, stmt, params, param_count, out_rows, err);
     if (!db->engine->counts_itself) {
         ph_db_count_round(db);
@@ -320,7 +324,7 @@ int ph_db_query_each(struct ph_db *db, const struct ph_db_read *reads, size_t co
                      int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                      void *ctx, struct ph_error *err)
 {
-    if (db->engine->query_each != NULL) {
+    if (db->engine->query_each != NULL && (count != 1 || beside != NULL || !ph_db_ahead_has_any())) {
         return db->engine->query_each(db, reads, count, beside, each, ctx, err);
     }
     struct waiter waiter;

@@ -25,6 +25,7 @@ sources = files(
   'cassandra/together.c',
   'cassandra/upgrade_watch.c',
   'cassandra/whole.c',
+  'ahead.c',
   'db.c',
   'lists.c',
   'plan.c',

@@ -63,6 +63,8 @@ struct ph_jmap_request {
     json_t *created_ids; /* creation id -> id */
     size_t bytes_left;   /* budget.h */
     uint64_t until_ms;
+    const struct ph_http_request *http; /* NULL on a WebSocket */
+    uint64_t polled_ms;                 /* when its client was last seen */
     bool has_created_ids;
     /* NULL: not read yet, or changed since. */
     struct ph_jmap_folders *folders;

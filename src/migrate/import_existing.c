@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "migrate/import_existing.h"
 
+#include "db/ahead.h"
 #include "store/message/id.h"
 #include "store/message/state.h"
 
@@ -67,6 +68,27 @@ static int find_by_uid(const struct ph_import_existing *existing, uint64_t uid,
     return result < 0 ? result : PH_OK;
 }
 
+/* Message ids are time-based UUIDs, and Cassandra rejects other versions. */
+static bool parse_id(struct ph_bytes uidl, struct ph_uuid *out_id)
+{
+    return ph_uuid_parse(uidl, out_id) == PH_OK && uidl.ptr[sizeof "xxxxxxxx-xxxx"] == '1';
+}
+
+void ph_import_existing_read_ahead(const struct ph_import_existing *existing,
+                                   const struct ph_import_record *record)
+{
+    struct ph_db *db = ph_mailboxes_db(existing->mailboxes);
+    struct ph_value params[2];
+    struct ph_uuid id;
+    if (record->kept.uidl.len > 0 && parse_id(record->kept.uidl, &id)) {
+        params[0] = ph_uuid_value(&id);
+        ph_db_ahead_add(db, (struct ph_db_read){PH_STMT_IMAP_UID_STATE_LIST, 1, params});
+    }
+    if (record->kept.uidl.len > 0 && existing->same_uids != NULL && record->uid != 0) {
+        ph_db_ahead_add(db, ph_store_message_id_read(&existing->same_uids->id, record->uid, params));
+    }
+}
+
 int ph_import_existing_find(struct ph_import_existing *existing, const struct ph_import_record *record,
                             const struct ph_mailbox **out_mailbox, struct ph_uuid *out_id,
                             struct ph_error *err)
@@ -75,10 +97,7 @@ int ph_import_existing_find(struct ph_import_existing *existing, const struct ph
     if (record->kept.uidl.len == 0) {
         return PH_OK;
     }
-    /* Message ids are time-based UUIDs, and Cassandra rejects other versions. */
-    const bool is_id = ph_uuid_parse(record->kept.uidl, out_id) == PH_OK &&
-                       record->kept.uidl.ptr[sizeof "xxxxxxxx-xxxx"] == '1';
-    int result = is_id ? find_by_id(existing, out_id, out_mailbox, err) : PH_OK;
+    int result = parse_id(record->kept.uidl, out_id) ? find_by_id(existing, out_id, out_mailbox, err) : PH_OK;
     return result == PH_OK && *out_mailbox == NULL && existing->same_uids != NULL && record->uid != 0
                ? find_by_uid(existing, record->uid, out_mailbox, out_id, err)
                : result;

@@ -20,6 +20,9 @@ struct ph_import_existing {
     PH_ARRAY(struct ph_mailbox) owned; /* the user's mailboxes, read on first use */
 };
 
+/* Sends the reads of ph_import_existing_find; see db/ahead.h. */
+void ph_import_existing_read_ahead(const struct ph_import_existing *existing,
+                                   const struct ph_import_record *record);
 /* Sets *OUT_MAILBOX to NULL if there is no candidate. The mailbox is valid until ph_import_existing_fini. */
 int ph_import_existing_find(struct ph_import_existing *existing, const struct ph_import_record *record,
                             const struct ph_mailbox **out_mailbox, struct ph_uuid *out_id,

@@ -6,7 +6,9 @@
 #include <openssl/evp.h>
 
 #include "base/mem.h"
+#include "db/ahead.h"
 #include "mailbox/cluster/mend.h"
+#include "mailbox/maildrop/unique_uidl.h"
 #include "mailbox/message/properties.h"
 #include "mailbox/user/quota.h"
 #include "migrate/import_existing.h"
@@ -151,6 +153,19 @@ static int look(struct putting *p, struct item *item, struct ph_error *err)
     } else {
         *err = trouble;
     }
+    return result;
+}
+
+static int look_all(struct putting *p, struct ph_error *err)
+{
+    for (unsigned i = 0; p->exists && i < p->count; i++) {
+        ph_store_imported_read_ahead(p->db, &p->mailbox.id, p->items[i].record.key);
+    }
+    int result = PH_OK;
+    for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
+        result = look(p, &p->items[i], err);
+    }
+    ph_db_ahead_drop();
     return result;
 }
 
@@ -300,6 +315,27 @@ static int add(struct putting *p, struct item *item, struct ph_plan *plan, struc
                              err);
 }
 
+static int read_ahead_for_adding(struct putting *p, unsigned from, unsigned to, struct ph_arena *arena,
+                                 struct ph_error *err)
+{
+    struct ph_bytes *uidls = ph_arena_alloc(arena, (to - from + 1) * sizeof *uidls);
+    size_t count = 0;
+    for (unsigned i = from; i < to; i++) {
+        if (p->items[i].outcome.fate == PH_IMPORT_NEW && p->items[i].record.kept.uidl.len > 0) {
+            uidls[count++] = p->items[i].record.kept.uidl;
+        }
+    }
+    const int result = ph_unique_uidl_read_ahead(p->store->mailboxes, &p->mailbox.id, uidls, count, err);
+    for (unsigned i = from; result == PH_OK && i < to; i++) {
+        const uint64_t uid = p->items[i].record.uid;
+        struct ph_value params[2];
+        if (p->items[i].outcome.fate == PH_IMPORT_NEW && uid != 0 && uid <= p->uid_limit) {
+            ph_db_ahead_add(p->db, ph_store_message_id_read(&p->mailbox.id, uid, params));
+        }
+    }
+    return result;
+}
+
 /* The new ones of [FROM, TO) in one plan. */
 static int put_range(struct putting *p, unsigned from, unsigned to, struct ph_error *err)
 {
@@ -307,12 +343,13 @@ static int put_range(struct putting *p, unsigned from, unsigned to, struct ph_er
     struct ph_plan plan;
     ph_arena_init(&arena, (size_t)1 << 18);
     ph_plan_init(&plan, &arena);
-    int result = PH_OK;
+    int result = read_ahead_for_adding(p, from, to, &arena, err);
     for (unsigned i = from; result == PH_OK && i < to; i++) {
         if (p->items[i].outcome.fate == PH_IMPORT_NEW) {
             result = add(p, &p->items[i], &plan, err);
         }
     }
+    ph_db_ahead_drop();
     if (result == PH_OK && plan.count > 0) {
         result = ph_db_apply(p->db, &plan, err);
     }
@@ -431,6 +468,11 @@ static int find_existing(struct putting *p, struct ph_error *err)
         p->exists && p->into->uid_validity != 0 && p->mailbox.uid_validity == p->into->uid_validity;
     struct ph_import_existing existing = {p->store->mailboxes, p->arena, p->into->user,
                                           has_same_uids ? &p->mailbox : NULL};
+    for (unsigned i = 0; i < p->count; i++) {
+        if (p->items[i].outcome.fate == PH_IMPORT_NEW && !p->items[i].is_begun) {
+            ph_import_existing_read_ahead(&existing, &p->items[i].record);
+        }
+    }
     int result = PH_OK;
     for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
         struct item *item = &p->items[i];
@@ -448,6 +490,7 @@ static int find_existing(struct putting *p, struct ph_error *err)
             item->outcome.is_verified = p->into->wants_verify && !p->into->is_dry;
         }
     }
+    ph_db_ahead_drop();
     ph_import_existing_fini(&existing);
     return result;
 }
@@ -496,6 +539,21 @@ static int finish(struct putting *p, struct item *item, struct ph_error *err)
                                                                                       : result;
 }
 
+static int finish_all(struct putting *p, struct ph_error *err)
+{
+    for (unsigned i = 0; i < p->count; i++) {
+        if (p->items[i].outcome.fate == PH_IMPORT_NEW && p->items[i].record.kept.uidl.len > 0) {
+            ph_store_pop3_metadata_uidl_read_ahead(p->db, &p->mailbox.id, &p->items[i].message_id);
+        }
+    }
+    int result = PH_OK;
+    for (unsigned i = 0; result == PH_OK && i < p->count; i++) {
+        result = finish(p, &p->items[i], err);
+    }
+    ph_db_ahead_drop();
+    return result;
+}
+
 int ph_import_put(const struct ph_import_store *store, const struct ph_import_into *into,
                   struct ph_spool *batch, struct ph_arena *arena,
                   void (*outcome)(void *ctx, unsigned index, const struct ph_import_outcome *outcome),
@@ -508,14 +566,13 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
         .batch = batch,
         .arena = arena,
     };
+    const bool was_bulk = ph_db_set_bulk(true);
     ph_summary_init(&p.summary);
     int result = read_batch(&p, err);
     if (result == PH_OK) {
         result = open_mailbox(&p, err);
     }
-    for (unsigned i = 0; result == PH_OK && i < p.count; i++) {
-        result = look(&p, &p.items[i], err);
-    }
+    result = result == PH_OK ? look_all(&p, err) : result;
     if (result == PH_OK && !into->adds_copies && !into->only_looks) {
         result = find_existing(&p, err);
     }
@@ -524,13 +581,12 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     }
     if (result == PH_OK && !into->is_dry && !into->only_looks) {
         result = put_all(&p, err);
-        for (unsigned i = 0; result == PH_OK && i < p.count; i++) {
-            result = finish(&p, &p.items[i], err);
-        }
+        result = result == PH_OK ? finish_all(&p, err) : result;
     }
     for (unsigned i = 0; result == PH_OK && i < p.count; i++) {
         outcome(ctx, i, &p.items[i].outcome);
     }
     ph_summary_fini(&p.summary);
+    (void)ph_db_set_bulk(was_bulk);
     return result;
 }

@@ -149,6 +149,8 @@ int ph_cassandra_query_each(struct ph_db *db, const struct ph_db_read *reads, si
                             struct ph_plan *beside,
                             int (*each)(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err),
                             void *ctx, struct ph_error *err) PH_MUST_USE;
+struct ph_rows *ph_cassandra_query_send(struct ph_db *db, struct ph_db_read *read);
+int ph_cassandra_query_receive(struct ph_rows **rows, struct ph_error *err) PH_MUST_USE;
 int ph_cassandra_next(struct ph_rows *rows, struct ph_error *err) PH_MUST_USE;
 void ph_cassandra_end(struct ph_rows *rows);
 bool ph_cassandra_row_i64(const struct ph_rows *rows, unsigned column, int64_t *out_value);

@@ -100,6 +100,7 @@ static void close_engine(struct ph_db *db)
                    .is_deferred = (is_later),                                                               \
                    .has_old_keys = (is_old)},                                                               \
         .counts_itself = true, .query = ph_cassandra_query, .query_each = ph_cassandra_query_each,          \
+        .send = ph_cassandra_query_send, .receive = ph_cassandra_query_receive,                             \
         .ask = ph_cassandra_reads_ask, .take = ph_cassandra_reads_take, .next = ph_cassandra_next,          \
         .end = ph_cassandra_end, .cell_i64 = ph_cassandra_row_i64, .cell_bytes = ph_cassandra_row_bytes,    \
         .cell_uuid = ph_cassandra_row_uuid, .submit = ph_cassandra_submit, .make_ready = make_ready,        \

@@ -365,6 +365,24 @@ int ph_cassandra_query(struct ph_db *db, enum ph_stmt stmt, const struct ph_valu
     return result;
 }
 
+struct ph_rows *ph_cassandra_query_send(struct ph_db *db, struct ph_db_read *read)
+{
+    struct ph_cassandra_rows *rows;
+    struct ph_error ignored = {0};
+    if (start((struct ph_cassandra *)db, read, true, NULL, &rows, &ignored) != PH_OK) {
+        return NULL;
+    }
+    read->params = rows->params;
+    return &rows->base;
+}
+
+int ph_cassandra_query_receive(struct ph_rows **rows, struct ph_error *err)
+{
+    const int result = await_first((struct ph_cassandra_rows *)*rows, err);
+    *rows = result == PH_OK ? *rows : NULL;
+    return result;
+}
+
 /* ---- Side by side ---- */
 
 /* Reads are sent in flights, of which two are under way: one is answered while the other is read. */

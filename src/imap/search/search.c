@@ -23,7 +23,6 @@ enum {
 static void searching_free(void *work)
 {
     struct ph_imap_searching *searching = work;
-    ph_view_rows_end(&searching->rows);
     ph_imap_fetching_fini(&searching->fetching);
     ph_imap_scan_fini(&searching->scan);
     ph_imap_order_free(&searching->order);
@@ -77,7 +76,7 @@ static enum ph_step answer(struct ph_conn *conn, struct ph_imap_session *session
 {
     struct ph_imap_searching *searching = session->work;
     struct ph_buf *out = &searching->answer;
-    ph_view_rows_end(&searching->rows);
+    ph_view_rows_end(&searching->fetching.rows);
     if (searching->ordering == PH_IMAP_ORDER_THREAD) {
         ph_buf_str(out, "* THREAD ");
         size_t before = out->len;
@@ -133,7 +132,13 @@ static int read_header(struct ph_conn *conn, struct ph_imap_session *session,
                        struct ph_imap_searching *searching, struct ph_error *err)
 {
     struct ph_imap_fetching *fetching = &searching->fetching;
-    int result = ph_imap_fetch_read(conn, session, fetching, 0, fetching->row.message.header_bytes, err);
+    /* TEXT goes on to the body of most messages, so the content is opened once for both. */
+    const bool wants_body = searching->needs.text_count > 0 && !searching->needs.fields &&
+                            ph_mailboxes_caps(ph_imap_context_of(conn)->mailboxes)->has_remote_reads;
+    int result = wants_body ? ph_imap_fetch_open(session, fetching, err) : PH_OK;
+    if (result == PH_OK) {
+        result = ph_imap_fetch_read(conn, session, fetching, 0, fetching->row.message.header_bytes, err);
+    }
     if (result == PH_OK) {
         struct ph_buf header = searching->header;
         searching->header = fetching->memory;
@@ -258,7 +263,7 @@ static enum ph_step read_rows(struct ph_conn *conn, struct ph_imap_session *sess
         struct ph_view_row *row = &searching->fetching.row;
         if (!searching->fetching.has_message) {
             row->number = 0; /* a whole page may fail */
-            int more = ph_view_rows_next(searching->rows, row, &err);
+            int more = ph_view_rows_next(searching->fetching.rows, row, &err);
             if (more == PH_ECORRUPT) {
                 ph_imap_log_trouble(conn, &err); /* the others can be searched */
                 searching->failed = more;
@@ -312,7 +317,7 @@ static enum ph_step begin_rows(struct ph_conn *conn, struct ph_imap_session *ses
                      (searching->needs.text_count > 0 ? PH_VIEW_WANT_STRUCTURE : 0U);
     struct ph_error err = {0};
     if (ph_view_rows_begin(session->view, picked.targets.ranges, picked.targets.count, wants,
-                           &searching->rows, &err) != PH_OK) {
+                           &searching->fetching.rows, &err) != PH_OK) {
         return ph_imap_fail(conn, session, &err);
     }
     searching->looks.truths = ph_alloc(searching->needs.look_count + (size_t)1);

@@ -121,10 +121,9 @@ struct ph_imap_searching {
     enum ph_imap_ordering ordering;
     struct ph_imap_search_needs needs;
     int64_t now_ms;
-    uint32_t count;  /* messages of the snapshot */
-    uint8_t *truths; /* of enum ph_imap_truth, by number - 1 */
-    uint32_t next;   /* in the first round: the number to judge */
-    struct ph_view_rows *rows;
+    uint32_t count;                   /* messages of the snapshot */
+    uint8_t *truths;                  /* of enum ph_imap_truth, by number - 1 */
+    uint32_t next;                    /* in the first round: the number to judge */
     struct ph_imap_fetching fetching; /* the message that is read */
     struct ph_imap_scan scan;
     struct ph_imap_asking *asking; /* NULL: no text is looked for */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "jmap/core/budget.h"
 
-enum { VALUE_BYTES = 64 };
+enum { VALUE_BYTES = 64, POLL_MS = 500 };
 
 bool ph_jmap_is_parsable(struct ph_bytes text)
 {
@@ -94,4 +94,16 @@ int ph_jmap_expect(struct ph_jmap_call *call, const json_t *value)
 bool ph_jmap_is_late(const struct ph_jmap_request *request)
 {
     return ph_mono_ms(request->jmap->clock) > request->until_ms;
+}
+
+bool ph_jmap_must_stop_reading(struct ph_jmap_request *request)
+{
+    const uint64_t now_ms = ph_mono_ms(request->jmap->clock);
+    if (request->http != NULL && now_ms >= request->polled_ms + POLL_MS) {
+        if (ph_http_is_gone(request->http)) {
+            return true;
+        }
+        request->polled_ms = now_ms;
+    }
+    return now_ms > request->until_ms;
 }

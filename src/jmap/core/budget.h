@@ -27,5 +27,7 @@ int ph_jmap_expect(struct ph_jmap_call *call, const json_t *value) PH_MUST_USE;
 
 /* Its time is over: whoever goes through many things asks before each. */
 bool ph_jmap_is_late(const struct ph_jmap_request *request);
+/* The same for work that changes nothing, which also stops when the client has disconnected. */
+bool ph_jmap_must_stop_reading(struct ph_jmap_request *request);
 
 #endif

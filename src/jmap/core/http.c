@@ -273,6 +273,7 @@ static void answer(struct ph_jmap_request *jmap_request, const struct ph_http_re
     } else if (endpoint == PH_JMAP_API && !is_json(request)) {
         ph_jmap_problem(response, 400, "notJSON", NULL, "Content-Type must be application/json");
     } else if (endpoint == PH_JMAP_API) {
+        jmap_request->http = request;
         ph_jmap_run(jmap_request, request->content, response);
     } else {
         answer_file(jmap_request, request, endpoint, response);

@@ -343,7 +343,8 @@ static void run_calls(struct ph_jmap_request *request, const json_t *parsed,
     request->created_ids = created != NULL ? json_deep_copy(created) : json_object();
     request->responses = json_array();
     request->bytes_left = PH_JMAP_ANSWER_BYTES_MAX;
-    request->until_ms = ph_mono_ms(request->jmap->clock) + PH_JMAP_SECONDS_MAX * 1000;
+    request->polled_ms = ph_mono_ms(request->jmap->clock);
+    request->until_ms = request->polled_ms + PH_JMAP_SECONDS_MAX * 1000;
     json_array_foreach(json_object_get(parsed, "methodCalls"), index, call)
     {
         run_call(request, json_string_value(json_array_get(call, 0)), json_array_get(call, 1),

@@ -72,7 +72,8 @@ static int add_all(struct getting *getting, const json_t *ids, const char *state
     }
     struct ph_emails_ahead *ahead = ph_emails_ahead_new(call->request->jmap->mailboxes, emails, count);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = ph_jmap_is_late(call->request) ? refuse_late(call) : add(getting, &emails[i], ahead);
+        result =
+            ph_jmap_must_stop_reading(call->request) ? refuse_late(call) : add(getting, &emails[i], ahead);
     }
     ph_emails_ahead_free(&ahead);
     return result;
@@ -206,8 +207,8 @@ int ph_jmap_email_parse(struct ph_jmap_call *call)
     for (size_t i = 0; result == PH_OK && i < json_array_size(ids); i++) {
         const char *id = json_string_value(json_array_get(ids, i));
         result = id == NULL ? ph_jmap_refuse(call, "invalidArguments", "blobIds: expected strings")
-                 : ph_jmap_is_late(call->request) ? refuse_late(call)
-                                                  : parse_one(&getting, id, parsed, not_parsable);
+                 : ph_jmap_must_stop_reading(call->request) ? refuse_late(call)
+                                                            : parse_one(&getting, id, parsed, not_parsable);
     }
     json_object_set_new(call->answer, "parsed", parsed);
     json_object_set_new(call->answer, "notParsable", not_parsable);

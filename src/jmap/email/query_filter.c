@@ -104,7 +104,7 @@ static void keep(struct querying *querying, const struct ph_jmap_candidate *cand
 
 static int check_time(const struct querying *querying)
 {
-    return ph_jmap_is_late(querying->call->request)
+    return ph_jmap_must_stop_reading(querying->call->request)
                ? ph_jmap_refuse(querying->call, "unsupportedFilter",
                                 "the request took too long: request less data")
                : PH_OK;

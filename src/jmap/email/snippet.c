@@ -181,7 +181,7 @@ int ph_jmap_snippet_get(struct ph_jmap_call *call)
     result = ph_jmap_read_emails(call, wanted, count, &emails);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         json_t *snippet = NULL;
-        if (ph_jmap_is_late(call->request)) {
+        if (ph_jmap_must_stop_reading(call->request)) {
             result = ph_jmap_refuse(call, "requestTooLarge",
                                     "the request took too long: request less data per call");
         } else if (emails[i].mailbox_count == 0) {

@@ -8,7 +8,6 @@
 #include "base/mem.h"
 #include "mailbox/email/emails.h"
 #include "mailbox/message/content_ahead.h"
-#include "store/message/message.h"
 
 struct ph_emails_ahead {
     struct ph_mailboxes *mailboxes;
@@ -35,36 +34,16 @@ void ph_emails_ahead_free(struct ph_emails_ahead **ahead)
     }
 }
 
-/* What fails here is left to who opens the message on its own, and hears why. But he does not wait twice for a store that does not answer. */
 static int fetch_from(struct ph_emails_ahead *ahead, struct ph_email *first, struct ph_error *err)
 {
-    struct ph_db *db = ahead->mailboxes->db;
     struct ph_message_row *rows[PH_MESSAGES_AT_ONCE];
-    struct ph_message_row *lacking[PH_MESSAGES_AT_ONCE];
     unsigned count = 0;
-    unsigned lacking_count = 0;
-    struct ph_error trouble = {0};
     for (struct ph_email *email = first; email < ahead->end && count < PH_MESSAGES_AT_ONCE; email++) {
         if (email->mailbox_count > 0) {
-            rows[count++] = lacking[lacking_count] = &email->row;
-            lacking_count += ph_message_row_is_complete(&email->row) ? 0 : 1;
+            rows[count++] = &email->row;
         }
     }
-    int result = PH_OK;
-    if (!ph_message_row_is_complete(&first->row) && ahead->mailboxes->caps.has_partial_rows) {
-        result = ph_store_message_complete_all(db, lacking, lacking_count, &trouble);
-    }
-    unsigned fitting = 0;
-    for (uint64_t total = 0;
-         fitting < count && ph_content_ahead_fits(rows[fitting], PH_MESSAGE_WHOLE, &total);) {
-        fitting++;
-    }
-    if (result == PH_OK && fitting > 1) {
-        result = ph_content_ahead_fetch(&ahead->content, ahead->mailboxes,
-                                        (const struct ph_message_row *const *)rows, fitting, PH_MESSAGE_WHOLE,
-                                        &trouble);
-    }
-    return result == PH_EUNAVAILABLE ? ph_fail(err, result, "%s", trouble.text) : PH_OK;
+    return ph_content_ahead_fill(&ahead->content, ahead->mailboxes, rows, count, err);
 }
 
 int ph_emails_ahead_open(struct ph_emails_ahead *ahead, struct ph_email *email,

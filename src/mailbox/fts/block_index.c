@@ -225,6 +225,7 @@ static void run_job(struct ph_block_index *index, struct ph_block_worker *worker
 static void *thread_main(void *arg)
 {
     pthread_setname_np(pthread_self(), "text-index");
+    (void)ph_db_set_bulk(true);
     struct ph_block_index *index = arg;
     struct ph_block_worker *worker = ph_zalloc(sizeof *worker);
     worker->mailboxes = index->mailboxes;

@@ -266,6 +266,20 @@ static int take_row(const struct ph_message_row *row, void *ctx, struct ph_error
     return PH_OK;
 }
 
+static int read_ahead(struct ph_text_entry_maker *maker, struct ph_message_row *first, unsigned left,
+                      struct ph_error *err)
+{
+    if (ph_content_ahead_peek(&maker->ahead, &first->message_id) != NULL) {
+        return PH_OK;
+    }
+    struct ph_message_row *rows[PH_MESSAGES_AT_ONCE];
+    unsigned count = 0;
+    for (; count < left && count < PH_MESSAGES_AT_ONCE; count++) {
+        rows[count] = &first[count];
+    }
+    return ph_content_ahead_fill(&maker->ahead, maker->mailboxes, rows, count, err);
+}
+
 static int add_entries(struct pass *pass, const struct ph_listing_run *runs, size_t count,
                        struct ph_error *err)
 {
@@ -276,7 +290,8 @@ static int add_entries(struct pass *pass, const struct ph_listing_run *runs, siz
                                           PH_LISTING_STRUCTURE, take_row, &batch, err);
     for (unsigned i = 0; result == PH_OK && i < batch.count; i++) {
         struct ph_message_row *row = &batch.rows[i];
-        result = ph_text_entry_make(maker, row, err);
+        result = read_ahead(maker, row, batch.count - i, err);
+        result = result == PH_OK ? ph_text_entry_make(maker, row, err) : result;
         if (result == PH_OK && keeps_if_listed(pass, &row->message_id)) {
             ph_text_block_append(&pass->entries, (uint32_t)row->uid, ph_buf_view(&maker->entry));
             result = end_record(pass, &row->message_id, err);
@@ -285,6 +300,7 @@ static int add_entries(struct pass *pass, const struct ph_listing_run *runs, siz
             result = report(pass, 0, err);
         }
     }
+    ph_content_ahead_fini(&maker->ahead);
     ph_arena_fini(&batch.arena);
     return result;
 }

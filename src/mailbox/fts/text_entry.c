@@ -30,6 +30,7 @@ void ph_text_entry_maker_init(struct ph_text_entry_maker *maker, struct ph_mailb
 
 void ph_text_entry_maker_fini(struct ph_text_entry_maker *maker)
 {
+    ph_content_ahead_fini(&maker->ahead);
     ph_message_text_fini(&maker->text);
     ph_buf_fini(&maker->header);
     ph_buf_fini(&maker->scratch);
@@ -101,8 +102,8 @@ static int put_body(struct ph_text_entry_maker *maker, struct ph_message_reader 
 }
 
 /* The structure as the row has it, or as the content says; NULL where it is too large for a row. */
-static int find_structure(struct ph_text_entry_maker *maker, struct ph_message_row *row,
-                          struct ph_part **out_root, struct ph_error *err)
+static int find_structure(struct ph_text_entry_maker *maker, const struct ph_message_row *row,
+                          struct ph_message_reader *reader, struct ph_part **out_root, struct ph_error *err)
 {
     struct ph_error ignored = {0};
     *out_root = NULL;
@@ -117,7 +118,7 @@ static int find_structure(struct ph_text_entry_maker *maker, struct ph_message_r
     struct ph_bytes envelope;
     struct ph_bytes structure = {NULL, 0};
     ph_summary_init(&summary);
-    int result = ph_message_summary(maker->mailboxes, row, true, &summary, &envelope, &structure, err);
+    int result = ph_message_summary_read(maker->mailboxes, reader, &summary, &envelope, &structure, err);
     if (result == PH_OK && structure.len > 0) {
         structure = ph_arena_bytes(&maker->arena, structure);
         result = ph_structure_load(structure, &maker->arena, out_root, err);
@@ -130,12 +131,14 @@ static int put_texts(struct ph_text_entry_maker *maker, struct ph_message_row *r
 {
     struct ph_message_reader reader = {0};
     struct ph_part *root = NULL;
-    int result = ph_message_places_complete(maker->mailboxes, row, err);
-    if (result == PH_OK) {
-        result = find_structure(maker, row, &root, err);
+    int result = PH_OK;
+    if (!ph_content_ahead_take(&maker->ahead, &row->message_id, &reader)) {
+        result = ph_message_places_complete(maker->mailboxes, row, err);
+        result = result == PH_OK ? ph_message_row_open(maker->mailboxes, row, PH_MESSAGE_WHOLE, &reader, err)
+                                 : result;
     }
     if (result == PH_OK) {
-        result = ph_message_row_open(maker->mailboxes, row, PH_MESSAGE_WHOLE, &reader, err);
+        result = find_structure(maker, row, &reader, &root, err);
     }
     if (result == PH_OK) {
         result = put_header(maker, &reader, root, err);

@@ -7,7 +7,7 @@
 
 #include "mailbox/fts/message_text.h"
 #include "mailbox/fts/text_index.h"
-#include "mailbox/mailbox-private.h"
+#include "mailbox/message/content_ahead.h"
 
 enum { PH_TEXT_ENTRY_MAX = 32 + 2 * PH_GRAMS_OCTETS_MAX };
 
@@ -21,6 +21,7 @@ struct ph_text_entry_maker {
     struct ph_buf folded;
     struct ph_arena arena;
     struct ph_buf entry;
+    struct ph_content_ahead ahead; /* the caller may fill it with the next messages */
 };
 
 void ph_text_entry_maker_init(struct ph_text_entry_maker *maker, struct ph_mailboxes *mailboxes);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "db/ahead.h"
 #include "db/optional.h"
 #include "mailbox/mailbox-private.h"
 #include "store/cluster/uidl_index.h"
@@ -58,19 +59,45 @@ static int build_index(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
     return result;
 }
 
+static int get_hint(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox, struct ph_bytes uidl,
+                    struct ph_uidl_hint *out_hint, struct ph_error *err)
+{
+    int result = ph_store_uidl_index_get(mailboxes->db, mailbox, uidl, out_hint, err);
+    if (result == PH_OK && !out_hint->is_complete) {
+        ph_db_ahead_drop(); /* they would all say so */
+        result = build_index(mailboxes, mailbox, err);
+        result =
+            result == PH_OK ? ph_store_uidl_index_get(mailboxes->db, mailbox, uidl, out_hint, err) : result;
+    }
+    return result;
+}
+
+static bool has_index(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->caps.has_remote_reads && ph_db_has_table(mailboxes->db, PH_UIDL_INDEX_TABLE);
+}
+
+int ph_unique_uidl_read_ahead(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                              const struct ph_bytes *uidls, size_t count, struct ph_error *err)
+{
+    if (count < 2 || !has_index(mailboxes)) {
+        return PH_OK;
+    }
+    struct ph_uidl_hint hint;
+    const int result = get_hint(mailboxes, mailbox, uidls[0], &hint, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        ph_store_uidl_index_read_ahead(mailboxes->db, mailbox, uidls[i]);
+    }
+    return result;
+}
+
 static int is_in_use(struct ph_mailboxes *mailboxes, const struct ph_message_row *row, struct ph_arena *arena,
                      bool *out_is_used, struct ph_error *err)
 {
     const struct ph_bytes uidl = row->kept->uidl;
     struct ph_uidl_hint hint;
     *out_is_used = false;
-    int result = ph_store_uidl_index_get(mailboxes->db, &row->mailbox_id, uidl, &hint, err);
-    if (result == PH_OK && !hint.is_complete) {
-        result = build_index(mailboxes, &row->mailbox_id, err);
-        if (result == PH_OK) {
-            result = ph_store_uidl_index_get(mailboxes->db, &row->mailbox_id, uidl, &hint, err);
-        }
-    }
+    int result = get_hint(mailboxes, &row->mailbox_id, uidl, &hint, err);
     if (result != PH_OK || !hint.has_message || ph_uuid_eq(&hint.message, &row->message_id)) {
         return result;
     }
@@ -89,8 +116,7 @@ static int is_in_use(struct ph_mailboxes *mailboxes, const struct ph_message_row
 int ph_unique_uidl_check(struct ph_mailboxes *mailboxes, struct ph_message_row *row, struct ph_plan *plan,
                          struct ph_error *err)
 {
-    if (row->kept == NULL || row->kept->uidl.len == 0 || !mailboxes->caps.has_remote_reads ||
-        !ph_db_has_table(mailboxes->db, PH_UIDL_INDEX_TABLE)) {
+    if (row->kept == NULL || row->kept->uidl.len == 0 || !has_index(mailboxes)) {
         return PH_OK;
     }
     bool is_used = ph_store_uidl_index_is_planned(plan, &row->mailbox_id, row->kept->uidl);

@@ -14,4 +14,8 @@
 int ph_unique_uidl_check(struct ph_mailboxes *mailboxes, struct ph_message_row *row, struct ph_plan *plan,
                          struct ph_error *err) PH_MUST_USE;
 
+/* Sends the reads that checking UIDLS will need; see db/ahead.h. */
+int ph_unique_uidl_read_ahead(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                              const struct ph_bytes *uidls, size_t count, struct ph_error *err) PH_MUST_USE;
+
 #endif

@@ -27,6 +27,13 @@ bool ph_content_ahead_fits(const struct ph_message_row *row, enum ph_message_par
 int ph_content_ahead_fetch(struct ph_content_ahead *ahead, struct ph_mailboxes *mailboxes,
                            const struct ph_message_row *const *rows, unsigned count,
                            enum ph_message_part part, struct ph_error *err);
+/* Completes ROWS, COUNT up to PH_MESSAGES_AT_ONCE, and fetches the leading ones that fit. Fails only with PH_EUNAVAILABLE, so that the
+ * caller does not wait twice; other failures show when the message is opened by itself. */
+int ph_content_ahead_fill(struct ph_content_ahead *ahead, struct ph_mailboxes *mailboxes,
+                          struct ph_message_row *const *rows, unsigned count,
+                          struct ph_error *err) PH_MUST_USE;
+/* Returns the reader of the message ID, which stays in AHEAD, or NULL. */
+struct ph_message_reader *ph_content_ahead_peek(struct ph_content_ahead *ahead, const struct ph_uuid *id);
 /* The reader of the message ID, from then on the caller's. Those before it are closed. */
 bool ph_content_ahead_take(struct ph_content_ahead *ahead, const struct ph_uuid *id,
                            struct ph_message_reader *out_reader);

@@ -49,6 +49,20 @@ int ph_message_summary(struct ph_mailboxes *mailboxes, struct ph_message_row *ro
     return result;
 }
 
+int ph_message_summary_read(struct ph_mailboxes *mailboxes, struct ph_message_reader *reader,
+                            struct ph_summary *summary, struct ph_bytes *out_envelope,
+                            struct ph_bytes *out_structure, struct ph_error *err)
+{
+    struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
+    const int result = read_into(mailboxes, reader, true, summary, &piece, err);
+    ph_message_seek(reader, 0);
+    ph_buf_fini(&piece);
+    if (result == PH_OK) {
+        ph_summary_finish(summary, (struct ph_bytes){NULL, 0}, out_envelope, out_structure);
+    }
+    return result;
+}
+
 /* One whose header cannot be read leaves all behind it without. */
 static void read_envelopes(struct ph_mailboxes *mailboxes, struct ph_message_row *const *rows, unsigned count,
                            struct ph_summary *summary, struct ph_arena *arena)

@@ -19,6 +19,10 @@ static inline struct ph_bytes ph_summary_column(struct ph_bytes summary)
 int ph_message_summary(struct ph_mailboxes *mailboxes, struct ph_message_row *row, bool wants_structure,
                        struct ph_summary *summary, struct ph_bytes *out_envelope,
                        struct ph_bytes *out_structure, struct ph_error *err) PH_MUST_USE;
+/* The same, with the structure, from READER, which is at the start of a whole message before and after. */
+int ph_message_summary_read(struct ph_mailboxes *mailboxes, struct ph_message_reader *reader,
+                            struct ph_summary *summary, struct ph_bytes *out_envelope,
+                            struct ph_bytes *out_structure, struct ph_error *err) PH_MUST_USE;
 
 /* For rows of old versions, or of James, side by side: where their headers lie, from messageV3; and unless SUMMARY is NULL their envelopes, which are
  * ARENA's. Some may be left without; who asks for such a one alone hears why. Blocking. */

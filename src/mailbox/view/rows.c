@@ -411,12 +411,34 @@ static int complete_places(struct ph_mailboxes *mailboxes, struct ph_message_row
                : result;
 }
 
+/* Returns the content of the current message, if the next one lacks its structure too and they can be fetched together. */
+static struct ph_message_reader *peek_content(struct ph_view_rows *rows, const struct ph_uuid *id)
+{
+    struct ph_message_row *list[PH_MESSAGES_AT_ONCE];
+    unsigned count = 0;
+    if (rows->session->mailboxes->caps.has_remote_reads && ph_content_ahead_peek(&rows->whole, id) == NULL) {
+        for (const struct wanted *end = rows->page + rows->page_count; count < PH_MESSAGES_AT_ONCE; count++) {
+            struct wanted *wanted = &rows->page[rows->page_at - 1 + count];
+            if (wanted == end || !wanted->is_there || wanted->row.bodystructure.ptr != NULL) {
+                break;
+            }
+            list[count] = &wanted->row;
+        }
+    }
+    if (count > 1 && ph_content_ahead_fill(&rows->whole, rows->session->mailboxes, list, count,
+                                           &(struct ph_error){0}) != PH_OK) {
+        return NULL;
+    }
+    return ph_content_ahead_peek(&rows->whole, id);
+}
+
 /* One that a page could not complete, or whose structure is made from its content. */
 static int complete(struct ph_view_rows *rows, struct ph_message_row *row, struct ph_error *err)
 {
     struct ph_mailboxes *mailboxes = rows->session->mailboxes;
     bool lacks_envelope = (rows->wants & PH_VIEW_WANT_ENVELOPE) != 0 && row->envelope.ptr == NULL;
     bool lacks_structure = (rows->wants & PH_VIEW_WANT_STRUCTURE) != 0 && row->bodystructure.ptr == NULL;
+    struct ph_message_reader *reader = lacks_structure ? peek_content(rows, &row->message_id) : NULL;
     int result = PH_OK;
     if (!ph_message_row_has_header(row) || lacks_structure) {
         result = complete_places(mailboxes, row, err);
@@ -426,8 +448,10 @@ static int complete(struct ph_view_rows *rows, struct ph_message_row *row, struc
     }
     struct ph_bytes envelope = {NULL, 0};
     struct ph_bytes structure = {NULL, 0};
-    result =
-        ph_message_summary(mailboxes, row, lacks_structure, summary_of(rows), &envelope, &structure, err);
+    result = reader != NULL
+                 ? ph_message_summary_read(mailboxes, reader, summary_of(rows), &envelope, &structure, err)
+                 : ph_message_summary(mailboxes, row, lacks_structure, summary_of(rows), &envelope,
+                                      &structure, err);
     if (result == PH_OK && lacks_envelope) {
         row->envelope = ph_arena_bytes(&rows->arena, ph_summary_column(envelope));
     }

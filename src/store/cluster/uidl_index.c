@@ -1,6 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/cluster/uidl_index.h"
 
+#include "db/ahead.h"
+
+void ph_store_uidl_index_read_ahead(struct ph_db *db, const struct ph_uuid *mailbox, struct ph_bytes uidl)
+{
+    const struct ph_value params[] = {ph_uuid_value(mailbox), ph_text(uidl)};
+    ph_db_ahead_add(db, (struct ph_db_read){PH_STMT_UIDL_INDEX_GET, 2, params});
+}
+
 int ph_store_uidl_index_get(struct ph_db *db, const struct ph_uuid *mailbox, struct ph_bytes uidl,
                             struct ph_uidl_hint *out_hint, struct ph_error *err)
 {

@@ -31,4 +31,7 @@ void ph_store_uidl_index_mark_complete(struct ph_plan *plan, const struct ph_uui
                                        unsigned ttl_seconds);
 void ph_store_uidl_index_remove_mailbox(struct ph_plan *plan, const struct ph_uuid *mailbox);
 
+/* For ph_store_uidl_index_get; see db/ahead.h. */
+void ph_store_uidl_index_read_ahead(struct ph_db *db, const struct ph_uuid *mailbox, struct ph_bytes uidl);
+
 #endif

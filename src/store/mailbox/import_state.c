@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/mailbox/import_state.h"
 
+#include "db/ahead.h"
+
 int ph_store_import_get(struct ph_db *db, const struct ph_uuid *mailbox_id, struct ph_import_state *out_state,
                         struct ph_error *err)
 {
@@ -38,6 +40,14 @@ struct ph_value *ph_store_import_put(struct ph_plan *plan, const struct ph_uuid 
     const struct ph_value values[] = {ph_uuid_value(mailbox_id), ph_i64(state->uid_validity),
                                       ph_i64((int64_t)state->uid_limit)};
     return &ph_plan_add_values(plan, PH_STAGE_TRUTH, PH_STMT_IMPORT_PUT, 0, values, 3)->params[2];
+}
+
+void ph_store_imported_read_ahead(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                  const uint8_t key[PH_IMPORT_KEY_BYTES])
+{
+    const struct ph_value params[] = {ph_uuid_value(mailbox_id),
+                                      ph_blob(ph_bytes_of(key, PH_IMPORT_KEY_BYTES))};
+    ph_db_ahead_add(db, (struct ph_db_read){PH_STMT_IMPORTED_GET, 2, params});
 }
 
 int ph_store_imported_get(struct ph_db *db, const struct ph_uuid *mailbox_id,

@@ -41,6 +41,9 @@ struct ph_imported {
     int64_t origin; /* a number for the folder of the source that it came from; 0: not known */
 };
 
+/* For ph_store_imported_get; see db/ahead.h. */
+void ph_store_imported_read_ahead(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                  const uint8_t key[PH_IMPORT_KEY_BYTES]);
 /* PH_ENOTFOUND: not imported yet. The message itself may be gone again. */
 int ph_store_imported_get(struct ph_db *db, const struct ph_uuid *mailbox_id,
                           const uint8_t key[PH_IMPORT_KEY_BYTES], struct ph_imported *out_imported,

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "store/message/pop3_metadata.h"
 
+#include "db/ahead.h"
+
 void ph_store_pop3_metadata_add(struct ph_plan *plan, const struct ph_uuid *mailbox_id,
                                 const struct ph_uuid *message_id, uint64_t size)
 {
@@ -42,6 +44,13 @@ void ph_store_pop3_metadata_add_checked_uidl(struct ph_plan *plan, const struct 
                                              struct ph_bytes uidl)
 {
     add_uidl(plan, PH_STMT_POP3_METADATA_INSERT_CHECKED, mailbox_id, message_id, size, uidl);
+}
+
+void ph_store_pop3_metadata_uidl_read_ahead(struct ph_db *db, const struct ph_uuid *mailbox_id,
+                                            const struct ph_uuid *message_id)
+{
+    const struct ph_value params[] = {ph_uuid_value(mailbox_id), ph_uuid_value(message_id)};
+    ph_db_ahead_add(db, (struct ph_db_read){PH_STMT_POP3_METADATA_UIDL_GET, 2, params});
 }
 
 int ph_store_pop3_metadata_uidl(struct ph_db *db, const struct ph_uuid *mailbox_id,
