@@ -14,6 +14,7 @@ STEPS = (
 # What is wanted: throughput at saturation, times that of lwt; and the CPU of one node.
 TIMES = {"1": 6, "20": 10}
 TIMES_P50 = 10  # at the fixed rate
+OVERLOADED_SHARE = 0.8
 DELIVERY_MS, SESSION_MS = (0.6, 2), (0.5, 3)
 
 
@@ -113,11 +114,42 @@ def integrity_line(results: dict) -> str:
     return f"Messages lost: {lost}. Duplicated: {doubled}. Refused but stored: {beyond}."
 
 
-def deletion_line(results: dict) -> str:
-    """Returns how the sessions ended that delete all mail at the end of the fixed rate."""
-    steps = [(delay, profile, one["mission"]["steps"]["delete"]) for delay, profile, one in profiles_of(results)]
-    counts = [f"{step['refused']} of {step['done'] + step['refused']} in `{profile}` at {delay} ms" for delay, profile, step in steps]
-    return f"All users then deleted all their mail by POP3. Sessions that got an error: {', '.join(counts)}."
+def deletion_table(results: dict) -> str:
+    """Returns the last step: all users delete all their mail at once, while other users get mail."""
+    head = ["link, profile", "messages deleted", "seconds", "failed POP3 sessions", "left after one pass", "delivery p99 ms before",
+            "during"]  # fmt: skip
+    rows = []
+    for delay, profile, one in profiles_of(results):
+        steps = one["mission"]["steps"]
+        rows.append([f"{delay} ms, `{profile}`", f"{steps['delete']['messages']:,}", number(steps["delete"]["seconds"], 1),
+                     str(one["mission"]["failed_sessions"]), str(steps["empty"]["messages"]),
+                     *(number(steps[when]["steps"]["deliver"]["p99_ms"], 0) for when in ("usual", "during"))])  # fmt: skip
+    return markdown(head, rows)
+
+
+def throttled_table(results: dict) -> str:
+    head = ["profile", "best, mails/s", "offered three times that", "share of the best", "refused"]
+    rows = [[f"`{profile}`", number(rate(one["best"]), 0), number(rate(one["overloaded"]), 0),
+             f"{rate(one['overloaded']) / rate(one['best']):.0%}", str(one["overloaded"]["refused"])]
+            for profile, one in results["throttled"].items()]  # fmt: skip
+    return markdown(head, rows)
+
+
+def failures(results: dict) -> list[str]:
+    """Returns what went wrong in the load test. Profile lwt is expected to refuse mail, so only its integrity counts."""
+    found = []
+    for delay, profile, one in profiles_of(results):
+        mission, steps = one["mission"], one["mission"]["steps"]
+        counts = {"messages lost": mission["lost"], "messages duplicated": mission["doubled"]}
+        if profile != "lwt":
+            counts |= {"deliveries refused": sum(steps[name]["refused"] for name in ("deliver", "usual", "during")),
+                       "POP3 sessions failed": mission["failed_sessions"],
+                       "messages left after one pass": steps["empty"]["messages"]}  # fmt: skip
+        found += [f"{profile} at {delay} ms: {count} {what}" for what, count in counts.items() if count]
+    for profile, one in results.get("throttled", {}).items():
+        if one["overloaded"]["refused"] or rate(one["overloaded"]) < OVERLOADED_SHARE * rate(one["best"]):
+            found.append(f"{profile}, throttled: mail was refused, or the rate fell below {OVERLOADED_SHARE:.0%} of the best")
+    return found
 
 
 def beside_james(results):
@@ -199,7 +231,8 @@ def is_whole(results):
 
 
 def as_text(results):
-    tables = [mission_table, saturation_table, steps_table, statements_table] if results["delays"] else []
+    tables = [mission_table, deletion_table, saturation_table, steps_table, statements_table] if results["delays"] else []
+    tables += [throttled_table] if "throttled" in results else []
     return "\n\n".join([*(table(results) for table in tables), *alone_tables(results),
                         *([james_table(results)] if "james" in results else [])])  # fmt: skip
 
@@ -248,10 +281,12 @@ def record(results: dict, docs: pathlib.Path, section: str) -> None:
         body.append(report.without_targets(alone_table(results)))
     elif section == "james":
         body += [describe_james(results), james_table(results)]
+    elif section == "throttled":
+        body.append(throttled_table(results))
     elif section == "deletions":
         body.append(deletions_table(results))
     else:
-        body += [describe_cluster(results), summary_table(results), integrity_line(results), deletion_line(results), *beside_james(results)]
+        body += [describe_cluster(results), summary_table(results), integrity_line(results), deletion_table(results), *beside_james(results)]
         plot(results, docs / "performance-cassandra.svg")
         body.append("![Throughput and latency by profile](performance-cassandra.svg)")
-    report.write_section(docs / (report.SUMMARY_PAGE if section in ("cluster", "james") else report.DETAILS_PAGE), section, body)
+    report.write_section(docs / (report.SUMMARY_PAGE if section in ("cluster", "throttled", "james") else report.DETAILS_PAGE), section, body)

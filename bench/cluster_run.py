@@ -23,6 +23,9 @@ QUIET_SECONDS, QUIET_CPU = 30, 0.5  # at most so long, until all nodes together 
 STATS = 200  # sessions, to see how long STAT takes
 MAILDROP = 5000  # messages that one session deletes
 FLOOR_SECONDS = 140
+BYSTANDERS = {"first-user": USERS, "users": 8, "connections": 8, "rate": 20}  # they get mail while the others delete theirs
+BYSTANDER_SECONDS = 15
+REPLICATION_SECONDS = 30
 
 
 class PosthouseNode(servers.Posthouse):
@@ -99,6 +102,13 @@ class Snapshot:
     serial_timeouts: int
 
 
+def result_of(process: subprocess.Popen) -> dict:
+    output, _ = process.communicate()
+    if process.returncode != 0:
+        raise subprocess.CalledProcessError(process.returncode, process.args)
+    return json.loads(output)
+
+
 class Trial:
     """One profile on one cluster: a keyspace of its own, `nodes_each` Posthouse nodes in every datacenter."""
 
@@ -109,6 +119,7 @@ class Trial:
         self.directory = directory
         self.keyspace = "bench_" + profile.replace("-", "_").replace("+", "_")
         self.first = 0  # number of the next message
+        self.failed_sessions = 0  # of POP3, the warm-up included
         self.nodes = [
             PosthouseNode(directory / f"{profile}-{place.name}-{index}", release / "posthouse", cluster, place.name, index,
                           self.keyspace, profile)
@@ -121,7 +132,7 @@ class Trial:
             for node in self.nodes:
                 node.start()
             self.nodes[0].add_domain()
-            self.nodes[0].add_users("user", USERS)
+            self.nodes[0].add_users("user", USERS + BYSTANDERS["users"])
             return self
         except BaseException:
             self.__exit__()
@@ -138,13 +149,14 @@ class Trial:
 
     # ---- Loads ----
 
-    def load(self, work, protocol, **options):
+    def start_load(self, work, protocol, **options):
         command = [self.release / "bench" / "posthouse-steady", work, "--password", servers.PASSWORD, "--users", str(USERS)]
         for name, value in options.items():
             command += [f"--{name}", str(value)]
-        command += [node.address(protocol) for node in self.nodes]
-        output = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
-        return json.loads(output)
+        return subprocess.Popen(command + [node.address(protocol) for node in self.nodes], stdout=subprocess.PIPE, text=True)
+
+    def load(self, work, protocol, **options):
+        return result_of(self.start_load(work, protocol, **options))
 
     def snapshot(self):
         statements = collections.defaultdict(collections.Counter)
@@ -185,6 +197,7 @@ class Trial:
 
     def sessions(self, work, connections=8, **options):
         result = self.measured(work, "pop3", connections=connections, **options)
+        self.failed_sessions += result["refused"]
         self.say(result)
         return result
 
@@ -198,14 +211,19 @@ class Trial:
         self.sessions("stat")
         self.empty()
 
+    def await_empty(self) -> dict:
+        """Returns the last STAT of all users. A busy node of the other datacenter gets the writes it missed after ten seconds or more."""
+        deadline = time.monotonic() + REPLICATION_SECONDS
+        while (result := self.sessions("stat"))["messages"] and time.monotonic() < deadline:
+            time.sleep(5)
+        return result
+
     def empty(self):
-        """Deletes all there is, until nothing is left. What a busy node of the other datacenter missed it is told again after ten
-        seconds or more."""
+        """Deletes all there is, until nothing is left."""
         for _ in range(12):
-            if self.sessions("delete")["refused"] == 0 and self.sessions("stat")["messages"] == 0:
+            if self.sessions("delete")["refused"] == 0 and self.await_empty()["messages"] == 0:
                 self.await_removals()
                 return
-            time.sleep(5)
         raise RuntimeError(f"profile {self.profile}: maildrops could not be emptied")
 
     def await_removals(self):
@@ -226,10 +244,16 @@ class Trial:
         # A maildrop is open once at a time: a session that came too early would be refused.
         steps["session"] = self.sessions("session")
         steps["collect"] = self.sessions("collect", record=found)
-        steps["delete"] = self.sessions("delete")
-        steps["empty"] = self.sessions("stat")
+        steps["usual"] = self.load("deliver", "lmtp", seconds=BYSTANDER_SECONDS, **BYSTANDERS)
+        bystanders = self.start_load("deliver", "lmtp", seconds=86400, **BYSTANDERS)
+        try:
+            steps["delete"] = self.sessions("delete", connections=USERS)
+        finally:
+            bystanders.terminate()
+        steps["during"] = result_of(bystanders)
+        steps["empty"] = self.await_empty()
         self.await_removals()
-        return {"steps": steps, **compare(accepted, found)}
+        return {"steps": steps, "failed_sessions": self.failed_sessions, **compare(accepted, found)}
 
 
 def compare(accepted_path, found_path):

@@ -27,7 +27,7 @@ sys.dont_write_bytecode = True
 import measure  # noqa: E402
 import report  # noqa: E402
 from servers import DOMAIN, PASSWORD  # noqa: E402
-from sizing_operations import HOST, OPERATIONS, User, open_event_stream  # noqa: E402
+from sizing_operations import HOST, OPERATIONS, User, deliver, open_event_stream  # noqa: E402
 
 from support.cassandra import Node, free_ports  # noqa: E402
 from support.cluster import open_session  # noqa: E402
@@ -39,6 +39,7 @@ LARGE_ACCOUNTS = 3
 ACTIVE_ACCOUNTS = 100
 SMALL_MESSAGES = 100
 MESSAGE_BYTES = 2048
+CACHE_SECONDS = 65
 PUSH_SHARE = 5  # one idle client in five uses JMAP push, the others IMAP IDLE
 COLUMNS = {"statements": "statements", "reads": "table reads", "writes": "table writes", "sent": "bytes sent", "received": "bytes received"}
 
@@ -155,6 +156,21 @@ def cost_table(deployment: Deployment, large: int) -> str:
     return str(report.markdown([f"operation, with {SMALL_MESSAGES} / {large:,} messages", *COLUMNS.values()], rows))
 
 
+def cold_text(deployment: Deployment) -> str:
+    """Most deliveries come when the server's caches for the account have expired. The first round stores the counts."""
+    users = [deployment.user("active", n) for n in range(ACTIVE_ACCOUNTS)]
+    for pause in (0, CACHE_SECONDS, CACHE_SECONDS):
+        time.sleep(pause)
+        before = deployment.counters()
+        for user in users:
+            deliver(user)
+        cost = {name: value / len(users) for name, value in deployment.since(before).items()}
+    return (
+        f"A delivery with a quota, more than a minute after the account's last one, takes {cost['statements']:.0f} statements: "
+        f"{cost['reads']:.0f} table reads and {cost['writes']:.0f} table writes (mean of {len(users)} accounts)."
+    )
+
+
 def connect_idle(stack: contextlib.ExitStack, deployment: Deployment, clients: int) -> None:
     per_server = clients // 2
     in_imap = per_server - per_server // PUSH_SHARE
@@ -219,12 +235,13 @@ def mixed_texts(deployment: Deployment, seconds: int) -> list[str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--quick", action="store_true", help="a hundredth of the size; writes no documentation")
+    parser.add_argument("--cold", action="store_true", help="only the delivery with cold caches, on a small store")
     parser.add_argument("--data", help="where to put Cassandra's files")
     parser.add_argument("--build", type=pathlib.Path, help="a build directory with posthouse and bench/posthouse-load, instead of building")
     options = parser.parse_args()
     if options.build is None:
         subprocess.run([ROOT / "tools" / "build", "--cassandra", "release", "posthouse", "bench/posthouse-load"], check=True)
-    accounts, large, idle_s, mixed_s = (100, 1000, 5, 5) if options.quick else (10_000, 100_000, 300, 60)
+    accounts, large, idle_s, mixed_s = (100, 1000, 5, 5) if options.quick or options.cold else (10_000, 100_000, 300, 60)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     machine = {"processors": os.cpu_count(), "load": os.getloadavg()[0]}
     texts: list[str] = []
@@ -236,6 +253,10 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         deployment = Deployment(stack, (options.build or ROOT / "build" / "release").resolve(), options.data)
         add(populate(deployment, accounts, large))
+        if not options.quick:
+            report.write_section(ROOT / "docs" / "sizing.md", "cold", [cold_text(deployment)])
+        if options.cold:
+            return
         add(cost_table(deployment, large))
         add(idle_text(stack, deployment, accounts, idle_s))
         add(*mixed_texts(deployment, mixed_s))

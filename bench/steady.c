@@ -17,19 +17,21 @@
  *   --seconds N       ends after so long (deliver: default 10)
  *   --count N         ends after so many operations; operation i is for user i modulo the users
  *   --users N         user0@bench.example and on (80)
+ *   --first-user N    deliver: the number of the first user (0)
  *   --size N          deliver: octets of each message; 0 for a mix of 1 to 18 KiB (2048)
  *   --first N         number of the first operation, so that two runs have no mail in common (0)
  *   --reset N         deliver: 1 sends RSET after each accepted message too (0)
  *   --password TEXT
  *   --record FILE     deliver: the number of each message that was accepted; collect: of each that was found
  *
- * One line of JSON on standard output: operations that were begun, done and refused, with the first words of each
+ * SIGTERM ends the run early. One line of JSON on standard output: operations that were begun, done and refused, with the first words of each
  * refusal; seconds; and for each step of an operation how often it was done and its latency at the median, the 99th
  * percentile and at most. A delivery counts from MAIL to the answer to its last octet, whatever the answer.
  */
 #include <errno.h>
 #include <getopt.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -71,7 +73,7 @@ struct load {
     const char *password;
     struct peer_target servers[SERVERS_MAX];
     unsigned server_count;
-    long connections, rate, seconds, count, users, size, first, reset;
+    long connections, rate, seconds, count, users, size, first, first_user, reset;
     FILE *record;
     uint64_t started_us;
     atomic_long next;
@@ -180,7 +182,7 @@ static bool deliver_one(struct worker *worker, long operation)
 {
     struct load *load = worker->load;
     char user[USER_BYTES], line[USER_BYTES + 32];
-    snprintf(user, sizeof user, "user%ld@bench.example", operation % load->users);
+    snprintf(user, sizeof user, "user%ld@bench.example", load->first_user + (operation % load->users));
     /* The number goes into the header: which messages are there is asked for later. */
     int prefix = snprintf(worker->text, 64, "X-Operation: %ld\r\n", load->first + operation);
     size_t len =
@@ -364,6 +366,12 @@ static const struct work works[] = {
 /* ---- The run ---- */
 
 /* Waits until operation number OPERATION is due. False: the time is over. */
+static bool is_terminated(void)
+{
+    sigset_t pending;
+    return sigpending(&pending) == 0 && sigismember(&pending, SIGTERM) == 1;
+}
+
 static bool wait_until_due(const struct load *load, long operation)
 {
     uint64_t due =
@@ -381,7 +389,7 @@ static bool wait_until_due(const struct load *load, long operation)
                                  .tv_nsec = (long)((due - now) % 1000000 * 1000)};
         nanosleep(&pause, NULL);
     }
-    return true;
+    return !is_terminated();
 }
 
 static void *run_worker(void *argument)
@@ -523,17 +531,12 @@ static void add_server(struct load *load, char *place)
 static void take_options(struct load *load, int argc, char **argv)
 {
     static const struct option options[] = {
-        {"connections", required_argument, NULL, 'c'},
-        {"rate", required_argument, NULL, 'r'},
-        {"seconds", required_argument, NULL, 't'},
-        {"count", required_argument, NULL, 'n'},
-        {"users", required_argument, NULL, 'U'},
-        {"size", required_argument, NULL, 's'},
-        {"first", required_argument, NULL, 'f'},
-        {"password", required_argument, NULL, 'p'},
-        {"record", required_argument, NULL, 'R'},
-        {"reset", required_argument, NULL, 'S'},
-        {NULL, 0, NULL, 0},
+        {"connections", required_argument, NULL, 'c'}, {"rate", required_argument, NULL, 'r'},
+        {"seconds", required_argument, NULL, 't'},     {"count", required_argument, NULL, 'n'},
+        {"users", required_argument, NULL, 'U'},       {"size", required_argument, NULL, 's'},
+        {"first", required_argument, NULL, 'f'},       {"first-user", required_argument, NULL, 'F'},
+        {"password", required_argument, NULL, 'p'},    {"record", required_argument, NULL, 'R'},
+        {"reset", required_argument, NULL, 'S'},       {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         switch (option) {
@@ -544,6 +547,7 @@ static void take_options(struct load *load, int argc, char **argv)
         case 'U': load->users = number_of(optarg, 1, 1000000); break;
         case 's': load->size = number_of(optarg, 0, MESSAGE_MAX_BYTES); break;
         case 'f': load->first = number_of(optarg, 0, 1000000000000); break;
+        case 'F': load->first_user = number_of(optarg, 0, 1000000); break;
         case 'S': load->reset = number_of(optarg, 0, 1); break;
         case 'p': load->password = optarg; break;
         case 'R':
@@ -578,6 +582,10 @@ int main(int argc, char **argv)
     static struct load load = {
         .password = "", .connections = 8, .users = 80, .size = 2048, .lock = PTHREAD_MUTEX_INITIALIZER};
     take_options(&load, argc, argv);
+    sigset_t blocked;
+    sigemptyset(&blocked);
+    sigaddset(&blocked, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &blocked, NULL);
     uint64_t started = now_us();
     struct worker *workers = run_all(&load);
     print_result(&load, workers, now_us() - started);
