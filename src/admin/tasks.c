@@ -31,7 +31,8 @@ int ph_tasks_new(const struct ph_tasks_options *options, struct ph_tasks **out_t
                                    .ids = options->ids,
                                    .db = tasks->db,
                                    .clock = tasks->clock,
-                                   .log = tasks->log};
+                                   .log = tasks->log,
+                                   .retries = ph_retries_new(tasks->log)};
     pthread_condattr_t attributes;
     pthread_condattr_init(&attributes);
     pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
@@ -40,6 +41,7 @@ int ph_tasks_new(const struct ph_tasks_options *options, struct ph_tasks **out_t
     pthread_condattr_destroy(&attributes);
     int errnum = pthread_create(&tasks->keeper, NULL, ph_tasks_keep, tasks);
     if (errnum != 0) {
+        ph_retries_free(&tasks->node.retries);
         pthread_cond_destroy(&tasks->changed);
         pthread_mutex_destroy(&tasks->lock);
         free(tasks);
@@ -80,6 +82,8 @@ void ph_tasks_free(struct ph_tasks **tasks_ptr)
     }
     ph_tasks_stop(tasks);
     pthread_join(tasks->keeper, NULL);
+    ph_retries_stop(tasks->node.retries);
+    ph_retries_free(&tasks->node.retries);
     pthread_cond_destroy(&tasks->changed);
     pthread_mutex_destroy(&tasks->lock);
     free(tasks);

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "auth/auth.h"
+#include "mailbox/changes/log.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/copy.h"
@@ -425,6 +426,9 @@ static void quit_takes_as_many_rounds_for_many_messages_as_for_one(void **state)
     struct ph_test_nodes *f = *state;
     uint64_t rounds = rounds_of(f, 1);
     print_message("%u rounds\n", (unsigned)rounds);
+    assert_int_equal(rounds_of(f, 8), rounds);
+    /* A larger entry of the change log does not fit into the listings' batch, and is written before it. */
+    rounds += ph_change_log_is_written(f->mail.mailboxes) ? 1 : 0;
     assert_int_equal(rounds_of(f, 10), rounds);
     assert_int_equal(rounds_of(f, 200), rounds);
     assert_no_conditions(f);
