@@ -32,7 +32,8 @@ def test_an_import_reads_for_a_batch_at_once(variant, owner, tmp_path):
     assert len(set(owner.uidl())) == COUNT
     if not variant.is_shared:
         assert sorted(owner.uidl()) == sorted(f"old-{number}" for number in range(COUNT))
-    assert cost.rounds < 0.5, cost.names
+    # Profile lwt gets a MODSEQ for each message by consensus.
+    assert cost.rounds < (3.5 if variant.profile == "lwt" else 0.5), str(cost.names)
 
 
 @pytest.mark.parametrize("variant", ["deferred own", "lwt shared"], indirect=True)
@@ -45,7 +46,7 @@ def test_the_first_search_reads_bodies_together(variant, owner, key):
         with Costs(variant.server).of(times=COUNT // 2) as cost:
             assert client.search(None, key, "word149")[1] == [b"150"]
     # The search starts the indexer, which reads each message too.
-    assert cost.rounds < 0.75, cost.names
+    assert cost.rounds < 0.75, str(cost.names)
     if not variant.is_shared:
         assert cost.names["CONTENT_GET"] <= 2, cost.names
 
