@@ -6,6 +6,7 @@ import pathlib
 import subprocess
 import tempfile
 from collections.abc import Callable
+from typing import Any
 
 import servers
 from cluster_run import USERS, result_of
@@ -17,9 +18,10 @@ from support.posthouse import Server
 
 REQUESTS_PER_SECOND = 400
 OVERLOAD_CONNECTIONS = 2000
+Figures = dict[str, Any]
 
 
-def measure(deliver: Callable[..., dict], relay: CqlRelay, seconds: int) -> dict[str, dict]:
+def measure(deliver: Callable[..., Figures], relay: CqlRelay, seconds: int) -> Figures:
     relay.per_second = None
     deliver(count=10 * USERS, connections=8)
     relay.per_second = REQUESTS_PER_SECOND
@@ -29,7 +31,7 @@ def measure(deliver: Callable[..., dict], relay: CqlRelay, seconds: int) -> dict
     return {"best": best, "overloaded": deliver(seconds=seconds, rate=offered, connections=OVERLOAD_CONNECTIONS)}
 
 
-def run_profile(profile: str, relay: CqlRelay, seconds: int, binaries: pathlib.Path) -> dict[str, dict]:
+def run_profile(profile: str, relay: CqlRelay, seconds: int, binaries: pathlib.Path) -> Figures:
     settings = {
         "store": {"engine": "cassandra"},
         "limits": {"connections": 2 * OVERLOAD_CONNECTIONS, "connections_per_address": 0},
@@ -43,7 +45,7 @@ def run_profile(profile: str, relay: CqlRelay, seconds: int, binaries: pathlib.P
         users = "".join(f"user{number}@{servers.DOMAIN},{servers.PASSWORD}\n" for number in range(USERS))
         server.cli("user", "import", "-", stdin=f"address,password\n{users}".encode(), timeout=600)
 
-        def deliver(**options: int) -> dict:
+        def deliver(**options: int) -> Figures:
             words = [word for name, value in options.items() for word in (f"--{name}", str(value))]
             command = [str(binaries / "bench" / "posthouse-steady"), "deliver", *words, f"127.0.0.1:{server.port('lmtp', 'none')}"]
             return dict(result_of(subprocess.Popen(command, stdout=subprocess.PIPE, text=True)))
@@ -51,7 +53,7 @@ def run_profile(profile: str, relay: CqlRelay, seconds: int, binaries: pathlib.P
         return measure(deliver, relay, seconds)
 
 
-def run(profiles: list[str], seconds: int, binaries: pathlib.Path) -> dict[str, dict]:
+def run(profiles: list[str], seconds: int, binaries: pathlib.Path) -> Figures:
     with contextlib.ExitStack() as stack:
         node = Node(stack.enter_context(tempfile.TemporaryDirectory(prefix="posthouse-bench-")), heap_mib=1024, is_measured=True)
         stack.callback(node.kill)
