@@ -79,7 +79,7 @@ def test_a_running_server_follows_upgrade_and_finalize(make_keyspace, session):
         before_us = time.time() * 1e6
         server.cli("schema", "finalize", timeout=300)
         await_event(server, "schema-finalized")
-        assert int(setting(session, keyspace, "finalized")) > before_us
+        assert int(setting(session, keyspace, "finalized_on_demand")) > before_us
         account.deliver(with_attachment(2))
         assert frame_encodings(session, keyspace) == [0x28, 0x28, 0xB6, 0xB6]
         account.assert_holds(with_attachment(1), with_attachment(2))

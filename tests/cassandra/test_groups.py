@@ -24,8 +24,8 @@ def relay(node, session):
 
 
 @pytest.fixture
-def server(request, kept_keyspaces):
-    """Connects through `relay` if the test uses one."""
+def site(request, kept_keyspaces):
+    """Connects through `relay` if the test uses one. Under the name `server` it would have that fixture's scope, and outlive the relay."""
     profile, kind = request.param.split()
     with kept_keyspaces.maker() as make:
         settings = make(profile=profile, shared_with_james=kind == "shared")
@@ -38,17 +38,17 @@ def server(request, kept_keyspaces):
 
 
 @pytest.fixture
-def mailbox_sizes(server, session):
+def mailbox_sizes(site, session):
     def sizes():
-        rows = session.execute(f"SELECT mailboxId FROM {server.config['cassandra']['keyspace']}.pop3metadata")
+        rows = session.execute(f"SELECT mailboxId FROM {site.config['cassandra']['keyspace']}.pop3metadata")
         return list(collections.Counter(row.mailboxid for row in rows).values())
 
     return sizes
 
 
 @pytest.fixture
-def store_rows(server, session):
-    keyspace = server.config["cassandra"]["keyspace"]
+def store_rows(site, session):
+    keyspace = site.config["cassandra"]["keyspace"]
 
     def insert(text, values):
         statement = session.prepare(text)
@@ -67,31 +67,31 @@ def store_rows(server, session):
     return store
 
 
-@pytest.mark.parametrize("server", ["deferred own"], indirect=True)
-def test_a_full_group_refuses_the_member(server, store_rows):
-    groups.check_member_limit(server, store_rows)
+@pytest.mark.parametrize("site", ["deferred own"], indirect=True)
+def test_a_full_group_refuses_the_member(site, store_rows):
+    groups.check_member_limit(site, store_rows)
 
 
 # The short runs are large enough to take more than one plan.
-@pytest.mark.parametrize(("server", "count"), [("deferred own", 501), ("lwt own", 101)], indirect=["server"])
-def test_every_member_gets_the_message(server, store_rows, mailbox_sizes, count):
+@pytest.mark.parametrize(("site", "count"), [("deferred own", 501), ("lwt own", 101)], indirect=["site"])
+def test_every_member_gets_the_message(site, store_rows, mailbox_sizes, count):
     count = groups.MEMBERS_MAX if IS_LONG else count
-    groups.check_delivery(server, store_rows, count, mailbox_sizes)
-    if server.config["cassandra"]["profile"] == "deferred":
+    groups.check_delivery(site, store_rows, count, mailbox_sizes)
+    if site.config["cassandra"]["profile"] == "deferred":
         # With empty caches, members are looked up in parallel, not in a round trip each.
-        server.restart()
-        groups.send(server)
-        assert json.loads(server.cli("--json", "status").stdout)["rounds"] < count / 5
+        site.restart()
+        groups.send(site)
+        assert json.loads(site.cli("--json", "status").stdout)["rounds"] < count / 5
         assert mailbox_sizes() == [2] * (count + 2)
 
 
-@pytest.mark.parametrize("server", ["lwt shared"], indirect=True)
-def test_a_batch_that_times_out_is_repeated(relay, server, store_rows, mailbox_sizes):
+@pytest.mark.parametrize("site", ["lwt shared"], indirect=True)
+def test_a_batch_that_times_out_is_repeated(relay, site, store_rows, mailbox_sizes):
     """The second of three batches fails once. The first one is not stored again."""
     members = groups.names(201)
     store_rows(members, members)
     relay.hold(r"INSERT INTO \w+\.imapUidTable ", cql_relay.write_timeout(), after=150)
-    server.deliver(groups.MESSAGE, groups.GROUP)
+    site.deliver(groups.MESSAGE, groups.GROUP)
     assert relay.held
     sizes = mailbox_sizes()
     assert len(sizes) == len(members)

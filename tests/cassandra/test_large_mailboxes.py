@@ -132,7 +132,8 @@ def test_an_import_reads_the_same_whatever_the_maildrop_holds(sites, tmp_path, p
         assert cost.rows["pop3metadata"] <= 2 * size + 5
         costs.append((cost.reads, cost.rows["pop3uidl"]))
         assert {"old0", "new4"} <= set(uidls_of(account))
-    assert costs[0] == costs[1] and costs[0][0]["pop3uidl"] == 5
+    # One read for each message, and one for the batch, which shows that the index is complete.
+    assert costs[0] == costs[1] and costs[0][0]["pop3uidl"] == 5 + 1
     assert not [text for text in site.meter.executed if "uidl = ? ALLOW FILTERING" in text]
 
 

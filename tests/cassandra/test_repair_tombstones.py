@@ -103,6 +103,9 @@ def test_check_counts_only_repairs_that_are_visible(make_inbox):
     assert [tuple(row) for row in inbox.cql("SELECT mediaType, subType, textualLineCount FROM @messageV3")] == [("text", "html", 1)]
 
     inbox.delete("mediaType", "messageV3", in_the_future=True)
-    for table in ("messageIdTable", "pop3metadata"):
-        inbox.delete("", table, in_the_future=True)
-    assert {("listing-missing", "found"), ("maildrop-missing", "found"), ("mime-properties", "found")} <= set(inbox.check("--repair"))
+    inbox.delete("", "pop3metadata", in_the_future=True)
+    assert {("maildrop-missing", "found"), ("mime-properties", "found")} <= set(inbox.check("--repair"))
+
+    inbox = make_inbox(shared_with_james=True)  # tombstones in both listings would be an interrupted deletion
+    inbox.delete("", "messageIdTable", in_the_future=True)
+    assert ("listing-missing", "found") in inbox.check("--repair")

@@ -112,7 +112,8 @@ def test_a_keyspace_of_our_own_has_what_we_need_and_no_counters(new_server, sess
     assert "bodycontent text" in there["imapuidtable"] and "bodycontent text" in there["messageidtable"]
     said = settings(session, server.keyspace)
     assert said.pop("identity").startswith(server.keyspace)
-    assert said == {"finalized": "1", "profile": "deferred", "shared_with_james": "false"}
+    assert int(said.pop("finalized_on_demand")) > 0
+    assert said == {"profile": "deferred", "shared_with_james": "false"}
 
 
 def test_made_twice_is_made_once(new_server, session):

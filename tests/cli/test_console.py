@@ -16,8 +16,6 @@ SCRIPT = r'''
 import json, sys
 from playwright.sync_api import expect, sync_playwright
 
-pytestmark = pytest.mark.peer
-
 address, token, picture = sys.argv[1:]
 trouble = []
 with sync_playwright() as playwright:

@@ -21,8 +21,6 @@ CONSOLE = r"""
 import sys
 from playwright.sync_api import expect, sync_playwright
 
-pytestmark = pytest.mark.peer
-
 address, token, picture = sys.argv[1:]
 expect.set_options(timeout=60000)
 with sync_playwright() as playwright:

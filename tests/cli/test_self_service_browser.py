@@ -18,8 +18,6 @@ SCRIPT = r'''
 import json, sys
 from playwright.sync_api import expect, sync_playwright
 
-pytestmark = pytest.mark.peer
-
 address, user, password, markup, directory = sys.argv[1:]
 problems = []
 expect.set_options(timeout=60000)

@@ -97,7 +97,9 @@ class Site:
         """The users who have the message, once for each copy. James reads what either server has stored."""
         found = []
         for user in self.users:
-            with imaplib.IMAP4(*self.james.address("imap"), timeout=120) as client:
+            client = imaplib.IMAP4(*self.james.address("imap"), timeout=120)
+            with contextlib.ExitStack() as stack:
+                stack.callback(client.shutdown)  # James sometimes closes the connection before it answers LOGOUT
                 client.login(self(user + "@{d}"), PASSWORD)
                 status, [count] = client.select("INBOX", readonly=True)
                 assert status == "OK"
