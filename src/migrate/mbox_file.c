@@ -254,11 +254,19 @@ static int scan(struct ph_mbox_file *mbox, struct ph_error *err)
 /* Replaces the labels of each member by its first mailbox, and adds a member for each other mailbox. */
 static void apply_labels(struct ph_mbox_file *mbox)
 {
+    bool has_warned = ph_gmail_language_is_known(&mbox->language);
     for (size_t i = 0, count = mbox->members.count; i < count; i++) {
         struct member member = mbox->members.items[i];
         mbox->members.items[i].text = "";
         if (member.text == NULL) {
             continue;
+        }
+        if (!has_warned && member.text[0] != '\0') {
+            mbox->source->options.problem(
+                mbox->source->options.ctx, mbox->path,
+                "none of Gmail's own labels, such as Inbox, is in a known language, so each label becomes a mailbox: "
+                "export again with the account set to English");
+            has_warned = true;
         }
         ph_gmail_labels_parse(&mbox->labels, &mbox->language, ph_bytes_str(member.text));
         for (struct ph_bytes rest = ph_buf_view(&mbox->labels.mailboxes); rest.len > 0;) {

@@ -47,6 +47,9 @@ static const char *unsupported(struct ph_bytes target)
     if (ph_bytes_starts(target, PH_BYTES("|"))) {
         return "delivery to a command is not supported";
     }
+    if (ph_bytes_eq(target, PH_BYTES("/dev/null")) || ph_bytes_eq(target, PH_BYTES("/dev/null\""))) {
+        return NULL;
+    }
     if (ph_bytes_starts(target, PH_BYTES("/")) || ph_bytes_starts(target, PH_BYTES("~/"))) {
         return "delivery to a file is not supported";
     }
@@ -104,6 +107,21 @@ static void read_entry(struct ph_alias_entry *entry, struct ph_bytes rest, struc
         entry->skipped = "declares a virtual alias domain, which posthouse domain add does";
         return;
     }
+    /* The rest of such a line is a reply text or a host, not a list of addresses. */
+    const struct ph_bytes keyword = ph_bytes_first(rest, ph_bytes_find(rest, ':'));
+    if (keyword.len < rest.len &&
+        ph_bytes_has_word(PH_BYTES("error maildir discard retry smtp lmtp relay"), keyword)) {
+        entry->error = ph_arena_printf(
+            arena, "%s: targets are not supported; mail for an unknown address is refused without one",
+            ph_arena_strdup(arena, keyword));
+        return;
+    }
+    if (ph_bytes_istarts(rest, PH_BYTES(":fail:")) || ph_bytes_istarts(rest, PH_BYTES(":defer:"))) {
+        entry->error =
+            ":fail: and :defer: are not supported; mail for an unknown address is refused without them";
+        return;
+    }
+    rest = ph_bytes_ieq(rest, PH_BYTES(":blackhole:")) ? PH_BYTES("/dev/null") : rest;
     size_t most = 1;
     for (size_t i = 0; i < rest.len; i++) {
         most += is_among(rest.ptr[i], ", \t");

@@ -42,6 +42,8 @@ static const char *const spellings[PH_GMAIL_LANGUAGES][USERS_OWN] = {
      "Não lidos|Não lidas|Não lida", "Abertos|Aberto|Abertas", "Categoria |Categoria: "},
     {"Postvak IN|Inbox", "Verzonden", "Concepten|Concept", "Spam", "Prullenbak", "Gearchiveerd", "Met ster",
      "Belangrijk", "Ongelezen", "Geopend", "Categorie |Categorie: "},
+    {"Innboks", "Sendt", "Utkast", "Søppelpost|Nettsøppel", "Papirkurv", "Arkivert", "Stjernemerket",
+     "Viktig", "Ulest|Uleste", "Åpnet", "Kategori |Kategori: "},
 };
 
 /* ---- The list ---- */
@@ -116,6 +118,15 @@ void ph_gmail_language_add(struct ph_gmail_language *language, struct ph_bytes f
         }
     }
     end_reading(&reader);
+}
+
+bool ph_gmail_language_is_known(const struct ph_gmail_language *language)
+{
+    uint64_t matches = 0;
+    for (unsigned i = 0; i < PH_GMAIL_LANGUAGES; i++) {
+        matches += language->matches[i];
+    }
+    return matches > 0;
 }
 
 /* Takeout leaves some labels in English in any language. */

@@ -13,7 +13,7 @@
 
 #include "base/buf.h"
 
-enum { PH_GMAIL_FIELD_MAX = 16384, PH_GMAIL_LANGUAGES = 7 };
+enum { PH_GMAIL_FIELD_MAX = 16384, PH_GMAIL_LANGUAGES = 8 };
 
 /* Counts how many labels fit each language. Zeroed is ready. */
 struct ph_gmail_language {
@@ -27,6 +27,9 @@ struct ph_gmail_labels {
 };
 
 void ph_gmail_language_add(struct ph_gmail_language *language, struct ph_bytes field);
+
+/* Reports whether any field so far had one of Gmail's own labels. */
+bool ph_gmail_language_is_known(const struct ph_gmail_language *language);
 
 void ph_gmail_labels_init(struct ph_gmail_labels *labels);
 void ph_gmail_labels_fini(struct ph_gmail_labels *labels);

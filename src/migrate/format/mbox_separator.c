@@ -110,7 +110,7 @@ struct ph_mbox_from ph_mbox_from_parse(struct ph_bytes line)
         return from;
     }
     const struct ph_bytes text = ph_bytes_trim(ph_bytes_from(line, 5));
-    if (text.len == 0) {
+    if (text.len == 0 || ph_bytes_eq(text, PH_BYTES("-"))) {
         from.kind = PH_MBOX_FROM_BARE;
         return from;
     }

@@ -8,14 +8,17 @@
 #include "migrate/format/csv.h"
 #include "migrate/format/user_list.h"
 
-enum { TITLE_ROWS_MAX = 100, TITLE_MAX = 40, QUOTA_BYTES_PLAUSIBLE = 100000, ABSENT = PH_CSV_CELLS_MAX };
+enum { TITLE_ROWS_MAX = 100, TITLE_MAX = 64, QUOTA_BYTES_PLAUSIBLE = 100000, ABSENT = PH_CSV_CELLS_MAX };
 
 enum column {
     ADDRESS,
     LOGIN,
+    PRINCIPAL,
+    LOCAL_PART,
     DOMAIN,
     PASSWORD,
     HASH,
+    HASH_FUNCTION,
     SCRAM,
     DISPLAY_NAME,
     NAME,
@@ -23,6 +26,9 @@ enum column {
     LAST_NAME,
     SUSPENDED,
     ACTIVE,
+    STATUS,
+    ACCOUNT_CONTROL,
+    PROXY_ADDRESSES,
     QUOTA,
     QUOTA_BYTES,
     QUOTA_KIB,
@@ -36,20 +42,26 @@ enum column {
 static const char *const titles[COLUMN_COUNT] = {
     [ADDRESS] = "email emailaddress mail mailaddress primaryemail primarysmtpaddress emailaddressrequired "
                 "emailadresse mailadresse",
-    [LOGIN] = "user username login loginname account accountname userid mailbox localpart userprincipalname "
-              "benutzer benutzername",
+    [LOGIN] = "user username login loginname account accountname userid mailbox benutzer benutzername",
+    [PRINCIPAL] = "userprincipalname upn usernameuserprincipalnamerequired",
+    [LOCAL_PART] = "localpart samaccountname",
     [DOMAIN] = "domain domainname",
     [PASSWORD] =
         "password passwd pass pw pwd userpassword initialpassword newpassword passwordrequired passwort "
-        "kennwort",
+        "kennwort initialpasswordpasswordprofilerequired",
     [HASH] = "hash passwordhash hashedpassword encryptedpassword crypt",
+    [HASH_FUNCTION] = "passwordhashfunction passwordhashfunctionuploadonly",
     [SCRAM] = "scram",
-    [DISPLAY_NAME] = "displayname fullname realname gecos cn anzeigename",
+    [DISPLAY_NAME] = "displayname fullname realname gecos cn anzeigename namedisplaynamerequired",
     [NAME] = "name",
-    [FIRST_NAME] = "firstname givenname firstnamerequired vorname",
-    [LAST_NAME] = "lastname surname familyname lastnamerequired nachname",
-    [SUSPENDED] = "suspended disabled locked blocked",
-    [ACTIVE] = "active enabled",
+    [FIRST_NAME] = "firstname givenname firstnamerequired vorname firstnamegivenname",
+    [LAST_NAME] = "lastname surname familyname lastnamerequired nachname sn lastnamesurname",
+    [SUSPENDED] =
+        "suspended disabled locked blocked blockcredential blocksignin signinblocked blocksigninyesnoaccountenabledrequired",
+    [ACTIVE] = "active enabled accountenabled",
+    [STATUS] = "status statusreadonly",
+    [ACCOUNT_CONTROL] = "useraccountcontrol",
+    [PROXY_ADDRESSES] = "proxyaddresses",
     [QUOTA] = "quota mailboxquota",
     [QUOTA_BYTES] = "quotabytes",
     [QUOTA_KIB] = "quotakb quotakib",
@@ -115,21 +127,23 @@ static bool take_header(struct table *table)
     }
     table->at[ADDRESS] = table->at[ADDRESS] == ABSENT ? address : table->at[ADDRESS];
     table->width = table->row.count;
-    return known >= 2 && (table->at[ADDRESS] != ABSENT || table->at[LOGIN] != ABSENT);
+    return known >= 2 && (table->at[ADDRESS] != ABSENT || table->at[LOGIN] != ABSENT ||
+                          table->at[PRINCIPAL] != ABSENT || table->at[LOCAL_PART] != ABSENT);
 }
 
-/* Recognises a list without a header by a first row of an address and a password. */
+/* Recognises a list without a header by a first row of an address and a password. docker-mailserver adds Dovecot's extra fields. */
 static bool take_first_row(struct table *table)
 {
     const struct ph_bytes first = table->row.cells[0];
-    if (table->row.count != 2 || ph_bytes_find(first, '@') == first.len ||
+    const unsigned width = table->csv.delimiter == '|' ? 3 : 2;
+    if (table->row.count < 2 || table->row.count > width || ph_bytes_find(first, '@') == first.len ||
         ph_bytes_find(first, ':') < first.len) {
         return false;
     }
     forget_columns(table);
     table->at[ADDRESS] = 0;
     table->at[PASSWORD] = 1;
-    table->width = 2;
+    table->width = width;
     return true;
 }
 
@@ -172,9 +186,16 @@ static bool find_start(struct table *table, struct ph_bytes text)
     return false;
 }
 
+/* Database clients write a missing value as NULL or \N. That is no password even in quotes. */
 static struct ph_bytes raw_cell(const struct table *table, enum column column)
 {
-    return table->at[column] < table->row.count ? table->row.cells[table->at[column]] : (struct ph_bytes){0};
+    const unsigned at = table->at[column];
+    const struct ph_bytes text = at < table->row.count ? table->row.cells[at] : (struct ph_bytes){0};
+    const struct ph_bytes word = ph_account_text_trim(text);
+    const bool is_secret = column == PASSWORD || column == HASH;
+    const bool is_null = ph_bytes_eq(word, PH_BYTES("NULL")) || ph_bytes_eq(word, PH_BYTES("\\N")) ||
+                         (is_secret && ph_bytes_has_word(PH_BYTES("null (null) <null> [null]"), word));
+    return is_null && (is_secret || !table->row.is_quoted[at]) ? (struct ph_bytes){0} : text;
 }
 
 static struct ph_bytes cell(const struct table *table, enum column column)
@@ -182,25 +203,65 @@ static struct ph_bytes cell(const struct table *table, enum column column)
     return ph_csv_text(ph_account_text_trim(raw_cell(table, column)));
 }
 
-static void read_names(struct table *table, struct ph_user_entry *entry)
+static struct ph_bytes either(struct ph_bytes first, struct ph_bytes second)
+{
+    return first.len > 0 ? first : second;
+}
+
+/* A principal name often has an internal domain, so it is the last choice among the full addresses. */
+static void read_user(struct table *table, struct ph_user_entry *entry)
 {
     const struct ph_bytes login = cell(table, LOGIN);
+    const struct ph_bytes local = cell(table, LOCAL_PART);
     const struct ph_bytes domain = cell(table, DOMAIN);
-    const bool is_login_complete = ph_bytes_find(login, '@') < login.len || (login.len > 0 && domain.len > 0);
-    entry->user = is_login_complete || cell(table, ADDRESS).len == 0 ? login : cell(table, ADDRESS);
+    const struct ph_bytes name = either(login, local);
+    const bool is_complete = ph_bytes_find(name, '@') < name.len || (name.len > 0 && domain.len > 0);
+    entry->user = is_complete ? name : either(cell(table, ADDRESS), either(cell(table, PRINCIPAL), name));
     if (entry->user.len == 0) {
         entry->error = "the user cell is empty";
     } else if (domain.len > 0 && ph_bytes_find(entry->user, '@') == entry->user.len) {
         entry->user = ph_address_join(entry->user, domain, &table->arena);
     }
-    entry->display_name = cell(table, DISPLAY_NAME);
-    if (entry->display_name.len == 0) {
-        const struct ph_bytes first = cell(table, FIRST_NAME);
-        const struct ph_bytes last = cell(table, table->at[LAST_NAME] == ABSENT ? NAME : LAST_NAME);
-        entry->display_name = ph_account_text_trim(
-            ph_bytes_str(ph_arena_printf(&table->arena, "%s %s", ph_arena_strdup(&table->arena, first),
-                                         ph_arena_strdup(&table->arena, last))));
+    if (login.len > 0 && local.len > 0 && domain.len > 0 &&
+        !ph_bytes_ieq(entry->user, ph_address_join(local, domain, &table->arena))) {
+        entry->error = "the user name differs from the local part and the domain";
     }
+}
+
+/* Beside a first name, "name" is the last name, unless there is a column for that. */
+static void read_display_name(struct table *table, struct ph_user_entry *entry)
+{
+    const struct ph_bytes first = cell(table, FIRST_NAME);
+    const struct ph_bytes last = cell(table, table->at[LAST_NAME] == ABSENT ? NAME : LAST_NAME);
+    const bool has_both = table->at[LAST_NAME] == ABSENT && last.len > first.len &&
+                          ph_bytes_starts(last, first) && last.ptr[first.len] == ' ';
+    const struct ph_bytes joined = ph_account_text_trim(ph_bytes_str(
+        ph_arena_printf(&table->arena, "%s %s", has_both ? "" : ph_arena_strdup(&table->arena, first),
+                        ph_arena_strdup(&table->arena, last))));
+    entry->display_name = either(cell(table, DISPLAY_NAME), either(joined, cell(table, NAME)));
+}
+
+/* Microsoft 365 joins the values with "+", and csvde and PowerShell with ";", "," or a space. Other types, such as SIP, are left out. */
+static void read_proxy_addresses(struct table *table, struct ph_user_entry *entry)
+{
+    const struct ph_bytes text = cell(table, PROXY_ADDRESSES);
+    struct ph_buf aliases = PH_BUF(SIZE_MAX);
+    for (size_t at = 0; at < text.len; at++) {
+        const struct ph_bytes rest = ph_bytes_from(text, at);
+        if (!ph_bytes_istarts(rest, PH_BYTES("smtp:")) ||
+            (at > 0 && strchr("+;,| {\"", text.ptr[at - 1]) == NULL)) {
+            continue;
+        }
+        size_t end = ph_bytes_find(rest, '@');
+        while (end < rest.len && strchr("+;,| }\"", rest.ptr[end]) == NULL) {
+            end++;
+        }
+        ph_buf_bytes(&aliases, ph_bytes_from(ph_bytes_first(rest, end), strlen("smtp:")));
+        ph_buf_byte(&aliases, ' ');
+        at += end;
+    }
+    entry->aliases = ph_arena_bytes(&table->arena, ph_buf_view(&aliases));
+    ph_buf_fini(&aliases);
 }
 
 /* Recognises what a person would hardly choose as a password: a long "$id$...", and a lock marker such as "!" or "*" that is
@@ -225,7 +286,49 @@ static bool is_hex_digest(struct ph_bytes text)
             return false;
         }
     }
-    return text.len == 32 || text.len == 40 || text.len == 64 || text.len == 128;
+    return text.len == 32 || text.len == 40 || text.len == 56 || text.len == 64 || text.len == 96 ||
+           text.len == 128;
+}
+
+/* Recognizes the notations of other programs: a digest or a crypt(3) hash beside a label or a salt, a long value after the name of an
+ * algorithm, and a digest in base64. */
+static bool looks_like_hash(struct ph_bytes text)
+{
+    enum { LONG = 24 };
+    static const char algorithms[] =
+        "md4 md5 sha sha1 sha224 sha256 sha384 sha512 ssha ssha256 ssha512 pbkdf2 bcrypt scrypt argon2 "
+        "argon2i argon2id crypt nt ntlm";
+    if (text.len < LONG) {
+        return false;
+    }
+    size_t start = 0;
+    for (size_t at = 0; at <= text.len; at++) {
+        if (at < text.len && strchr("$:[]{}()*_-#|", text.ptr[at]) == NULL) {
+            continue;
+        }
+        const struct ph_bytes word = ph_bytes_of(text.ptr + start, at - start);
+        if (is_hex_digest(word) || (start <= 1 && ph_bytes_has_word(ph_bytes_str(algorithms), word)) ||
+            (at < text.len && text.ptr[at] == '$' && text.len - at >= LONG &&
+             is_hash_or_lock(ph_bytes_from(text, at)))) {
+            return true;
+        }
+        start = at + 1;
+    }
+    return (text.len == 28 || text.len == 44 || text.len == 88) && text.ptr[text.len - 1] == '=';
+}
+
+static bool has_scheme_prefix(struct ph_bytes text)
+{
+    return ph_bytes_starts(text, PH_BYTES("{")) && ph_bytes_find(text, '}') < text.len;
+}
+
+/* Google Workspace names the function in a column, and writes digests in hexadecimal. */
+static const char *scheme_of_function(struct ph_bytes function)
+{
+    if (ph_bytes_ieq(function, PH_BYTES("MD5"))) {
+        return "PLAIN-MD5";
+    }
+    return ph_bytes_has_word(PH_BYTES("SHA-1 SHA1"), function) ? "SHA1.HEX" : "CRYPT";
 }
 
 static void read_password(const struct table *table, const char *scheme, struct ph_user_entry *entry)
@@ -234,12 +337,20 @@ static void read_password(const struct table *table, const char *scheme, struct 
     const struct ph_bytes raw = raw_cell(table, column);
     entry->password = ph_account_text_trim(raw);
     entry->scram = cell(table, SCRAM);
+    /* Google's export has asterisks in place of each password. */
+    entry->password = ph_bytes_eq(entry->password, PH_BYTES("****")) ? PH_BYTES("") : entry->password;
+    scheme = cell(table, HASH_FUNCTION).len > 0 ? scheme_of_function(cell(table, HASH_FUNCTION)) : scheme;
     entry->scheme = scheme;
     if (scheme == NULL) {
         entry->scheme = column == HASH || is_hash_or_lock(entry->password) ? "CRYPT" : "PLAIN";
         if (is_hex_digest(entry->password)) {
             entry->error = "the password looks like a digest: use --scheme with PLAIN-MD5, SHA1, SHA256 or "
                            "SHA512, or with PLAIN if it is the password itself";
+        } else if (strcmp(entry->scheme, "PLAIN") == 0 && !has_scheme_prefix(entry->password) &&
+                   looks_like_hash(entry->password)) {
+            entry->error =
+                "the password looks like a hash in an unsupported notation: write it as {SCHEME}value, or use --scheme PLAIN "
+                "if it is the password itself";
         }
     }
     if (entry->password.len > 0 && entry->password.len < raw.len && table->row.is_quoted[table->at[column]]) {
@@ -263,6 +374,31 @@ static void read_flag(struct table *table, enum column column, struct ph_user_en
                                        column == SUSPENDED ? "suspended" : "active",
                                        ph_account_text_quote(text, &table->arena));
     }
+}
+
+static void read_state(struct table *table, struct ph_user_entry *entry)
+{
+    enum { ACCOUNT_DISABLE = 2 };
+    const struct ph_bytes status = cell(table, STATUS);
+    const struct ph_bytes control = cell(table, ACCOUNT_CONTROL);
+    const bool is_active = ph_bytes_has_word(PH_BYTES("active enabled aktiv"), status);
+    uint64_t flags = 0;
+    if (is_active ||
+        ph_bytes_has_word(PH_BYTES("suspended archived disabled blocked locked inactive gesperrt"), status)) {
+        entry->has_suspended = true;
+        entry->is_suspended = !is_active;
+    } else if (status.len > 0) {
+        entry->warning = ph_arena_printf(&table->arena, "not imported: the status \"%s\"",
+                                         ph_account_text_quote(status, &table->arena));
+    }
+    if (ph_bytes_to_u64(control, &flags)) {
+        entry->has_suspended = true;
+        entry->is_suspended = entry->is_suspended || (flags & ACCOUNT_DISABLE) != 0;
+    } else if (control.len > 0) {
+        entry->error = "userAccountControl: expected a number";
+    }
+    read_flag(table, SUSPENDED, entry);
+    read_flag(table, ACTIVE, entry);
 }
 
 static void read_limit(struct table *table, enum column column, struct ph_user_entry *entry)
@@ -295,17 +431,24 @@ static void read_row(struct table *table, const char *scheme, struct ph_user_ent
         entry->error = table->row.error != NULL ? table->row.error : "the row is longer than 16 KiB";
         return;
     }
-    read_names(table, entry);
+    read_user(table, entry);
+    read_display_name(table, entry);
+    read_proxy_addresses(table, entry);
+    read_state(table, entry);
     read_password(table, scheme, entry);
-    read_flag(table, SUSPENDED, entry);
-    read_flag(table, ACTIVE, entry);
+    if (!table->has_header && table->row.count == 3 && table->width == 3) {
+        ph_user_list_read_extra_fields(entry, table->row.cells[2], &table->arena);
+    }
     for (unsigned column = QUOTA; column <= QUOTA_MESSAGES; column++) {
         read_limit(table, column, entry);
     }
-    if (table->row.count > table->width) {
+    /* Without a header, a third cell that is no extra field may be the rest of a password. */
+    if (table->row.count > table->width ||
+        (!table->has_header && table->row.count == 3 && table->row.cells[2].len > 0 &&
+         ph_bytes_find(table->row.cells[2], '=') == table->row.cells[2].len)) {
         entry->error = ph_arena_printf(&table->arena,
                                        "expected %u cells, found %u: quote cells that contain the delimiter",
-                                       table->width, table->row.count);
+                                       table->has_header ? table->width : 2, table->row.count);
     }
 }
 
@@ -379,7 +522,8 @@ int ph_user_list_read_csv(struct ph_bytes text, const struct ph_user_reader *rea
     }
     while (result == PH_OK && ph_csv_next(&table.csv, &table.arena, &table.row)) {
         if ((!is_comment(&table.row) ||
-             (table.row.count > 1 && table.at[ADDRESS] != 0 && table.at[LOGIN] != 0)) &&
+             (table.row.count > 1 && table.at[ADDRESS] != 0 && table.at[LOGIN] != 0 &&
+              table.at[PRINCIPAL] != 0 && table.at[LOCAL_PART] != 0)) &&
             !is_repeated_header(&table)) {
             struct ph_user_entry entry = {.line = table.row.line};
             read_row(&table, reader->scheme, &entry);

@@ -22,6 +22,7 @@ struct ph_user_entry {
     const char *scheme; /* of a password without a prefix */
     struct ph_bytes scram;
     struct ph_bytes display_name;
+    struct ph_bytes aliases; /* further addresses, separated by spaces */
     bool has_suspended;
     bool is_suspended;
     struct ph_quota_limits quota;
@@ -44,6 +45,9 @@ int ph_user_list_read_passwd(struct ph_bytes text, const struct ph_user_reader *
 /* Parses a limit such as "500M", "1.5 GB" or "none". A number without a unit is multiplied by UNIT, and 0 is unlimited, as in Dovecot.
  * "zero" is a limit of 0. */
 bool ph_user_list_parse_limit(struct ph_bytes text, uint64_t unit, uint64_t *out_max);
+/* Reads Dovecot's extra fields, which spaces separate. */
+void ph_user_list_read_extra_fields(struct ph_user_entry *entry, struct ph_bytes rest,
+                                    struct ph_arena *arena);
 /* Handles the marks of a locked hash, "!" and "*", in the password of ENTRY. */
 void ph_user_list_unlock(struct ph_user_entry *entry);
 /* Returns HASH without its leading lock markers, such as "!" and "*LK*". */

@@ -131,7 +131,7 @@ static void read_quota_rule(struct ph_user_entry *entry, struct ph_bytes rule, s
     }
 }
 
-static void read_extra_fields(struct ph_user_entry *entry, struct ph_bytes rest, struct ph_arena *arena)
+void ph_user_list_read_extra_fields(struct ph_user_entry *entry, struct ph_bytes rest, struct ph_arena *arena)
 {
     while (rest.len > 0) {
         struct ph_bytes value = ph_account_text_trim(ph_account_text_take(&rest, ' '));
@@ -198,6 +198,9 @@ static void read_line(struct ph_user_entry *entry, struct ph_bytes rest, uint64_
     }
     entry->user = ph_account_text_trim(ph_account_text_take(&rest, ':'));
     entry->password = ph_account_text_trim(ph_account_text_take(&rest, ':'));
+    if (ph_bytes_eq(entry->password, PH_BYTES("NULL")) || ph_bytes_eq(entry->password, PH_BYTES("\\N"))) {
+        entry->password = PH_BYTES("");
+    }
     ph_user_list_unlock(entry);
     if (ph_bytes_eq(entry->password, PH_BYTES("x"))) {
         entry->error = "the password is x, so the hash is in /etc/shadow: import that file";
@@ -221,7 +224,7 @@ static void read_line(struct ph_user_entry *entry, struct ph_bytes rest, uint64_
         commas += gecos.ptr[i] == ',';
     }
     entry->display_name = commas >= options ? ph_account_text_take(&gecos, ',') : gecos;
-    read_extra_fields(entry, rest, arena);
+    ph_user_list_read_extra_fields(entry, rest, arena);
 }
 
 int ph_user_list_read_passwd(struct ph_bytes text, const struct ph_user_reader *reader)
