@@ -92,7 +92,7 @@ static int read_batch(struct run *run, struct ph_error *err)
          i++) {
         json_array_append_new(only, json_integer((json_int_t)run->missing.items[i]->uid));
     }
-    json_t *arguments = json_pack("{s:s, s:O, s:I, s:o}", "user", run->restore->user, "mailbox",
+    json_t *arguments = json_pack("{s:s, s:O, s:I, s:o}", "user", run->restore->backup_user, "mailbox",
                                   json_object_get(run->mailbox, "name"), "after",
                                   (json_int_t)run->missing.items[run->next_missing]->uid - 1, "only", only);
     ph_spool_clear(&run->batch);
@@ -217,7 +217,7 @@ int ph_account_restore(const struct ph_account_restore *restore, struct ph_error
                      ? PH_OK
                      : ph_fail(err, PH_EUNAVAILABLE, "cannot generate random bytes");
     if (result == PH_OK) {
-        result = ph_inventory_read(&restore->backup, restore->user, &run.backup, err);
+        result = ph_inventory_read(&restore->backup, restore->backup_user, &run.backup, err);
     }
     if (result == PH_OK && !restore->is_user_missing) {
         result = ph_inventory_read(&restore->live, restore->user, &run.live, err);

@@ -23,7 +23,8 @@ struct ph_account_restore_counts {
 
 struct ph_account_restore {
     const char *user;
-    const char *mailbox; /* restores only this one; NULL: all */
+    const char *backup_user; /* the name in the backup */
+    const char *mailbox;     /* restores only this one; NULL: all */
     bool is_dry;
     bool is_user_missing; /* in a dry run: the live store has no such user */
     const char *spool_directory;

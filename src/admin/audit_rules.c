@@ -54,8 +54,12 @@ static const struct {
     {"solve-mailbox-inconsistencies", HAS_DRY_RUN},
     {"solve-message-inconsistencies", HAS_DRY_RUN},
     {"user import", HAS_DRY_RUN | OF_ALL},
+    {"user leave", HAS_DRY_RUN},
+    {"user lockdown", HAS_DRY_RUN},
+    {"user remove", HAS_DRY_RUN},
 
     {"deliver", EXEMPT}, /* a delivery like any other: the log and the message history have it */
+    {"alias check", EXEMPT},
     {"alias list", EXEMPT},
     {"app-password list", EXEMPT},
     {"audit", EXEMPT},
@@ -87,6 +91,7 @@ static const struct {
     {"token list", EXEMPT},
     {"ldap lookup", EXEMPT},
     {"user list", EXEMPT},
+    {"user locate", EXEMPT},
     {"user show", EXEMPT},
     {"user verify", EXEMPT},
     {"vacation show", EXEMPT},
@@ -94,8 +99,8 @@ static const struct {
 
 /* Arguments whose text is never a secret or part of a message. */
 static const char shown[] =
-    "address age algorithm datacenter days delay directory display-name domain from id identifier mailbox messages "
-    "name octets protocols queue rate recipient rights scope seconds selector sender source state target "
+    "address age algorithm datacenter days delay directory display-name domain forward from id identifier mailbox messages "
+    "name networks octets oidc-subject protocols queue rate recipient rights scope seconds selector sender source state target "
     "task timeout type until user wait who";
 
 static unsigned flags_of(const char *operation)

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
+  'account_data.c',
   'account_export.c',
   'account_import.c',
   'account_inventory.c',
+  'account_kinds_login.c',
+  'account_kinds_mail.c',
   'account_restore.c',
   'backup_state.c',
   'audit.c',
@@ -30,9 +33,11 @@ sources = files(
   'operations/backup.c',
   'operations/certificate.c',
   'operations/check.c',
+  'operations/check_accounts.c',
   'operations/connection.c',
   'operations/deliver.c',
   'operations/denormalize.c',
+  'operations/departure.c',
   'operations/dkim.c',
   'operations/drain.c',
   'operations/expire.c',
@@ -65,6 +70,7 @@ sources = files(
   'operations/sieve_trace.c',
   'operations/status.c',
   'operations/store_read.c',
+  'operations/subject.c',
   'operations/subscribe.c',
   'operations/task.c',
   'operations/token.c',

@@ -10,15 +10,10 @@
  */
 #include "admin/user_rename.h"
 
-#include <errno.h>
-#include <time.h>
-
-#include "auth/account_state.h"
+#include "admin/account_data.h"
+#include "auth/identity.h"
 #include "auth/user_move.h"
-#include "base/array.h"
-#include "db/sending.h"
 #include "mailbox/user/move.h"
-#include "store/account/submission.h"
 #include "store/account/user.h"
 
 struct renaming {
@@ -38,24 +33,23 @@ static bool has_state(struct renaming *r, enum ph_account_state state, struct ph
     return ph_account_state_get(r->states, state, user, &r->arena, &found) && ph_bytes_eq(found, value);
 }
 
-/* Waits until every running node has polled twice. */
 static int await_nodes(struct renaming *r)
 {
-    enum { WAIT_MS = 2 * PH_ACCOUNT_POLL_MS + 500 };
-    struct timespec left = {WAIT_MS / 1000, WAIT_MS % 1000 * 1000000L};
-    if (!ph_mailboxes_caps(r->admin->mailboxes)->sees_all_changes) {
-        ph_pool_blocking_begin();
-        while (nanosleep(&left, &left) != 0 && errno == EINTR) {
-        }
-        ph_pool_blocking_end();
-    }
+    ph_account_await_servers(r->admin, ph_real_us(r->admin->clock));
     return PH_OK;
+}
+
+static struct ph_account_job job_of(struct renaming *r, struct ph_bytes user)
+{
+    return (struct ph_account_job){.admin = r->admin, .user = user, .arena = &r->arena, .err = r->err};
 }
 
 static int check(struct renaming *r)
 {
     int result = ph_account_check_not_moving(r->states, r->from, r->err);
     result = result == PH_OK ? ph_user_move_check(r->admin->accounts, r->from, r->to, r->err) : result;
+    const struct ph_account_job target = job_of(r, r->to);
+    result = result == PH_OK ? ph_account_prepare_name(&target) : result;
     result = result == PH_OK ? ph_account_claim_name(r->admin->accounts, r->to, r->err) : result;
     return result == PH_OK ? ph_user_check_no_mailboxes(r->admin->mailboxes, r->to, r->err) : result;
 }
@@ -72,60 +66,21 @@ static int add_user(struct renaming *r)
     return ph_user_move_row(r->admin->accounts, r->from, r->to, r->err);
 }
 
-static int move_mailboxes(struct renaming *r)
+static int pass_identity(struct renaming *r)
 {
-    return ph_user_move_mailboxes(r->admin->mailboxes, r->from, r->to, r->err);
+    return ph_identity_rename(r->states, r->from, r->to, r->err);
 }
 
-static int move_references(struct renaming *r)
+static int move_first(struct renaming *r)
 {
-    return ph_user_move_references(r->admin->accounts, r->from, r->to, r->admin->subaddress_separator,
-                                   r->err);
+    const struct ph_account_job job = job_of(r, r->from);
+    return ph_account_move(&job, PH_ACCOUNT_RENAME_FIRST, r->to);
 }
 
-static int move_settings(struct renaming *r)
+static int move_last(struct renaming *r)
 {
-    return ph_user_move_settings(r->admin->mailboxes, r->from, r->to, r->err);
-}
-
-struct events {
-    struct ph_arena *arena;
-    PH_ARRAY(struct ph_submission_event) list;
-};
-
-static bool add_event(const struct ph_submission_event *event, void *ctx)
-{
-    struct events *events = ctx;
-    struct ph_submission_event copy = *event;
-    copy.data = ph_arena_bytes(events->arena, event->data);
-    ph_array_push(&events->list, copy);
-    return true;
-}
-
-static int move_submissions(struct renaming *r)
-{
-    enum { EVENTS_PER_PLAN = 16 };
-    struct ph_db *db = r->admin->db;
-    if (!ph_db_has_sending_tables(db)) {
-        return PH_OK;
-    }
-    const struct ph_uuid oldest =
-        ph_uuid_first_of_us(ph_real_us(r->admin->clock) - UINT64_C(86400000000) * PH_SUBMISSION_KEPT_DAYS);
-    struct events events = {.arena = &r->arena};
-    struct ph_plan plan;
-    int result = ph_store_submission_events(db, r->from, NULL, &oldest, add_event, &events, r->err);
-    for (size_t i = 0; result == PH_OK && i < events.list.count;) {
-        ph_plan_init(&plan, &r->arena);
-        for (const size_t end = i + EVENTS_PER_PLAN; i < end && i < events.list.count; i++) {
-            ph_store_submission_add(&plan, r->to, &events.list.items[i]);
-        }
-        if (i == events.list.count) {
-            ph_store_submission_remove_user(&plan, r->from);
-        }
-        result = ph_db_apply(db, &plan, r->err);
-    }
-    ph_array_fini(&events.list);
-    return result;
+    const struct ph_account_job job = job_of(r, r->from);
+    return ph_account_move(&job, PH_ACCOUNT_RENAME_LAST, r->to);
 }
 
 static int salt_old_name(struct renaming *r)
@@ -163,8 +118,8 @@ static bool is_done(struct renaming *r)
 static int run(struct renaming *r)
 {
     static int (*const steps[])(struct renaming * r) = {
-        begin,       await_nodes,    add_user,      move_mailboxes,   move_references, salt_old_name,
-        await_nodes, move_mailboxes, move_settings, move_submissions, remove_old_user, end,
+        begin,         await_nodes, add_user,  pass_identity,   move_first,
+        salt_old_name, await_nodes, move_last, remove_old_user, end,
     };
     int result = ph_account_states_load(r->states, r->err);
     if (result != PH_OK) {
@@ -172,7 +127,8 @@ static int run(struct renaming *r)
     }
     if (!has_state(r, PH_ACCOUNT_MOVING_TO, r->from, r->to)) {
         if (is_done(r)) {
-            return move_mailboxes(r); /* any that a very late write created */
+            return ph_user_move_mailboxes(r->admin->mailboxes, r->from, r->to,
+                                          r->err); /* any that a very late write created */
         }
         result = check(r);
     } else if (has_state(r, PH_ACCOUNT_RENAMED, r->from, r->to)) {

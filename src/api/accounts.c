@@ -119,6 +119,9 @@ int ph_api_user_put(struct ph_api_call *call)
 
 int ph_api_user_delete(struct ph_api_call *call)
 {
+    if (ph_api_flag(call, PH_API_FORCE)) {
+        json_object_set_new(call->arguments, "force", json_true());
+    }
     return repeated(call, ph_api_run(call, "user remove", NULL, NULL, NULL), PH_ENOTFOUND);
 }
 

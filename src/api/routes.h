@@ -13,7 +13,7 @@
     X(LIMIT, "limit", "integer", "maximum number of items")                                            \
     X(OFFSET, "offset", "integer", "number of items to skip")                                          \
     X(DOMAIN, "domain", "string", "only items of this domain")                                         \
-    X(FORCE, "force", "flag", "replace a user's password, or skip a DNS check")                        \
+    X(FORCE, "force", "flag", "replace a password, or skip a safety check")                            \
     X(STRICT, "strict", "flag", "treat degraded as unhealthy")                                         \
     X(CHECK, "check", "list", "run only these checks")                                                 \
     X(STATUS, "status", "string", "only tasks in this state")                                          \
@@ -62,6 +62,7 @@
     X(MAIL_FROM, "mailFrom", "string", "envelope sender; <> for the null sender")                      \
     X(RCPT_TO, "rcptTo", "string", "envelope recipient; default: the user")                            \
     X(DISPLAY_NAME, "displayName", "string", "the user's full name; empty to remove it")               \
+    X(FORWARD, "forward", "string", "send new mail to this address instead of refusing it")            \
     X(NO_ALIAS, "noAlias", "flag", "do not keep the old address as an alias")                          \
     X(ACTOR, "actor", "string", "only records of this token, Unix user or task")                       \
     X(OPERATION, "operation", "string",                                                                \

@@ -32,6 +32,7 @@ struct item {
     struct key key;
     struct ph_bytes value;
     uint64_t epoch; /* of the last read or write that confirmed it */
+    uint64_t mark;  /* of its last change */
     uint8_t bytes[];
 };
 
@@ -41,6 +42,8 @@ struct ph_account_states {
     pthread_mutex_t lock; /* of `items`; never held across a statement */
     struct ph_map items;
     atomic_size_t count;
+    atomic_uint_fast64_t mark;
+    uint64_t started_us;         /* Unix time */
     pthread_mutex_t update_lock; /* of the rest; orders each statement with its effect on `items` */
     struct ph_map applied;
     uint64_t epoch;
@@ -55,6 +58,7 @@ struct ph_account_states *ph_account_states_new(struct ph_db *db, const struct p
     struct ph_account_states *states = ph_zalloc(sizeof *states);
     states->db = db;
     states->clock = clock;
+    states->started_us = ph_real_us(clock);
     pthread_mutex_init(&states->lock, NULL);
     pthread_mutex_init(&states->update_lock, NULL);
     return states;
@@ -107,6 +111,7 @@ static bool replace(struct ph_map *map, struct key key, struct ph_bytes value, u
         item->key = (struct key){key.state, ph_bytes_of(item->bytes, key.name.len)};
         item->value = ph_bytes_of(item->bytes + key.name.len, value.len);
         item->epoch = epoch;
+        item->mark = old == NULL ? 0 : old->mark;
         ph_map_add(map, &item->node, ph_hash_bytes(key.name));
     }
     if (old != NULL) {
@@ -120,6 +125,11 @@ static bool remember(struct ph_account_states *states, struct key key, struct ph
 {
     pthread_mutex_lock(&states->lock);
     const bool is_changed = replace(&states->items, key, value, states->epoch);
+    struct item *item = find(&states->items, key);
+    const uint64_t mark = atomic_fetch_add(&states->mark, is_changed ? 1 : 0) + 1;
+    if (is_changed && item != NULL) {
+        item->mark = mark;
+    }
     atomic_store(&states->count, states->items.count);
     pthread_mutex_unlock(&states->lock);
     return is_changed;
@@ -145,6 +155,29 @@ bool ph_account_state_get(struct ph_account_states *states, enum ph_account_stat
     }
     pthread_mutex_unlock(&states->lock);
     return item != NULL;
+}
+
+uint64_t ph_account_states_mark(struct ph_account_states *states)
+{
+    return atomic_load(&states->mark);
+}
+
+bool ph_account_state_is_newer(struct ph_account_states *states, enum ph_account_state state,
+                               struct ph_bytes user, uint64_t mark)
+{
+    if (atomic_load(&states->mark) == mark) {
+        return false;
+    }
+    pthread_mutex_lock(&states->lock);
+    const struct item *item = find(&states->items, (struct key){(int)state, user});
+    const bool is_newer = item != NULL && item->mark > mark;
+    pthread_mutex_unlock(&states->lock);
+    return is_newer;
+}
+
+uint64_t ph_account_states_now_us(const struct ph_account_states *states)
+{
+    return ph_real_us(states->clock);
 }
 
 int ph_account_check_not_moving(struct ph_account_states *states, struct ph_bytes user, struct ph_error *err)
@@ -181,9 +214,11 @@ static bool parse_key(struct ph_bytes text, struct key *out_key)
     return true;
 }
 
-int ph_account_state_set(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
-                         struct ph_bytes value, struct ph_error *err)
+/* VALUE NULL: the change is only announced. */
+static int publish(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
+                   const struct ph_bytes *value, struct ph_error *err)
 {
+    const bool is_set = value == NULL || value->len > 0;
     const struct ph_uuid id = id_of("states");
     const struct ph_uuid changes = id_of("changes");
     const struct key key = {(int)state, user};
@@ -192,30 +227,44 @@ int ph_account_state_set(struct ph_account_states *states, enum ph_account_state
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const char *text = ph_arena_printf(&arena, "%c/%.*s", (char)state, (int)user.len, (const char *)user.ptr);
-    if (value.len > 0) {
-        ph_store_annotation_put(&plan, &id, &(struct ph_annotation){ph_bytes_str(text), value});
-    } else {
+    if (value != NULL && is_set) {
+        ph_store_annotation_put(&plan, &id, &(struct ph_annotation){ph_bytes_str(text), *value});
+    } else if (value != NULL) {
         ph_store_annotation_remove(&plan, &id, ph_bytes_str(text));
     }
     pthread_mutex_lock(&states->update_lock);
     const uint64_t now_us = ph_real_us(states->clock);
     const struct ph_bytes change = ph_bytes_str(ph_arena_printf(
-        &arena, "#%0*llu %c%s", TIME_DIGITS, (unsigned long long)now_us, value.len > 0 ? '+' : '-', text));
+        &arena, "#%0*llu %c%s", TIME_DIGITS, (unsigned long long)now_us, is_set ? '+' : '-', text));
     const bool is_shared = !ph_db_traits(states->db)->is_local;
     if (is_shared) {
         ph_store_mark_set(states->db, &plan, &changes, change, (int64_t)(now_us / 1000), CHANGE_TTL_SECONDS);
     }
-    int result = ph_db_apply(states->db, &plan, err);
-    if (result == PH_OK) {
-        if (is_shared) {
-            (void)replace(&states->applied, (struct key){0, change}, PH_BYTES("1"), states->epoch);
-        }
-        (void)remember(states, key, value);
-        notify(states, key, value.len > 0);
+    const int result = plan.count == 0 ? PH_OK : ph_db_apply(states->db, &plan, err);
+    if (result == PH_OK && is_shared) {
+        (void)replace(&states->applied, (struct key){0, change}, PH_BYTES("1"), states->epoch);
+    }
+    if (result == PH_OK && value != NULL) {
+        (void)remember(states, key, *value);
+    }
+    if (result == PH_OK || value == NULL) {
+        notify(states, key, is_set);
     }
     pthread_mutex_unlock(&states->update_lock);
     ph_arena_fini(&arena);
     return result;
+}
+
+int ph_account_state_set(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
+                         struct ph_bytes value, struct ph_error *err)
+{
+    return publish(states, state, user, &value, err);
+}
+
+int ph_account_state_announce(struct ph_account_states *states, enum ph_account_state state,
+                              struct ph_bytes text, struct ph_error *err)
+{
+    return publish(states, state, text, NULL, err);
 }
 
 /* Rows are copied first: an observer may use the store. */
@@ -288,14 +337,17 @@ static int apply_change(struct ph_account_states *states, struct ph_bytes change
         (void)ph_row_bytes(rows, 0, &value);
     }
     const bool is_set = value.len > 0 || change.ptr[TIME_DIGITS + 2] == '+';
-    if (result >= 0) {
-        (void)remember(states, key, value);
-    }
+    const bool is_changed = result >= 0 && remember(states, key, value);
     ph_rows_end(&rows);
     if (result < 0) {
         return result;
     }
-    notify(states, key, is_set);
+    /* What happened before this process started concerns none of its sessions. */
+    uint64_t time_us = 0;
+    (void)ph_bytes_to_u64(ph_bytes_of(change.ptr + 1, TIME_DIGITS), &time_us);
+    if (is_changed || time_us >= states->started_us) {
+        notify(states, key, is_set);
+    }
     return PH_OK;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The exceptional states of accounts: suspended, being renamed, renamed. Few accounts have one, so every process holds all of them
- * in memory, and a login or a delivery checks them without a statement.
+ * The exceptional states of accounts and addresses: suspended, restricted, renamed, removed. Few have one, so every process holds all
+ * of them in memory, and a login or a delivery checks them without a statement.
  *
  * A change through this object applies immediately. On a store that other nodes share, ph_account_states_poll finds their changes.
  * Names are canonical. Threads: any. Lookups never block on the store.
@@ -20,6 +20,12 @@ enum ph_account_state {
         'r', /* the user was renamed, and the name is not in use; the value is the new name */
     PH_ACCOUNT_ID_SALT =
         'g', /* permanent: keeps a later user of this name from deriving the renamed user's mailbox ids */
+    PH_ACCOUNT_HOLDERS = 'i', /* permanent: who had the name, and when (auth/identity.h) */
+    PH_ACCOUNT_NAME = 'o',    /* of an account key instead of a name: the name that the account got last */
+    PH_ACCOUNT_REMOVED = 'v', /* permanent: when a user of this name was last removed, in Unix microseconds */
+    PH_ACCOUNT_LIMITS = 'p',  /* the protocols and networks of logins (auth/access.h) */
+    PH_ACCOUNT_CLOSED = 'c',  /* the mailbox receives no mail; forwards still apply */
+    PH_ACCOUNT_END_SESSIONS = 'e', /* only announced, never stored (auth/access.h) */
 };
 
 enum { PH_ACCOUNT_POLL_MS = 1000 };
@@ -48,6 +54,17 @@ bool ph_account_state_get(struct ph_account_states *states, enum ph_account_stat
 /* Stores STATE for USER. An empty VALUE clears it. */
 int ph_account_state_set(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
                          struct ph_bytes value, struct ph_error *err) PH_MUST_USE;
+
+/* Tells the observers of all running nodes of STATE, without storing it. */
+int ph_account_state_announce(struct ph_account_states *states, enum ph_account_state state,
+                              struct ph_bytes text, struct ph_error *err) PH_MUST_USE;
+
+/* Returns a number that grows whenever this process learns of a change. */
+uint64_t ph_account_states_mark(struct ph_account_states *states);
+/* Reports whether USER has STATE, with a value that this process learned after MARK was taken. */
+bool ph_account_state_is_newer(struct ph_account_states *states, enum ph_account_state state,
+                               struct ph_bytes user, uint64_t mark);
+uint64_t ph_account_states_now_us(const struct ph_account_states *states);
 
 /* Returns PH_EBUSY, with the command that completes it, if USER is the old or the new name of a rename in progress. */
 int ph_account_check_not_moving(struct ph_account_states *states, struct ph_bytes user,

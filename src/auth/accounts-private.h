@@ -24,6 +24,7 @@ struct ph_accounts {
     struct ph_name_cache *names;
     struct ph_directory *directory; /* NULL: none is configured */
     struct ph_account_states *states;
+    struct ph_last_logins *last_logins;
     pthread_mutex_t rename_lock;
 };
 

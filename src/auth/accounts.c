@@ -12,6 +12,7 @@
 
 #include "auth/account_state.h"
 #include "auth/address.h"
+#include "auth/last_login.h"
 #include "base/mem.h"
 #include "db/sending.h"
 #include "store/account/dkim_key.h"
@@ -60,6 +61,7 @@ int ph_accounts_new(const struct ph_accounts_options *options, struct ph_account
     accounts->can_send = options->can_send;
     accounts->names = ph_name_cache_new(options->clock, options->rand, CACHE_ENTRIES, CACHE_SECONDS);
     accounts->states = ph_account_states_new(options->db, options->clock);
+    accounts->last_logins = ph_last_logins_new();
     pthread_mutex_init(&accounts->rename_lock, NULL);
     *out_accounts = accounts;
     return PH_OK;
@@ -70,6 +72,7 @@ void ph_accounts_free(struct ph_accounts **accounts)
     if (*accounts != NULL) {
         ph_name_cache_free(&(*accounts)->names);
         ph_account_states_free(&(*accounts)->states);
+        ph_last_logins_free(&(*accounts)->last_logins);
         pthread_mutex_destroy(&(*accounts)->rename_lock);
         free((*accounts)->default_domain);
         free(*accounts);

@@ -54,13 +54,13 @@ int ph_user_add_row(struct ph_accounts *accounts, const struct ph_user_row *row,
                     struct ph_error *err) PH_MUST_USE;
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                          struct ph_error *err) PH_MUST_USE;
-/* The account only; its mailboxes are the caller's to delete first. */
+/* Removes the user's row, forwards and directory link. admin/account_data.h removes the whole account. */
 int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 int ph_user_list(struct ph_accounts *accounts, struct ph_bytes domain_or_empty,
                  int (*each)(struct ph_bytes user, void *ctx), void *ctx, struct ph_error *err) PH_MUST_USE;
 
-/* Attributes. USER is canonical, and need not have a row in the store. ph_user_remove removes them. */
+/* Attributes. USER is canonical, and need not have a row in the store. */
 enum { PH_DISPLAY_NAME_MAX = 256 };
 /* Reads the display name into ARENA; it is empty if there is none. */
 int ph_user_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
@@ -84,6 +84,9 @@ int ph_user_check_active(struct ph_accounts *accounts, struct ph_bytes user,
 /* ALIAS: mail for the address goes to the target instead. GROUP: to all targets. FORWARD: the user's own copy goes to the targets instead (to
  * keep a copy, the user is a target too). A catch-all is an ALIAS of "@domain", asked only where nothing else matches; where its target is "@domain" too, the same name there gets
  * the mail. */
+/* The target of an alias whose mail is accepted and discarded. */
+#define PH_MAPPING_DISCARD "/dev/null"
+
 enum ph_mapping_type { PH_MAPPING_ALIAS, PH_MAPPING_GROUP, PH_MAPPING_FORWARD };
 struct ph_mapping {
     struct ph_bytes source;

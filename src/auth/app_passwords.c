@@ -262,6 +262,10 @@ static int compare_hash(const struct ph_app_password_row *row, void *ctx)
         return PH_OK;
     }
     check->result = PH_OK;
+    if (use->out_name != NULL) {
+        (void)snprintf(use->out_name, PH_APP_PASSWORD_NAME_MAX + 1, "%.*s", (int)row->name.len,
+                       (const char *)row->name.ptr);
+    }
     int64_t now_ms = use->clock == NULL ? 0 : (int64_t)(ph_real_us(use->clock) / 1000);
     if (use->clock != NULL && row->last_used_ms <= now_ms - PH_APP_PASSWORD_USE_SECONDS * INT64_C(1000)) {
         check->is_use_due = true;

@@ -53,6 +53,7 @@ struct ph_app_password_use {
     const uint8_t *hash;
     const char *protocol;
     const struct ph_clock *clock; /* NULL: do not record the use */
+    char *out_name; /* NULL, or PH_APP_PASSWORD_NAME_MAX + 1 bytes for the name of the app password */
 };
 /* Returns PH_OK if the user has this app password for this protocol, PH_EDENIED if it is for other protocols, and PH_ENOTFOUND
  * if the user has no such app password. Does not check whether the user may log in. */

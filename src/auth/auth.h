@@ -87,6 +87,8 @@ enum ph_login_state ph_login_state(const struct ph_login *login);
 struct ph_bytes ph_login_challenge(const struct ph_login *login);
 /* Canonical. After a failure: whom the peer claimed to be, as far as it is known; for the log. */
 struct ph_bytes ph_login_user(const struct ph_login *login);
+/* After a success: what the user logged in with (auth/access.h); the login's memory. */
+const char *ph_login_credential(const struct ph_login *login);
 const struct ph_error *ph_login_error(const struct ph_login *login);
 /* What of enum ph_count (base/metrics.h) counts a login that ended so: PH_OK, or an error class. */
 unsigned ph_login_count(int result);

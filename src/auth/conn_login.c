@@ -69,6 +69,7 @@ enum ph_login_answer ph_conn_login_answer(struct ph_conn *conn, struct ph_login 
 const struct ph_error *ph_conn_login_admit(struct ph_conn *conn, const struct ph_login *login)
 {
     static const struct ph_error too_many = {.code = PH_ELIMIT, .text = "too many connections of this user"};
+    ph_conn_set_credential(conn, ph_login_credential(login));
     return ph_conn_admit_user(conn, ph_login_user(login)) ? NULL : &too_many;
 }
 
@@ -84,5 +85,7 @@ void ph_conn_login_ended(struct ph_conn *conn, struct ph_log_line *line, struct 
     if (failure != NULL) {
         ph_log_str(line, "reason", failure->text);
         ph_conn_set_user(conn, NULL); /* undoes ph_conn_login_admit */
+    } else {
+        ph_log_str(line, "credential", ph_conn_credential(conn));
     }
 }

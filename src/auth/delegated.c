@@ -5,6 +5,7 @@
 #include "auth/app_passwords.h"
 #include "auth/auth-private.h"
 #include "auth/directory.h"
+#include "auth/subject.h"
 #include "auth/tokens.h"
 #include "auth/user_name.h"
 
@@ -45,14 +46,20 @@ int ph_auth_check_account(struct ph_auth *auth, struct ph_bytes user, struct ph_
     return classify(result, err);
 }
 
+int ph_auth_check_directory(struct ph_auth *auth, struct ph_bytes user, struct ph_error *err)
+{
+    return ph_directory_client(auth->options.accounts) == NULL ? PH_OK
+                                                               : ph_auth_check_account(auth, user, err);
+}
+
 int ph_auth_verify_app_password(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
-                                struct ph_bytes password, struct ph_error *err)
+                                struct ph_bytes password, char *out_name, struct ph_error *err)
 {
     uint8_t hash[PH_APP_PASSWORD_HASH];
     if (!ph_app_password_hash(password, hash)) {
         return PH_ENOTFOUND;
     }
-    const struct ph_app_password_use use = {user, hash, protocol, auth->options.clock};
+    const struct ph_app_password_use use = {user, hash, protocol, auth->options.clock, out_name};
     const int result = ph_app_password_check(auth->options.db, &use, err);
     if (result == PH_ENOTFOUND) {
         return result;
@@ -108,6 +115,9 @@ int ph_auth_verify_token(struct ph_auth *auth, struct ph_token_login *login, str
     }
     if (result == PH_OK && login->claimed.len > 0 && !ph_bytes_eq(login->claimed, verdict.name)) {
         result = check_claimed(accounts, login, arena, err);
+    }
+    if (result == PH_OK) {
+        result = ph_subject_check(accounts, user, &verdict, err);
     }
     return classify(result, err);
 }

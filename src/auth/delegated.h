@@ -19,12 +19,16 @@ bool ph_auth_has_oidc(const struct ph_auth *auth);
 /* Like ph_login_password, for a bearer token, which must live until DONE. Needs ph_auth_has_oidc. */
 void ph_login_token(struct ph_login *login, struct ph_bytes token, ph_login_done *done, void *ctx);
 
-/* Checks that the canonical USER may still use such credentials. */
+/* Checks that the canonical USER still has access: the one rule for everything that outlasts a login. */
 int ph_auth_check_account(struct ph_auth *auth, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 
-/* Also returns PH_ENOTFOUND: PASSWORD is none of the user's app passwords, and may be their own. */
+/* Only the part that concerns the directory. It costs nothing without one. */
+int ph_auth_check_directory(struct ph_auth *auth, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+
+/* Also returns PH_ENOTFOUND: PASSWORD is none of the user's app passwords, and may be their own. OUT_NAME is as in
+ * struct ph_app_password_use. */
 int ph_auth_verify_app_password(struct ph_auth *auth, const char *protocol, struct ph_bytes user,
-                                struct ph_bytes password, struct ph_error *err) PH_MUST_USE;
+                                struct ph_bytes password, char *out_name, struct ph_error *err) PH_MUST_USE;
 
 struct ph_token_login {
     struct ph_bytes token;

@@ -42,7 +42,12 @@ int ph_directory_check_domain(const struct ph_directory_lookup *lookup, struct p
 int ph_directory_search_address(const struct ph_directory_lookup *lookup, const char *kind_filter,
                                 struct ph_bytes address, struct ph_ldap_names attributes,
                                 struct ph_ldap_entry **out_entries) PH_MUST_USE;
-/* Returns an entry's canonical address: the first in a served domain, else the first. Empty if it has none. */
+/* Returns the attributes that describe a user, followed by MORE. */
+struct ph_ldap_names ph_directory_user_attributes(const struct ph_directory_lookup *lookup,
+                                                  struct ph_ldap_names more);
+struct ph_bytes ph_directory_first_value(const struct ph_ldap_entry *entry, const char *attribute);
+/* Returns an entry's canonical address: the name of its account, else the first in a served domain, else the first. Empty if it has
+ * none. */
 int ph_directory_address_of(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,
                             struct ph_bytes *out_address) PH_MUST_USE;
 /* Finds the user whose own address is ADDRESS, or else the users who have it as an alias. Both results may be empty. */
@@ -51,6 +56,9 @@ int ph_directory_find_address(const struct ph_directory_lookup *lookup, struct p
 /* Finds the user who logs in as NAME. The id is empty if there is none. */
 int ph_directory_find_login(const struct ph_directory_lookup *lookup, struct ph_bytes name,
                             struct ph_directory_user *out_user) PH_MUST_USE;
+/* Finds the user with this permanent ID. The id of the result is empty if there is none, or if it has no address. */
+int ph_directory_find_id(const struct ph_directory_lookup *lookup, struct ph_bytes id,
+                         struct ph_directory_user *out_user) PH_MUST_USE;
 /* Returns PH_ENOTFOUND unless the entry at USER's DN still has USER's id. */
 int ph_directory_check_dn(const struct ph_directory_lookup *lookup,
                           const struct ph_directory_user *user) PH_MUST_USE;

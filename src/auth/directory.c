@@ -44,29 +44,66 @@ static void put_cached(const struct ph_directory_lookup *lookup, enum ph_name_ki
     ph_name_cache_put(cache, ph_name_cache_mark(cache), kind, key_of(lookup, name), value.len > 0, value);
 }
 
-/* A user is cached as "+" or "-" for enabled or disabled, then the id, the address and the DN, separated by newlines. */
+static char state_of(const struct ph_directory_user *user)
+{
+    if (user->is_disabled) {
+        return '-';
+    }
+    return user->has_unknown_state ? '?' : '+';
+}
+
+/* A user is cached as their state, then the id, the address and the DN, separated by newlines. */
 static struct ph_bytes encode(const struct answer *answer, struct ph_arena *arena)
 {
     const struct ph_directory_user *user = &answer->user;
-    return user->id.len == 0
-               ? answer->targets
-               : ph_bytes_str(ph_arena_printf(
-                     arena, "%c%s\n%s\n%s", user->is_disabled ? '-' : '+', ph_arena_strdup(arena, user->id),
-                     ph_arena_strdup(arena, user->address), ph_arena_strdup(arena, user->dn)));
+    return user->id.len == 0 ? answer->targets
+                             : ph_bytes_str(ph_arena_printf(
+                                   arena, "%c%s\n%s\n%s", state_of(user), ph_arena_strdup(arena, user->id),
+                                   ph_arena_strdup(arena, user->address), ph_arena_strdup(arena, user->dn)));
 }
 
 static struct answer decode(struct ph_bytes value)
 {
-    if (value.len == 0 || (value.ptr[0] != '+' && value.ptr[0] != '-')) {
+    if (value.len == 0 || (value.ptr[0] != '+' && value.ptr[0] != '-' && value.ptr[0] != '?')) {
         return (struct answer){.targets = value};
     }
-    struct ph_directory_user user = {.is_disabled = value.ptr[0] == '-'};
+    struct ph_directory_user user = {.is_disabled = value.ptr[0] == '-',
+                                     .has_unknown_state = value.ptr[0] == '?'};
     value = ph_bytes_from(value, 1);
     user.id = ph_bytes_first(value, ph_bytes_find(value, '\n'));
     value = ph_bytes_from(value, user.id.len + 1);
     user.address = ph_bytes_first(value, ph_bytes_find(value, '\n'));
     user.dn = ph_bytes_from(value, user.address.len + 1);
     return (struct answer){.user = user};
+}
+
+/* Gives USER, who was not found by address, an account. Nothing makes addresses unique, so another entry may have a better claim. */
+static int sync_if_owner(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user)
+{
+    struct ph_stored_account account = {0};
+    struct answer owner = {.user = *user};
+    int result = ph_directory_stored(lookup, user->address, &account);
+    if (result == PH_OK && !ph_bytes_eq(account.id, user->id)) {
+        result = ph_directory_find_address(lookup, user->address, &owner.user, &owner.targets);
+    }
+    if (result == PH_OK && !ph_bytes_eq(owner.user.id, user->id)) {
+        return ph_fail(lookup->err, PH_ENOTFOUND, "another directory entry has the address %.120s",
+                       ph_arena_strdup(lookup->arena, user->address));
+    }
+    return result == PH_OK ? ph_directory_sync(lookup, user) : result;
+}
+
+/* No entry has the address NAME. If an account has it, its entry may have a new one, which the account and its mappings then get. */
+static int follow_account(const struct ph_directory_lookup *lookup, struct ph_bytes name)
+{
+    struct ph_stored_account account = {0};
+    struct ph_directory_user user = {0};
+    int result = ph_directory_stored(lookup, name, &account);
+    if (result == PH_OK && account.kind == PH_DIRECTORY_ACCOUNT) {
+        result = ph_directory_find_id(lookup, account.id, &user);
+    }
+    result = result == PH_OK && user.id.len > 0 ? sync_if_owner(lookup, &user) : result;
+    return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
 /* Finds NAME as an address (PH_NAME_USER) or a login name (PH_NAME_LOGIN). A user in the answer has an account. */
@@ -87,8 +124,11 @@ static int find(const struct ph_directory_lookup *lookup, enum ph_name_kind kind
     *out_answer = (struct answer){0};
     int result = kind == PH_NAME_LOGIN ? ph_directory_find_login(lookup, name, user)
                                        : ph_directory_find_address(lookup, name, user, &out_answer->targets);
-    if (result == PH_OK && user->id.len > 0) {
-        result = ph_directory_sync(lookup, user);
+    if (result == PH_OK && user->id.len == 0) {
+        result = follow_account(lookup, name);
+    } else if (result == PH_OK) {
+        result =
+            ph_bytes_eq(user->address, name) ? ph_directory_sync(lookup, user) : sync_if_owner(lookup, user);
     }
     if (result == PH_OK) {
         put_cached(lookup, kind, name, encode(out_answer, lookup->arena));
@@ -238,6 +278,10 @@ int ph_user_for_login(struct ph_accounts *accounts, struct ph_bytes name, struct
     struct ph_directory_user user = {0};
     const int result = accounts->directory == NULL ? PH_OK : ph_directory_login(&lookup, name, &user);
     *out_user = user.id.len > 0 ? user.address : name;
+    if (user.has_unknown_state) {
+        return ph_fail(err, PH_EUNAVAILABLE,
+                       "cannot tell whether the user is disabled: let ldap.bind_dn read userAccountControl");
+    }
     return result != PH_OK || user.id.len > 0 ? result : ph_accounts_check_user(accounts, name, err);
 }
 

@@ -33,6 +33,8 @@ int ph_user_check_current(struct ph_accounts *accounts, struct ph_bytes address,
  * stored mappings: "alias:TARGET" and a NUL for each. It is empty if there are none. */
 int ph_directory_targets(struct ph_accounts *accounts, struct ph_bytes address, struct ph_arena *arena,
                          struct ph_bytes *out_rows, struct ph_error *err) PH_MUST_USE;
+/* Reports whether a lookup failed only because several entries claim one name. That has been logged. */
+bool ph_directory_is_ambiguity(const struct ph_error *err);
 /* Takes the next target from *ROWS. Returns false at the end. */
 bool ph_directory_next_target(struct ph_bytes *rows, struct ph_bytes *out_target);
 
@@ -60,8 +62,9 @@ struct ph_directory_user {
     struct ph_bytes dn;
     struct ph_bytes address; /* canonical */
     struct ph_bytes display_name;
-    struct ph_bytes quota; /* as the directory has it */
-    bool is_disabled;
+    struct ph_bytes quota;  /* as the directory has it */
+    bool is_disabled;       /* also: expired or locked */
+    bool has_unknown_state; /* Active Directory does not let us read it */
 };
 
 struct ph_directory_report {
@@ -73,6 +76,10 @@ struct ph_directory_report {
 /* Looks up an address or a login name without the cache, and changes nothing. */
 int ph_directory_describe(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
                           struct ph_directory_report *out_report, struct ph_error *err) PH_MUST_USE;
+
+/* Records that the account of a directory entry, if USER is one, has that name now. Does not contact the directory. */
+int ph_directory_note_name(struct ph_accounts *accounts, struct ph_bytes user,
+                           struct ph_error *err) PH_MUST_USE;
 
 /* Gives the existing account USER to the entry with that address, and removes its local password. */
 int ph_directory_link(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;

@@ -3,7 +3,7 @@
  * The accounts of directory entries. An account belongs to the entry whose id is in its row.
  *
  * When another entry takes its address, the account is renamed to a name that is derived from the address and the id. The
- * link still has the old address, so an entry that reappears under a new one finds its account at either name. No step
+ * link has one of the two names, so an entry that reappears under a new address finds its account. No step
  * depends on a later one, so an interrupted update is completed by the next lookup.
  */
 #include "auth/account_state.h"
@@ -266,6 +266,18 @@ int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user,
     if (account.kind == PH_DIRECTORY_ACCOUNT) {
         ph_store_directory_link_remove(plan, account.id);
     }
+    return result;
+}
+
+int ph_directory_note_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    struct ph_arena arena;
+    const struct ph_directory_lookup lookup = {accounts->directory, &arena, err};
+    struct ph_stored_account account = {0};
+    ph_arena_init(&arena, 0);
+    int result = accounts->directory == NULL ? PH_OK : read_account(&lookup, user, &account);
+    result = account.kind == PH_DIRECTORY_ACCOUNT ? put_link(&lookup, account.id, user) : result;
+    ph_arena_fini(&arena);
     return result;
 }
 

@@ -10,6 +10,9 @@
 
 enum { EXPANSION_MS_MAX = 120 * 1000, ROW_BYTES_MAX = PH_ADDRESS_MAX + 8 };
 
+static const char SID[] = "objectSid";
+static const char GROUP_TYPE[] = "groupType";
+
 struct member {
     struct ph_map_node node;
     struct member *next;
@@ -53,7 +56,7 @@ static int queue_member(struct expansion *x, struct ph_bytes name)
 static int read_entry(const struct expansion *x, const char *dn, struct ph_ldap_names attributes,
                       struct ph_ldap_entry **out_entry)
 {
-    const struct ph_ldap_search search = {dn, "(objectClass=*)", attributes};
+    const struct ph_ldap_search search = {.dn = dn, .filter = "(objectClass=*)", .attributes = attributes};
     return ph_ldap_search(x->lookup->directory->client, &search, x->lookup->arena, out_entry, x->lookup->err);
 }
 
@@ -90,16 +93,48 @@ static int queue_values(struct expansion *x, const struct ph_ldap_entry *entry, 
     return result;
 }
 
+/* Active Directory lists a user's primary group not in `member`, but in the user's primaryGroupID: the end of the group's SID. */
+static int queue_primary_members(struct expansion *x, const struct ph_ldap_entry *group, bool *is_group)
+{
+    enum { RID_BYTES = 4 };
+    const struct ph_bytes sid = ph_directory_first_value(group, SID);
+    const bool is_security_group =
+        ph_bytes_starts(ph_directory_first_value(group, GROUP_TYPE), PH_BYTES("-"));
+    if (!is_security_group || sid.len <= RID_BYTES) {
+        return PH_OK;
+    }
+    const struct ph_bytes domain = ph_bytes_first(sid, sid.len - RID_BYTES);
+    unsigned rid = 0;
+    for (size_t i = sid.len; i > domain.len; i--) {
+        rid = rid << 8 | sid.ptr[i - 1];
+    }
+    const struct ph_ldap_search search = {
+        .filter = ph_arena_printf(x->lookup->arena, "(&%s(primaryGroupID=%u)(|(%s=*)(proxyAddresses=*)))",
+                                  x->options->user_filter, rid, x->options->mail_attribute),
+        .attributes = {(const char *const[]){SID}, 1},
+        .wanted = x->options->group_members_max + 1};
+    struct ph_ldap_entry *entry = NULL;
+    int result =
+        ph_ldap_search(x->lookup->directory->client, &search, x->lookup->arena, &entry, x->lookup->err);
+    for (; result == PH_OK && entry != NULL; entry = entry->next) {
+        const struct ph_bytes own = ph_directory_first_value(entry, SID);
+        *is_group = true;
+        result =
+            own.len == 0 || ph_bytes_starts(own, domain) ? queue_member(x, ph_bytes_str(entry->dn)) : PH_OK;
+    }
+    return result;
+}
+
 static int queue_members(struct expansion *x, const struct ph_ldap_entry *entry, bool *is_group)
 {
     int result = PH_OK;
     for (unsigned i = 0; result == PH_OK && i < x->options->member_attributes.count; i++) {
         result = queue_values(x, entry, x->options->member_attributes.list[i], is_group);
     }
-    return result;
+    return result == PH_OK ? queue_primary_members(x, entry, is_group) : result;
 }
 
-/* Skips a member that was deleted or has no address. */
+/* Skips a member that was deleted, has no address, or whose login name is ambiguous. */
 static int visit(struct expansion *x, struct ph_bytes name)
 {
     struct ph_directory_user user = {0};
@@ -117,18 +152,19 @@ static int visit(struct expansion *x, struct ph_bytes name)
     if (result == PH_OK && user.address.len > 0) {
         ph_directory_add_target(&x->rows, user.address);
     }
-    return result;
+    return result != PH_OK && ph_directory_is_ambiguity(x->lookup->err) ? PH_OK : result;
 }
 
-static struct ph_ldap_names member_attributes(const struct ph_ldap_options *options, struct ph_arena *arena)
+static struct ph_ldap_names member_attributes(const struct ph_directory_lookup *lookup)
 {
-    const unsigned count = options->member_attributes.count;
-    const char **list = (const char **)ph_arena_alloc(arena, (count + 1) * sizeof(char *));
-    for (unsigned i = 0; i < count; i++) {
-        list[i] = options->member_attributes.list[i];
+    const struct ph_ldap_names members = lookup->directory->options.member_attributes;
+    const char **list = (const char **)ph_arena_alloc(lookup->arena, (members.count + 2) * sizeof(char *));
+    for (unsigned i = 0; i < members.count; i++) {
+        list[i] = members.list[i];
     }
-    list[count] = options->mail_attribute;
-    return (struct ph_ldap_names){list, count + 1};
+    list[members.count] = SID;
+    list[members.count + 1] = GROUP_TYPE;
+    return ph_directory_user_attributes(lookup, (struct ph_ldap_names){list, members.count + 2});
 }
 
 int ph_directory_find_members(const struct ph_directory_lookup *lookup, struct ph_bytes address,
@@ -138,7 +174,7 @@ int ph_directory_find_members(const struct ph_directory_lookup *lookup, struct p
     const uint64_t deadline_ms = ph_mono_ms(options->clock) + EXPANSION_MS_MAX;
     struct expansion x = {.lookup = lookup,
                           .options = options,
-                          .attributes = member_attributes(options, lookup->arena),
+                          .attributes = member_attributes(lookup),
                           .seen.arena = lookup->arena,
                           .last = &x.first,
                           .rows = PH_BUF((size_t)options->group_members_max * ROW_BYTES_MAX)};

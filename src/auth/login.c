@@ -21,12 +21,15 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "auth/access.h"
 #include "auth/accounts-private.h"
 #include "auth/address.h"
+#include "auth/app_passwords.h"
 #include "auth/auth-private.h"
 #include "auth/delegated.h"
 #include "auth/directory-private.h"
 #include "auth/james_password.h"
+#include "auth/last_login.h"
 #include "auth/sasl.h"
 #include "auth/user_name.h"
 #include "auth/web_sessions.h"
@@ -55,6 +58,7 @@ struct ph_login {
     struct ph_buf prepared;         /* the password after SASLprep; empty if that rejects it */
     struct ph_directory_user entry; /* its id is empty unless the password is in the directory */
     const char *refusal;            /* why the directory refuses the user, or NULL */
+    const char *credential_name;    /* NULL: the password */
     struct ph_attempt attempt;
     struct ph_credential credential;
     unsigned delay_ms;
@@ -130,6 +134,11 @@ struct ph_bytes ph_login_user(const struct ph_login *login)
     return login->user;
 }
 
+const char *ph_login_credential(const struct ph_login *login)
+{
+    return login->credential_name == NULL ? PH_CREDENTIAL_PASSWORD : login->credential_name;
+}
+
 const struct ph_error *ph_login_error(const struct ph_login *login)
 {
     return &login->error;
@@ -141,10 +150,14 @@ static void complete(struct ph_login *login)
 {
     ph_login_done *done = login->done;
     void *ctx = login->done_ctx;
+    struct ph_accounts *accounts = login->auth->options.accounts;
     /* Last, so that it covers every mechanism, the credential cache, and a suspension during the delay. */
     if (login->state == PH_LOGIN_OK &&
-        ph_user_check_active(login->auth->options.accounts, login->user, &login->error) != PH_OK) {
+        ph_access_check(accounts, login->user, login->protocol, &login->peer, &login->error) != PH_OK) {
         login->state = PH_LOGIN_FAILED;
+    }
+    if (login->state == PH_LOGIN_OK && strcmp(login->protocol, "admin") != 0) {
+        ph_last_login_note(accounts, login->user, login->protocol);
     }
     login->is_pending = false;
     done(ctx);
@@ -304,11 +317,13 @@ static void hash(struct ph_job *job)
     bool can_be_right = login->is_name && login->password.len > 0;
     const struct ph_auth_password password = {ph_buf_view(&login->password), ph_buf_view(&login->prepared)};
     struct ph_bytes nobody = {0};
+    char name[PH_APP_PASSWORD_NAME_MAX + 1] = "";
     const bool is_bind = can_be_right && login->entry.id.len > 0;
     int result = !can_be_right ? PH_ENOTFOUND
                                : ph_auth_verify_app_password(auth, login->protocol, login->user,
-                                                             password.sent, &login->error);
+                                                             password.sent, name, &login->error);
     if (result == PH_OK) {
+        login->credential_name = ph_arena_printf(&login->arena, PH_CREDENTIAL_APP_PASSWORD "%s", name);
         /* Never cached: the cache knows neither protocols nor revocations on other nodes. */
         succeed(login);
         return;
@@ -395,6 +410,7 @@ static void verify_token(struct ph_job *job)
     const int result = ph_auth_verify_token(auth, &login->token, &login->arena, &login->error);
     login->user = login->token.user.len > 0 ? login->token.user : login->user;
     if (result == PH_OK) {
+        login->credential_name = PH_CREDENTIAL_OIDC;
         succeed(login);
         return;
     }

@@ -31,6 +31,13 @@ static const struct {
 enum { TYPE_COUNT = sizeof types / sizeof types[0] };
 static const char DOMAIN_PREFIX[] = "domainAlias:"; /* of an alias to "@domain", stored without the "@" */
 
+static const char DISCARD[] = "discard:"; /* a type of its own, which older releases ignore */
+
+static bool discards(const struct ph_mapping *mapping)
+{
+    return ph_bytes_eq(mapping->target, PH_BYTES(PH_MAPPING_DISCARD));
+}
+
 static bool is_domain(struct ph_bytes name)
 {
     return name.len > 0 && name.ptr[0] == '@';
@@ -39,6 +46,11 @@ static bool is_domain(struct ph_bytes name)
 /* False for a type that is not ours. */
 static bool parse_mapping(struct ph_bytes text, struct ph_arena *arena, struct ph_mapping *out_mapping)
 {
+    if (ph_bytes_eq(text, ph_bytes_str(DISCARD))) {
+        out_mapping->type = PH_MAPPING_ALIAS;
+        out_mapping->target = PH_BYTES(PH_MAPPING_DISCARD);
+        return true;
+    }
     if (ph_bytes_starts(text, ph_bytes_str(DOMAIN_PREFIX))) {
         struct ph_bytes domain = ph_bytes_from(text, sizeof DOMAIN_PREFIX - 1);
         out_mapping->type = PH_MAPPING_ALIAS;
@@ -59,6 +71,9 @@ static bool parse_mapping(struct ph_bytes text, struct ph_arena *arena, struct p
 
 static struct ph_bytes format_mapping(const struct ph_mapping *mapping, struct ph_arena *arena)
 {
+    if (discards(mapping)) {
+        return ph_bytes_str(DISCARD);
+    }
     if (is_domain(mapping->target)) {
         return ph_bytes_str(ph_arena_printf(arena, "%s%.*s", DOMAIN_PREFIX, (int)mapping->target.len - 1,
                                             (const char *)mapping->target.ptr + 1));
@@ -364,6 +379,12 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
 {
     struct ph_bytes local;
     struct ph_bytes domain;
+    if (discards(mapping)) {
+        return mapping->type == PH_MAPPING_ALIAS && !accounts->is_shared_with_james
+                   ? PH_OK
+                   : ph_fail(err, PH_EINVALID,
+                             "only an alias can discard its mail, and not in a keyspace shared with James");
+    }
     (void)ph_address_split(mapping->target, &local, &domain);
     if (is_domain(mapping->target) && !is_domain(mapping->source)) {
         return ph_fail(err, PH_EINVALID, "only a domain can be mapped to a domain");
@@ -417,7 +438,9 @@ static int canonical_mapping(const struct ph_mapping *mapping, struct ph_arena *
 {
     out->type = mapping->type;
     int result = canonical_source(mapping->source, arena, &out->source, err);
-    return result == PH_OK ? canonical_source(mapping->target, arena, &out->target, err) : result;
+    out->target = mapping->target;
+    return result == PH_OK && !discards(mapping) ? canonical_source(mapping->target, arena, &out->target, err)
+                                                 : result;
 }
 
 static int apply(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_arena *arena,
@@ -497,6 +520,11 @@ int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mappin
     struct ph_arena arena;
     struct ph_mapping canonical;
     ph_arena_init(&arena, 0);
+    if (accounts->directory != NULL) { /* settles who has these addresses: a mapping follows its account */
+        (void)!ph_user_check(accounts, mapping->target, NULL);
+        (void)!(mapping->type == PH_MAPPING_FORWARD &&
+                ph_user_check(accounts, mapping->source, NULL) == PH_OK);
+    }
     int result = check_new(accounts, mapping, &arena, &canonical, err);
     if (result == PH_OK && accounts->is_shared_with_james) {
         result = prepare_for_james(accounts, &canonical, &arena, err);

@@ -5,9 +5,7 @@
 #include "auth/account_state.h"
 #include "auth/accounts-private.h"
 #include "auth/address.h"
-#include "auth/app_passwords.h"
 #include "auth/james_password.h"
-#include "auth/user_tokens.h"
 #include "base/array.h"
 #include "store/account/mapping.h"
 #include "store/mailbox/path.h"
@@ -300,39 +298,12 @@ static int move_mappings(const struct mapping_move *move)
     return result;
 }
 
-static int move_suspension(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
-                           struct ph_error *err)
+int ph_user_move_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                          char subaddress_separator, struct ph_error *err)
 {
-    if (!ph_user_is_suspended(accounts, from)) {
-        return PH_OK;
-    }
-    const int result = ph_user_set_suspended(accounts, to, true, err);
-    return result == PH_OK ? ph_user_set_suspended(accounts, from, false, err) : result;
-}
-
-int ph_user_move_references(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
-                            char subaddress_separator, struct ph_error *err)
-{
-    struct ph_arena arena;
-    struct ph_plan plan;
-    struct ph_bytes name = {0};
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    int result = move_suspension(accounts, from, to, err);
-    result = result == PH_OK ? ph_user_display_name(accounts, from, &arena, &name, err) : result;
-    if (result == PH_OK && name.len > 0) {
-        ph_user_plan_display_name(&plan, to, name);
-        ph_user_plan_display_name(&plan, from, PH_BYTES(""));
-    }
-    result = result == PH_OK ? ph_user_tokens_move(accounts->db, from, to, &plan, err) : result;
-    result = result == PH_OK ? ph_app_password_rename_user(accounts->db, from, to, &plan, err) : result;
-    if (result == PH_OK && plan.count > 0) {
-        result = ph_db_apply(accounts->db, &plan, err);
-    }
-    const struct mapping_move move = {accounts->db, from, to, subaddress_separator, err};
-    result = result == PH_OK ? move_mappings(&move) : result;
+    const int result =
+        move_mappings(&(struct mapping_move){accounts->db, from, to, subaddress_separator, err});
     ph_name_cache_clear(accounts->names);
-    ph_arena_fini(&arena);
     return result;
 }
 

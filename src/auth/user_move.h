@@ -14,10 +14,9 @@ int ph_user_move_check(struct ph_accounts *accounts, struct ph_bytes from, struc
 /* Adds the user TO with FROM's password, unless TO exists. PH_ENOTFOUND: neither exists. */
 int ph_user_move_row(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                      struct ph_error *err) PH_MUST_USE;
-/* Moves attributes, tokens, app passwords and forwards, and redirects every mapping whose target is FROM or a
- * subaddress of it. */
-int ph_user_move_references(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
-                            char subaddress_separator, struct ph_error *err) PH_MUST_USE;
+/* Moves the forwards of FROM, and redirects every mapping whose target is FROM or a subaddress of it. */
+int ph_user_move_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                          char subaddress_separator, struct ph_error *err) PH_MUST_USE;
 /* Removes the user FROM. With KEEPS_ADDRESS, it becomes an alias of TO first. */
 int ph_user_move_finish(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                         bool keeps_address, struct ph_error *err) PH_MUST_USE;

@@ -8,18 +8,16 @@
  * store there is neither, but a hash that James verifies.
  */
 #include "auth/accounts-private.h"
-#include "auth/tokens.h"
 
 #include "auth/account_state.h"
 #include "auth/address.h"
-#include "auth/app_passwords.h"
 #include "auth/directory-private.h"
+#include "auth/identity.h"
 #include "auth/james_password.h"
 #include "auth/listing.h"
 #include "auth/scram.h"
 #include "auth/user_import.h"
 #include "auth/user_name.h"
-#include "auth/web_sessions.h"
 #include "base/mem.h"
 #include "store/account/mapping.h"
 
@@ -47,11 +45,14 @@ int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     int result = ph_user_canonical(accounts, user, &arena, &user, err);
-    const bool may_be_in_directory = result == PH_OK && accounts->directory != NULL;
-    result = result == PH_OK ? ph_accounts_check_user(accounts, user, err)
-                             : ph_fail(err, PH_ENOTFOUND, "no such user: the name is not a valid address");
-    if (result == PH_ENOTFOUND && may_be_in_directory) {
+    if (result != PH_OK) {
+        result = ph_fail(err, PH_ENOTFOUND, "no such user: the name is not a valid address");
+    } else if (accounts->directory == NULL) {
+        result = ph_accounts_check_user(accounts, user, err);
+    } else {
+        /* This settles who has the address. An account that exists can be managed whatever the directory says. */
         result = ph_user_check_current(accounts, user, err);
+        result = result == PH_OK || ph_accounts_check_user(accounts, user, NULL) == PH_OK ? PH_OK : result;
     }
     ph_arena_fini(&arena);
     return result;
@@ -192,7 +193,8 @@ int ph_user_plan_add(struct ph_accounts *accounts, const struct ph_user_row *row
     struct ph_bytes domain;
     (void)ph_address_split(row->name, &local, &domain);
     ph_store_user_add(plan, row, domain);
-    const int result = ph_account_claim_name(accounts, row->name, err);
+    int result = ph_account_claim_name(accounts, row->name, err);
+    result = result == PH_OK ? ph_identity_claim(accounts->states, row->name, err) : result;
     return result == PH_OK ? ph_james_exempt_new_user(accounts, row->name, err) : result;
 }
 
@@ -307,23 +309,12 @@ int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph
             ph_store_mapping_remove_source(&plan, local, domain);
         }
         ph_store_user_remove(&plan, user);
-        ph_user_plan_display_name(&plan, user, PH_BYTES(""));
-        ph_web_sessions_remove_user(user, &plan);
-        result = ph_token_forget_user(accounts->db, user, &plan, err);
-    }
-    if (result == PH_OK) {
-        result = ph_app_password_forget_user(accounts->db, user, &plan, err);
-    }
-    if (result == PH_OK) {
         result = ph_directory_forget_user(accounts, user, &arena, &plan, err);
     }
     if (result == PH_OK) {
         result = ph_db_apply(accounts->db, &plan, err);
         ph_name_cache_drop(accounts->names, PH_NAME_USER, user);
         ph_name_cache_drop(accounts->names, PH_NAME_MAPPINGS, user);
-    }
-    if (result == PH_OK && ph_user_is_suspended(accounts, user)) {
-        result = ph_user_set_suspended(accounts, user, false, err);
     }
     if (result == PH_ENOTFOUND) {
         ph_fail(err, result, "user %.*s does not exist", (int)user.len, (const char *)user.ptr);

@@ -24,6 +24,7 @@ struct ph_delivery_recipient {
     unsigned remote_count;
     bool is_direct;                         /* it is itself its one remote address */
     bool is_loop;                           /* it has forwarded this message before */
+    bool is_discarded;                      /* by an alias */
     bool is_removed;                        /* by a filter; is_loop is set too */
     char loop_token[PH_SRS_DIGEST_LEN + 1]; /* empty unless it is mapped to outside addresses */
     struct ph_bytes domain;                 /* the local domain that forwards it; else empty */

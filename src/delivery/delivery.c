@@ -10,6 +10,7 @@
  */
 #include <stdlib.h>
 
+#include "auth/account_state.h"
 #include "base/mem.h"
 #include "blob/spool_pool.h"
 #include "delivery/compiled.h"
@@ -191,6 +192,8 @@ static unsigned keep_target(struct ph_delivery *delivery, const struct ph_target
         struct ph_target *kept = &delivery->targets.list[index].target;
         kept->user = ph_arena_bytes(&delivery->arena, target->user);
         kept->mailbox = ph_arena_bytes(&delivery->arena, target->mailbox);
+        delivery->targets.list[index].resolved_at =
+            ph_account_states_mark(ph_accounts_states(delivery->shared->options.accounts)) + 1;
     }
     return index;
 }
@@ -211,7 +214,8 @@ static int keep_recipient(struct ph_delivery *delivery, struct ph_bytes address,
             ph_realloc(delivery->recipients, delivery->recipient_capacity * sizeof *delivery->recipients);
     }
     struct ph_delivery_recipient *recipient = &delivery->recipients[delivery->recipient_count];
-    *recipient = (struct ph_delivery_recipient){.address = ph_arena_bytes(&delivery->arena, address)};
+    *recipient = (struct ph_delivery_recipient){.address = ph_arena_bytes(&delivery->arena, address),
+                                                .is_discarded = targets.is_discarded};
     ph_remotes_keep(delivery, resolved, recipient);
     recipient->target_count = targets.count;
     recipient->targets = ph_arena_alloc(&delivery->arena, targets.count * sizeof *recipient->targets);
@@ -233,6 +237,7 @@ int ph_delivery_add_recipient(struct ph_delivery *delivery, struct ph_bytes addr
         /* It is expanded again when the message is due. */
         resolved.direct = ph_bytes_find(address, '@') < address.len ? address : resolved.targets.address;
         resolved.targets.count = 0;
+        resolved.targets.is_discarded = false;
     }
     if (rc == PH_OK && !delivery->is_exempt) {
         rc = ph_delivery_look_for_room(delivery, resolved.targets, err);
@@ -266,7 +271,7 @@ int ph_delivery_recipient_result(const struct ph_delivery *delivery, unsigned in
 {
     const struct ph_delivery_recipient *recipient = &delivery->recipients[index];
     const bool is_queued = recipient->remote_count > 0 && !recipient->is_loop;
-    int result = is_queued || recipient->is_removed ? PH_OK : PH_ECONFLICT;
+    int result = is_queued || recipient->is_removed || recipient->is_discarded ? PH_OK : PH_ECONFLICT;
     for (unsigned i = 0; i < recipient->target_count; i++) {
         const struct ph_delivery_target *target = &delivery->targets.list[recipient->targets[i]];
         if (!ph_delivery_target_is_out(target)) {
@@ -358,6 +363,15 @@ void ph_delivery_describe(const struct ph_delivery *delivery, struct ph_log_line
     }
     if (delivery->message_id.len > 0) {
         ph_log_bytes(line, "message_id", delivery->message_id);
+    }
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        if (delivery->recipients[i].is_discarded) {
+            struct ph_log_line more;
+            ph_log_begin(&more, line->log, PH_LOG_INFO, "recipient-discarded");
+            ph_log_str(&more, "id", delivery->id_text);
+            ph_log_bytes(&more, "to", delivery->recipients[i].address);
+            ph_log_end(&more);
+        }
     }
     uint8_t list[LIST_MAX];
     size_t len = 0;

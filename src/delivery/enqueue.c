@@ -3,6 +3,7 @@
  * The envelope of the queue message. DSN parameters pass through mappings as RFC 3461 section 5.2.7 describes.
  */
 #include "auth/address.h"
+#include "auth/identity.h"
 #include "base/utf8.h"
 #include "delivery/delivery-private.h"
 #include "delivery/sending_limits.h"
@@ -111,8 +112,10 @@ static int apply_limits(struct ph_delivery *delivery, unsigned outside, struct p
     if (limits == NULL || !is_limited || outgoing->account == NULL || outside == 0) {
         return PH_OK;
     }
-    const int result = ph_sending_limits_take(limits, outgoing->account, outside, &delivery->plan,
-                                              &outgoing->limit, &delivery->error);
+    const struct ph_bytes key = ph_identity_key(ph_accounts_states(delivery->shared->options.accounts),
+                                                ph_bytes_str(outgoing->account), &delivery->arena);
+    const int result = ph_sending_limits_take(limits, ph_arena_strdup(&delivery->arena, key), outside,
+                                              &delivery->plan, &outgoing->limit, &delivery->error);
     message->is_held = message->is_held || outgoing->limit != NULL;
     return result;
 }

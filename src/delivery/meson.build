@@ -16,6 +16,7 @@ sources = files(
   'notice.c',
   'original.c',
   'queued_copy.c',
+  'queued_names.c',
   'quota_warning.c',
   'recipient.c',
   'redirect.c',

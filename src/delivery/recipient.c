@@ -17,6 +17,7 @@
  */
 #include "delivery/recipient.h"
 
+#include "auth/account_state.h"
 #include "auth/address.h"
 #include "auth/directory.h"
 #include "auth/james_mappings.h"
@@ -44,6 +45,8 @@ struct expansion {
     struct item *found; /* the users, in the order found */
     struct item **last_found;
     unsigned outside_count;
+    bool skips_catch_all;
+    bool has_discard;
     /* Of the address at hand. */
     struct ph_bytes local;
     struct ph_bytes user; /* whose forwards are read; empty while aliases are */
@@ -95,7 +98,9 @@ static int push(struct expansion *x, struct ph_bytes address, bool has_given_loc
 
 static int deliver_to(struct expansion *x, struct ph_bytes user)
 {
-    (void)add_once(x, &x->users, &x->last_found, user);
+    if (!ph_account_state_get(ph_accounts_states(x->accounts), PH_ACCOUNT_CLOSED, user, NULL, NULL)) {
+        (void)add_once(x, &x->users, &x->last_found, user);
+    }
     return PH_OK;
 }
 
@@ -103,10 +108,15 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
 {
     struct expansion *x = ctx;
     bool is_forward = mapping->type == PH_MAPPING_FORWARD;
-    if (is_forward != (x->user.len > 0)) {
+    if (is_forward != (x->user.len > 0) ||
+        (x->skips_catch_all && mapping->source.ptr[0] == '@' && mapping->target.ptr[0] != '@')) {
         return PH_OK;
     }
     x->mappings++;
+    if (ph_bytes_eq(mapping->target, PH_BYTES(PH_MAPPING_DISCARD))) {
+        x->has_discard = true;
+        return PH_OK;
+    }
     if (is_forward && ph_bytes_eq(mapping->target, x->user)) {
         return deliver_to(x, x->user);
     }
@@ -158,6 +168,9 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     }
     if (result == PH_ENOTFOUND) {
         result = follow(x, address, (struct ph_bytes){0});
+        if (result == PH_OK && x->mappings == 0 && ph_directory_client(x->accounts) != NULL) {
+            result = follow(x, address, address); /* the forwards of an account whose entry is gone */
+        }
         return result == PH_OK && x->mappings == 0 ? follow_directory(x, address) : result;
     }
     return result;
@@ -302,6 +315,7 @@ static int follow_own_rules(struct expansion *x, struct ph_bytes canonical)
 {
     (void)add_item(x, &x->seen, ph_hash_bytes(canonical), canonical);
     int result = resolve(x, canonical);
+    struct ph_error ambiguity = {0};
     unsigned prefetched = 0;
     for (struct item *item = x->first; item != NULL && (result == PH_OK || result == PH_ENOTFOUND);
          item = item->next) {
@@ -311,7 +325,13 @@ static int follow_own_rules(struct expansion *x, struct ph_bytes canonical)
             item->is_outside = !has_given_route(item);
             x->outside_count += item->is_outside ? 1 : 0;
             result = PH_OK;
+        } else if (result == PH_EUNAVAILABLE && ph_directory_is_ambiguity(x->err)) {
+            ambiguity = *x->err; /* one such member does not stop a group */
+            result = PH_OK;
         }
+    }
+    if (ambiguity.code != PH_OK && x->users.count + x->outside_count == 0) {
+        return ph_fail(x->err, ambiguity.code, "%s", ambiguity.text);
     }
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
@@ -345,8 +365,9 @@ static int follow_james_rules(struct expansion *x, struct ph_bytes canonical)
     return result;
 }
 
-static int expand(struct expansion *x, int (*follow_rules)(struct expansion *x, struct ph_bytes canonical),
-                  struct ph_bytes address, struct ph_targets *out_targets)
+static int expand_once(struct expansion *x,
+                       int (*follow_rules)(struct expansion *x, struct ph_bytes canonical),
+                       struct ph_bytes address, struct ph_targets *out_targets)
 {
     x->seen.arena = x->arena;
     x->users.arena = x->arena;
@@ -363,12 +384,50 @@ static int expand(struct expansion *x, int (*follow_rules)(struct expansion *x, 
     if (result != PH_OK) {
         return result == PH_EDENIED ? ph_fail(x->err, PH_EDENIED, "the domain is not local") : result;
     }
-    if (x->users.count == 0 && x->outside_count == 0) {
+    const bool is_empty = x->users.count == 0 && x->outside_count == 0;
+    if (is_empty && !x->has_discard) {
         return ph_fail(x->err, PH_ENOTFOUND, "no user or alias has this address");
     }
-    *out_targets = (struct ph_targets){.address = canonical};
+    *out_targets = (struct ph_targets){.address = canonical, .is_discarded = is_empty};
     fill_targets(x, out_targets);
     return PH_OK;
+}
+
+/* A lookup in the directory can rename an account and rewrite the mappings that were already read. */
+static int expand(const struct expansion *start,
+                  int (*follow_rules)(struct expansion *x, struct ph_bytes canonical),
+                  struct ph_bytes address, struct ph_targets *out_targets)
+{
+    enum { PASSES_MAX = 3 };
+    struct ph_account_states *states = ph_accounts_states(start->accounts);
+    for (unsigned pass = 1;; pass++) {
+        struct expansion x = *start;
+        const uint64_t mark = ph_account_states_mark(states);
+        const int result = expand_once(&x, follow_rules, address, out_targets);
+        if (pass == PASSES_MAX || mark == ph_account_states_mark(states)) {
+            return result;
+        }
+    }
+}
+
+bool ph_recipient_is_missing(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address)
+{
+    struct ph_arena arena;
+    struct ph_error ignored = {0};
+    struct expansion x = {.accounts = accounts,
+                          .arena = &arena,
+                          .err = &ignored,
+                          .separator = subaddress_separator,
+                          .skips_catch_all = true,
+                          .seen.arena = &arena,
+                          .users.arena = &arena,
+                          .last = &x.first,
+                          .last_found = &x.found};
+    ph_arena_init(&arena, 0);
+    const bool is_missing = ph_address_canonical(address, &arena, &address, NULL) == PH_OK &&
+                            resolve(&x, address) == PH_ENOTFOUND;
+    ph_arena_fini(&arena);
+    return is_missing;
 }
 
 int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address,

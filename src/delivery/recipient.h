@@ -25,6 +25,7 @@ struct ph_targets {
     struct ph_outside_target *outside; /* the same */
     unsigned outside_count;
     struct ph_bytes address; /* that was expanded, canonical */
+    bool is_discarded;       /* it leads only to PH_MAPPING_DISCARD */
 };
 
 /* Expands ADDRESS, to any depth and width. Errors as ph_delivery_add_recipient says. A loop among aliases is passed over
@@ -37,5 +38,9 @@ int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator,
 int ph_recipient_expand_sender(struct ph_accounts *accounts, char subaddress_separator,
                                struct ph_bytes address, struct ph_arena *arena,
                                struct ph_targets *out_targets, struct ph_error *err) PH_MUST_USE;
+
+/* Reports whether ADDRESS is in a local domain, and no user, alias or group has it. A catch-all does not count. */
+bool ph_recipient_is_missing(struct ph_accounts *accounts, char subaddress_separator,
+                             struct ph_bytes address);
 
 #endif

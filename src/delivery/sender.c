@@ -30,7 +30,8 @@ static bool is_only_for(const struct ph_targets *targets, struct ph_bytes user)
             return false;
         }
     }
-    return targets->count == 0 || (targets->count == 1 && ph_bytes_eq(targets->list[0].user, user));
+    return (targets->count == 0 && !targets->is_discarded) ||
+           (targets->count == 1 && ph_bytes_eq(targets->list[0].user, user));
 }
 
 /* Reports whether USER has no domain, and ADDRESS is that name in a local domain. */

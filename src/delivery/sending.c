@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "delivery/delivery-private.h"
+#include "delivery/queued_names.h"
 #include "delivery/sending_limits.h"
 #include "store/account/secret.h"
 
@@ -180,7 +181,7 @@ int ph_delivery_from_queue(struct ph_deliveries *deliveries, const struct ph_que
     struct ph_delivery *delivery = ph_delivery_new(deliveries, ph_bytes_str(message->sender));
     unsigned added;
     ph_delivery_set_dsn(delivery, message->ret, ph_bytes_str(message->envelope_id));
-    int result = ph_delivery_add_recipient(delivery, ph_bytes_str(recipient->address), &added, err);
+    int result = ph_delivery_add_queued_recipient(delivery, message, recipient->address, &added, err);
     if (result == PH_OK) {
         ph_delivery_set_recipient_dsn(delivery, added, recipient->notify, ph_bytes_str(recipient->original));
         result = copy_content(delivery, item, err);

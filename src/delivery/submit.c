@@ -8,6 +8,7 @@
  * A delivery to very many mailboxes is stored in batches, one plan after the other. Each batch has its own copy of the
  * body, because a plan that fails removes the content that it wrote.
  */
+#include "auth/identity.h"
 #include "base/mem.h"
 #include "delivery/filing.h"
 #include "delivery/notice.h"
@@ -126,7 +127,8 @@ static int check_loops(struct ph_delivery *delivery, const struct header_facts *
         }
     }
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
-        if (delivery->recipients[i].remote_count > 0 && !delivery->recipients[i].is_loop) {
+        if (delivery->recipients[i].is_discarded ||
+            (delivery->recipients[i].remote_count > 0 && !delivery->recipients[i].is_loop)) {
             return PH_OK;
         }
     }
@@ -346,7 +348,11 @@ static int add_batch(struct ph_delivery *delivery, struct copies *copies, unsign
             copies->append.message_id = ph_uuid_gen_next(options->ids);
         }
         unsigned body_references = !has_one_body ? 1 : i == 0 ? count : 0;
-        rc = add_copy(delivery, plan, copies, one->target, filed, body_references);
+        rc = one->resolved_at != 0 && ph_identity_has_changed(ph_accounts_states(options->accounts),
+                                                              one->target.user, one->resolved_at - 1)
+                 ? ph_fail(&delivery->error, PH_EUNAVAILABLE,
+                           "a recipient has just been removed or renamed: try again")
+                 : add_copy(delivery, plan, copies, one->target, filed, body_references);
     }
     return rc;
 }

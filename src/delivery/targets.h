@@ -21,7 +21,8 @@ struct ph_delivery_target {
     bool is_rejected; /* by a Sieve script */
     /* It sends or receives a local redirect. A refusal over quota would lose that copy, or repeat it at every retry. */
     bool ignores_quota;
-    unsigned named_by; /* 1 + the index of the first recipient that leads here; 0: only a redirect does */
+    uint64_t resolved_at; /* 1 + ph_account_states_mark when a recipient led here; 0: a redirect did */
+    unsigned named_by;    /* 1 + the index of the first recipient that leads here; 0: only a redirect does */
     enum ph_target_state state; /* of the filing */
     struct ph_filing *filing;   /* delivery/filing.h; NULL: one copy in the target's mailbox */
 };

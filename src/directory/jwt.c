@@ -264,12 +264,13 @@ int ph_claims_user(const struct ph_claim_rules *rules, const json_t *claims, str
                        rules->user_claim);
     }
     const json_t *verified = json_object_get(claims, "email_verified");
-    if (strcmp(rules->user_claim, "email") != 0 || json_is_true(verified) ||
+    if (rules->trusts_email || strcmp(rules->user_claim, "email") != 0 || json_is_true(verified) ||
         has_text(claims, "email_verified", "true")) {
         return PH_OK;
     }
     if (verified != NULL) {
-        return ph_fail(err, PH_EDENIED, "the provider has not verified the token's email address");
+        return ph_fail(err, PH_EDENIED,
+                       "the provider has not verified the token's email address (oidc.trust_email)");
     }
     return rules->requires_email_verified
                ? ph_fail(err, PH_EDENIED,

@@ -35,6 +35,7 @@ struct ph_claim_rules {
     const char *scope; /* required scopes, separated by spaces */
     const char *user_claim;
     bool requires_email_verified;
+    bool trusts_email; /* whatever email_verified says */
 };
 
 /* Checks issuer, audience, type, scope and start time, and returns PH_EDENIED with the reason. An introspection response may lack

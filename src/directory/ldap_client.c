@@ -218,8 +218,10 @@ static const struct ph_ldap_search *copy_search(const struct ph_ldap_search *sea
     for (unsigned i = 0; i < search->attributes.count; i++) {
         names[i] = copy_text(arena, search->attributes.list[i]);
     }
-    *copy = (struct ph_ldap_search){
-        copy_text(arena, search->dn), copy_text(arena, search->filter), {names, search->attributes.count}};
+    *copy = (struct ph_ldap_search){copy_text(arena, search->dn),
+                                    copy_text(arena, search->filter),
+                                    {names, search->attributes.count},
+                                    search->wanted};
     return copy;
 }
 

@@ -18,7 +18,7 @@
 
 #include "base/path_error.h"
 
-enum { ENTRIES_MAX = 1000, MESSAGE_BYTES_MAX = 32 * 1024 * 1024 };
+enum { ENTRIES_MAX = 1000, PAGE_ENTRIES = 500, MESSAGE_BYTES_MAX = 32 * 1024 * 1024 };
 
 static int fail(LDAP *handle, int code, int ldap_code, const char *what, struct ph_error *err)
 {
@@ -287,29 +287,75 @@ static int copy_entry(LDAP *handle, LDAPMessage *message, struct ph_arena *arena
     return code;
 }
 
+/* Replaces COOKIE by that of the next page, which is empty after the last one. */
+static void take_cookie(LDAP *handle, LDAPMessage *reply, struct ph_arena *arena, struct berval *cookie)
+{
+    LDAPControl **controls = NULL;
+    struct berval next = {0};
+    ber_int_t estimate = 0;
+    (void)ldap_parse_result(handle, reply, NULL, NULL, NULL, NULL, &controls, 0);
+    LDAPControl *control =
+        controls == NULL ? NULL : ldap_control_find(LDAP_CONTROL_PAGEDRESULTS, controls, NULL);
+    if (control != NULL) {
+        (void)ldap_parse_pageresponse_control(handle, control, &estimate, &next);
+    }
+    *cookie = (struct berval){next.bv_len,
+                              (char *)ph_arena_bytes(arena, ph_bytes_of(next.bv_val, next.bv_len)).ptr};
+    ber_memfree(next.bv_val);
+    ldap_controls_free(controls);
+}
+
+static int read_pages(LDAP *handle, const char *base_dn, const struct ph_ldap_search *search,
+                      struct ph_arena *arena, struct ph_ldap_entry **last)
+{
+    char **attributes = (char **)ph_arena_zalloc(arena, (search->attributes.count + 1) * sizeof(char *));
+    for (unsigned i = 0; i < search->attributes.count; i++) {
+        attributes[i] = (char *)search->attributes.list[i];
+    }
+    const bool is_paged = search->wanted > 0;
+    struct berval cookie = {0};
+    unsigned count = 0;
+    int code;
+    do {
+        LDAPControl *controls[2] = {NULL, NULL};
+        LDAPMessage *reply = NULL;
+        const ber_int_t size = search->wanted < PAGE_ENTRIES ? (ber_int_t)search->wanted : PAGE_ENTRIES;
+        code = is_paged ? ldap_create_page_control(handle, size, &cookie, 0, &controls[0]) : LDAP_SUCCESS;
+        if (code == LDAP_SUCCESS) {
+            code = ldap_search_ext_s(handle, search->dn != NULL ? search->dn : base_dn,
+                                     search->dn != NULL ? LDAP_SCOPE_BASE : LDAP_SCOPE_SUBTREE,
+                                     search->filter, attributes, 0, controls, NULL, NULL,
+                                     is_paged ? LDAP_NO_LIMIT : ENTRIES_MAX, &reply);
+        }
+        /* This skips search references, which Active Directory returns for every search at a domain's root. */
+        LDAPMessage *message = code == LDAP_SUCCESS ? ldap_first_entry(handle, reply) : NULL;
+        for (; message != NULL && code == LDAP_SUCCESS; message = ldap_next_entry(handle, message), count++) {
+            *last = ph_arena_zalloc(arena, sizeof **last);
+            code = copy_entry(handle, message, arena, *last);
+            last = &(*last)->next;
+        }
+        if (is_paged && code == LDAP_SUCCESS) {
+            take_cookie(handle, reply, arena, &cookie);
+        }
+        ldap_control_free(controls[0]);
+        (void)ldap_msgfree(reply);
+    } while (code == LDAP_SUCCESS && cookie.bv_len > 0 && count < search->wanted);
+    return code;
+}
+
 int ph_ldap_connection_search(const struct ph_ldap_options *options, struct ph_ldap_connection *connection,
                               const struct ph_ldap_search *search, struct ph_arena *arena,
                               struct ph_ldap_entry **out_entries, struct ph_error *err)
 {
     LDAP *handle = connection->handle;
-    LDAPMessage *reply = NULL;
     const bool is_read = search->dn != NULL;
-    char **attributes = (char **)ph_arena_zalloc(arena, (search->attributes.count + 1) * sizeof(char *));
-    for (unsigned i = 0; i < search->attributes.count; i++) {
-        attributes[i] = (char *)search->attributes.list[i];
-    }
     *out_entries = NULL;
-    int code = ldap_search_ext_s(handle, is_read ? search->dn : options->base_dn,
-                                 is_read ? LDAP_SCOPE_BASE : LDAP_SCOPE_SUBTREE, search->filter, attributes,
-                                 0, NULL, NULL, NULL, ENTRIES_MAX, &reply);
-    /* This skips search references, which Active Directory returns for every search at a domain's root. */
-    LDAPMessage *message = code == LDAP_SUCCESS ? ldap_first_entry(handle, reply) : NULL;
-    for (; message != NULL && code == LDAP_SUCCESS; message = ldap_next_entry(handle, message)) {
-        *out_entries = ph_arena_zalloc(arena, sizeof **out_entries);
-        code = copy_entry(handle, message, arena, *out_entries);
-        out_entries = &(*out_entries)->next;
+    const int code = read_pages(handle, options->base_dn, search, arena, out_entries);
+    if (is_read && code == LDAP_REFERRAL) {
+        ph_log_event(options->log, PH_LOG_WARNING, "ldap-referral",
+                     "%.200s is on another server and is left out: use a global catalog or a proxy",
+                     search->dn);
     }
-    (void)ldap_msgfree(reply);
     /* A member may have been deleted. A missing base DN is an error, or every user would seem to be deleted. */
     if (code == LDAP_SUCCESS || (is_read && (code == LDAP_NO_SUCH_OBJECT || code == LDAP_REFERRAL ||
                                              code == LDAP_INVALID_DN_SYNTAX))) {

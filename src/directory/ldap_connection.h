@@ -27,6 +27,8 @@ struct ph_ldap_search {
     const char *dn; /* the one entry to read; NULL: search below the base DN */
     const char *filter;
     struct ph_ldap_names attributes;
+    /* Unless 0, the entries are read in pages (RFC 2696) until there are at least this many, and the rest is left out. */
+    unsigned wanted;
 };
 
 struct ph_ldap_connection {

@@ -20,6 +20,7 @@ struct ph_ldap_options {
     const char *bind_password_file;
     const char *base_dn;
     struct ph_ldap_names domains; /* empty: all local domains */
+    bool is_active_directory;
     const char *user_filter;
     const char *group_filter;
     const char *id_attribute;

@@ -22,6 +22,8 @@ struct verified {
     int64_t expiry_seconds;
     size_t name_len;
     uint8_t name[NAME_BYTES_MAX];
+    int64_t issued_seconds;
+    char subject[PH_OIDC_SUBJECT_MAX + 1];
 };
 
 struct ph_oidc {
@@ -49,8 +51,9 @@ static void copy_options(struct ph_oidc *oidc, const struct ph_oidc_options *opt
         audiences[i] = ph_arena_strdup(&oidc->arena, ph_bytes_str(options->audiences[i]));
     }
     own->audiences = audiences;
-    oidc->rules = (struct ph_claim_rules){own->issuer, audiences,       own->audience_count,
-                                          own->scope,  own->user_claim, own->requires_email_verified};
+    oidc->rules = (struct ph_claim_rules){own->issuer,      audiences,       own->audience_count,
+                                          own->scope,       own->user_claim, own->requires_email_verified,
+                                          own->trusts_email};
 }
 
 static struct ph_bytes make_error_challenge(struct ph_oidc *oidc)
@@ -162,6 +165,14 @@ static int take_name(struct ph_oidc *oidc, const json_t *claims, struct verified
     if (name.len > NAME_BYTES_MAX) {
         return ph_fail(err, PH_EDENIED, "the token's user name is longer than %d bytes", NAME_BYTES_MAX);
     }
+    const struct ph_bytes subject = ph_claim_text(claims, "sub");
+    const double issued = json_number_value(json_object_get(claims, "iat"));
+    if (subject.len > PH_OIDC_SUBJECT_MAX) {
+        return ph_fail(err, PH_EDENIED, "the token's subject is longer than %d bytes", PH_OIDC_SUBJECT_MAX);
+    }
+    (void)snprintf(out->subject, sizeof out->subject, "%.*s", (int)subject.len,
+                   subject.len == 0 ? "" : (const char *)subject.ptr);
+    out->issued_seconds = issued > 0 && issued < 1e15 ? (int64_t)issued : 0;
     memcpy(out->name, name.ptr, name.len);
     out->name_len = name.len;
     return PH_OK;
@@ -279,6 +290,9 @@ int ph_oidc_verify(struct ph_oidc *oidc, struct ph_bytes token, struct ph_arena 
                            NULL);
         pthread_mutex_unlock(&oidc->lock);
     }
+    out_verdict->issuer = ph_bytes_str(oidc->options.issuer);
+    out_verdict->subject = ph_arena_bytes(arena, ph_bytes_str(verified.subject));
+    out_verdict->issued_seconds = verified.issued_seconds;
     out_verdict->name = ph_arena_bytes(arena, ph_bytes_of(verified.name, verified.name_len));
     return PH_OK;
 }

@@ -30,6 +30,7 @@ struct ph_oidc_options {
     const char *introspection_url;
     const char *ca_file;
     bool requires_email_verified;
+    bool trusts_email;
     bool introspects_jwt;
     unsigned timeout_seconds;
     unsigned cache_seconds;
@@ -48,9 +49,14 @@ void ph_oidc_hurry(struct ph_oidc *oidc);
 /* Runs JOB on a thread for tokens, so that a slow provider delays no password check. PH_EBUSY: the queue is full. */
 int ph_oidc_submit(struct ph_oidc *oidc, struct ph_job *job) PH_MUST_USE;
 
+enum { PH_OIDC_SUBJECT_MAX = 255 }; /* OpenID Connect Core section 2 */
+
 struct ph_oidc_verdict {
-    struct ph_bytes name; /* the user claim, in the caller's arena */
-    bool has_expired;     /* after PH_EDENIED: the token is genuine, but too old */
+    struct ph_bytes issuer;
+    struct ph_bytes subject; /* in the caller's arena; empty if the token has none */
+    int64_t issued_seconds;  /* Unix time; 0 if the token does not say */
+    struct ph_bytes name;    /* the user claim, in the caller's arena */
+    bool has_expired;        /* after PH_EDENIED: the token is genuine, but too old */
 };
 /* Returns PH_EDENIED with the reason for a bad token, and PH_EUNAVAILABLE if the provider is needed and fails. */
 int ph_oidc_verify(struct ph_oidc *oidc, struct ph_bytes token, struct ph_arena *arena,

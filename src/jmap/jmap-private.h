@@ -116,7 +116,8 @@ int ph_jmap_authorization_parse(const char *field, struct ph_jmap_authorization 
 struct ph_jmap_credentials ph_jmap_credentials_of(const struct ph_http_request *request);
 /* Who asks. PH_EDENIED: nobody known; PH_ELIMIT, PH_EBUSY, PH_EUNAVAILABLE. */
 int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentials *credentials,
-                      struct ph_arena *arena, struct ph_bytes *out_user, struct ph_error *err) PH_MUST_USE;
+                      struct ph_arena *arena, struct ph_bytes *out_user, const char **out_credential,
+                      struct ph_error *err) PH_MUST_USE;
 /* Logs and counts a refused request of USER. */
 void ph_jmap_log_failed_login(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
                               struct ph_bytes user, const struct ph_error *failure);

@@ -66,6 +66,9 @@ static void put_by(struct ph_log_line *line, const struct ph_access *access)
         ph_address_format(by->peer, text);
         ph_log_str(line, "remote", text);
     }
+    if (by->credential != NULL) {
+        ph_log_str(line, "credential", by->credential);
+    }
 }
 
 static void put_who(struct ph_log_line *line, const struct ph_access *access,

@@ -72,6 +72,7 @@ struct ph_by {
     const char *protocol;
     uint64_t session; /* as the log has it; 0: none */
     const struct ph_address *peer;
+    const char *credential; /* of the user's login (auth/access.h); NULL: none */
 };
 
 /* On whose behalf something is done. Every entry point takes one; PH_EDENIED where it may not. */
@@ -106,7 +107,7 @@ int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_acce
 int ph_mailbox_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                     int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
                     struct ph_error *err) PH_MUST_USE;
-/* Everything of a user, when the account is removed. */
+/* All mailboxes of a user who is removed. admin/account_data.h removes the other data. */
 int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 

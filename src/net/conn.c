@@ -74,6 +74,7 @@ static void finish(struct ph_conn *conn)
     free(conn->in_left);
     free(conn->out_left);
     free(conn->peer_text);
+    free(conn->credential);
     free(conn->span);
     free(conn->listener->client);
     free(conn);

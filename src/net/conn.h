@@ -158,4 +158,9 @@ void ph_conn_end_span(struct ph_conn *conn, const char *name, bool has_failed, u
 uint64_t ph_conn_bytes_in(const struct ph_conn *conn);
 uint64_t ph_conn_bytes_out(const struct ph_conn *conn);
 
+/* What the session's user has logged in with. The text is copied, and valid until the next call or the end of the connection. */
+#define PH_CONN_USUAL_CREDENTIAL "password"
+void ph_conn_set_credential(struct ph_conn *conn, const char *credential);
+const char *ph_conn_credential(const struct ph_conn *conn);
+
 #endif

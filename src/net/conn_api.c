@@ -60,6 +60,23 @@ void ph_conn_set_user(struct ph_conn *conn, const char *user)
     pthread_mutex_unlock(&pool->list_lock);
 }
 
+void ph_conn_set_credential(struct ph_conn *conn, const char *credential)
+{
+    char *old = conn->credential;
+    char *copy = strcmp(credential, PH_CONN_USUAL_CREDENTIAL) == 0 ? NULL : ph_strdup(credential);
+    if (old != copy) {
+        pthread_mutex_lock(&conn->listener->pool->list_lock);
+        conn->credential = copy;
+        pthread_mutex_unlock(&conn->listener->pool->list_lock);
+        free(old);
+    }
+}
+
+const char *ph_conn_credential(const struct ph_conn *conn)
+{
+    return conn->credential == NULL ? PH_CONN_USUAL_CREDENTIAL : conn->credential;
+}
+
 bool ph_conn_is_tls(const struct ph_conn *conn)
 {
     return conn->ssl != NULL;

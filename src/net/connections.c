@@ -84,13 +84,30 @@ unsigned ph_pool_connections(struct ph_pool *pool, uint64_t before, struct ph_co
     return count;
 }
 
-unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *user)
+void ph_pool_users(struct ph_pool *pool, void (*each)(const char *user, void *ctx), void *ctx)
+{
+    pthread_mutex_lock(&pool->list_lock);
+    for (const struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
+        if (conn->user != NULL && is_session(conn)) {
+            each(conn->user, ctx);
+        }
+    }
+    for (const struct ph_guest *guest = pool->guests; guest != NULL; guest = guest->next) {
+        if (guest->user[0] != '\0' && !guest->is_for_operators) {
+            each(guest->user, ctx);
+        }
+    }
+    pthread_mutex_unlock(&pool->list_lock);
+}
+
+unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *user, const char *credential)
 {
     unsigned count = 0;
     pthread_mutex_lock(&pool->list_lock);
     for (struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
         bool is_it = id != 0 ? conn->id == id : conn->user != NULL && strcmp(conn->user, user) == 0;
-        if (is_it && is_session(conn)) {
+        if (is_it && is_session(conn) &&
+            (credential == NULL || strcmp(credential, ph_conn_credential(conn)) == 0)) {
             ph_conn_ask_close(conn, PH_CLOSE_OPERATOR);
             count++;
         }
@@ -101,7 +118,7 @@ unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *u
 
 unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char *user)
 {
-    unsigned count = ph_pool_close_sessions(pool, id, user);
+    unsigned count = ph_pool_close_sessions(pool, id, user, NULL);
     pthread_mutex_lock(&pool->list_lock);
     for (struct ph_guest *guest = pool->guests; guest != NULL; guest = guest->next) {
         bool is_it = id != 0 ? guest->id == id : guest->user[0] != '\0' && strcmp(guest->user, user) == 0;

@@ -147,7 +147,8 @@ struct ph_conn {
     struct ph_address peer;
     struct ph_address local;
     char *peer_text;
-    const char *user;                 /* the session's text, set under the list lock; NULL: nobody */
+    const char *user; /* the session's text, set under the list lock; NULL: nobody */
+    char *credential; /* of the last login, set under the list lock; NULL: the password, or none */
     struct ph_user_count *user_count; /* under the list lock; NULL: not counted for a user */
     _Alignas(max_align_t) uint8_t session[];
 };

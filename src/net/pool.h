@@ -105,8 +105,10 @@ unsigned ph_pool_connections(struct ph_pool *pool, uint64_t before, struct ph_co
 /* Closes the one with this ID, or all of USER (ID 0), once each has finished the command it is at; returns how many. A
  * peer that does not read is cut off. */
 unsigned ph_pool_close_connections(struct ph_pool *pool, uint64_t id, const char *user);
-/* The same but for guests. */
-unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *user);
+/* The same but for guests. Unless CREDENTIAL is NULL, only those that logged in with it. */
+unsigned ph_pool_close_sessions(struct ph_pool *pool, uint64_t id, const char *user, const char *credential);
+/* Calls EACH with the user of every connection that has one, under the pool's lock. */
+void ph_pool_users(struct ph_pool *pool, void (*each)(const char *user, void *ctx), void *ctx);
 
 /* The pool takes no new sessions after DELAY_MS, and stops when those that run have ended, after TIMEOUT_MS more at the latest.
  * A session at rest is told goodbye and closed; one that has begun something (is_engaged) may finish it. Services for operators go on until the stop. Called again it

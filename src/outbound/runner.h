@@ -47,6 +47,7 @@ struct ph_runner_options {
     struct ph_smtp_clients *clients;
     struct ph_pool *pool;
     struct ph_deliveries *deliveries;
+    struct ph_accounts *accounts;
     struct ph_mailboxes *mailboxes; /* for the history */
     struct ph_uuid_gen *ids;
     const struct ph_clock *clock;

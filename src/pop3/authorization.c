@@ -122,7 +122,7 @@ static enum ph_step open_maildrop(struct ph_conn *conn, struct ph_pop3_session *
         return ph_pop3_reply(conn, "-ERR [SYS/TEMP] Too many connections of this user, try again later");
     }
     struct ph_error err = {0};
-    const struct ph_by by = {"pop3", ph_conn_id(conn), ph_conn_peer(conn)};
+    const struct ph_by by = {"pop3", ph_conn_id(conn), ph_conn_peer(conn), ph_conn_credential(conn)};
     const struct ph_access access = {.user = user, .by = &by};
     int failed = ph_maildrop_begin(context->mailboxes, &access, &session->drop, &err);
     return failed ? refuse_maildrop(conn, session, &err) : enter_transaction(conn, session);

@@ -96,3 +96,22 @@ bool ph_sieve_script_uses(const struct ph_sieve_script *script, const char *capa
     uint64_t extensions = ph_sieve_extension_find(ph_bytes_str(capability));
     return extensions != 0 && (extensions & ~(script->required | script->tested)) == 0;
 }
+
+void ph_sieve_script_destinations(const struct ph_sieve_script *script,
+                                  void (*each)(struct ph_bytes destination, void *ctx), void *ctx)
+{
+    for (const struct ph_sieve_node *node = script->commands; node != NULL;) {
+        if ((node->op == PH_SIEVE_OP_REDIRECT || node->op == PH_SIEVE_OP_NOTIFY) && node->error == NULL &&
+            node->arguments[0] != NULL) {
+            each(node->arguments[0]->strings[0].text, ctx);
+        }
+        if (node->block != NULL) {
+            node = node->block;
+            continue;
+        }
+        while (node != NULL && node->next == NULL) {
+            node = node->parent;
+        }
+        node = node == NULL ? NULL : node->next;
+    }
+}

@@ -45,4 +45,8 @@ bool ph_sieve_script_uses(const struct ph_sieve_script *script, const char *capa
 /* Returns the name of capability INDEX, or NULL after the last. */
 const char *ph_sieve_capability(size_t index);
 
+/* Calls EACH with the address of every redirect and the method of every notify, with variables not expanded. */
+void ph_sieve_script_destinations(const struct ph_sieve_script *script,
+                                  void (*each)(struct ph_bytes destination, void *ctx), void *ctx);
+
 #endif

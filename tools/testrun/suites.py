@@ -58,6 +58,7 @@ STEPS = [
     Step("build:tsan", "all", 400),
     Step("build:fuzz", "all", 400, "fuzz"),
     Step("packaging:release", "all", 700, "peers deb"),
+    Step("directory:release", "all", 100, "samba"),
     Step("cli:asan", "all", 250, "peers"),
     Step("outbound:asan", "all", 150, "peers"),
     Step("unit:tsan", "all", 300),

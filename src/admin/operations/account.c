@@ -2,11 +2,10 @@
 /* Domains, users and aliases. */
 #include "admin/operations/lifecycle.h"
 #include "admin/operations/operations-private.h"
+#include "auth/access.h"
 #include "auth/address.h"
 #include "auth/listing.h"
 #include "base/mem.h"
-#include "jmap/account/submission_track.h"
-#include "mailbox/hidden.h"
 
 enum { PASSWORD_MAX = 4096 };
 
@@ -76,9 +75,14 @@ static int with_password(struct ph_operation *op,
 
 static int add_user(struct ph_operation *op, struct ph_bytes password)
 {
-    struct ph_bytes user;
+    struct ph_bytes user = {0};
     int result = ph_op_text(op, "user", &user);
-    return result == PH_OK ? ph_user_add(op->admin->accounts, user, password, op->err) : result;
+    result = result == PH_OK ? ph_address_canonical(user, &op->arena, &user, op->err) : result;
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    result = result == PH_OK ? ph_account_prepare_name(&job) : result;
+    result = result == PH_OK ? ph_user_add(op->admin->accounts, user, password, op->err) : result;
+    ph_op_warn(op, result == PH_OK ? ph_op_inheritance_warning(op, user) : NULL);
+    return result;
 }
 
 int ph_op_user_add(struct ph_operation *op)
@@ -95,10 +99,8 @@ static int set_password(struct ph_operation *op, struct ph_bytes password)
         /* Whatever the result says: of an unknown outcome the old password is the one to forget. */
         ph_auth_forget(op->admin->auth, user);
     }
-    if (result == PH_OK && op->admin->pool != NULL) {
-        /* HTTP looks at each request by itself. */
-        (void)ph_pool_close_sessions(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
-    }
+    result = result == PH_OK ? ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_EXCEPT_HTTP, op->err)
+                             : result;
     return result == PH_OK ? ph_op_after_new_password(op, user) : result;
 }
 
@@ -138,48 +140,6 @@ static int verify(struct ph_operation *op, struct ph_bytes password)
 int ph_op_user_verify(struct ph_operation *op)
 {
     return with_password(op, verify);
-}
-
-/* Or they went on in what the next of this name has. */
-static void end_sessions(struct ph_operation *op, struct ph_bytes user)
-{
-    if (op->admin->pool != NULL) {
-        (void)ph_pool_close_connections(op->admin->pool, 0, ph_arena_strdup(&op->arena, user));
-    }
-}
-
-static int delete_mail(struct ph_operation *op, struct ph_bytes user)
-{
-    static const char *const hidden[] = {PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
-    const struct ph_access access = {.is_administrator = true, .by = op->request->by};
-    int result = ph_mailbox_delete_all(op->admin->mailboxes, &access, user, op->err);
-    for (size_t i = 0; result == PH_OK && i < sizeof hidden / sizeof hidden[0]; i++) {
-        result = ph_mailbox_delete_all(op->admin->mailboxes, &access,
-                                       ph_hidden_user(user, hidden[i], &op->arena), op->err);
-    }
-    return result;
-}
-
-/* All mail goes while he is there: what is interrupted can be repeated, and leaves nothing to the next of his name. */
-int ph_op_user_remove(struct ph_operation *op)
-{
-    struct ph_bytes user;
-    int result = ph_op_settled_user(op, &user);
-    if (result == PH_OK) {
-        result = delete_mail(op, user);
-    }
-    if (result == PH_OK) {
-        result = ph_user_remove(op->admin->accounts, user, op->err);
-        ph_auth_forget(op->admin->auth, user);
-        end_sessions(op, user);
-    }
-    if (result == PH_OK) {
-        result = ph_op_quota_remove(op, PH_QUOTA_USER, user);
-    }
-    if (result == PH_OK) {
-        result = ph_submission_remove_user(op->admin->db, user, op->err);
-    }
-    return result == PH_OK ? delete_mail(op, user) : result; /* what was delivered between the two */
 }
 
 static int each_user(struct ph_bytes user, void *ctx)

@@ -1,13 +1,41 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes that an administrator may make, but probably did not intend. */
 #include "admin/operations/operations-private.h"
+#include "auth/james_mappings.h"
+#include "auth/references.h"
 #include "delivery/recipient.h"
+#include "mailbox/user/move.h"
 
 void ph_op_warn(struct ph_operation *op, const char *warning)
 {
+    const char *earlier = json_string_value(json_object_get(op->result, "warning"));
     if (warning != NULL) {
+        warning = earlier == NULL ? warning : ph_arena_printf(&op->arena, "%s; %s", earlier, warning);
         json_object_set_new(op->result, "warning", ph_op_string(ph_bytes_str(warning)));
     }
+}
+
+/* In a keyspace shared with James, a user from LDAP has mail before having a row. */
+const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_reference *reference = NULL;
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    struct ph_error ignored = {0};
+    (void)!ph_references_find_exact(op->admin->accounts, user, &op->arena, &reference, &ignored);
+    for (; reference != NULL; reference = reference->next) {
+        ph_buf_str(&text,
+                   text.len == 0 ? "through existing mappings, the user also gets the mail for " : ", ");
+        ph_buf_bytes(&text, reference->mapping.source);
+    }
+    if (!ph_accounts_is_shared_with_james(op->admin->accounts) &&
+        ph_user_check_no_mailboxes(op->admin->mailboxes, user, &ignored) == PH_ECONFLICT) {
+        ph_buf_printf(&text,
+                      "%sthe user has mailboxes of an earlier user of this name; `user remove` deletes them",
+                      text.len == 0 ? "" : "; ");
+    }
+    const char *warning = text.len == 0 ? NULL : ph_arena_strdup(&op->arena, ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return warning;
 }
 
 const char *ph_op_password_warning(struct ph_operation *op, struct ph_bytes password)
@@ -26,16 +54,5 @@ const char *ph_op_password_warning(struct ph_operation *op, struct ph_bytes pass
 
 bool ph_op_is_missing_target(struct ph_operation *op, struct ph_bytes target)
 {
-    struct ph_arena arena;
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    struct ph_targets targets;
-    struct ph_error ignored = {0};
-    ph_arena_init(&arena, 0);
-    const bool is_missing = ph_address_split(target, &local, &domain) && local.len > 0 &&
-                            ph_domain_check(op->admin->accounts, domain, &ignored) == PH_OK &&
-                            ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, target,
-                                                &arena, &targets, &ignored) == PH_ENOTFOUND;
-    ph_arena_fini(&arena);
-    return is_missing;
+    return ph_recipient_is_missing(op->admin->accounts, op->admin->subaddress_separator, target);
 }

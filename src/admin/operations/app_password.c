@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The app passwords of a user: auth/app_passwords.h. */
 #include "admin/operations/operations-private.h"
+#include "auth/access.h"
 #include "auth/app_passwords.h"
 #include "base/mem.h"
 
@@ -51,5 +52,8 @@ int ph_op_app_password_revoke(struct ph_operation *op)
     if (result == PH_OK) {
         result = ph_op_text(op, "name", &name);
     }
-    return result == PH_OK ? ph_app_password_revoke(op->admin->db, user, name, op->err) : result;
+    result = result == PH_OK ? ph_app_password_revoke(op->admin->db, user, name, op->err) : result;
+    const char *credential =
+        ph_arena_printf(&op->arena, PH_CREDENTIAL_APP_PASSWORD "%s", ph_arena_strdup(&op->arena, name));
+    return result == PH_OK ? ph_access_end_sessions(op->admin->auth, user, credential, op->err) : result;
 }

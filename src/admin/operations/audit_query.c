@@ -5,7 +5,7 @@
 
 #include "admin/audit.h"
 #include "admin/operations/operations-private.h"
-#include "auth/user_name.h"
+#include "admin/operations/subject.h"
 #include "base/rfc3339.h"
 #include "store/audit_record.h"
 
@@ -15,6 +15,7 @@ static const uint64_t DAY_US = UINT64_C(86400) * 1000000;
 struct query {
     struct ph_operation *op;
     struct ph_bytes user;
+    struct ph_op_subject subject;
     struct ph_bytes actor;
     struct ph_bytes operation;
     struct ph_bytes type;
@@ -27,17 +28,23 @@ static struct ph_bytes bytes_of(const json_t *value)
                                  : PH_BYTES("");
 }
 
-static bool is_about(const json_t *record, struct ph_bytes user)
+static bool is_about(const json_t *record, const struct ph_op_subject *subject)
 {
+    const bool is_addition =
+        ph_bytes_eq(bytes_of(json_object_get(record, "operation")), PH_BYTES("user add")) ||
+        ph_bytes_eq(bytes_of(json_object_get(record, "operation")), PH_BYTES("import user"));
+    struct ph_uuid id;
+    const uint64_t at_us =
+        ph_uuid_parse(bytes_of(json_object_get(record, "id")), &id) == PH_OK ? ph_uuid_unix_us(&id) : 0;
     const char *name;
     json_t *value;
     json_object_foreach(json_object_get(record, "arguments"), name, value)
     {
-        if (ph_bytes_ieq(bytes_of(value), user)) {
+        if (json_is_string(value) && ph_op_subject_had(subject, bytes_of(value), at_us, is_addition)) {
             return true;
         }
     }
-    return ph_bytes_ieq(bytes_of(json_object_get(record, "target")), user);
+    return ph_op_subject_had(subject, bytes_of(json_object_get(record, "target")), at_us, is_addition);
 }
 
 /* Accepts "token:deploy" as well as "deploy". */
@@ -60,7 +67,7 @@ static bool is_operation(const json_t *record, struct ph_bytes wanted)
 
 static bool matches(const struct query *query, const json_t *record)
 {
-    return (query->user.len == 0 || is_about(record, query->user)) &&
+    return (query->user.len == 0 || is_about(record, &query->subject)) &&
            (query->actor.len == 0 || is_by(record, query->actor)) &&
            (query->operation.len == 0 || is_operation(record, query->operation)) &&
            (query->type.len == 0 || ph_bytes_eq(bytes_of(json_object_get(record, "type")), query->type));
@@ -142,12 +149,7 @@ static int read_range(struct ph_operation *op, struct ph_audit_walk *walk)
 static int read_filters(struct ph_operation *op, struct query *query)
 {
     int result = ph_op_text_or(op, "user", PH_BYTES(""), &query->user);
-    if (result == PH_OK && ph_bytes_find(query->user, '@') < query->user.len) {
-        struct ph_bytes canonical = {0};
-        if (ph_user_canonical(op->admin->accounts, query->user, &op->arena, &canonical, NULL) == PH_OK) {
-            query->user = canonical;
-        }
-    }
+    query->subject = ph_op_subject_of(op->admin, query->user, &op->arena);
     if (result == PH_OK) {
         result = ph_op_text_or(op, "actor", PH_BYTES(""), &query->actor);
     }

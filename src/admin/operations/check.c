@@ -163,5 +163,5 @@ int ph_op_check(struct ph_operation *op)
         ph_op_arrived(op, &progress);
     }
     json_object_update_new(op->result, figures(&counts));
-    return result;
+    return result == PH_OK && !is_scrub ? ph_op_check_accounts(op) : result;
 }

@@ -11,10 +11,13 @@
 #include <stdlib.h>
 
 #include "admin/operations/operations-private.h"
+#include "admin/operations/subject.h"
 #include "admin/peers.h"
 #include "admin/tasks.h"
+#include "auth/account_state.h"
 #include "base/day_files.h"
 #include "base/mem.h"
+#include "base/rfc3339.h"
 #include "mailbox/history.h"
 #include "mailbox/message/vault.h"
 
@@ -23,6 +26,7 @@ enum { DAYS_MAX = 3650 };
 struct search {
     struct ph_operation *op;
     struct ph_bytes user;
+    struct ph_op_subject subject;
     struct ph_bytes id; /* of one message; empty: of all */
     json_t *held;       /* what waits to be put in order; NULL: nothing has to */
 };
@@ -74,6 +78,29 @@ static bool contains(const char *line, size_t len, struct ph_bytes text)
     return text.len == 0 || memmem(line, len, text.ptr, text.len) != NULL;
 }
 
+/* Reports whether a member of LINE whose key ends in "user" has a name that was given up, and so may be an earlier one of the user. */
+static bool has_former_name(const struct search *search, const char *line)
+{
+    static const char key[] = "user\":\"";
+    for (const char *at = line; (at = strstr(at, key)) != NULL;) {
+        at += sizeof key - 1;
+        if (ph_account_state_get(search->subject.states, PH_ACCOUNT_HOLDERS,
+                                 ph_bytes_of(at, strcspn(at, "\"")), NULL, NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_about(const struct search *search, const json_t *event, const char *key)
+{
+    const char *name = json_string_value(json_object_get(event, key));
+    const char *time = json_string_value(json_object_get(event, "time"));
+    int64_t unix_ms = 0;
+    return name != NULL && time != NULL && ph_rfc3339_parse(time, &unix_ms, NULL) &&
+           ph_op_subject_had(&search->subject, ph_bytes_str(name), ((uint64_t)unix_ms * 1000) + 999, false);
+}
+
 static int search_file(const struct search *search, FILE *file)
 {
     char *line = NULL;
@@ -81,12 +108,12 @@ static int search_file(const struct search *search, FILE *file)
     ssize_t len;
     int result = PH_OK;
     while (result == PH_OK && (len = getline(&line, &capacity, file)) > 0) {
-        if (!contains(line, (size_t)len, search->user) || !contains(line, (size_t)len, search->id)) {
+        if (!contains(line, (size_t)len, search->id) ||
+            !(contains(line, (size_t)len, search->user) || has_former_name(search, line))) {
             continue;
         }
         json_t *event = json_loadb(line, (size_t)len, 0, NULL); /* NULL: a line that a crash cut */
-        bool is_it = is_text(json_object_get(event, "user"), search->user) ||
-                     is_text(json_object_get(event, "to_user"), search->user);
+        bool is_it = is_about(search, event, "user") || is_about(search, event, "to_user");
         result = is_it ? put_event(search, event) : PH_OK;
         json_decref(event);
     }
@@ -274,13 +301,15 @@ int ph_op_history(struct ph_operation *op)
     ph_arena_init(&arena, 0);
     int result = ph_op_text(op, "user", &text);
     /* Whoever was removed has a history too. */
-    if (result == PH_OK) {
+    struct ph_uuid ignored;
+    if (result == PH_OK && ph_uuid_parse(text, &ignored) != PH_OK) {
         result = ph_address_canonical(text, &arena, &search.user, op->err);
     }
+    search.subject = ph_op_subject_of(op->admin, text, &arena);
+    search.user = search.subject.name;
     if (result == PH_OK) {
         result = ph_op_text_or(op, "id", PH_BYTES(""), &search.id);
     }
-    struct ph_uuid ignored;
     if (result == PH_OK && search.id.len > 0 && ph_uuid_parse(search.id, &ignored) != PH_OK) {
         result = ph_fail(op->err, PH_EINVALID, "expected a message id, found \"%.*s\"",
                          (int)(search.id.len > 60 ? 60 : search.id.len), (const char *)search.id.ptr);

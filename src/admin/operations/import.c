@@ -12,9 +12,12 @@
  *     import subscribe {user, mailbox}
  *     import user {user, dry_run}, password hashes (admin/user_record.h) as content -> {exists}: adds the user if it is missing
  */
+#include "admin/operations/lifecycle.h"
 #include "admin/operations/operations-private.h"
 #include "admin/user_record.h"
 #include "auth/address.h"
+#include "auth/identity.h"
+#include "auth/user_import.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/subscriptions.h"
@@ -251,14 +254,26 @@ int ph_op_import_user(struct ph_operation *op)
     }
     *op->err = (struct ph_error){0};
     struct ph_accounts *accounts = op->admin->accounts;
-    result = ph_op_text_or(op, "display-name", PH_BYTES(""), &name);
+    struct ph_bytes key = {0};
+    result = ph_op_text_or(op, "key", PH_BYTES(""), &key);
     if (result != PH_OK || is_set(op, "dry_run")) {
         return result;
     }
-    result = ph_user_add_row(accounts, &row, op->err);
-    if (result == PH_OK && is_set(op, "suspended")) {
-        result = ph_user_set_suspended(accounts, row.name, true, op->err);
+    /* The settings come first, so that a suspended user never has a login and an interrupted run does not skip them. */
+    const struct ph_account_job job = ph_op_account_job(op, row.name);
+    json_t *older =
+        json_pack("{s:O*, s:O*}", "display_name", json_object_get(op->request->arguments, "display-name"),
+                  "suspended", json_object_get(op->request->arguments, "suspended"));
+    const json_t *settings = json_object_get(op->request->arguments, "settings");
+    result = ph_user_check_new(accounts, row.name, op->err);
+    result = result == PH_OK ? ph_account_prepare_name(&job) : result;
+    result = result == PH_OK ? ph_account_claim_name(accounts, row.name, op->err) : result;
+    if (result == PH_OK && key.len > 0) {
+        result = ph_identity_assign(ph_accounts_states(accounts), row.name, key, op->err);
     }
-    return result == PH_OK && name.len > 0 ? ph_user_set_display_name(accounts, row.name, name, op->err)
-                                           : result;
+    result = result == PH_OK ? ph_identity_claim(ph_accounts_states(accounts), row.name, op->err) : result;
+    result =
+        result == PH_OK ? ph_account_restore_settings(&job, settings != NULL ? settings : older) : result;
+    json_decref(older);
+    return result == PH_OK ? ph_user_add_row(accounts, &row, op->err) : result;
 }

@@ -2,6 +2,7 @@
 /* The commands and metrics of the directory. */
 #include "admin/metrics-private.h"
 #include "auth/directory.h"
+#include "store/account/user.h"
 
 void ph_scrape_ldap(struct ph_scrape *scrape, enum ph_metric metric)
 {
@@ -82,7 +83,9 @@ int ph_op_ldap_link(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
     int result = check_configured(op);
-    if (result == PH_OK) {
+    /* ph_op_user would retire an account whose address has a new entry, which is the account to link. */
+    result = result == PH_OK ? ph_op_user_name(op, "user", &user) : result;
+    if (result == PH_OK && ph_store_user_check(op->admin->db, user, NULL) != PH_OK) {
         result = ph_op_user(op, &user);
     }
     if (result == PH_OK) {

@@ -4,16 +4,19 @@
 
 #include <stdlib.h>
 
+#include "admin/operations/queue-private.h"
 #include "admin/user_rename.h"
-#include "auth/account_state.h"
-#include "auth/app_passwords.h"
+#include "auth/access.h"
+#include "auth/address.h"
 #include "auth/directory.h"
-#include "auth/tokens.h"
-#include "auth/user_tokens.h"
+#include "auth/identity.h"
+#include "auth/subject.h"
+#include "store/account/user.h"
 
-static bool has_flag(const struct ph_operation *op, const char *key)
+struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_bytes user)
 {
-    return json_is_true(json_object_get(op->request->arguments, key));
+    return (struct ph_account_job){op->admin,  op->request->by, user,
+                                   &op->arena, op->err,         ph_op_flag(op, "dry-run")};
 }
 
 int ph_op_settled_user(struct ph_operation *op, struct ph_bytes *out_user)
@@ -26,50 +29,140 @@ int ph_op_settled_user(struct ph_operation *op, struct ph_bytes *out_user)
 
 /* ---- Attributes ---- */
 
+static json_t *id_of(struct ph_bytes key)
+{
+    char text[PH_UUID_TEXT_LEN + 1];
+    const struct ph_uuid id = ph_identity_id(key);
+    ph_uuid_format(&id, text);
+    return json_string(text);
+}
+
 int ph_op_user_show(struct ph_operation *op)
 {
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    struct ph_former_holders former;
     struct ph_bytes user = {0};
-    struct ph_bytes name = {0};
     int result = ph_op_user(op, &user);
-    result = result == PH_OK ? ph_user_display_name(op->admin->accounts, user, &op->arena, &name, op->err)
-                             : result;
-    if (result == PH_OK) {
-        json_object_set_new(op->result, "user", ph_op_string(user));
-        json_object_set_new(op->result, "display_name", ph_op_string(name));
-        json_object_set_new(op->result, "suspended",
-                            json_boolean(ph_user_is_suspended(op->admin->accounts, user)));
+    if (result != PH_OK) {
+        return result;
+    }
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    json_t *earlier = json_array();
+    json_object_set_new(op->result, "user", ph_op_string(user));
+    json_object_set_new(op->result, "id", id_of(ph_identity_key(states, user, &op->arena)));
+    result = ph_account_show(&job, op->result);
+    ph_identity_former(states, user, &op->arena, &former);
+    for (unsigned i = 0; i < former.count; i++) {
+        json_array_append_new(earlier, id_of(former.keys[i]));
+    }
+    json_object_set_new(op->result, "earlier_ids", earlier);
+    return result;
+}
+
+/* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder. */
+int ph_op_user_locate(struct ph_operation *op)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    struct ph_bytes key = {0};
+    struct ph_bytes user = {0};
+    int result = ph_op_text_or(op, "key", PH_BYTES(""), &key);
+    if (result == PH_OK && key.len == 0) {
+        result = ph_op_user_name(op, "user", &user);
+        (void)!(result == PH_OK && ph_user_check(op->admin->accounts, user, NULL) ==
+                                       PH_OK); /* applies a change in the directory */
+        key = ph_identity_latest(states, user, &op->arena);
+    }
+    json_object_set_new(op->result, "key", ph_op_string(key));
+    if (result == PH_OK && ph_identity_find(states, key, &op->arena, &user)) {
+        result = ph_store_user_check(op->admin->db, user, op->err);
+        json_object_set_new(op->result, "user", result == PH_OK ? ph_op_string(user) : json_null());
+        result = result == PH_ENOTFOUND ? PH_OK : result;
     }
     return result;
 }
 
-int ph_op_user_set(struct ph_operation *op)
+static bool has_argument(const struct ph_operation *op, const char *key)
 {
-    struct ph_bytes user = {0};
-    struct ph_bytes name = {0};
-    if (json_object_get(op->request->arguments, "display-name") == NULL) {
-        return ph_fail(op->err, PH_EINVALID,
-                       "nothing to set: give a display name, or an empty one to remove it");
-    }
-    int result = ph_op_settled_user(op, &user);
-    result = result == PH_OK ? ph_op_text(op, "display-name", &name) : result;
-    return result == PH_OK ? ph_user_set_display_name(op->admin->accounts, user, name, op->err) : result;
+    return json_object_get(op->request->arguments, key) != NULL;
 }
 
-static int set_suspended(struct ph_operation *op, bool is_suspended)
+static int set_limits(struct ph_operation *op, struct ph_bytes user)
 {
+    struct ph_login_limits limits = ph_access_limits(op->admin->accounts, user, &op->arena);
+    int result = ph_op_text_or(op, "protocols", limits.protocols, &limits.protocols);
+    result = result == PH_OK ? ph_op_text_or(op, "networks", limits.networks, &limits.networks) : result;
+    return result == PH_OK ? ph_access_set_limits(op->admin->accounts, user, &limits, op->err) : result;
+}
+
+static int set_subject(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_subject bound = {.issuer = PH_BYTES("")};
+    const int result = ph_op_text(op, "oidc-subject", &bound.subject);
+    return result == PH_OK ? ph_subject_set(op->admin->accounts, user, &bound, op->err) : result;
+}
+
+int ph_op_user_set(struct ph_operation *op)
+{
+    const bool has_limits = has_argument(op, "protocols") || has_argument(op, "networks");
+    const bool has_subject = has_argument(op, "oidc-subject");
     struct ph_bytes user = {0};
-    const int result = ph_op_settled_user(op, &user);
-    return result == PH_OK ? ph_user_set_suspended(op->admin->accounts, user, is_suspended, op->err) : result;
+    struct ph_bytes name = {0};
+    if (!has_limits && !has_subject && !has_argument(op, "display-name")) {
+        return ph_fail(op->err, PH_EINVALID,
+                       "nothing to set: give a display name, protocols, networks or an OIDC subject");
+    }
+    int result = ph_op_settled_user(op, &user);
+    result = result == PH_OK ? ph_op_text_or(op, "display-name", PH_BYTES(""), &name) : result;
+    result = result == PH_OK ? ph_display_name_check(name, op->err) : result;
+    result = result == PH_OK && has_limits ? set_limits(op, user) : result;
+    result = result == PH_OK && has_subject ? set_subject(op, user) : result;
+    if (result == PH_OK && (has_limits || has_subject)) {
+        result = ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err);
+    }
+    return result == PH_OK && has_argument(op, "display-name")
+               ? ph_user_set_display_name(op->admin->accounts, user, name, op->err)
+               : result;
+}
+
+/* ---- Suspension ---- */
+
+int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *state)
+{
+    uint64_t count = 0;
+    const int result = ph_op_queue_hold_user(op, user, state, ph_op_flag(op, "dry-run"), &count);
+    if (count > 0) {
+        json_object_set_new(op->result, "held_messages", json_integer((json_int_t)count));
+    }
+    return result;
 }
 
 int ph_op_user_suspend(struct ph_operation *op)
 {
-    return set_suspended(op, true);
+    struct ph_bytes user = {0};
+    int result = ph_op_settled_user(op, &user);
+    result = result == PH_OK ? ph_user_set_suspended(op->admin->accounts, user, true, op->err) : result;
+    result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
+    const json_t *held = json_object_get(op->result, "held_messages");
+    if (held != NULL) {
+        json_object_set_new(
+            op->result, "notice",
+            json_sprintf("Scheduled messages put on hold: %lld. See posthouse queue list --user %s",
+                         (long long)json_integer_value(held), ph_arena_strdup(&op->arena, user)));
+    }
+    return result;
 }
 
 int ph_op_user_resume(struct ph_operation *op)
 {
-    return set_suspended(op, false);
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    struct ph_bytes user = {0};
+    int result = ph_op_settled_user(op, &user);
+    if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_CLOSED, user, NULL, NULL)) {
+        result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user, PH_BYTES(""), op->err);
+        ph_op_warn(op,
+                   "what `user leave` removed does not come back, and its forward stays: see `user show`");
+    }
+    return result == PH_OK ? ph_user_set_suspended(op->admin->accounts, user, false, op->err) : result;
 }
 
 /* ---- Renaming ---- */
@@ -92,57 +185,23 @@ int ph_op_user_rename(struct ph_operation *op)
         result = ph_user_is_in_directory(op->admin->accounts, from, &is_in_directory, op->err);
         result = result == PH_ENOTFOUND ? PH_OK : result;
     }
-    /* An interrupted rename that the directory started can still be completed. */
+    /* An interrupted rename that the directory started can still be completed, and an account whose entry is gone is ours. */
     if (is_in_directory &&
         ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), from, NULL) == PH_OK) {
-        return ph_fail(op->err, PH_EDENIED, "the user is in the directory: change the address there");
+        result = ph_user_check_current(op->admin->accounts, from, op->err);
+        if (result != PH_ENOTFOUND) {
+            return result == PH_OK ? ph_fail(op->err, PH_EDENIED,
+                                             "the user is in the directory: change the address there")
+                                   : result;
+        }
+        result = PH_OK;
     }
     /* A local alias would hide the directory entry that has the old address now. */
-    const bool keeps_old_address = !is_in_directory && !has_flag(op, "no-alias");
+    const bool keeps_old_address = !is_in_directory && !ph_op_flag(op, "no-alias");
     return result == PH_OK ? ph_user_rename(op->admin, from, to, keeps_old_address, op->err) : result;
 }
 
 /* ---- Tokens and app passwords ---- */
-
-struct credentials {
-    int64_t now_ms;
-    json_t *tokens;
-    json_t *app_passwords;
-};
-
-static int add_token(const struct ph_admin_token_row *row, void *ctx)
-{
-    const struct credentials *found = ctx;
-    if (row->expires_ms == 0 || row->expires_ms > found->now_ms) {
-        json_array_append_new(found->tokens, ph_op_string(row->name));
-    }
-    return 0;
-}
-
-static int add_app_password(const struct ph_app_password_row *row, void *ctx)
-{
-    const struct credentials *found = ctx;
-    json_array_append_new(found->app_passwords, ph_op_string(row->name));
-    return 0;
-}
-
-static int revoke_all(struct ph_operation *op, struct ph_bytes user)
-{
-    const struct ph_admin *admin = op->admin;
-    struct ph_plan plan;
-    ph_plan_init(&plan, &op->arena);
-    int result = ph_token_forget_user(admin->db, user, &plan, op->err);
-    result = result == PH_OK ? ph_app_password_forget_user(admin->db, user, &plan, op->err) : result;
-    if (result != PH_OK || plan.count == 0) {
-        return result;
-    }
-    result = ph_db_apply(admin->db, &plan, op->err);
-    ph_auth_forget(admin->auth, user);
-    if (admin->pool != NULL) {
-        (void)ph_pool_close_connections(admin->pool, 0, ph_arena_strdup(&op->arena, user));
-    }
-    return result;
-}
 
 static void put_names(struct ph_buf *out, const char *kind, const json_t *names)
 {
@@ -153,40 +212,36 @@ static void put_names(struct ph_buf *out, const char *kind, const json_t *names)
     }
 }
 
-static void report(struct ph_operation *op, const struct credentials *found, bool is_revoked)
+static void report(struct ph_operation *op, bool is_revoked)
 {
     struct ph_buf text = PH_BUF(SIZE_MAX);
+    json_t *defaults = json_pack("{s:[], s:[], s:b}", "tokens", "app_passwords", "revoked", is_revoked);
     ph_buf_str(&text,
                is_revoked ? "Revoked:" : "These credentials remain valid (--revoke-tokens revokes them):");
-    put_names(&text, "token", found->tokens);
-    put_names(&text, "app password", found->app_passwords);
-    json_object_set(op->result, "tokens", found->tokens);
-    json_object_set(op->result, "app_passwords", found->app_passwords);
-    json_object_set_new(op->result, "revoked", json_boolean(is_revoked));
+    put_names(&text, "token", json_object_get(op->result, "tokens"));
+    put_names(&text, "app password", json_object_get(op->result, "app_passwords"));
+    json_object_update_missing(op->result, defaults);
     json_object_set_new(op->result, "notice", json_string(ph_buf_cstr(&text)));
+    json_decref(defaults);
     ph_buf_fini(&text);
 }
 
 static int list_or_revoke(struct ph_operation *op, struct ph_bytes user, bool revokes)
 {
-    struct credentials found = {(int64_t)(ph_real_us(op->admin->clock) / 1000), json_array(), json_array()};
-    int result = ph_user_tokens_list(op->admin->db, user, add_token, &found, op->err);
-    result = result == PH_OK ? ph_app_password_list(op->admin->db, user, add_app_password, &found, op->err)
-                             : result;
-    if (result == PH_OK && revokes) {
-        result = revoke_all(op, user);
+    struct ph_account_job job = ph_op_account_job(op, user);
+    job.is_dry_run = !revokes;
+    int result = ph_account_clear(&job, PH_ACCOUNT_REVOKE, op->result);
+    if (result == PH_OK && json_object_size(op->result) > 0) {
+        report(op, revokes);
     }
-    if (result == PH_OK && json_array_size(found.tokens) + json_array_size(found.app_passwords) > 0) {
-        report(op, &found, revokes);
-    }
-    json_decref(found.tokens);
-    json_decref(found.app_passwords);
-    return result;
+    return result == PH_OK && revokes
+               ? ph_access_end_sessions(op->admin->auth, user, PH_SESSIONS_ALL, op->err)
+               : result;
 }
 
 int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user)
 {
-    const int result = list_or_revoke(op, user, has_flag(op, "revoke-tokens"));
+    const int result = list_or_revoke(op, user, ph_op_flag(op, "revoke-tokens"));
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;
         ph_fail(op->err, result, "the password is set, but tokens may remain: %.180s", cause.text);

@@ -3,10 +3,18 @@
 #ifndef PH_ADMIN_OPERATIONS_LIFECYCLE_H
 #define PH_ADMIN_OPERATIONS_LIFECYCLE_H
 
+#include "admin/account_data.h"
 #include "admin/operations/operations-private.h"
 
 ph_operation_run ph_op_user_show, ph_op_user_set, ph_op_user_suspend, ph_op_user_resume, ph_op_user_rename,
-    ph_op_user_revoke_tokens;
+    ph_op_user_revoke_tokens, ph_op_user_locate;
+/* departure.c */
+ph_operation_run ph_op_user_remove, ph_op_user_leave, ph_op_user_lockdown;
+
+/* A dry run if the argument "dry-run" is given. */
+struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_bytes user);
+/* Holds USER's mail in STATE as ph_op_queue_hold_user does, and notes in the result how much it was. */
+int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *state) PH_MUST_USE;
 
 /* Like ph_op_user, but returns PH_EBUSY for a user who is being renamed. */
 int ph_op_settled_user(struct ph_operation *op, struct ph_bytes *out_user) PH_MUST_USE;

@@ -26,7 +26,7 @@ typedef int ph_operation_run(struct ph_operation *op);
 
 /* operations_account.c */
 ph_operation_run ph_op_domain_add, ph_op_domain_remove, ph_op_domain_list;
-ph_operation_run ph_op_user_add, ph_op_user_remove, ph_op_user_list, ph_op_user_passwd, ph_op_user_verify;
+ph_operation_run ph_op_user_add, ph_op_user_list, ph_op_user_passwd, ph_op_user_verify;
 ph_operation_run ph_op_alias_add, ph_op_alias_remove, ph_op_alias_list;
 /* user_import.c, user_export.c, alias_import.c */
 ph_operation_run ph_op_user_import, ph_op_user_export, ph_op_alias_import;
@@ -34,8 +34,12 @@ ph_operation_run ph_op_user_import, ph_op_user_export, ph_op_alias_import;
 void ph_op_warn(struct ph_operation *op, const char *warning);
 /* Returns the warning for a short password, or NULL. */
 const char *ph_op_password_warning(struct ph_operation *op, struct ph_bytes password);
-/* Reports whether TARGET is an address of a local domain that leads to no recipient. */
+/* Reports whether TARGET is an address of a local domain that no user, alias or group has. */
 bool ph_op_is_missing_target(struct ph_operation *op, struct ph_bytes target);
+/* Returns a warning if mappings lead to the new USER, or if mail was left under the name; else NULL. */
+const char *ph_op_inheritance_warning(struct ph_operation *op, struct ph_bytes user);
+/* check_accounts.c: the part of `check` that concerns accounts. It adds to "found" and "repaired" in the result. */
+ph_operation_run ph_op_check_accounts, ph_op_check_mappings;
 /* operations/ldap.c */
 ph_operation_run ph_op_ldap_lookup, ph_op_ldap_link;
 /* operations_quota.c */
@@ -137,6 +141,9 @@ json_t *ph_op_mailbox_string(const struct ph_operation *op, struct ph_bytes name
 /* A number of decimal digits, up to MAX; FALLBACK where it is missing. */
 int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback, unsigned max,
                     unsigned *out_number) PH_MUST_USE;
+bool ph_op_flag(const struct ph_operation *op, const char *key);
+/* The argument KEY as a canonical user name, which need not exist. */
+int ph_op_user_name(struct ph_operation *op, const char *key, struct ph_bytes *out_name) PH_MUST_USE;
 /* The argument "user" in canonical form; PH_ENOTFOUND where there is no such user. */
 int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user) PH_MUST_USE;
 

@@ -37,6 +37,10 @@ static const struct operation {
     {"user resume", ph_op_user_resume},
     {"user rename", ph_op_user_rename},
     {"user revoke-tokens", ph_op_user_revoke_tokens},
+    {"user leave", ph_op_user_leave},
+    {"user lockdown", ph_op_user_lockdown},
+    {"user locate", ph_op_user_locate},
+    {"alias check", ph_op_check_mappings},
     {"ldap lookup", ph_op_ldap_lookup},
     {"ldap link", ph_op_ldap_link},
     {"alias add", ph_op_alias_add},
@@ -331,13 +335,22 @@ int ph_op_number_or(struct ph_operation *op, const char *key, unsigned fallback,
     return PH_OK;
 }
 
-int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
+bool ph_op_flag(const struct ph_operation *op, const char *key)
+{
+    return json_is_true(json_object_get(op->request->arguments, key));
+}
+
+int ph_op_user_name(struct ph_operation *op, const char *key, struct ph_bytes *out_name)
 {
     struct ph_bytes text = {0};
-    int result = ph_op_text(op, "user", &text);
-    if (result == PH_OK) {
-        result = ph_user_canonical(op->admin->accounts, text, &op->arena, out_user, op->err);
-    }
+    const int result = ph_op_text(op, key, &text);
+    return result == PH_OK ? ph_user_canonical(op->admin->accounts, text, &op->arena, out_name, op->err)
+                           : result;
+}
+
+int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
+{
+    const int result = ph_op_user_name(op, "user", out_user);
     return result == PH_OK ? ph_user_check(op->admin->accounts, *out_user, op->err) : result;
 }
 

@@ -54,6 +54,7 @@ struct ph_admin {
     const char *version;
     uint64_t started_us; /* real time */
     uint64_t message_max_bytes;
+    const char *postmaster; /* smtp.postmaster; may be NULL or empty */
     unsigned password_min_length;
     char subaddress_separator;
     unsigned vault_days;                         /* 0: no vault is kept */

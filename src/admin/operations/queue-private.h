@@ -4,6 +4,7 @@
 #define PH_ADMIN_QUEUE_PRIVATE_H
 
 #include "admin/operations/operations-private.h"
+#include "admin/operations/subject.h"
 #include "queue/queue.h"
 
 enum { PH_OP_QUEUE_PAGE = 500 }; /* messages read from the queue at a time */
@@ -11,9 +12,10 @@ enum { PH_OP_QUEUE_PAGE = 500 }; /* messages read from the queue at a time */
 /* A message matches if it meets every condition that is not empty. */
 struct ph_op_queue_filter {
     struct ph_bytes user;
-    struct ph_bytes sender;    /* "<>" for the null sender */
-    struct ph_bytes recipient; /* a pending recipient */
-    struct ph_bytes domain;    /* of a pending recipient */
+    struct ph_op_subject subject; /* the account that USER means */
+    struct ph_bytes sender;       /* "<>" for the null sender */
+    struct ph_bytes recipient;    /* a pending recipient */
+    struct ph_bytes domain;       /* of a pending recipient */
     struct ph_bytes state;
     bool has_conditions;
     uint64_t now_us;
@@ -26,6 +28,10 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
 /* Returns "held", "scheduled", "deferred" or "new". */
 const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t now_us);
+
+/* Holds the mail of the canonical USER that is in STATE, or all of it for "". A dry run only counts it. */
+int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const char *state, bool is_dry_run,
+                          uint64_t *out_count) PH_MUST_USE;
 
 /* A position in the queue. Zeroed, it is before the oldest message. */
 struct ph_op_queue_cursor {

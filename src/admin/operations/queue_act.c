@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `queue retry`, `hold`, `release` and `delete`, for messages named by id or selected by a filter. Each page is one batch. */
 #include "admin/operations/queue-private.h"
+#include "delivery/queued_names.h"
 #include "jmap/account/submission_track.h"
 
 struct chosen {
@@ -13,6 +14,7 @@ struct run {
     enum ph_queue_action action;
     struct ph_op_queue_filter filter;
     bool has_ids;
+    bool is_dry_run;
     /* The batch. */
     struct ph_arena arena;
     struct ph_uuid ids[PH_OP_QUEUE_PAGE];
@@ -55,8 +57,10 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
     }
     if (has_effect(run, message)) {
         struct chosen *chosen = &run->chosen[run->count];
-        bool is_tracked = run->action == PH_QUEUE_DELETE && ph_submission_of(message, &chosen->submission);
-        chosen->user = is_tracked ? ph_arena_strdup(&run->arena, ph_bytes_str(message->user)) : NULL;
+        struct ph_bytes user = {0};
+        bool is_tracked = run->action == PH_QUEUE_DELETE && ph_submission_of(message, &chosen->submission) &&
+                          ph_queued_user(run->op->admin->accounts, message, &run->arena, &user);
+        chosen->user = is_tracked ? ph_arena_strdup(&run->arena, user) : NULL;
         run->ids[run->count++] = message->id;
     } else if (run->has_ids && run->action == PH_QUEUE_RETRY) {
         refuse(run, &message->id, PH_ECONFLICT,
@@ -69,7 +73,7 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
 static int take_result(struct run *run, size_t at, const struct ph_error *failure)
 {
     const struct ph_admin *admin = run->op->admin;
-    const struct ph_submission_store store = {admin->db, ph_mailboxes_ids(admin->mailboxes)};
+    const struct ph_submission_store store = {.db = admin->db, .ids = ph_mailboxes_ids(admin->mailboxes)};
     const struct chosen *chosen = &run->chosen[at];
     const int result = run->results[at];
     if (result == PH_OK) {
@@ -98,6 +102,10 @@ static int apply_batch(struct run *run)
 {
     struct ph_error failure = {0};
     int result = PH_OK;
+    if (run->is_dry_run) {
+        run->changed += run->count;
+        run->count = 0;
+    }
     if (run->count > 0) {
         ph_queue_act_each(run->op->admin->queue, run->ids, run->count, run->action, run->results, &failure);
     }
@@ -183,6 +191,25 @@ static int act(struct ph_operation *op, enum ph_queue_action action)
             ph_fail(op->err, run->refusal.code, "%s (messages changed: %llu, not changed: %llu)",
                     run->refusal.text, (unsigned long long)run->changed, (unsigned long long)run->refused);
     }
+    return result;
+}
+
+/* A message that is being handed over right now can no longer be held. */
+int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const char *state, bool is_dry_run,
+                          uint64_t *out_count)
+{
+    struct run *run = ph_arena_zalloc(&op->arena, sizeof *run);
+    run->op = op;
+    run->action = PH_QUEUE_HOLD;
+    run->is_dry_run = is_dry_run;
+    run->filter = (struct ph_op_queue_filter){.user = user,
+                                              .subject = ph_op_subject_of(op->admin, user, &op->arena),
+                                              .state = ph_bytes_str(state),
+                                              .now_us = ph_real_us(op->admin->clock)};
+    ph_arena_init(&run->arena, 0);
+    const int result = op->admin->queue == NULL ? PH_OK : apply_to_matches(run);
+    ph_arena_fini(&run->arena);
+    *out_count = run->changed;
     return result;
 }
 

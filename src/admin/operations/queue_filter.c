@@ -59,6 +59,7 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
             ph_fail(op->err, PH_EINVALID, "state: expected new, deferred, scheduled or held, found \"%.*s\"",
                     (int)shown.len, (const char *)shown.ptr);
     }
+    filter.subject = ph_op_subject_of(op->admin, filter.user, &op->arena);
     filter.sender = without_brackets(filter.sender);
     filter.recipient = without_brackets(filter.recipient);
     if (filter.domain.len > 1 && filter.domain.ptr[0] == '@') {
@@ -88,7 +89,8 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
 
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
 {
-    return meets(filter->user, message->user) &&
+    return (filter->user.len == 0 ||
+            ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->queued_us, false)) &&
            meets(filter->sender, message->sender[0] == '\0' ? "<>" : message->sender) &&
            meets(filter->state, ph_op_queue_state(message, filter->now_us)) && has_recipient(filter, message);
 }

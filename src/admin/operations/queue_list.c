@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "admin/operations/queue-private.h"
+#include "delivery/queued_names.h"
 #include "mime/header.h"
 
 enum { HEADER_BYTES_MAX = 64 * 1024 };
@@ -30,8 +31,13 @@ static json_t *recipient_item(const struct ph_queue_recipient *recipient)
                      (int)result->is_remote_reply);
 }
 
-static json_t *message_item(const struct ph_queue_message *message, const char *owner, uint64_t now_us)
+static json_t *message_item(struct ph_accounts *accounts, const struct ph_queue_message *message,
+                            const char *owner, uint64_t now_us)
 {
+    struct ph_arena arena;
+    struct ph_bytes user;
+    ph_arena_init(&arena, 0);
+    const bool exists = ph_queued_user(accounts, message, &arena, &user);
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&message->id, id);
     json_t *recipients = json_array();
@@ -40,17 +46,23 @@ static json_t *message_item(const struct ph_queue_message *message, const char *
     }
     uint64_t next_us =
         message->next_attempt_us > message->not_before_us ? message->next_attempt_us : message->not_before_us;
-    return json_pack("{s:s, s:s, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "id", id, "state",
-                     ph_op_queue_state(message, now_us), "size", (json_int_t)message->size, "queued",
-                     date_or_null(message->queued_us), "next_attempt",
-                     date_or_null(message->is_held ? 0 : next_us), "attempts", (json_int_t)message->attempts,
-                     "sender", text_of(message->sender), "user", text_of(message->user), "server",
-                     text_of(owner), "recipients", recipients);
+    json_t *item = json_pack("{s:s, s:s, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "id", id, "state",
+                             ph_op_queue_state(message, now_us), "size", (json_int_t)message->size, "queued",
+                             date_or_null(message->queued_us), "next_attempt",
+                             date_or_null(message->is_held ? 0 : next_us), "attempts",
+                             (json_int_t)message->attempts, "sender", text_of(message->sender), "user",
+                             ph_op_string(user), "server", text_of(owner), "recipients", recipients);
+    if (!exists) {
+        json_object_set_new(item, "user_removed", json_true());
+    }
+    ph_arena_fini(&arena);
+    return item;
 }
 
 /* ---- queue list ---- */
 
 struct listing {
+    struct ph_accounts *accounts;
     json_t *page; /* NULL: only count */
     uint64_t now_us;
     uint64_t limit;
@@ -66,7 +78,8 @@ static int collect(const struct ph_queue_message *message, const char *owner, vo
         listing->messages++;
         listing->bytes += message->size;
         if (listing->page != NULL) {
-            json_array_append_new(listing->page, message_item(message, owner, listing->now_us));
+            json_array_append_new(listing->page,
+                                  message_item(listing->accounts, message, owner, listing->now_us));
         }
     }
     return PH_OK;
@@ -95,8 +108,10 @@ int ph_op_queue_list(struct ph_operation *op)
         result = ph_op_id(op, after, &cursor.after);
     }
     bool only_counts = json_is_true(json_object_get(op->request->arguments, "count"));
-    struct listing listing = {
-        .page = only_counts ? NULL : json_array(), .now_us = filter.now_us, .limit = limit};
+    struct listing listing = {.accounts = op->admin->accounts,
+                              .page = only_counts ? NULL : json_array(),
+                              .now_us = filter.now_us,
+                              .limit = limit};
     while (result == PH_OK && !cursor.is_at_end && listing.messages < listing.limit) {
         result = ph_op_queue_next_page(op, &filter, &cursor, collect, &listing);
         result = result == PH_OK ? write_page(op, listing.page) : result;
@@ -114,7 +129,8 @@ static int describe(const struct ph_queue_message *message, const char *owner, v
 {
     struct ph_operation *op = ctx;
     (void)err;
-    json_object_update_new(op->result, message_item(message, owner, ph_real_us(op->admin->clock)));
+    json_object_update_new(op->result,
+                           message_item(op->admin->accounts, message, owner, ph_real_us(op->admin->clock)));
     return PH_OK;
 }
 

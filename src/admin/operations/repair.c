@@ -347,5 +347,6 @@ int ph_op_check_keyspace(struct ph_operation *op)
     for (size_t i = 0; result == PH_OK && ph_repairs[i] != NULL; i++) {
         result = applies(&job, ph_repairs[i]) ? job_run(&job, ph_repairs[i]) : PH_OK;
     }
-    return result == PH_OK && recounts ? recount(&job) : result;
+    result = result == PH_OK && recounts ? recount(&job) : result;
+    return result == PH_OK ? ph_op_check_accounts(op) : result;
 }

@@ -7,9 +7,14 @@
  */
 #include "auth/user_import.h"
 #include "admin/operations/account_list-private.h"
+#include "admin/operations/lifecycle.h"
+#include "auth/access.h"
 #include "auth/account_state.h"
 #include "auth/address.h"
+#include "auth/foreign_hash.h"
+#include "auth/identity.h"
 #include "base/crew.h"
+#include "delivery/recipient.h"
 #include "mailbox/user/quota.h"
 #include "store/account/james_limit.h"
 
@@ -29,6 +34,7 @@ struct user {
     bool has_password;
     bool is_same_password;
     bool is_changed;
+    const char *warning;
     const char *kept; /* the attributes that differ from the file and stay */
     struct ph_quota_limits new_limits;
     struct ph_plan *plan; /* NULL: none was submitted */
@@ -57,11 +63,17 @@ static int check_new(struct ph_accounts *accounts, struct user *user)
         return ph_fail(&user->error, result, "domain %s does not exist: run posthouse domain add %s", name,
                        name);
     }
-    if (result == PH_OK && !user->has_password) {
-        return ph_fail(&user->error, PH_EINVALID,
-                       "the password is empty; write {NONE} for a user without one");
+    if (result != PH_OK || user->has_password) {
+        return result;
     }
-    return result;
+    if (!json_is_true(json_object_get(user->entry, "may_lack_password"))) {
+        return ph_fail(&user->error, PH_EINVALID,
+                       "the password is empty; write {NONE} for a user without one, or use --no-passwords");
+    }
+    const struct ph_credential_text none = {.password = PH_BYTES(PH_FOREIGN_HASH_NONE),
+                                            .scheme = PH_BYTES("CRYPT")};
+    user->has_password = true;
+    return ph_credential_parse(accounts, &none, &user->arena, &user->row, &user->plain, &user->error);
 }
 
 static int check_user(const struct ph_admin *admin, struct user *user)
@@ -136,14 +148,6 @@ static bool may_write(const struct batch *batch, struct user *user, bool is_set,
     return !batch->is_dry_run;
 }
 
-static void close_sessions(const struct ph_admin *admin, struct user *user)
-{
-    ph_auth_forget(admin->auth, user->row.name);
-    if (admin->pool != NULL) {
-        (void)ph_pool_close_sessions(admin->pool, 0, ph_arena_strdup(&user->arena, user->row.name));
-    }
-}
-
 static int put_password(const struct batch *batch, struct user *user, struct ph_plan *plan)
 {
     const struct ph_admin *admin = batch->op->admin;
@@ -152,11 +156,18 @@ static int put_password(const struct batch *batch, struct user *user, struct ph_
         return PH_OK;
     }
     if (!user->exists) {
-        return ph_user_plan_add(admin->accounts, &user->row, plan, &user->error);
+        const struct ph_account_job job = {
+            .admin = admin, .user = user->row.name, .arena = &user->arena, .err = &user->error};
+        const int result = ph_identity_is_vacant(ph_accounts_states(admin->accounts), job.user)
+                               ? ph_account_prepare_name(&job)
+                               : PH_OK;
+        return result == PH_OK ? ph_user_plan_add(admin->accounts, &user->row, plan, &user->error) : result;
     }
     const int result = ph_store_user_set_password(admin->db, &user->row, &user->arena, &user->error);
-    close_sessions(admin, user);
-    return result;
+    ph_auth_forget(admin->auth, user->row.name);
+    return result == PH_OK
+               ? ph_access_end_sessions(admin->auth, user->row.name, PH_SESSIONS_EXCEPT_HTTP, &user->error)
+               : result;
 }
 
 static int put_suspension(const struct batch *batch, struct user *user)
@@ -281,6 +292,52 @@ static int write_all(struct batch *batch)
     return announce_limits(batch);
 }
 
+static void add_warning(struct user *user, const char *warning)
+{
+    if (warning != NULL) {
+        user->warning =
+            user->warning == NULL ? warning : ph_arena_printf(&user->arena, "%s; %s", user->warning, warning);
+    }
+}
+
+/* An address that is in use, or in a domain that is not ours, gets a warning. */
+static int add_alias(const struct batch *batch, struct user *user, struct ph_bytes address)
+{
+    struct ph_accounts *accounts = batch->op->admin->accounts;
+    struct ph_mapping alias = {.target = user->row.name, .type = PH_MAPPING_ALIAS};
+    struct ph_targets targets;
+    struct ph_error err = {0};
+    int result = ph_address_canonical(address, &user->arena, &alias.source, &err);
+    if (result == PH_OK && ph_bytes_eq(alias.source, alias.target)) {
+        return PH_OK;
+    }
+    if (result == PH_OK && !ph_op_is_missing_target(batch->op, alias.source)) {
+        result = ph_recipient_expand(accounts, '\0', alias.source, &user->arena, &targets, &err);
+        if (result == PH_OK && targets.count == 1 && ph_bytes_eq(targets.list[0].user, alias.target)) {
+            return PH_OK;
+        }
+        result = result == PH_OK ? ph_fail(&err, PH_ECONFLICT, "the address is in use") : result;
+    }
+    result = result == PH_OK && !batch->is_dry_run ? ph_mapping_add(accounts, &alias, &err) : result;
+    user->is_changed = user->is_changed || result == PH_OK;
+    if (result != PH_OK && ph_op_is_entry_error(result)) {
+        add_warning(user, ph_arena_printf(&user->arena, "no alias %.120s: %s",
+                                          ph_arena_strdup(&user->arena, address), err.text));
+        return PH_OK;
+    }
+    return result == PH_OK ? PH_OK : ph_fail(batch->op->err, result, "%s", err.text);
+}
+
+static int add_aliases(const struct batch *batch, struct user *user)
+{
+    int result = PH_OK;
+    for (struct ph_bytes rest = ph_bytes_trim(text_of(user, "aliases"));
+         result == PH_OK && user->error.code == PH_OK && rest.len > 0;) {
+        result = add_alias(batch, user, ph_bytes_next_word(&rest));
+    }
+    return result;
+}
+
 static int report(struct ph_operation *op, struct user *user)
 {
     if (has_store_failed(user)) {
@@ -298,10 +355,11 @@ static int report(struct ph_operation *op, struct user *user)
                                     user->kept)));
     }
     const char *outcome = user->exists ? "updated" : "added";
-    return ph_op_item(op, ph_op_outcome(user->entry, user->is_changed ? outcome : "unchanged",
-                                        user->is_changed && !user->is_same_password && user->plain.len > 0
-                                            ? ph_op_password_warning(op, user->plain)
-                                            : NULL));
+    if (user->is_changed && !user->is_same_password && user->plain.len > 0) {
+        add_warning(user, ph_op_password_warning(op, user->plain));
+    }
+    return ph_op_item(op,
+                      ph_op_outcome(user->entry, user->is_changed ? outcome : "unchanged", user->warning));
 }
 
 static int run_batch(struct batch *batch)
@@ -316,7 +374,8 @@ static int run_batch(struct batch *batch)
     hash_all(batch);
     int result = write_all(batch);
     for (size_t i = 0; result == PH_OK && i < batch->count; i++) {
-        result = report(batch->op, &batch->users[i]);
+        result = add_aliases(batch, &batch->users[i]);
+        result = result == PH_OK ? report(batch->op, &batch->users[i]) : result;
     }
     return result;
 }
@@ -335,6 +394,9 @@ int ph_op_user_import(struct ph_operation *op)
     for (size_t i = 0; i < batch.count; i++) {
         batch.users[i].entry = json_array_get(entries, i);
         ph_arena_init(&batch.users[i].arena, 0);
+    }
+    if (result == PH_OK && !ph_db_traits(op->admin->db)->is_local) { /* to know of the latest removals */
+        result = ph_account_states_poll(ph_accounts_states(op->admin->accounts), op->err);
     }
     if (result == PH_OK) {
         result = run_batch(&batch);

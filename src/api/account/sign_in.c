@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions and the password. Every password check is an ordinary login, with its throttling. */
 #include "api/account/call-private.h"
+#include "auth/access.h"
 #include "auth/conn_login.h"
 #include "auth/directory.h"
 #include "auth/user_name.h"
@@ -28,15 +29,19 @@ static void log_login(const struct ph_account_call *call, const struct ph_login 
     ph_log_end(&line);
 }
 
+/* Behind a proxy that does not name the client, one user's failures must not count against all. */
+static const struct ph_address *peer_of(const struct ph_account_call *call)
+{
+    static const struct ph_address unknown = {.family = PH_ADDRESS_UNIX};
+    return !call->request->has_tls && ph_address_is_here(&call->request->peer) ? &unknown
+                                                                               : &call->request->peer;
+}
+
 /* Returns PH_EDENIED with the text WRONG for any refused credentials. */
 static int check_password(struct ph_account_call *call, struct ph_bytes name, struct ph_bytes password,
                           const char *wrong, struct ph_bytes *out_user)
 {
-    /* Behind a proxy that does not name the client, one user's failures must not count against all. */
-    const struct ph_address unknown = {.family = PH_ADDRESS_UNIX};
-    const bool is_hidden = !call->request->has_tls && ph_address_is_here(&call->request->peer);
-    struct ph_login *login =
-        ph_login_new(call->admin->auth, is_hidden ? &unknown : &call->request->peer, PH_WEB_PROTOCOL);
+    struct ph_login *login = ph_login_new(call->admin->auth, peer_of(call), PH_WEB_PROTOCOL);
     struct ph_wait wait;
     ph_wait_init(&wait);
     ph_login_password(login, name, password, wake, &wait);
@@ -120,7 +125,9 @@ int ph_account_authenticate(struct ph_account_call *call)
     result = result == PH_OK
                  ? ph_user_for_login(admin->accounts, call->session.user, &call->arena, &user, call->err)
                  : result;
-    result = result == PH_OK ? ph_user_check_active(admin->accounts, user, call->err) : result;
+    result = result == PH_OK
+                 ? ph_access_check(admin->accounts, user, PH_WEB_PROTOCOL, peer_of(call), call->err)
+                 : result;
     if (result == PH_ENOTFOUND || (result == PH_OK && !ph_bytes_eq(user, call->session.user))) {
         return ph_fail(call->err, PH_EDENIED, "the user was removed or renamed");
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `posthouse alias import`: turns a virtual map or /etc/aliases into entries for the operation of the same name. */
 #include "app/cli/list_import.h"
+#include "auth/accounts.h"
 #include "auth/address.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/alias_list.h"
@@ -40,6 +41,17 @@ static void check_source(struct ph_list_import *import, struct ph_alias_entry *e
     }
 }
 
+/* A target on this host is a local name, as it is for sendmail. */
+static struct ph_bytes without_host(struct ph_bytes target)
+{
+    struct ph_bytes local;
+    struct ph_bytes host;
+    return ph_address_split(target, &local, &host) && local.len > 0 &&
+                   ph_bytes_has_word(PH_BYTES("localhost localhost.localdomain"), host)
+               ? local
+               : target;
+}
+
 static int take_entry(struct ph_list_import *import, const struct ph_alias_entry *entry)
 {
     struct ph_arena arena;
@@ -50,7 +62,11 @@ static int take_entry(struct ph_list_import *import, const struct ph_alias_entry
     for (size_t i = 0; i < entry->target_count; i++) {
         struct ph_error err = {0};
         struct ph_bytes target = {0};
-        if (canonical(import, entry->targets[i], &arena, &target, &err) == PH_OK) {
+        if (ph_bytes_eq(entry->targets[i], PH_BYTES(PH_MAPPING_DISCARD))) {
+            if (entry->target_count == 1) {
+                json_array_append_new(targets, json_string(PH_MAPPING_DISCARD));
+            }
+        } else if (canonical(import, without_host(entry->targets[i]), &arena, &target, &err) == PH_OK) {
             json_array_append_new(targets, ph_list_import_string(target));
         } else if (line.message == NULL) {
             line.message = ph_arena_printf(&arena, "%s", err.text);

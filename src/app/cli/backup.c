@@ -80,10 +80,12 @@ int ph_cli_restore(const struct ph_cli_call *call)
 {
     const bool has_user = ph_cli_has(call, PH_CLI_USER);
     if (has_user ? ph_cli_has(call, PH_CLI_TO)
-                 : ph_cli_has(call, PH_CLI_MAILBOX) || ph_cli_has(call, PH_CLI_DRY_RUN)) {
+                 : ph_cli_has(call, PH_CLI_MAILBOX) || ph_cli_has(call, PH_CLI_DRY_RUN) ||
+                       ph_cli_has(call, PH_CLI_INTO)) {
         struct ph_error usage = {0};
         (void)ph_fail(&usage, PH_EINVALID, "restore: %s",
-                      has_user ? "--to cannot be used with --user" : "--mailbox and --dry-run need --user");
+                      has_user ? "--to cannot be used with --user"
+                               : "--into, --mailbox and --dry-run need --user");
         (void)ph_cli_report(call, &usage);
         return EX_USAGE;
     }

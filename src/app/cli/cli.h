@@ -101,7 +101,16 @@
     X(DISPLAY_NAME, "--display-name", 0, "NAME", "the user's full name; empty to remove it")                  \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
-    X(FORCE, "--force", 0, NULL, "init: replace the configuration; dkim activate: skip the DNS check")
+    X(NETWORKS, "--networks", 0, "LIST",                                                                      \
+      "networks from which the user may log in, such as 192.0.2.0/24; or all")                                \
+    X(OIDC_SUBJECT, "--oidc-subject", 0, "SUB",                                                               \
+      "the user's OIDC subject; empty to let the next token bind the account")                                \
+    X(FORWARD, "--forward", 0, "ADDRESS", "send new mail to this address instead of refusing it")             \
+    X(INTO, "--into", 0, "USER", "restore into this account")                                                 \
+    X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
+      "add users who have no password; they receive mail but cannot log in yet")                              \
+    X(FORCE, "--force", 0, NULL,                                                                              \
+      "replace the configuration (init), or skip the check of DNS (dkim) or of the postmaster (user)")
 
 enum ph_cli_option {
 #define PH_CLI_OPTION_ENUM(name, text, letter, value, doc) PH_CLI_##name,
@@ -146,6 +155,7 @@ enum ph_cli_output {
     PH_CLI_OUTPUT_OCTETS,
     PH_CLI_OUTPUT_STATUS,
     PH_CLI_OUTPUT_RESULT,   /* what was done, a line for each figure */
+    PH_CLI_OUTPUT_ACCOUNT,  /* the same for lists and objects, after a notice */
     PH_CLI_OUTPUT_VALUE,    /* the one figure alone, to be put into a file */
     PH_CLI_OUTPUT_DKIM_KEY, /* its DNS record, and its state as a comment */
     PH_CLI_OUTPUT_HEALTH,   /* a list; exit code 69 where something is unhealthy */

@@ -195,7 +195,8 @@ int ph_input_ask(const char *question, const char *fallback, struct ph_buf *line
 int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err)
 {
     const char *warning = call->command->warning;
-    if (warning == NULL || ph_cli_has(call, PH_CLI_YES) || isatty(STDIN_FILENO) == 0) {
+    if (warning == NULL || ph_cli_has(call, PH_CLI_YES) || ph_cli_has(call, PH_CLI_DRY_RUN) ||
+        isatty(STDIN_FILENO) == 0) {
         return PH_OK;
     }
     fprintf(stderr, "%s", warning);

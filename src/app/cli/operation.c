@@ -147,6 +147,9 @@ static const struct {
     {PH_CLI_OPERATION, "operation"},
     {PH_CLI_SINCE, "since"},
     {PH_CLI_SCRIPT, "script"},
+    {PH_CLI_NETWORKS, "networks"},
+    {PH_CLI_OIDC_SUBJECT, "oidc-subject"},
+    {PH_CLI_FORWARD, "forward"},
 };
 
 int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config *config, json_t *object,

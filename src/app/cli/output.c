@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "app/cli/output_account.h"
 #include "app/cli/output_queue.h"
 #include "app/cli/output_sieve.h"
 #include "base/bytes.h"
@@ -388,6 +389,8 @@ void ph_output_end(struct ph_output *output, const json_t *result)
         print_dkim_key(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_TRACE) {
         ph_output_sieve_trace(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_ACCOUNT) {
+        ph_output_account(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_STATUS) {
         print_status(output, result);
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {

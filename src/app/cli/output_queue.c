@@ -10,7 +10,7 @@ static bool is_unsafe(uint32_t code)
            (code >= 0x2066 && code <= 0x2069);
 }
 
-static void print_safely(FILE *out, struct ph_bytes text, bool keeps_tabs)
+void ph_output_safely(FILE *out, struct ph_bytes text, bool keeps_tabs)
 {
     while (text.len > 0) {
         struct ph_bytes rest = text;
@@ -37,7 +37,7 @@ static void print_member(FILE *out, const char *prefix, const json_t *object, co
 {
     struct ph_bytes text = text_of(object, key);
     fputs(prefix, out);
-    print_safely(out, text.len == 0 ? ph_bytes_str(fallback) : text, false);
+    ph_output_safely(out, text.len == 0 ? ph_bytes_str(fallback) : text, false);
 }
 
 static long long number_of(const json_t *object, const char *key)
@@ -136,7 +136,7 @@ void ph_output_queue_message(FILE *out, const json_t *message)
     fputs("\n\n", out);
     for (struct ph_bytes rest = text_of(message, "header"); rest.len > 0;) {
         size_t end = ph_bytes_find_crlf(rest);
-        print_safely(out, ph_bytes_first(rest, end), true);
+        ph_output_safely(out, ph_bytes_first(rest, end), true);
         fputc('\n', out);
         rest = ph_bytes_from(rest, end + 2);
     }

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "admin/account_data.h"
 #include "admin/account_restore.h"
 #include "admin/script_import.h"
 #include "admin/user_record.h"
@@ -18,12 +19,15 @@
 #include "app/config/check_config.h"
 #include "app/storage/layers.h"
 #include "auth/address.h"
+#include "auth/identity.h"
 #include "mailbox/user/scripts.h"
 #include "task/backup/backup.h"
 
 struct run {
     const struct ph_cli_call *call;
-    const char *user; /* canonical */
+    const char *user;        /* canonical, in the live store */
+    const char *backup_user; /* the account's name in the backup */
+    const char *key;         /* of the account (auth/identity.h); empty if the destination is another one */
     bool is_dry;
     char directory[PATH_MAX];
     struct ph_channel *live;
@@ -103,32 +107,110 @@ static int ask_backup(void *ctx, const char *operation, json_t *arguments, struc
     return result;
 }
 
-/* Adds the user with the password of the backup, unless the user exists. */
+/* Asks the live store for the account with the KEY, or else for the last one with the NAME. *OUT_USER is NULL if it does not exist. */
+static int locate(struct run *run, const char *name, const char **key, const char **out_user,
+                  struct ph_arena *arena, struct ph_error *err)
+{
+    json_t *answer = NULL;
+    json_t *arguments = name != NULL ? json_pack("{s:s}", "user", name) : json_pack("{s:s}", "key", *key);
+    const int result = ph_channel_ask(run->live, "user locate", arguments, NULL, NULL, &answer, err);
+    const char *user = json_string_value(json_object_get(answer, "user"));
+    *key = ph_arena_strdup(arena, ph_bytes_str(json_string_value(json_object_get(answer, "key"))));
+    *out_user = user == NULL ? NULL : ph_arena_strdup(arena, ph_bytes_str(user));
+    json_decref(answer);
+    return result;
+}
+
+/* The name means the account that has or last had it, if the backup has that one, and otherwise the backup's account of that name. */
+static int find_in_backup(struct run *run, struct ph_arena *arena, struct ph_user_row *out_row,
+                          struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(run->backup.accounts);
+    struct ph_bytes name;
+    const char *live_user = NULL;
+    int result = locate(run, run->user, &run->key, &live_user, arena, err);
+    if (result == PH_OK) {
+        result = ph_identity_find(states, ph_bytes_str(run->key), arena, &name)
+                     ? ph_store_user_get(run->backup.db, name, arena, out_row, err)
+                     : PH_ENOTFOUND;
+    }
+    if (result == PH_ENOTFOUND) {
+        name = ph_bytes_str(run->user);
+        run->key = ph_arena_strdup(arena, ph_identity_key(states, name, arena));
+        result = ph_store_user_get(run->backup.db, name, arena, out_row, err);
+    }
+    run->backup_user = result == PH_OK ? ph_arena_strdup(arena, name) : NULL;
+    return result == PH_ENOTFOUND
+               ? ph_fail(err, result, "generation %s has no user %.120s; choose another with --generation",
+                         run->generation.generation, run->user)
+               : result;
+}
+
+/* Sets the destination: the account wherever it is now, else the name if it is free, or whatever --into says. */
+static int find_destination(struct run *run, struct ph_arena *arena, struct ph_error *err)
+{
+    const char *into = run->call->values[PH_CLI_INTO];
+    const char *present = NULL;
+    const char *holder = NULL;
+    const char *holder_key = NULL;
+    struct ph_bytes name = ph_bytes_str(run->user);
+    int result = locate(run, NULL, &run->key, &present, arena, err);
+    if (result == PH_OK && (into != NULL || present != NULL)) {
+        result = ph_address_canonical(ph_bytes_str(into != NULL ? into : present), arena, &name, err);
+    }
+    run->user = ph_arena_strdup(arena, name);
+    result = result == PH_OK ? locate(run, run->user, &holder_key, &holder, arena, err) : result;
+    const bool is_taken = holder != NULL && strcmp(holder, run->user) == 0;
+    const bool is_other = is_taken ? strcmp(holder_key, run->key) != 0 : present != NULL;
+    if (result == PH_OK && is_other && into == NULL) {
+        return ph_fail(err, PH_ECONFLICT,
+                       "%.120s is now another account than in the backup: name the destination with --into",
+                       run->user);
+    }
+    run->key = is_other ? "" : run->key;
+    return result;
+}
+
+/* Their addresses may have other owners by now. */
+static void report_mappings(const struct run *run, const json_t *settings)
+{
+    static const char *const kinds[] = {"aliases", "groups", "forwards", "forwarded_by"};
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        const json_t *list = json_object_get(settings, kinds[i]);
+        for (size_t k = 0; k < json_array_size(list); k++) {
+            printf("%s: not restored: %s %s\n", run->user, kinds[i],
+                   json_string_value(json_array_get(list, k)));
+        }
+    }
+}
+
+/* Adds the user with the password and the settings of the backup, unless the user exists. */
 static int restore_login(struct run *run, const struct ph_user_row *row, struct ph_error *err)
 {
     struct ph_buf record = PH_BUF(PH_USER_RECORD_MAX);
     struct ph_spool content;
     json_t *answer = NULL;
+    json_t *settings = json_object();
     struct ph_arena arena;
-    struct ph_bytes display_name = {0};
     ph_arena_init(&arena, 0);
     ph_spool_init(&content, run->directory, PH_USER_RECORD_MAX, PH_USER_RECORD_MAX);
     ph_user_record_put(row, &record);
+    const struct ph_account_job job = {
+        .admin = &run->backup, .user = ph_bytes_str(run->backup_user), .arena = &arena, .err = err};
     int result = ph_spool_write(&content, ph_buf_view(&record), err);
+    result = result == PH_OK ? ph_account_show(&job, settings) : result;
     if (result == PH_OK) {
-        result = ph_user_display_name(run->backup.accounts, row->name, &arena, &display_name, err);
-    }
-    if (result == PH_OK) {
-        json_t *arguments = json_pack("{s:s, s:b, s:o, s:b}", "user", run->user, "dry_run", run->is_dry,
-                                      "display-name", ph_cli_text(ph_arena_strdup(&arena, display_name)),
-                                      "suspended", ph_user_is_suspended(run->backup.accounts, row->name));
+        json_t *arguments = json_pack("{s:s, s:b, s:s, s:O}", "user", run->user, "dry_run", run->is_dry,
+                                      "key", run->key, "settings", settings);
         result = ph_channel_ask(run->live, "import user", arguments, &content, NULL, &answer, err);
     }
     run->is_user_missing = result == PH_OK && !json_is_true(json_object_get(answer, "exists"));
     if (run->is_user_missing && !ph_cli_has(run->call, PH_CLI_JSON)) {
         printf("%s: the user %s added with the password from the backup\n", run->user,
                run->is_dry ? "would be" : "was");
+        report_mappings(run, settings);
     }
+    json_decref(settings);
     json_decref(answer);
     ph_spool_fini(&content);
     ph_buf_wipe(&record);
@@ -147,7 +229,7 @@ static void report_script(struct run *run, const char *name)
 /* Adds the scripts whose names the user no longer has. One that was active is activated unless another one is. */
 static int restore_scripts(struct run *run, struct ph_arena *arena, struct ph_error *err)
 {
-    const struct ph_bytes user = ph_bytes_str(run->user);
+    const struct ph_bytes user = ph_bytes_str(run->backup_user);
     const struct ph_access access = {.user = user, .is_administrator = true};
     const struct ph_account_import account = {
         .user = run->user, .is_dry = run->is_dry, .ask = ask_live, .ask_ctx = run->live};
@@ -180,19 +262,15 @@ static int restore_account(struct run *run, const struct ph_config *config, stru
                            struct ph_error *err)
 {
     struct ph_user_row row;
-    int result = ph_store_user_get(run->backup.db, ph_bytes_str(run->user), arena, &row, err);
-    if (result == PH_ENOTFOUND) {
-        return ph_fail(err, result, "generation %s has no user %.120s; choose another with --generation",
-                       run->generation.generation, run->user);
-    }
-    if (result == PH_OK) {
-        result = ph_channel_open(config, &run->live, err);
-    }
+    int result = ph_channel_open(config, &run->live, err);
+    result = result == PH_OK ? find_in_backup(run, arena, &row, err) : result;
+    result = result == PH_OK ? find_destination(run, arena, err) : result;
     if (result == PH_OK) {
         result = restore_login(run, &row, err);
     }
     const struct ph_account_restore restore = {
         .user = run->user,
+        .backup_user = run->backup_user,
         .mailbox = run->call->values[PH_CLI_MAILBOX],
         .is_dry = run->is_dry,
         .is_user_missing = run->is_dry && run->is_user_missing,
@@ -204,7 +282,8 @@ static int restore_account(struct run *run, const struct ph_config *config, stru
         .problem = on_problem,
     };
     result = result == PH_OK ? ph_account_restore(&restore, err) : result;
-    if (result == PH_OK && restore.mailbox == NULL) {
+    /* One person's script must not redirect another's mail. */
+    if (result == PH_OK && restore.mailbox == NULL && run->key[0] != '\0') {
         result = restore_scripts(run, arena, err);
     }
     ph_channel_close(&run->live);

@@ -45,6 +45,12 @@ static void check_entry(struct ph_list_import *import, const struct ph_user_entr
         return;
     }
     line->entry = entry_of(entry, address);
+    if (line->entry != NULL && entry->aliases.len > 0) {
+        json_object_set_new(line->entry, "aliases", ph_list_import_string(entry->aliases));
+    }
+    if (line->entry != NULL && ph_cli_has(import->call, PH_CLI_NO_PASSWORDS)) {
+        json_object_set_new(line->entry, "may_lack_password", json_true());
+    }
     if (line->entry == NULL) {
         line->outcome = "failed";
         line->message = "the line is not valid text";

@@ -9,7 +9,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "auth/account_state.h"
+#include "auth/access.h"
+#include "auth/identity.h"
 #include "auth/user_move.h"
 #include "base/array.h"
 #include "base/mem.h"
@@ -34,10 +35,32 @@ struct ph_account_watch {
     PH_ARRAY(struct recheck) rechecks;
 };
 
+static void end_sessions(const struct ph_admin *admin, struct ph_bytes text)
+{
+    struct ph_bytes user;
+    struct ph_bytes selection;
+    ph_access_parse_ending(text, &user, &selection);
+    char *name = ph_bytes_dup(user);
+    char *credential = ph_bytes_dup(selection);
+    ph_auth_forget(admin->auth, user);
+    if (strcmp(credential, PH_SESSIONS_ALL) == 0) {
+        ph_accounts_clear_cache(admin->accounts); /* it has the OIDC subjects */
+        (void)ph_pool_close_connections(admin->pool, 0, name);
+    } else {
+        (void)ph_pool_close_sessions(admin->pool, 0, name, selection.len == 0 ? NULL : credential);
+    }
+    free(credential);
+    free(name);
+}
+
 static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user, bool is_set)
 {
     struct ph_account_watch *watch = ctx;
     const struct ph_admin *admin = watch->admin;
+    if (state == PH_ACCOUNT_END_SESSIONS) {
+        end_sessions(admin, user);
+        return;
+    }
     if (state != PH_ACCOUNT_SUSPENDED) {
         ph_accounts_clear_cache(admin->accounts);
         ph_mailboxes_forget_user(admin->mailboxes, user);
@@ -45,8 +68,8 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
         /* Refused logins cache a correct password too, and another node may have changed it or removed the user since. */
         ph_auth_forget(admin->auth, user);
     }
-    if (!is_set ||
-        (state != PH_ACCOUNT_SUSPENDED && state != PH_ACCOUNT_MOVING_TO && state != PH_ACCOUNT_RENAMED)) {
+    if (!is_set || (state != PH_ACCOUNT_SUSPENDED && state != PH_ACCOUNT_MOVING_TO &&
+                    state != PH_ACCOUNT_RENAMED && state != PH_ACCOUNT_REMOVED)) {
         return;
     }
     char *name = ph_bytes_dup(user);
@@ -66,7 +89,8 @@ static void recheck(struct ph_account_watch *watch)
         struct recheck item = watch->rechecks.items[i];
         item.ticks++;
         if ((item.ticks == FIRST_RECHECK_TICKS || item.ticks == LAST_RECHECK_TICKS) &&
-            ph_user_check_active(watch->admin->accounts, ph_bytes_str(item.user), NULL) != PH_OK) {
+            (ph_user_check_active(watch->admin->accounts, ph_bytes_str(item.user), NULL) != PH_OK ||
+             ph_identity_is_vacant(watch->states, ph_bytes_str(item.user)))) {
             (void)ph_pool_close_connections(watch->admin->pool, 0, item.user);
         }
         if (item.ticks < LAST_RECHECK_TICKS) {

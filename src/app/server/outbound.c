@@ -57,13 +57,14 @@ static int open_runner(struct ph_server_outbound *outbound, struct ph_layers *la
 {
     const struct ph_config_root *root = layers->config->root;
     const struct ph_config_outbound *config = &root->outbound;
-    outbound->submissions = (struct ph_submission_store){layers->db, &layers->ids};
+    outbound->submissions = (struct ph_submission_store){layers->db, &layers->ids, layers->accounts};
     const struct ph_runner_options options = {
         .queue = layers->queue,
         .router = outbound->router,
         .clients = outbound->clients,
         .pool = pool,
         .deliveries = layers->deliveries,
+        .accounts = layers->accounts,
         .mailboxes = layers->mailboxes,
         .ids = &layers->ids,
         .clock = &ph_clock_system,

@@ -414,6 +414,10 @@ int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
         result = ph_account_watch_new(&server->admin, &server->account_watch, err);
     }
     if (result == PH_OK) {
+        result = ph_session_watch_new(&server->admin, server->layers.config->root->ldap.cache_seconds,
+                                      &server->session_watch, err);
+    }
+    if (result == PH_OK) {
         result = ph_server_certificates_start(server, err);
     }
     if (result == PH_OK) {
@@ -431,6 +435,7 @@ void ph_server_end_work(struct ph_server *server)
     ph_health_free(&server->health); /* it looks at all that follows */
     ph_schedule_free(&server->schedule);
     ph_tasks_free(&server->tasks);
+    ph_session_watch_free(&server->session_watch);
     ph_account_watch_free(&server->account_watch);
     server->admin.acme = NULL;
     ph_acme_free(&server->certificates.acme);

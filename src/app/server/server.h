@@ -25,6 +25,7 @@
 #include "app/server/outbound.h"
 #include "app/server/sandbox.h"
 #include "app/server/sendmail_listener.h"
+#include "app/server/session_watch.h"
 #include "app/server/signals.h"
 #include "app/storage/layers.h"
 #include "imap/imap.h"
@@ -63,6 +64,7 @@ struct ph_server {
     struct ph_admin admin;
     struct ph_admin_context admin_context;
     struct ph_account_watch *account_watch;
+    struct ph_session_watch *session_watch;
     struct ph_health *health;
     struct ph_http_services http;
     struct ph_server_certificates certificates;

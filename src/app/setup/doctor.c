@@ -29,6 +29,7 @@ static const struct {
     {"ports", ph_doctor_ports},
     {"schema", ph_doctor_schema},
     {"cluster", ph_doctor_cluster},
+    {"mappings", ph_doctor_mappings},
     {"james", ph_doctor_james},
     {"ldap", ph_doctor_ldap},
     {"dns", ph_doctor_dns},

@@ -45,13 +45,13 @@ void ph_doctor_find_user(const struct ph_doctor *doctor, struct ph_doctor_user *
 bool ph_doctor_can_read(const struct ph_doctor_user *user, const char *path);
 
 typedef void ph_doctor_check(struct ph_doctor *doctor);
-ph_doctor_check ph_doctor_config;                    /* doctor_config.c */
-ph_doctor_check ph_doctor_certificates;              /* doctor_certificates.c */
-ph_doctor_check ph_doctor_disk, ph_doctor_clock;     /* doctor_machine.c */
-ph_doctor_check ph_doctor_server, ph_doctor_ports;   /* doctor_server.c */
-ph_doctor_check ph_doctor_schema, ph_doctor_cluster; /* doctor_store.c */
-ph_doctor_check ph_doctor_james;                     /* doctor_james.c */
-ph_doctor_check ph_doctor_ldap;                      /* doctor_ldap.c */
-ph_doctor_check ph_doctor_dns;                       /* doctor_dns.c */
+ph_doctor_check ph_doctor_config;                                      /* doctor_config.c */
+ph_doctor_check ph_doctor_certificates;                                /* doctor_certificates.c */
+ph_doctor_check ph_doctor_disk, ph_doctor_clock;                       /* doctor_machine.c */
+ph_doctor_check ph_doctor_server, ph_doctor_ports, ph_doctor_mappings; /* doctor_server.c */
+ph_doctor_check ph_doctor_schema, ph_doctor_cluster;                   /* doctor_store.c */
+ph_doctor_check ph_doctor_james;                                       /* doctor_james.c */
+ph_doctor_check ph_doctor_ldap;                                        /* doctor_ldap.c */
+ph_doctor_check ph_doctor_dns;                                         /* doctor_dns.c */
 
 #endif

@@ -3,10 +3,38 @@
 #include "app/setup/doctor.h"
 #include "app/storage/ldap.h"
 
+/* Looks at a few users. A hardened domain hides the attribute from ordinary accounts. */
+static void check_account_control(struct ph_doctor *doctor, struct ph_ldap_client *client,
+                                  const struct ph_ldap_options *options, struct ph_arena *arena)
+{
+    enum { SAMPLE_USERS = 20 };
+    const struct ph_ldap_search search = {
+        .filter = ph_arena_printf(arena, "(&%s(%s=*))", options->user_filter, options->mail_attribute),
+        .attributes = {(const char *const[]){"userAccountControl"}, 1},
+        .wanted = SAMPLE_USERS};
+    struct ph_ldap_entry *entry = NULL;
+    struct ph_error err = {0};
+    if (ph_ldap_search(client, &search, arena, &entry, &err) != PH_OK) {
+        ph_doctor_note(doctor, "%s", err.text);
+        return;
+    }
+    while (entry != NULL && entry->values != NULL) {
+        entry = entry->next;
+    }
+    if (entry != NULL) {
+        ph_doctor_wrong(
+            doctor,
+            "A disabled user cannot be recognized, so app passwords, tokens and the self-service page are refused.",
+            "let ldap.bind_dn read userAccountControl and accountExpires of all users",
+            "%s: cannot read userAccountControl of %.200s", options->urls.list[0], entry->dn);
+    }
+}
+
 static void check_server(struct ph_doctor *doctor, struct ph_ldap_options options, unsigned index)
 {
     const char *url = options.urls.list[index];
-    const struct ph_ldap_search search = {options.base_dn, "(objectClass=*)", {&options.id_attribute, 1}};
+    const struct ph_ldap_search search = {
+        .dn = options.base_dn, .filter = "(objectClass=*)", .attributes = {&options.id_attribute, 1}};
     struct ph_ldap_client *client = NULL;
     struct ph_ldap_entry *base = NULL;
     struct ph_error err = {0};
@@ -26,6 +54,9 @@ static void check_server(struct ph_doctor *doctor, struct ph_ldap_options option
     } else if (base->values == NULL) {
         ph_doctor_note(doctor, "%s: %s has no readable %s: check ldap.active_directory and ldap.id_attribute",
                        url, options.base_dn, options.id_attribute);
+    }
+    if (base != NULL && options.is_active_directory) {
+        check_account_control(doctor, client, &options, &arena);
     }
     if (!options.has_starttls && ph_bytes_istarts(ph_bytes_str(url), PH_BYTES("ldap:"))) {
         ph_doctor_note(doctor, "%s: passwords are sent without TLS, because ldap.starttls is false", url);

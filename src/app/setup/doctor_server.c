@@ -101,6 +101,31 @@ void ph_doctor_server(struct ph_doctor *doctor)
     json_decref(arguments);
 }
 
+static int take_mapping(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)err;
+    ph_doctor_wrong(
+        ctx, "That mail is refused or goes to a catch-all, and a new user with the address would get it.",
+        json_string_value(json_object_get(item, "repair")), "%s",
+        json_string_value(json_object_get(item, "text")));
+    return PH_OK;
+}
+
+void ph_doctor_mappings(struct ph_doctor *doctor)
+{
+    json_t *arguments = json_object();
+    json_t *answer = NULL;
+    struct ph_error err = {0};
+    const struct ph_admin_request request = {.operation = "alias check", .arguments = arguments};
+    const struct ph_admin_sink sink = {.ctx = doctor, .item = take_mapping};
+    doctor->is_irrelevant = !doctor->is_served;
+    if (doctor->is_served && ph_ask(doctor->config, &request, &sink, false, &answer, &err) != PH_OK) {
+        ph_doctor_note(doctor, "cannot check the aliases, groups and forwards: %s", err.text);
+    }
+    json_decref(answer);
+    json_decref(arguments);
+}
+
 /* ---- Its ports ---- */
 
 /* Of a listener on all addresses, the loopback one. */

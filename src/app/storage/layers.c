@@ -537,6 +537,7 @@ struct ph_admin ph_layers_admin(const struct ph_layers *layers)
         .engine = ph_layers_engine(layers->config),
         .data_dir = layers->config->root->data_dir,
         .version = PH_VERSION,
+        .postmaster = layers->config->root->smtp.postmaster,
         .password_min_length = layers->config->root->auth.password_min_length,
         .subaddress_separator = layers->config->root->smtp.subaddress_separator[0],
         .message_max_bytes = layers->config->root->limits.message_bytes,

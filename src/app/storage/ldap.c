@@ -55,6 +55,7 @@ struct ph_ldap_options ph_app_ldap_options(const struct ph_config *config)
         .bind_password_file = ldap->bind_password_file,
         .base_dn = ldap->base_dn,
         .domains = {(const char *const *)ldap->domains, ldap->domains_count},
+        .is_active_directory = ldap->active_directory,
         .user_filter = text_or(ldap->user_filter, defaults->user_filter),
         .group_filter = strcmp(ldap->group_filter, "none") == 0
                             ? ""

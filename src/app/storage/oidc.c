@@ -48,6 +48,7 @@ int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *l
         .introspection_url = config->introspection_url,
         .ca_file = config->tls_ca_file,
         .requires_email_verified = config->require_email_verified,
+        .trusts_email = config->trust_email,
         .introspects_jwt = config->introspect_jwt,
         .timeout_seconds = config->timeout_seconds,
         .cache_seconds = config->cache_seconds,

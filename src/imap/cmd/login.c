@@ -79,7 +79,7 @@ static enum ph_step enter(struct ph_conn *conn, struct ph_imap_session *session)
         return ph_imap_no(conn, session, "[LIMIT] Too many connections of this user, try again later");
     }
     session->user = ph_bytes_dup(ph_login_user(session->login));
-    session->by = (struct ph_by){"imap", ph_conn_id(conn), ph_conn_peer(conn)};
+    session->by = (struct ph_by){"imap", ph_conn_id(conn), ph_conn_peer(conn), ph_conn_credential(conn)};
     ph_conn_set_user(conn, session->user);
     ph_imap_forget_login(session);
     ph_defaults_apply(context->mailboxes, ph_bytes_str(session->user));

@@ -44,7 +44,7 @@ int ph_submission_write(struct ph_jmap_call *call, struct ph_submission_writes *
                         const struct ph_uuid *id, json_t *event)
 {
     const struct ph_jmap *jmap = call->request->jmap;
-    const struct ph_submission_store store = {jmap->db, ph_mailboxes_ids(jmap->mailboxes)};
+    const struct ph_submission_store store = {.db = jmap->db, .ids = ph_mailboxes_ids(jmap->mailboxes)};
     int result =
         ph_submission_append(&store, call->request->access.user, id, event, &writes->last, call->err);
     writes->count += result == PH_OK;

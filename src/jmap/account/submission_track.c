@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "db/sending.h"
+#include "delivery/queued_names.h"
 #include "jmap/jmap-private.h"
 #include "store/account/submission.h"
 
@@ -89,31 +89,21 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
             statuses, message->recipients[outcomes[i].recipient].address,
             json_pack("{s:o, s:s}", "smtpReply", reply_of(result), "delivered", delivered_of(result)));
     }
-    if (json_object_size(statuses) == 0) {
-        json_decref(statuses);
-        return PH_OK;
-    }
-    return ph_submission_append(ctx, ph_bytes_str(message->user), &id, json_pack("{s:o}", "status", statuses),
-                                NULL, err);
+    const struct ph_submission_store *store = ctx;
+    struct ph_arena arena;
+    struct ph_bytes user;
+    ph_arena_init(&arena, 0);
+    const int result =
+        json_object_size(statuses) > 0 && ph_queued_user(store->accounts, message, &arena, &user)
+            ? ph_submission_append(store, user, &id, json_pack("{s:O}", "status", statuses), NULL, err)
+            : PH_OK;
+    json_decref(statuses);
+    ph_arena_fini(&arena);
+    return result;
 }
 
 int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,
                                  const struct ph_uuid *id, struct ph_error *err)
 {
     return ph_submission_append(store, user, id, json_pack("{s:b}", "deleted", 1), NULL, err);
-}
-
-int ph_submission_remove_user(struct ph_db *db, struct ph_bytes user, struct ph_error *err)
-{
-    if (!ph_db_has_sending_tables(db)) {
-        return PH_OK;
-    }
-    struct ph_arena arena;
-    struct ph_plan plan;
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    ph_store_submission_remove_user(&plan, user);
-    int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    return result;
 }

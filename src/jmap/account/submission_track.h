@@ -9,6 +9,7 @@
 
 #include <jansson.h>
 
+#include "auth/accounts.h"
 #include "db/db.h"
 #include "queue/queue.h"
 
@@ -17,6 +18,7 @@
 struct ph_submission_store {
     struct ph_db *db;
     struct ph_uuid_gen *ids;
+    struct ph_accounts *accounts; /* only for ph_submission_track */
 };
 
 /* Stores EVENT, whose reference it takes. submission_log.h describes the events. OUT_EVENT_ID may be NULL. */
@@ -36,7 +38,5 @@ int ph_submission_track(void *ctx, const struct ph_queue_message *message,
 /* Records that an administrator deleted the message from the queue. */
 int ph_submission_track_deletion(const struct ph_submission_store *store, struct ph_bytes user,
                                  const struct ph_uuid *id, struct ph_error *err) PH_MUST_USE;
-/* Deletes the submissions of a user who is removed. */
-int ph_submission_remove_user(struct ph_db *db, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -89,11 +89,11 @@ static enum ph_jmap_endpoint find_endpoint(const struct ph_http_request *request
 
 /* False with a response. */
 static bool let_in(const struct ph_jmap *jmap, const struct ph_http_request *request, struct ph_arena *arena,
-                   struct ph_bytes *out_user, struct ph_http_response *response)
+                   struct ph_bytes *out_user, const char **out_credential, struct ph_http_response *response)
 {
     struct ph_error err = {0};
     const struct ph_jmap_credentials given = ph_jmap_credentials_of(request);
-    int result = ph_jmap_find_user(jmap, &given, arena, out_user, &err);
+    int result = ph_jmap_find_user(jmap, &given, arena, out_user, out_credential, &err);
     if (result == PH_OK && ph_http_admit_user(request, *out_user)) {
         return true;
     }
@@ -138,7 +138,8 @@ bool ph_jmap_admit(void *ctx, const struct ph_http_request *request, uint64_t *o
         return false;
     }
     ph_arena_init(&arena, 0);
-    bool is_let_in = let_in(jmap, request, &arena, &user, response);
+    const char *credential;
+    bool is_let_in = let_in(jmap, request, &arena, &user, &credential, response);
     ph_arena_fini(&arena);
     if (!is_let_in) {
         return false;
@@ -289,8 +290,8 @@ void ph_jmap_answer(void *ctx, const struct ph_http_request *request, struct ph_
     enum ph_jmap_endpoint endpoint = find_endpoint(request, response);
     ph_arena_init(&jmap_request.arena, 16U << 10);
     /* Once more: the password may have been changed while the content came in. */
-    if (endpoint != PH_JMAP_NOWHERE &&
-        let_in(jmap, request, &jmap_request.arena, &jmap_request.access.user, response)) {
+    if (endpoint != PH_JMAP_NOWHERE && let_in(jmap, request, &jmap_request.arena, &jmap_request.access.user,
+                                              &jmap_request.by.credential, response)) {
         jmap_request.access.by = &jmap_request.by;
         ph_http_is_of(request, jmap_request.access.user);
         ph_jmap_begin_account(&jmap_request, jmap_request.access.user);

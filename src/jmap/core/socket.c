@@ -20,6 +20,7 @@ struct talk {
     struct ph_bytes user;
     struct ph_jmap_credentials credentials;
     char *authorization;
+    const char *credential;
     struct ph_jmap_watch *watch; /* NULL: nothing is pushed */
     atomic_bool has_news;
 };
@@ -69,9 +70,10 @@ static void response_end(struct ph_http_response *response)
 static void run(struct talk *talk, struct ph_bytes text, struct ph_http_response *response)
 {
     const struct ph_jmap *jmap = talk->jmap;
-    struct ph_jmap_request request = {.jmap = jmap,
-                                      .by = {.protocol = "jmap", .peer = &talk->credentials.peer},
-                                      .credentials = talk->credentials};
+    struct ph_jmap_request request = {
+        .jmap = jmap,
+        .by = {.protocol = "jmap", .peer = &talk->credentials.peer, .credential = talk->credential},
+        .credentials = talk->credentials};
     struct ph_spool content;
     struct ph_error err = {0};
     ph_arena_init(&request.arena, 16U << 10);
@@ -94,7 +96,8 @@ static bool is_let_in(struct talk *talk)
     struct ph_bytes user;
     struct ph_error err = {0};
     ph_arena_init(&arena, 0);
-    int result = ph_jmap_find_user(talk->jmap, &talk->credentials, &arena, &user, &err);
+    const char *credential;
+    int result = ph_jmap_find_user(talk->jmap, &talk->credentials, &arena, &user, &credential, &err);
     bool is_he = result == PH_OK && ph_bytes_eq(user, talk->user);
     ph_arena_fini(&arena);
     return is_he;
@@ -276,6 +279,7 @@ void ph_jmap_open_socket(struct ph_jmap_request *request, const struct ph_http_r
     talk->jmap = request->jmap;
     ph_arena_init(&talk->arena, 0);
     talk->user = ph_arena_bytes(&talk->arena, request->access.user);
+    talk->credential = ph_arena_strdup(&talk->arena, ph_bytes_str(request->by.credential));
     talk->credentials = ph_jmap_credentials_of(http);
     talk->authorization = ph_strdup(talk->credentials.authorization);
     talk->credentials.authorization = talk->authorization;

@@ -5,10 +5,11 @@
  */
 #include <sodium.h>
 
+#include "auth/access.h"
 #include "auth/app_passwords.h"
 #include "auth/conn_login.h"
 #include "auth/delegated.h"
-#include "auth/directory.h"
+#include "auth/last_login.h"
 #include "auth/tokens.h"
 #include "base/wait.h"
 #include "jmap/jmap-private.h"
@@ -84,20 +85,18 @@ void ph_jmap_log_failed_login(const struct ph_jmap *jmap, const struct ph_jmap_c
 }
 
 static int find_owner(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
-                      struct ph_bytes token, struct ph_arena *arena, struct ph_bytes *out_user,
-                      struct ph_error *err)
+                      const struct ph_address *peer, struct ph_bytes token, struct ph_arena *arena,
+                      struct ph_bytes *out_user, const char **out_credential, struct ph_error *err)
 {
-    int result =
-        ph_token_check_user(ph_mailboxes_db(jmap->mailboxes), jmap->clock, token, arena, out_user, err);
+    struct ph_bytes name = {0};
+    int result = ph_token_check_user(ph_mailboxes_db(jmap->mailboxes), jmap->clock, token, arena, out_user,
+                                     &name, err);
+    result = result == PH_OK ? ph_auth_check_account(jmap->auth, *out_user, err) : result;
+    result = result == PH_OK ? ph_access_check(jmap->accounts, *out_user, "jmap", peer, err) : result;
     if (result == PH_OK) {
-        struct ph_bytes account = {0};
-        result = ph_user_for_login(jmap->accounts, *out_user, arena, &account, err);
-        if (result == PH_OK && !ph_bytes_eq(account, *out_user)) {
-            result = ph_fail(err, PH_EDENIED, "the account has a new name");
-        }
-    }
-    if (result == PH_OK) {
-        result = ph_user_check_active(jmap->accounts, *out_user, err);
+        *out_credential =
+            ph_arena_printf(arena, PH_CREDENTIAL_TOKEN "%.*s", (int)name.len, (const char *)name.ptr);
+        ph_last_login_note(jmap->accounts, *out_user, "jmap");
     }
     if (result == PH_EDENIED || result == PH_ENOTFOUND) {
         err->code = PH_EDENIED;
@@ -189,7 +188,7 @@ static int check_delegated_mark(const struct ph_jmap *jmap, struct ph_bytes user
     if (result == PH_ENOTFOUND) {
         return ph_fail(err, PH_EDENIED, "the credentials were revoked");
     }
-    return result == PH_OK ? ph_auth_check_account(jmap->auth, user, err) : result;
+    return result;
 }
 
 int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const char *mark,
@@ -201,9 +200,13 @@ int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const c
     if (mark == NULL || strlen(mark) != MARK - 1) {
         return ph_fail(err, PH_EDENIED, "no credentials");
     }
-    if (ph_user_is_suspended(jmap->accounts,
-                             user)) { /* not PH_EDENIED: push subscriptions outlast a suspension */
-        return ph_fail(err, PH_EUNAVAILABLE, "the account is suspended");
+    /* Not PH_EDENIED: push subscriptions outlast a suspension. */
+    if (ph_access_check(jmap->accounts, user, "jmap", NULL, err) != PH_OK) {
+        return ph_fail(err, PH_EUNAVAILABLE, "%s", err->text);
+    }
+    const int access = ph_auth_check_directory(jmap->auth, user, err);
+    if (access != PH_OK) {
+        return access;
     }
     if (mark[0] == 'a' || mark[0] == 'o') {
         return check_delegated_mark(jmap, user, mark, err);
@@ -227,7 +230,8 @@ struct ph_jmap_credentials ph_jmap_credentials_of(const struct ph_http_request *
 }
 
 int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentials *given,
-                      struct ph_arena *arena, struct ph_bytes *out_user, struct ph_error *err)
+                      struct ph_arena *arena, struct ph_bytes *out_user, const char **out_credential,
+                      struct ph_error *err)
 {
     struct ph_jmap_authorization said;
     *out_user = PH_BYTES("");
@@ -235,16 +239,18 @@ int ph_jmap_find_user(const struct ph_jmap *jmap, const struct ph_jmap_credentia
     if (result != PH_OK) {
         return result;
     }
-    if (said.is_token && !is_provider_token(jmap, &said)) {
-        return find_owner(jmap, given, said.secret, arena, out_user, err);
-    }
     /* The web server in front that does not say who asks: his failures must not be everybody's. */
     const struct ph_address nobody = {.family = PH_ADDRESS_UNIX};
     bool is_hidden = !given->has_tls && ph_address_is_here(&given->peer);
-    struct ph_login *login = ph_login_new(jmap->auth, is_hidden ? &nobody : &given->peer, "jmap");
+    const struct ph_address *peer = is_hidden ? &nobody : &given->peer;
+    if (said.is_token && !is_provider_token(jmap, &said)) {
+        return find_owner(jmap, given, peer, said.secret, arena, out_user, out_credential, err);
+    }
+    struct ph_login *login = ph_login_new(jmap->auth, peer, "jmap");
     check(login, &said);
     if (ph_login_state(login) == PH_LOGIN_OK) {
         *out_user = ph_arena_bytes(arena, ph_login_user(login));
+        *out_credential = ph_arena_strdup(arena, ph_bytes_str(ph_login_credential(login)));
     } else {
         result = ph_fail(err, ph_login_error(login)->code, "%s", ph_login_error(login)->text);
         ph_jmap_log_failed_login(jmap, given, ph_login_user(login), ph_login_error(login));

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "auth/account_state.h"
 #include "base/array.h"
 #include "base/jobs.h"
 #include "base/map.h"
@@ -47,10 +48,11 @@ struct device {
     atomic_uint_fast64_t
         remote_us; /* monotonic: the first unhandled notification of another server; 0: none */
     atomic_bool is_busy;
-    atomic_bool is_gone; /* something else is kept by now */
-    bool is_seen;        /* in the reading at hand */
-    bool is_wanted;      /* it is to get its code, once nobody is busy with it */
-    bool is_over;        /* it goes, and from the store too */
+    atomic_bool is_gone;   /* something else is kept by now */
+    bool is_seen;          /* in the reading at hand */
+    bool is_wanted;        /* it is to get its code, once nobody is busy with it */
+    bool is_over;          /* it goes, and from the store too */
+    uint64_t account_mark; /* of the account states, when it was read */
     unsigned failures;
     uint64_t next_us; /* not before */
 };
@@ -205,7 +207,11 @@ static void send_states(struct device *device)
     const char *mark = json_string_value(json_object_get(device->subscription, "by"));
     struct ph_error err = {0};
     json_t *change = NULL;
-    int result = ph_jmap_mark_check(jmap, ph_bytes_str(device->user), mark, &err);
+    const struct ph_bytes user = ph_bytes_str(device->user);
+    int result = ph_account_state_is_newer(ph_accounts_states(jmap->accounts), PH_ACCOUNT_REMOVED, user,
+                                           device->account_mark)
+                     ? PH_EDENIED
+                     : ph_jmap_mark_check(jmap, user, mark, &err);
     device->is_over = result == PH_EDENIED;
     atomic_store(&device->has_news, false);
     result = result == PH_OK ? ph_jmap_watch_look(device->watch, &change, &err) : result;
@@ -310,6 +316,7 @@ static int take_device(const struct ph_device_entry *entry, void *ctx)
     device->job.run = run_sender;
     device->pusher = pusher;
     device->user = ph_strdup(reading->user);
+    device->account_mark = ph_account_states_mark(ph_accounts_states(pusher->jmap->accounts));
     device->id = strndup((const char *)entry->id.ptr, entry->id.len);
     device->text = strndup((const char *)entry->text.ptr, entry->text.len);
     device->subscription = json_loadb(device->text, entry->text.len, 0, NULL);

@@ -448,8 +448,7 @@ static void what_a_removed_user_had_nobody_gets(void **state)
     share(f, "Work", BOB, "lr");
     share(f, "Work", "-" BOB, "r");
     share(f, "Work", CAROL, "lr");
-    assert_int_equal(ph_mailbox_delete_all(f->all, &ph_test_mail_administrator, PH_BYTES(BOB), &f->err),
-                     PH_OK);
+    assert_int_equal(ph_acl_forget_user(f->all, PH_BYTES(BOB), &f->err), PH_OK);
     expect_shared(f, &f->bob, ""); /* whoever is called so next */
     expect_shared(f, &f->carol, "Work ");
     struct ph_acl_entry *entries;

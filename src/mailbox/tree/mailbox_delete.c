@@ -274,21 +274,12 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
     if (result == PH_OK) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
-        ph_store_subscription_remove_user(&plan, user);
         ph_store_annotation_remove_all(&plan, &inbox.id);
         ph_uses_forget_user(user, &plan);
         ph_retired_ids_forget_user(user, &plan);
         ph_counts_forget_user(mailboxes, user, &plan);
         ph_change_log_remove(mailboxes, user, &plan);
-        ph_metadata_forget_user(user, &plan);
-        ph_duplicates_remove_user(user, &plan);
-        result = ph_vacation_forget_user(mailboxes, user, &plan, err);
-        result = result == PH_OK ? ph_devices_forget_user(mailboxes, user, &plan, err) : result;
-        result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
-    }
-    result = result == PH_OK ? ph_scripts_remove_user(mailboxes, user, err) : result;
-    if (result == PH_OK) {
-        result = ph_acl_forget_user(mailboxes, user, err);
+        result = ph_db_apply(mailboxes->db, &plan, err);
     }
     free(list.rows);
     ph_arena_fini(&arena);

@@ -14,6 +14,7 @@
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/subscriptions.h"
+#include "store/mailbox/subscription.h"
 
 #define ALICE "alice@example.org"
 #define HEADER "Subject: tea\r\n\r\n"
@@ -352,9 +353,10 @@ static void test_subscriptions(void **state)
     assert_int_equal(
         ph_subscription_set(f->mail.mailboxes, &bob, PH_BYTES(ALICE), PH_BYTES("Work"), true, &f->err),
         PH_EDENIED);
-    assert_int_equal(
-        ph_mailbox_delete_all(f->mail.mailboxes, &ph_test_mail_administrator, PH_BYTES(ALICE), &f->err),
-        PH_OK);
+    struct ph_plan plan;
+    ph_plan_init(&plan, &f->mail.arena);
+    ph_store_subscription_remove_user(&plan, PH_BYTES(ALICE));
+    assert_int_equal(ph_db_apply(ph_mailboxes_db(f->mail.mailboxes), &plan, &f->err), PH_OK);
     assert_string_equal(subscriptions(f), "");
 }
 

@@ -25,11 +25,6 @@ int ph_annotations_move(struct ph_mailboxes *mailboxes, struct ph_annotation_ran
 int ph_annotations_move_all(struct ph_mailboxes *mailboxes, struct ph_uuid from, struct ph_uuid to,
                             struct ph_error *err) PH_MUST_USE;
 
-typedef int ph_user_move_step(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                              struct ph_error *err);
-ph_user_move_step ph_devices_move_user, ph_duplicates_move_user, ph_metadata_move_user, ph_scripts_move_user,
-    ph_shares_move_user, ph_subscriptions_move_user, ph_vacation_move_user;
-
 void ph_scripts_forget_cached(struct ph_mailboxes *mailboxes, struct ph_bytes user);
 void ph_vacation_forget_cached(struct ph_mailboxes *mailboxes);
 

@@ -202,8 +202,8 @@ int ph_user_move_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes from,
 
 /* ---- Settings ---- */
 
-static int move_quota(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                      struct ph_error *err)
+int ph_quota_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
+                       struct ph_error *err)
 {
     const struct ph_access access = {.is_administrator = true};
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT];
@@ -220,8 +220,8 @@ static int move_quota(struct ph_mailboxes *mailboxes, struct ph_bytes from, stru
 }
 
 /* Retired ids need not move: the new name derives other ids. */
-static int move_uses(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                     struct ph_error *err)
+int ph_uses_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
+                      struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -234,28 +234,4 @@ static int move_uses(struct ph_mailboxes *mailboxes, struct ph_bytes from, struc
     ph_arena_fini(&arena);
     return result == PH_OK ? ph_annotations_move_all(mailboxes, ph_uses_id(from), ph_uses_id(to), err)
                            : result;
-}
-
-int ph_user_move_settings(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
-                          struct ph_error *err)
-{
-    /* Metadata comes before shares, which lead to FROM's private entries in other users' mailboxes. */
-    static ph_user_move_step *const steps[] = {
-        ph_metadata_move_user,
-        ph_shares_move_user,
-        ph_subscriptions_move_user,
-        move_uses,
-        move_quota,
-        ph_vacation_move_user,
-        ph_scripts_move_user,
-        ph_duplicates_move_user,
-        ph_devices_move_user,
-    };
-    int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < sizeof steps / sizeof steps[0]; i++) {
-        result = steps[i](mailboxes, from, to, err);
-    }
-    ph_mailboxes_forget_user(mailboxes, from);
-    ph_mailboxes_forget_user(mailboxes, to);
-    return result;
 }

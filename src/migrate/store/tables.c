@@ -33,7 +33,8 @@ static int put_mapping(struct ph_migration *m, const struct ph_uuid *mailbox, co
     (void)mailbox;
     const struct ph_bytes mapping = row[2].bytes;
     if (!ph_bytes_starts(mapping, PH_BYTES("alias:")) && !ph_bytes_starts(mapping, PH_BYTES("group:")) &&
-        !ph_bytes_starts(mapping, PH_BYTES("forward:"))) {
+        !ph_bytes_starts(mapping, PH_BYTES("forward:")) &&
+        !ph_bytes_starts(mapping, PH_BYTES("domainAlias:")) && !ph_bytes_eq(mapping, PH_BYTES("discard:"))) {
         m->options->warning(m->options->ctx,
                             ph_arena_printf(plan->arena,
                                             "the mapping %.*s@%.*s -> %.*s applies only in a keyspace shared "

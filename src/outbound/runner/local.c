@@ -3,6 +3,7 @@
  * A delayed message is queued for its local recipients too, so that it can still be canceled. When it is due, they get
  * it through the delivery layer.
  */
+#include "delivery/queued_names.h"
 #include "delivery/sending.h"
 #include "outbound/runner/runner-private.h"
 
@@ -53,6 +54,22 @@ static bool try_local(struct ph_attempt *attempt, unsigned recipient)
     return true;
 }
 
+/* Holds a scheduled message whose user has lost access, unless an administrator has released it. */
+static bool hold_if_refused(struct ph_attempt *attempt)
+{
+    const struct ph_runner_options *options = &attempt->runner->options;
+    struct ph_error reason = {0};
+    struct ph_error err = {0};
+    if (!attempt->is_fresh || ph_queue_item_is_forced(attempt->item) ||
+        ph_queued_check_user(options->accounts, attempt->message, &reason) == PH_OK) {
+        return false;
+    }
+    const int result = ph_queue_act(options->queue, &attempt->message->id, PH_QUEUE_HOLD, &err);
+    ph_report_error(attempt, "scheduled-mail-held", result == PH_OK ? &reason : &err);
+    skip(attempt);
+    return true;
+}
+
 void ph_attempt_deliver_local(struct ph_job *job)
 {
     struct ph_attempt *attempt = PH_OWNER(job, struct ph_attempt, job);
@@ -60,6 +77,7 @@ void ph_attempt_deliver_local(struct ph_job *job)
     size_t count;
     size_t remote_count = 0;
     unsigned *pending = ph_attempt_list_pending(attempt, &count);
+    count = !runner->is_ended && hold_if_refused(attempt) ? 0 : count;
     for (size_t i = 0; i < count && !runner->is_ended; i++) {
         if (!try_local(attempt, pending[i])) {
             pending[remote_count++] = pending[i];

@@ -4,6 +4,7 @@
  * sender is empty, so it never causes another DSN (RFC 5321 section 4.5.5).
  */
 #include "base/wait.h"
+#include "delivery/queued_names.h"
 #include "delivery/sending.h"
 #include "outbound/runner/runner-private.h"
 
@@ -71,7 +72,7 @@ static int deliver(struct ph_attempt *attempt, const struct ph_dsn *dsn, struct 
     struct ph_delivery *delivery = ph_delivery_new(attempt->runner->options.deliveries, PH_BYTES(""));
     ph_delivery_set_submitter(delivery, PH_SUBMITTER_SERVER, PH_BYTES(""));
     unsigned index;
-    int result = ph_delivery_add_recipient(delivery, ph_bytes_str(dsn->message->sender), &index, err);
+    int result = ph_delivery_add_queued_sender(delivery, dsn->message, &index, err);
     if (result == PH_OK) {
         result = submit(delivery, dsn, err);
     }

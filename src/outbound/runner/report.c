@@ -2,6 +2,7 @@
 /*
  * What an operator sees of the runner: log events, the message history, and counters.
  */
+#include "auth/identity.h"
 #include "mailbox/history.h"
 #include "outbound/runner/runner-private.h"
 
@@ -75,9 +76,14 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
     if (user[0] == '\0' || is_repeated) {
         return;
     }
+    struct ph_arena arena;
+    struct ph_bytes name;
+    ph_arena_init(&arena, 0);
+    const bool exists = ph_identity_follow(ph_accounts_states(attempt->runner->options.accounts),
+                                           ph_bytes_str(user), message->queued_us, &arena, &name);
     const struct ph_history_event event = {
         .name = result_names[result],
-        .user = ph_bytes_str(user),
+        .user = name,
         .has_sender = true,
         .sender = ph_bytes_str(message->sender),
         .recipient = message->recipients[outcome->recipient].address,
@@ -85,7 +91,10 @@ static void add_to_history(const struct ph_attempt *attempt, const struct ph_que
         .reason = outcome->result.reply,
         .ids = {&message->id, sizeof message->id, 1},
     };
-    ph_history_tell(attempt->runner->options.mailboxes, &server, &event, NULL);
+    if (exists) { /* otherwise the event would be in the history of the next holder of the name */
+        ph_history_tell(attempt->runner->options.mailboxes, &server, &event, NULL);
+    }
+    ph_arena_fini(&arena);
 }
 
 void ph_report_outcome(struct ph_attempt *attempt, const struct ph_queue_outcome *outcome, bool is_expired,

@@ -1,0 +1,51 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/cli/output_account.h"
+
+#include <string.h>
+
+#include "app/cli/output_queue.h"
+
+static void print_scalar(FILE *out, const json_t *value)
+{
+    if (json_is_integer(value)) {
+        fprintf(out, "%lld", (long long)json_integer_value(value));
+    } else if (json_is_boolean(value)) {
+        fputs(json_is_true(value) ? "yes" : "no", out);
+    } else {
+        ph_output_safely(out, ph_bytes_of(json_string_value(value), json_string_length(value)), false);
+    }
+}
+
+static void print_line(FILE *out, const char *name, json_t *value)
+{
+    const char *before = "";
+    fprintf(out, "%-13s ", name);
+    print_scalar(out, value);
+    for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at)) {
+        fprintf(out, "%s%s: ", before, json_object_iter_key(at));
+        print_scalar(out, json_object_iter_value(at));
+        before = ", ";
+    }
+    fputc('\n', out);
+}
+
+void ph_output_account(FILE *out, const json_t *result)
+{
+    const char *notice = json_string_value(json_object_get(result, "notice"));
+    const char *name;
+    json_t *value;
+    if (notice != NULL) {
+        fprintf(out, "%s\n", notice);
+    }
+    json_object_foreach((json_t *)result, name, value)
+    {
+        const bool is_empty = json_is_null(value) || (json_is_object(value) && json_object_size(value) == 0);
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            print_line(out, name, json_array_get(value, i));
+        }
+        if (!json_is_array(value) && !is_empty && strcmp(name, "notice") != 0 &&
+            strcmp(name, "warning") != 0) {
+            print_line(out, name, value);
+        }
+    }
+}

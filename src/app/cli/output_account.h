@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Prints what `user show` found, or what a command removed: one line for each value, and for each item of a list. */
+#ifndef PH_APP_CLI_OUTPUT_ACCOUNT_H
+#define PH_APP_CLI_OUTPUT_ACCOUNT_H
+
+#include <stdio.h>
+
+#include <jansson.h>
+
+void ph_output_account(FILE *out, const json_t *result);
+
+#endif

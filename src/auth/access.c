@@ -1,0 +1,135 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "auth/access.h"
+
+#include "auth/account_state.h"
+#include "auth/app_passwords.h"
+#include "auth/auth-private.h"
+#include "auth/web_sessions.h"
+
+enum { LIST_BYTES_MAX = 4096 };
+
+int ph_access_end_sessions(struct ph_auth *auth, struct ph_bytes user, const char *selection,
+                           struct ph_error *err)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    ph_buf_bytes(&text, user);
+    ph_buf_printf(&text, "\n%s", selection);
+    ph_auth_forget(auth, user);
+    const int result = ph_account_state_announce(ph_accounts_states(auth->options.accounts),
+                                                 PH_ACCOUNT_END_SESSIONS, ph_buf_view(&text), err);
+    ph_buf_fini(&text);
+    return result;
+}
+
+void ph_access_parse_ending(struct ph_bytes text, struct ph_bytes *out_user, struct ph_bytes *out_selection)
+{
+    *out_user = ph_bytes_first(text, ph_bytes_find(text, '\n'));
+    *out_selection = ph_bytes_from(text, out_user->len + 1);
+}
+
+/* ---- Limits; the state has one line for each list ---- */
+
+struct ph_login_limits ph_access_limits(struct ph_accounts *accounts, struct ph_bytes user,
+                                        struct ph_arena *arena)
+{
+    struct ph_bytes text = PH_BYTES("");
+    (void)ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user, arena, &text);
+    const size_t end = ph_bytes_find(text, '\n');
+    return (struct ph_login_limits){ph_bytes_first(text, end), ph_bytes_from(text, end + 1)};
+}
+
+static int check_protocol(struct ph_bytes *word, struct ph_arena *arena, struct ph_error *err)
+{
+    static const char names[] = PH_APP_PASSWORD_PROTOCOLS " " PH_WEB_PROTOCOL;
+    *word = ph_bytes_ieq(*word, PH_BYTES("smtp"))    ? PH_BYTES("submission")
+            : ph_bytes_ieq(*word, PH_BYTES("sieve")) ? PH_BYTES("managesieve")
+                                                     : *word;
+    return ph_bytes_has_word(ph_bytes_str(names), *word)
+               ? PH_OK
+               : ph_fail(err, PH_EINVALID, "expected protocols (%s, or all), found \"%.60s\"", names,
+                         ph_arena_strdup(arena, *word));
+}
+
+static int check_network(struct ph_bytes *word, struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_network network;
+    return ph_network_parse(ph_arena_strdup(arena, *word), &network, err);
+}
+
+static int put_list(struct ph_bytes list,
+                    int (*check)(struct ph_bytes *word, struct ph_arena *arena, struct ph_error *err),
+                    struct ph_arena *arena, struct ph_buf *out, struct ph_error *err)
+{
+    if (list.len > LIST_BYTES_MAX) {
+        return ph_fail(err, PH_ELIMIT, "the list is longer than %d bytes", LIST_BYTES_MAX);
+    }
+    char *text = ph_arena_strdup(arena, list);
+    for (char *at = text; *at != '\0'; at++) {
+        *at = ph_ascii_lower(*at == ',' ? ' ' : *at);
+    }
+    struct ph_bytes rest = ph_bytes_trim(ph_bytes_str(text));
+    rest = ph_bytes_eq(rest, PH_BYTES("all")) ? PH_BYTES("") : rest;
+    int result = PH_OK;
+    for (const char *space = ""; result == PH_OK && rest.len > 0; space = " ") {
+        struct ph_bytes word = ph_bytes_next_word(&rest);
+        result = check(&word, arena, err);
+        ph_buf_str(out, space);
+        ph_buf_bytes(out, word);
+    }
+    return result;
+}
+
+int ph_access_set_limits(struct ph_accounts *accounts, struct ph_bytes user,
+                         const struct ph_login_limits *limits, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_arena arena;
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    ph_arena_init(&arena, 0);
+    int result = put_list(limits->protocols, check_protocol, &arena, &text, err);
+    ph_buf_byte(&text, '\n');
+    result = result == PH_OK ? put_list(limits->networks, check_network, &arena, &text, err) : result;
+    if (result == PH_OK &&
+        (text.len > 1 || ph_account_state_get(states, PH_ACCOUNT_LIMITS, user, NULL, NULL))) {
+        result = ph_account_state_set(states, PH_ACCOUNT_LIMITS, user,
+                                      text.len > 1 ? ph_buf_view(&text) : PH_BYTES(""), err);
+    }
+    ph_buf_fini(&text);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static bool is_in_networks(struct ph_bytes networks, const struct ph_address *peer, struct ph_arena *arena)
+{
+    while (networks.len > 0) {
+        struct ph_network network;
+        if (ph_network_parse(ph_arena_strdup(arena, ph_bytes_next_word(&networks)), &network, NULL) ==
+                PH_OK &&
+            ph_network_has(&network, peer)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int ph_access_check(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
+                    const struct ph_address *peer, struct ph_error *err)
+{
+    int result = ph_user_check_active(accounts, user, err);
+    /* `user verify` logs in as "admin". */
+    if (result != PH_OK ||
+        !ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user, NULL, NULL) ||
+        strcmp(protocol, "admin") == 0) {
+        return result;
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct ph_login_limits limits = ph_access_limits(accounts, user, &arena);
+    if (limits.protocols.len > 0 && !ph_bytes_has_word(limits.protocols, ph_bytes_str(protocol))) {
+        result = ph_fail(err, PH_EDENIED, "the account may not use %s", protocol);
+    } else if (limits.networks.len > 0 && peer != NULL && !is_in_networks(limits.networks, peer, &arena)) {
+        result = ph_fail(err, PH_EDENIED, "the account may not log in from this address");
+    }
+    ph_arena_fini(&arena);
+    return result;
+}

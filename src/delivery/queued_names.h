@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The names in a queued message mean the accounts that had them when it was queued (auth/identity.h).
+ *
+ * Threads: any.
+ */
+#ifndef PH_DELIVERY_QUEUED_NAMES_H
+#define PH_DELIVERY_QUEUED_NAMES_H
+
+#include "delivery/delivery.h"
+#include "queue/message.h"
+
+/* Finds the present name of the account that submitted MESSAGE. Returns false, and the name it had, if it was removed. */
+bool ph_queued_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
+                    struct ph_arena *arena, struct ph_bytes *out_user);
+
+/* Returns PH_EDENIED, with the reason, if the account that submitted MESSAGE has lost its access. May block on the directory. */
+int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
+                         struct ph_error *err) PH_MUST_USE;
+
+/* Like ph_delivery_add_recipient, for a local recipient of MESSAGE. PH_ENOTFOUND also if that account was removed. */
+int ph_delivery_add_queued_recipient(struct ph_delivery *delivery, const struct ph_queue_message *message,
+                                     const char *address, unsigned *out_index,
+                                     struct ph_error *err) PH_MUST_USE;
+/* The same for its sender, who gets a DSN. That of a removed user reaches no local address, not even an alias that they sent as. */
+int ph_delivery_add_queued_sender(struct ph_delivery *delivery, const struct ph_queue_message *message,
+                                  unsigned *out_index, struct ph_error *err) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An account is a person: what outlives a rename or a removal, and what ends access. cassandra/test_account_data.py has the cluster."""
+
+import contextlib
+import json
+import pathlib
+import re
+import sqlite3
+import time
+
+import pytest
+
+from support import logins, staff
+from support.organisation import Organisation
+from support.process import until
+from support.site import PASSWORD, Site
+from support.staff import ANN, BOARD, BOB, CY
+
+SOURCES = pathlib.Path(__file__).resolve().parents[2] / "src"
+
+
+@pytest.fixture
+def make_site():
+    with contextlib.ExitStack() as stack:
+        yield lambda **settings: Site(stack, settings)
+
+
+@pytest.fixture
+def site(make_site):
+    return make_site()
+
+
+def change_store(site, statement):
+    site.server.stop()
+    with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as db, db:
+        db.execute(statement)
+    site.server.start()
+
+
+@pytest.mark.asan
+@pytest.mark.parametrize("check", staff.CHECKS)
+def test_staff_changes(site, check):
+    check(site)
+
+
+@pytest.mark.parametrize(("seed", "steps"), [(1, 100), *(pytest.param(seed, 300, marks=pytest.mark.long) for seed in range(2, 12))])
+def test_the_organisation_model(site, seed, steps):
+    Organisation(site, seed).run(steps)
+
+
+def test_every_table_belongs_to_a_kind_of_account_data_or_to_the_site(site):
+    with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as db:
+        tables = [name for (name,) in db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")]
+    tables += re.findall(r"^TABLE\((\w+),", (SOURCES / "db/cassandra/schema_tables.def").read_text(), re.MULTILINE)
+    code = "".join(path.read_text() for path in SOURCES.glob("admin/account_*.c"))
+    lists = re.findall(r'struct ph_account_kind \w+ = \{\s*(?:\.name = )?"\w+",\s*(?:\.tables =\s*)?((?:"[\w ]+"\s*)+)', code)
+    assert len(tables) > 60 and {name.lower() for name in tables} == set(re.findall(r"\w+", " ".join(lists)))
+
+
+def test_a_subject_is_bound_once_and_can_be_bound_again(site):
+    def outcome(user, **claims):
+        return logins.with_token(site.server, "imap", site.provider.token(user, **claims))
+
+    site.add(ANN)
+    assert [outcome(ANN, sub=subject) for subject in ("one", "two", None, "one")] == ["ok", "denied", "denied", "ok"]
+    site.run("user", "set", ANN, "--oidc-subject", "two")
+    assert [outcome(ANN, sub=subject) for subject in ("one", "two")] == ["denied", "ok"]
+    site.run("user", "rename", ANN, CY, "--no-alias")
+    site.add(ANN)
+    assert outcome(ANN, sub="two") == outcome(ANN, sub="never used", iat=int(time.time()) - 600) == outcome(CY, sub="one") == "denied"
+    assert outcome(CY, sub="two") == outcome(ANN, sub="three") == "ok"
+
+
+def test_addresses_can_be_trusted(make_site):
+    site = make_site(oidc={"trust_email": True})
+    site.add(ANN)
+    assert logins.with_token(site.server, "imap", site.provider.token(ANN, email_verified=False)) == logins.OK
+
+
+def test_restore_follows_the_account(site):
+    backup = site.backups / "backup"
+    site.add(ANN, BOB)
+    assert site.receive(ANN, "for Ann") == site.receive(BOB, "for Bob") == 250
+    site.put_script(BOB, 'redirect "home@example.net";')
+    site.run("quota", "set", BOB, "--bytes", "1M")
+    site.run("user", "set", BOB, "--protocols", "imap")
+    site.server.alias_add(BOARD, BOB, "group")
+    before = site.json("user", "show", BOB)
+    site.run("backup", backup)
+    site.run("user", "rename", ANN, CY)
+    for name in (ANN, CY):
+        site.run("mailbox", "clear", CY, "INBOX", "--yes")
+        site.run("restore", backup, "--user", name)
+        assert site.inbox(CY) == ["for Ann"]
+    site.run("user", "remove", BOB)
+    site.add(BOB)
+    assert "--into" in site.refusal("restore", backup, "--user", BOB) and site.inbox(BOB) == []
+    site.run("restore", backup, "--user", BOB, "--into", CY)
+    assert site.inbox(CY) == ["for Ann", "for Bob"] and site.json("sieve", "list", CY) == []
+    assert f"not restored: groups {BOARD}" in site.run("restore", backup, "--user", BOB, "--into", "old.bob@example.org")
+    assert site.json("user", "show", "old.bob@example.org") == before | {"user": "old.bob@example.org", "groups": []}
+
+
+def test_sending_counts_follow_the_account(make_site):
+    site = make_site(outbound={"user_limit_per_hour": 1})
+    site.add(ANN)
+    assert site.submit(ANN, "friend@example.net", "first") == 250
+    site.run("user", "rename", ANN, CY, "--no-alias")
+    site.add(ANN)
+    assert site.submit(CY, "friend@example.net", "second") == site.submit(ANN, "friend@example.net", "newcomer") == 250
+    site.settle("held")
+    assert sorted(subject for _, subject in site.relay.received) == ["first", "newcomer"]
+
+
+@pytest.mark.parametrize("command", ["suspend", "remove"])
+def test_scheduled_mail_is_held(site, command):
+    site.add(ANN)
+    site.schedule(ANN, "friend@example.net", "later", 3600)
+    assert site.json("user", command, ANN)["held_messages"] == 1
+    assert [item["state"] for item in site.queue()] == ["held"]
+
+
+def test_the_postmaster_is_protected(make_site):
+    site = make_site(smtp={"postmaster": BOARD})
+    site.add(ANN)
+    site.server.alias_add(BOARD, ANN)
+    assert all("smtp.postmaster" in site.refusal("user", command, ANN) for command in ("remove", "leave"))
+    site.run("user", "remove", ANN, "--force")
+
+
+def test_what_an_earlier_release_left_is_found(site):
+    staff.furnish(site)
+    site.server.alias_add("@example.org", BOB)
+    assert site.receive(ANN) == 250
+    change_store(site, f"DELETE FROM user WHERE name = '{ANN}'")
+    found = json.loads(site.server.cli("--json", "check", "--repair", check=False).stdout)
+    assert sorted((item["kind"], item["name"], item["state"]) for item in found) == [
+        *(("dangling-mapping", name, "found") for name in (BOARD, CY, staff.PAYROLL)), ("ownerless-mailboxes", "", "found")]
+    assert f"alias remove --type group {BOARD} {ANN}" in site.server.cli("doctor", check=False).stdout.decode()
+    warning = site.server.cli("user", "add", ANN, "--password-stdin", stdin=PASSWORD.encode()).stderr.decode()
+    assert BOARD in warning and CY in warning and "mailboxes of an earlier user" in warning
+
+
+def test_the_last_login_survives_a_restart_and_the_history_names_the_credential(site):
+    site.add(ANN)
+    assert site.json("user", "show", ANN)["last_login"] is None and site.receive(ANN) == 250
+    session = site.session(ANN, site.app_password(ANN), "pop3")
+    session.send("DELE 1\r\nQUIT")
+    until(lambda: any(item.get("credential") == "app-password:phone" for item in site.json("history", ANN)))
+    site.server.restart()
+    assert site.json("user", "show", ANN)["last_login"]["protocol"] == "pop3"
+
+
+def test_an_alias_can_discard_its_mail(site):
+    site.add(ANN)
+    site.server.alias_add("noreply@example.org", "/dev/null")
+    assert site.receive("noreply@example.org") == 250 and site.server.events("recipient-discarded")[0]["to"] == "noreply@example.org"
+    site.schedule(ANN, "noreply@example.org", "delayed", 1)
+    site.settle()
+    assert site.submit(ANN, ANN, "forged", sender="noreply@example.org") >= 500 and site.inbox(ANN) == [] and site.json("check") == []
+    site.run("alias", "remove", "noreply@example.org", "/dev/null")
+    assert site.receive("noreply@example.org") == 550

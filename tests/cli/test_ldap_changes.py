@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Accounts follow their directory entries by id. tests/directory has the same for a real Active Directory."""
+
+import contextlib
+
+import pytest
+
+from support.certificates import Authority
+from support.logins import DENIED, OK
+from support.organisation import LOCKED, Organisation
+from support.process import until
+from support.site import PASSWORD, Site, is_closed, is_open
+from support.slapd import BASE, Slapd
+from support.staff import ANN, BOARD, BOB, CY, PAYROLL
+
+pytestmark = pytest.mark.peer
+
+
+@pytest.fixture
+def slapd(tmp_path):
+    server = Slapd(tmp_path / "slapd", *Authority(tmp_path / "authority").issue())
+    server.start()
+    try:
+        server.add(BASE, "organization", o="Example", dc="example")
+        yield server
+    finally:
+        server.stop()
+
+
+@pytest.fixture
+def site(slapd):
+    ldap = {"urls": [slapd.url], "starttls": False, "base_dn": BASE, "cache_seconds": 0, "negative_cache_seconds": 0, "timeout_seconds": 60}
+    with contextlib.ExitStack() as stack:
+        yield Site(stack, {"ldap": ldap})
+
+
+def person(slapd, uid, mail, **attributes):
+    return slapd.add(f"uid={uid},{BASE}", "inetOrgPerson", cn=uid, sn=uid, mail=mail, userPassword=PASSWORD, **attributes)
+
+
+@pytest.mark.parametrize(("seed", "steps"), [(1, 100), *(pytest.param(seed, 300, marks=pytest.mark.long) for seed in range(2, 12))])
+def test_the_organisation_model(site, slapd, seed, steps):
+    Organisation(site, seed, slapd).run(steps)
+
+
+def test_mappings_find_a_renamed_entry(site, slapd):
+    ann = person(slapd, "ann", ANN)
+    site.add(BOB)
+    for mapping in [(BOARD, ANN, "group"), (BOARD, BOB, "group"), (PAYROLL, ANN)]:
+        site.server.alias_add(*mapping)
+    for address, source in [("ann2@example.org", BOARD), ("ann3@example.org", PAYROLL)]:
+        slapd.replace(ann, mail=address)
+        assert site.receive(source, source) == 250
+    assert site.inbox("ann3@example.org") == [BOARD, PAYROLL]
+
+
+def test_a_reused_address_is_settled_first(site, slapd):
+    leaver = person(slapd, "leaver", ANN)
+    site.server.alias_add(PAYROLL, ANN)
+    slapd.delete(leaver)
+    newcomer = person(slapd, "newcomer", ANN)
+    assert site.receive(PAYROLL) == 550
+    slapd.delete(newcomer)
+    person(slapd, "third", ANN)
+    assert site.login(ANN, site.app_password(ANN)) == OK
+
+
+def test_the_mail_of_a_deleted_entry_can_be_passed_on(site, slapd):
+    ann = person(slapd, "ann", ANN)
+    site.add(BOB)
+    assert site.receive(ANN, "before") == 250
+    slapd.delete(ann)
+    site.run("user", "leave", ANN, "--forward", BOB)
+    assert site.receive(ANN, "after") == 250 and site.inbox(BOB) == ["after"]
+    site.run("user", "rename", ANN, CY)
+    assert site.inbox(CY) == ["before"] and site.receive(ANN) == 550
+
+
+@pytest.mark.parametrize("change", ["lock", "delete"])
+def test_access_ends_with_the_entry(site, slapd, change):
+    ann = person(slapd, "ann", ANN)
+    phone = site.app_password(ANN)
+    sessions = [site.session(ANN, protocol=protocol) for protocol in ("imap", "pop3", "submission", "managesieve")]
+    site.schedule(ANN, "friend@example.net", "later", 3)
+    slapd.delete(ann) if change == "delete" else slapd.replace(ann, pwdAccountLockedTime=LOCKED)
+    assert all(is_closed(one) for one in sessions) and site.login(ANN, phone) == DENIED
+    until(lambda: site.queue("--state", "held"))
+    assert site.relay.received == []
+
+
+def test_removal_warns_of_an_entry_that_can_log_in(site, slapd):
+    person(slapd, "ann", ANN)
+    site.run("user", "suspend", ANN)
+    assert "can still log in" in site.json("user", "remove", ANN)["warning"]
+
+
+def test_a_second_entry_does_not_take_the_address(site, slapd):
+    person(slapd, "old", ANN, pwdAccountLockedTime=LOCKED)
+    person(slapd, "ann", ANN)
+    session = site.session(ANN)
+    person(slapd, "admin", ANN)
+    for name in ("old", "admin"):
+        assert site.login(name, "wrong") == site.login(name) == DENIED
+    assert is_open(session) and site.receive(ANN) == 250 and site.run("user", "list").split() == [ANN]
+
+
+def test_an_ambiguous_member_does_not_stop_a_group(site, slapd):
+    members = [person(slapd, "one", ANN), person(slapd, "two", ANN), person(slapd, "bob", BOB)]
+    elsewhere = slapd.add(f"uid=far,{BASE}", "referral", ref=f"ldap://127.0.0.1:1/uid=far,{BASE}", uid="far")
+    slapd.add(f"cn=board,{BASE}", "groupOfNames", mail=BOARD, member=[*members, elsewhere])
+    assert [site.receive(ANN), site.receive(BOARD)] == [451, 250] and site.inbox(BOB) == ["hello"]
+    assert ANN in str(site.server.events("ldap-ambiguous")) and elsewhere in str(site.server.events("ldap-referral"))
+
+
+def test_the_order_of_addresses_does_not_matter(site, slapd):
+    ann = person(slapd, "ann", [ANN, PAYROLL])
+    person(slapd, "bob", [BOB, PAYROLL])
+    slapd.add(f"cn=board,{BASE}", "groupOfNames", mail=BOARD, member=ann)
+    assert site.login(ANN) == OK
+    slapd.replace(ann, mail=[PAYROLL, ANN])
+    assert site.receive(PAYROLL, PAYROLL) == site.receive(BOARD, BOARD) == 250
+    assert site.inbox(ANN) == [BOARD, PAYROLL] and site.inbox(BOB) == [PAYROLL]

@@ -1,0 +1,336 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A seeded model of an organisation whose staff changes. It knows people, not addresses.
+
+Each acknowledged message must reach exactly the people it was for or be bounced, and no credential may open another person's mail.
+To add a feature, write a `step_` method that changes both the server and the model. It returns False if it does not apply."""
+
+import dataclasses
+import itertools
+import random
+
+from support import logins
+from support.site import DOMAIN, SLOW
+from support.slapd import BASE
+
+ADDRESSES = [f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy", "dee", "eve", "fay", "gus")]  # few, so that they are reused
+GROUPS = [f"board@{DOMAIN}", f"sales@{DOMAIN}"]
+LOCKED = "000001010000Z"
+
+
+@dataclasses.dataclass(eq=False)
+class Person:
+    number: int
+    address: str | None  # None: removed, or replaced in the directory
+    dn: str | None = None
+    inbox: list = dataclasses.field(default_factory=list)
+    forward: "Person | None" = None
+    keeps_copy: bool = False
+    redirects: bool = False  # a script sends a copy home
+    is_suspended: bool = False
+    has_left: bool = False
+    is_retired: bool = False  # the directory entry is gone, and the account remains
+
+    @property
+    def password(self):
+        return f"password of person {self.number}"
+
+    @property
+    def home(self):
+        return f"home{self.number}@example.net"
+
+
+class Organisation:
+    def __init__(self, site, seed, slapd=None, has_backups=True):
+        self.site, self.slapd, self.has_backups = site, slapd, has_backups
+        self.random = random.Random(seed)
+        self.numbers = itertools.count(1)
+        self.people = []
+        self.last_holder = {}
+        self.aliases = {}  # address -> person
+        self.groups = {address: set() for address in GROUPS}
+        self.credentials = []  # (person, address, password or None, token or None)
+        self.delayed = []  # (queue id, subject, sender, recipient)
+        self.deferred = []  # (subject, sender)
+        self.outside = []  # (address, subject)
+        self.backup = None  # (directory, {person: a copy of that time})
+        self.log = [f"seed {seed}"]
+
+    # ---- The model ----
+
+    def staff(self, condition=lambda person: True):
+        return [person for person in self.people if person.address and condition(person)]
+
+    def pick(self, condition=lambda person: True):
+        return self.random.choice(self.staff(condition) or [None])
+
+    def holder(self, address):
+        return next(iter(self.staff(lambda person: person.address == address)), None)
+
+    def free_address(self):
+        free = [address for address in ADDRESSES if not self.holder(address) and address not in self.aliases]
+        address = self.random.choice(free or [None])
+        if address and self.slapd:
+            self.site.server.cli("user", "show", address, check=False)  # an account follows its entry when it is looked up
+        return address
+
+    def mailboxes(self, people):
+        """Returns the people who get a copy of what is meant for `people`."""
+        found, seen, waiting = set(), set(), list(people)
+        while waiting:
+            person = waiting.pop()
+            if person in seen or not (person.address or person.is_retired):
+                continue
+            seen.add(person)
+            waiting += [person.forward] if person.forward else []
+            if not person.has_left and (person.keeps_copy if person.forward else not person.is_retired):
+                found.add(person)
+        return found
+
+    def deliver(self, people, subject):
+        found = self.mailboxes(people)
+        for person in found:
+            person.inbox.append(subject)
+            self.outside += [(person.home, subject)] if person.redirects else []
+        return bool(found)
+
+    def detach(self, person):
+        for members in self.groups.values():
+            members.discard(person)
+        for other in self.people:
+            other.forward = None if person in (other, other.forward) else other.forward
+
+    def give_address(self, person, address):
+        person.address = address
+        self.last_holder[address] = person
+        self.credentials.append((person, address, person.password, None))
+
+    # ---- Staff changes ----
+
+    def hire(self, address, is_in_directory):
+        person = Person(next(self.numbers), None)
+        self.people.append(person)
+        self.give_address(person, address)
+        if is_in_directory:
+            name = f"person{person.number}"
+            person.dn = self.slapd.add(f"uid={name},{BASE}", "inetOrgPerson", cn=name, sn=name, mail=address, userPassword=person.password)
+        else:
+            self.site.server.user_add(address, person.password)
+        return f"{person.number} as {address}"
+
+    def step_hire(self):
+        address = self.free_address()
+        return address and self.hire(address, self.slapd and self.random.random() < 0.6)
+
+    def step_remove(self):
+        if not (person := self.pick()) or len(self.staff()) < 3:
+            return False
+        self.check_inbox(person)
+        self.site.run("user", "remove", person.address)
+        if person.dn:
+            self.slapd.delete(person.dn)
+        address, person.address = person.address, None
+        self.detach(person)
+        self.aliases = {alias: owner for alias, owner in self.aliases.items() if owner is not person}
+        return f"{person.number}" + (f", hire {self.hire(address, False)}" if self.random.random() < 0.6 else "")
+
+    def step_replace_entry(self):
+        if not (person := self.pick(lambda one: one.dn)):
+            return False
+        self.check_inbox(person)
+        self.slapd.delete(person.dn)
+        address, person.address, person.is_retired = person.address, None, True
+        return f"{person.number} by {self.hire(address, True)}"
+
+    def step_rename(self):
+        if not (person := self.pick()) or not (address := self.free_address()):
+            return False
+        keeps_alias = not person.dn and self.random.random() < 0.3 and len(set(self.aliases) & set(ADDRESSES)) < 2
+        if person.dn:
+            self.slapd.replace(person.dn, mail=address)
+        else:
+            self.site.run("user", "rename", person.address, address, *([] if keeps_alias else ["--no-alias"]))
+        self.aliases |= {person.address: person} if keeps_alias else {}
+        self.give_address(person, address)
+        return f"{person.number} to {address}"
+
+    def step_suspend_or_resume(self):
+        if not (person := self.pick(lambda one: not one.has_left)):
+            return False
+        person.is_suspended = not person.is_suspended
+        if person.dn:
+            self.slapd.replace(person.dn, pwdAccountLockedTime=[LOCKED] if person.is_suspended else [])
+        else:
+            self.site.run("user", "suspend" if person.is_suspended else "resume", person.address)
+        return f"{person.number}"
+
+    def step_leave(self):
+        if not (person := self.pick(lambda one: not one.has_left)) or len(self.staff(lambda one: not one.has_left)) < 4:
+            return False
+        heir = self.pick(lambda one: one is not person and not one.has_left and not one.forward and self.random.random() < 0.5)
+        self.site.run("user", "leave", person.address, *(["--forward", heir.address] if heir else []))
+        self.detach(person)
+        person.forward, person.keeps_copy, person.redirects, person.has_left, person.is_suspended = heir, False, False, True, True
+        return f"{person.number} to {heir and heir.number}"
+
+    # ---- Settings ----
+
+    def step_join_group(self):
+        group = self.random.choice(GROUPS)
+        if not (person := self.pick(lambda one: one not in self.groups[group])):
+            return False
+        self.site.server.alias_add(group, person.address, "group")
+        self.groups[group].add(person)
+        return f"{person.number} {group}"
+
+    def step_alias(self):
+        alias = f"role{self.random.randrange(3)}@{DOMAIN}"
+        if alias in self.aliases or not (person := self.pick()):
+            return False
+        self.site.server.alias_add(alias, person.address)
+        self.aliases[alias] = person
+        return f"{person.number} {alias}"
+
+    def step_forward(self):
+        person = self.pick(lambda one: not one.forward and not one.has_left)
+        if not person or not (target := self.pick(lambda one: one is not person and not one.forward)):
+            return False
+        person.forward, person.keeps_copy = target, self.random.random() < 0.6
+        for address in [target.address] + [person.address] * person.keeps_copy:
+            self.site.server.alias_add(person.address, address, "forward")
+        return f"{person.number} to {target.number}"
+
+    def step_script(self):
+        if not (person := self.pick(lambda one: not one.redirects and not one.has_left)):
+            return False
+        self.site.put_script(person.address, f'require "copy"; if header :matches "subject" "note *" {{ redirect :copy "{person.home}"; }}')
+        person.redirects = True
+        return f"{person.number}"
+
+    def step_credentials(self):
+        if not (person := self.pick(lambda one: not one.is_suspended)):
+            return False
+        token = self.site.provider.token(person.address, sub=f"subject {person.number}")
+        password = self.site.app_password(person.address, f"device {next(self.numbers)}")
+        assert logins.with_token(self.site.server, "imap", token) == self.site.login(person.address, password) == logins.OK
+        self.credentials += [(person, person.address, None, token), (person, person.address, password, None)]
+        return f"{person.number}"
+
+    # ---- Mail ----
+
+    def step_receive(self):
+        address = self.random.choice([*ADDRESSES, *GROUPS, *GROUPS, *self.aliases])
+        subject = f"note {next(self.numbers)}"
+        meant = self.groups.get(address, [one for one in (self.holder(address), self.aliases.get(address)) if one])
+        self.log.append(f"  {subject} for {address}")
+        assert self.site.receive(address, subject) == (250 if self.deliver(meant, subject) else 550)
+        return subject
+
+    def step_send_delayed(self):
+        sender, recipient = self.pick(lambda one: not one.is_suspended), self.pick(lambda one: self.mailboxes([one]))
+        if not sender or not recipient:
+            return False
+        subject = f"note {next(self.numbers)}"
+        self.site.schedule(sender.address, recipient.address, subject, 2, sender.password)
+        self.site.run("queue", "hold", "--state", "scheduled")  # until step_release
+        held = {item["id"] for item in self.site.queue("--state", "held")} - {item[0] for item in self.delayed}
+        self.delayed += [(one, subject, sender, recipient) for one in held]
+        if not held:  # it was due already
+            self.deliver([recipient], subject)
+        return f"{subject} from {sender.number} to {recipient.number}"
+
+    def step_release(self):
+        if not self.delayed:
+            return False
+        queue_id, subject, sender, recipient = self.delayed.pop(0)
+        self.site.run("queue", "release", queue_id)
+        if not self.deliver([recipient], subject):
+            self.bounce(subject, sender)
+        return subject
+
+    def bounce(self, subject, sender):
+        for person in self.mailboxes([sender]):
+            person.inbox.append(f"bounce of {subject}")
+
+    def step_send_outside(self):
+        if not (sender := self.pick(lambda one: not one.is_suspended)):
+            return False
+        subject = f"note {next(self.numbers)}"
+        assert self.site.submit(sender.address, SLOW, subject, sender.password) == 250
+        self.deferred.append((subject, sender))
+        return f"{subject} from {sender.number}"
+
+    def step_relay_refuses(self):
+        if not self.deferred:
+            return False
+        self.site.refuse_deferred()
+        while self.deferred:
+            self.bounce(*self.deferred.pop())
+        return "all"
+
+    # ---- Operation ----
+
+    def step_restart(self):
+        self.site.server.restart()
+        return "the server"
+
+    def step_backup(self):
+        if not self.has_backups:
+            return False
+        directory = self.site.backups / f"backup{next(self.numbers)}"
+        for person in self.staff(lambda one: one.dn):
+            self.check_inbox(person)
+        self.site.run("backup", directory)
+        self.backup = directory, {one: dataclasses.replace(one, inbox=list(one.inbox)) for one in self.staff()}
+        return directory.name
+
+    def step_restore(self):
+        """A name means its last holder if the backup has that person, and otherwise the person who had it in the backup."""
+        directory, saved = self.backup or (None, {})
+        named = [one for one, then in saved.items() if not one.dn and then.address not in self.aliases and
+                 (self.last_holder[then.address] is one or self.last_holder[then.address] not in saved)]
+        if not named:
+            return False
+        person = self.random.choice([one for one in named if not one.address] or named)
+        then = saved[person]
+        result = self.site.server.cli("restore", directory, "--user", then.address, check=False)
+        is_taken = not person.address and self.holder(then.address)
+        assert result.returncode == (73 if is_taken else 0), result.stderr
+        if not person.address and not is_taken:
+            vars(person).update(vars(then), inbox=list(then.inbox), forward=None)
+            self.give_address(person, then.address)
+        return f"{person.number} as {then.address}"
+
+    # ---- Checks ----
+
+    def check_inbox(self, person):
+        assert self.site.inbox(person.address) == sorted(person.inbox), f"the INBOX of person {person.number}"
+
+    def check(self):
+        for person in self.staff():
+            self.check_inbox(person)
+            assert (self.site.login(person.address, person.password) == logins.OK) != person.is_suspended
+        assert sorted(self.site.relay.received) == sorted(self.outside)
+        for person, address, password, token in self.credentials:
+            outcome = logins.with_token(self.site.server, "imap", token) if token else self.site.login(address, password)
+            is_allowed = person.address == address and not person.is_suspended
+            assert outcome == logins.DENIED or (outcome == logins.OK and is_allowed), f"a credential of {person.number} for {address}"
+
+    def run(self, steps, without=()):
+        weights = {"receive": 8, "join_group": 3, "hire": 2, "remove": 2, "rename": 2, "send_outside": 2, "credentials": 2, "restore": 2}
+        names = [name[5:] for name in sorted(dir(self)) if name.startswith("step_") and name[5:] not in without]
+        try:
+            for _ in range(4):
+                self.log.append(f"hire {self.step_hire()}")
+            for number in range(1, steps + 1):
+                name = self.random.choices(names, [weights.get(one, 1) for one in names])[0]
+                if done := getattr(self, f"step_{name}")():
+                    self.log.append(f"{name} {done}")
+                    self.site.settle("held", "deferred")
+                if number % 25 == 0:
+                    self.check()
+            while self.step_release() or self.step_relay_refuses():
+                self.site.settle("held", "deferred")
+            self.check()
+        except Exception as error:
+            error.add_note("\n".join(self.log))
+            raise

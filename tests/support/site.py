@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A server with a relay and an OIDC provider around it, and what the tests of staff changes do with it on both engines."""
+
+import contextlib
+import json
+import pathlib
+import re
+import smtplib
+import socketserver
+import tempfile
+import threading
+
+from support import logins
+from support.identity_provider import AUDIENCE, MockProvider
+from support.jmap import Jmap
+from support.posthouse import Server
+from support.process import until
+
+DOMAIN = "example.org"
+PASSWORD = "correct-horse-battery"
+SLOW = "slow@example.net"  # the relay answers for it as `slow_reply` says
+
+
+class Relay(socketserver.ThreadingTCPServer):
+    """`received` has a (recipient, subject) for each copy."""
+
+    daemon_threads = True
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), RelaySession)
+        self.received = []
+        self.slow_reply = "451 4.3.0 later"
+        threading.Thread(target=self.serve_forever, args=[0.05], daemon=True).start()
+
+    def close(self):
+        self.shutdown()
+        self.server_close()
+
+
+class RelaySession(socketserver.StreamRequestHandler):
+    def reply(self, text):
+        self.wfile.write(text.encode() + b"\r\n")
+
+    def handle(self):
+        recipients = []
+        with contextlib.suppress(OSError):
+            self.reply("220 relay.example.net")
+            while line := self.rfile.readline().decode():
+                reply = "250 ok"
+                if line.startswith("MAIL"):
+                    recipients = []
+                elif line.startswith("RCPT"):
+                    address = re.search("<(.*)>", line)[1]
+                    reply = self.server.slow_reply if address == SLOW else reply
+                    recipients += [address] if reply.startswith("2") else []
+                elif line.startswith("DATA"):
+                    self.reply("354 go ahead")
+                    text = b""
+                    while (part := self.rfile.readline()) not in (b".\r\n", b""):
+                        text += part
+                    self.server.received += [(one, subject_of(text)) for one in recipients]
+                self.reply(reply)
+
+
+def letter(subject, sender="zed@example.net"):
+    return f"From: <{sender}>\r\nSubject: {subject}\r\n\r\nText\r\n".encode()
+
+
+def subject_of(message):
+    """A bounce is named after the message that it returns."""
+    subject = re.findall(rb"^Subject: (.*?)\r?$", message, re.MULTILINE)[-1].decode()
+    return f"bounce of {subject}" if b"multipart/report" in message else subject
+
+
+class Site:
+    """With a `twin`, that is a second server of the same store; otherwise it is the same server."""
+
+    def __init__(self, stack, settings=None, has_twin=False):
+        self.stack = stack
+        self.backups = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        self.relay = stack.enter_context(contextlib.closing(Relay()))
+        self.provider = stack.enter_context(contextlib.closing(MockProvider()))
+        settings = dict(settings or {})
+        outbound = {"mode": "relay", "relay_host": "{}:{}".format(*self.relay.server_address), "relay_tls": "none",
+                    "retry_seconds": 3600, "dane": False, "mta_sts": False, **settings.pop("outbound", {})}
+        auth = {"plaintext_networks": ["127.0.0.0/8"], "failures_before_delay": 10000, "failures": 10000, "failure_delay_ms": 0,
+                "argon2_memory_kib": 64, "argon2_passes": 1}
+        oidc = {"issuer": self.provider.issuer, "audiences": [AUDIENCE], **settings.pop("oidc", {})}
+        settings = {"compatibility_level": 1, "outbound": outbound, "auth": auth, "oidc": oidc,
+                    "sandbox": {"directories": [str(self.backups)]}, **settings}
+        self.server = stack.enter_context(Server(settings, logins.listeners("smtp")))
+        self.server.domain_add(DOMAIN)
+        self.twin = stack.enter_context(Server(settings, logins.listeners("smtp"))) if has_twin else self.server
+
+    def run(self, *words, stdin=b""):
+        return self.server.cli(*words, stdin=stdin, timeout=120).stdout.decode()
+
+    def json(self, *words):
+        return json.loads(self.run("--json", *words))
+
+    def refusal(self, *words):
+        result = self.server.cli(*words, check=False)
+        assert result.returncode != 0, result.stdout
+        return result.stderr.decode()
+
+    def add(self, *users):
+        for user in users:
+            self.server.user_add(user, PASSWORD)
+
+    def put_script(self, user, text):
+        self.run("sieve", "put", user, "rules", "--activate", stdin=text.encode())
+
+    def app_password(self, user, name="phone"):
+        return self.run("app-password", "create", user, name).strip()
+
+    def login(self, user, password=PASSWORD, protocol="imap"):
+        return logins.with_password(self.server, protocol, user, password)
+
+    def session(self, user, password=PASSWORD, protocol="imap"):
+        """Logs in on the twin, and stays."""
+        one = self.stack.enter_context(logins.session(self.twin, protocol))
+        one.begin("PLAIN", f"\0{user}\0{password}")
+        assert one.outcome() == logins.OK
+        return one
+
+    def smtp(self, protocol="smtp"):
+        return smtplib.SMTP(*self.server.address(protocol, "none"), local_hostname="client.example.net", timeout=120)
+
+    def receive(self, recipient, subject="hello"):
+        """Sends a stranger's message, and returns the reply code for the recipient."""
+        with self.smtp() as client:
+            return transact(client, "zed@example.net", recipient, subject)
+
+    def submit(self, user, recipient, subject, password=PASSWORD, sender=None):
+        with self.smtp("submission") as client:
+            client.login(user, password)
+            return transact(client, sender or user, recipient, subject)
+
+    def schedule(self, user, recipient, subject, seconds, password=PASSWORD):
+        with Jmap(self.server.address("jmap", "none"), user, password) as jmap:
+            boxes, identities = jmap.many(("Mailbox/get", {}), ("Identity/get", {}))
+            [drafts] = [box["id"] for box in boxes[1]["list"] if box["name"] == "Drafts"] or [
+                jmap.call("Mailbox/set", create={"box": {"name": "Drafts"}})["created"]["box"]["id"]]
+            draft = {"blobId": jmap.upload(letter(subject, user)), "mailboxIds": {drafts: True}}
+            email = jmap.call("Email/import", emails={"draft": draft})["created"]["draft"]["id"]
+            envelope = {"mailFrom": {"email": user, "parameters": {"HOLDFOR": str(seconds)}}, "rcptTo": [{"email": recipient}]}
+            submission = {"emailId": email, "identityId": identities[1]["list"][0]["id"], "envelope": envelope}
+            answer = jmap.call("EmailSubmission/set", create={"one": submission})
+            assert answer["created"], answer
+
+    def inbox(self, user):
+        """Returns the sorted subjects."""
+        with tempfile.TemporaryDirectory() as directory:
+            self.run("export", user, f"{directory}/mail")
+            return sorted(subject_of(path.read_bytes()) for path in pathlib.Path(directory).glob("mail/[cn][ue][rw]/*"))
+
+    def queue(self, *filters):
+        return self.json("queue", "list", *filters)
+
+    def settle(self, *states):
+        """Waits until the queue has only messages in `states`."""
+        until(lambda: all(item["state"] in states for item in self.queue()))
+
+    def refuse_deferred(self):
+        self.relay.slow_reply = "550 5.1.1 no such user"
+        self.run("queue", "retry", "--state", "deferred")
+        self.settle("held")
+        self.relay.slow_reply = "451 4.3.0 later"
+
+
+def transact(client, sender, recipient, subject):
+    client.ehlo_or_helo_if_needed()
+    if (code := client.mail(sender)[0]) == 250 and (code := client.rcpt(recipient)[0]) == 250:
+        reply = client.data(letter(subject, sender))
+        assert reply[0] == 250, reply
+    return code
+
+
+def is_closed(session):
+    """Waits until the server ends the session."""
+    with contextlib.suppress(ConnectionResetError):
+        session.stream.read()
+    return True
+
+
+def is_open(session):
+    session.send("a NOOP")
+    return session.read().startswith("a OK")
