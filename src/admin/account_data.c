@@ -183,14 +183,22 @@ int ph_account_prepare_name(const struct ph_account_job *job)
     int result = ph_mailboxes_caps(job->admin->mailboxes)->sees_all_changes
                      ? PH_OK
                      : ph_account_states_poll(states, job->err);
-    if (result != PH_OK || job->is_dry_run || !ph_identity_is_vacant(states, job->user) ||
+    if (result != PH_OK || job->is_dry_run ||
+        !ph_account_state_get(states, PH_ACCOUNT_HOLDERS, job->user, NULL, NULL) ||
         ph_accounts_is_shared_with_james(accounts) ||
         ph_account_state_get(states, PH_ACCOUNT_RENAMED, job->user, NULL, NULL) ||
         ph_account_check_not_moving(states, job->user, NULL) != PH_OK) {
         return result;
     }
+    result = ph_store_user_check(job->admin->db, job->user, job->err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    /* A holder without a row is left by an interrupted addition, and by a removal with an earlier release. */
+    result =
+        ph_identity_is_vacant(states, job->user) ? PH_OK : ph_identity_vacate(states, job->user, job->err);
     ph_identity_former(states, job->user, job->arena, &former);
     ph_account_await_servers(job->admin, former.until_us);
-    result = ph_store_user_check(job->admin->db, job->user, job->err);
-    return result == PH_ENOTFOUND ? ph_account_clear(job, PH_ACCOUNT_PURGE, NULL) : result;
+    const int found = result == PH_OK ? ph_store_user_check(job->admin->db, job->user, job->err) : result;
+    return found == PH_ENOTFOUND ? ph_account_clear(job, PH_ACCOUNT_PURGE, NULL) : found;
 }

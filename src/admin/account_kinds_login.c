@@ -305,10 +305,14 @@ static int find_references(struct ph_kind_run *run)
         return PH_OK;
     }
     run->has_references = true;
-    return run->event == PH_ACCOUNT_SHOW
-               ? ph_references_find_exact(admin->accounts, address, run->arena, &run->references, run->err)
-               : ph_references_find(admin->accounts, address, admin->subaddress_separator, run->arena,
-                                    &run->references, run->err);
+    const int result =
+        run->event == PH_ACCOUNT_SHOW
+            ? ph_references_find_exact(admin->accounts, address, run->arena, &run->references, run->err)
+            : ph_references_find(admin->accounts, address, admin->subaddress_separator, run->arena,
+                                 &run->references, run->err);
+    return result == PH_OK
+               ? ph_references_add_indirect(admin->accounts, address, run->arena, run->references, run->err)
+               : result;
 }
 
 static int list_references(struct ph_kind_run *run)

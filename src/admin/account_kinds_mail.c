@@ -18,7 +18,7 @@
 #include "store/account/submission.h"
 #include "store/mailbox/subscription.h"
 
-enum { SETTING = PH_ACCOUNT_PURGE | PH_ACCOUNT_RENAME_LAST };
+enum { SETTING = PH_ACCOUNT_REMOVE | PH_ACCOUNT_PURGE | PH_ACCOUNT_RENAME_LAST };
 
 /* ---- Mailboxes; `restore --user` copies their messages with admin/account_restore.h ---- */
 
@@ -39,8 +39,7 @@ const struct ph_account_kind ph_kind_mailboxes = {
     "contentrefs mailboxindex mailboxstatus recentuid pop3floor pop3late pop3uidl maildroplock mailboxcounters mailboxrecents firstunseen "
     "messagedeleted applicableflag countpages emailindex emailindexstate emailbydate emailbythread textindex textblock viewsnapshot "
     "expunged changelog imports imported",
-    SETTING | PH_ACCOUNT_REMOVE | PH_ACCOUNT_RENAME_FIRST, .remove = remove_mailboxes,
-    .move_mail = ph_user_move_mailboxes};
+    SETTING | PH_ACCOUNT_RENAME_FIRST, .remove = remove_mailboxes, .move_mail = ph_user_move_mailboxes};
 
 /* They are removed with the mailboxes. */
 const struct ph_account_kind ph_kind_special_uses = {"special_uses", "annotation", PH_ACCOUNT_RENAME_LAST,
@@ -302,8 +301,8 @@ static int remove_devices(struct ph_kind_run *run)
 
 const struct ph_account_kind ph_kind_push_subscriptions = {"push",
                                                            "annotation",
-                                                           SETTING | PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE |
-                                                               PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
+                                                           SETTING | PH_ACCOUNT_SHOW | PH_ACCOUNT_LEAVE |
+                                                               PH_ACCOUNT_LOCKDOWN,
                                                            .list = list_devices,
                                                            .remove = remove_devices,
                                                            .move_mail = ph_devices_move_user};

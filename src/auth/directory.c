@@ -99,7 +99,8 @@ static int follow_account(const struct ph_directory_lookup *lookup, struct ph_by
     struct ph_stored_account account = {0};
     struct ph_directory_user user = {0};
     int result = ph_directory_stored(lookup, name, &account);
-    if (result == PH_OK && account.kind == PH_DIRECTORY_ACCOUNT) {
+    if (result == PH_OK && account.kind == PH_DIRECTORY_ACCOUNT &&
+        !lookup->directory->accounts->is_shared_with_james) {
         result = ph_directory_find_id(lookup, account.id, &user);
     }
     result = result == PH_OK && user.id.len > 0 ? sync_if_owner(lookup, &user) : result;

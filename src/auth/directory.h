@@ -43,6 +43,8 @@ bool ph_directory_next_target(struct ph_bytes *rows, struct ph_bytes *out_target
 /* Changes to an account that higher layers make. They must not look up users in the directory. */
 struct ph_directory_hooks {
     void *ctx;
+    int (*prepare_name)(void *ctx, struct ph_bytes user,
+                        struct ph_error *err); /* before an account is created */
     int (*rename)(void *ctx, struct ph_bytes from, struct ph_bytes to, struct ph_error *err);
     /* BYTES is NULL if the entry has no quota, and 0 for no limit. */
     int (*set_quota)(void *ctx, struct ph_bytes user, const uint64_t *bytes, struct ph_error *err);

@@ -109,7 +109,9 @@ static int provide_account(const struct ph_directory_lookup *lookup, const struc
         }
     }
     const struct ph_user_row row = {.name = user->address, .password = user->id, .alg = PH_DIRECTORY_ALG};
-    const int result = ph_user_add_row(lookup->directory->accounts, &row, lookup->err);
+    const struct ph_directory_hooks *hooks = &lookup->directory->hooks;
+    int result = hooks->prepare_name(hooks->ctx, user->address, lookup->err);
+    result = result == PH_OK ? ph_user_add_row(lookup->directory->accounts, &row, lookup->err) : result;
     if (result == PH_OK) {
         log_change(lookup, "created", user->address, PH_BYTES(""), user->id);
     }

@@ -306,12 +306,13 @@ struct claims {
     unsigned enabled;
 };
 
-/* An account is never taken from an entry that still has the address. Nor does a disabled one get an enabled one's mail. */
-static int settle(const struct ph_directory_lookup *lookup, const struct claims *claims,
+/* An account is never taken from an entry that still has the address. Nor does a disabled one get an enabled one's mail.
+ * A login does get the disabled one, so that its sessions end. */
+static int settle(const struct ph_directory_lookup *lookup, const struct claims *claims, bool is_login,
                   struct ph_directory_user *out_user)
 {
     const bool has_holder = claims->holder.id.len > 0;
-    if (has_holder ? claims->holder.is_disabled && claims->enabled > 0
+    if (has_holder ? claims->holder.is_disabled && claims->enabled > 0 && !is_login
                    : claims->count > 1 && claims->enabled != 1) {
         return fail_ambiguous(lookup, claims->best.address);
     }
@@ -342,7 +343,7 @@ static int pick_owner(const struct ph_directory_lookup *lookup, const struct ph_
             ph_directory_add_target(others, own);
         }
     }
-    return result == PH_OK ? settle(lookup, &claims, out_user) : result;
+    return result == PH_OK ? settle(lookup, &claims, others == NULL, out_user) : result;
 }
 
 int ph_directory_find_id(const struct ph_directory_lookup *lookup, struct ph_bytes id,

@@ -104,6 +104,40 @@ int ph_references_find_exact(struct ph_accounts *accounts, struct ph_bytes user,
     return ph_db_query_each(accounts->db, reads, COUNT, NULL, take_sources, &search, err);
 }
 
+static int count_mapping(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)mapping;
+    ++*(unsigned *)ctx;
+    return PH_OK;
+}
+
+/* Each alias that is followed has one target, so no alias is reached twice. */
+int ph_references_add_indirect(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+                               struct ph_reference *first, struct ph_error *err)
+{
+    int result = PH_OK;
+    for (struct ph_reference *at = first; result == PH_OK && at != NULL; at = at->next) {
+        const struct ph_bytes source = at->mapping.source;
+        struct ph_reference *found = NULL;
+        unsigned targets = 0;
+        if (at->mapping.type == PH_MAPPING_ALIAS && !ph_bytes_starts(source, PH_BYTES("@"))) {
+            result = ph_mapping_list(accounts, source, count_mapping, &targets, err);
+        }
+        result = result == PH_OK && targets == 1
+                     ? ph_references_find_exact(accounts, source, arena, &found, err)
+                     : result;
+        while (found != NULL) {
+            struct ph_reference *one = found;
+            found = one->next;
+            if (!ph_bytes_eq(one->mapping.source, user)) {
+                one->next = at->next;
+                at->next = one;
+            }
+        }
+    }
+    return result;
+}
+
 static int find_other_forward(const struct ph_mapping *mapping, void *ctx)
 {
     *(bool *)ctx |= mapping->type == PH_MAPPING_FORWARD && !ph_bytes_eq(mapping->source, mapping->target);

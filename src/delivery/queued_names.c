@@ -5,6 +5,7 @@
 #include "auth/directory.h"
 #include "auth/identity.h"
 #include "delivery/delivery-private.h"
+#include "delivery/recipient.h"
 
 bool ph_queued_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
                     struct ph_arena *arena, struct ph_bytes *out_user)
@@ -71,7 +72,7 @@ static int follow_address(struct ph_delivery *delivery, uint64_t at_us, struct p
         return PH_OK;
     }
     const size_t tag = ph_bytes_find(local, (uint8_t)options->subaddress_separator);
-    const bool has_tag = tag < local.len && ph_user_check(options->accounts, name, NULL) == PH_ENOTFOUND;
+    const bool has_tag = tag < local.len && ph_recipient_is_missing(options->accounts, '\0', name);
     const struct ph_bytes base = ph_address_join(ph_bytes_first(local, tag), domain, arena);
     (void)!ph_user_check(options->accounts, has_tag ? base : name,
                          NULL); /* applies a change in the directory */

@@ -168,10 +168,11 @@ static int resolve_name(struct expansion *x, struct ph_bytes address)
     }
     if (result == PH_ENOTFOUND) {
         result = follow(x, address, (struct ph_bytes){0});
-        if (result == PH_OK && x->mappings == 0 && ph_directory_client(x->accounts) != NULL) {
-            result = follow(x, address, address); /* the forwards of an account whose entry is gone */
-        }
-        return result == PH_OK && x->mappings == 0 ? follow_directory(x, address) : result;
+        result = result == PH_OK && x->mappings == 0 ? follow_directory(x, address) : result;
+    }
+    if (result == PH_ENOTFOUND && ph_directory_client(x->accounts) != NULL) {
+        result = follow(x, address, address); /* the forwards of an account whose entry is gone */
+        result = result == PH_OK && x->mappings == 0 ? PH_ENOTFOUND : result;
     }
     return result;
 }

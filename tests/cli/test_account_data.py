@@ -160,3 +160,24 @@ def test_an_alias_can_discard_its_mail(site):
     assert site.submit(ANN, ANN, "forged", sender="noreply@example.org") >= 500 and site.inbox(ANN) == [] and site.json("check") == []
     site.run("alias", "remove", "noreply@example.org", "/dev/null")
     assert site.receive("noreply@example.org") == 550
+
+
+def test_a_name_without_its_user_is_not_inherited(site):
+    """An interrupted restore leaves this state."""
+    site.add(ANN)
+    site.run("user", "rename", ANN, BOB)
+    site.put_script(BOB, 'redirect "home@example.net";')
+    before = site.json("user", "show", BOB)
+    change_store(site, f"DELETE FROM user WHERE name = '{BOB}'")
+    site.add(BOB)
+    shown = site.json("user", "show", BOB)
+    assert shown["earlier_ids"] == [before["id"]] != [shown["id"]] and shown["redirects"] == []
+
+
+def test_delayed_mail_for_an_alias_with_a_tag_stays_with_the_alias(site):
+    site.add(ANN, BOB)
+    site.server.alias_add("ann+hr@example.org", BOB)
+    site.schedule(BOB, "ann+hr@example.org", "delayed", 3)
+    site.run("user", "rename", ANN, CY, "--no-alias")
+    site.settle()
+    assert (site.inbox(BOB), site.inbox(CY)) == (["delayed"], [])

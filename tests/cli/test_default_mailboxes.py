@@ -58,6 +58,7 @@ def test_delivery_creates_nothing_and_a_later_login_costs_one_read(shared):
         counts = metrics_of(shared).by("posthouse_statements_total", "statement", result="ok")
         return [sum(count for name, count in counts.items() if name.lower().startswith(start)) for start in ("annotation", "subscription")]
 
+    add_account(shared, "warm-up").deliver(b"Subject: tea\r\n\r\n")  # a removal in an earlier test has emptied caches
     account = add_account(shared, "costs")
     before = lists()
     account.deliver(b"Subject: tea\r\n\r\n")

@@ -120,3 +120,47 @@ def test_the_order_of_addresses_does_not_matter(site, slapd):
     slapd.replace(ann, mail=[PAYROLL, ANN])
     assert site.receive(PAYROLL, PAYROLL) == site.receive(BOARD, BOARD) == 250
     assert site.inbox(ANN) == [BOARD, PAYROLL] and site.inbox(BOB) == [PAYROLL]
+
+
+def test_a_command_does_not_hit_the_next_holder(site, slapd):
+    ann, bob = person(slapd, "ann", ANN), person(slapd, "bob", BOB)
+    assert site.receive(ANN) == site.receive(BOB, "for Bob") == 250
+    slapd.delete(ann)
+    slapd.replace(bob, mail=ANN)
+    assert "is now ann.former-" in site.refusal("user", "remove", ANN) and site.inbox(ANN) == ["for Bob"]
+
+
+def test_the_directory_overrides_the_forward_of_a_deleted_entry(site, slapd):
+    ann = person(slapd, "ann", ANN)
+    site.server.alias_add(ANN, "home@example.net", "forward")
+    slapd.delete(ann)
+    person(slapd, "bob", BOB, mailAlternateAddress=ANN)
+    assert site.receive(ANN) == 250 and site.inbox(BOB) == ["hello"] and site.queue() == site.relay.received == []
+
+
+def test_a_successor_does_not_keep_a_locked_user_logged_in(site, slapd):
+    ann = person(slapd, "ann", ANN)
+    session = site.session(ANN)
+    person(slapd, "successor", ANN)
+    slapd.replace(ann, pwdAccountLockedTime=LOCKED)
+    assert is_closed(session) and site.receive(ANN) == 451
+
+
+def test_a_removed_account_is_restored_to_its_entry(site, slapd):
+    person(slapd, "ann", ANN)
+    assert site.receive(ANN) == 250
+    site.put_script(ANN, "keep;")
+    site.run("backup", site.backups / "backup")
+    site.run("user", "remove", ANN)
+    assert site.json("restore", site.backups / "backup", "--user", ANN)["scripts"] == ["rules"] and site.inbox(ANN) == ["hello"]
+
+
+def test_a_backup_keeps_the_names_of_its_time(site, slapd):
+    ann = person(slapd, "ann", ANN)
+    assert site.receive(ANN) == 250
+    site.run("backup", site.backups / "backup")
+    slapd.replace(ann, mail=CY)
+    person(slapd, "newcomer", ANN)
+    site.run("mailbox", "clear", CY, "INBOX", "--yes")
+    site.run("restore", site.backups / "backup", "--user", ANN)
+    assert (site.inbox(CY), site.inbox(ANN)) == (["hello"], [])

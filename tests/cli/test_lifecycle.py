@@ -49,7 +49,7 @@ def test_suspension_survives_a_restart_and_a_rename_but_not_removal(server):
     assert (refusal.returncode, b"suspended" in refusal.stderr) == (77, True)
     server.user_remove(NEW)
     server.user_add(NEW, PASSWORD)
-    assert server.json("user", "show", NEW) == {"user": NEW, "display_name": "", "suspended": False}
+    assert server.json("user", "show", NEW).items() >= {"user": NEW, "display_name": "", "suspended": False}.items()
 
 
 def test_the_old_address_is_an_alias_and_can_be_taken_back(server):
@@ -193,12 +193,19 @@ def test_the_admin_api(server):
     assert api.status("PUT", f"/users/{OLD}/display-name?displayName=Zo%C3%AB%20M") == 204
     assert api.status("PUT", f"/users/{OLD}/suspended") == 204
     assert api.status("POST", f"/users/{OLD}/rename/{NEW}?noAlias") == 204
-    assert api.ask("GET", f"/users/{NEW}/account") == (200, {"user": NEW, "display_name": "Zoë M", "suspended": True})
+    status, shown = api.ask("GET", f"/users/{NEW}/account")
+    assert status == 200 and shown.items() >= {"user": NEW, "display_name": "Zoë M", "suspended": True}.items()
     assert (api.status("GET", f"/users/{OLD}/account"), server.json("alias", "list")) == (404, [])
     assert api.status("DELETE", f"/users/{NEW}/suspended") == 204
     assert jmap_status(server, NEW, phone) == 200
     assert api.status("DELETE", f"/users/{NEW}/tokens") == 204
     assert jmap_status(server, NEW, phone) == 401
+    assert api.status("PUT", f"/users/{NEW}/login", {"protocols": ["imap"]}) == 400
+    assert api.status("PUT", f"/users/{NEW}/login", {"protocols": "imap", "oidcSubject": "s1"}) == 204
+    assert api.status("POST", f"/users/{NEW}/lockdown?dryRun") == 200
+    shown = server.json("user", "show", NEW)
+    assert (shown["login_limits"]["protocols"], shown["oidc_subject"]["subject"], shown["suspended"]) == ("imap", "s1", False)
+    assert api.status("POST", f"/users/{NEW}/leave") == 200 and server.json("user", "show", NEW)["closed"]
 
 
 def test_restoring_a_user_restores_their_attributes(server, tmp_path):
@@ -209,7 +216,7 @@ def test_restoring_a_user_restores_their_attributes(server, tmp_path):
     server.cli("backup", str(tmp_path / "backup"))
     server.user_remove(OLD)
     server.cli("restore", str(tmp_path / "backup"), "--user", OLD)
-    assert server.json("user", "show", OLD) == {"user": OLD, "display_name": "Zoë", "suspended": True}
+    assert server.json("user", "show", OLD).items() >= {"user": OLD, "display_name": "Zoë", "suspended": True}.items()
 
 
 def test_the_default_domain_applies_to_managesieve_and_to_suspension():

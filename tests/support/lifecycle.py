@@ -189,6 +189,7 @@ def snapshot(server, user, friend, token):
     for words in ("quota show", "vacation show", "sieve list", "deleted list", "user show"):
         seen.append(ask(server, *words.split(), user))
         assert seen[-1], words
+    del seen[-1]["last_login"]
     mappings = [one for one in ask(server, "alias", "list") if user in (one["address"], one["target"])]
     seen.append(sorted(json.dumps(one).replace(user, "USER") for one in mappings))
     text = json.dumps(seen, indent=1).replace(user, "USER").replace(user.replace(".", "_"), "USER")

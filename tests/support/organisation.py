@@ -166,6 +166,7 @@ class Organisation:
     def step_leave(self):
         if not (person := self.pick(lambda one: not one.has_left)) or len(self.staff(lambda one: not one.has_left)) < 4:
             return False
+        self.check_inbox(person)
         heir = self.pick(lambda one: one is not person and not one.has_left and not one.forward and self.random.random() < 0.5)
         self.site.run("user", "leave", person.address, *(["--forward", heir.address] if heir else []))
         self.detach(person)

@@ -107,6 +107,8 @@ def check_limits(site):
 
 def check_leave(site):
     furnish(site)
+    site.server.alias_add("old@example.org", ANN)
+    site.server.alias_add("union@example.org", "old@example.org", "group")
     site.server.alias_add(ANN, "home@example.net", "forward")
     site.server.alias_add(ANN, ANN, "forward")
     assert site.receive(ANN, "before") == 250
@@ -116,7 +118,8 @@ def check_leave(site):
     assert is_open(session) and "does not receive mail" in site.refusal("user", "leave", ANN, "--forward", "nobody@example.org")
     done = site.json("user", "leave", ANN, "--forward", BOB)
     assert planned | {"notice": ""} == done | {"notice": ""}
-    assert (done["held_messages"], done["app_passwords"], done["groups"], done["forwarded_by"]) == (1, ["phone"], [BOARD], [CY])
+    assert (done["held_messages"], done["app_passwords"], done["forwarded_by"]) == (1, ["phone"], [CY])
+    assert sorted(done["groups"]) == [BOARD, "union@example.org"] and site.receive("union@example.org") == 550
     assert is_closed(session) and site.login(ANN) == logins.DENIED
     assert [site.receive(address, address) for address in (ANN, PAYROLL, CY)] == [250] * 3
     site.run("user", "leave", ANN)

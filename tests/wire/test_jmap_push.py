@@ -146,6 +146,29 @@ def test_it_ends_with_the_credentials(server, service, jmap):
         assert service.next()[2]["pushSubscriptionId"] == other  # and nothing before
 
 
+def test_it_follows_a_rename(server, service, jmap):
+    verify(jmap, service, subscribe(jmap, service.url("a")))
+    service.next()
+    server.cli("user", "rename", USER, "renamed@example.org")
+    try:
+        with Jmap(jmap.address, "renamed@example.org", PASSWORD) as renamed:
+            deliver(server)
+            assert list(service.next()[2]["changed"]) == [renamed.account]
+    finally:
+        server.cli("user", "rename", "renamed@example.org", USER, "--no-alias")
+
+
+def test_it_does_not_tell_of_the_next_holder(server, service, jmap):
+    verify(jmap, service, subscribe(jmap, service.url("leaver")))
+    service.next()
+    server.user_remove(USER)
+    server.user_add(USER, PASSWORD)
+    deliver(server)
+    with Jmap(jmap.address, USER, PASSWORD) as newcomer:
+        verify(newcomer, service, subscribe(newcomer, service.url("newcomer")))
+        assert service.next()[0] == "/newcomer" and service.received.empty()
+
+
 def test_a_url_that_is_gone(server, service, jmap):
     identifier = subscribe(jmap, service.url("gone"))
     verify(jmap, service, identifier)

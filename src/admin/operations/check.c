@@ -12,6 +12,7 @@ enum { SCRUB_REST = 9 };
 struct checking {
     struct ph_operation *op;
     bool has_new_rows; /* in a list by UID */
+    bool has_damaged_database;
 };
 
 static json_t *id_or_empty(const struct ph_uuid *id)
@@ -33,6 +34,7 @@ static int found(const struct ph_check_finding *finding, void *ctx, struct ph_er
     struct checking *checking = ctx;
     struct ph_operation *op = checking->op;
     (void)err;
+    checking->has_damaged_database |= finding->kind == PH_CHECK_DATABASE;
     checking->has_new_rows |= finding->is_repaired && (finding->kind == PH_CHECK_LISTING_MISSING ||
                                                        finding->kind == PH_CHECK_LISTING_DIFFERS);
     json_t *item =
@@ -163,5 +165,5 @@ int ph_op_check(struct ph_operation *op)
         ph_op_arrived(op, &progress);
     }
     json_object_update_new(op->result, figures(&counts));
-    return result == PH_OK && !is_scrub ? ph_op_check_accounts(op) : result;
+    return result == PH_OK && !is_scrub && !checking.has_damaged_database ? ph_op_check_accounts(op) : result;
 }

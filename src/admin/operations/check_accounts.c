@@ -80,6 +80,13 @@ static int check_owner(struct ph_operation *op, struct ph_bytes owner)
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     const struct ph_account_job job = ph_op_account_job(op, owner);
     struct ph_bytes renamed;
+    struct ph_error moving = {0};
+    if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, owner, NULL, NULL) ||
+        ph_account_state_get(states, PH_ACCOUNT_MOVING_FROM, owner, NULL, NULL)) {
+        (void)!ph_account_check_not_moving(states, owner, &moving);
+        return report(op, "rename-unfinished", owner, PH_BYTES(""), moving.text,
+                      "repeat posthouse user rename, unless it is still running");
+    }
     int result = ph_store_user_check(op->admin->db, owner, op->err);
     if (result != PH_ENOTFOUND) {
         return result;

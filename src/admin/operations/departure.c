@@ -4,13 +4,35 @@
 #include "auth/account_state.h"
 #include "auth/address.h"
 #include "auth/directory.h"
+#include "auth/identity.h"
 #include "auth/user_import.h"
 #include "auth/user_name.h"
 #include "delivery/recipient.h"
+#include "store/account/user.h"
 
 static const char *text_of(struct ph_operation *op, struct ph_bytes text)
 {
     return ph_arena_strdup(&op->arena, text);
+}
+
+/* The lookup can give the name to another directory entry, whom the administrator may not mean. */
+static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    struct ph_bytes name = {0};
+    int result = ph_op_user_name(op, "user", &name);
+    const struct ph_bytes key = ph_identity_key(states, name, &op->arena);
+    const bool is_watched = result == PH_OK && ph_directory_client(op->admin->accounts) != NULL &&
+                            ph_store_user_check(op->admin->db, name, NULL) == PH_OK;
+    result = result == PH_OK ? ph_op_settled_user(op, out_user) : result;
+    if (is_watched && ph_identity_find(states, key, &op->arena, &name) &&
+        (result == PH_ENOTFOUND || (result == PH_OK && !ph_bytes_eq(name, *out_user)))) {
+        return ph_fail(
+            op->err, PH_ECONFLICT,
+            "the directory has changed, and that account is now %.120s: repeat the command with the name you mean",
+            text_of(op, name));
+    }
+    return result;
 }
 
 /* The command line prints NOTICE above the lists. */
@@ -68,10 +90,22 @@ static void warn_of_entry(struct ph_operation *op, struct ph_bytes user)
     }
 }
 
+/* Mail for such an address is refused, or goes to a catch-all. */
+static void warn_of_empty_groups(struct ph_operation *op)
+{
+    const json_t *groups = json_object_get(op->result, "groups");
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const char *group = json_string_value(json_array_get(groups, i));
+        ph_op_warn(op, ph_op_is_missing_target(op, ph_bytes_str(group))
+                           ? ph_arena_printf(&op->arena, "%s has no members left", group)
+                           : NULL);
+    }
+}
+
 int ph_op_user_remove(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
-    int result = ph_op_settled_user(op, &user);
+    int result = take_user(op, &user);
     const struct ph_account_job job = ph_op_account_job(op, user);
     result = result == PH_OK ? check_postmaster(op, user) : result;
     const size_t members = json_object_size(op->result);
@@ -82,6 +116,7 @@ int ph_op_user_remove(struct ph_operation *op)
     }
     if (result == PH_OK) {
         warn_of_entry(op, user);
+        warn_of_empty_groups(op);
     }
     return result;
 }
@@ -104,7 +139,8 @@ static int check_forward(struct ph_operation *op, struct ph_mapping *forward)
 {
     struct ph_targets targets;
     int result = ph_address_canonical(forward->target, &op->arena, &forward->target, op->err);
-    if (result == PH_OK && ph_bytes_eq(forward->target, forward->source)) {
+    if (result == PH_OK && (ph_bytes_eq(forward->target, forward->source) ||
+                            is_only_recipient(op, text_of(op, forward->target), forward->source))) {
         return ph_fail(op->err, PH_EINVALID, "--forward: expected another address than the user's");
     }
     result = result == PH_OK ? ph_mapping_check(op->admin->accounts, forward, op->err) : result;
@@ -126,14 +162,22 @@ int ph_op_user_leave(struct ph_operation *op)
     struct ph_mapping forward = {.type = PH_MAPPING_FORWARD};
     const bool has_forward = json_object_get(op->request->arguments, "forward") != NULL;
     const bool is_real = !ph_op_flag(op, "dry-run");
-    int result = ph_op_settled_user(op, &user);
+    int result = take_user(op, &user);
     forward.source = ph_user_address(accounts, user, &op->arena);
     result = result == PH_OK && has_forward ? ph_op_text(op, "forward", &forward.target) : result;
     if (result == PH_OK) {
         result = has_forward ? check_forward(op, &forward) : check_postmaster(op, user);
     }
+    bool is_in_directory = false;
+    if (result == PH_OK && has_forward &&
+        ph_user_is_in_directory(accounts, user, &is_in_directory, op->err) == PH_OK && is_in_directory &&
+        ph_user_check_current(accounts, user, NULL) != PH_ENOTFOUND) {
+        ph_op_warn(op,
+                   "remove the user from their groups in the directory, or the forward gets that mail too");
+    }
     result = result == PH_OK ? end_access(op, user, PH_ACCOUNT_LEAVE, "scheduled") : result;
     result = result == PH_OK && is_real && has_forward ? ph_mapping_add(accounts, &forward, op->err) : result;
+    warn_of_empty_groups(op);
     if (result == PH_OK && is_real) {
         result = ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user, PH_BYTES("1"),
                                       op->err);
@@ -149,7 +193,7 @@ int ph_op_user_leave(struct ph_operation *op)
 int ph_op_user_lockdown(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
-    const int result = ph_op_settled_user(op, &user);
+    const int result = take_user(op, &user);
     put_notice(
         op,
         "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`.");

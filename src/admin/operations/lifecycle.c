@@ -59,7 +59,8 @@ int ph_op_user_show(struct ph_operation *op)
     return result;
 }
 
-/* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder. */
+/* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder.
+ * "entry" is the id of that user's directory entry. */
 int ph_op_user_locate(struct ph_operation *op)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
@@ -74,7 +75,11 @@ int ph_op_user_locate(struct ph_operation *op)
     }
     json_object_set_new(op->result, "key", ph_op_string(key));
     if (result == PH_OK && ph_identity_find(states, key, &op->arena, &user)) {
-        result = ph_store_user_check(op->admin->db, user, op->err);
+        struct ph_user_row row = {0};
+        result = ph_store_user_get(op->admin->db, user, &op->arena, &row, op->err);
+        if (ph_bytes_eq(row.alg, PH_BYTES("ldap"))) {
+            json_object_set_new(op->result, "entry", ph_op_string(row.password));
+        }
         json_object_set_new(op->result, "user", result == PH_OK ? ph_op_string(user) : json_null());
         result = result == PH_ENOTFOUND ? PH_OK : result;
     }
@@ -88,6 +93,14 @@ static bool has_argument(const struct ph_operation *op, const char *key)
 
 static int set_limits(struct ph_operation *op, struct ph_bytes user)
 {
+    const json_t *given[] = {json_object_get(op->request->arguments, "protocols"),
+                             json_object_get(op->request->arguments, "networks")};
+    for (size_t i = 0; i < sizeof given / sizeof given[0]; i++) {
+        if (given[i] != NULL && json_string_length(given[i]) == 0) {
+            return ph_fail(op->err, PH_EINVALID, "%s: expected one text with a list, or all",
+                           i == 0 ? "protocols" : "networks");
+        }
+    }
     struct ph_login_limits limits = ph_access_limits(op->admin->accounts, user, &op->arena);
     int result = ph_op_text_or(op, "protocols", limits.protocols, &limits.protocols);
     result = result == PH_OK ? ph_op_text_or(op, "networks", limits.networks, &limits.networks) : result;

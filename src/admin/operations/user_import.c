@@ -12,7 +12,6 @@
 #include "auth/account_state.h"
 #include "auth/address.h"
 #include "auth/foreign_hash.h"
-#include "auth/identity.h"
 #include "base/crew.h"
 #include "delivery/recipient.h"
 #include "mailbox/user/quota.h"
@@ -158,7 +157,8 @@ static int put_password(const struct batch *batch, struct user *user, struct ph_
     if (!user->exists) {
         const struct ph_account_job job = {
             .admin = admin, .user = user->row.name, .arena = &user->arena, .err = &user->error};
-        const int result = ph_identity_is_vacant(ph_accounts_states(admin->accounts), job.user)
+        const int result = ph_account_state_get(ph_accounts_states(admin->accounts), PH_ACCOUNT_HOLDERS,
+                                                job.user, NULL, NULL)
                                ? ph_account_prepare_name(&job)
                                : PH_OK;
         return result == PH_OK ? ph_user_plan_add(admin->accounts, &user->row, plan, &user->error) : result;

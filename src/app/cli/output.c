@@ -342,7 +342,7 @@ static void print_result(const struct ph_output *output, const json_t *result)
     {
         char number[24];
         if (is_named) {
-            fprintf(output->out, "%-14s", name);
+            fprintf(output->out, "%-13s ", name);
         }
         fprintf(output->out, "%s\n", cell(result, ph_bytes_str(name), number));
     }

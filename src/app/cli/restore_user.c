@@ -28,6 +28,7 @@ struct run {
     const char *user;        /* canonical, in the live store */
     const char *backup_user; /* the account's name in the backup */
     const char *key;         /* of the account (auth/identity.h); empty if the destination is another one */
+    struct ph_bytes entry;   /* the id of the directory entry of the user who was located last, if any */
     bool is_dry;
     char directory[PATH_MAX];
     struct ph_channel *live;
@@ -37,7 +38,8 @@ struct run {
     bool is_user_missing;
     struct ph_account_restore_counts total;
     json_t *mailboxes;
-    json_t *scripts; /* names of the restored Sieve scripts */
+    json_t *scripts;   /* names of the restored Sieve scripts */
+    json_t *redirects; /* of the scripts in the backup */
     json_t *problems;
 };
 
@@ -116,6 +118,7 @@ static int locate(struct run *run, const char *name, const char **key, const cha
     const int result = ph_channel_ask(run->live, "user locate", arguments, NULL, NULL, &answer, err);
     const char *user = json_string_value(json_object_get(answer, "user"));
     *key = ph_arena_strdup(arena, ph_bytes_str(json_string_value(json_object_get(answer, "key"))));
+    run->entry = ph_arena_bytes(arena, ph_bytes_str(json_string_value(json_object_get(answer, "entry"))));
     *out_user = user == NULL ? NULL : ph_arena_strdup(arena, ph_bytes_str(user));
     json_decref(answer);
     return result;
@@ -147,7 +150,8 @@ static int find_in_backup(struct run *run, struct ph_arena *arena, struct ph_use
 }
 
 /* Sets the destination: the account wherever it is now, else the name if it is free, or whatever --into says. */
-static int find_destination(struct run *run, struct ph_arena *arena, struct ph_error *err)
+static int find_destination(struct run *run, const struct ph_user_row *row, struct ph_arena *arena,
+                            struct ph_error *err)
 {
     const char *into = run->call->values[PH_CLI_INTO];
     const char *present = NULL;
@@ -161,7 +165,9 @@ static int find_destination(struct run *run, struct ph_arena *arena, struct ph_e
     run->user = ph_arena_strdup(arena, name);
     result = result == PH_OK ? locate(run, run->user, &holder_key, &holder, arena, err) : result;
     const bool is_taken = holder != NULL && strcmp(holder, run->user) == 0;
-    const bool is_other = is_taken ? strcmp(holder_key, run->key) != 0 : present != NULL;
+    /* A directory entry gets a new account after a removal, and is still the same person. */
+    const bool has_same_entry = run->entry.len > 0 && ph_bytes_eq(run->entry, row->password);
+    const bool is_other = is_taken ? strcmp(holder_key, run->key) != 0 && !has_same_entry : present != NULL;
     if (result == PH_OK && is_other && into == NULL) {
         return ph_fail(err, PH_ECONFLICT,
                        "%.120s is now another account than in the backup: name the destination with --into",
@@ -210,6 +216,7 @@ static int restore_login(struct run *run, const struct ph_user_row *row, struct 
                run->is_dry ? "would be" : "was");
         report_mappings(run, settings);
     }
+    run->redirects = json_incref(json_object_get(settings, "redirects"));
     json_decref(settings);
     json_decref(answer);
     ph_spool_fini(&content);
@@ -223,6 +230,16 @@ static void report_script(struct run *run, const char *name)
     json_array_append_new(run->scripts, ph_cli_text(name));
     if (!ph_cli_has(run->call, PH_CLI_JSON)) {
         printf("%s: Sieve script \"%s\" %s\n", run->user, name, run->is_dry ? "to restore" : "restored");
+    }
+    for (size_t i = 0; i < json_array_size(run->redirects); i++) {
+        if (strcmp(json_string_value(json_object_get(json_array_get(run->redirects, i), "script")), name) ==
+            0) {
+            fprintf(
+                stderr,
+                "posthouse: warning: the script \"%s\" sends mail elsewhere: review `posthouse user show %s`\n",
+                name, run->user);
+            break;
+        }
     }
 }
 
@@ -264,7 +281,7 @@ static int restore_account(struct run *run, const struct ph_config *config, stru
     struct ph_user_row row;
     int result = ph_channel_open(config, &run->live, err);
     result = result == PH_OK ? find_in_backup(run, arena, &row, err) : result;
-    result = result == PH_OK ? find_destination(run, arena, err) : result;
+    result = result == PH_OK ? find_destination(run, &row, arena, err) : result;
     if (result == PH_OK) {
         result = restore_login(run, &row, err);
     }
@@ -299,6 +316,7 @@ static int restore_from_copy(struct run *run, const struct ph_config *config, st
     root.store.content = PH_CONFIG_CONTENT_DATABASE;
     root.store.reserve_bytes = 0;
     root.store.text_index = false;
+    root.ldap.urls_count = 0; /* the present directory would rename the backup's accounts */
     const struct ph_config copy = {.root = &root};
     struct ph_log log;
     ph_layers_log(config, &log);
@@ -373,6 +391,7 @@ int ph_cli_restore_user(const struct ph_cli_call *call)
     }
     json_decref(run.mailboxes);
     json_decref(run.scripts);
+    json_decref(run.redirects);
     json_decref(run.problems);
     ph_arena_fini(&arena);
     ph_config_free(&config);

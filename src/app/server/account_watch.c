@@ -68,8 +68,10 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
         /* Refused logins cache a correct password too, and another node may have changed it or removed the user since. */
         ph_auth_forget(admin->auth, user);
     }
-    if (!is_set || (state != PH_ACCOUNT_SUSPENDED && state != PH_ACCOUNT_MOVING_TO &&
-                    state != PH_ACCOUNT_RENAMED && state != PH_ACCOUNT_REMOVED)) {
+    const bool ends_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_MOVING_TO ||
+                             state == PH_ACCOUNT_RENAMED || state == PH_ACCOUNT_REMOVED ||
+                             (state == PH_ACCOUNT_HOLDERS && ph_identity_is_vacant(watch->states, user));
+    if (!is_set || !ends_access) {
         return;
     }
     char *name = ph_bytes_dup(user);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/storage/ldap.h"
 
+#include "admin/account_data.h"
 #include "admin/user_rename.h"
 #include "db/optional.h"
 #include "mailbox/user/quota.h"
@@ -90,6 +91,17 @@ int ph_app_ldap_check(const struct ph_config *config, struct ph_error *err)
     return result;
 }
 
+static int prepare_name(void *ctx, struct ph_bytes user, struct ph_error *err)
+{
+    const struct ph_admin admin = ph_layers_admin(ctx);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const int result = ph_account_prepare_name(
+        &(struct ph_account_job){.admin = &admin, .user = user, .arena = &arena, .err = err});
+    ph_arena_fini(&arena);
+    return result;
+}
+
 static int rename_user(void *ctx, struct ph_bytes from, struct ph_bytes to, struct ph_error *err)
 {
     const struct ph_admin admin = ph_layers_admin(ctx);
@@ -115,7 +127,7 @@ static int set_quota(void *ctx, struct ph_bytes user, const uint64_t *bytes, str
 
 int ph_app_ldap_open(struct ph_layers *layers, struct ph_error *err)
 {
-    const struct ph_directory_hooks hooks = {layers, rename_user, set_quota};
+    const struct ph_directory_hooks hooks = {layers, prepare_name, rename_user, set_quota};
     struct ph_ldap_options options = ph_app_ldap_options(layers->config);
     options.log = layers->log;
     if (options.urls.count == 0) {

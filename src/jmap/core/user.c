@@ -200,13 +200,10 @@ int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const c
     if (mark == NULL || strlen(mark) != MARK - 1) {
         return ph_fail(err, PH_EDENIED, "no credentials");
     }
-    /* Not PH_EDENIED: push subscriptions outlast a suspension. */
-    if (ph_access_check(jmap->accounts, user, "jmap", NULL, err) != PH_OK) {
+    /* Not PH_EDENIED: push subscriptions outlast a suspension, and a lockout in the directory. */
+    if (ph_access_check(jmap->accounts, user, "jmap", NULL, err) != PH_OK ||
+        ph_auth_check_directory(jmap->auth, user, err) != PH_OK) {
         return ph_fail(err, PH_EUNAVAILABLE, "%s", err->text);
-    }
-    const int access = ph_auth_check_directory(jmap->auth, user, err);
-    if (access != PH_OK) {
-        return access;
     }
     if (mark[0] == 'a' || mark[0] == 'o') {
         return check_delegated_mark(jmap, user, mark, err);

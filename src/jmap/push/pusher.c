@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "auth/account_state.h"
+#include "auth/identity.h"
 #include "base/array.h"
 #include "base/jobs.h"
 #include "base/map.h"
@@ -53,6 +53,8 @@ struct device {
     bool is_wanted;        /* it is to get its code, once nobody is busy with it */
     bool is_over;          /* it goes, and from the store too */
     uint64_t account_mark; /* of the account states, when it was read */
+    uint64_t read_us;      /* Unix time of the same moment */
+    bool was_suspended;
     unsigned failures;
     uint64_t next_us; /* not before */
 };
@@ -207,11 +209,7 @@ static void send_states(struct device *device)
     const char *mark = json_string_value(json_object_get(device->subscription, "by"));
     struct ph_error err = {0};
     json_t *change = NULL;
-    const struct ph_bytes user = ph_bytes_str(device->user);
-    int result = ph_account_state_is_newer(ph_accounts_states(jmap->accounts), PH_ACCOUNT_REMOVED, user,
-                                           device->account_mark)
-                     ? PH_EDENIED
-                     : ph_jmap_mark_check(jmap, user, mark, &err);
+    int result = ph_jmap_mark_check(jmap, ph_bytes_str(device->user), mark, &err);
     device->is_over = result == PH_EDENIED;
     atomic_store(&device->has_news, false);
     result = result == PH_OK ? ph_jmap_watch_look(device->watch, &change, &err) : result;
@@ -317,6 +315,7 @@ static int take_device(const struct ph_device_entry *entry, void *ctx)
     device->pusher = pusher;
     device->user = ph_strdup(reading->user);
     device->account_mark = ph_account_states_mark(ph_accounts_states(pusher->jmap->accounts));
+    device->read_us = ph_real_us(pusher->jmap->clock);
     device->id = strndup((const char *)entry->id.ptr, entry->id.len);
     device->text = strndup((const char *)entry->text.ptr, entry->text.len);
     device->subscription = json_loadb(device->text, entry->text.len, 0, NULL);
@@ -478,12 +477,38 @@ static void send_if_due(struct device *device)
     }
 }
 
+/* Reads a subscription again after a rename or a suspension, which may have moved or removed it. That of a removed user is dropped. */
+static void follow_account(struct device *device)
+{
+    struct ph_accounts *accounts = device->pusher->jmap->accounts;
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_bytes user = ph_bytes_str(device->user);
+    const bool is_suspended = ph_user_is_suspended(accounts, user);
+    const bool is_resumed = device->was_suspended && !is_suspended;
+    device->was_suspended |= is_suspended;
+    if ((!is_resumed && !ph_identity_has_changed(states, user, device->account_mark)) ||
+        ph_account_check_not_moving(states, user, NULL) != PH_OK) {
+        return;
+    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    if (ph_identity_follow(states, user, device->read_us, &arena, &user)) {
+        ph_jmap_pusher_tell(device->pusher, user, NULL);
+    }
+    atomic_store(&device->is_gone, true);
+    ph_arena_fini(&arena);
+}
+
 static void look_after_all(struct ph_jmap_pusher *pusher)
 {
     struct device *next;
     for (struct device *device = ph_map_first(&pusher->devices); device != NULL; device = next) {
         next = ph_map_next(&pusher->devices, &device->node);
-        if (!atomic_load(&device->is_busy) && !remove_if_over(device)) {
+        if (atomic_load(&device->is_busy)) {
+            continue;
+        }
+        follow_account(device);
+        if (!remove_if_over(device)) {
             begin_watch(device);
             look_if_due(device);
             send_if_due(device);
