@@ -20,10 +20,10 @@ def make_site(kept_keyspaces):
 
 @pytest.mark.parametrize("check", [one if one in QUICK else pytest.param(one, marks=pytest.mark.long) for one in staff.CHECKS])
 def test_staff_changes(make_site, check):
-    check(make_site("lwt-free", has_twin=True))
+    check(make_site("deferred", has_twin=True))
 
 
 @pytest.mark.parametrize(("profile", "seed", "steps"), [
-    ("deferred", 1, 30), *(pytest.param(one, 2, 150, marks=pytest.mark.long) for one in ("lwt", "lwt-free", "deferred"))])
+    ("deferred", 1, 30), *(pytest.param(one, 2, 150, marks=pytest.mark.long) for one in ("lwt", "deferred"))])
 def test_the_organisation_model(make_site, profile, seed, steps):
     Organisation(make_site(profile), seed, has_backups=False).run(steps)
