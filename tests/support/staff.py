@@ -120,6 +120,7 @@ def check_leave(site):
     assert planned | {"notice": ""} == done | {"notice": ""}
     assert (done["held_messages"], done["app_passwords"], done["forwarded_by"]) == (1, ["phone"], [CY])
     assert sorted(done["groups"]) == [BOARD, "union@example.org"] and site.receive("union@example.org") == 550
+    assert done["warning"] == "union@example.org has no other members"
     assert is_closed(session) and site.login(ANN) == logins.DENIED
     assert [site.receive(address, address) for address in (ANN, PAYROLL, CY)] == [250] * 3
     site.run("user", "leave", ANN)

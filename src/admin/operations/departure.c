@@ -90,15 +90,25 @@ static void warn_of_entry(struct ph_operation *op, struct ph_bytes user)
     }
 }
 
+static int count_member(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)mapping;
+    ++*(unsigned *)ctx;
+    return PH_OK;
+}
+
 /* Mail for such an address is refused, or goes to a catch-all. */
 static void warn_of_empty_groups(struct ph_operation *op)
 {
     const json_t *groups = json_object_get(op->result, "groups");
     for (size_t i = 0; i < json_array_size(groups); i++) {
         const char *group = json_string_value(json_array_get(groups, i));
-        ph_op_warn(op, ph_op_is_missing_target(op, ph_bytes_str(group))
-                           ? ph_arena_printf(&op->arena, "%s has no members left", group)
-                           : NULL);
+        unsigned members = 0;
+        if (ph_mapping_list(op->admin->accounts, ph_bytes_str(group), count_member, &members, NULL) ==
+                PH_OK &&
+            members == (ph_op_flag(op, "dry-run") ? 1 : 0)) {
+            ph_op_warn(op, ph_arena_printf(&op->arena, "%s has no other members", group));
+        }
     }
 }
 
