@@ -4,6 +4,7 @@
 
 import itertools
 import os
+import re
 import sys
 
 import pytest
@@ -34,7 +35,10 @@ def pytest_runtest_teardown(item):
 
 
 def pytest_collection_modifyitems(config, items):
-    """Deselects the tests marked `long` unless this is a long run."""
+    """Deselects the tests marked `long` unless this is a long run. A module's LONG_CASES is a pattern for the ids of further ones."""
+    for item in items:
+        if re.search(getattr(getattr(item, "module", None), "LONG_CASES", "$^"), item.name) and not item.get_closest_marker("founding"):
+            item.add_marker(pytest.mark.long)
     long = [item for item in items if item.get_closest_marker("long")]
     if long and "POSTHOUSE_TEST_LONG" not in os.environ:
         config.hook.pytest_deselected(items=long)

@@ -142,6 +142,7 @@ def test_thousands_of_messages_get_their_numbers(server):
     assert uids(account) == list(range(1, 2301))
 
 
+@pytest.mark.long
 def test_changes_of_thousands_get_their_numbers(server):
     """No batch grows with them: Cassandra refuses a large one, and would again at every look."""
     count = int(os.environ.get("POSTHOUSE_LARGE_MESSAGES", "3000"))

@@ -23,6 +23,7 @@ def strict(tmp_path_factory):
         node.kill()
 
 
+@pytest.mark.long
 def test_a_user_of_many_messages_is_removed(strict):
     server = Server(on_cassandra(strict, "mail"))
     server.cli("schema", "create", "--replication", f"{DATACENTER}=1", timeout=300)

@@ -73,7 +73,8 @@ def test_a_full_group_refuses_the_member(site, store_rows):
 
 
 # The short runs are large enough to take more than one plan.
-@pytest.mark.parametrize(("site", "count"), [("deferred own", 501), ("lwt own", 101)], indirect=["site"])
+@pytest.mark.parametrize(("site", "count"), [("deferred own", 501), pytest.param("lwt own", 101, marks=pytest.mark.long)],
+                         indirect=["site"])
 def test_every_member_gets_the_message(site, store_rows, mailbox_sizes, count):
     count = groups.MEMBERS_MAX if IS_LONG else count
     groups.check_delivery(site, store_rows, count, mailbox_sizes)

@@ -130,6 +130,7 @@ def james(session):
         session.execute(f"DROP KEYSPACE IF EXISTS {made.keyspace}", timeout=120)
 
 
+@pytest.mark.long
 def test_there_and_back_and_into_a_keyspace_of_its_own(node, james, make_keyspace, tmp_path):
     james.add_user()
     for message in THEIRS:

@@ -21,6 +21,8 @@ from support.imap import Client
 from support.jmap import Jmap
 from support.posthouse import Server
 
+LONG_CASES = r"\[lwt(-free)?\]"  # see tests/conftest.py
+
 PASSWORD = "correct-horse-battery"
 SNAPSHOT_MIN = 500  # PH_SNAPSHOT_MESSAGES_MIN
 SNAPSHOT_PART = 4096

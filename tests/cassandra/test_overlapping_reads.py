@@ -16,6 +16,8 @@ from support.jmap_index import import_old_mail, message
 from support.posthouse import WITH_JMAP, Server
 from support.process import until
 
+LONG_CASES = r"shared\]"  # see tests/conftest.py
+
 COUNT = 300
 
 

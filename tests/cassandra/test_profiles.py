@@ -164,6 +164,7 @@ def fill(account, has_folder=False):
             client.command(b"STORE 2 +FLAGS (\\Answered)", may_expunge=False)
 
 
+@pytest.mark.long
 def test_what_clients_know_stays_on_the_way_to_lwt_and_back(moving, session):
     one = moving("deferred")
     looked = new_account(one.server, "looked")
