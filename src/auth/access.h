@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Who may log in from where, and how sessions are ended on every server.
+ * Limits on logins, and the ending of sessions on every server.
  *
  * USER is canonical. Threads: any. Checks answer from memory; changes block on the store.
  */

@@ -20,7 +20,7 @@ enum ph_account_state {
         'r', /* the user was renamed, and the name is not in use; the value is the new name */
     PH_ACCOUNT_ID_SALT =
         'g', /* permanent: keeps a later user of this name from deriving the renamed user's mailbox ids */
-    PH_ACCOUNT_HOLDERS = 'i', /* permanent: who had the name, and when (auth/identity.h) */
+    PH_ACCOUNT_HOLDERS = 'i', /* permanent: the accounts that had the name, and when (auth/identity.h) */
     PH_ACCOUNT_NAME = 'o',    /* of an account key instead of a name: the name that the account got last */
     PH_ACCOUNT_REMOVED = 'v', /* permanent: when a user of this name was last removed, in Unix microseconds */
     PH_ACCOUNT_LIMITS = 'p',  /* the protocols and networks of logins (auth/access.h) */

@@ -195,7 +195,7 @@ static int occupy(struct ph_account_states *states, struct ph_bytes name, struct
     int result = PH_OK;
     if (!ph_bytes_eq(last_of(&tenures)->key, key)) {
         if (!tenures.is_stored) {
-            tenures.list[0].key = PH_BYTES(""); /* nobody had it */
+            tenures.list[0].key = PH_BYTES(""); /* it had no holder */
         }
         append(&tenures, key, ph_account_states_now_us(states));
         result = store(states, &tenures, err);

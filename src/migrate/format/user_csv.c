@@ -228,7 +228,7 @@ static void read_user(struct table *table, struct ph_user_entry *entry)
     }
 }
 
-/* Beside a first name, "name" is the last name, unless there is a column for that. */
+/* With a first name, "name" is the last name, unless there is a column for that. */
 static void read_display_name(struct table *table, struct ph_user_entry *entry)
 {
     const struct ph_bytes first = cell(table, FIRST_NAME);
@@ -290,7 +290,7 @@ static bool is_hex_digest(struct ph_bytes text)
            text.len == 128;
 }
 
-/* Recognizes the notations of other programs: a digest or a crypt(3) hash beside a label or a salt, a long value after the name of an
+/* Recognizes the notations of other programs: a digest or a crypt(3) hash next to a label or a salt, a long value after the name of an
  * algorithm, and a digest in base64. */
 static bool looks_like_hash(struct ph_bytes text)
 {
