@@ -86,10 +86,15 @@ class Relay:
             raise RuntimeError(f"the relay between datacenters ended with {self.process.wait()}")
 
     def cut(self):
-        self.process.send_signal(signal.SIGUSR1)
+        self.command(signal.SIGUSR1)
 
     def heal(self):
-        self.process.send_signal(signal.SIGUSR2)
+        self.command(signal.SIGUSR2)
+
+    def command(self, number):
+        self.process.send_signal(number)
+        if self.process.stdout.readline() != b"done\n":
+            raise RuntimeError(f"the relay between datacenters ended with {self.process.wait()}")
 
     def close(self):
         if self.process is not None:

@@ -6,7 +6,7 @@
  *
  * In each namespace it makes a tun device `wan`; whoever sets the routes sends 10.77.D.0/24 there, and a packet that is
  * read from any of them is written, DELAY later, to the device of namespace D (the first is 1). SIGUSR1 cuts the link: what is
- * under way and what comes is dropped, as by a cable that is pulled. SIGUSR2 heals it. Writes "ready" when the devices are
+ * under way and what comes is dropped, as by a cable that is pulled. SIGUSR2 heals it. It confirms each with "done". Writes "ready" when the devices are
  * there, and ends with whoever started it. For kernels without netem: link.py.
  */
 #include <arpa/inet.h>
@@ -48,6 +48,7 @@ static size_t queued_bytes;
 static void on_signal(int number)
 {
     is_cut = number == SIGUSR1;
+    (void)!write(STDOUT_FILENO, "done\n", 5);
 }
 
 static void die(const char *what)
@@ -150,6 +151,9 @@ int main(int argc, char **argv)
 
     static unsigned char data[PACKET_MAX];
     for (;;) {
+        /* ppoll delivers no signal while a device has packets. */
+        sigprocmask(SIG_SETMASK, &waiting, NULL);
+        sigprocmask(SIG_BLOCK, &mask, NULL);
         drain();
         struct timespec wait = {0}, *timeout = NULL;
         if (first != NULL) {
