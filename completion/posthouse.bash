@@ -8,7 +8,7 @@ _posthouse() {
         [dkim]="generate import activate list remove"
         [ldap]="lookup link"
         [certificate]="list renew remove"
-        [user]="add remove list passwd show set suspend resume rename revoke-tokens verify import export"
+        [user]="add remove leave lockdown list passwd show set suspend resume rename revoke-tokens verify import export"
         [alias]="add remove list import"
         [quota]="set list show"
         [vacation]="show set end"
@@ -35,16 +35,18 @@ _posthouse() {
         ["dkim remove"]=" --yes"
         ["certificate remove"]=" --yes"
         ["user add"]=" --password-stdin"
-        ["user remove"]=" --yes"
+        ["user remove"]=" --yes --dry-run --force"
+        ["user leave"]=" --dry-run --forward --force"
+        ["user lockdown"]=" --dry-run"
         ["user passwd"]=" --password-stdin --revoke-tokens"
-        ["user set"]=" --display-name"
+        ["user set"]=" --protocols --display-name --networks --oidc-subject"
         ["user rename"]=" --no-alias"
         ["user verify"]=" --password-stdin"
         ["alias add"]=" --type"
         ["alias remove"]=" --type"
         ["quota set"]=" --messages --bytes"
         ["vacation set"]=" --subject --from --until"
-        ["user import"]=" --format --scheme --update --dry-run --domain"
+        ["user import"]=" --format --scheme --update --dry-run --domain --no-passwords"
         ["user export"]=" --domain"
         ["alias import"]=" --dry-run --domain"
         ["app-password create"]=" --protocols"
@@ -79,7 +81,7 @@ _posthouse() {
         ["remove-orphaned-content"]=" --dry-run --rate --age --restart"
         ["task submit"]=" --mailbox --sender --yes --dry-run --rate --wait --age --restart --full --repair --domain --user --days --all --recipient --state --discard"
         ["backup"]=" --verify --incremental --generation"
-        ["restore"]=" --mailbox --dry-run --generation --to --user"
+        ["restore"]=" --mailbox --dry-run --generation --to --user --into"
         ["schema create"]=" --replication --profile"
         ["schema check"]=" --profile"
         ["schema upgrade"]=" --dry-run --profile"
@@ -90,7 +92,7 @@ _posthouse() {
         ["audit"]=" --type --user --until --limit --after --actor --operation --since"
         ["drain"]=" --timeout --delay"
     )
-    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--scheme]=NAME [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=PATH [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--acme]=CA [--acme-ca-file]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--token-file]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--protocols]=LIST [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--from]=DATE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--actor]=NAME [--operation]=NAME [--since]=DATE [--selector]=NAME [--algorithm]=NAME [--script]=FILE [--sieve-port]=PORT [--display-name]=NAME )
+    local -A takes_value=( [--config]=FILE [-c]=FILE [--set]=KEY=VALUE [-s]=KEY=VALUE [--type]=TYPE [-t]=TYPE [--mailbox]=NAME [-m]=NAME [--sender]=SENDER [-f]=SENDER [--messages]=NUMBER [--bytes]=SIZE [--format]=FORMAT [--uidl-format]=TEXT [--map]=FILE [--scheme]=NAME [--rate]=ROWS [--wait]=SECONDS [--age]=TIME [--generation]=NAME [--to]=PATH [--hostname]=NAME [--domain]=DOMAIN [--user]=USER [--ports]=PORTS [--address]=IPS [--certificate]=FILE [--key]=FILE [--acme]=CA [--acme-ca-file]=FILE [--data-dir]=DIRECTORY [--replication]=DCS [--profile]=PROFILE [--password-file]=FILE [--token-file]=FILE [--master]=NAME [--ca]=FILE [--timeout]=SECONDS [--delay]=SECONDS [--protocols]=LIST [--scope]=SCOPES [--days]=DAYS [--subject]=TEXT [--from]=DATE [--until]=DATE [--recipient]=ADDRESS [--state]=STATE [--limit]=NUMBER [--after]=ID [--actor]=NAME [--operation]=NAME [--since]=DATE [--selector]=NAME [--algorithm]=NAME [--script]=FILE [--sieve-port]=PORT [--display-name]=NAME [--networks]=LIST [--oidc-subject]=SUB [--forward]=ADDRESS [--into]=USER )
     local current=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]}
     COMPREPLY=()
 

@@ -49,9 +49,9 @@ def test_a_first_page_does_not_cost_more_in_a_larger_account():
     assert 1000 < large < 1.1 * small
 
 
-def reads_of_rows(server):
+def reads_of(server, start):
     statements = json.loads(server.cli("--json", "status").stdout)["statements"]
-    return sum(one["count"] for name, one in statements.items() if name.startswith(("MESSAGE_ID_ROWS", "IMAP_UID_")))
+    return sum(one["count"] for name, one in statements.items() if name.startswith(start))
 
 
 def test_sorting_and_filtering_by_header_read_rows_in_batches_of_128():
@@ -62,7 +62,10 @@ def test_sorting_and_filtering_by_header_read_rows_in_batches_of_128():
         with store_of(count) as account:
             account.server.start()
             with Jmap(account.server.address("jmap", "none"), account.user, account.password) as jmap:
-                before = reads_of_rows(account.server)
+                jmap.call("Email/query", limit=1)  # builds the index by date
+                ranges, rows = reads_of(account.server, "MESSAGE_ID_ROWS"), reads_of(account.server, "IMAP_UID_")
                 for query in queries:
                     jmap.call("Email/query", **query, limit=10)
-                assert reads_of_rows(account.server) - before == len(queries) * count // 128
+                assert reads_of(account.server, "MESSAGE_ID_ROWS") - ranges == len(queries) * count // 128
+                # A filter first tries the newest messages, by key, in case most of them match.
+                assert reads_of(account.server, "IMAP_UID_") - rows <= 128 * sum("filter" in query for query in queries)

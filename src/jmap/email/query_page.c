@@ -307,10 +307,16 @@ static int find_changes(struct page *page, const char *state, const char *since)
 
 /* ---- Filtered pages ---- */
 
+static bool is_sparse(const struct page *page)
+{
+    return page->judged > JUDGED_MAX + (JUDGED_PER_RESULT * page->matched);
+}
+
 static int judge_entries(const struct ph_uuid *ids, size_t count, bool *is_kept, void *ctx)
 {
     struct page *page = ctx;
-    if (page->judged > JUDGED_MAX + (JUDGED_PER_RESULT * page->matched)) {
+    const size_t matched = page->matched;
+    if (is_sparse(page)) {
         return PH_JMAP_NEEDS_SCAN;
     }
     const int result = ph_jmap_query_judge_ids(page->querying, page->folders, ids, count, is_kept);
@@ -318,7 +324,8 @@ static int judge_entries(const struct ph_uuid *ids, size_t count, bool *is_kept,
         page->judged++;
         page->matched += is_kept[i] ? 1 : 0;
     }
-    return result;
+    /* A batch without a match has not filled the page, and the next one would be read before it is refused. */
+    return result == PH_OK && page->matched == matched && is_sparse(page) ? PH_JMAP_NEEDS_SCAN : result;
 }
 
 static struct ph_jmap_email_results results_of(const struct page *page)
