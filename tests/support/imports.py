@@ -10,6 +10,7 @@ import os
 import re
 
 from support.jmap import Jmap
+from support.metrics import metrics_of
 
 PASSWORD = "correct-horse-battery"
 LISTENERS = [{"protocol": "imap", "address": "127.0.0.1:0", "tls": "starttls"},
@@ -214,5 +215,19 @@ def folders_of_one_name(server, directory):
     assert contents_of(server, user) == wanted
 
 
+def name_is_written_once_per_batch(server, directory):
+    """In profile lwt, one conditional insert for each message of a batch would time out."""
+
+    def name_writes():
+        counts = metrics_of(server).by("posthouse_statements_total", "statement")
+        return sum(count for name, count in counts.items() if name.upper() in ("MAILBOX_PATH_INSERT", "MAILBOX_PATH_KEEP"))
+
+    user = add_user(server, "bulk")
+    mbox = write(directory / "bulk.mbox", b"".join(FROM + with_lf(message(number)) + b"\n" for number in range(1, 29)))
+    before = name_writes()
+    assert run_import(server, "--mailbox", "Bulk", user, mbox)["total"]["imported"] == 28
+    assert 0 < name_writes() - before < 10
+
+
 SCENARIOS = [old_dates_in_imap, old_dates_in_jmap, old_dates_in_import_and_export, mbox_variants, compressed_maildir, eml_tree,
-             folders_of_one_name]  # fmt: skip
+             folders_of_one_name, name_is_written_once_per_batch]  # fmt: skip

@@ -151,8 +151,24 @@ int ph_store_mailbox_walk(struct ph_db *db, int64_t after, ph_mailbox_walk_each 
     return walk(db, PH_STMT_MAILBOX_WALK, after, each, ctx, err);
 }
 
+static bool is_planned(const struct ph_plan *plan, enum ph_stmt path, const struct ph_mailbox_row *row)
+{
+    for (const struct ph_plan_entry *entry = plan->first; entry != NULL; entry = entry->next) {
+        if (entry->stmt == path && ph_uuid_eq(&entry->params[2].uuid, &row->id) &&
+            ph_bytes_eq(entry->params[0].bytes, row->user) &&
+            ph_bytes_eq(entry->params[1].bytes, row->name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Writes a name once per plan. In profile lwt, the inserts for the messages of a batch would compete for one row. */
 static void add(struct ph_plan *plan, enum ph_stmt path, const struct ph_mailbox_row *row, int if_exists)
 {
+    if (if_exists != PH_ECONFLICT && is_planned(plan, path, row)) {
+        return;
+    }
     ph_plan_require(plan, if_exists, PH_STAGE_TRUTH, path, ph_text(row->user), ph_text(row->name),
                     ph_uuid_value(&row->id), ph_i64(row->uid_validity));
     ph_store_mailbox_set_by_id(plan, row);
