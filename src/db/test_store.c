@@ -68,7 +68,7 @@ static struct ph_cipher *new_cipher(void)
     return ph_cipher_new(key, &ph_rand_system);
 }
 
-struct ph_cipher *ph_test_cipher_new(void)
+struct ph_cipher *ph_test_cipher_if_wanted(void)
 {
     return getenv("POSTHOUSE_TEST_ENCRYPTED") != NULL ? new_cipher() : NULL;
 }
@@ -92,7 +92,7 @@ void ph_test_store_init(struct ph_test_store *store, const struct ph_test_engine
     if (engine->clear != NULL && engine->clear(store, &err) != PH_OK) {
         fail_msg("%s: %s", engine->name, err.text);
     }
-    store->cipher = engine->is_shared ? NULL : ph_test_cipher_new();
+    store->cipher = engine->is_shared ? NULL : ph_test_cipher_if_wanted();
     open_store(store);
 }
 

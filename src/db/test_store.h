@@ -46,7 +46,7 @@ struct ph_test_store {
 
 /* Returns NULL unless POSTHOUSE_TEST_ENCRYPTED is in the environment. Every test store that is not shared with James is encrypted
  * then, and suites run on Cassandra only with POSTHOUSE_TEST_LONG. */
-struct ph_cipher *ph_test_cipher_new(void);
+struct ph_cipher *ph_test_cipher_if_wanted(void);
 
 /* Both end the test where they fail. */
 void ph_test_store_init(struct ph_test_store *store, const struct ph_test_engine *engine);

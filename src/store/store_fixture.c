@@ -24,7 +24,7 @@ void ph_store_fixture_open(struct ph_store_fixture *fixture)
     if (ph_sqlite_open(&options, &fixture->db, &fixture->err) != PH_OK) {
         fail_msg("%s", fixture->err.text);
     }
-    fixture->cipher = ph_test_cipher_new();
+    fixture->cipher = ph_test_cipher_if_wanted();
     ph_db_set_cipher(fixture->db, fixture->cipher);
 }
 

@@ -11,7 +11,7 @@ struct ph_store_fixture {
     char directory[64];
     struct ph_log log; /* errors, on standard error */
     struct ph_db *db;
-    struct ph_cipher *cipher; /* see ph_test_cipher_new */
+    struct ph_cipher *cipher; /* see ph_test_cipher_if_wanted */
     struct ph_arena arena;
     struct ph_error err;
 };
