@@ -64,6 +64,29 @@ def test_it_encrypts_only_a_new_store(setup):
     assert plain.cli("key", "list") == ""
 
 
+def test_it_changes_nothing_without_the_key_of_an_encrypted_store(setup):
+    key, absent, other = (setup.directory / name for name in ("store.key", "absent.key", "other.key"))
+    assert setup.full("--encryption-key", key).returncode == 0
+    setup.cli("key", "generate", other)
+    before = setup.config.read_text()
+    for options in ([], ["--encryption-key", absent], ["--encryption-key", other]):
+        result = setup.init("--force", *options)
+        assert result.returncode == 65 and b"is encrypted with the key" in result.stderr
+        assert setup.config.read_text() == before and not absent.exists()
+
+
+def test_an_encrypted_store_gets_large_pages(setup):
+    assert setup.full("--encryption-key", setup.directory / "store.key").returncode == 0
+    assert int.from_bytes((setup.data / "posthouse.db").read_bytes()[16:18], "big") == 4096
+
+
+def test_it_refuses_a_key_inside_the_data_directory(setup):
+    result = setup.full("--encryption-key", setup.data / "store.key")
+    assert result.returncode == 65 and b"outside the data directory" in result.stderr
+    assert not setup.data.exists() and not setup.config.exists()
+    assert setup.full("--encryption-key", f"{setup.data}.key").returncode == 0
+
+
 def test_what_it_writes_works(setup):
     result = setup.full()
     assert result.returncode == 0, result.stderr

@@ -13,6 +13,7 @@
 #include "app/config/check_config.h"
 #include "app/setup/key_file.h"
 #include "app/setup/zone.h"
+#include "app/storage/encryption.h"
 #include "base/mem.h"
 #include "db/sqlite/sqlite.h"
 
@@ -32,18 +33,41 @@ static int make_data_dir(const struct ph_init_plan *plan, struct ph_error *err)
     return result;
 }
 
-/* Uses a key that exists. The package starts a server, so data_dir often has a store already. */
-static int make_master_key(const struct ph_init_plan *plan, struct ph_error *err)
+static int check_key_opens(const struct ph_db_key_row *stored, const char *path, struct ph_error *err)
 {
-    const char *path = plan->encryption_key_file;
-    struct ph_db_key_row row;
-    if (ph_sqlite_key_row(plan->data_dir, &row, NULL) == PH_OK && !row.is_encrypted) {
-        return ph_fail(
-            err, PH_ECONFLICT,
-            "%.100s has an unencrypted store: stop the server and move its files away, or convert it "
-            "with `posthouse store migrate`",
-            plan->data_dir);
+    struct ph_key_row row;
+    struct ph_cipher *cipher = NULL;
+    struct ph_master_key *key = path == NULL ? NULL : ph_master_key_read(path);
+    int result = ph_key_row_parse(stored, &row, err);
+    if (result == PH_OK) {
+        result = ph_key_row_open(&row, key, "the store in data_dir", PH_APP_KEY_OPTION, &cipher, err);
     }
+    ph_cipher_free(&cipher);
+    ph_master_key_free(&key);
+    return result;
+}
+
+/* The package starts a server, so data_dir often has a store already. The new configuration must open it. */
+static int check_store(const struct ph_init_plan *plan, struct ph_error *err)
+{
+    struct ph_db_key_row stored;
+    if (ph_sqlite_key_row(plan->data_dir, &stored, NULL) != PH_OK) {
+        return PH_OK;
+    }
+    if (stored.is_encrypted) {
+        return check_key_opens(&stored, plan->encryption_key_file, err);
+    }
+    return plan->encryption_key_file == NULL
+               ? PH_OK
+               : ph_fail(err, PH_ECONFLICT,
+                         "%.100s has an unencrypted store: stop the server and move its files away, or "
+                         "convert it with `posthouse store migrate`",
+                         plan->data_dir);
+}
+
+/* Uses a key that exists. */
+static int make_master_key(const char *path, struct ph_error *err)
+{
     const bool exists = access(path, F_OK) == 0;
     struct ph_master_key *key = exists ? ph_master_key_read(path) : ph_master_key_generate(path);
     const int result = exists ? ph_master_key_check(key, err) : ph_key_file_install(path, key, err);
@@ -59,7 +83,7 @@ static int make_files(const struct ph_cli_call *call, const struct ph_init_plan 
     int result = directory[0] == '\0' ? PH_OK : ph_init_directories(directory, err);
     free(directory);
     if (result == PH_OK && plan->encryption_key_file != NULL) {
-        result = make_master_key(plan, err);
+        result = make_master_key(plan->encryption_key_file, err);
     }
     if (result == PH_OK && plan->is_self_signed) {
         result = ph_init_make_certificate(plan, out_is_new, err);
@@ -268,6 +292,7 @@ int ph_cli_init(const struct ph_cli_call *call)
     struct ph_error err = {0};
     bool is_new = false;
     int result = ph_init_make_plan(call, &plan, &err);
+    result = result == PH_OK ? check_store(&plan, &err) : result;
     if (result == PH_OK) {
         result = make_files(call, &plan, &is_new, &err);
     }

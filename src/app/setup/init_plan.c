@@ -125,6 +125,21 @@ static int check_path(const char *what, const char *text, struct ph_error *err)
                    what, text);
 }
 
+static int check_key_path(const struct ph_init_plan *plan, struct ph_error *err)
+{
+    const char *path = plan->encryption_key_file;
+    size_t len = strlen(plan->data_dir);
+    while (len > 0 && plan->data_dir[len - 1] == '/') {
+        len--;
+    }
+    if (strncmp(path, plan->data_dir, len) == 0 && path[len] == '/') {
+        return ph_fail(err, PH_EINVALID,
+                       "--encryption-key: expected a file outside the data directory, found \"%.100s\"",
+                       path);
+    }
+    return check_path("--encryption-key", path, err);
+}
+
 /* ---- Asking ---- */
 
 struct asker {
@@ -351,7 +366,7 @@ int ph_init_make_plan(const struct ph_cli_call *call, struct ph_init_plan *plan,
     }
     plan->encryption_key_file = call->values[PH_CLI_ENCRYPTION_KEY];
     if (result == PH_OK && plan->encryption_key_file != NULL) {
-        result = check_path("--encryption-key", plan->encryption_key_file, err);
+        result = check_key_path(plan, err);
     }
     find_owner(plan);
     return result;
