@@ -16,6 +16,7 @@
 
 #include "base/buf.h"
 #include "base/mem.h"
+#include "base/write_all.h"
 
 enum { BUFFER_BYTES_MAX = 4 << 20, DAY_SECONDS = 86400 };
 static const char SUFFIX[] = ".jsonl";
@@ -93,19 +94,6 @@ static void open_today(struct ph_day_files *files)
     remove_old(files);
 }
 
-/* False where some of it did not go in. */
-static bool write_all(int fd, struct ph_bytes text)
-{
-    while (text.len > 0) {
-        ssize_t written = write(fd, text.ptr, text.len);
-        if (written < 0 && errno != EINTR) {
-            return false;
-        }
-        text = ph_bytes_from(text, written < 0 ? 0 : (size_t)written);
-    }
-    return true;
-}
-
 /* ---- The thread ---- */
 
 static void complain(const struct ph_day_files *files, uint64_t lost)
@@ -125,7 +113,7 @@ static void write_filled(struct ph_day_files *files)
     pthread_mutex_unlock(&files->lock);
     if (full->len > 0) {
         open_today(files);
-        lost += files->fd >= 0 && write_all(files->fd, ph_buf_view(full)) ? 0 : 1;
+        lost += files->fd >= 0 && ph_write_all(files->fd, ph_buf_view(full)) ? 0 : 1;
         ph_buf_clear(full);
     }
     if (lost > 0) {

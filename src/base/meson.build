@@ -33,6 +33,7 @@ sources = files(
   'uuid.c',
   'wait.c',
   'window.c',
+  'write_all.c',
 )
 needs = [threads, sodium, openssl]
 # The JSON of log lines is read back by a parser that is not ours.
@@ -66,4 +67,5 @@ unit_tests = files(
   'utf8_test.c',
   'uuid_test.c',
   'window_test.c',
+  'write_all_test.c',
 )

@@ -12,6 +12,7 @@
 #include "base/date_split.h"
 #include "base/mem.h"
 #include "base/mutf7.h"
+#include "base/write_all.h"
 #include "migrate/files.h"
 #include "migrate/format/dovecot_keywords.h"
 #include "migrate/format/mbox.h"
@@ -59,13 +60,8 @@ static int trouble(const char *what, struct ph_error *err)
 
 static int flush(struct ph_exporter *exporter, struct ph_error *err)
 {
-    struct ph_bytes rest = ph_buf_view(&exporter->out);
-    while (rest.len > 0) {
-        ssize_t written = write(exporter->file, rest.ptr, rest.len);
-        if (written < 0 && errno != EINTR) {
-            return trouble("cannot write the export", err);
-        }
-        rest = ph_bytes_from(rest, written < 0 ? 0 : (size_t)written);
+    if (!ph_write_all(exporter->file, ph_buf_view(&exporter->out))) {
+        return trouble("cannot write the export", err);
     }
     ph_buf_clear(&exporter->out);
     return PH_OK;

@@ -347,6 +347,18 @@ def test_openssl_cannot_resume_with_a_revoked_certificate(serve, ca, tmp_path, v
     assert b"a OK" in output and b"Acceptable client certificate CA names" in output
 
 
+def test_a_mirror_reloads_its_crl(ca):
+    holder = ca.issue("operator")
+    with contextlib.ExitStack() as stack:
+        _, mirror = pair(stack)
+        mirror.config["listeners"] = [mirror.config["listeners"][-1] | rule(ca)]  # a mirror opens only this one
+        mirror.write_config()
+        mirror.run("mirror")
+        assert verdict(mirror, "admin", holder) == "ok"
+        publish(mirror, ca, ca.crl(holder))
+        assert verdict(mirror, "admin", holder) == "certificate revoked"
+
+
 def test_a_mirror_presents_its_certificate(ca):
     holder = ca.issue("standby")
     with contextlib.ExitStack() as stack:

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/day_files.h"
+#include "base/write_all.h"
 
 enum { PIECE_BYTES = 1 << 20 };
 
@@ -83,12 +84,7 @@ int ph_mirror_history_read(const struct ph_admin *admin, struct ph_bytes name, i
 static int append(const char *path, struct ph_bytes piece, struct ph_error *err)
 {
     const int fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
-    int result = fd < 0 ? fail_file(path, err) : PH_OK;
-    while (result == PH_OK && piece.len > 0) {
-        const ssize_t written = write(fd, piece.ptr, piece.len);
-        result = written < 0 ? fail_file(path, err) : PH_OK;
-        piece = ph_bytes_from(piece, written < 0 ? 0 : (size_t)written);
-    }
+    const int result = fd >= 0 && ph_write_all(fd, piece) ? PH_OK : fail_file(path, err);
     if (fd >= 0) {
         close(fd);
     }

@@ -55,6 +55,14 @@ static void note_change(const struct ph_config_setting *setting, void *ctx)
     ph_log_end(&line);
 }
 
+static int prepare_tls(const struct ph_server *server, const struct ph_config *config,
+                       struct prepared *prepared, struct ph_error *err)
+{
+    const int result = ph_config_tls(config, &prepared->tls, err);
+    /* A change of the listeners needs a restart, so these are the files of the running ones. */
+    return result == PH_OK ? ph_client_cas_read(server->config->root, &prepared->client_cas, err) : result;
+}
+
 static int prepare(struct ph_server *server, const struct ph_config *config, struct prepared *prepared,
                    struct ph_error *err)
 {
@@ -64,11 +72,7 @@ static int prepare(struct ph_server *server, const struct ph_config *config, str
         result = ph_sandbox_check_reload(server->config, server->landlock_version, config, err);
     }
     if (result == PH_OK) {
-        result = ph_config_tls(config, &prepared->tls, err);
-    }
-    if (result == PH_OK) {
-        /* A change of the listeners needs a restart, so these are the files of the running ones. */
-        result = ph_client_cas_read(server->config->root, &prepared->client_cas, err);
+        result = prepare_tls(server, config, prepared, err);
     }
     if (result == PH_OK) {
         result = ph_admin_sieve_read(&sieve, &prepared->sieve, err);
@@ -99,7 +103,6 @@ static void apply_settings(struct ph_server *server, const struct ph_config *con
                            struct prepared *prepared)
 {
     const struct ph_config_root *root = config->root;
-    ph_client_cas_replace(&server->client_cas, &prepared->client_cas);
     ph_server_milters_apply(&server->milters, &prepared->milters);
     ph_server_outbound_reload(&server->outbound, &prepared->routes);
     ph_deliveries_set_sieve(server->layers.deliveries, &prepared->sieve);
@@ -114,39 +117,26 @@ static void apply_settings(struct ph_server *server, const struct ph_config *con
     atomic_store(&server->next_profile, root->cassandra.profile);
 }
 
-/* A mirror applies only the certificates of its admin listeners. */
-static int take_over_standby(struct ph_server *server, const struct ph_config *config, struct ph_error *err)
-{
-    struct ph_tls_context *tls = NULL;
-    if (server->http.certificates == NULL) {
-        return PH_OK;
-    }
-    struct ph_client_cas client_cas = {0};
-    int result = ph_config_tls(config, &tls, err);
-    result = result == PH_OK ? ph_client_cas_read(server->config->root, &client_cas, err) : result;
-    result = result == PH_OK ? apply_certificates(server, config, tls, err) : result;
-    if (result == PH_OK) {
-        ph_client_cas_replace(&server->client_cas, &client_cas);
-    }
-    ph_client_cas_fini(&client_cas);
-    ph_tls_context_unref(&tls);
-    return result;
-}
-
 static int take_over(struct ph_server *server, const struct ph_config *config, struct ph_error *err)
 {
     if (server->layers.db == NULL) {
         return ph_fail(err, PH_EUNAVAILABLE, "the server is stopping during a change of the profile");
     }
-    if (server->standby.mode != PH_MODE_SERVE) {
-        return take_over_standby(server, config, err);
+    /* A mirror applies only the certificates of its admin listeners. */
+    const bool is_standby = server->standby.mode != PH_MODE_SERVE;
+    if (is_standby && server->http.certificates == NULL) {
+        return PH_OK;
     }
     struct prepared prepared = {0};
-    int result = prepare(server, config, &prepared, err);
+    int result =
+        is_standby ? prepare_tls(server, config, &prepared, err) : prepare(server, config, &prepared, err);
     if (result == PH_OK) {
         result = apply_certificates(server, config, prepared.tls, err);
     }
     if (result == PH_OK) {
+        ph_client_cas_replace(&server->client_cas, &prepared.client_cas);
+    }
+    if (result == PH_OK && !is_standby) {
         apply_settings(server, config, &prepared);
     }
     ph_milter_settings_fini(&prepared.milters);

@@ -12,6 +12,7 @@
 #include <sys/stat.h>
 
 #include "base/mem.h"
+#include "base/write_all.h"
 #include "blob/segment/scan.h"
 #include "blob/segment/store-private.h"
 
@@ -117,17 +118,9 @@ uint64_t ph_segment_unnamed_saved(struct ph_blob_store *store, uint32_t number)
 
 /* ---- The records ---- */
 
-static int write_all(int fd, struct ph_bytes bytes, const char *path, struct ph_error *err)
+static int save_bytes(int fd, struct ph_bytes bytes, const char *path, struct ph_error *err)
 {
-    while (bytes.len > 0) {
-        const ssize_t written = write(fd, bytes.ptr, bytes.len);
-        if (written >= 0) {
-            bytes = ph_bytes_from(bytes, (size_t)written);
-        } else if (errno != EINTR) {
-            return fail_saving(path, err);
-        }
-    }
-    return PH_OK;
+    return ph_write_all(fd, bytes) ? PH_OK : fail_saving(path, err);
 }
 
 static int write_content(const struct search *s, const struct ph_record *record,
@@ -142,7 +135,7 @@ static int write_content(const struct search *s, const struct ph_record *record,
     while (result == PH_OK && reader.offset < reader.size) {
         ph_buf_clear(&piece);
         result = ph_blob_read(&s->store->base, &reader, PH_FRAME_BYTES, &piece, err);
-        result = result == PH_OK ? write_all(fd, ph_buf_view(&piece), path, err) : result;
+        result = result == PH_OK ? save_bytes(fd, ph_buf_view(&piece), path, err) : result;
     }
     ph_blob_close(&reader);
     ph_buf_fini(&piece);
@@ -158,7 +151,7 @@ static int write_stored(const struct search *s, const struct ph_record *record,
     for (uint64_t at = 0; at < size && result == PH_OK; at += PH_FRAME_BYTES) {
         const size_t len = size - at < PH_FRAME_BYTES ? (size_t)(size - at) : PH_FRAME_BYTES;
         result = ph_segment_read(s->file, place->offset + at, piece, len, err);
-        result = result == PH_OK ? write_all(fd, ph_bytes_of(piece, len), path, err) : result;
+        result = result == PH_OK ? save_bytes(fd, ph_bytes_of(piece, len), path, err) : result;
     }
     free(piece);
     return result;

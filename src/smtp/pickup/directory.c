@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/write_all.h"
 #include "smtp/pickup/envelope.h"
 
 enum { DIRECTORY_MODE = 03733, FILE_MODE = 0640, MODE_BITS = 07777 };
@@ -46,14 +47,7 @@ static int fail_system(struct ph_error *err)
 static int write_piece(void *ctx, struct ph_bytes piece, struct ph_error *err)
 {
     const int *fd = ctx;
-    while (piece.len > 0) {
-        const ssize_t len = write(*fd, piece.ptr, piece.len);
-        if (len < 0 && errno != EINTR) {
-            return fail_system(err);
-        }
-        piece = ph_bytes_from(piece, len < 0 ? 0 : (size_t)len);
-    }
-    return PH_OK;
+    return ph_write_all(*fd, piece) ? PH_OK : fail_system(err);
 }
 
 static int write_content(int fd, const char *name, struct ph_local_submission *submission,

@@ -11,6 +11,7 @@
 
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "base/write_all.h"
 #include "task/backup/backup-private.h"
 
 enum { PIECE_BYTES = 1 << 20 };
@@ -46,22 +47,6 @@ static void pause_for(uint64_t bytes, uint64_t bytes_per_second)
     }
 }
 
-static int write_all(int fd, const uint8_t *octets, size_t len)
-{
-    while (len > 0) {
-        ssize_t written = write(fd, octets, len);
-        if (written < 0 && errno == EINTR) {
-            continue;
-        }
-        if (written <= 0) {
-            return -1;
-        }
-        octets += written;
-        len -= (size_t)written;
-    }
-    return 0;
-}
-
 struct pump {
     const char *source;
     const char *target; /* NULL: nothing is written */
@@ -95,7 +80,7 @@ static int pump_all(const struct pump *pump, uint64_t *out_octets, struct ph_err
         if (EVP_DigestUpdate(pump->digest, pump->piece, (size_t)got) != 1) {
             return ph_fail(err, PH_EUNAVAILABLE, "cannot compute the SHA-256 of %.180s", pump->source);
         }
-        if (pump->target != NULL && write_all(pump->to, pump->piece, (size_t)got) != 0) {
+        if (pump->target != NULL && !ph_write_all(pump->to, ph_bytes_of(pump->piece, (size_t)got))) {
             return fail_path(err, errno, pump->target);
         }
         left -= (uint64_t)got;
