@@ -56,6 +56,7 @@ def test_it_encrypts_only_a_new_store(setup):
     result = setup.full("--encryption-key", key)
     assert result.returncode == 0 and f"Copy {key} to another machine".encode() in result.stdout
     assert "in use" in setup.cli("key", "list")
+    assert int.from_bytes((setup.data / "posthouse.db").read_bytes()[16:18]) == 4096  # the page size
     assert setup.init("--force", "--encryption-key", key).returncode == 0
     assert setup.cli("user", "list") == "alice@example.org\n"
     plain = Setup(setup.directory / "plain")

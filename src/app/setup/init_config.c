@@ -84,7 +84,9 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
     if (plan->encryption_key_file != NULL) {
         ph_buf_printf(text,
                       "\nstore:\n  # No backup contains this key (docs/encryption.md).\n"
-                      "  encryption_key_file: \"%s\"\n",
+                      "  encryption_key_file: \"%s\"\n"
+                      "  # Encrypted rows need larger pages. An existing store keeps its own size.\n"
+                      "  page_bytes: 4096\n",
                       plan->encryption_key_file);
     }
     ph_buf_printf(
