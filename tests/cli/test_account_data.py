@@ -120,6 +120,16 @@ def test_scheduled_mail_is_held(site, command):
     assert [item["state"] for item in site.queue()] == ["held"]
 
 
+def test_scheduled_mail_is_not_listed_as_removed(site):
+    site.add(ANN, BOB)
+    site.app_password(BOB)
+    for user in (ANN, BOB):
+        site.schedule(user, "friend@example.net", "later", 3600)
+        *removed, heading, count = site.server.cli("user", "remove", user, "--yes").stdout.decode().splitlines()
+        assert heading.startswith("Kept in the outbound queue") and count.split() == ["held_messages", "1"]
+        assert [line.split()[0] for line in removed] == (["Removed", "app_passwords"] if user == BOB else [])
+
+
 def test_the_postmaster_is_protected(make_site):
     site = make_site(smtp={"postmaster": BOARD})
     site.add(ANN)

@@ -157,8 +157,8 @@ int ph_op_user_remove(struct ph_operation *op)
     const struct ph_account_job job = ph_op_account_job(op, user);
     result = result == PH_OK ? ph_holds_check_free(op->admin->accounts, user, op->err) : result;
     result = result == PH_OK ? check_duties(op, user) : result;
-    const size_t members = json_object_size(op->result);
     result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
+    const size_t members = json_object_size(op->result);
     result = result == PH_OK ? ph_account_remove(&job, op->result) : result;
     if (result == PH_OK && (job.is_dry_run || json_object_size(op->result) > members)) {
         put_notice(op, "Removed with the user and their mail:");

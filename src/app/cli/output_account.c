@@ -32,6 +32,7 @@ static void print_line(FILE *out, const char *name, json_t *value)
 void ph_output_account(FILE *out, const json_t *result)
 {
     const char *notice = json_string_value(json_object_get(result, "notice"));
+    json_t *held = json_object_get(result, "held_messages");
     const char *name;
     json_t *value;
     if (notice != NULL) {
@@ -43,9 +44,13 @@ void ph_output_account(FILE *out, const json_t *result)
         for (size_t i = 0; i < json_array_size(value); i++) {
             print_line(out, name, json_array_get(value, i));
         }
-        if (!json_is_array(value) && !is_empty && strcmp(name, "notice") != 0 &&
+        if (!json_is_array(value) && !is_empty && value != held && strcmp(name, "notice") != 0 &&
             strcmp(name, "warning") != 0) {
             print_line(out, name, value);
         }
+    }
+    if (held != NULL) {
+        fputs("Kept in the outbound queue until `queue delete` or `queue release`:\n", out);
+        print_line(out, "held_messages", held);
     }
 }
