@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The record of a store's last complete erasure, and the schedule that follows from it. Passes do not copy it. Blocking. */
+/* The record of a store's last erasure, and the schedule that follows from it. Passes do not copy it. Blocking. */
 #ifndef PH_ADMIN_ERASURE_STATE_H
 #define PH_ADMIN_ERASURE_STATE_H
 
@@ -7,8 +7,9 @@
 
 /* Times are Unix milliseconds; 0 means never. */
 struct ph_erasure_state {
-    uint64_t started_ms;
-    uint64_t source_ms; /* in a backup's copy: the started_ms of the source's erasure that it repeated */
+    uint64_t started_ms;  /* of the last erasure that removed all dead data from the store itself */
+    uint64_t source_ms;   /* in a backup's copy: the started_ms of the source's erasure that it repeated */
+    uint64_t complete_ms; /* the start of the last erasure that reported nothing as left */
 };
 
 int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state,
@@ -16,9 +17,9 @@ int ph_erasure_state_get(struct ph_db *db, struct ph_erasure_state *out_state,
 int ph_erasure_state_set(struct ph_db *db, const struct ph_erasure_state *state,
                          struct ph_error *err) PH_MUST_USE;
 
-/* Reports whether there is a deadline, and half of it has passed since the last erasure. */
+/* Reports whether there is a deadline, and half of it has passed since the last complete erasure. */
 bool ph_erasure_is_due(const struct ph_admin *admin);
-/* Reports whether all of the deadline has passed since the last erasure, or without one since this process started. */
+/* Reports whether all of the deadline has passed since the last complete erasure, or without one since this process started. */
 bool ph_erasure_is_overdue(const struct ph_admin *admin);
 
 #endif

@@ -57,6 +57,7 @@ sources = files(
   'operations/erase.c',
   'operations/erase_cluster.c',
   'operations/erase_local.c',
+  'operations/erase_queue.c',
   'operations/expire.c',
   'operations/export.c',
   'operations/health.c',

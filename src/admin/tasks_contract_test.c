@@ -322,12 +322,17 @@ static void an_erasure_is_submitted_when_it_is_due(void **state)
     const struct ph_uuid id = rows->id;
     assert_true(ph_bytes_eq(wait_for(f, &id, PH_TASK_FAILED).operation, PH_BYTES("erase")));
     for (unsigned days = 14; days <= 16; days += 2) {
-        const struct ph_erasure_state last = {.started_ms = (ph_real_us(f->admin.clock) / 1000) -
-                                                            (days * UINT64_C(86400000))};
+        const struct ph_erasure_state last = {.complete_ms = (ph_real_us(f->admin.clock) / 1000) -
+                                                             (days * UINT64_C(86400000))};
         assert_int_equal(ph_erasure_state_set(f->admin.db, &last, &f->err), PH_OK);
         assert_int_equal(ph_erasure_is_due(&f->admin), days > 15);
         assert_false(ph_erasure_is_overdue(&f->admin));
     }
+    const struct ph_erasure_state incomplete = {.started_ms = ph_real_us(f->admin.clock) / 1000,
+                                                .complete_ms = 1};
+    assert_int_equal(ph_erasure_state_set(f->admin.db, &incomplete, &f->err), PH_OK);
+    assert_false(ph_erasure_is_due(&f->admin));
+    assert_true(ph_erasure_is_overdue(&f->admin));
 }
 
 static const char split_scrub[] = "fix-pop3-inconsistencies";

@@ -14,6 +14,7 @@ from support.cluster import open_session
 from support.erasure import SETTINGS, Site, erase, places
 from support.posthouse import ROOT, Server
 from support.process import until
+from support.s3 import Service
 
 
 def with_markers(settings):
@@ -39,6 +40,21 @@ def test_purged_mail_leaves_the_tables_and_the_next_backup(make_keyspace, sessio
         assert markers.in_directory(server.data_dir, *site.erased) == []
         server.cli(*backup, timeout=300)
         site.assert_erased(tmp_path / "backup")
+        site.cy.assert_holds(*site.kept_mail)
+
+
+@pytest.mark.long
+def test_purged_mail_leaves_the_bucket(make_keyspace, tmp_path):
+    settings = with_markers(make_keyspace(profile="deferred"))
+    settings["store"]["content"] = "s3"
+    with Service(tmp_path / "s3") as service, Server({**settings, "s3": service.settings(timeout_ms=30000)}) as server:
+        site = Site(server, rounds=2)
+        site.assert_found(markers.in_bucket(service, site.doomed))
+        site.purge()
+        report = erase(server, "--rate", "0")
+        assert places(report, "erased") == {"content"} and "s3" in places(report, "kept")
+        until(lambda: not markers.in_bucket(service, site.doomed))  # content is removed after its message
+        site.assert_found(markers.in_bucket(service, site.kept))
         site.cy.assert_holds(*site.kept_mail)
 
 

@@ -3,18 +3,20 @@
 
 import contextlib
 import json
+import re
 import sqlite3
 import subprocess
 
 import pytest
 
-from support import damage, markers, mirror, preload
+from support import damage, encryption, markers, mirror, preload
 from support.backups import generations, tree
 from support.cassandra import free_ports
 from support.erasure import PASSWORD, SETTINGS, Site, erase, places
 from support.jmap import Jmap
-from support.posthouse import WITH_JMAP, Server
+from support.posthouse import ROOT, WITH_JMAP, Server
 from support.process import until
+from support.site import Site as SendingSite
 
 DAY_SECONDS = 86400
 
@@ -100,6 +102,68 @@ def test_deleted_queued_mail_is_erased():
         assert markers.in_directory(server.data_dir, mail) == []
 
 
+@pytest.mark.parametrize("is_running", [True, False])
+def test_queued_mail_of_a_removed_user_is_reported(is_running):
+    with contextlib.ExitStack() as stack:
+        site = SendingSite(stack)
+        server, ann = site.server, "ann@example.org"
+        site.add(ann)
+        site.schedule(ann, "friend@example.net", "of the leaver", 3600)
+        assert "queue" not in str(erase(server, "--dry-run"))
+        server.user_remove(ann)
+        site.add(ann)
+        site.schedule(ann, "friend@example.net", "of the next holder", 3600)
+        if not is_running:
+            server.stop()
+        [left] = [item for item in erase(server, code=65) if item["place"] == "queue"]
+        assert left["state"] == "left" and f"1 message of the removed user {ann}, 1 on hold" in left["detail"]
+        [command] = re.findall("`posthouse (.*)`", left["detail"])
+        server.cli(*command.split(), "--yes")
+        assert "queue" not in str(erase(server))
+        assert [item["state"] for item in site.queue()] == ["scheduled"]
+
+
+def test_an_encrypted_store_loses_the_ciphertext(tmp_path):
+    def stored(server, column, number):
+        path, offset, length = damage.place_of(server, column, number)
+        return path.read_bytes()[offset + length // 2 :][:32]
+
+    with serving(rounds=2, **encryption.with_key(encryption.Key(tmp_path / "key"))) as site:
+        server = site.server
+        server.stop()
+        doomed, kept = [], []
+        for column in ("headerContent", "bodyContent"):
+            doomed += [stored(server, column, number) for number in (0, 1)]
+            kept.append(stored(server, column, 2))
+        doomed += [row[0][-32:] for row in damage.rows(server, "SELECT envelope FROM messageIdTable ORDER BY messageId LIMIT 2")]
+        assert markers.parts(markers.in_directory(server.data_dir, *doomed)) == set(map(repr, doomed))
+        server.start()
+        site.purge()
+        hits = markers.in_directory(server.data_dir, *doomed)
+        assert any(place.startswith("segments/") for place in markers.places(hits)), hits
+        assert places(erase(server), "erased") == {"database", "segments", "text-index"}
+        assert markers.in_directory(server.data_dir, *doomed, site.setting, site.kept) == []
+        assert markers.parts(markers.in_directory(server.data_dir, *kept)) == set(map(repr, kept))
+        server.restart()
+        site.cy.assert_holds(*site.kept_mail)
+        server.cli("check", "--full")
+
+
+def test_the_manual_lists_the_free_text_that_encryption_and_erasure_leave(tmp_path):
+    with serving(rounds=1, **encryption.with_key(encryption.Key(tmp_path / "key"))) as site:
+        server, name, reason = site.server, markers.new_marker(), markers.new_marker()
+        server.stop()
+        server.cli("schema", "finalize")
+        server.start()
+        server.cli("user", "set", site.ann.user, "--display-name", name)
+        server.cli("hold", "add", site.cy.user, "--reason", reason)
+        assert markers.in_directory(server.data_dir, name, reason) == []
+        assert name in server.log_text() and reason in server.log_text()
+    for page, row in [("encryption", "the log"), ("erasure", "logs")]:
+        [line] = re.findall(rf"^\| {row} \|.*", (ROOT / f"docs/{page}.md").read_text(), re.MULTILINE)
+        assert "display names" in line and "reasons" in line
+
+
 def test_files_that_may_be_the_only_copy_need_force():
     with serving(rounds=1) as site:
         server = site.server
@@ -112,6 +176,7 @@ def test_files_that_may_be_the_only_copy_need_force():
         report = erase(server, code=65)
         assert places(report, "left") == {"lost", "transfer"} and "uploads" in places(report, "kept")
         assert len(server.events("erasure-left")) == 2
+        assert b"2 left; last complete erasure: never" in server.cli("erase", check=False).stderr
         assert places(erase(server, "--force", "--dry-run"), "pending") >= {"lost", "transfer"}
         hits = markers.in_directory(server.data_dir, site.doomed)
         assert {place.split("/")[0] for place in markers.places(hits)} >= {"lost", "transfer", "segments"}
@@ -127,6 +192,7 @@ def test_held_mail_stays_even_with_force():
         server.cli("hold", "add", site.cy.user, "--reason", "audit")
         server.cli("account", "export", site.cy.user)
         server.cli("mailbox", "clear", site.cy.user, "INBOX", "--yes")
+        assert "--force" not in str(erase(server, code=65))
         report = erase(server, "--force", code=65)
         assert places(report, "left") == {"transfer"} and "holds" in places(report, "kept")
         for name in ("segments", "transfer"):
@@ -184,6 +250,25 @@ def test_a_damaged_database_is_not_touched():
         result = site.server.cli("--set", "audit.days=0", "erase", check=False)
         assert result.returncode == 74 and b"posthouse check" in result.stderr
         assert path.read_bytes()[page_bytes : 2 * page_bytes] == content[page_bytes : 2 * page_bytes]
+
+
+def test_a_damaged_index_is_replaced_and_not_wiped():
+    with serving(rounds=2) as site:
+        entries = index_entries(site)
+        site.server.stop()
+        path = site.server.data_dir / "text-index.db"
+        with contextlib.closing(sqlite3.connect(path)) as index:
+            index.executescript("CREATE TABLE spare AS SELECT zeroblob(100000); DROP TABLE spare")
+            [(root,)] = index.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'entry'")
+        content = bytearray(path.read_bytes())
+        first_leaf = (int.from_bytes(content[32:36]) - 1) * int.from_bytes(content[16:18]) + 8
+        content[first_leaf : first_leaf + 4] = root.to_bytes(4)  # the freelist now claims a page that is in use
+        path.write_bytes(content)
+        assert "text-index" in places(erase(site.server), "erased")
+        with contextlib.closing(sqlite3.connect(path)) as index:
+            assert index.execute("PRAGMA quick_check").fetchall() == [("ok",)]
+        site.server.start()
+        assert index_entries(site) == entries
 
 
 def test_a_database_that_cannot_be_wiped_does_not_stop_the_rest():
@@ -278,6 +363,16 @@ def test_health_reports_a_missed_deadline():
         server.stop()
         [(state,)] = damage.rows(server, "SELECT state FROM taskprogress WHERE name = 'erasure'")
         earlier = int(state.split()[0]) - 5 * DAY_SECONDS * 1000
-        damage.change(server, f"UPDATE taskprogress SET state = '{earlier} 0' WHERE name = 'erasure'")
+        damage.change(server, f"UPDATE taskprogress SET state = '{earlier} 0 {earlier}' WHERE name = 'erasure'")
+        export = server.data_dir / "transfer/export"
+        export.parent.mkdir(exist_ok=True)
+        export.touch()
         server.start()
         assert status(server) == "degraded"
+        erase(server, code=65)
+        server.restart()
+        assert status(server) == "degraded"
+        export.unlink()
+        erase(server)
+        server.restart()
+        assert status(server) == "healthy"

@@ -44,6 +44,11 @@ int ph_erasure_report(struct ph_erasure *erasure, enum ph_erase_state state, con
                                              "detail", ph_op_string(ph_bytes_str(detail))));
 }
 
+bool ph_erasure_is_of_copy(const struct ph_erasure *erasure)
+{
+    return erasure->op->admin->is_mirror || erasure->source_ms != 0;
+}
+
 /* ---- Pace ---- */
 
 static struct ph_op_progress progress_of(const struct ph_erasure *erasure)
@@ -129,11 +134,11 @@ static int expire_uploads_of(struct ph_bytes user, void *ctx)
     return result == PH_OK ? on_worked(expiring->erasure, USER_BYTES, op->err) : result;
 }
 
-/* An expired upload otherwise stays until its user's next one. A copy gets these removals from its source. */
+/* An expired upload otherwise stays until its user's next one. */
 static int erase_uploads(struct ph_erasure *erasure)
 {
     struct ph_operation *op = erasure->op;
-    if (erasure->is_dry_run || op->admin->is_mirror || erasure->source_ms != 0) {
+    if (erasure->is_dry_run || ph_erasure_is_of_copy(erasure)) {
         return PH_OK;
     }
     const int64_t now_ms = (int64_t)(ph_real_us(op->admin->clock) / 1000);
@@ -177,14 +182,14 @@ static int erase_directory(struct ph_erasure *erasure, const char *name, const c
     if (!has_entries(path)) {
         return PH_OK;
     }
+    if (erasure->has_holds) {
+        return ph_erasure_report(erasure, PH_ERASE_LEFT,
+                                 "%s has %s, which may be under a legal hold: review them and move them away",
+                                 path, contents);
+    }
     if (!erasure->is_forced) {
         return ph_erasure_report(erasure, PH_ERASE_LEFT,
                                  "%s has %s: move them away, or remove them with --force", path, contents);
-    }
-    if (erasure->has_holds) {
-        return ph_erasure_report(erasure, PH_ERASE_LEFT,
-                                 "%s may have mail under a legal hold, so --force keeps it: move it away",
-                                 path);
     }
     int result = erasure->is_dry_run ? PH_OK : ph_backup_remove_tree(path, op->err);
     result = result == PH_OK ? ph_backup_sync_directory(op->admin->data_dir, op->err) : result;
@@ -251,23 +256,34 @@ static int lock(struct ph_erasure *erasure, int *out_fd)
     return result;
 }
 
+static int record(const struct ph_erasure *erasure, uint64_t started_ms)
+{
+    struct ph_operation *op = erasure->op;
+    struct ph_erasure_state state;
+    const int result = ph_erasure_state_get(op->admin->db, &state, op->err);
+    state = (struct ph_erasure_state){started_ms, erasure->source_ms,
+                                      erasure->left == 0 ? started_ms : state.complete_ms};
+    return result == PH_OK ? ph_erasure_state_set(op->admin->db, &state, op->err) : result;
+}
+
 static int erase_all(struct ph_erasure *erasure)
 {
     struct ph_operation *op = erasure->op;
     const struct ph_admin *admin = op->admin;
-    const struct ph_erasure_state state = {ph_real_us(admin->clock) / 1000, erasure->source_ms};
+    const uint64_t started_ms = ph_real_us(admin->clock) / 1000;
     int result = ph_account_learn_changes(admin, op->err);
     erasure->has_holds = ph_holds_of(admin->accounts, PH_BYTES(""), &op->arena) != NULL;
     result =
         result == PH_OK ? erase_directory(erasure, "lost", "mail that was saved after lost commits") : result;
     result = result == PH_OK ? erase_directory(erasure, "transfer", "account exports") : result;
+    result = result == PH_OK ? ph_erasure_report_queue(erasure) : result;
     result = result == PH_OK ? erase_uploads(erasure) : result;
     if (result == PH_OK) {
         result = ph_db_traits(admin->db)->is_local ? ph_erasure_run_local(erasure)
                                                    : ph_erasure_run_cluster(erasure);
     }
     if (result == PH_OK && !erasure->is_dry_run && !erasure->is_incomplete) {
-        result = ph_erasure_state_set(admin->db, &state, op->err);
+        result = record(erasure, started_ms);
         ph_log_event(admin->log, PH_LOG_INFO, "erased", "read %llu bytes",
                      (unsigned long long)erasure->read_bytes);
     }
@@ -279,7 +295,7 @@ static int summarize(const struct ph_erasure *erasure)
     struct ph_operation *op = erasure->op;
     struct ph_erasure_state state;
     const int result = ph_erasure_state_get(op->admin->db, &state, op->err);
-    json_t *last = state.started_ms == 0 ? json_string("never") : ph_op_date((int64_t)state.started_ms);
+    json_t *last = state.complete_ms == 0 ? json_string("never") : ph_op_date((int64_t)state.complete_ms);
     json_t *summary =
         json_sprintf("%u left; last complete erasure: %s", erasure->left, json_string_value(last));
     json_object_update_new(op->result,

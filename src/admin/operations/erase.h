@@ -40,6 +40,12 @@ struct ph_erasure {
 int ph_erasure_report(struct ph_erasure *erasure, enum ph_erase_state state, const char *format, ...)
     PH_PRINTF(3, 4) PH_MUST_USE;
 
+/* Reports whether the store is a mirror or a backup's copy, which gets its removals from its source. */
+bool ph_erasure_is_of_copy(const struct ph_erasure *erasure);
+
+/* erase_queue.c */
+int ph_erasure_report_queue(struct ph_erasure *erasure) PH_MUST_USE;
+
 /* erase_local.c and erase_cluster.c: the work that depends on the engine. */
 int ph_erasure_run_local(struct ph_erasure *erasure) PH_MUST_USE;
 int ph_erasure_run_cluster(struct ph_erasure *erasure) PH_MUST_USE;

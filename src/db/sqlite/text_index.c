@@ -496,12 +496,29 @@ bool ph_text_entries_settle(struct ph_text_entries *entries)
     return (rc & 0xFF) != SQLITE_BUSY;
 }
 
+/* A damaged freelist or b-tree could make a page with live entries look unused. */
+static int check_structure(struct ph_text_entries *entries, struct ph_error *err)
+{
+    sqlite3_stmt *stmt = NULL;
+    int result = PH_OK;
+    if (sqlite3_prepare_v2(entries->writer.handle, "PRAGMA quick_check(1)", -1, &stmt, NULL) != SQLITE_OK ||
+        sqlite3_step(stmt) != SQLITE_ROW) {
+        result = fail(entries, &entries->writer, err);
+    } else if (sqlite3_stricmp((const char *)sqlite3_column_text(stmt, 0), "ok") != 0) {
+        atomic_store(&entries->is_damaged, true);
+        result = fail_damaged(entries, err);
+    }
+    sqlite3_finalize(stmt);
+    return result;
+}
+
 int ph_text_entries_wipe(struct ph_text_entries *entries, const struct ph_erase_pace *pace,
                          uint64_t *wiped_bytes, struct ph_error *err)
 {
     struct ph_page_wipe *wipe = ph_page_wipe_new(&entries->writer);
     struct ph_page_wipe_step step = {0};
-    int result = ph_text_entries_is_damaged(entries) ? fail_damaged(entries, err) : PH_OK;
+    int result =
+        ph_text_entries_is_damaged(entries) ? fail_damaged(entries, err) : check_structure(entries, err);
     while (result == PH_OK && !step.is_done) {
         result = ph_page_wipe_step(wipe, pace->step_bytes, &step, err);
         *wiped_bytes += step.wiped_bytes;
