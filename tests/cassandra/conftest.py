@@ -88,7 +88,8 @@ class Keyspaces:
                 self.node, name, profile=profile, shared_with_james=shared_with_james, **of_cassandra)  # fmt: skip
             server = Server(settings, listeners=WITH_JMAP if serves_jmap else None)
             try:
-                server.cli("schema", "create", "--replication", f"{DATACENTER}=1", timeout=300)
+                output = server.cli("schema", "create", "--replication", f"{DATACENTER}=1", timeout=300).stdout.decode()
+                assert "no table" not in output and output.splitlines()[-1].startswith(f"keyspace {name} is ready"), output
             finally:
                 server.remove()
             return settings

@@ -57,6 +57,28 @@ def test_what_is_no_age_deletes_nothing(aged):
     assert counts(aged) == {"INBOX": 2, "Archive": 1}
 
 
+def test_an_empty_value_widens_nothing(aged, tmp_path):
+    for words in (["expire", USER, "--age", "30", "--mailbox", ""], ["expire", "", "--age", "30"], ["retention", "apply", ""],
+                  ["deleted", "purge", ""], ["deleted", "purge", "--days", ""], ["erase", "--age", ""],
+                  ["remove-orphaned-content", "--age", ""], ["check", "--repair", "--wait", ""], ["user", "leave", USER, "--forward", ""],
+                  ["sieve", "apply", USER, "--mailbox", ""], ["sender", "remove", "a.example", "--user", ""]):
+        result = aged.cli(*words, check=False)
+        assert result.returncode == 65 and b"found an empty text" in result.stderr, words
+    for words in (["import", USER, tmp_path, "--delete", "--mailbox", ""], ["restore", tmp_path, "--force", "--to", ""],
+                  ["backup", tmp_path, "--prune", "--keep", ""]):
+        result = aged.cli(*words, check=False)
+        assert result.returncode == 64 and b"found an empty text" in result.stderr, words
+    assert counts(aged) == {"INBOX": 2, "Archive": 1}
+
+
+def test_a_missing_mailbox_is_reported(aged):
+    assert aged.error("expire", BOB, "--age", "30", "--mailbox", "Archive") == (67, "not found")
+    assert b"none of these users has a mailbox Nope" in aged.cli("expire", "all", "--age", "30", "--mailbox", "Nope").stderr
+    for name in ("all", "example.org", USER):  # only Alice has it, and the first run empties it
+        assert aged.cli("expire", name, "--age", "30", "--mailbox", "Archive").stderr == b""
+    assert counts(aged) == {"INBOX": 2, "Archive": 0}
+
+
 def test_as_a_task(online, tmp_path):
     online.add_alice()
     (tmp_path / "old.eml").write_bytes(b"Date: Thu, 1 Jan 2015 00:00:00 +0000\r\nSubject: old\r\n\r\nbody\r\n")

@@ -140,6 +140,8 @@ def test_it_follows_through_restarts_and_refuses_changes(stack):
     assert base64.b64decode(site["files"][0]["content"]) == primary.config_path.read_bytes()
     for _ in ("running", "stopped"):
         assert "run the command on the primary" in mirror.refusal("domain", "add", "example.net")
+        refusal = mirror.refusal("search", "--since", "1d", "--delete", "--yes")
+        assert "run the command on the primary" in refusal and refusal.count("\n") == 1
         assert mirror.cli("deliver", ALICE, stdin=letter("no"), check=False).returncode == 75
         assert len(messages(mirror)) == 3
         if mirror.process is not None:

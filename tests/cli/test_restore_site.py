@@ -79,7 +79,8 @@ def test_force_replaces_a_new_installation_and_deletes_nothing(offline: Store, b
     before, store = tree(offline.directory), tree(offline.data_dir)
     refusal = offline.cli("restore", backup, check=False)
     assert (refusal.returncode, b"--force" in refusal.stderr) == (73, True)
-    offline.cli("restore", backup, "--force", "--dry-run")
+    plan = offline.cli("restore", backup, "--force", "--dry-run").stdout.decode()
+    assert re.findall(r"^(to move|to replace|moved|replaced|written) ", plan, re.MULTILINE) == ["to move", "to replace"]
     assert tree(offline.directory) == before
     assert tree(pathlib.Path(offline.json("restore", backup, "--force")["previous_store"])) == store
     assert (offline.directory / "posthouse.yaml.before-restore").read_text() == default

@@ -2,6 +2,7 @@
 """Retention rules, and the questions before old mail is deleted. cassandra/test_retention.py has the cluster."""
 
 import contextlib
+import re
 import subprocess
 import uuid
 
@@ -11,7 +12,8 @@ from test_usage import on_terminal
 from support import retention
 from support.customers import ANN, BOB, imap
 from support.damage import database
-from support.posthouse import BINARY
+from support.lists import Lists
+from support.posthouse import BINARY, ROOT
 from support.retention import import_old, rules
 from support.site import DOMAIN, Site
 
@@ -133,3 +135,68 @@ def test_mistakes_store_no_rule(offline):
     assert b"applies to no mailbox" in offline.cli("retention", "set", "all", "never", "-m", "Legl", "--dry-run").stderr
     assert b"the vault is off" in offline.cli("retention", "set", "all", "30", "--dry-run").stderr
     assert rules(offline) == []
+
+
+def warnings(site, *words):
+    return site.server.cli(*words, timeout=120).stderr.decode()
+
+
+def test_the_api_and_tasks_refuse_an_empty_mailbox(site):
+    site.add(ANN)
+    api = Lists(site.server)
+    assert [api.status("DELETE", "messages", olderThan="30d", **{name: ""}) for name in ("mailbox", "user")] == [400, 400]
+    assert "found an empty text" in site.refusal("task", "submit", "expire", "all", "--age", "30", "--mailbox", "")
+
+
+def test_a_rename_warns_of_a_shorter_rule(site):
+    moved = "ann@short.example"
+    site.add(ANN, BOB)
+    site.server.domain_add("short.example")
+    import_old(site, ANN, "INBOX", "Lists")
+    backdate(site, 20)
+    for words in ([DOMAIN, "3650"], ["short.example", "30"], [BOB, "never"]):
+        site.run("retention", "set", *words)
+    assert "shorter retention rule (short.example, *, 30 days); the next run deletes 2 messages" in warnings(
+        site, "user", "rename", ANN, moved, "--no-alias")
+    for old, new in ((moved, "anna@short.example"), ("anna@short.example", ANN), (BOB, "bob@short.example")):
+        assert warnings(site, "user", "rename", old, new) == ""
+
+
+def test_a_restore_warns_of_rules_that_delete(site):
+    backup = site.backups / "backup"
+    site.add(ANN)
+    import_old(site, ANN, "INBOX")
+    site.run("retention", "set", DOMAIN, "30")
+    site.run("backup", backup)
+    site.run("retention", "remove", DOMAIN)
+    for words in (["--dry-run"], []):
+        text = warnings(site, "restore", backup, "--domain", DOMAIN, *words)
+        assert f"warning: retention {DOMAIN} * 30: " in text and "Later runs delete 1 old message" in text
+    assert warnings(site, "restore", backup, "--domain", DOMAIN) == ""
+    site.run("user", "remove", ANN)
+    assert f"{ANN}: retention rules will delete 1 recently stored message" in warnings(site, "restore", backup, "--user", ANN)
+
+
+def test_the_manual_explains_the_columns_of_the_preview(site):
+    site.add(ANN)
+    import_old(site, ANN, "INBOX")
+    site.run("retention", "set", "all", "30")
+    table = (ROOT / "docs/retention.md").read_text().split("| column |")[1].split("\n\n")[0]
+    [item] = site.json("retention", "preview")
+    assert site.run("retention", "preview") == "\t".join(str(item[name]) for name in re.findall(r"`(\w+)`", table)) + "\n"
+
+
+def test_restoring_deleted_mail_over_quota_names_only_real_limits(site):
+    site.add(ANN)
+    site.receive(ANN)
+    site.receive(ANN)
+    deleted = site.json("message", "list", ANN)[0]["id"]
+    site.run("message", "delete", ANN, deleted)
+    site.run("quota", "set", ANN, "--messages", "1")
+    assert re.search(r"over quota: 1 of 1 messages, \d+ bytes \(no limit\)", site.refusal("deleted", "restore", ANN, deleted))
+
+
+def test_user_leave_accepts_yes(site):
+    site.add(ANN)
+    site.run("user", "leave", ANN, "--yes")
+    assert site.json("user", "show", ANN)["suspended"]

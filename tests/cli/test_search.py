@@ -21,6 +21,7 @@ from support.search import (
     PHISH,
     check_criteria,
     check_export_and_deletion,
+    check_journal,
     fill,
     import_many,
     listed,
@@ -80,7 +81,7 @@ def test_chosen_accounts(site):
 def test_bad_input_deletes_nothing(site, tmp_path):
     site.start()
     for words in (["--yes"], ["--yes", "--user", ANN], ["--from", "phish.example"],
-                  ["--yes", "--from", "a.example", "--from", "b.example"]):
+                  ["--yes", "--from", "a.example", "--from", "b.example"], ["--since", "1h", "--dry-run", "--export", tmp_path / "new"]):
         assert site.error("search", "--delete", *words) == (64, "invalid"), words
     for words in (["--subject", ""], ["--text", " "], ["--message-id", "<>"], ["--from", "@"], ["--from", "IT Support"], ["--since", ""],
                   ["--since", "yesterday"], ["--since", "1h", "--until", "2h"], ["--text", "x" * 1001], ["--since", "1h", "--user", ""],
@@ -90,6 +91,30 @@ def test_bad_input_deletes_nothing(site, tmp_path):
     for _ in range(2):  # the first attempt must not make the second a resumed one
         assert site.error("search", "--delete", "--yes", "--since", "1h", "--export", tmp_path) == (73, "conflict")
     assert len(subjects(site)) == 4 and list(tmp_path.iterdir()) == [tmp_path / "file"]
+
+
+def test_journal_copies(site):
+    site.start()
+    check_journal(site, "example.org")
+
+
+def test_a_dry_run_deletes_nothing(site):
+    assert search(site, "--from", "phish.example", "--delete", "--dry-run")["to_delete"] == 2
+    assert b"Messages to delete: 2\n" in site.cli("search", "--from", "phish.example", "--delete", "--dry-run", "--yes").stderr
+    assert site.error("search", "--dry-run") == (64, "invalid") and site.error("search", "--subject", "") == (65, "invalid")
+    assert len(subjects(site)) == 4
+
+
+def test_a_part_of_an_address_gets_a_warning(site):
+    for value in ("help", "*.example", "*@phish.example", ".example"):
+        assert "--to matches only a whole address" in search(site, "--to", value)["warning"], value
+    assert site.cli("search", "--from", "help", "--user", f"{ANN},{BEN}").stderr.count(b"warning: --from matches only") == 1
+    assert "warning" not in search(site, "--from", "phish.example", "--to", "root@localhost")
+
+
+def test_an_export_names_its_scope(site, tmp_path):
+    search(site, "--export", tmp_path / "export")
+    assert json.loads((tmp_path / "export" / "search.json").read_text())["scope"] == [{"all": True}]
 
 
 def test_a_hold_keeps_its_copies(site):

@@ -98,3 +98,29 @@ def import_many(server, user, path, count, mailbox="Bulk"):
     path.write_text("".join(f"From a@example.net Thu Jan  1 00:00:00 2026\nSubject: bulk {number}\n\nword{number}.\n\n"
                             for number in range(count)))
     server.cli("import", user, path, "--format", "mbox", "--mailbox", mailbox, timeout=600)
+
+
+def check_journal(server, domain):
+    user, journal = f"blind@{domain}", f"journal@{domain}"
+    for name in (user, journal):
+        server.user_add(name, "correct-horse-battery")
+    server.cli("policy", "set", domain, "journal", journal)
+    padding = b"X-Padding: " + b"x" * 900 + b"\r\n"  # the fields come after the first read
+    server.cli("deliver", "-f", "bounces@list.example", user, stdin=padding * 90 + b"From: doc@clinic.example\r\nTo: list@list.example\r\n"
+               b"Message-ID: <7@clinic.example>\r\nSubject: journaled\r\n\r\nCc: body@clinic.example\r\n")
+    server.cli("policy", "unset", domain, "journal")
+
+    def found(*words):
+        return sorted((one["user"], one.get("journal", False)) for one in search(server, *words)["matches"])
+
+    for words in (["--from", "doc@clinic.example"], ["--to", "list.example"], ["--message-id", "7@clinic.example", "--text", "body@"]):
+        assert found(*words) == [(user, False), (journal, True)], words
+    assert found("--from", "bounces@list.example", "--to", user) == [(journal, True)]
+    assert found("--to", "body@clinic.example") == found("--from", user) == []
+
+    answer = search(server, "--subject", "journaled", "--domain", domain, "--delete", "--yes")
+    assert (answer["deleted"], [one["user"] for one in answer["journal"]]) == (1, [journal])
+    text = server.cli("search", "--from", "clinic.example", "--delete", "--yes").stderr.decode()
+    assert f"{journal}: INBOX: " in text and "Journal copies that stay: 1." in text and "Deleted permanently: 0" in text
+    answer = search(server, "--from", "clinic.example", "--user", journal.upper(), "--delete", "--yes")
+    assert (answer["deleted"], answer["journal"]) == (1, []) and found("--subject", "journaled") == []

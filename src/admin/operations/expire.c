@@ -4,6 +4,7 @@
 
 #include "admin/account_data.h"
 #include "mailbox/name.h"
+#include "mailbox/separator.h"
 
 enum { ROWS_PER_SECOND = 500, RATE_MAX = 10000000 };
 
@@ -87,6 +88,20 @@ int ph_op_run_expiry(struct ph_operation *op, struct ph_expire_options *options,
     return result;
 }
 
+/* Among many users a missing mailbox is only a warning, because a daily job may run before anyone has it. */
+static int report_missing_mailbox(struct ph_operation *op, const struct ph_expire_options *options)
+{
+    const char *name = (const char *)ph_mailbox_name_shown(
+                           options->mailbox, ph_mailboxes_separator(op->admin->mailboxes), &op->arena)
+                           .ptr;
+    if (options->user.len > 0) {
+        return ph_fail(op->err, PH_ENOTFOUND, "%.100s has no mailbox %.120s",
+                       ph_arena_strdup(&op->arena, options->user), name);
+    }
+    ph_op_warn(op, ph_arena_printf(&op->arena, "none of these users has a mailbox %s", name));
+    return PH_OK;
+}
+
 static int run(struct ph_operation *op, struct ph_expire_options *options)
 {
     struct ph_expire_counts counts = {0};
@@ -102,7 +117,10 @@ static int run(struct ph_operation *op, struct ph_expire_options *options)
     if (counts.was_resumed) {
         ph_op_warn(op, "resumed an interrupted run; use --restart to cover all users");
     }
-    return result;
+    /* INBOX is created at its first use. */
+    const bool is_missing =
+        options->mailbox.len > 0 && counts.mailboxes == 0 && !ph_mailbox_name_is_inbox(options->mailbox);
+    return result == PH_OK && is_missing ? report_missing_mailbox(op, options) : result;
 }
 
 int ph_op_expire(struct ph_operation *op)

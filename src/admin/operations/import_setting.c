@@ -2,6 +2,7 @@
 #include "admin/operations/import_setting.h"
 
 #include "admin/account_data.h"
+#include "admin/operations/expire.h"
 #include "admin/operations/operations-private.h"
 #include "admin/rule_types.h"
 #include "auth/address.h"
@@ -75,6 +76,13 @@ static int import_rule(struct ph_operation *op)
     const struct ph_bytes stored = ph_rule_get(accounts, kind, rule.subject, rule.key, &op->arena);
     if (stored.len > 0) {
         return ph_bytes_eq(stored, rule.value) ? PH_OK : note_conflict(op, "it has another value now");
+    }
+    struct ph_expire_counts counts;
+    if (kind == PH_RULE_RETENTION && ph_retention_days(&rule) > 0 &&
+        ph_op_retention_estimate(op, &rule, &counts) != PH_OK) {
+        json_object_set_new(op->result, "notice",
+                            json_string("The mail that this rule deletes could not be counted."));
+        *op->err = (struct ph_error){0};
     }
     return note_missing(op) ? ph_rule_set(accounts, kind, &rule, op->err) : PH_OK;
 }

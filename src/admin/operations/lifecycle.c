@@ -4,8 +4,8 @@
 
 #include <stdlib.h>
 
+#include "admin/operations/expire.h"
 #include "admin/operations/queue-private.h"
-#include "admin/user_rename.h"
 #include "auth/access.h"
 #include "auth/address.h"
 #include "auth/directory.h"
@@ -213,7 +213,7 @@ int ph_op_user_rename(struct ph_operation *op)
     }
     /* A local alias would hide the directory entry that has the old address now. */
     const bool keeps_old_address = !is_in_directory && !ph_op_flag(op, "no-alias");
-    return result == PH_OK ? ph_user_rename(op->admin, from, to, keeps_old_address, op->err) : result;
+    return result == PH_OK ? ph_op_rename_with_warning(op, from, to, keeps_old_address) : result;
 }
 
 /* ---- Tokens and app passwords ---- */

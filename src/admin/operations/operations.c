@@ -3,6 +3,7 @@
 
 #include "admin/audit.h"
 #include "admin/operations/backup.h"
+#include "admin/operations/empty_arguments.h"
 #include "admin/operations/erase.h"
 #include "admin/operations/expire.h"
 #include "admin/operations/hold.h"
@@ -293,6 +294,7 @@ int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
     struct ph_audit_entry entry;
     ph_audit_begin(admin, request, &entry);
     int result = ph_op_check_standby(&op);
+    result = result == PH_OK ? ph_op_check_empty_arguments(&op) : result;
     result = result == PH_OK ? operations[number - 1].run(&op) : result;
     ph_audit_end(admin, &entry, result, op.result);
     ph_span_leave(&scope, "admin", request->operation, result != PH_OK);
@@ -349,7 +351,8 @@ int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_
                               .err = err,
                               .is_rehearsal = true};
     ph_arena_init(&op.arena, 0);
-    int result = operations[number_of(operation) - 1].run(&op);
+    int result = ph_op_check_empty_arguments(&op);
+    result = result == PH_OK ? operations[number_of(operation) - 1].run(&op) : result;
     ph_arena_fini(&op.arena);
     json_decref(op.result);
     return result;

@@ -2,6 +2,9 @@
 /* Changes retention rules. Each change first counts what it would delete, because removing an exemption deletes mail too. */
 #include "admin/operations/expire.h"
 #include "admin/operations/rules.h"
+#include "admin/user_rename.h"
+#include "mailbox/separator.h"
+#include "task/expire_folders.h"
 
 /* The client waits for the count, so it covers only a part of a large site. */
 enum { ESTIMATE_ROWS = 200000 };
@@ -29,8 +32,8 @@ static void put_notice(struct ph_operation *op, const struct ph_expire_counts *c
     json_object_set_new(op->result, "partial", json_boolean(counts->is_partial));
 }
 
-static int estimate(struct ph_operation *op, const struct ph_rule *change,
-                    struct ph_expire_counts *out_counts)
+int ph_op_retention_estimate(struct ph_operation *op, const struct ph_rule *change,
+                             struct ph_expire_counts *out_counts)
 {
     const struct ph_rule_job job = ph_op_rule_job(op);
     const struct ph_bytes name = ph_rule_name_of(&job, change->subject);
@@ -59,7 +62,7 @@ static int change_rule(struct ph_operation *op, bool is_removal)
     result = result == PH_OK ? ph_op_rule_select(op, is_removal, &rule) : result;
     for (; result == PH_OK && rule != NULL; rule = rule->next) {
         rule->value = is_removal ? PH_BYTES("") : rule->value;
-        result = estimate(op, rule, &counts);
+        result = ph_op_retention_estimate(op, rule, &counts);
         if (result == PH_ECORRUPT) { /* one damaged mailbox must not prevent every change */
             ph_op_warn(op, ph_arena_printf(&op->arena, "the count is incomplete: %s", op->err->text));
             result = PH_OK;
@@ -84,4 +87,61 @@ int ph_op_retention_set(struct ph_operation *op)
 int ph_op_retention_remove(struct ph_operation *op)
 {
     return change_rule(op, true);
+}
+
+/* ---- A user who moves to another domain ---- */
+
+static void warn_of_rule(struct ph_operation *op, struct ph_bytes user, const struct ph_rule *rule)
+{
+    const struct ph_admin *admin = op->admin;
+    const struct ph_expire_options options = {.accounts = admin->accounts,
+                                              .mailboxes = admin->mailboxes,
+                                              .clock = admin->clock,
+                                              .user = user,
+                                              .follows_rules = true,
+                                              .is_dry_run = true};
+    struct ph_expire_counts counts;
+    struct ph_error ignored = {0};
+    ph_op_warn(op,
+               ph_arena_printf(&op->arena, "the user's mail is now under a shorter retention rule (%s)",
+                               ph_retention_describe(admin->accounts, rule,
+                                                     ph_mailboxes_separator(admin->mailboxes), &op->arena)));
+    if (ph_expire_run(&options, &counts, &ignored) == PH_OK) {
+        ph_op_warn(op, ph_arena_printf(&op->arena, "the next run deletes %s, and later runs %s",
+                                       amount(op, counts.expired, "message"),
+                                       amount(op, counts.waiting, "old message")));
+    }
+    ph_op_warn(op, "see `posthouse retention preview`");
+}
+
+int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to,
+                              bool keeps_old_address)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_expire_folders folders = {0};
+    struct ph_error ignored = {0}; /* a damaged mailbox must not prevent the rename */
+    if (ph_rules_exist(accounts, PH_RULE_RETENTION)) {
+        (void)!ph_expire_folders_read(op->admin->mailboxes, from, &op->arena, &folders, &ignored);
+    }
+    unsigned *before = ph_arena_alloc(&op->arena, (folders.list.count + 1) * sizeof *before);
+    for (size_t i = 0; i < folders.list.count; i++) {
+        before[i] = ph_retention_days(
+            ph_retention_find(accounts, from, &folders.list.items[i].level, NULL, &op->arena));
+    }
+    const int result = ph_user_rename(op->admin, from, to, keeps_old_address, op->err);
+    const struct ph_rule *shortest = NULL;
+    for (size_t i = 0; result == PH_OK && i < folders.list.count; i++) {
+        const struct ph_rule *rule =
+            ph_retention_find(accounts, to, &folders.list.items[i].level, NULL, &op->arena);
+        const unsigned days = ph_retention_days(rule);
+        if (days > 0 && (before[i] == 0 || days < before[i]) &&
+            (shortest == NULL || days < ph_retention_days(shortest))) {
+            shortest = rule;
+        }
+    }
+    if (shortest != NULL) {
+        warn_of_rule(op, to, shortest);
+    }
+    ph_array_fini(&folders.list);
+    return result;
 }

@@ -42,13 +42,37 @@ static int list_accounts(struct ph_operation *op)
     return result == PH_OK ? ph_user_list(op->admin->accounts, name, put_user, op, op->err) : result;
 }
 
+static int check_deletion(const struct ph_operation *op)
+{
+    const struct ph_admin_request request = {.operation = "search delete"};
+    struct ph_operation deletion = {.admin = op->admin, .request = &request, .err = op->err};
+    return ph_op_check_standby(&deletion);
+}
+
+/* Such a pattern is valid, as "localhost" is, but was probably meant as a part of an address. */
+static void warn_of_pattern(struct ph_operation *op, const char *key, struct ph_bytes pattern)
+{
+    const char *text = ph_arena_strdup(&op->arena, pattern);
+    if (pattern.len > 0 && (strpbrk(text, "@.") == NULL || text[0] == '.' || strchr(text, '*') != NULL)) {
+        ph_op_warn(
+            op,
+            ph_arena_printf(
+                &op->arena,
+                "--%s matches only a whole address or domain, without wildcards; use --text for a part of one",
+                key));
+    }
+}
+
 int ph_op_search(struct ph_operation *op)
 {
     struct ph_search_criteria criteria;
-    const int result = ph_search_criteria_read(op, &criteria);
+    int result = ph_search_criteria_read(op, &criteria);
+    result = result == PH_OK && ph_op_flag(op, "delete") ? check_deletion(op) : result;
     if (result != PH_OK) {
         return result;
     }
+    warn_of_pattern(op, "from", criteria.from);
+    warn_of_pattern(op, "to", criteria.to);
     if (criteria.range.since_us > 0) {
         json_object_set_new(op->result, "since", ph_op_date((int64_t)(criteria.range.since_us / 1000)));
     }

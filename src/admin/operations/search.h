@@ -4,7 +4,8 @@
  * account, so the command can show progress and resume, and the audit log names every account that was searched.
  *
  *     search {CRITERIA, user or domain or neither}   an item {user} for each account to search. The result has "since" and
- *                                                    "until" as fixed times, if they were given.
+ *                                                    "until" as fixed times, if they were given. With "delete" it fails where
+ *                                                    `search delete` would be refused.
  *     search account {CRITERIA, user, after}         items for matches and for what cannot be read. The result has "searched",
  *                                                    and "next" unless the account is complete: the next call's "after".
  *     search show {MESSAGES}                         the same items, for those of the messages that still exist
@@ -14,8 +15,8 @@
  * CRITERIA are message-id, from, to, subject, text, since and until. MESSAGES are user, mailbox, vault and the list id.
  * Every call has "search", an id that links the audit records of one search.
  *
- * A match is {user, mailbox, vault, id, date, bytes, message_id, from, to, subject}. What cannot be read is {user, mailbox,
- * vault, id, error}, without id for a whole mailbox.
+ * A match is {user, mailbox, vault, id, date, bytes, message_id, from, to, subject}, with "journal" for a journal copy. What cannot
+ * be read is {user, mailbox, vault, id, error}, without id for a whole mailbox.
  */
 #ifndef PH_ADMIN_OPERATIONS_SEARCH_H
 #define PH_ADMIN_OPERATIONS_SEARCH_H

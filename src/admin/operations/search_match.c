@@ -6,6 +6,7 @@
 #include "admin/operations/search_match.h"
 
 #include "admin/operations/address_pattern.h"
+#include "admin/operations/search_journal.h"
 #include "base/utf8.h"
 #include "imap/search/search.h"
 #include "mime/address.h"
@@ -127,15 +128,41 @@ static bool has_address(struct ph_bytes fields, struct ph_bytes names, struct ph
     return is_found;
 }
 
-static bool fields_match(const struct ph_search_criteria *criteria, struct ph_bytes fields)
+static bool subject_matches(const struct ph_search_criteria *criteria, struct ph_bytes fields)
 {
     const struct ph_imap_search_key subject = {
         .kind = PH_IMAP_KEY_HEADER, .name = PH_BYTES("Subject"), .text = criteria->subject};
     const struct ph_imap_facts facts = {.has_fields = true, .fields = fields};
+    return criteria->subject.len == 0 || ph_imap_search_judge(&subject, &facts) == PH_IMAP_YES;
+}
+
+/* Compares the Message-ID and the addresses. ENVELOPE is that of a journaled message, or empty. */
+static bool names_match(const struct ph_search_criteria *criteria, struct ph_bytes fields,
+                        struct ph_bytes envelope)
+{
     return (criteria->message_id.len == 0 || ph_bytes_eq(message_id_of(fields), criteria->message_id)) &&
-           (criteria->from.len == 0 || has_address(fields, PH_BYTES("From Sender"), criteria->from)) &&
-           (criteria->to.len == 0 || has_address(fields, PH_BYTES("To Cc Bcc"), criteria->to)) &&
-           (criteria->subject.len == 0 || ph_imap_search_judge(&subject, &facts) == PH_IMAP_YES);
+           (criteria->from.len == 0 || has_address(fields, PH_BYTES("From Sender"), criteria->from) ||
+            has_address(envelope, PH_BYTES("Sender"), criteria->from)) &&
+           (criteria->to.len == 0 || has_address(fields, PH_BYTES("To Cc Bcc"), criteria->to) ||
+            has_address(envelope, PH_BYTES("Recipient"), criteria->to));
+}
+
+/* A journal copy matches by its own header, or by the message that it reports. Both have the same subject. */
+static int fields_match(const struct ph_search_criteria *criteria, struct ph_mail_scan *scan,
+                        struct ph_bytes fields, bool *out_is_match, bool *out_is_journal_copy,
+                        struct ph_error *err)
+{
+    if (!subject_matches(criteria, fields)) {
+        return PH_OK;
+    }
+    int result = ph_search_is_journal_copy(scan, fields, out_is_journal_copy, err);
+    *out_is_match = result == PH_OK && names_match(criteria, fields, PH_BYTES(""));
+    if (*out_is_journal_copy && !*out_is_match) {
+        struct ph_journaled journaled = {0};
+        result = ph_search_read_journaled(scan, &journaled, err);
+        *out_is_match = result == PH_OK && names_match(criteria, journaled.header, journaled.envelope);
+    }
+    return result;
 }
 
 static int text_matches(struct ph_bytes text, struct ph_mail_scan *scan, bool *out_is_match,
@@ -201,8 +228,11 @@ json_t *ph_search_evaluate(const struct ph_operation *op, const struct ph_search
     struct ph_bytes fields = {0};
     int result = ph_mail_scan_select(scan, index, &row, &err);
     result = result == PH_OK ? ph_mail_scan_fields(scan, &fields, &err) : result;
-    bool is_match = result == PH_OK && ph_search_is_in_range(criteria, row->internal_date_ms) &&
-                    fields_match(criteria, fields);
+    bool is_match = false;
+    bool is_journal_copy = false;
+    if (result == PH_OK && ph_search_is_in_range(criteria, row->internal_date_ms)) {
+        result = fields_match(criteria, scan, fields, &is_match, &is_journal_copy, &err);
+    }
     if (is_match && criteria->text.len > 0) {
         result = text_matches(criteria->text, scan, &is_match, &err);
     }
@@ -219,5 +249,8 @@ json_t *ph_search_evaluate(const struct ph_operation *op, const struct ph_search
     json_object_set_new(item, "from", field_of(fields, "From"));
     json_object_set_new(item, "to", field_of(fields, "To"));
     json_object_set_new(item, "subject", field_of(fields, "Subject"));
+    if (is_journal_copy) {
+        json_object_set_new(item, "journal", json_true());
+    }
     return item;
 }

@@ -53,12 +53,26 @@ static int check_words(const struct ph_cli_call *call, struct ph_error *err)
     return PH_OK;
 }
 
+/* Some commands that destroy data are no single operation, so admin/operations/empty_arguments.h does not see their options. */
+static bool is_destructive(const struct ph_cli_call *call)
+{
+    if (call->command->kind == PH_CLI_KIND_SEARCH) {
+        return false; /* it refuses empty values with or without --delete */
+    }
+    return call->options[PH_CLI_DELETE] || call->options[PH_CLI_PRUNE] || call->options[PH_CLI_KEEP] ||
+           call->options[PH_CLI_FORCE];
+}
+
 static int check_options(const struct ph_cli_call *call, struct ph_error *err)
 {
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
         if (call->options[i] && !call->command->options[i] && !ph_cli_is_common(i)) {
             return ph_fail(err, PH_EINVALID, "%s: does not accept %s", call->command->name,
                            ph_cli_option_infos[i].name);
+        }
+        if (is_destructive(call) && call->values[i] != NULL && call->values[i][0] == '\0') {
+            return ph_fail(err, PH_EINVALID, "%s: %s: expected a value, found an empty text",
+                           call->command->name, ph_cli_option_infos[i].name);
         }
         if (call->is_repeated[i] && call->command->takes_options_once && !ph_cli_is_common(i)) {
             return ph_fail(err, PH_EINVALID, "%s: %s can be given only once", call->command->name,

@@ -11,6 +11,7 @@
 #include "admin/account_import.h"
 #include "admin/script_import.h"
 #include "app/cli/channel.h"
+#include "app/cli/preview.h"
 #include "app/cli/progress.h"
 #include "app/cli/remote.h"
 #include "app/config/check_config.h"
@@ -222,33 +223,6 @@ static int import_scripts(struct account *account, struct ph_source *source, con
     return result;
 }
 
-static int ignore_item(void *ctx, json_t *item, struct ph_error *err)
-{
-    (void)ctx;
-    (void)item;
-    (void)err;
-    return PH_OK;
-}
-
-/* The import has succeeded, so a failure of this check is not reported. */
-static void warn_of_retention(const struct account *account)
-{
-    const struct ph_admin_sink sink = {.item = ignore_item};
-    struct ph_error ignored = {0};
-    json_t *answer = NULL;
-    const int result = ph_channel_ask(account->run->channel, "retention preview",
-                                      json_pack("{s:o}", "name", ph_cli_text(account->user)), NULL, &sink,
-                                      &answer, &ignored);
-    const json_int_t count = result == PH_OK ? json_integer_value(json_object_get(answer, "waiting")) : 0;
-    if (count > 0) {
-        fprintf(stderr,
-                "posthouse: warning: %s: retention rules will delete %lld recently stored message%s after "
-                "a grace period; see `posthouse retention preview`\n",
-                account->user, (long long)count, count == 1 ? "" : "s");
-    }
-    json_decref(answer);
-}
-
 static int import_account(struct run *run, const struct ph_cli_account *whose)
 {
     const char *user = whose->user;
@@ -302,7 +276,7 @@ static int import_account(struct run *run, const struct ph_cli_account *whose)
     }
     ph_source_close(&source);
     if (result == PH_OK && !is_dry(run)) {
-        warn_of_retention(&account);
+        ph_preview_warn_of_retention(run->channel, user);
     }
     json_object_set_new(account.result, "total", ph_account_import_counts(&counts));
     if (result != PH_OK) {

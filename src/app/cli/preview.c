@@ -4,6 +4,7 @@
 #include "app/cli/channel.h"
 #include "app/cli/input.h"
 #include "app/cli/output.h"
+#include "app/cli/remote.h"
 
 enum { ROWS_SHOWN = 20 };
 
@@ -80,4 +81,30 @@ int ph_preview_confirm(const struct ph_cli_call *call, const struct ph_config *c
     const int result =
         call->command->shows_preview && ph_input_will_ask(call) ? show(call, config, err) : PH_OK;
     return result == PH_OK ? ph_input_confirm(call, err) : result;
+}
+
+static int ignore_item(void *ctx, json_t *item, struct ph_error *err)
+{
+    (void)ctx;
+    (void)item;
+    (void)err;
+    return PH_OK;
+}
+
+void ph_preview_warn_of_retention(struct ph_channel *channel, const char *name)
+{
+    const struct ph_admin_sink sink = {.item = ignore_item};
+    struct ph_error ignored = {0};
+    json_t *answer = NULL;
+    const int result =
+        ph_channel_ask(channel, "retention preview", json_pack("{s:o}", "name", ph_cli_text(name)), NULL,
+                       &sink, &answer, &ignored);
+    const json_int_t count = result == PH_OK ? json_integer_value(json_object_get(answer, "waiting")) : 0;
+    if (count > 0) {
+        fprintf(stderr,
+                "posthouse: warning: %s: retention rules will delete %lld recently stored message%s after "
+                "a grace period; see `posthouse retention preview`\n",
+                name, (long long)count, count == 1 ? "" : "s");
+    }
+    json_decref(answer);
 }

@@ -19,13 +19,17 @@
 struct report {
     const struct ph_cli_call *call;
     json_t *items;
+    bool is_creation; /* what is missing is expected, and only counted */
+    size_t created;
 };
 
 static void print_finding(const char *text, const char *statement, void *ctx)
 {
-    const struct report *report = ctx;
+    struct report *report = ctx;
     json_array_append_new(report->items, json_pack("{s:s, s:s?}", "text", text, "statement", statement));
-    if (!ph_cli_has(report->call, PH_CLI_JSON)) {
+    if (report->is_creation && statement != NULL) {
+        report->created++;
+    } else if (!ph_cli_has(report->call, PH_CLI_JSON)) {
         printf(statement == NULL ? "%s\n" : "%s\n    %s;\n", text, statement);
         fflush(stdout); /* a long command says some things long before its end */
     }
@@ -108,7 +112,7 @@ static int run_request(const struct ph_config *config, struct ph_app_schema_requ
 static int work(const struct ph_cli_call *call, const struct ph_config *config, enum ph_app_schema_work work,
                 struct ph_error *err)
 {
-    struct report report = {.call = call, .items = json_array()};
+    struct report report = {.call = call, .items = json_array(), .is_creation = work == PH_APP_SCHEMA_CREATE};
     struct ph_replication replication[DATACENTERS_MAX];
     struct ph_app_schema_request request = {
         .work = work,
@@ -149,6 +153,9 @@ static int work(const struct ph_cli_call *call, const struct ph_config *config, 
     }
     if (result != PH_OK) {
         (void)ph_cli_report(call, err);
+    } else if (report.is_creation && !ph_cli_has(call, PH_CLI_JSON)) {
+        printf("keyspace %s is ready; tables, types and columns added: %zu\n", request.keyspace.name,
+               report.created);
     }
     json_decref(report.items);
     free(text);

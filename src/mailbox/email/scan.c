@@ -28,6 +28,7 @@ struct ph_mail_scan {
     struct ph_arena arena;
     struct ph_message_reader reader;
     bool is_open;
+    bool needs_body;            /* even at PH_MAIL_SCAN_FIELDS */
     const struct ph_part *root; /* NULL: not read yet */
     struct ph_bytes header;     /* ptr NULL: not read yet */
 
@@ -55,6 +56,7 @@ static void deselect(struct ph_mail_scan *scan)
         ph_message_close(&scan->reader);
     }
     scan->is_open = false;
+    scan->needs_body = false;
     scan->root = NULL;
     scan->header = (struct ph_bytes){0};
     ph_arena_reset(&scan->arena);
@@ -213,7 +215,7 @@ static int open_content(struct ph_mail_scan *scan, struct ph_error *err)
     int result = PH_OK;
     if (!scan->is_open && !take_prefetched(scan)) {
         const enum ph_message_part part =
-            scan->depth == PH_MAIL_SCAN_FIELDS ? PH_MESSAGE_HEADER : PH_MESSAGE_WHOLE;
+            scan->depth == PH_MAIL_SCAN_FIELDS && !scan->needs_body ? PH_MESSAGE_HEADER : PH_MESSAGE_WHOLE;
         result = ph_message_places_complete(scan->mailboxes, row, err);
         result =
             result == PH_OK ? ph_message_row_open(scan->mailboxes, row, part, &scan->reader, err) : result;
@@ -314,6 +316,29 @@ int ph_mail_scan_fields(struct ph_mail_scan *scan, struct ph_bytes *out_fields, 
     return ph_summary_fields(scan->states[scan->index].row.envelope, out_fields)
                ? convert_to_utf8(scan, out_fields, err)
                : ph_mail_scan_header(scan, out_fields, err);
+}
+
+int ph_mail_scan_body(struct ph_mail_scan *scan, size_t min_bytes, struct ph_bytes *out_body,
+                      struct ph_error *err)
+{
+    if (scan->is_open && scan->depth == PH_MAIL_SCAN_FIELDS && !scan->needs_body) {
+        ph_message_close(&scan->reader);
+        scan->is_open = false;
+    }
+    scan->needs_body = true;
+    int result = open_content(scan, err);
+    if (result == PH_OK) {
+        ph_message_seek(&scan->reader, scan->reader.header.size);
+    }
+    ph_buf_clear(&scan->buffer);
+    for (size_t before = SIZE_MAX;
+         result == PH_OK && scan->buffer.len != before && scan->buffer.len < min_bytes;) {
+        before = scan->buffer.len;
+        result = ph_message_read(scan->mailboxes, &scan->reader, READ_BYTES, &scan->buffer, err);
+    }
+    *out_body =
+        scan->buffer.len == 0 ? PH_BYTES("") : ph_arena_bytes(&scan->arena, ph_buf_view(&scan->buffer));
+    return result;
 }
 
 int ph_mail_scan_find(struct ph_mail_scan *scan, struct ph_bytes folded, bool *out_is_found,

@@ -115,13 +115,26 @@ bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
     return has_rows;
 }
 
+enum { USAGE_TEXT_BYTES = 64 };
+
+static void describe_usage(uint64_t used, uint64_t max, const char *unit, char out_text[USAGE_TEXT_BYTES])
+{
+    if (max > INT64_MAX) {
+        (void)snprintf(out_text, USAGE_TEXT_BYTES, "%llu %s (no limit)", (unsigned long long)used, unit);
+    } else {
+        (void)snprintf(out_text, USAGE_TEXT_BYTES, "%llu of %llu %s", (unsigned long long)used,
+                       (unsigned long long)max, unit);
+    }
+}
+
 static int refuse(const struct ph_quota_account *account, struct ph_error *err)
 {
     const struct ph_quota *quota = &account->quota;
-    return ph_fail(err, PH_EOVERQUOTA, "%s is over quota: %llu of %lld messages, %llu of %lld bytes",
-                   account->user, (unsigned long long)quota->usage.messages,
-                   (long long)quota->max[PH_QUOTA_MESSAGES], (unsigned long long)quota->usage.octets,
-                   (long long)quota->max[PH_QUOTA_OCTETS]);
+    char messages[USAGE_TEXT_BYTES];
+    char bytes[USAGE_TEXT_BYTES];
+    describe_usage(quota->usage.messages, quota->max[PH_QUOTA_MESSAGES], "messages", messages);
+    describe_usage(quota->usage.octets, quota->max[PH_QUOTA_OCTETS], "bytes", bytes);
+    return ph_fail(err, PH_EOVERQUOTA, "%s is over quota: %s, %s", account->user, messages, bytes);
 }
 
 static void pause_without_lock(struct ph_quotas *quotas, unsigned tries)

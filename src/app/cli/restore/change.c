@@ -62,6 +62,7 @@ bool ph_restore_import(struct ph_restore *r, const struct ph_restore_change *cha
         ph_restore_report_skipped(r, change->where, change->what, conflict);
     } else if (json_is_true(json_object_get(answer, "added"))) {
         ph_restore_report_added(r, change->where, change->what);
+        ph_restore_warn(change->what, ph_restore_text(answer, "notice"));
     }
     json_decref(answer);
     json_decref(change->arguments);

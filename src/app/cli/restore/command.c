@@ -4,6 +4,7 @@
 #include <sysexits.h>
 
 #include "app/cli/backup/backup.h"
+#include "app/cli/preview.h"
 #include "app/cli/restore/key.h"
 #include "app/cli/restore/restore-private.h"
 #include "app/cli/side_store.h"
@@ -41,6 +42,10 @@ static int restore_from(struct ph_restore *r, struct ph_channel *backup, const c
     for (void *at = json_object_iter(r->accounts); result == PH_OK && at != NULL;
          at = json_object_iter_next(r->accounts, at)) {
         result = ph_restore_shares(r, json_object_iter_key(at));
+    }
+    if (result == PH_OK && !r->is_dry && r->total.restored > 0) {
+        ph_preview_warn_of_retention(
+            r->live, r->domain != NULL ? r->domain : ph_restore_text(json_array_get(r->users, 0), "user"));
     }
     return result;
 }

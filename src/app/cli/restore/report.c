@@ -48,6 +48,15 @@ void ph_restore_report_problem(struct ph_restore *r, const char *where, const ch
     print_line(stderr, where, text);
 }
 
+void ph_restore_warn(const char *what, const char *text)
+{
+    if (text != NULL) {
+        fputs("posthouse: warning: ", stderr);
+        ph_cli_print_plain(stderr, what);
+        fprintf(stderr, ": %s\n", text);
+    }
+}
+
 void ph_restore_add_counts(struct ph_account_restore_counts *total,
                            const struct ph_account_restore_counts *counts)
 {

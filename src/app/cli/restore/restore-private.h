@@ -47,6 +47,8 @@ void ph_restore_report_added(struct ph_restore *r, const char *where, const char
 /* REASON may be NULL. */
 void ph_restore_report_skipped(struct ph_restore *r, const char *where, const char *what, const char *reason);
 void ph_restore_report_problem(struct ph_restore *r, const char *where, const char *text);
+/* Does nothing if TEXT is NULL. */
+void ph_restore_warn(const char *what, const char *text);
 void ph_restore_add_counts(struct ph_account_restore_counts *total,
                            const struct ph_account_restore_counts *counts);
 json_t *ph_restore_counts_json(const struct ph_account_restore_counts *counts);

@@ -128,17 +128,18 @@ static int choose_config(struct restore *r)
 
 static void report_file(void *ctx, const char *path, enum ph_site_file_outcome outcome)
 {
-    static const char *const words[][2] = {
-        [PH_SITE_FILE_WRITTEN] = {"written", ""},
-        [PH_SITE_FILE_SAME] = {"unchanged", ""},
-        [PH_SITE_FILE_REPLACED] = {"replaced", ": the previous file gets the suffix .before-restore"},
-        [PH_SITE_FILE_KEPT] = {"kept", ": it differs from the backup"},
+    static const char *const words[][3] = {
+        [PH_SITE_FILE_WRITTEN] = {"written", "to write", ""},
+        [PH_SITE_FILE_SAME] = {"unchanged", "unchanged", ""},
+        [PH_SITE_FILE_REPLACED] = {"replaced", "to replace",
+                                   ": the previous file gets the suffix .before-restore"},
+        [PH_SITE_FILE_KEPT] = {"kept", "to keep", ": it differs from the backup"},
     };
     const struct restore *r = ctx;
     json_array_append_new(json_object_get(r->report, "site_files"),
                           json_pack("{s:s, s:s}", "path", path, "outcome", words[outcome][0]));
     if (!is_json(r)) {
-        printf("%-13s %s%s\n", words[outcome][0], path, words[outcome][1]);
+        printf("%-13s %s%s\n", words[outcome][r->is_dry_run ? 1 : 0], path, words[outcome][2]);
     }
 }
 
@@ -242,7 +243,7 @@ static int set_aside(struct restore *r)
         json_object_set_new(r->report, "previous_store", json_sprintf("%s/%s", r->target, name));
     }
     if (result == PH_OK && !is_json(r)) {
-        printf("%-13s the previous store to %s/%s\n", "moved", r->target, name);
+        printf("%-13s the previous store to %s/%s\n", r->is_dry_run ? "to move" : "moved", r->target, name);
     }
     return result;
 }

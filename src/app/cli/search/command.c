@@ -19,13 +19,18 @@ static const enum ph_cli_option criteria_options[] = {
 
 struct command {
     struct ph_search_run run;
-    json_t *scopes;   /* {user} or {domain} for each name that was given; one empty object for all accounts */
-    json_t *header;   /* the first record */
-    json_t *accounts; /* the names, as keys, in the order of the search */
+    json_t *scopes;    /* {user} or {domain} for each name that was given; or else {all} */
+    json_t *header;    /* the first record */
+    json_t *accounts;  /* the names, as keys, in the order of the search */
     json_t *positions; /* by account: the "next" of its last saved step, or true if it is complete */
 };
 
 /* ---- The command line ---- */
+
+static bool will_delete(const struct ph_cli_call *call)
+{
+    return ph_cli_has(call, PH_CLI_DELETE) && !ph_cli_has(call, PH_CLI_DRY_RUN);
+}
 
 static int check_usage(const struct ph_cli_call *call, struct ph_error *err)
 {
@@ -44,7 +49,12 @@ static int check_usage(const struct ph_cli_call *call, struct ph_error *err)
             err, PH_EINVALID,
             "search: --delete needs --message-id, --from, --to, --subject, --text, --since or --until");
     }
-    if (ph_cli_has(call, PH_CLI_DELETE) && !ph_cli_has(call, PH_CLI_YES) && isatty(STDIN_FILENO) == 0) {
+    if (ph_cli_has(call, PH_CLI_DRY_RUN) &&
+        (!ph_cli_has(call, PH_CLI_DELETE) || ph_cli_has(call, PH_CLI_EXPORT))) {
+        return ph_fail(err, PH_EINVALID,
+                       "search: --dry-run needs --delete, and cannot be used with --export");
+    }
+    if (will_delete(call) && !ph_cli_has(call, PH_CLI_YES) && isatty(STDIN_FILENO) == 0) {
         return ph_fail(err, PH_EINVALID,
                        "search: --delete needs a terminal to ask for confirmation, or --yes");
     }
@@ -75,10 +85,11 @@ static int read_query(struct command *command, const struct ph_config *config, s
     json_object_del(criteria, "user");
     json_object_del(criteria, "domain");
     json_object_del(criteria, "anew");
+    json_object_del(criteria, "dry-run");
     result = result == PH_OK ? add_scopes(command, PH_CLI_USER, "user", err) : result;
     result = result == PH_OK ? add_scopes(command, PH_CLI_DOMAIN, "domain", err) : result;
     if (json_array_size(command->scopes) == 0) {
-        json_array_append_new(command->scopes, json_object());
+        json_array_append_new(command->scopes, json_pack("{s:b}", "all", 1));
     }
     return result;
 }
@@ -111,7 +122,7 @@ static int open_state(struct command *command, const struct ph_config *config, s
     ph_search_digest(export == NULL ? "" : export, digests[1]);
     free(here);
     json_t *query = json_pack("[O, O, s, s, b]", run->criteria, command->scopes, digests[0], digests[1],
-                              (int)ph_cli_has(run->call, PH_CLI_DELETE));
+                              (int)will_delete(run->call));
     struct ph_error failure = {0};
     const int result = ph_search_state_open(config->root->data_dir, query, ph_cli_has(run->call, PH_CLI_ANEW),
                                             &run->state, &failure);
@@ -145,6 +156,19 @@ static void apply_header(struct command *command)
     json_object_del(command->run.criteria, "started");
 }
 
+/* Moves the warning from ANSWER to the output. Every scope has the same one. */
+static void take_warning(struct ph_search_run *run, json_t *answer)
+{
+    json_t *warning = json_object_get(answer, "warning");
+    if (warning != NULL && json_object_get(run->summary, "warning") == NULL) {
+        json_object_set(run->summary, "warning", warning);
+        if (!ph_cli_has(run->call, PH_CLI_JSON)) {
+            fprintf(stderr, "posthouse: warning: %s\n", json_string_value(warning));
+        }
+    }
+    json_object_del(answer, "warning");
+}
+
 /* The first answer turns ages such as 2h into times, so that every account is searched for the same range. */
 static int list_accounts(struct command *command, struct ph_error *err)
 {
@@ -155,11 +179,18 @@ static int list_accounts(struct command *command, struct ph_error *err)
         json_t *items = json_array();
         json_t *times = NULL;
         json_object_update(arguments, json_array_get(command->scopes, i));
+        if (will_delete(command->run.call)) {
+            json_object_set_new(arguments, "delete", json_true());
+        }
         result = ph_search_ask(&command->run, "search", arguments, items, &times, err);
         for (size_t at = 0; at < json_array_size(items); at++) {
-            json_object_set_new(command->accounts, ph_search_text(json_array_get(items, at), "user"),
-                                json_true());
+            const char *user = ph_search_text(json_array_get(items, at), "user");
+            json_object_set_new(command->accounts, user, json_true());
+            if (json_object_get(arguments, "user") != NULL) {
+                json_object_set_new(command->run.named, user, json_true());
+            }
         }
+        take_warning(&command->run, times);
         json_object_update(command->header, times);
         apply_header(command);
         json_decref(times);
@@ -175,9 +206,7 @@ static int list_accounts(struct command *command, struct ph_error *err)
 static int report(struct ph_search_run *run, const json_t *items, struct ph_error *err)
 {
     if (ph_cli_has(run->call, PH_CLI_DELETE)) {
-        json_t *batches = ph_search_batches(items, PH_SEARCH_BATCH_MAX);
-        json_array_extend(run->batches, batches);
-        json_decref(batches);
+        ph_search_select(run, items);
     }
     const int result = ph_search_print_items(run, items, err);
     ph_search_print_progress(run);
@@ -391,6 +420,8 @@ int ph_cli_search(const struct ph_cli_call *call)
         .run = {.call = call,
                 .criteria = json_object(),
                 .batches = json_array(),
+                .named = json_object(),
+                .spared = json_array(),
                 .unreadable = json_array(),
                 .summary = json_object(),
                 .progress_ms = ph_mono_ms(&ph_clock_system)},
@@ -405,7 +436,8 @@ int ph_cli_search(const struct ph_cli_call *call)
     }
     json_t *const owned[] = {command.run.criteria, command.run.batches, command.run.unreadable,
                              command.run.summary,  command.scopes,      command.header,
-                             command.accounts,     command.positions};
+                             command.accounts,     command.positions,   command.run.named,
+                             command.run.spared};
     for (size_t i = 0; i < sizeof owned / sizeof owned[0]; i++) {
         json_decref(owned[i]);
     }

@@ -2,6 +2,7 @@
 /* `search --delete`. It deletes by the ids that were listed, and never searches again, so mail that has arrived since stays. */
 #include <inttypes.h>
 
+#include "admin/operations/search.h"
 #include "app/cli/input.h"
 #include "app/cli/search/search.h"
 
@@ -10,13 +11,58 @@ struct outcomes {
     json_t *missing;
 };
 
+void ph_search_select(struct ph_search_run *run, const json_t *items)
+{
+    json_t *selected = json_array();
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        json_t *item = json_array_get(items, i);
+        if (json_is_true(json_object_get(item, "journal")) && json_object_get(item, "error") == NULL &&
+            json_object_get(run->named, ph_search_text(item, "user")) == NULL) {
+            json_array_append_new(run->spared, ph_search_name(item, ph_search_text(item, "id")));
+        } else {
+            json_array_append(selected, item);
+        }
+    }
+    json_t *batches = ph_search_batches(selected, PH_SEARCH_BATCH_MAX);
+    json_array_extend(run->batches, batches);
+    json_decref(batches);
+    json_decref(selected);
+}
+
+static uint64_t count_selected(const struct ph_search_run *run)
+{
+    return run->matches - json_array_size(run->spared);
+}
+
+static void report_spared(struct ph_search_run *run)
+{
+    json_object_set(run->summary, "journal", run->spared);
+    if (ph_cli_has(run->call, PH_CLI_JSON) || json_array_size(run->spared) == 0) {
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(run->spared); i++) {
+        ph_search_print_remark(json_array_get(run->spared, i), "this journal copy stays");
+    }
+    fprintf(stderr, "Journal copies that stay: %zu. To delete them, name their account with --user.\n",
+            json_array_size(run->spared));
+}
+
+static void report_dry_run(struct ph_search_run *run)
+{
+    json_object_set_new(run->summary, "to_delete", json_integer((json_int_t)count_selected(run)));
+    if (!ph_cli_has(run->call, PH_CLI_JSON)) {
+        fprintf(stderr, "Dry run; nothing was changed. Messages to delete: %" PRIu64 "\n",
+                count_selected(run));
+    }
+}
+
 static int confirm(const struct ph_search_run *run, struct ph_error *err)
 {
-    if (run->matches == 0 || ph_cli_has(run->call, PH_CLI_YES)) {
+    if (count_selected(run) == 0 || ph_cli_has(run->call, PH_CLI_YES)) {
         return PH_OK;
     }
     fprintf(stderr, "This permanently deletes the listed messages, also from the vaults. Messages: %" PRIu64,
-            run->matches);
+            count_selected(run));
     return ph_input_continue(err);
 }
 
@@ -92,6 +138,11 @@ int ph_search_delete(struct ph_search_run *run, struct ph_error *err)
         return ph_fail(err, PH_EINVALID,
                        "nothing was deleted, because %" PRIu64 " matching messages could not be exported",
                        run->not_exported);
+    }
+    report_spared(run);
+    if (ph_cli_has(run->call, PH_CLI_DRY_RUN)) {
+        report_dry_run(run);
+        return PH_OK;
     }
     int result = confirm(run, err);
     if (result != PH_OK) {

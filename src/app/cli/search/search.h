@@ -19,9 +19,11 @@ struct ph_search_run {
     json_t *criteria;                /* with "search", the id; "since" and "until" are fixed times */
     struct ph_search_state *state;   /* NULL: progress cannot be saved */
     struct ph_search_export *export; /* NULL without --export */
-    json_t *batches;    /* what was listed, as ph_search_batches returns it; only with --delete */
-    json_t *unreadable; /* items with "error" */
-    json_t *summary;    /* further members of the JSON output */
+    json_t *batches;                 /* what is to be deleted, as ph_search_batches returns it */
+    json_t *named;                   /* the accounts that --user names, as keys */
+    json_t *spared;                  /* the journal copies that --delete leaves */
+    json_t *unreadable;              /* items with "error" */
+    json_t *summary;                 /* further members of the JSON output */
     uint64_t accounts;
     uint64_t accounts_done;
     uint64_t searched;
@@ -85,6 +87,8 @@ void ph_search_export_free(struct ph_search_export **export);
 
 /* ---- delete.c ---- */
 
+/* Notes the matches among ITEMS for the deletion, except for journal copies in accounts that were not named. */
+void ph_search_select(struct ph_search_run *run, const json_t *items);
 /* Asks for confirmation, deletes the listed messages, and reports the outcome. */
 int ph_search_delete(struct ph_search_run *run, struct ph_error *err) PH_MUST_USE;
 
