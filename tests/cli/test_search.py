@@ -277,7 +277,8 @@ def test_an_interrupted_export_keeps_its_files(site, tmp_path):
     lost.unlink()
     site.cli("message", "delete", ANN, deleted.stem, "--mailbox", "Bulk")
     site.cli("deleted", "purge", ANN, deleted.stem)
-    assert len(search(site, "--subject", "bulk", "--export", directory)["matches"]) == 150
+    answer = json.loads(site.cli("--json", "search", "--subject", "bulk", "--export", directory, check=False).stdout)
+    assert len(answer["matches"]) == 150 and [one["id"] for one in answer["unreadable"]] == [deleted.stem]
     assert len(manifest(directory)) == 151 and lost.exists() and [path.stat().st_ino for path in kept] == inodes
 
 

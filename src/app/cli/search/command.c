@@ -213,6 +213,12 @@ static int report(struct ph_search_run *run, const json_t *items, struct ph_erro
     return result;
 }
 
+static int export_and_report(struct ph_search_run *run, json_t *items, struct ph_error *err)
+{
+    const int result = run->export == NULL ? PH_OK : ph_search_export_add(run, items, err);
+    return result == PH_OK ? report(run, items, err) : result;
+}
+
 static void advance(struct command *command, const json_t *record)
 {
     json_t *next = json_object_get(record, "next");
@@ -253,13 +259,10 @@ static int search_step(struct command *command, const char *user, struct ph_erro
         result = PH_OK;
     }
     json_t *record = record_of(user, answer, items);
-    if (result == PH_OK && run->export != NULL) {
-        result = ph_search_export_add(run, items, err);
-    }
     if (result == PH_OK) {
-        save(run, record);
+        save(run, record); /* before the export, so that a resumed search knows every file */
         advance(command, record);
-        result = report(run, items, err);
+        result = export_and_report(run, items, err);
     }
     json_decref(record);
     json_decref(answer);
@@ -283,28 +286,28 @@ static int search_accounts(struct command *command, struct ph_error *err)
 
 /* ---- Resuming ---- */
 
-/* Keeps the exported files of those messages of BATCH that are no longer among ITEMS. Both have the same order. */
-static int keep_deleted(struct ph_search_run *run, const json_t *batch, const json_t *items,
-                        struct ph_error *err)
+/* Reports those messages of BATCH that are no longer among ITEMS, and keeps their exported files. Both have the same order.
+ * Such a message may now be in a mailbox that the search has passed. */
+static int report_missing(struct ph_search_run *run, const json_t *batch, const json_t *items,
+                          struct ph_error *err)
 {
     const json_t *ids = json_object_get(batch, "id");
+    json_t *missing = json_array();
     int result = PH_OK;
     for (size_t i = 0, at = 0; result == PH_OK && i < json_array_size(ids); i++) {
         if (json_equal(json_array_get(ids, i), json_object_get(json_array_get(items, at), "id"))) {
             at++;
-        } else {
-            json_t *item = ph_search_name(batch, json_string_value(json_array_get(ids, i)));
-            result = ph_search_export_keep(run->export, item, err);
-            json_decref(item);
+            continue;
         }
+        json_t *item = ph_search_name(batch, json_string_value(json_array_get(ids, i)));
+        json_object_set_new(item, "error",
+                            json_string("moved or deleted since the search was interrupted; search again"));
+        result = run->export == NULL ? PH_OK : ph_search_export_keep(run->export, item, err);
+        json_array_append_new(missing, item);
     }
+    result = result == PH_OK ? ph_search_print_items(run, missing, err) : result;
+    json_decref(missing);
     return result;
-}
-
-static int replay_items(struct ph_search_run *run, json_t *items, struct ph_error *err)
-{
-    const int result = run->export == NULL ? PH_OK : ph_search_export_add(run, items, err);
-    return result == PH_OK ? report(run, items, err) : result;
 }
 
 static int replay_step(struct command *command, const json_t *record, struct ph_error *err)
@@ -312,14 +315,12 @@ static int replay_step(struct command *command, const json_t *record, struct ph_
     struct ph_search_run *run = &command->run;
     const json_t *found = json_object_get(record, "found");
     advance(command, record);
-    int result = replay_items(run, json_object_get(record, "unreadable"), err);
+    int result = export_and_report(run, json_object_get(record, "unreadable"), err);
     for (size_t i = 0; result == PH_OK && i < json_array_size(found); i++) {
         json_t *items = json_array();
         result = ph_search_ask(run, "search show", json_array_get(found, i), items, NULL, err);
-        if (result == PH_OK && run->export != NULL) {
-            result = keep_deleted(run, json_array_get(found, i), items, err);
-        }
-        result = result == PH_OK ? replay_items(run, items, err) : result;
+        result = result == PH_OK ? report_missing(run, json_array_get(found, i), items, err) : result;
+        result = result == PH_OK ? export_and_report(run, items, err) : result;
         json_decref(items);
     }
     return result;
