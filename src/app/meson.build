@@ -34,6 +34,7 @@ sources = files(
   'cli/restore/command.c',
   'cli/restore/copy.c',
   'cli/restore/domain.c',
+  'cli/restore/holds.c',
   'cli/restore/key.c',
   'cli/restore/parties.c',
   'cli/restore/report.c',

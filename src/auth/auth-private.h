@@ -27,6 +27,7 @@ struct ph_auth {
     struct ph_delays *delays;
     struct ph_jobs *jobs;
     struct ph_oidc *oidc; /* NULL: no logins with tokens */
+    bool has_certificate_logins;
     atomic_bool is_hurried;
     atomic_uint generations[PH_AUTH_GENERATIONS]; /* of users, by a hash of the name */
     atomic_uint_fast64_t unavailable_us;    /* monotonic: when the store last gave a hash thread no answer */

@@ -48,7 +48,8 @@ int ph_conn_login_begin(struct ph_conn *conn, struct ph_auth *auth, const char *
     }
     if (result == PH_OK) {
         *out_login = ph_login_new(auth, ph_conn_peer(conn), protocol);
-        ph_login_set_certificate(*out_login, ph_conn_certified_addresses(conn));
+        ph_login_set_certificate(*out_login, ph_conn_certified_addresses(conn),
+                                 ph_conn_certified_since_s(conn));
         ph_login_sasl(*out_login, mechanism, initial.ptr != NULL, ph_buf_view(&octets), may_plaintext,
                       ph_conn_login_done, conn);
     }

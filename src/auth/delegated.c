@@ -5,6 +5,7 @@
 #include "auth/app_passwords.h"
 #include "auth/auth-private.h"
 #include "auth/directory.h"
+#include "auth/identity.h"
 #include "auth/subject.h"
 #include "auth/tokens.h"
 #include "auth/user_name.h"
@@ -122,8 +123,38 @@ int ph_auth_verify_token(struct ph_auth *auth, struct ph_token_login *login, str
     return classify(result, err);
 }
 
-int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses, struct ph_bytes claimed,
-                                struct ph_arena *arena, struct ph_bytes *out_user, struct ph_error *err)
+void ph_auth_note_certificate_logins(struct ph_auth *auth)
+{
+    auth->has_certificate_logins = true;
+}
+
+static bool is_shared_mailbox(struct ph_account_states *states, struct ph_bytes user)
+{
+    return ph_account_state_get(states, PH_ACCOUNT_SHARED, user, NULL, NULL);
+}
+
+bool ph_auth_admits_certificate(struct ph_auth *auth, struct ph_bytes user)
+{
+    return auth->has_certificate_logins &&
+           !is_shared_mailbox(ph_accounts_states(auth->options.accounts), user);
+}
+
+static int check_certified(struct ph_account_states *states, struct ph_bytes user, uint64_t since_s,
+                           struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_former_holders former;
+    if (is_shared_mailbox(states, user)) {
+        return ph_fail(err, PH_EDENIED, "a certificate cannot log in to a shared mailbox");
+    }
+    ph_identity_former(states, user, arena, &former);
+    return since_s < former.until_us / 1000000
+               ? ph_fail(err, PH_EDENIED, "the certificate dates from when another account had the address")
+               : PH_OK;
+}
+
+int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses, uint64_t since_s,
+                                struct ph_bytes claimed, struct ph_arena *arena, struct ph_bytes *out_user,
+                                struct ph_error *err)
 {
     struct ph_accounts *accounts = auth->options.accounts;
     struct ph_bytes wanted = {0};
@@ -135,6 +166,9 @@ int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses,
         result = find_account(accounts, ph_bytes_next_word(&addresses), arena, out_user, err);
         if (result == PH_OK && claimed.len > 0 && !ph_bytes_eq(*out_user, wanted)) {
             result = ph_fail(err, PH_EDENIED, "the client names another user than the certificate");
+        }
+        if (result == PH_OK) {
+            result = check_certified(ph_accounts_states(accounts), *out_user, since_s, arena, err);
         }
     }
     return result;

@@ -19,11 +19,18 @@ bool ph_auth_has_oidc(const struct ph_auth *auth);
 /* Like ph_login_password, for a bearer token, which must live until DONE. Needs ph_auth_has_oidc. */
 void ph_login_token(struct ph_login *login, struct ph_bytes token, ph_login_done *done, void *ctx);
 
-/* Enables SASL EXTERNAL for LOGIN. ADDRESSES are those of a verified client certificate, separated by spaces. They are copied. */
-void ph_login_set_certificate(struct ph_login *login, struct ph_bytes addresses);
-/* Finds the account of the first of ADDRESSES that is a user's, or with a CLAIMED name checks that it is the account of one of them. */
-int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses, struct ph_bytes claimed,
-                                struct ph_arena *arena, struct ph_bytes *out_user,
+/* Notes that a listener offers SASL EXTERNAL, for ph_auth_admits_certificate. Call it before other threads use AUTH. */
+void ph_auth_note_certificate_logins(struct ph_auth *auth);
+/* Reports whether a new certificate could log in to USER's account on this server. Never blocks. */
+bool ph_auth_admits_certificate(struct ph_auth *auth, struct ph_bytes user);
+
+/* Enables SASL EXTERNAL for LOGIN. ADDRESSES are those of a verified client certificate, separated by spaces. They are copied.
+ * SINCE_S is its notBefore, in Unix seconds. */
+void ph_login_set_certificate(struct ph_login *login, struct ph_bytes addresses, uint64_t since_s);
+/* Finds the account of the first of ADDRESSES that is a user's, or with a CLAIMED name checks that it is the account of one of them.
+ * Shared mailboxes do not count, nor does an address that another account had after SINCE_S. */
+int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses, uint64_t since_s,
+                                struct ph_bytes claimed, struct ph_arena *arena, struct ph_bytes *out_user,
                                 struct ph_error *err) PH_MUST_USE;
 
 /* Checks that the canonical USER still has access: the one rule for everything that outlasts a login. */

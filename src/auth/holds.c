@@ -125,7 +125,7 @@ static bool needs_store(struct ph_accounts *accounts, enum ph_db_reach reach)
 {
     const struct ph_db_traits *traits = ph_db_traits(accounts->db);
     return !traits->is_local && !traits->is_shared &&
-           (reach == PH_DB_EVERY_DATACENTER || !ph_account_states_are_fresh(accounts->states));
+           (reach != PH_DB_THIS_DATACENTER || !ph_account_states_are_fresh(accounts->states));
 }
 
 /* A poll updates the cache before it marks it fresh, so the order of the two tests matters. */
@@ -166,10 +166,11 @@ int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_d
     return result;
 }
 
-int ph_holds_check_free(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+static int check_free(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
+                      struct ph_error *err)
 {
     bool is_held = false;
-    const int result = ph_holds_apply(accounts, name, PH_DB_EVERY_DATACENTER, &is_held, err);
+    const int result = ph_holds_apply(accounts, name, reach, &is_held, err);
     if (result != PH_OK && err != NULL) {
         const struct ph_error cause = *err;
         return ph_fail(err, result, "cannot read the legal holds from every datacenter: %.160s", cause.text);
@@ -177,6 +178,16 @@ int ph_holds_check_free(struct ph_accounts *accounts, struct ph_bytes name, stru
     return is_held ? ph_fail(err, PH_EDENIED, "%.*s is under a legal hold: see `posthouse hold list`",
                              (int)name.len, (const char *)name.ptr)
                    : result;
+}
+
+int ph_holds_check_free(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+{
+    return check_free(accounts, name, PH_DB_EVERY_DATACENTER_IF_USED, err);
+}
+
+int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+{
+    return check_free(accounts, name, PH_DB_EVERY_DATACENTER, err);
 }
 
 /* ---- Changes ---- */

@@ -37,8 +37,12 @@ bool ph_holds_may_exist(struct ph_accounts *accounts);
 /* Finds out whether NAME is held. With PH_DB_THIS_DATACENTER it costs no statement, unless the cache is out of date. */
 int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
                    bool *out_is_held, struct ph_error *err) PH_MUST_USE;
-/* Call it before a purge or a removal. PH_EDENIED: NAME is held. PH_EUNAVAILABLE also if a datacenter does not respond. */
+/* Call it before a purge or a removal. PH_EDENIED: NAME is held. Once the store has had a hold, PH_EUNAVAILABLE also if a
+ * datacenter does not respond. */
 int ph_holds_check_free(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
+/* The same, but always asks every datacenter. For the removal of a user, which needs them all anyway. */
+int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_bytes name,
+                                   struct ph_error *err) PH_MUST_USE;
 
 /* These write to every datacenter. Each server applies the change within PH_ACCOUNT_FRESH_MS. */
 

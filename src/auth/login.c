@@ -66,7 +66,8 @@ struct ph_login {
     struct ph_sasl sasl; /* without mechanism: none */
     struct ph_token_login token;
     struct ph_bytes certified; /* the addresses of the client certificate; empty: EXTERNAL is not offered */
-    bool is_token_refused;     /* the error challenge was sent: the next step fails with `error` */
+    uint64_t certified_since_s;
+    bool is_token_refused; /* the error challenge was sent: the next step fails with `error` */
     ph_login_done *done;
     void *done_ctx;
 };
@@ -452,8 +453,9 @@ void ph_login_token(struct ph_login *login, struct ph_bytes token, ph_login_done
 
 /* ---- Client certificates ---- */
 
-void ph_login_set_certificate(struct ph_login *login, struct ph_bytes addresses)
+void ph_login_set_certificate(struct ph_login *login, struct ph_bytes addresses, uint64_t since_s)
 {
+    login->certified_since_s = since_s;
     login->certified = addresses.len > 0 ? ph_arena_bytes(&login->arena, addresses) : (struct ph_bytes){0};
 }
 
@@ -470,8 +472,8 @@ static void check_certificate(struct ph_login *login, struct ph_bytes claimed)
     ph_throttle_attempt(auth->throttle, &login->peer, ph_bytes_str(name), &login->attempt);
     int result = ask_throttle(login);
     if (result == PH_OK) {
-        result =
-            ph_auth_find_certified_user(auth, login->certified, claimed, &login->arena, &user, &login->error);
+        result = ph_auth_find_certified_user(auth, login->certified, login->certified_since_s, claimed,
+                                             &login->arena, &user, &login->error);
     }
     if (result == PH_OK) {
         login->user = user;

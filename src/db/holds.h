@@ -9,7 +9,11 @@
  * PH_EDENIED: the store is not finalized, or is shared with James. PH_EBUSY: such a release has the keyspace open. */
 int ph_db_admit_holds(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
-enum ph_db_reach { PH_DB_THIS_DATACENTER, PH_DB_EVERY_DATACENTER };
+enum ph_db_reach {
+    PH_DB_THIS_DATACENTER,
+    PH_DB_EVERY_DATACENTER_IF_USED, /* only this one until the first ph_db_admit_holds, as no other can have a hold */
+    PH_DB_EVERY_DATACENTER,
+};
 
 /* Looks for an annotation of ID whose key starts with PREFIX, which ends in an ASCII character other than DEL.
  * Only for a store that is not local. PH_EUNAVAILABLE also if a datacenter within REACH does not respond. */

@@ -10,6 +10,7 @@
 
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <time.h>
 
 #include "net/client_ca.h"
 #include "net/net-private.h"
@@ -115,4 +116,13 @@ struct ph_bytes ph_conn_certified_addresses(struct ph_conn *conn)
     }
     GENERAL_NAMES_free(names);
     return ph_bytes_str(list);
+}
+
+uint64_t ph_conn_certified_since_s(const struct ph_conn *conn)
+{
+    const X509 *leaf = verified_certificate(conn);
+    struct tm parts = {0};
+    const time_t since =
+        leaf != NULL && ASN1_TIME_to_tm(X509_get0_notBefore(leaf), &parts) == 1 ? timegm(&parts) : 0;
+    return since > 0 ? (uint64_t)since : 0;
 }

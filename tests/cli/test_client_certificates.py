@@ -295,6 +295,34 @@ def test_external_needs_the_setting_and_an_address_in_a_valid_certificate(serve,
         assert session.outcome().startswith("a NO")
 
 
+@pytest.mark.parametrize("words", [["remove", USER], ["rename", USER, BOB, "--no-alias"]])
+def test_a_certificate_does_not_open_the_next_holder_of_its_address(serve, ca, words):
+    server = serve([listener("imap", sasl_external=True, **rule(ca))]).add_alice()
+    old = ca.issue("old", USER)
+    assert external(server, "imap", old) == logins.OK
+    server.cli("user", *words)
+    server.user_add(USER, PASSWORD)
+    assert external(server, "imap", old) == logins.DENIED and "another account had the address" in str(server.events("login")[-1])
+    assert external(server, "imap", ca.issue("new", USER, since=0)) == logins.OK
+
+
+def test_a_certificate_does_not_open_a_shared_mailbox(serve, ca):
+    server = serve([listener("imap", sasl_external=True, **rule(ca))]).add_alice()
+    shared = "info@example.org"
+    server.cli("shared-mailbox", "create", shared, USER)
+    both = ca.issue("a", shared, USER)
+    assert external(server, "imap", ca.issue("info", shared)) == external(server, "imap", both, shared) == logins.DENIED
+    assert external(server, "imap", both) == logins.OK and server.events("login")[-1]["user"] == USER
+    assert "certificate_login" not in server.json("user", "show", shared)
+
+
+@pytest.mark.parametrize("is_offered", [False, True])
+def test_the_review_of_an_account_mentions_certificates(serve, ca, is_offered):
+    server = serve([listener("imap", sasl_external=is_offered, **rule(ca))]).add_alice()
+    assert server.json("user", "show", USER).get("certificate_login", False) == is_offered
+    assert b"client certificate, revoke it" in server.cli("user", "lockdown", USER).stdout
+
+
 def test_external_is_throttled(serve, ca):
     auth = SETTINGS["auth"] | {"failures": 3, "failures_before_delay": 3, "failure_delay_ms": 0}
     server = serve([listener("imap", sasl_external=True, **rule(ca))], auth=auth).add_alice()

@@ -11,6 +11,7 @@ from conftest import Store
 from test_api import Api, token
 
 from support import holds, self_service, store_migration
+from support.backups import tree
 from support.damage import change, rows
 from support.holds import ANN, BOB, CY, place, release, vault
 from support.mirror import pair
@@ -94,7 +95,7 @@ def test_holds_do_not_release_each_other(site):
     assert {item["reason"] for item in listed} == {"case 1", "Fall Müller", "audit"}
     assert all(item["author"].startswith("unix:") and item["since"].endswith("Z") for item in listed)
     assert [item["name"] for item in site.json("hold", "list", BOB)] == [DOMAIN] and site.json("hold", "list", holds.FREE) == []
-    assert "has no hold" in site.refusal("hold", "remove", ANN, placed[2][1], "--yes")
+    assert f"that hold is on {DOMAIN};" in site.refusal("hold", "remove", ANN, placed[2][1], "--yes")
     for name, hold in placed:
         assert "legal hold" in site.refusal("deleted", "purge", ANN, "--yes")
         release(site, name, hold)
@@ -119,7 +120,7 @@ def test_a_hold_follows_the_account_and_not_the_name(site):
 
 
 @pytest.mark.parametrize(("words", "code", "text"), [
-    ([ANN], 65, "--reason"), ([ANN, "--reason", " "], 65, "--reason"), ([ANN, "--reason", "a\tb"], 65, "one line"),
+    ([ANN], 65, "--reason is required"), ([ANN, "--reason", " "], 65, "--reason"), ([ANN, "--reason", "a\tb"], 65, "one line"),
     ([ANN, "--reason", "x" * 1001], 65, "1000 bytes"), (["all", "--reason", "x"], 65, "a user or a domain"),
     ([BOB, "--reason", "x"], 67, BOB), (["example.net", "--reason", "x"], 67, "example.net")])
 def test_bad_arguments_are_refused(words, code, text):
@@ -155,6 +156,47 @@ def test_holds_survive_a_backup(site, selection):
     assert rows(site.server, "PRAGMA user_version") == [(9,)]
     assert {item["id"] for item in site.json("hold", "list")} == (placed if selection else placed | foreign)
     assert vault(site, ANN) == ["by_pop3"] and "legal hold" in site.refusal("deleted", "purge", ANN, "--yes")
+
+
+@pytest.mark.parametrize("ending", ["stop", "kill9"])
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_a_forced_restore_names_the_holds_that_it_drops(stack, tmp_path, ending, is_encrypted):
+    key = tmp_path / "key"
+    with contextlib.closing(Store()) as other:
+        other.cli("key", "generate", key)
+    site = Site(stack, {"store": {"encryption_key_file": str(key)}} if is_encrypted else {})
+    holds.furnish(site)
+    kept = place(site, BOB)
+    backup = site.backups / "a backup"
+    site.run("backup", backup)
+    site.run("user", "rename", ANN, CY)
+    dropped = [{"id": place(site, name, reason), "name": name, "reason": reason} for name, reason in [(DOMAIN, "audit"), (CY, "case 2")]]
+    getattr(site.server, ending)()
+    before = tree(site.server.data_dir), tree(backup)
+    result = site.server.cli("restore", backup, "--force", "--dry-run")
+    assert f"{dropped[1]['id']} on {CY}: case 2" in result.stdout.decode() and b"lacks 2 of the present legal holds" in result.stderr
+    unconfigured = site.json("restore", backup, "--force", "--dry-run", "--to", site.server.data_dir)["dropped_holds"]
+    assert [(hold["id"], hold["reason"]) for hold in unconfigured] == [(hold["id"], None) for hold in dropped]
+    assert (tree(site.server.data_dir), tree(backup)) == before
+    assert site.json("restore", backup, "--force")["dropped_holds"] == dropped
+    assert [hold["id"] for hold in site.json("hold", "list")] == [kept]
+    assert site.json("restore", backup, "--force", "--dry-run")["dropped_holds"] == []
+
+
+def test_a_damaged_store_does_not_stop_a_forced_restore(site):
+    site.run("backup", site.backups / "one")
+    site.server.stop()
+    (site.server.data_dir / "posthouse.db").write_bytes(b"damaged" * 1000)
+    result = site.server.cli("--json", "restore", site.backups / "one", "--force")
+    assert json.loads(result.stdout)["dropped_holds"] is None and b"cannot tell whether the restore drops legal holds" in result.stderr
+
+
+def test_a_retention_rule_does_not_claim_to_destroy_held_mail(site):
+    site.add(ANN, BOB)
+    place(site, ANN)
+    assert site.receive(ANN) == site.receive(BOB) == 250
+    assert "kept only until the legal hold ends" in site.json("retention", "set", ANN, "30")["warning"]
+    assert "cannot be restored" in site.json("retention", "set", BOB, "30")["warning"]
 
 
 def test_a_restore_of_a_user_lists_the_hold_that_has_ended(site):

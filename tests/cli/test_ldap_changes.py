@@ -141,6 +141,30 @@ def test_a_command_does_not_hit_the_next_holder(site, slapd):
     assert "is now ann.former-" in site.refusal("user", "remove", ANN) and site.inbox(ANN) == ["for Bob"]
 
 
+@pytest.mark.parametrize("words", [["hold", "add", ANN, "--reason", "leaver"], ["search", "--user", ANN]])
+def test_a_hold_or_search_does_not_miss_the_leaver(site, slapd, words):
+    ann = person(slapd, "ann", ANN)
+    assert site.receive(ANN) == 250
+    slapd.delete(ann)
+    newcomer = person(slapd, "newcomer", ANN)
+    refusal = site.refusal(*words)
+    [leaver] = set(site.run("user", "list").split()) - {ANN}
+    assert f"is now {leaver}, while {ANN} is another account" in refusal and site.json("hold", "list") == []
+    assert f"{leaver} had the address {ANN} earlier" in site.server.cli(*words).stderr.decode()
+    site.run("user", "remove", leaver)
+    assert b"had the address" not in site.server.cli(*words).stderr
+    slapd.replace(newcomer, mail=CY)
+    assert f"is now {CY}: repeat" in site.refusal(*words)
+
+
+def test_a_search_of_all_accounts_includes_the_leaver(site, slapd):
+    ann = person(slapd, "ann", ANN)
+    assert site.receive(ANN, "evidence") == 250
+    slapd.delete(ann)
+    person(slapd, "newcomer", ANN)
+    assert "evidence" in site.run("search", "--subject", "evidence")
+
+
 def test_the_directory_overrides_the_forward_of_a_deleted_entry(site, slapd):
     ann = person(slapd, "ann", ANN)
     site.server.alias_add(ANN, "home@example.net", "forward")

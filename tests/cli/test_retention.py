@@ -3,42 +3,21 @@
 
 import contextlib
 import subprocess
-import uuid
 
 import pytest
 from test_usage import on_terminal
 
 from support import retention
 from support.customers import ANN, BOB, imap
-from support.damage import database
 from support.posthouse import BINARY
-from support.retention import import_old, rules
+from support.retention import backdate, import_old, rules
 from support.site import DOMAIN, Site
-
-DAY_MS = 86400 * 1000
 
 
 @pytest.fixture
 def site():
     with contextlib.ExitStack() as stack:
         yield Site(stack, {**retention.SETTINGS, "vault": {"days": 7}, "mailboxes": {"separator": "."}})
-
-
-def backdate(site, days):
-    """Makes it look as if all messages had been stored that many days earlier."""
-    def earlier(blob):
-        old = uuid.UUID(bytes=blob)
-        time = old.time - days * DAY_MS * 10000
-        return uuid.UUID(fields=(time & 0xFFFFFFFF, time >> 32 & 0xFFFF, time >> 48 | 0x1000, *old.fields[3:])).bytes
-
-    site.server.stop()
-    with database(site.server) as connection:
-        connection.create_function("earlier", 1, earlier)
-        connection.execute("DELETE FROM mailboxindex")
-        connection.execute("UPDATE pop3metadata SET messageId = earlier(messageId)")
-        for table in ("imapUidTable", "messageIdTable"):
-            connection.execute(f"UPDATE {table} SET messageId = earlier(messageId), save_date = save_date - {days * DAY_MS}")
-    site.server.start()
 
 
 def left(site, user=ANN):

@@ -28,11 +28,11 @@ class Holder:
     key_path: pathlib.Path
     chain: bytes
 
-    def issue(self, name, *addresses, days=30, is_ca=False, usage=ExtendedKeyUsageOID.CLIENT_AUTH):
+    def issue(self, name, *addresses, days=30, since=-10, is_ca=False, usage=ExtendedKeyUsageOID.CLIENT_AUTH):
         extensions = [] if is_ca else [x509.ExtendedKeyUsage([usage])]
         if addresses:
             extensions.append(x509.SubjectAlternativeName([x509.RFC822Name(one) for one in addresses]))
-        return _make(self.path.parent, name, self, extensions, days, is_ca)
+        return _make(self.path.parent, name, self, extensions, (since, days), is_ca)
 
     def pem(self):
         return self.certificate.public_bytes(PEM)
@@ -50,7 +50,7 @@ def _make(directory, name, issuer, extensions, days, is_ca):
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     serial = x509.random_serial_number()
     builder = x509.CertificateBuilder(
-        issuer.certificate.subject if issuer else subject, subject, key.public_key(), serial, in_days(-10), in_days(days)
+        issuer.certificate.subject if issuer else subject, subject, key.public_key(), serial, *map(in_days, days)
     ).add_extension(x509.BasicConstraints(ca=is_ca, path_length=None), critical=True)
     for extension in extensions:
         builder = builder.add_extension(extension, critical=False)
@@ -64,7 +64,7 @@ def _make(directory, name, issuer, extensions, days, is_ca):
 
 def root_ca(directory, name="Clinic CA"):
     directory.mkdir(parents=True, exist_ok=True)
-    return _make(directory, name, None, [], 30, is_ca=True)
+    return _make(directory, name, None, [], (-10, 30), is_ca=True)
 
 
 def rule(ca, mode="required"):

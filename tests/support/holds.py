@@ -5,10 +5,13 @@ To cover a new way to delete mail, add a `by_` method to Deleter."""
 
 import contextlib
 import mailbox
+import os
 import poplib
 
+from support import preload
 from support.imap import Plain
 from support.jmap import Jmap
+from support.retention import backdate
 from support.site import DOMAIN, PASSWORD, letter, subject_of
 
 OTHER = "other.example"
@@ -58,6 +61,18 @@ class Deleter:
         self.client.command(b"CREATE " + name.encode())
         self.client.command(b'APPEND %s (%s) "01-Jan-2001 00:00:00 +0000" %s' % (name.encode(), flags, literal(name)))
         self.client.command(b"SELECT " + name.encode())
+
+    def import_three_days_ago(self, name):
+        """Only for Cassandra: on SQLite, message ids never go back in time."""
+        server, source = self.site.server, self.site.backups / name
+        mailbox.Maildir(source)
+        (source / "new" / "1000000000.1.host").write_bytes(letter(name))
+        os.utime(source / "new" / "1000000000.1.host", (1e9, 1e9))
+        server.stop()
+        server.prefix = preload.prefix(preload.CLOCK_OFFSET, server.directory, CLOCK_OFFSET_SECONDS=-3 * 86400)
+        self.site.run("import", "--mailbox", name, self.user, source)
+        server.prefix = []
+        server.start()
 
     def jmap(self):
         return Jmap(self.site.twin.address("jmap", "none"), self.user, PASSWORD)
@@ -153,6 +168,20 @@ class Deleter:
         self.store(name)
         self.site.run("expire", self.user, "--age", "30", "--mailbox", name, "--yes")
 
+    def by_retention_apply(self, name):
+        """A rule waits for a day after a message was stored."""
+        if self.site.twin is self.site.server:
+            self.store(name)
+            backdate(self.site, 3)
+        else:
+            self.import_three_days_ago(name)
+        self.site.run("retention", "set", self.user, "1", "--mailbox", name)
+        self.site.run("retention", "apply", self.user, "--yes")
+
+    def by_search_delete(self, name):
+        self.store(name)
+        self.site.run("search", "--user", self.user, "--subject", name, "--delete", "--yes")
+
     def by_sieve_apply(self, name):
         self.store(name)
         script = self.site.backups / "discard.sieve"
@@ -172,8 +201,8 @@ PATHS = sorted(name for name in vars(Deleter) if name.startswith("by_"))
 
 
 def delete_by(site, user, paths):
-    with imap(site, user) as client:
-        for path in paths:
+    for path in paths:
+        with imap(site, user) as client:  # a path may restart the server
             getattr(Deleter(site, user, client), path)(path)
     assert {subject_of(text) for texts in site.folders(user).values() for text in texts} <= {"new"}
 
@@ -196,6 +225,8 @@ def check_every_path(site):
                   ["user", "remove", ANN, "--force"]):
         result = site.twin.cli(*words, check=False)
         assert result.returncode == 77 and b"legal hold" in result.stderr, words
+    site.run("search", "--user", ANN, "--subject", "by_", "--delete", "--yes")
+    assert vault(site, ANN) == PATHS
     assert site.json("deleted", "purge", "--days", "0", "--yes") == {"deleted": 0, "held_users": 1}
     site.run("deleted", "restore", ANN, *(item["id"] for item in items), "--mailbox", "Back")
     assert site.inbox(ANN, "Back") == vault(site, ANN) == PATHS

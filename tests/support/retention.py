@@ -4,15 +4,35 @@
 import mailbox
 import poplib
 import time
+import uuid
 
 from support import logins
 from support.customers import ANN, BOB, imap
 from support.lists import Lists
 from support.process import until
+from support.damage import database
 from support.site import DOMAIN, PASSWORD
 
+DAY_MS = 86400 * 1000
 SETTINGS = {"listeners": logins.listeners("smtp", "admin")}
 CY = f"cy@{DOMAIN}"
+
+
+def backdate(site, days):
+    """Makes it look as if all messages had been stored that many days earlier. Only for SQLite."""
+    def earlier(blob):
+        old = uuid.UUID(bytes=blob)
+        time = old.time - days * DAY_MS * 10000
+        return uuid.UUID(fields=(time & 0xFFFFFFFF, time >> 32 & 0xFFFF, time >> 48 | 0x1000, *old.fields[3:])).bytes
+
+    site.server.stop()
+    with database(site.server) as connection:
+        connection.create_function("earlier", 1, earlier)
+        connection.execute("DELETE FROM mailboxindex")
+        connection.execute("UPDATE pop3metadata SET messageId = earlier(messageId)")
+        for table in ("imapUidTable", "messageIdTable"):
+            connection.execute(f"UPDATE {table} SET messageId = earlier(messageId), save_date = save_date - {days * DAY_MS}")
+    site.server.start()
 
 
 def import_old(site, user, *folders):

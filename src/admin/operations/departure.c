@@ -6,35 +6,22 @@
 #include "auth/address.h"
 #include "auth/directory.h"
 #include "auth/holds.h"
-#include "auth/identity.h"
 #include "auth/user_import.h"
 #include "auth/user_name.h"
 #include "delivery/expand/recipient.h"
-#include "store/account/user.h"
 
 static const char *text_of(struct ph_operation *op, struct ph_bytes text)
 {
     return ph_arena_strdup(&op->arena, text);
 }
 
-/* The lookup can give the name to another directory entry, whom the administrator may not mean. */
 static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
 {
-    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
-    struct ph_bytes name = {0};
-    int result = ph_op_user_name(op, "user", &name);
-    const struct ph_bytes key = ph_identity_key(states, name, &op->arena);
-    const bool is_watched = result == PH_OK && ph_directory_client(op->admin->accounts) != NULL &&
-                            ph_store_user_check(op->admin->db, name, NULL) == PH_OK;
-    result = result == PH_OK ? ph_op_settled_user(op, out_user) : result;
-    if (is_watched && ph_identity_find(states, key, &op->arena, &name) &&
-        (result == PH_ENOTFOUND || (result == PH_OK && !ph_bytes_eq(name, *out_user)))) {
-        return ph_fail(
-            op->err, PH_ECONFLICT,
-            "the directory has changed, and that account is now %.120s: repeat the command with the name you mean",
-            text_of(op, name));
-    }
-    return result;
+    int result = ph_op_user_name(op, "user", out_user);
+    result = result == PH_OK ? ph_op_check_same_user(op, *out_user) : result;
+    return result == PH_OK
+               ? ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), *out_user, op->err)
+               : result;
 }
 
 /* The command line prints NOTICE above the lists. */
@@ -155,7 +142,7 @@ int ph_op_user_remove(struct ph_operation *op)
     struct ph_bytes user = {0};
     int result = take_user(op, &user);
     const struct ph_account_job job = ph_op_account_job(op, user);
-    result = result == PH_OK ? ph_holds_check_free(op->admin->accounts, user, op->err) : result;
+    result = result == PH_OK ? ph_holds_check_free_everywhere(op->admin->accounts, user, op->err) : result;
     result = result == PH_OK ? check_duties(op, user) : result;
     const size_t members = json_object_size(op->result);
     result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
@@ -247,6 +234,7 @@ int ph_op_user_lockdown(struct ph_operation *op)
     const int result = take_user(op, &user);
     put_notice(
         op,
-        "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`.");
+        "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`. "
+        "If the user has a client certificate, revoke it too, or it logs in again.");
     return result == PH_OK ? end_access(op, user, PH_ACCOUNT_LOCKDOWN, "") : result;
 }

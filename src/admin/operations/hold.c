@@ -4,6 +4,7 @@
 
 #include "admin/account_data.h"
 #include "admin/audit.h"
+#include "admin/operations/lifecycle.h"
 #include "auth/address.h"
 #include "base/clock.h"
 
@@ -37,6 +38,9 @@ static bool is_control(uint8_t byte)
 
 static int read_reason(struct ph_operation *op, struct ph_bytes *out_reason)
 {
+    if (json_object_get(op->request->arguments, "reason") == NULL) {
+        return ph_fail(op->err, PH_EINVALID, "--reason is required: say why the hold is placed");
+    }
     const int result = ph_op_text_or(op, "reason", PH_BYTES(""), out_reason);
     *out_reason = ph_bytes_trim(*out_reason);
     bool is_valid = out_reason->len > 0 && out_reason->len <= REASON_BYTES_MAX;
@@ -55,6 +59,10 @@ static int read_name(struct ph_operation *op, struct ph_bytes *out_name)
     struct ph_op_whose whose = {0};
     struct ph_bytes text = {0};
     int result = ph_op_text(op, "name", &text);
+    if (result == PH_OK && ph_bytes_find(text, '@') < text.len) {
+        result = ph_address_canonical(text, &op->arena, out_name, op->err);
+        return result == PH_OK ? ph_op_check_same_user(op, *out_name) : result;
+    }
     result = result == PH_OK ? ph_op_find_whose(op, text, &whose) : result;
     *out_name = whose.name;
     return result == PH_OK && whose.scope == PH_QUOTA_GLOBAL
@@ -101,6 +109,7 @@ int ph_op_hold_add(struct ph_operation *op)
     if (result == PH_OK) {
         ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
         json_object_update_new(op->result, item_of(accounts, &hold, &op->arena));
+        ph_op_warn_of_earlier_holders(op, name);
     }
     return result;
 }
@@ -117,16 +126,24 @@ static int find_hold(struct ph_operation *op, struct ph_bytes *out_name,
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return result;
     }
+    const char *advice = "see `posthouse hold list`";
     for (*out_hold = ph_holds_of(accounts, PH_BYTES(""), &op->arena); *out_hold != NULL;
          *out_hold = (*out_hold)->next) {
-        if (ph_bytes_eq((*out_hold)->id, id) &&
-            ph_bytes_eq(ph_hold_name(ph_accounts_states(accounts), (*out_hold)->subject, &op->arena),
-                        *out_name)) {
+        if (!ph_bytes_eq((*out_hold)->id, id)) {
+            continue;
+        }
+        const struct ph_bytes name =
+            ph_hold_name(ph_accounts_states(accounts), (*out_hold)->subject, &op->arena);
+        if (ph_bytes_eq(name, *out_name)) {
             return PH_OK;
         }
+        if ((*out_hold)->origin.len == 0) {
+            advice = ph_arena_printf(&op->arena, "that hold is on %s; give that name to end it",
+                                     ph_arena_strdup(&op->arena, name));
+        }
     }
-    return ph_fail(op->err, PH_ENOTFOUND, "%.120s has no hold %.40s: see `posthouse hold list`",
-                   ph_arena_strdup(&op->arena, *out_name), ph_arena_strdup(&op->arena, id));
+    return ph_fail(op->err, PH_ENOTFOUND, "%.120s has no hold %.40s of its own: %s",
+                   ph_arena_strdup(&op->arena, *out_name), ph_arena_strdup(&op->arena, id), advice);
 }
 
 int ph_op_hold_remove(struct ph_operation *op)

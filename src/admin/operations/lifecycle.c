@@ -8,6 +8,7 @@
 #include "admin/user_rename.h"
 #include "auth/access.h"
 #include "auth/address.h"
+#include "auth/delegated.h"
 #include "auth/directory.h"
 #include "auth/identity.h"
 #include "auth/subject.h"
@@ -25,6 +26,43 @@ int ph_op_settled_user(struct ph_operation *op, struct ph_bytes *out_user)
     return result == PH_OK
                ? ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), *out_user, op->err)
                : result;
+}
+
+int ph_op_check_same_user(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    const struct ph_bytes key = ph_identity_key(states, user, &op->arena);
+    const bool is_watched = ph_directory_client(op->admin->accounts) != NULL &&
+                            ph_store_user_check(op->admin->db, user, NULL) == PH_OK;
+    const int result = ph_user_check(op->admin->accounts, user, op->err);
+    struct ph_bytes name = user;
+    if (!is_watched || (result != PH_OK && result != PH_ENOTFOUND) ||
+        !ph_identity_find(states, key, &op->arena, &name) || ph_bytes_eq(name, user)) {
+        return result;
+    }
+    const char *successor = result == PH_OK ? ph_arena_printf(&op->arena, ", while %s is another account",
+                                                              ph_arena_strdup(&op->arena, user))
+                                            : "";
+    return ph_fail(
+        op->err, PH_ECONFLICT,
+        "the directory has changed, and that account is now %s%s: repeat the command with the name you mean",
+        ph_arena_strdup(&op->arena, name), successor);
+}
+
+void ph_op_warn_of_earlier_holders(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    struct ph_former_holders former;
+    ph_identity_former(states, user, &op->arena, &former);
+    for (unsigned i = 0; i < former.count; i++) {
+        struct ph_bytes name;
+        if (ph_identity_find(states, former.keys[i], &op->arena, &name)) {
+            ph_op_warn(op,
+                       ph_arena_printf(&op->arena,
+                                       "%s had the address %s earlier: name that account too if you mean it",
+                                       ph_arena_strdup(&op->arena, name), ph_arena_strdup(&op->arena, user)));
+        }
+    }
 }
 
 /* ---- Attributes ---- */
@@ -56,6 +94,9 @@ int ph_op_user_show(struct ph_operation *op)
         json_array_append_new(earlier, id_of(former.keys[i]));
     }
     json_object_set_new(op->result, "earlier_ids", earlier);
+    if (op->admin->auth != NULL && ph_auth_admits_certificate(op->admin->auth, user)) {
+        json_object_set_new(op->result, "certificate_login", json_true());
+    }
     return result;
 }
 

@@ -19,6 +19,12 @@ int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *s
 /* Like ph_op_user, but returns PH_EBUSY for a user who is being renamed. */
 int ph_op_settled_user(struct ph_operation *op, struct ph_bytes *out_user) PH_MUST_USE;
 
+/* Like ph_user_check, whose lookup in the directory can rename the account and give its name to another entry. Then it returns
+ * PH_ECONFLICT with the new name, because the administrator may mean either. */
+int ph_op_check_same_user(struct ph_operation *op, struct ph_bytes user) PH_MUST_USE;
+/* Warns of each existing account that had the address of USER earlier. */
+void ph_op_warn_of_earlier_holders(struct ph_operation *op, struct ph_bytes user);
+
 /* Completes `user passwd`: revokes USER's tokens and app passwords if "revoke-tokens" is given, or lists those that remain. */
 int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user) PH_MUST_USE;
 

@@ -2,6 +2,7 @@
 /* Changes retention rules. Each change first counts what it would delete, because removing an exemption deletes mail too. */
 #include "admin/operations/expire.h"
 #include "admin/operations/rules.h"
+#include "auth/holds.h"
 
 /* The client waits for the count, so it covers only a part of a large site. */
 enum { ESTIMATE_ROWS = 200000 };
@@ -50,6 +51,14 @@ static int estimate(struct ph_operation *op, const struct ph_rule *change,
     return result;
 }
 
+static const char *vault_warning(struct ph_operation *op, const struct ph_rule *rule)
+{
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    return ph_holds_of(op->admin->accounts, ph_rule_name_of(&job, rule->subject), &op->arena) != NULL
+               ? "the vault is off (vault.days), so mail that this rule deletes is kept only until the legal hold ends"
+               : "the vault is off (vault.days), so mail that this rule deletes cannot be restored, unless it is under a legal hold";
+}
+
 static int change_rule(struct ph_operation *op, bool is_removal)
 {
     struct ph_rule *rule = NULL;
@@ -66,8 +75,7 @@ static int change_rule(struct ph_operation *op, bool is_removal)
         } else if (!is_removal && counts.mailboxes == 0 && !counts.is_partial) {
             ph_op_warn(op, "this rule applies to no mailbox at present");
         } else if (ph_retention_days(rule) > 0 && op->admin->vault_days == 0) {
-            ph_op_warn(op,
-                       "the vault is off (vault.days), so mail that this rule deletes cannot be restored");
+            ph_op_warn(op, vault_warning(op, rule));
         }
         if (result == PH_OK && !ph_op_flag(op, "dry-run")) {
             result = ph_rule_set(op->admin->accounts, PH_RULE_RETENTION, rule, op->err);

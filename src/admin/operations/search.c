@@ -9,12 +9,14 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "admin/operations/lifecycle.h"
 #include "admin/operations/search_match.h"
 #include "base/array.h"
 #include "mailbox/fts/text_index.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
 #include "mailbox/view/view.h"
+#include "store/account/user.h"
 
 enum {
     STEP_MS = 1000,
@@ -34,8 +36,13 @@ static int list_accounts(struct ph_operation *op)
 {
     struct ph_bytes name = PH_BYTES("");
     if (json_object_get(op->request->arguments, "user") != NULL) {
-        const int result = ph_op_user(op, &name);
-        return result == PH_OK ? put_user(name, op) : result;
+        int result = ph_op_user_name(op, "user", &name);
+        result = result == PH_OK ? ph_op_check_same_user(op, name) : result;
+        if (result != PH_OK) {
+            return result;
+        }
+        ph_op_warn_of_earlier_holders(op, name);
+        return put_user(name, op);
     }
     const int result =
         json_object_get(op->request->arguments, "domain") != NULL ? ph_op_domain(op, &name) : PH_OK;
@@ -251,7 +258,11 @@ static int search_places(struct step *step)
 int ph_op_search_account(struct ph_operation *op)
 {
     struct step step = {.op = op, .until_ms = ph_mono_ms(op->admin->clock) + STEP_MS};
-    int result = ph_op_user(op, &step.user);
+    int result = ph_op_user_name(op, "user", &step.user);
+    /* A lookup in the directory could rename the listed account, which would then be missed. */
+    if (result == PH_OK && ph_store_user_check(op->admin->db, step.user, NULL) != PH_OK) {
+        result = ph_user_check(op->admin->accounts, step.user, op->err);
+    }
     result = result == PH_OK ? ph_search_criteria_read(op, &step.criteria) : result;
     if (result != PH_OK) {
         return result;

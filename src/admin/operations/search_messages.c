@@ -2,6 +2,7 @@
 /* `search show`, `search export` and `search delete`: they act on messages that a search has found, by their ids. */
 #include "admin/operations/search.h"
 #include "admin/operations/search_match.h"
+#include "auth/holds.h"
 #include "mailbox/hidden.h"
 #include "store/message/state.h"
 
@@ -164,7 +165,12 @@ static int expunge(const struct selection *selection, bool were_listed,
     struct ph_plan plan;
     size_t found = 0;
     ph_plan_init(&plan, &op->arena);
-    result = ph_message_expunge(op->admin->mailboxes, &access, mailbox, ids, count, &plan, &found, op->err);
+    if (selection->place.is_vault) {
+        result = ph_holds_check_free(op->admin->accounts, selection->place.user, op->err);
+    }
+    result = result == PH_OK ? ph_message_expunge(op->admin->mailboxes, &access, mailbox, ids, count, &plan,
+                                                  &found, op->err)
+                             : result;
     result = result == PH_OK ? ph_db_apply(op->admin->db, &plan, op->err) : result;
     /* An administrator has all rights, so only a hold denies this. */
     const bool is_held = result == PH_EDENIED && selection->place.is_vault;

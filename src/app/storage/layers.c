@@ -18,6 +18,7 @@
 #include "app/storage/s3.h"
 #include "app/storage/site_files.h"
 #include "auth/account_state.h"
+#include "auth/delegated.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "base/spool_encryption.h"
@@ -288,7 +289,13 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
         .failures_max = config->failures,
         .failure_window_seconds = config->failure_window_seconds,
     };
-    return ph_auth_new(&auth, &layers->auth, err);
+    result = ph_auth_new(&auth, &layers->auth, err);
+    for (unsigned i = 0; result == PH_OK && i < layers->config->root->listeners_count; i++) {
+        if (layers->config->root->listeners[i].sasl_external) {
+            ph_auth_note_certificate_logins(layers->auth);
+        }
+    }
+    return result;
 }
 
 /* Who numbers messages: whoever alone has the store, or what the profile says. */

@@ -7,6 +7,8 @@
 #include "net/pool.h"
 
 enum { TEXT_BYTES = 256 };
+/* Every datacenter has this setting before any hold is written. The profile cannot serve: an encrypted keyspace always admits holds. */
+static const char USED_SETTING[] = "holds_used";
 
 static int check_processes(const struct ph_cassandra *engine, struct ph_error *err)
 {
@@ -42,7 +44,29 @@ int ph_cassandra_admit_holds(struct ph_db *db, struct ph_error *err)
                                                             PH_CASSANDRA_HOLDS_SUFFIX, err)
                                  : result;
     }
-    return result == PH_OK ? check_processes(engine, err) : result;
+    result = result == PH_OK ? check_processes(engine, err) : result;
+    return result == PH_OK
+               ? ph_cassandra_setting_put(engine->session, engine->keyspace.name, USED_SETTING, "true", err)
+               : result;
+}
+
+static int choose_consistency(const struct ph_cassandra *engine, enum ph_db_reach reach,
+                              enum ph_cql_consistency *out_consistency, struct ph_error *err)
+{
+    *out_consistency = reach == PH_DB_EVERY_DATACENTER ? PH_CQL_EACH_QUORUM : PH_CQL_LOCAL_QUORUM;
+    if (reach != PH_DB_EVERY_DATACENTER_IF_USED) {
+        return PH_OK;
+    }
+    struct ph_cql_result *found = NULL;
+    char text[TEXT_BYTES];
+    (void)snprintf(text, sizeof text, "SELECT value FROM %s.settings WHERE name = '%s'",
+                   engine->keyspace.name, USED_SETTING);
+    const int result = ph_cassandra_ask(engine->session, text, PH_CQL_LOCAL_QUORUM, NULL, 0, &found, err);
+    if (result == PH_OK && ph_cql_result_row_count(found) > 0) {
+        *out_consistency = PH_CQL_EACH_QUORUM;
+    }
+    ph_cql_result_free(found);
+    return result;
 }
 
 int ph_cassandra_find_annotation(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes prefix,
@@ -61,9 +85,11 @@ int ph_cassandra_find_annotation(struct ph_db *db, const struct ph_uuid *id, str
                                           {prefix.ptr, (int32_t)prefix.len},
                                           {ph_buf_view(&end).ptr, (int32_t)prefix.len}};
     ph_pool_blocking_begin();
-    const int result = ph_cassandra_ask(
-        engine->session, text, reach == PH_DB_EVERY_DATACENTER ? PH_CQL_EACH_QUORUM : PH_CQL_LOCAL_QUORUM,
-        values, sizeof values / sizeof values[0], &found, err);
+    enum ph_cql_consistency consistency;
+    int result = choose_consistency(engine, reach, &consistency, err);
+    result = result == PH_OK ? ph_cassandra_ask(engine->session, text, consistency, values,
+                                                sizeof values / sizeof values[0], &found, err)
+                             : result;
     ph_pool_blocking_end();
     *out_is_found = result == PH_OK && ph_cql_result_row_count(found) > 0;
     ph_cql_result_free(found);

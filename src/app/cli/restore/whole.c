@@ -16,6 +16,7 @@
 #include "app/cli/backup/backup.h"
 #include "app/cli/remote.h"
 #include "app/cli/restore/copy.h"
+#include "app/cli/restore/holds.h"
 #include "app/cli/restore/key.h"
 #include "app/config/check_config.h"
 #include "app/server/sandbox.h"
@@ -237,6 +238,7 @@ static int make_target(struct restore *r)
 static int set_aside(struct restore *r)
 {
     char name[PH_BACKUP_ASIDE_NAME_BYTES];
+    ph_restore_report_holds(r->call, r->config, r->target, r->generation, r->report);
     const int result = ph_backup_set_aside(r->target, r->is_dry_run, name, &r->err);
     if (result == PH_OK) {
         json_object_set_new(r->report, "previous_store", json_sprintf("%s/%s", r->target, name));

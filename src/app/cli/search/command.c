@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "admin/operations/search.h"
+#include "app/cli/remote.h"
 #include "app/cli/search/search.h"
 #include "app/config/check_config.h"
 #include "base/rfc3339.h"
@@ -159,6 +160,12 @@ static int list_accounts(struct command *command, struct ph_error *err)
         for (size_t at = 0; at < json_array_size(items); at++) {
             json_object_set_new(command->accounts, ph_search_text(json_array_get(items, at), "user"),
                                 json_true());
+        }
+        if (json_object_get(times, "warning") != NULL) {
+            fputs("posthouse: warning: ", stderr);
+            ph_cli_print_plain(stderr, ph_search_text(times, "warning"));
+            fputc('\n', stderr);
+            json_object_del(times, "warning");
         }
         json_object_update(command->header, times);
         apply_header(command);
