@@ -3,6 +3,7 @@
 #include "admin/operations/expire.h"
 #include "admin/operations/rules.h"
 #include "admin/user_rename.h"
+#include "auth/holds.h"
 #include "mailbox/separator.h"
 #include "task/expire_folders.h"
 
@@ -53,6 +54,14 @@ int ph_op_retention_estimate(struct ph_operation *op, const struct ph_rule *chan
     return result;
 }
 
+static const char *vault_warning(struct ph_operation *op, const struct ph_rule *rule)
+{
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    return ph_holds_of(op->admin->accounts, ph_rule_name_of(&job, rule->subject), &op->arena) != NULL
+               ? "the vault is off (vault.days), so mail that this rule deletes is kept only until the legal hold ends"
+               : "the vault is off (vault.days), so mail that this rule deletes cannot be restored, unless it is under a legal hold";
+}
+
 static int change_rule(struct ph_operation *op, bool is_removal)
 {
     struct ph_rule *rule = NULL;
@@ -69,8 +78,7 @@ static int change_rule(struct ph_operation *op, bool is_removal)
         } else if (!is_removal && counts.mailboxes == 0 && !counts.is_partial) {
             ph_op_warn(op, "this rule applies to no mailbox at present");
         } else if (ph_retention_days(rule) > 0 && op->admin->vault_days == 0) {
-            ph_op_warn(op,
-                       "the vault is off (vault.days), so mail that this rule deletes cannot be restored");
+            ph_op_warn(op, vault_warning(op, rule));
         }
         if (result == PH_OK && !ph_op_flag(op, "dry-run")) {
             result = ph_rule_set(op->admin->accounts, PH_RULE_RETENTION, rule, op->err);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "admin/operations/search.h"
+#include "app/cli/remote.h"
 #include "app/cli/search/search.h"
 #include "app/config/check_config.h"
 #include "base/rfc3339.h"
