@@ -157,14 +157,18 @@ static void apply_header(struct command *command)
     json_object_del(command->run.criteria, "started");
 }
 
-/* Moves the warning from ANSWER to the output. Every scope has the same one. */
+/* Moves the warning from ANSWER to the output, unless an earlier scope had the same one. */
 static void take_warning(struct ph_search_run *run, json_t *answer)
 {
-    json_t *warning = json_object_get(answer, "warning");
-    if (warning != NULL && json_object_get(run->summary, "warning") == NULL) {
-        json_object_set(run->summary, "warning", warning);
+    const char *warning = ph_search_text(answer, "warning");
+    const char *earlier = ph_search_text(run->summary, "warning");
+    if (strstr(earlier, warning) == NULL) {
+        json_object_set_new(run->summary, "warning",
+                            json_sprintf("%s%s%s", earlier, earlier[0] == '\0' ? "" : "; ", warning));
         if (!ph_cli_has(run->call, PH_CLI_JSON)) {
-            fprintf(stderr, "posthouse: warning: %s\n", json_string_value(warning));
+            fputs("posthouse: warning: ", stderr);
+            ph_cli_print_plain(stderr, warning);
+            fputc('\n', stderr);
         }
     }
     json_object_del(answer, "warning");
