@@ -2,7 +2,7 @@
 /*
  * The audit log: who changed what, and who read or exported whose mail.
  *
- * ph_admin_run records every operation that audit_rules.c does not exempt, so a new operation needs no code for it. An
+ * ph_admin_run records every operation that operations.def does not exempt, so a new operation needs no code for it. An
  * operation that another one runs is part of that one. A caller sets `actor` in its struct ph_admin_request. Code that
  * changes something without an operation calls ph_audit_record.
  *

@@ -55,16 +55,16 @@ void ph_scrape_tasks_end(struct ph_scrape *scrape);
 /* operations_metrics_task.c */
 ph_scrape_put ph_scrape_tasks, ph_scrape_task, ph_scrape_looks;
 
-/* operations/metrics_cluster.c */
+/* operations/server/metrics_cluster.c */
 ph_scrape_put ph_scrape_cluster;
 
-/* operations/mirror.c */
+/* operations/store/mirror.c */
 ph_scrape_put ph_scrape_mirrors;
 
-/* operations/ldap.c */
+/* operations/accounts/ldap.c */
 ph_scrape_put ph_scrape_ldap;
 
-/* operations/metrics_outbound.c */
+/* operations/server/metrics_outbound.c */
 ph_scrape_put ph_scrape_outbound_queue, ph_scrape_outbound;
 
 #endif

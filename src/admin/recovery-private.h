@@ -21,7 +21,7 @@ struct ph_recovery_run {
     struct ph_error *err;
 };
 
-/* Runs a step of admin/operations/recover.h, and takes the reference to ARGUMENTS. CONTENT, OUT and OUT_ANSWER may be NULL. */
+/* Runs a step of admin/operations/mail/recover.h, and takes the reference to ARGUMENTS. CONTENT, OUT and OUT_ANSWER may be NULL. */
 int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct ph_buf *content,
                     struct ph_buf *out, json_t **out_answer) PH_MUST_USE;
 /* Moves the recovered keys to the baseline of the live store. */

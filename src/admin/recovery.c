@@ -2,7 +2,7 @@
 /* The steps of a recovery. */
 #include "admin/recovery.h"
 
-#include "admin/operations/store_read.h"
+#include "admin/operations/store/store_read.h"
 #include "admin/recovery-private.h"
 
 static int take_content(void *ctx, struct ph_bytes bytes, struct ph_error *err)

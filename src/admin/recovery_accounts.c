@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Finds the live account of an old one. The step "account" (admin/operations/recover.h) decides who is the same person. */
+/* Finds the live account of an old one. The step "account" (admin/operations/mail/recover.h) decides who is the same person. */
 #include "admin/account_restore.h"
 #include "admin/recovery-private.h"
 #include "auth/address.h"

@@ -8,6 +8,7 @@
 
 #include "api/api.h"
 #include "api/routes.h"
+#include "auth/grant.h"
 
 enum {
     PH_HTTP_OK = 200,
@@ -37,11 +38,11 @@ struct ph_api_call {
     json_t *arguments; /* for the operation; those of the path are in it */
     json_t *content;   /* what came, of a route that takes some: text as a string */
     const char *parameters[PH_API_PARAMETER_COUNT]; /* decoded; NULL where they are not there */
-    json_t *lists;      /* by name: all values of each parameter that may be there several times */
-    const json_t *own;  /* what a handler leaves for its functions */
-    bool is_authorized; /* by a token */
-    const char *actor;  /* for the audit log; NULL without a valid token */
-    bool is_audited;    /* the main operation has run, which writes its own audit record */
+    json_t *lists;         /* by name: all values of each parameter that may be there several times */
+    const json_t *own;     /* what a handler leaves for its functions */
+    struct ph_grant grant; /* of the caller; no scopes without a valid token */
+    const char *actor;     /* for the audit log; NULL without a valid token */
+    bool is_audited;       /* the main operation has run, which writes its own audit record */
     struct ph_error *err;
 };
 
@@ -95,6 +96,9 @@ void ph_api_problem(struct ph_http_response *response, unsigned status, const ch
 
 typedef int ph_api_handler(struct ph_api_call *call);
 
+/* operation.c. These run the route's operation with the path's values, the query parameters and the members of the JSON
+ * body as its arguments. They answer with its result, with a list of its items, or with the id of a task. */
+ph_api_handler ph_api_operation_result, ph_api_operation_items, ph_api_operation_task;
 /* accounts.c */
 ph_api_handler ph_api_domains, ph_api_domain_get, ph_api_domain_put, ph_api_domain_delete,
     ph_api_domain_users;

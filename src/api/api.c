@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * From a request to its handler: route, token, parameters, content; and from a failure to a problem. What may be done is
- * decided here and nowhere else, by the table.
+ * From a request to its handler: route, token, parameters, content; and from a failure to a problem. The operations decide what
+ * may be done (admin/operations/permission.h).
  */
 #include "api/api.h"
 
 #include <stdio.h>
 
+#include "admin/operations/permission.h"
 #include "api/api-private.h"
 #include "base/mem.h"
 #include "http/uri.h"
@@ -38,17 +39,16 @@ static bool authorize(struct ph_api_call *call)
 {
     const struct ph_admin *admin = call->api->admin;
     struct ph_bytes token = find_token(call->request);
-    unsigned needed = call->route->scopes;
+    const char *operation = call->route->operation;
     if (token.len == 0) {
-        if (needed != 0) {
+        if (operation != NULL) {
             refuse_stranger(call->response,
                             "a valid token is required; create one with `posthouse token create`");
         }
-        return needed == 0;
+        return operation == NULL;
     }
-    unsigned scopes = 0;
     struct ph_bytes name = {0};
-    int result = ph_token_check(admin->db, admin->clock, token, &call->arena, &scopes, &name, call->err);
+    int result = ph_token_check(admin->db, admin->clock, token, &call->arena, &call->grant, &name, call->err);
     if (result == PH_EDENIED) {
         refuse_stranger(call->response, call->err->text);
         return false;
@@ -58,14 +58,13 @@ static bool authorize(struct ph_api_call *call)
         return false;
     }
     call->actor = ph_arena_printf(&call->arena, "token:%.*s", (int)name.len, (const char *)name.ptr);
-    if (needed != 0 && (needed & scopes) == 0) {
+    if (operation != NULL && ph_admin_check_scopes(&call->grant, operation, call->err) != PH_OK) {
         ph_api_audit_request(call, PH_EDENIED);
-        ph_api_problem(call->response, PH_HTTP_FORBIDDEN, "the token's scopes do not allow this request");
+        ph_api_problem(call->response, PH_HTTP_FORBIDDEN, call->err->text);
         return false;
     }
     (void)snprintf(call->response->by, sizeof call->response->by, "%.*s", (int)name.len,
                    (const char *)name.ptr);
-    call->is_authorized = (scopes & PH_TOKEN_ALL) != 0;
     return true;
 }
 

@@ -91,11 +91,16 @@ static int run(struct ph_api_call *call, const char *operation, struct ph_spool 
     struct items items = {call, each, ctx};
     const struct ph_admin_sink sink = {&items, sink_item, sink_octets};
     const struct ph_by by = {.protocol = "api", .peer = &call->request->peer};
+    /* The scopes of the route's operation cover the lookups that lead to it. The domains still apply. */
+    const struct ph_grant for_lookup = {PH_TOKEN_ALL, call->grant.domains};
+    const bool is_main = call->route->operation != NULL && strcmp(call->route->operation, operation) == 0;
+    const struct ph_grant *grant = !is_main && is_lookup(operation) ? &for_lookup : &call->grant;
     const struct ph_admin_request request = {.operation = operation,
                                              .arguments = call->arguments,
                                              .content = content,
                                              .by = &by,
-                                             .actor = call->actor};
+                                             .actor = call->actor,
+                                             .grant = grant};
     call->is_audited |= ph_admin_has(operation) && !is_lookup(operation);
     json_t *done = NULL;
     int result = ph_admin_run(call->api->admin, &request, &sink, &done, call->err);

@@ -28,6 +28,7 @@ sources = files(
   'mappings.c',
   'mirror.c',
   'openapi.c',
+  'operation.c',
   'policy.c',
   'queue.c',
   'quotas.c',

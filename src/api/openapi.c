@@ -159,7 +159,7 @@ static json_t *operation_of(const struct ph_api_route *route)
                             json_pack("{s:b, s:o}", "required", route->content != PH_API_JSON_OR_NOTHING,
                                       "content", content_of(route->content_schema)));
     }
-    if (route->scopes == 0) {
+    if (route->operation == NULL) {
         json_object_set_new(operation, "security", json_array());
     }
     return operation;

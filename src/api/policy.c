@@ -1,32 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The rules of the mail policy. The second segment of a route's path selects the operations. */
+/* The rules of the mail policy. */
 #include "api/api-private.h"
 
-static const struct resource {
-    const char *path;
-    const char *add; /* NULL: `sender` and the action */
-    const char *remove;
-    const char *list;
-    const char *member; /* the only one of a PUT's body; NULL: there is no body */
-} resources[] = {
-    {"/policy/send-as", "send-as grant", "send-as revoke", "send-as list", NULL},
-    {"/policy/senders", NULL, "sender remove", "sender list", "action"},
-    {"/policy/posters", "poster add", "poster remove", "poster list", NULL},
-    {"/policy/settings", "policy set", "policy unset", "policy list", "value"},
-    {"/policy/retention", "retention set", "retention remove", "retention list", "days"},
-    {"/policy/forwarding", "forwarding allow", "forwarding remove", "forwarding list", NULL},
-    {"/policy/routes", "route add", "route remove", "route list", "hop"},
-    {"/policy/relay-recipients", "relay-recipient add", "relay-recipient remove", "relay-recipient list",
-     NULL},
-};
-
-static const struct resource *resource_of(const struct ph_api_call *call)
+/* The only member of a PUT's body, by the route's operation. The others have no body. */
+static const char *member_of(const char *operation)
 {
-    const struct resource *resource = resources;
-    while (!ph_bytes_starts(ph_bytes_str(call->route->path), ph_bytes_str(resource->path))) {
-        resource++;
+    static const char *const members[][2] = {
+        {"sender block", "action"}, {"policy set", "value"}, {"retention set", "days"}, {"route add", "hop"}};
+    for (size_t i = 0; i < sizeof members / sizeof members[0]; i++) {
+        if (strcmp(members[i][0], operation) == 0) {
+            return members[i][1];
+        }
     }
-    return resource;
+    return NULL;
 }
 
 /* Returns whether a scope was given. */
@@ -52,7 +38,7 @@ static json_t *copy_item(struct ph_api_call *call, const json_t *item)
 int ph_api_rules(struct ph_api_call *call)
 {
     json_object_set_new(call->arguments, "all", json_boolean(!put_scope(call)));
-    return ph_api_list(call, resource_of(call)->list, copy_item);
+    return ph_api_list(call, call->route->operation, copy_item);
 }
 
 static int change(struct ph_api_call *call, const char *operation)
@@ -71,19 +57,18 @@ static int change(struct ph_api_call *call, const char *operation)
 
 int ph_api_rule_put(struct ph_api_call *call)
 {
-    const struct resource *resource = resource_of(call);
-    if (resource->member == NULL) {
-        return change(call, resource->add);
+    const char *member = member_of(call->route->operation);
+    if (member == NULL) {
+        return change(call, call->route->operation);
     }
     /* Any other member could be a scope, and must not be ignored. */
-    const char *value = json_string_value(json_object_get(call->content, resource->member));
+    const char *value = json_string_value(json_object_get(call->content, member));
     if (value == NULL || json_object_size(call->content) != 1) {
-        return ph_fail(call->err, PH_EINVALID, "expected an object with only the string \"%s\"",
-                       resource->member);
+        return ph_fail(call->err, PH_EINVALID, "expected an object with only the string \"%s\"", member);
     }
-    if (resource->add != NULL) {
-        ph_api_put(call, resource->member, value);
-        return change(call, resource->add);
+    if (strcmp(member, "action") != 0) {
+        ph_api_put(call, member, value);
+        return change(call, call->route->operation);
     }
     return strcmp(value, "block") == 0 || strcmp(value, "allow") == 0
                ? change(call, ph_arena_printf(&call->arena, "sender %s", value))
@@ -92,7 +77,7 @@ int ph_api_rule_put(struct ph_api_call *call)
 
 int ph_api_rule_delete(struct ph_api_call *call)
 {
-    return change(call, resource_of(call)->remove);
+    return change(call, call->route->operation);
 }
 
 int ph_api_retention_apply(struct ph_api_call *call)

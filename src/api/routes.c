@@ -14,11 +14,10 @@ const struct ph_api_parameter_info ph_api_parameters[PH_API_PARAMETER_COUNT] = {
 #undef PH_API_PARAMETER_INFO
 };
 
-#define OR_READ(scope) (PH_TOKEN_##scope | PH_TOKEN_READ)
 #define P(name) (UINT64_C(1) << PH_API_##name)
 const struct ph_api_route ph_api_routes[] = {
-#define ROUTE(method, path, scopes, parameters, content, content_schema, answer_schema, statuses, run, group, summary) \
-    {#method, path, scopes, parameters, PH_API_##content, content_schema, answer_schema, statuses, run, group, summary},
+#define ROUTE(method, path, operation, parameters, content, content_schema, answer_schema, statuses, run, group, summary) \
+    {#method, path, operation, parameters, PH_API_##content, content_schema, answer_schema, statuses, run, group, summary},
 #include "api/routes.def"
 #undef ROUTE
 };

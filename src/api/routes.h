@@ -100,9 +100,9 @@ struct ph_api_call;
 
 struct ph_api_route {
     const char *method;
-    const char *path;    /* "/users/{user}"; each {name} is an argument of the operation behind it */
-    unsigned scopes;     /* any of them is enough; 0: no token is needed */
-    uint64_t parameters; /* 1 << enum ph_api_parameter */
+    const char *path;      /* "/users/{user}"; each {name} is an argument of the operation behind it */
+    const char *operation; /* the main one, whose declaration says who may ask; NULL: anybody */
+    uint64_t parameters;   /* 1 << enum ph_api_parameter */
     enum ph_api_content content;
     const char *content_schema; /* names of schemas.def; NULL: none */
     const char *answer_schema;

@@ -74,7 +74,7 @@ int ph_api_health(struct ph_api_call *call)
         result = pick_checks(call, names, checks, health); /* one look, however many are named */
     }
     if (result == PH_OK) {
-        if (call->is_authorized) {
+        if ((call->grant.scopes & PH_TOKEN_ALL) != 0 && !ph_grant_is_limited(&call->grant)) {
             json_object_set(health, "checks", checks);
         }
         result = ph_api_json(call, health_status(call, health), json_incref(health));

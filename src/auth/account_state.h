@@ -30,6 +30,10 @@ enum ph_account_state {
     PH_ACCOUNT_MAPPINGS_CHANGED = 'w', /* only announced, and only if groups have rights */
     PH_ACCOUNT_END_SESSIONS = 'e',     /* only announced, never stored (auth/access.h) */
     PH_ACCOUNT_HOLD_ENDED = 'l',       /* permanent, of the subject of a hold: its vault may need a purge */
+    PH_ACCOUNT_SECOND_FACTOR = 'f',    /* of an account key: its password does not work in mail programs */
+    PH_DOMAIN_SUSPENDED = 'd',         /* of a domain: none of its users can log in */
+    PH_RULE_ADMINISTRATOR = 'M',       /* of an account: its role and domains (auth/roles.h) */
+    PH_RULE_SUPPORT = 'G',             /* of an account: who may log in as it, and until when */
     PH_RULE_HOLD = 'H', /* a legal hold (auth/holds.h); a change needs a quorum in every datacenter */
     /* The mail policy (delivery/policy/rules.h). Such a name is a subject, a tab and a key. */
     PH_RULE_SEND_AS = 'A',

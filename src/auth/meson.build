@@ -22,6 +22,7 @@ sources = files(
   'directory_account.c',
   'directory_group.c',
   'directory_search.c',
+  'grant.c',
   'groups.c',
   'holds.c',
   'identity.c',

@@ -11,6 +11,8 @@
 enum { SECRET_BYTES = 32, NAME_MAX_BYTES = 64 };
 static const char PREFIX[] = "posthouse_";
 static const char OF_USER[] = "user:"; /* among the scopes, with his name behind it */
+/* Follows the scopes, and precedes the domains. An earlier release takes it for an unknown scope, and refuses the token. */
+static const char IN_DOMAINS[] = " domains: ";
 static const int64_t DAY_MS = INT64_C(24) * 60 * 60 * 1000;
 
 static const struct {
@@ -46,7 +48,7 @@ int ph_token_scopes_parse(struct ph_bytes text, unsigned *out_scopes, struct ph_
         if (word.len > 0 && bits == 0) {
             return ph_fail(
                 err, PH_EINVALID,
-                "expected scopes (metrics, read, accounts, mail, server, all, mirror), found \"%.*s\"",
+                "expected scopes (metrics, read, accounts, mail, server, all, mirror, helpdesk, compliance), found \"%.*s\"",
                 (int)(word.len > 60 ? 60 : word.len), (const char *)word.ptr);
         }
         *out_scopes |= bits;
@@ -110,7 +112,7 @@ static void make_text(char out_text[PH_TOKEN_TEXT_MAX])
     ph_wipe(secret, sizeof secret);
 }
 
-static char *format_scopes(unsigned scopes, struct ph_arena *arena)
+static char *format_scopes(unsigned scopes, struct ph_bytes domains, struct ph_arena *arena)
 {
     char *text = ph_arena_strdup(arena, PH_BYTES(""));
     for (size_t i = 0; i < PH_TOKEN_SCOPE_COUNT; i++) {
@@ -118,7 +120,9 @@ static char *format_scopes(unsigned scopes, struct ph_arena *arena)
             text = ph_arena_printf(arena, "%s%s%s", text, text[0] == '\0' ? "" : " ", scope_words[i].name);
         }
     }
-    return text;
+    return domains.len == 0 ? text
+                            : ph_arena_printf(arena, "%s%s%.*s", text, IN_DOMAINS, (int)domains.len,
+                                              (const char *)domains.ptr);
 }
 
 int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct ph_token_options *options,
@@ -140,7 +144,7 @@ int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct
         .scopes = ph_bytes_str(options->user.len > 0
                                    ? ph_arena_printf(&arena, "%s%.*s", OF_USER, (int)options->user.len,
                                                      (const char *)options->user.ptr)
-                                   : format_scopes(options->scopes, &arena)),
+                                   : format_scopes(options->scopes, options->domains, &arena)),
         .created_ms = now_ms,
         .expires_ms = options->days == 0 ? 0 : now_ms + options->days * DAY_MS,
     };
@@ -193,11 +197,11 @@ static int find_token(struct ph_db *db, const struct ph_clock *clock, struct ph_
 }
 
 int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
-                   struct ph_arena *arena, unsigned *out_scopes, struct ph_bytes *out_name,
+                   struct ph_arena *arena, struct ph_grant *out_grant, struct ph_bytes *out_name,
                    struct ph_error *err)
 {
     struct ph_admin_token_row row;
-    *out_scopes = 0;
+    *out_grant = (struct ph_grant){0};
     int result = find_token(db, clock, text, arena, &row, err);
     if (result != PH_OK) {
         return result;
@@ -206,7 +210,13 @@ int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_byt
         return ph_fail(err, PH_EDENIED, "this is a user's JMAP token, not an admin API token");
     }
     *out_name = row.name;
-    return ph_token_scopes_parse(row.scopes, out_scopes, err);
+    const char *stored = ph_arena_strdup(arena, row.scopes);
+    const char *limit = strstr(stored, IN_DOMAINS);
+    if (limit != NULL) {
+        out_grant->domains = ph_bytes_str(limit + sizeof IN_DOMAINS - 1);
+        row.scopes.len = (size_t)(limit - stored);
+    }
+    return ph_token_scopes_parse(row.scopes, &out_grant->scopes, err);
 }
 
 int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,

@@ -8,16 +8,19 @@
 #ifndef PH_AUTH_TOKENS_H
 #define PH_AUTH_TOKENS_H
 
+#include "auth/grant.h"
 #include "store/account/admin_token.h"
 
 /* X(NAME, "name", "what it allows") */
-#define PH_TOKEN_SCOPES(X)                                                                     \
-    X(METRICS, "metrics", "read /metrics and /healthcheck")                                    \
-    X(READ, "read", "read everything except messages")                                         \
-    X(ACCOUNTS, "accounts", "read and change domains, users, passwords, addresses and quotas") \
-    X(MAIL, "mail", "read and change the mailboxes and messages of all users")                 \
-    X(SERVER, "server", "read and change tasks, connections and certificates")                 \
-    X(MIRROR, "mirror", "copy the whole store, with password hashes and keys, as a mirror")
+#define PH_TOKEN_SCOPES(X)                                                                               \
+    X(METRICS, "metrics", "read /metrics and /healthcheck")                                              \
+    X(READ, "read", "read everything except messages")                                                   \
+    X(ACCOUNTS, "accounts", "read and change domains, users, passwords, addresses and quotas")           \
+    X(MAIL, "mail", "read and change the mailboxes and messages of all users")                           \
+    X(SERVER, "server", "read and change tasks, connections and certificates")                           \
+    X(MIRROR, "mirror", "copy the whole store, with password hashes and keys, as a mirror")              \
+    X(HELPDESK, "helpdesk", "reset passwords, unlock and suspend users, and restore their deleted mail") \
+    X(COMPLIANCE, "compliance", "search and export mail, and change holds and retention rules")
 
 enum ph_token_scope {
 #define PH_TOKEN_SCOPE_INDEX(name, text, doc) PH_TOKEN_SCOPE_INDEX_##name,
@@ -28,7 +31,9 @@ enum ph_token_scope {
     PH_TOKEN_SCOPES(PH_TOKEN_SCOPE_BIT)
 #undef PH_TOKEN_SCOPE_BIT
 };
-#define PH_TOKEN_ALL (((1U << PH_TOKEN_SCOPE_COUNT) - 1U) & ~(unsigned)PH_TOKEN_MIRROR)
+/* These include all that helpdesk and compliance allow. */
+#define PH_TOKEN_ALL \
+    ((unsigned)(PH_TOKEN_METRICS | PH_TOKEN_READ | PH_TOKEN_ACCOUNTS | PH_TOKEN_MAIL | PH_TOKEN_SERVER))
 
 /* Names separated by blanks or commas; "all" is every scope but "mirror". PH_EINVALID names what is no scope. */
 int ph_token_scopes_parse(struct ph_bytes text, unsigned *out_scopes, struct ph_error *err) PH_MUST_USE;
@@ -37,9 +42,10 @@ enum { PH_TOKEN_TEXT_MAX = 64 };
 
 struct ph_token_options {
     struct ph_bytes name;
-    unsigned scopes;      /* 0 where it is a user's */
-    struct ph_bytes user; /* canonical; empty: it is of the admin API */
-    unsigned days;        /* 0: it does not expire */
+    unsigned scopes;         /* 0 where it is a user's */
+    struct ph_bytes domains; /* as in struct ph_grant */
+    struct ph_bytes user;    /* canonical; empty: it is of the admin API */
+    unsigned days;           /* 0: it does not expire */
 };
 /* PH_ECONFLICT: there is one of that name. OUT_TEXT gets the token, with a NUL behind it: the only time that it is seen. */
 int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct ph_token_options *options,
@@ -48,7 +54,7 @@ int ph_token_create(struct ph_db *db, const struct ph_clock *clock, const struct
 int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
 /* What TEXT may do, and whose it is (in ARENA). PH_EDENIED: it is no token, or one that has expired. */
 int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,
-                   struct ph_arena *arena, unsigned *out_scopes, struct ph_bytes *out_name,
+                   struct ph_arena *arena, struct ph_grant *out_grant, struct ph_bytes *out_name,
                    struct ph_error *err) PH_MUST_USE;
 /* The user whose token TEXT is, and its name, in ARENA. PH_EDENIED as above. */
 int ph_token_check_user(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes text,

@@ -14,6 +14,7 @@ from support.process import until
 
 # Every other operation must leave a record. These change nothing and show no mail; `deliver` is mail traffic.
 UNRECORDED = {
+    "session show",
     "alias check", "user locate", "alias list", "app-password list", "certificate list", "ldap lookup",
     "forwarding list", "junk check", "policy list", "poster list", "relay-recipient list", "route list", "route test", "send-as list",
     "retention list", "retention preview",
@@ -44,7 +45,7 @@ def test_commands_are_recorded(store):
 
 
 def test_every_operation_is_classified(server):
-    names = re.findall(r'\{"([^"]+)", ph_op_', (ROOT / "src/admin/operations/operations.c").read_text())
+    names = re.findall(r'OP\("([^"]+)", ph_op_', (ROOT / "src/admin/operations/operations.def").read_text())
     assert len(names) > 90
     with server.admin() as admin:
         for name in set(names) - {"metrics"}:  # its answer is not JSON

@@ -1,47 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/empty_arguments.h"
 
-/* Those with an optional argument that narrows them. The filters of the queue and of `search` are never empty, even to list. */
-static const char *const destructive[] = {
-    "alias remove",
-    "backup",
-    "check",
-    "deleted purge",
-    "erase",
-    "expire",
-    "fix-pop3-inconsistencies",
-    "forwarding remove",
-    "index rebuild",
-    "lockout clear",
-    "mailbox revoke",
-    "message delete",
-    "remove-orphaned-content",
-    "retention apply",
-    "retention remove",
-    "retention set",
-    "sender remove",
-    "sieve apply",
-    "solve-mailbox-inconsistencies",
-    "solve-message-inconsistencies",
-    "user leave",
-};
+#include "admin/operations/declaration.h"
 
+/* Optional arguments that narrow a deletion. The filters of the queue and of `search` are never empty, even to list. */
 static const char *const narrowing[] = {"age",  "days",   "domain", "forward", "keep", "mailbox",
                                         "name", "rights", "type",   "user",    "wait"};
 
-static bool is_destructive(const char *operation)
-{
-    for (size_t i = 0; i < sizeof destructive / sizeof destructive[0]; i++) {
-        if (strcmp(destructive[i], operation) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 int ph_op_check_empty_arguments(struct ph_operation *op)
 {
-    if (!is_destructive(op->request->operation)) {
+    if (!ph_op_has_flag(op->request->operation, PH_OP_NO_EMPTY)) {
         return PH_OK;
     }
     for (size_t i = 0; i < sizeof narrowing / sizeof narrowing[0]; i++) {

@@ -49,7 +49,7 @@ ph_operation_run ph_op_unrouted_domains;
 /* Describes in one line where queued mail from SENDER to ADDRESS would go, and by which rule. */
 int ph_op_next_hop(struct ph_operation *op, const char *sender, struct ph_bytes address,
                    const char **out_text) PH_MUST_USE;
-/* operations/ldap.c */
+/* operations/accounts/ldap.c */
 ph_operation_run ph_op_ldap_lookup, ph_op_ldap_link;
 /* operations_quota.c */
 ph_operation_run ph_op_quota_set, ph_op_quota_list, ph_op_quota_show, ph_op_quota_limits;

@@ -26,6 +26,7 @@
 struct ph_audit;
 struct ph_acme;
 struct ph_config;
+struct ph_grant;
 struct ph_health;
 struct ph_master_key;
 struct ph_mirrors;
@@ -98,7 +99,8 @@ struct ph_admin_request {
     const struct ph_by *by;   /* whose word it is, for the history; NULL: the server's own */
     /* For the audit log: "token:NAME", "unix:NAME", "user:ADDRESS" or "task:ID". NULL without BY: the user of this process. */
     const char *actor;
-    const char *sudo_user; /* as the client reports it; NULL: none */
+    const char *sudo_user;        /* as the client reports it; NULL: none */
+    const struct ph_grant *grant; /* of a token or a named administrator; NULL: everything is allowed */
 };
 
 /* Where an answer goes. A failure ends the operation with that result. */
@@ -120,8 +122,6 @@ int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_
                       struct ph_error *err) PH_MUST_USE;
 /* Of those that may be tasks, one that reads or writes files of its server. Where several have the store it ends with the server that it was submitted to. */
 bool ph_admin_is_bound(struct ph_bytes operation);
-/* For metrics: operations are numbered from 1; 0 for a name that is not in the table. */
-unsigned ph_admin_number(const char *operation);
 /* For metrics: operations are numbered from 1. */
 ph_metrics_command_name ph_admin_name;
 

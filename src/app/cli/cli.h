@@ -236,9 +236,10 @@ struct ph_cli_command {
     struct {
         enum ph_cli_option option;
         const char *doc;
-    } own_help[2]; /* replaces the general text of an option in --help */
+    } own_help[12]; /* replaces the general text of an option in --help */
     const char *summary;
-    const char *text; /* more for the man page; NULL: nothing */
+    const char *example; /* a whole command line, without the program's name */
+    const char *text;    /* more for the man page; NULL: nothing */
 };
 
 extern const struct ph_cli_command ph_cli_commands[];

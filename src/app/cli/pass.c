@@ -7,7 +7,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "admin/operations/store_read.h"
+#include "admin/operations/store/store_read.h"
 #include "app/cli/remote.h"
 
 enum { PROGRESS_MS = 5000 };

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The primary's answers to a mirror (app/mirror/protocol.h). */
 #include "admin/mirrors.h"
-#include "admin/operations/store_read.h"
+#include "admin/operations/store/store_read.h"
 #include "app/mirror/history.h"
 #include "app/mirror/site.h"
 #include "app/server/server.h"

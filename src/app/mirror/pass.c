@@ -7,7 +7,7 @@
 
 #include "admin/audit.h"
 #include "admin/mirrors.h"
-#include "admin/operations/store_read.h"
+#include "admin/operations/store/store_read.h"
 #include "app/mirror/history.h"
 
 enum { HISTORY_LIST_BYTES_MAX = 1 << 20 };

@@ -18,7 +18,7 @@
 
 #include "admin/audit.h"
 #include "admin/mirrors.h"
-#include "admin/operations/store_read.h"
+#include "admin/operations/store/store_read.h"
 #include "app/cli/output_queue.h"
 #include "app/cli/remote.h"
 #include "app/config/check_config.h"

@@ -142,6 +142,7 @@ static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct 
     case PH_ACCOUNT_LIMITS:
     case PH_ACCOUNT_CLOSED:
     case PH_ACCOUNT_SHARED:
+    case PH_DOMAIN_SUSPENDED:
     case PH_ACCOUNT_REMOVED:
     case PH_ACCOUNT_GRANTED_GROUP: return ph_selection_has_name(s, name);
     /* Without these, a new user of a former name would get the account's key and mailbox ids. */
@@ -149,6 +150,7 @@ static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct 
     case PH_ACCOUNT_ID_SALT:
         return ph_selection_has_name(s, name) || ph_selection_has(s, PH_SELECTED_FORMER_NAME, name);
     case PH_ACCOUNT_RENAMED: return ph_selection_has_name(s, value);
+    case PH_ACCOUNT_SECOND_FACTOR: return ph_selection_has(s, PH_SELECTED_KEY, name);
     case PH_ACCOUNT_NAME:
         return ph_selection_has(s, PH_SELECTED_KEY, name) ||
                ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(value), 1));
@@ -166,6 +168,9 @@ static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct 
     case PH_RULE_SENDER:
     case PH_RULE_ROUTE:
     case PH_RULE_SETTING: return has_rule(s, state, name);
+    /* Rights over the site stay with it. */
+    case PH_RULE_ADMINISTRATOR:
+    case PH_RULE_SUPPORT:
     case PH_ACCOUNT_MAPPINGS_CHANGED:
     case PH_ACCOUNT_END_SESSIONS: break;
     }

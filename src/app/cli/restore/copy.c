@@ -12,7 +12,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/operations/store_read.h"
+#include "admin/operations/store/store_read.h"
 #include "app/cli/pass.h"
 #include "app/cli/remote.h"
 #include "app/cli/side_store.h"

@@ -68,7 +68,7 @@ struct ph_restore_change {
 };
 /* Both report the outcome, also a failure, and return whether the live store has the setting now. */
 bool ph_restore_apply(struct ph_restore *r, const char *operation, const struct ph_restore_change *change);
-/* Uses "import setting" (admin/operations/import_setting.h). */
+/* Uses "import setting" (admin/operations/mail/import_setting.h). */
 bool ph_restore_import(struct ph_restore *r, const struct ph_restore_change *change);
 
 /* ---- parties.c: the current owners of the backup's addresses ---- */

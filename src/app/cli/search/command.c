@@ -9,7 +9,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "admin/operations/search.h"
+#include "admin/operations/mail/search.h"
 #include "app/cli/remote.h"
 #include "app/cli/search/search.h"
 #include "app/config/check_config.h"

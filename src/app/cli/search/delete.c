@@ -2,7 +2,7 @@
 /* `search --delete`. It deletes by the ids that were listed, and never searches again, so mail that has arrived since stays. */
 #include <inttypes.h>
 
-#include "admin/operations/search.h"
+#include "admin/operations/mail/search.h"
 #include "app/cli/input.h"
 #include "app/cli/search/search.h"
 

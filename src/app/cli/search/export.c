@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/operations/search.h"
+#include "admin/operations/mail/search.h"
 #include "app/cli/output_queue.h"
 #include "app/cli/search/search.h"
 #include "base/mem.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the files of `posthouse search` share. The command drives the operations of admin/operations/search.h, and writes
+ * What the files of `posthouse search` share. The command drives the operations of admin/operations/mail/search.h, and writes
  * its files with the rights of whoever runs it.
  */
 #ifndef PH_APP_CLI_SEARCH_H

@@ -1,0 +1,151 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One batch of `alias import`. An entry for a user becomes a forward, one with several targets a group, and any other an alias.
+ * Nothing is removed. The item of an entry lists its local targets that do not exist in "missing".
+ */
+#include "admin/operations/accounts/account_list-private.h"
+#include "auth/user_import.h"
+
+struct alias {
+    struct ph_operation *op;
+    bool is_dry_run;
+    struct ph_mapping mapping;
+    json_t *stored; /* the set of the source's targets */
+    json_t *missing;
+    unsigned added;
+    const char *errors;
+};
+
+static int note_stored(const struct ph_mapping *mapping, void *ctx)
+{
+    struct alias *alias = ctx;
+    json_object_setn_new_nocheck(alias->stored, (const char *)mapping->target.ptr, mapping->target.len,
+                                 json_true());
+    return PH_OK;
+}
+
+static int note_error(struct alias *alias, int result)
+{
+    struct ph_operation *op = alias->op;
+    if (result == PH_OK || !ph_op_is_entry_error(result)) {
+        return result;
+    }
+    if (alias->errors == NULL) {
+        alias->errors = ph_arena_printf(&op->arena, "%s", op->err->text);
+    } else if (strlen(alias->errors) < 1000 && strstr(alias->errors, op->err->text) == NULL) {
+        alias->errors = ph_arena_printf(&op->arena, "%s; %s", alias->errors, op->err->text);
+    }
+    return PH_OK;
+}
+
+static int add_target(struct alias *alias, struct ph_bytes target)
+{
+    struct ph_operation *op = alias->op;
+    struct ph_accounts *accounts = op->admin->accounts;
+    const bool is_copy =
+        alias->mapping.type == PH_MAPPING_FORWARD && ph_bytes_eq(target, alias->mapping.source);
+    if (is_copy && json_object_size(alias->stored) == 0) {
+        return PH_OK; /* a user without forwards already gets their mail */
+    }
+    int result = PH_OK;
+    if (json_object_getn(alias->stored, (const char *)target.ptr, target.len) == NULL) {
+        alias->mapping.target = target;
+        if (!alias->is_dry_run) {
+            result = ph_mapping_add(accounts, &alias->mapping, op->err);
+        } else if (!is_copy) {
+            result = ph_mapping_check(accounts, &alias->mapping, op->err);
+        }
+        if (result == PH_OK) {
+            alias->added++;
+            (void)note_stored(&alias->mapping, alias);
+        }
+    }
+    if (result == PH_OK && ph_op_is_missing_target(op, target)) {
+        json_array_append_new(alias->missing, ph_op_string(target));
+    }
+    return note_error(alias, result);
+}
+
+/* Adds the source itself last, because a forward cannot consist of that alone. */
+static int add_targets(struct alias *alias, const json_t *targets)
+{
+    bool has_itself = false;
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(targets); i++) {
+        const struct ph_bytes target = ph_op_bytes_of(json_array_get(targets, i));
+        if (ph_bytes_eq(target, alias->mapping.source)) {
+            has_itself = true;
+        } else {
+            result = add_target(alias, target);
+        }
+    }
+    return result == PH_OK && has_itself ? add_target(alias, alias->mapping.source) : result;
+}
+
+static int check_domain(struct ph_operation *op, struct ph_bytes source)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    if (!ph_address_split(source, &local, &domain)) {
+        return ph_fail(op->err, PH_EINVALID, "expected an address or @domain");
+    }
+    const int result = ph_domain_check(op->admin->accounts, domain, op->err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    const char *name = ph_arena_strdup(&op->arena, domain);
+    return ph_fail(op->err, result, "domain %s does not exist: run posthouse domain add %s", name, name);
+}
+
+static int choose_type(struct alias *alias, size_t target_count)
+{
+    const struct ph_bytes source = alias->mapping.source;
+    const bool is_catch_all = ph_bytes_starts(source, PH_BYTES("@"));
+    const int result =
+        is_catch_all ? PH_ENOTFOUND : ph_user_check(alias->op->admin->accounts, source, alias->op->err);
+    alias->mapping.type = target_count > 1 && !is_catch_all ? PH_MAPPING_GROUP : PH_MAPPING_ALIAS;
+    if (result == PH_OK) {
+        alias->mapping.type = PH_MAPPING_FORWARD;
+    }
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+static int import_entry(struct ph_operation *op, const json_t *entry)
+{
+    const json_t *targets = json_object_get(entry, "targets");
+    struct alias alias = {
+        .op = op,
+        .is_dry_run = json_is_true(json_object_get(op->request->arguments, "dry-run")),
+        .mapping.source = ph_op_bytes_of(json_object_get(entry, "address")),
+        .stored = json_object(),
+        .missing = json_array(),
+    };
+    int result = check_domain(op, alias.mapping.source);
+    if (result == PH_OK) {
+        result = choose_type(&alias, json_array_size(targets));
+    }
+    if (result == PH_OK) {
+        result = ph_mapping_list(op->admin->accounts, alias.mapping.source, note_stored, &alias, op->err);
+    }
+    result = result == PH_OK ? add_targets(&alias, targets) : note_error(&alias, result);
+    if (result == PH_OK) {
+        const char *outcome = alias.added > 0 ? "added" : "unchanged";
+        json_t *item = ph_op_outcome(entry, alias.errors != NULL ? "failed" : outcome, alias.errors);
+        json_object_set(item, "missing", alias.missing);
+        result = ph_op_item(op, item);
+    }
+    json_decref(alias.stored);
+    json_decref(alias.missing);
+    return result;
+}
+
+int ph_op_alias_import(struct ph_operation *op)
+{
+    json_t *entries = NULL;
+    int result = ph_op_read_batch(op, &entries);
+    for (size_t i = 0; result == PH_OK && i < json_array_size(entries); i++) {
+        result = import_entry(op, json_array_get(entries, i));
+    }
+    json_decref(entries);
+    return result;
+}

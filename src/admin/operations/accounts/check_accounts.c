@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Finds what a removed user has left behind, and a later user of the name would inherit: mappings whose target does not exist, and
+ * mailboxes without an owner. Also finds the rights of a removed group.
+ * A repair deletes only the mailboxes of a name whose removal is on record.
+ */
+#include "admin/operations/accounts/lifecycle.h"
+#include "auth/identity.h"
+#include "auth/james_mappings.h"
+#include "mailbox/acl/group_rights.h"
+#include "mailbox/hidden.h"
+#include "store/account/user.h"
+
+static void count(struct ph_operation *op, const char *key)
+{
+    json_object_set_new(op->result, key,
+                        json_integer(json_integer_value(json_object_get(op->result, key)) + 1));
+}
+
+/* REPAIR is NULL if it was repaired. */
+static int report(struct ph_operation *op, const char *kind, struct ph_bytes user, struct ph_bytes name,
+                  const char *text, const char *repair)
+{
+    const char *state = repair == NULL ? "repaired" : "found";
+    struct ph_log_line line;
+    count(op, "found");
+    if (repair == NULL) {
+        count(op, "repaired");
+    }
+    ph_log_begin(&line, op->admin->log, PH_LOG_WARNING, "check-found");
+    ph_log_str(&line, "kind", kind);
+    ph_log_str(&line, "state", state);
+    ph_log_bytes(&line, "user", user);
+    ph_log_str(&line, "reason", text);
+    ph_log_end(&line);
+    return ph_op_item(op,
+                      json_pack("{s:s, s:s, s:o, s:o, s:s, s:s, s:s, s:o, s:o*}", "kind", kind, "state",
+                                state, "user", ph_op_string(user), "name", ph_op_string(name), "mailbox", "",
+                                "message", "", "content", "", "text", ph_op_string(ph_bytes_str(text)),
+                                "repair", repair == NULL ? NULL : ph_op_string(ph_bytes_str(repair))));
+}
+
+static int check_mapping(const struct ph_mapping *mapping, void *ctx)
+{
+    static const char *const types[] = {
+        [PH_MAPPING_ALIAS] = "alias", [PH_MAPPING_GROUP] = "group", [PH_MAPPING_FORWARD] = "forward"};
+    struct ph_operation *op = ctx;
+    if (!ph_op_is_missing_target(op, mapping->target)) {
+        return PH_OK;
+    }
+    const char *source = ph_arena_strdup(&op->arena, mapping->source);
+    const char *target = ph_arena_strdup(&op->arena, mapping->target);
+    return report(op, "dangling-mapping", mapping->target, mapping->source,
+                  ph_arena_printf(&op->arena, "the %s %s leads to %s, which does not exist",
+                                  types[mapping->type], source, target),
+                  ph_arena_printf(&op->arena, "posthouse alias remove --type %s %s %s", types[mapping->type],
+                                  source, target));
+}
+
+int ph_op_check_mappings(struct ph_operation *op)
+{
+    return ph_mapping_list(op->admin->accounts, PH_BYTES(""), check_mapping, op, op->err);
+}
+
+static int check_groups(struct ph_operation *op)
+{
+    int result = PH_OK;
+    for (const struct ph_membership *item = ph_granted_groups(op->admin->mailboxes, &op->arena);
+         item != NULL && result == PH_OK; item = item->next) {
+        const char *warning = ph_op_group_rights_warning(op, item->group);
+        if (warning != NULL) {
+            result =
+                report(op, "rights-without-group", item->group, PH_BYTES(""), warning,
+                       ph_arena_printf(&op->arena, "posthouse mailbox revoke USER NAME " PH_ACL_GROUP "%s",
+                                       ph_arena_strdup(&op->arena, item->group)));
+        }
+    }
+    return result;
+}
+
+static int list_owners(struct ph_operation *op, json_t *owners)
+{
+    struct ph_rows *rows = NULL;
+    int result = ph_db_query_values(op->admin->db, PH_STMT_MIGRATE_MAILBOXES, NULL, 0, &rows, op->err);
+    while (result >= 0 && (result = ph_rows_next(rows, op->err)) == 1) {
+        struct ph_bytes owner;
+        if (ph_row_bytes(rows, 1, &owner)) {
+            owner.len -= ph_hidden_is(owner) ? sizeof PH_HIDDEN_VAULT - 1 : 0;
+            json_object_setn_new_nocheck(owners, (const char *)owner.ptr, owner.len, json_true());
+        }
+    }
+    ph_rows_end(&rows);
+    return result;
+}
+
+static int check_owner(struct ph_operation *op, struct ph_bytes owner)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    const struct ph_account_job job = ph_op_account_job(op, owner);
+    struct ph_bytes renamed;
+    struct ph_error moving = {0};
+    if (ph_account_state_get(states, PH_ACCOUNT_MOVING_TO, owner, NULL, NULL) ||
+        ph_account_state_get(states, PH_ACCOUNT_MOVING_FROM, owner, NULL, NULL)) {
+        (void)!ph_account_check_not_moving(states, owner, &moving);
+        return report(op, "rename-unfinished", owner, PH_BYTES(""), moving.text,
+                      "repeat posthouse user rename, unless it is still running");
+    }
+    int result = ph_store_user_check(op->admin->db, owner, op->err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    const char *name = ph_arena_strdup(&op->arena, owner);
+    const char *repair = ph_arena_printf(&op->arena, "posthouse user add %s, to read or remove them", name);
+    result = PH_OK;
+    if (ph_account_state_get(states, PH_ACCOUNT_RENAMED, owner, &op->arena, &renamed)) {
+        repair = ph_arena_printf(&op->arena, "posthouse user rename %s %s", name,
+                                 ph_arena_strdup(&op->arena, renamed));
+    } else if (ph_identity_is_vacant(states, owner)) {
+        const bool is_repairing = ph_op_flag(op, "repair") && !job.is_dry_run;
+        result = is_repairing ? ph_account_prepare_name(&job) : PH_OK;
+        repair = is_repairing ? NULL : "posthouse check --repair deletes them";
+    }
+    return result == PH_OK ? report(op, "ownerless-mailboxes", owner, PH_BYTES(""),
+                                    "there are mailboxes, but no such user", repair)
+                           : result;
+}
+
+/* James keeps no row for its users from LDAP. */
+int ph_op_check_accounts(struct ph_operation *op)
+{
+    if (ph_accounts_is_shared_with_james(op->admin->accounts)) {
+        return PH_OK;
+    }
+    json_t *owners = json_object();
+    int result = ph_op_check_mappings(op);
+    result = result == PH_OK ? check_groups(op) : result;
+    result = result == PH_OK ? list_owners(op, owners) : result;
+    for (void *at = json_object_iter(owners); result == PH_OK && at != NULL;
+         at = json_object_iter_next(owners, at)) {
+        result = check_owner(op, ph_bytes_of(json_object_iter_key(at), json_object_iter_key_len(at)));
+    }
+    json_decref(owners);
+    return result;
+}

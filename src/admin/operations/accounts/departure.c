@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The commands that end an account's use: `user remove`, `user leave` and `user lockdown`. Their result lists what was removed. */
+#include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/policy/rules.h"
+#include "auth/account_state.h"
+#include "auth/address.h"
+#include "auth/directory.h"
+#include "auth/holds.h"
+#include "auth/user_import.h"
+#include "auth/user_name.h"
+#include "delivery/expand/recipient.h"
+
+static const char *text_of(struct ph_operation *op, struct ph_bytes text)
+{
+    return ph_arena_strdup(&op->arena, text);
+}
+
+static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
+{
+    int result = ph_op_user_name(op, "user", out_user);
+    result = result == PH_OK ? ph_op_check_same_user(op, *out_user) : result;
+    return result == PH_OK
+               ? ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), *out_user, op->err)
+               : result;
+}
+
+/* The command line prints NOTICE above the lists. */
+static void put_notice(struct ph_operation *op, const char *notice)
+{
+    json_object_set_new(
+        op->result, "notice",
+        json_sprintf("%s%s", ph_op_flag(op, "dry-run") ? "Dry run; nothing was changed. " : "", notice));
+}
+
+static bool is_only_recipient(struct ph_operation *op, const char *address, struct ph_bytes user)
+{
+    struct ph_targets targets;
+    struct ph_error ignored = {0};
+    return ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, ph_bytes_str(address),
+                               &op->arena, &targets, &ignored) == PH_OK &&
+           targets.outside_count == 0 && targets.count == 1 && ph_bytes_eq(targets.list[0].user, user);
+}
+
+/* Every server must accept mail for postmaster (RFC 5321 section 4.5.1). */
+static int check_postmaster(struct ph_operation *op, struct ph_bytes user)
+{
+    const char *postmaster = op->admin->postmaster == NULL ? "" : op->admin->postmaster;
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    if (postmaster[0] != '\0' && !ph_op_flag(op, "force") &&
+        (ph_bytes_ieq(ph_bytes_str(postmaster), user) || is_only_recipient(op, postmaster, user))) {
+        return ph_fail(op->err, PH_EDENIED,
+                       "%.120s gets the mail for postmaster: change smtp.postmaster first, or use --force",
+                       text_of(op, user));
+    }
+    if (postmaster[0] == '\0' && ph_address_split(user, &local, &domain)) {
+        const char *address = ph_arena_printf(&op->arena, "postmaster@%s", text_of(op, domain));
+        ph_op_warn(op, is_only_recipient(op, address, user)
+                           ? ph_arena_printf(
+                                 &op->arena,
+                                 "nobody else gets the mail for %s: add an alias, or set smtp.postmaster",
+                                 address)
+                           : NULL);
+    }
+    return PH_OK;
+}
+
+static int check_journal(struct ph_operation *op, struct ph_bytes user)
+{
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    const struct ph_bytes account = ph_term_account(op->admin->accounts, user, &op->arena);
+    const int result = ph_account_learn_changes(op->admin, op->err);
+    for (const struct ph_rule *rule = ph_rules_with(&job, PH_RULE_SETTING, PH_RULE_VALUE, account);
+         result == PH_OK && rule != NULL && !ph_op_flag(op, "force"); rule = rule->next) {
+        if (!ph_bytes_eq(rule->subject, account)) {
+            return ph_fail(
+                op->err, PH_EDENIED,
+                "the user gets the journal of %.120s: change that with `policy set` first, or use --force",
+                text_of(op, ph_rule_name_of(&job, rule->subject)));
+        }
+    }
+    return result;
+}
+
+/* Refuses to end the mail of a user whom the site depends on. */
+static int check_duties(struct ph_operation *op, struct ph_bytes user)
+{
+    const int result = check_postmaster(op, user);
+    return result == PH_OK ? check_journal(op, user) : result;
+}
+
+/* The next lookup of the entry creates a new account, which is not suspended. */
+static void warn_of_entry(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_directory_report report = {0};
+    struct ph_error ignored = {0};
+    if (ph_directory_client(op->admin->accounts) != NULL &&
+        ph_directory_describe(op->admin->accounts, user, &op->arena, &report, &ignored) == PH_OK &&
+        report.is_used && report.user.id.len > 0 && !report.user.is_disabled) {
+        ph_op_warn(
+            op,
+            "the directory entry can still log in, and then gets a new, empty account: disable or delete it");
+    }
+}
+
+static int count_member(const struct ph_mapping *mapping, void *ctx)
+{
+    (void)mapping;
+    ++*(unsigned *)ctx;
+    return PH_OK;
+}
+
+/* Mail for such an address is refused, or goes to a catch-all. */
+static void warn_of_empty_groups(struct ph_operation *op)
+{
+    const json_t *groups = json_object_get(op->result, "groups");
+    for (size_t i = 0; i < json_array_size(groups); i++) {
+        const char *group = json_string_value(json_array_get(groups, i));
+        unsigned members = 0;
+        if (ph_mapping_list(op->admin->accounts, ph_bytes_str(group), count_member, &members, NULL) ==
+                PH_OK &&
+            members == (ph_op_flag(op, "dry-run") ? 1 : 0)) {
+            ph_op_warn(op, ph_arena_printf(&op->arena, "%s has no other members", group));
+        }
+    }
+}
+
+/* LIST is a member of the result that names the addresses which the user was taken out of. */
+static int forget_empty(struct ph_operation *op, const char *list)
+{
+    const json_t *addresses = ph_op_flag(op, "dry-run") ? NULL : json_object_get(op->result, list);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(addresses); i++) {
+        result = ph_op_forget_rules(op, ph_rules_forget_group,
+                                    ph_bytes_str(json_string_value(json_array_get(addresses, i))));
+    }
+    return result;
+}
+
+int ph_op_user_remove(struct ph_operation *op)
+{
+    struct ph_bytes user = {0};
+    int result = take_user(op, &user);
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    result = result == PH_OK ? ph_holds_check_free_everywhere(op->admin->accounts, user, op->err) : result;
+    result = result == PH_OK ? check_duties(op, user) : result;
+    result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
+    const size_t members = json_object_size(op->result);
+    result = result == PH_OK ? ph_account_remove(&job, op->result) : result;
+    if (result == PH_OK && (job.is_dry_run || json_object_size(op->result) > members)) {
+        put_notice(op, "Removed with the user and their mail:");
+    }
+    if (result == PH_OK) {
+        warn_of_entry(op, user);
+        warn_of_empty_groups(op);
+        result = forget_empty(op, "groups");
+    }
+    return result == PH_OK ? forget_empty(op, "aliases") : result;
+}
+
+/* The suspension comes first, so that no session undoes the rest. */
+static int end_access(struct ph_operation *op, struct ph_bytes user, enum ph_account_event event,
+                      const char *held_state)
+{
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    int result = PH_OK;
+    if (!job.is_dry_run) {
+        result = ph_user_set_suspended(op->admin->accounts, user, true, op->err);
+        ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
+    }
+    result = result == PH_OK ? ph_op_hold_mail(op, user, held_state) : result;
+    return result == PH_OK ? ph_account_clear(&job, event, op->result) : result;
+}
+
+static int check_forward(struct ph_operation *op, struct ph_mapping *forward)
+{
+    struct ph_targets targets;
+    int result = ph_address_canonical(forward->target, &op->arena, &forward->target, op->err);
+    if (result == PH_OK && (ph_bytes_eq(forward->target, forward->source) ||
+                            is_only_recipient(op, text_of(op, forward->target), forward->source))) {
+        return ph_fail(op->err, PH_EINVALID, "--forward: expected another address than the user's");
+    }
+    result = result == PH_OK ? ph_mapping_check(op->admin->accounts, forward, op->err) : result;
+    if (result == PH_OK &&
+        (ph_op_is_missing_target(op, forward->target) ||
+         ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, forward->target,
+                             &op->arena, &targets, op->err) == PH_ENOTFOUND)) {
+        return ph_fail(op->err, PH_EINVALID, "--forward: %.120s does not receive mail",
+                       text_of(op, forward->target));
+    }
+    return result;
+}
+
+/* The mailbox is closed last: until the forward is there, it takes the mail that would otherwise be refused. */
+int ph_op_user_leave(struct ph_operation *op)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_bytes user = {0};
+    struct ph_mapping forward = {.type = PH_MAPPING_FORWARD};
+    const bool has_forward = json_object_get(op->request->arguments, "forward") != NULL;
+    const bool is_real = !ph_op_flag(op, "dry-run");
+    int result = take_user(op, &user);
+    forward.source = ph_user_address(accounts, user, &op->arena);
+    result = result == PH_OK && has_forward ? ph_op_text(op, "forward", &forward.target) : result;
+    if (result == PH_OK) {
+        result = has_forward ? check_forward(op, &forward) : check_duties(op, user);
+    }
+    bool is_in_directory = false;
+    if (result == PH_OK && has_forward &&
+        ph_user_is_in_directory(accounts, user, &is_in_directory, op->err) == PH_OK && is_in_directory &&
+        ph_user_check_current(accounts, user, NULL) != PH_ENOTFOUND) {
+        ph_op_warn(op,
+                   "remove the user from their groups in the directory, or the forward gets that mail too");
+    }
+    result = result == PH_OK ? end_access(op, user, PH_ACCOUNT_LEAVE, "scheduled") : result;
+    result = result == PH_OK ? forget_empty(op, "groups") : result;
+    result = result == PH_OK && is_real && has_forward ? ph_mapping_add(accounts, &forward, op->err) : result;
+    warn_of_empty_groups(op);
+    if (result == PH_OK && is_real) {
+        result = ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user, PH_BYTES("1"),
+                                      op->err);
+    }
+    put_notice(
+        op, ph_arena_printf(
+                &op->arena,
+                "The user is suspended and keeps their mail. New mail for the address and its aliases %s%s.",
+                has_forward ? "goes to " : "is refused", text_of(op, forward.target)));
+    return result;
+}
+
+int ph_op_user_lockdown(struct ph_operation *op)
+{
+    struct ph_bytes user = {0};
+    const int result = take_user(op, &user);
+    put_notice(
+        op,
+        "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`. "
+        "If the user has a client certificate, revoke it too, or it logs in again.");
+    return result == PH_OK ? end_access(op, user, PH_ACCOUNT_LOCKDOWN, "") : result;
+}

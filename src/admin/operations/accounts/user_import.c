@@ -1,0 +1,409 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One batch of `user import`: check each entry, hash plain passwords in parallel, then submit one plan per user so that they share a
+ * sync. A user is suspended before being created, so a locked account never accepts a login.
+ *
+ * Without "update", an existing user only gets the display name and limits that are not set yet. Other differences are reported.
+ */
+#include "auth/user_import.h"
+#include "admin/operations/accounts/account_list-private.h"
+#include "admin/operations/accounts/lifecycle.h"
+#include "auth/access.h"
+#include "auth/account_state.h"
+#include "auth/address.h"
+#include "auth/foreign_hash.h"
+#include "base/crew.h"
+#include "delivery/expand/recipient.h"
+#include "mailbox/user/quota.h"
+#include "store/account/james_limit.h"
+
+enum { HASH_HELPERS = 3 };
+
+static const char *const limit_keys[PH_QUOTA_TYPE_COUNT] = {
+    [PH_QUOTA_MESSAGES] = "quota_messages", [PH_QUOTA_OCTETS] = "quota_bytes"};
+
+struct user {
+    const json_t *entry;
+    struct ph_arena arena;
+    struct ph_error error; /* code PH_OK: the entry is good so far */
+    struct ph_user_row row;
+    struct ph_user_row stored;
+    struct ph_bytes plain;
+    bool exists;
+    bool has_password;
+    bool is_same_password;
+    bool is_changed;
+    const char *warning;
+    const char *kept; /* the attributes that differ from the file and stay */
+    struct ph_quota_limits new_limits;
+    struct ph_plan *plan; /* NULL: none was submitted */
+};
+
+struct batch {
+    struct ph_operation *op;
+    bool is_dry_run;
+    bool is_update;
+    struct user *users;
+    size_t count;
+};
+
+static struct ph_bytes text_of(const struct user *user, const char *key)
+{
+    return ph_op_bytes_of(json_object_get(user->entry, key));
+}
+
+static int check_new(struct ph_accounts *accounts, struct user *user)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    const int result = ph_user_check_new(accounts, user->row.name, &user->error);
+    if (result == PH_ENOTFOUND && ph_address_split(user->row.name, &local, &domain)) {
+        const char *name = ph_arena_strdup(&user->arena, domain);
+        return ph_fail(&user->error, result, "domain %s does not exist: run posthouse domain add %s", name,
+                       name);
+    }
+    if (result != PH_OK || user->has_password) {
+        return result;
+    }
+    if (!json_is_true(json_object_get(user->entry, "may_lack_password"))) {
+        return ph_fail(&user->error, PH_EINVALID,
+                       "the password is empty; write {NONE} for a user without one, or use --no-passwords");
+    }
+    const struct ph_credential_text none = {.password = PH_BYTES(PH_FOREIGN_HASH_NONE),
+                                            .scheme = PH_BYTES("CRYPT")};
+    user->has_password = true;
+    return ph_credential_parse(accounts, &none, &user->arena, &user->row, &user->plain, &user->error);
+}
+
+static int check_user(const struct ph_admin *admin, struct user *user)
+{
+    const struct ph_credential_text text = {text_of(user, "password"), text_of(user, "scheme"),
+                                            text_of(user, "scram")};
+    struct ph_error *err = &user->error;
+    user->has_password = text.password.len > 0;
+    int result = ph_address_canonical(text_of(user, "user"), &user->arena, &user->row.name, err);
+    if (result == PH_OK) {
+        result = ph_display_name_check(text_of(user, "display_name"), err);
+    }
+    if (result == PH_OK && user->has_password) {
+        result = ph_credential_parse(admin->accounts, &text, &user->arena, &user->row, &user->plain, err);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    /* The rename would discard a new password or a suspension of the old name. */
+    if (ph_account_check_not_moving(ph_accounts_states(admin->accounts), user->row.name, err) != PH_OK) {
+        return ph_fail(err, PH_ECONFLICT, "%s", err->text);
+    }
+    result = ph_store_user_get(admin->db, user->row.name, &user->arena, &user->stored, err);
+    user->exists = result == PH_OK;
+    if (user->exists && ph_bytes_eq(user->stored.alg, PH_BYTES("ldap"))) {
+        return ph_fail(err, PH_ECONFLICT, "the user comes from the LDAP directory: change it there");
+    }
+    return result == PH_ENOTFOUND ? check_new(admin->accounts, user) : result;
+}
+
+/* Runs on any thread, and touches only its own user. */
+static void hash_user(unsigned number, void *ctx)
+{
+    const struct batch *batch = ctx;
+    struct user *user = &batch->users[number];
+    if (user->error.code != PH_OK || !user->has_password) {
+        return;
+    }
+    user->is_same_password = user->exists && ph_credential_matches(&user->stored, &user->row, user->plain);
+    const bool is_needed = !user->exists || (batch->is_update && !user->is_same_password);
+    if (user->plain.len > 0 && is_needed && !batch->is_dry_run) {
+        user->error.code = ph_user_hash_password(batch->op->admin->accounts, user->plain, &user->arena,
+                                                 &user->row, &user->error);
+    }
+}
+
+static void hash_all(struct batch *batch)
+{
+    bool has_plain = false;
+    for (size_t i = 0; i < batch->count; i++) {
+        has_plain = has_plain || batch->users[i].plain.len > 0;
+    }
+    if (!has_plain) {
+        for (unsigned i = 0; i < batch->count; i++) {
+            hash_user(i, batch);
+        }
+        return;
+    }
+    struct ph_crew *crew = ph_crew_new(HASH_HELPERS, "ph-import");
+    ph_crew_run(crew, HASH_HELPERS, (unsigned)batch->count, hash_user, batch);
+    ph_crew_free(&crew);
+}
+
+/* Records that the attribute WHAT differs from the file, and returns whether to write it. */
+static bool may_write(const struct batch *batch, struct user *user, bool is_set, const char *what)
+{
+    if (user->exists && is_set && !batch->is_update) {
+        user->kept = user->kept == NULL ? what : ph_arena_printf(&user->arena, "%s, %s", user->kept, what);
+        return false;
+    }
+    user->is_changed = true;
+    return !batch->is_dry_run;
+}
+
+static int put_password(const struct batch *batch, struct user *user, struct ph_plan *plan)
+{
+    const struct ph_admin *admin = batch->op->admin;
+    if (!user->has_password || user->is_same_password ||
+        !may_write(batch, user, true, "password (changed, or upgraded at a login)")) {
+        return PH_OK;
+    }
+    if (!user->exists) {
+        const struct ph_account_job job = {
+            .admin = admin, .user = user->row.name, .arena = &user->arena, .err = &user->error};
+        const int result = ph_account_state_get(ph_accounts_states(admin->accounts), PH_ACCOUNT_HOLDERS,
+                                                job.user, NULL, NULL)
+                               ? ph_account_prepare_name(&job)
+                               : PH_OK;
+        return result == PH_OK ? ph_user_plan_add(admin->accounts, &user->row, plan, &user->error) : result;
+    }
+    const int result = ph_store_user_set_password(admin->db, &user->row, &user->arena, &user->error);
+    ph_auth_forget(admin->auth, user->row.name);
+    return result == PH_OK
+               ? ph_access_end_sessions(admin->auth, user->row.name, PH_SESSIONS_EXCEPT_HTTP, &user->error)
+               : result;
+}
+
+static int put_suspension(const struct batch *batch, struct user *user)
+{
+    struct ph_accounts *accounts = batch->op->admin->accounts;
+    const json_t *wanted = json_object_get(user->entry, "suspended");
+    if ((user->exists && !json_is_boolean(wanted)) ||
+        json_is_true(wanted) == ph_user_is_suspended(accounts, user->row.name) ||
+        !may_write(batch, user, true, "suspended state")) {
+        return PH_OK;
+    }
+    return ph_user_set_suspended(accounts, user->row.name, json_is_true(wanted), &user->error);
+}
+
+static int put_display_name(const struct batch *batch, struct user *user, struct ph_plan *plan)
+{
+    const struct ph_bytes wanted = ph_bytes_trim(text_of(user, "display_name"));
+    struct ph_bytes stored = {0};
+    int result = PH_OK;
+    if (wanted.len > 0 && user->exists) {
+        result = ph_user_display_name(batch->op->admin->accounts, user->row.name, &user->arena, &stored,
+                                      &user->error);
+    }
+    if (result == PH_OK && !ph_bytes_eq(wanted, stored) &&
+        may_write(batch, user, stored.len > 0, "display name")) {
+        ph_user_plan_display_name(plan, user->row.name, wanted);
+    }
+    return result;
+}
+
+static int put_limit(const struct batch *batch, struct user *user, enum ph_quota_type type,
+                     struct ph_plan *plan)
+{
+    struct ph_db *db = batch->op->admin->db;
+    const json_t *wanted = json_object_get(user->entry, limit_keys[type]);
+    if (!json_is_integer(wanted)) {
+        return PH_OK;
+    }
+    const uint64_t max =
+        json_integer_value(wanted) < 0 ? PH_QUOTA_UNLIMITED : (uint64_t)json_integer_value(wanted);
+    struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
+    const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
+    const int result =
+        user->exists ? ph_store_quota_limits_get(db, user->row.name, limits, &user->error) : PH_OK;
+    if (result == PH_OK && (!own->is_set[type] || own->max[type] != max) &&
+        may_write(batch, user, own->is_set[type], limit_keys[type])) {
+        ph_store_limit_set(db, plan, PH_QUOTA_USER, user->row.name, type, &max);
+        user->new_limits.is_set[type] = true;
+        user->new_limits.max[type] = max;
+    }
+    return result;
+}
+
+static int plan_user(const struct batch *batch, struct user *user, struct ph_plan *plan)
+{
+    ph_plan_init(plan, &user->arena);
+    int result = put_password(batch, user, plan);
+    if (result == PH_OK) {
+        result = put_suspension(batch, user);
+    }
+    if (result == PH_OK) {
+        result = put_display_name(batch, user, plan);
+    }
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        result = put_limit(batch, user, type, plan);
+    }
+    return result;
+}
+
+/* Sets one of the new limits again through the mailbox layer, which then drops all the limits that it has cached. */
+static int announce_limits(const struct batch *batch)
+{
+    const struct ph_access access = ph_op_access(batch->op);
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct user *user = &batch->users[i];
+        for (unsigned type = 0; user->error.code == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+            if (user->new_limits.is_set[type]) {
+                return ph_quota_set(batch->op->admin->mailboxes, &access, PH_QUOTA_USER, user->row.name, type,
+                                    &user->new_limits.max[type], batch->op->err);
+            }
+        }
+    }
+    return PH_OK;
+}
+
+static bool has_store_failed(const struct user *user)
+{
+    return user->error.code != PH_OK && !ph_op_is_entry_error(user->error.code);
+}
+
+static int write_all(struct batch *batch)
+{
+    struct ph_operation *op = batch->op;
+    struct ph_plan *plans = ph_arena_zalloc(&op->arena, (batch->count + 1) * sizeof *plans);
+    int *results = ph_arena_zalloc(&op->arena, (batch->count + 1) * sizeof *results);
+    size_t count = 0;
+    for (size_t i = 0; i < batch->count; i++) {
+        struct user *user = &batch->users[i];
+        if (user->error.code == PH_OK) {
+            user->error.code = plan_user(batch, user, &plans[count]);
+        }
+        if (has_store_failed(user)) {
+            return ph_fail(op->err, user->error.code, "%s", user->error.text);
+        }
+        if (user->error.code == PH_OK && plans[count].count > 0) {
+            user->plan = &plans[count++];
+        }
+    }
+    if (count > 0) {
+        ph_db_apply_each(op->admin->db, plans, count, results);
+    }
+    for (size_t i = 0; i < batch->count; i++) {
+        struct user *user = &batch->users[i];
+        if (user->plan != NULL) {
+            const int result = results[user->plan - plans];
+            ph_user_added(op->admin->accounts, user->row.name);
+            ph_fail(&user->error, result, "%s",
+                    result == PH_ECONFLICT ? "the user or its domain was changed during the import"
+                                           : user->plan->error.text);
+        }
+    }
+    return announce_limits(batch);
+}
+
+static void add_warning(struct user *user, const char *warning)
+{
+    if (warning != NULL) {
+        user->warning =
+            user->warning == NULL ? warning : ph_arena_printf(&user->arena, "%s; %s", user->warning, warning);
+    }
+}
+
+/* An address that is in use, or in a domain that is not ours, gets a warning. */
+static int add_alias(const struct batch *batch, struct user *user, struct ph_bytes address)
+{
+    struct ph_accounts *accounts = batch->op->admin->accounts;
+    struct ph_mapping alias = {.target = user->row.name, .type = PH_MAPPING_ALIAS};
+    struct ph_targets targets;
+    struct ph_error err = {0};
+    int result = ph_address_canonical(address, &user->arena, &alias.source, &err);
+    if (result == PH_OK && ph_bytes_eq(alias.source, alias.target)) {
+        return PH_OK;
+    }
+    if (result == PH_OK && !ph_op_is_missing_target(batch->op, alias.source)) {
+        result = ph_recipient_expand(accounts, '\0', alias.source, &user->arena, &targets, &err);
+        if (result == PH_OK && targets.count == 1 && ph_bytes_eq(targets.list[0].user, alias.target)) {
+            return PH_OK;
+        }
+        result = result == PH_OK ? ph_fail(&err, PH_ECONFLICT, "the address is in use") : result;
+    }
+    result = result == PH_OK && !batch->is_dry_run ? ph_mapping_add(accounts, &alias, &err) : result;
+    user->is_changed = user->is_changed || result == PH_OK;
+    if (result != PH_OK && ph_op_is_entry_error(result)) {
+        add_warning(user, ph_arena_printf(&user->arena, "no alias %.120s: %s",
+                                          ph_arena_strdup(&user->arena, address), err.text));
+        return PH_OK;
+    }
+    return result == PH_OK ? PH_OK : ph_fail(batch->op->err, result, "%s", err.text);
+}
+
+static int add_aliases(const struct batch *batch, struct user *user)
+{
+    int result = PH_OK;
+    for (struct ph_bytes rest = ph_bytes_trim(text_of(user, "aliases"));
+         result == PH_OK && user->error.code == PH_OK && rest.len > 0;) {
+        result = add_alias(batch, user, ph_bytes_next_word(&rest));
+    }
+    return result;
+}
+
+static int report(struct ph_operation *op, struct user *user)
+{
+    if (has_store_failed(user)) {
+        return ph_fail(op->err, user->error.code, "%s", user->error.text);
+    }
+    if (user->error.code != PH_OK) {
+        return ph_op_item(op, ph_op_outcome(user->entry, "failed", user->error.text));
+    }
+    if (user->kept != NULL) {
+        return ph_op_item(
+            op, ph_op_outcome(
+                    user->entry, "kept",
+                    ph_arena_printf(&user->arena,
+                                    "the user exists; kept their %s; --update takes the values of the file",
+                                    user->kept)));
+    }
+    const char *outcome = user->exists ? "updated" : "added";
+    if (user->is_changed && !user->is_same_password && user->plain.len > 0) {
+        add_warning(user, ph_op_password_warning(op, user->plain));
+    }
+    return ph_op_item(op,
+                      ph_op_outcome(user->entry, user->is_changed ? outcome : "unchanged", user->warning));
+}
+
+static int run_batch(struct batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        struct user *user = &batch->users[i];
+        user->error.code = check_user(batch->op->admin, user);
+        if (has_store_failed(user)) {
+            return ph_fail(batch->op->err, user->error.code, "%s", user->error.text);
+        }
+    }
+    hash_all(batch);
+    int result = write_all(batch);
+    for (size_t i = 0; result == PH_OK && i < batch->count; i++) {
+        result = add_aliases(batch, &batch->users[i]);
+        result = result == PH_OK ? report(batch->op, &batch->users[i]) : result;
+    }
+    return result;
+}
+
+int ph_op_user_import(struct ph_operation *op)
+{
+    json_t *entries = NULL;
+    int result = ph_op_read_batch(op, &entries);
+    struct batch batch = {
+        .op = op,
+        .is_dry_run = json_is_true(json_object_get(op->request->arguments, "dry-run")),
+        .is_update = json_is_true(json_object_get(op->request->arguments, "update")),
+        .count = result == PH_OK ? json_array_size(entries) : 0,
+    };
+    batch.users = ph_arena_zalloc(&op->arena, (batch.count + 1) * sizeof *batch.users);
+    for (size_t i = 0; i < batch.count; i++) {
+        batch.users[i].entry = json_array_get(entries, i);
+        ph_arena_init(&batch.users[i].arena, 0);
+    }
+    if (result == PH_OK && !ph_db_traits(op->admin->db)->is_local) { /* to know of the latest removals */
+        result = ph_account_states_poll(ph_accounts_states(op->admin->accounts), op->err);
+    }
+    if (result == PH_OK) {
+        result = run_batch(&batch);
+    }
+    for (size_t i = 0; i < batch.count; i++) {
+        ph_arena_fini(&batch.users[i].arena);
+    }
+    json_decref(entries);
+    return result;
+}

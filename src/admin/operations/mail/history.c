@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `history`: the events of one user, or of one message of that user, and where that message is now.
+ *
+ * A single server lists events as it reads them. In a cluster each server knows what happened on it, so the answers are held and
+ * sorted (docs/adr/0010-history-of-a-cluster.md).
+ */
+#include "admin/operations/mail/history_collect.h"
+#include "admin/operations/mail/history_links.h"
+#include "admin/operations/subject.h"
+#include "auth/account_state.h"
+#include "http/uri.h"
+#include "mailbox/message/vault.h"
+
+struct search {
+    struct ph_operation *op;
+    struct ph_bytes user;
+    struct ph_op_subject subject;
+    struct ph_bytes id; /* of one message; empty: of all */
+    struct ph_history_links links;
+    json_t *held; /* events that wait to be sorted; NULL: no other server is asked */
+};
+
+/* ---- Which events ---- */
+
+/* Reports whether the member KEY is the user's name, or a name that was given up and so may be an earlier one. */
+static bool may_name_user(const struct search *search, const struct ph_history_line *line, const char *key)
+{
+    struct ph_bytes name;
+    return ph_history_line_member(line, key, &name) &&
+           (ph_bytes_ieq(name, search->user) ||
+            ph_account_state_get(search->subject.states, PH_ACCOUNT_HOLDERS, name, NULL, NULL));
+}
+
+static bool may_concern(void *ctx, const struct ph_history_line *line)
+{
+    const struct search *search = ctx;
+    const bool has_id =
+        search->id.len == 0 || memmem(line->text.ptr, line->text.len, search->id.ptr, search->id.len) != NULL;
+    return (has_id && (may_name_user(search, line, "user") || may_name_user(search, line, "to_user"))) ||
+           ph_history_line_has_id(line, search->links.copies) ||
+           ph_history_line_has_id(line, search->links.queued);
+}
+
+static bool names_user(const struct search *search, const json_t *event, const char *key)
+{
+    const struct ph_bytes name = ph_history_text(event, key);
+    return name.len > 0 && ph_op_subject_had(&search->subject, name, ph_history_time_us(event) + 999, false);
+}
+
+static bool is_about_user(const struct search *search, const json_t *event)
+{
+    return names_user(search, event, "user") || names_user(search, event, "to_user");
+}
+
+/* Reports whether EVENT itself has the user and the id. */
+static bool is_direct(const struct search *search, const json_t *event)
+{
+    return (search->id.len == 0 || ph_bytes_eq(ph_history_text(event, "message"), search->id) ||
+            ph_bytes_eq(ph_history_text(event, "trace"), search->id)) &&
+           is_about_user(search, event);
+}
+
+/* Returns the server on which an earlier event led to EVENT, or NULL. */
+static const char *find_link(const struct search *search, const json_t *event)
+{
+    const char *server = ph_history_links_find_copy(&search->links, event);
+    return server != NULL && is_about_user(search, event)
+               ? server
+               : ph_history_links_find_queued(&search->links, event);
+}
+
+static int hold(void *ctx, json_t *event)
+{
+    const struct search *search = ctx;
+    json_array_append_new(search->held, json_copy(event));
+    return PH_OK;
+}
+
+static int take_local(void *ctx, json_t *event)
+{
+    struct search *search = ctx;
+    if (!is_direct(search, event) && find_link(search, event) == NULL) {
+        return PH_OK;
+    }
+    ph_history_links_add(&search->links, event);
+    return search->held == NULL ? ph_op_item(search->op, json_copy(event)) : hold(search, event);
+}
+
+/* ---- On other servers ---- */
+
+static void ask_peers(struct search *search, struct ph_history_peers *peers)
+{
+    struct ph_buf path = PH_BUF(4096);
+    ph_buf_str(&path, "/users/");
+    ph_uri_encode(search->user, &path);
+    ph_buf_str(&path, "/history?here");
+    if (search->id.len > 0) {
+        ph_buf_str(&path, "&message=");
+        ph_buf_bytes(&path, search->id);
+    }
+    ph_history_peers_ask(peers, ph_buf_cstr(&path), hold, search);
+    ph_buf_fini(&path);
+}
+
+/* Each server has followed its own links. Adds what they lead to on the other servers. */
+static int follow_across_servers(struct search *search, struct ph_history_peers *peers)
+{
+    size_t index;
+    json_t *event;
+    ph_history_sort(search->held);
+    json_array_foreach(search->held, index, event)
+    {
+        ph_history_links_add(&search->links, event);
+    }
+    json_t *ids = ph_history_links_ids(&search->links, search->held);
+    json_t *events = json_array();
+    const int result = ph_history_collect(search->op, peers, ids, events);
+    json_array_foreach(events, index, event)
+    {
+        const char *server = find_link(search, event);
+        if (server != NULL && !ph_bytes_eq(ph_history_text(event, "server"), ph_bytes_str(server)) &&
+            !is_direct(search, event)) {
+            json_array_append(search->held, event);
+        }
+    }
+    if (json_array_size(events) > PH_HISTORY_EVENTS_MAX) {
+        ph_op_warn(search->op, "events of other servers were left out; give the id of one message");
+    }
+    json_decref(events);
+    json_decref(ids);
+    return result;
+}
+
+/* Adds an item for each server that did not answer, so that a partial history is not taken for a complete one. */
+static void hold_unanswered(const struct search *search, const struct ph_history_peers *peers)
+{
+    size_t index;
+    json_t *failure;
+    json_array_foreach(peers->unanswered, index, failure)
+    {
+        json_t *item = json_pack("{s:o, s:s, s:s, s:s}", "time",
+                                 ph_op_date((int64_t)(ph_real_us(search->op->admin->clock) / 1000)), "event",
+                                 "server does not say", "mailbox", "", "message", "");
+        json_object_update(item, failure);
+        json_array_append_new(search->held, item);
+    }
+}
+
+static int list_cluster(struct search *search)
+{
+    struct ph_history_peers peers;
+    ph_history_peers_init(&peers, search->op);
+    ask_peers(search, &peers);
+    int result = follow_across_servers(search, &peers);
+    ph_history_sort(search->held);
+    hold_unanswered(search, &peers);
+    for (size_t i = 0; result == PH_OK && i < json_array_size(search->held); i++) {
+        result = ph_op_item(search->op, json_incref(json_array_get(search->held, i)));
+    }
+    ph_history_peers_fini(&peers);
+    return result;
+}
+
+/* ---- Where it is now ---- */
+
+struct place {
+    const struct search *search;
+    struct ph_bytes text; /* of the id */
+    struct ph_uuid id;
+    bool is_found;
+};
+
+static int look_into(const struct ph_mailbox *mailbox, void *ctx)
+{
+    static const struct ph_access administrator = {.is_administrator = true};
+    struct place *place = ctx;
+    struct ph_operation *op = place->search->op;
+    struct ph_message message;
+    struct ph_error err = {0};
+    int result = ph_message_get(op->admin->mailboxes, &administrator, mailbox, &place->id, &message, &err);
+    if (result == PH_ENOTFOUND) {
+        return PH_OK;
+    }
+    if (result != PH_OK) {
+        return ph_fail(op->err, result, "%s", err.text);
+    }
+    place->is_found = true;
+    const char *gap;
+    result = ph_message_find_gap(op->admin->mailboxes, mailbox, &place->id, &gap, op->err);
+    if (result != PH_OK) {
+        return result;
+    }
+    const char *event = gap == NULL                        ? "is there"
+                        : strcmp(gap, "pop3metadata") == 0 ? "is there, but POP3 does not show it"
+                                                           : "is there, but IMAP does not show it";
+    return ph_op_item(op, json_pack("{s:o, s:s, s:o, s:o}", "time",
+                                    ph_op_date((int64_t)(ph_real_us(op->admin->clock) / 1000)), "event",
+                                    event, "mailbox", ph_op_mailbox_string(op, mailbox->name), "message",
+                                    ph_op_string(place->text)));
+}
+
+/* From where `posthouse deleted restore` brings it back. */
+static int look_into_vault(const struct ph_vault_item *item, void *ctx)
+{
+    struct place *place = ctx;
+    struct ph_operation *op = place->search->op;
+    if (!ph_uuid_eq(&item->id, &place->id)) {
+        return PH_OK;
+    }
+    place->is_found = true;
+    return ph_op_item(op, json_pack("{s:o, s:s, s:o, s:o}", "time",
+                                    ph_op_date((int64_t)(ph_real_us(op->admin->clock) / 1000)), "event",
+                                    "is in the vault, deleted from", "mailbox",
+                                    ph_op_mailbox_string(op, item->mailbox), "message",
+                                    ph_op_string(place->text)));
+}
+
+/* Lists where the copy with ID is, and sets *IS_FOUND if it is anywhere. */
+static int find_copy(const struct search *search, struct ph_bytes id, bool *is_found)
+{
+    static const struct ph_access administrator = {.is_administrator = true};
+    struct ph_operation *op = search->op;
+    struct place copy = {.search = search, .text = id};
+    if (ph_uuid_parse(id, &copy.id) != PH_OK) {
+        return PH_OK; /* a damaged line */
+    }
+    int result =
+        ph_mailbox_list(op->admin->mailboxes, &administrator, search->user, look_into, &copy, op->err);
+    if (result == PH_OK && !copy.is_found) {
+        result = ph_vault_list(op->admin->mailboxes, search->user, look_into_vault, &copy, op->err);
+    }
+    *is_found |= copy.is_found;
+    return result;
+}
+
+static int find_places(const struct search *search)
+{
+    struct ph_operation *op = search->op;
+    bool is_found = false;
+    int result = find_copy(search, search->id, &is_found);
+    const char *id;
+    json_t *server;
+    json_object_foreach(search->links.copies, id, server)
+    {
+        result = result == PH_OK ? find_copy(search, ph_bytes_str(id), &is_found) : result;
+    }
+    if (result != PH_OK || is_found) {
+        return result;
+    }
+    return ph_op_item(op, json_pack("{s:o, s:s, s:s, s:o}", "time",
+                                    ph_op_date((int64_t)(ph_real_us(op->admin->clock) / 1000)), "event",
+                                    "is not there", "mailbox", "", "message", ph_op_string(search->id)));
+}
+
+static int read_arguments(struct ph_operation *op, struct search *search)
+{
+    struct ph_bytes text = {0};
+    struct ph_uuid account;
+    int result = ph_op_text(op, "user", &text);
+    /* A removed user has a history too, so the name need not exist. */
+    if (result == PH_OK && ph_uuid_parse(text, &account) != PH_OK) {
+        result = ph_address_canonical(text, &op->arena, &search->user, op->err);
+    }
+    search->subject = ph_op_subject_of(op->admin, text, &op->arena);
+    search->user = search->subject.name;
+    return result == PH_OK ? ph_history_id_argument(op, &search->id) : result;
+}
+
+int ph_op_history(struct ph_operation *op)
+{
+    struct search search = {.op = op};
+    int result = read_arguments(op, &search);
+    if (result != PH_OK) {
+        return result;
+    }
+    const bool is_local = ph_op_flag(op, "here");
+    search.held = op->admin->peers != NULL && !is_local ? json_array() : NULL;
+    ph_history_links_init(&search.links, search.id);
+    const struct ph_history_scan scan = {.range = {ph_history_id_since(op, search.id), UINT64_MAX},
+                                         .wants = may_concern,
+                                         .take = take_local,
+                                         .ctx = &search};
+    result = ph_history_read(op, &scan);
+    if (result == PH_OK && search.held != NULL) {
+        result = list_cluster(&search);
+    }
+    if (result == PH_OK && search.id.len > 0 && !is_local) {
+        result = find_places(&search);
+    }
+    if (op->admin->history_days == 0) {
+        ph_op_warn(op, PH_HISTORY_IS_OFF);
+    }
+    ph_history_links_fini(&search.links);
+    json_decref(search.held);
+    return result;
+}

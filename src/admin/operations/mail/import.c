@@ -1,0 +1,288 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The store's side of `posthouse import`, which is a loop of these; no commands of their own.
+ *
+ *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids}
+ *         with {probe_origin} also {has_origin}: whether the mailbox has messages from that folder
+ *         with {probe_default} also {is_default}: whether the mailbox is missing, and delivery would create it as a default
+ *     import put {user, mailbox, uid_validity, origin, dry_run, verify, copies}, a batch (migrate/import_wire.h) as content
+ *         -> {imported, present, ..., trouble: [{index, text}]}
+ *     import look {user, mailbox, uid_validity, dry_run}, a batch without octets
+ *         -> the same, and {missing: [index]}: what is not there yet
+ *     import sweep {user, mailbox, origin, dry_run}, the keys of all that the source has -> {removed}
+ *     import subscribe {user, mailbox}
+ *     import user {user, dry_run}, password hashes (admin/user_record.h) as content -> {exists}: adds the user if it is missing
+ */
+#include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/operations-private.h"
+#include "admin/user_record.h"
+#include "auth/address.h"
+#include "auth/identity.h"
+#include "auth/user_import.h"
+#include "mailbox/separator.h"
+#include "mailbox/tree/adopt.h"
+#include "mailbox/tree/defaults.h"
+#include "mailbox/tree/subscriptions.h"
+#include "migrate/import_store.h"
+#include "migrate/import_sweep.h"
+
+static const struct ph_access administrator = {.is_administrator = true};
+
+static int64_t number_or(const struct ph_operation *op, const char *key, int64_t fallback)
+{
+    const json_t *value = json_object_get(op->request->arguments, key);
+    return json_is_integer(value) ? json_integer_value(value) : fallback;
+}
+
+static bool is_set(const struct ph_operation *op, const char *key)
+{
+    return json_is_true(json_object_get(op->request->arguments, key));
+}
+
+static int read_into(struct ph_operation *op, struct ph_import_into *into)
+{
+    int result = ph_op_user(op, &into->user);
+    if (result == PH_OK) {
+        result = ph_op_text(op, "mailbox", &into->mailbox);
+    }
+    int64_t uid_validity = number_or(op, "uid_validity", 0);
+    if (result == PH_OK && (uid_validity < 0 || uid_validity > UINT32_MAX)) {
+        result = ph_fail(op->err, PH_EINVALID, "UIDVALIDITY must be a 32-bit number");
+    }
+    into->uid_validity = (uint32_t)uid_validity;
+    into->origin = number_or(op, "origin", 0);
+    into->is_dry = is_set(op, "dry_run");
+    into->wants_verify = is_set(op, "verify");
+    into->adds_copies = is_set(op, "copies");
+    return result;
+}
+
+static int check_names(struct ph_operation *op, const struct ph_import_into *into)
+{
+    struct ph_mailbox mailbox;
+    struct ph_error absent = {0};
+    int result = ph_mailbox_open(op->admin->mailboxes, &administrator, into->user, into->mailbox, &op->arena,
+                                 &mailbox, &absent);
+    if (result != PH_OK) {
+        return PH_OK; /* there is none yet, or whoever makes it will be told */
+    }
+    return ph_import_check_names(op->admin->mailboxes, &mailbox, into->origin, op->err);
+}
+
+int ph_op_import_begin(struct ph_operation *op)
+{
+    struct ph_import_into into = {0};
+    struct ph_adoption adoption;
+    int64_t uid_next = number_or(op, "uid_next", 0);
+    int result = read_into(op, &into);
+    if (result == PH_OK && (uid_next < 0 || uid_next > INT64_C(1) << 32)) {
+        result = ph_fail(op->err, PH_EINVALID, "a UID must be a 32-bit number");
+    }
+    if (result == PH_OK && into.origin != 0) {
+        result = check_names(op, &into);
+    }
+    if (result == PH_OK) {
+        result =
+            ph_mailbox_adopt(op->admin->mailboxes, &administrator, into.user, into.mailbox, into.uid_validity,
+                             (uint64_t)uid_next, into.is_dry, &op->arena, &adoption, op->err);
+    }
+    if (result == PH_OK) {
+        const char separator = ph_mailboxes_separator(op->admin->mailboxes);
+        json_object_set_new(op->result, "separator", json_stringn(&separator, 1));
+        json_object_set_new(op->result, "exists", json_boolean(adoption.exists));
+        json_object_set_new(op->result, "keeps_uids", json_boolean(adoption.keeps_uids));
+    }
+    const int64_t probed = number_or(op, "probe_origin", 0);
+    if (result == PH_OK && probed != 0 && adoption.exists) {
+        bool has_origin = false;
+        result = ph_import_has_origin(op->admin->mailboxes, &adoption.mailbox, probed, &has_origin, op->err);
+        json_object_set_new(op->result, "has_origin", json_boolean(has_origin));
+    }
+    if (result == PH_OK && is_set(op, "probe_default") && !adoption.exists) {
+        bool is_default = false;
+        result = ph_defaults_will_create(op->admin->mailboxes, into.user, into.mailbox, &is_default, op->err);
+        json_object_set_new(op->result, "is_default", json_boolean(is_default));
+    }
+    return result;
+}
+
+struct tally {
+    json_int_t imported;
+    json_int_t present;
+    json_int_t gone;
+    json_int_t failed;
+    json_int_t verified;
+    json_int_t differing;
+    json_int_t renumbered;
+    json_int_t uidls_lost;
+    json_int_t flagged;
+    json_t *trouble;
+    json_t *missing;
+};
+
+static void note(void *ctx, unsigned index, const struct ph_import_outcome *outcome)
+{
+    struct tally *tally = ctx;
+    const char *why = outcome->why;
+    bool is_failed = outcome->fate == PH_IMPORT_FAILED;
+    tally->imported += outcome->fate == PH_IMPORT_NEW;
+    tally->present += outcome->fate == PH_IMPORT_PRESENT;
+    tally->failed += is_failed;
+    tally->gone += outcome->is_gone;
+    tally->verified += outcome->is_verified;
+    tally->differing += !is_failed && why != NULL;
+    tally->renumbered += !is_failed && outcome->has_lost_uid;
+    tally->uidls_lost += outcome->has_lost_uidl;
+    tally->flagged += outcome->has_new_flags;
+    if (outcome->fate == PH_IMPORT_NEW) {
+        json_array_append_new(tally->missing, json_integer((json_int_t)index));
+    }
+    if (why == NULL && outcome->has_lost_uidl) {
+        why = "another message has the same UIDL, so this one uses its message id as UIDL";
+    }
+    if (why != NULL) {
+        json_array_append_new(tally->trouble, json_pack("{s:I, s:o}", "index", (json_int_t)index, "text",
+                                                        ph_op_string(ph_bytes_str(why))));
+    }
+}
+
+static int run_batch(struct ph_operation *op, bool only_looks)
+{
+    struct ph_import_into into = {0};
+    const struct ph_import_store store = {op->admin->mailboxes, op->admin->blobs};
+    int result = read_into(op, &into);
+    if (result == PH_OK && op->request->content == NULL) {
+        result = ph_fail(op->err, PH_EINVALID, "expected messages, found none");
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    into.only_looks = only_looks;
+    into.by = op->request->by;
+    struct tally tally = {.trouble = json_array(), .missing = json_array()};
+    result = ph_import_put(&store, &into, op->request->content, &op->arena, note, &tally, op->err);
+    if (result != PH_OK) {
+        json_decref(tally.trouble);
+        json_decref(tally.missing);
+        return result;
+    }
+    const struct {
+        const char *name;
+        json_int_t value;
+    } numbers[] = {
+        {"imported", tally.imported},     {"present", tally.present},       {"gone", tally.gone},
+        {"failed", tally.failed},         {"verified", tally.verified},     {"differing", tally.differing},
+        {"renumbered", tally.renumbered}, {"uidls_lost", tally.uidls_lost}, {"flagged", tally.flagged}};
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        json_object_set_new(op->result, numbers[i].name, json_integer(numbers[i].value));
+    }
+    json_object_set_new(op->result, "trouble", tally.trouble);
+    if (only_looks) {
+        json_object_set_new(op->result, "missing", tally.missing);
+    } else {
+        json_decref(tally.missing);
+    }
+    return PH_OK;
+}
+
+int ph_op_import_put(struct ph_operation *op)
+{
+    return run_batch(op, false);
+}
+
+int ph_op_import_look(struct ph_operation *op)
+{
+    return run_batch(op, true);
+}
+
+/* Deletes what came from ORIGIN and is not among the keys that are the content. */
+int ph_op_import_sweep(struct ph_operation *op)
+{
+    struct ph_import_into into = {0};
+    struct ph_mailbox mailbox;
+    uint64_t removed = 0;
+    int result = read_into(op, &into);
+    if (result == PH_OK && op->request->content == NULL) {
+        result = ph_fail(op->err, PH_EINVALID, "expected keys, found none");
+    }
+    if (result == PH_OK) {
+        result = ph_mailbox_open(op->admin->mailboxes, &administrator, into.user, into.mailbox, &op->arena,
+                                 &mailbox, op->err);
+    }
+    if (result == PH_OK) {
+        result = ph_import_sweep(op->admin->mailboxes, op->request->by, &mailbox, into.origin,
+                                 op->request->content, into.is_dry, &removed, op->err);
+    }
+    json_object_set_new(op->result, "removed", json_integer((json_int_t)removed));
+    return result;
+}
+
+/* Names that the user wants to see. What breaks the rules of names here is said. */
+int ph_op_import_subscribe(struct ph_operation *op)
+{
+    struct ph_bytes user;
+    struct ph_bytes mailbox = {0};
+    int result = ph_op_user(op, &user);
+    if (result == PH_OK) {
+        result = ph_op_text(op, "mailbox", &mailbox);
+    }
+    return result == PH_OK
+               ? ph_subscription_set(op->admin->mailboxes, &administrator, user, mailbox, true, op->err)
+               : result;
+}
+
+int ph_op_import_user(struct ph_operation *op)
+{
+    struct ph_spool *content = op->request->content;
+    if (content == NULL || content->size == 0 || content->size > PH_USER_RECORD_MAX) {
+        return ph_fail(op->err, PH_EINVALID, "expected a user record of at most %d bytes",
+                       PH_USER_RECORD_MAX);
+    }
+    const size_t len = (size_t)content->size;
+    uint8_t *text = ph_arena_alloc(&op->arena, len);
+    struct ph_user_row row = {0};
+    struct ph_bytes name = {0};
+    int result = ph_spool_read(content, 0, text, len, op->err);
+    if (result == PH_OK) {
+        result = ph_user_record_parse(ph_bytes_of(text, len), &op->arena, &row, op->err);
+    }
+    if (result == PH_OK) {
+        result = ph_op_text(op, "user", &name);
+    }
+    if (result == PH_OK) {
+        result = ph_address_canonical(name, &op->arena, &row.name, op->err);
+    }
+    if (result == PH_OK) {
+        result = ph_user_check(op->admin->accounts, row.name, op->err);
+    }
+    json_object_set_new(op->result, "exists", json_boolean(result == PH_OK));
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    *op->err = (struct ph_error){0};
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_bytes key = {0};
+    result = ph_op_text_or(op, "key", PH_BYTES(""), &key);
+    if (result != PH_OK || is_set(op, "dry_run")) {
+        return result;
+    }
+    /* The settings come first, so that a suspended user never has a login and an interrupted run does not skip them. */
+    const struct ph_account_job job = ph_op_account_job(op, row.name);
+    json_t *older =
+        json_pack("{s:O*, s:O*}", "display_name", json_object_get(op->request->arguments, "display-name"),
+                  "suspended", json_object_get(op->request->arguments, "suspended"));
+    const json_t *settings = json_object_get(op->request->arguments, "settings");
+    json_t *skipped = json_array();
+    json_object_set_new(op->result, "skipped", skipped);
+    result = ph_user_check_new(accounts, row.name, op->err);
+    result = result == PH_OK ? ph_account_prepare_name(&job) : result;
+    result = result == PH_OK ? ph_account_claim_name(accounts, row.name, op->err) : result;
+    if (result == PH_OK && key.len > 0) {
+        result = ph_identity_assign(ph_accounts_states(accounts), row.name, key, op->err);
+    }
+    result = result == PH_OK ? ph_identity_claim(ph_accounts_states(accounts), row.name, op->err) : result;
+    result = result == PH_OK ? ph_account_restore_settings(&job, settings != NULL ? settings : older, skipped)
+                             : result;
+    json_decref(older);
+    return result == PH_OK ? ph_user_add_row(accounts, &row, op->err) : result;
+}

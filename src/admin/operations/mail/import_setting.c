@@ -1,0 +1,249 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/mail/import_setting.h"
+
+#include "admin/account_data.h"
+#include "admin/operations/mail/expire.h"
+#include "admin/operations/operations-private.h"
+#include "admin/rule_types.h"
+#include "auth/address.h"
+#include "base/mem.h"
+#include "mailauth/keys.h"
+#include "mailauth/signer.h"
+#include "mailbox/tree/uses.h"
+#include "mailbox/user/quota.h"
+#include "store/account/dkim_key.h"
+
+static int64_t number_of(const struct ph_operation *op, const char *name)
+{
+    return json_integer_value(json_object_get(op->request->arguments, name));
+}
+
+/* Reports that the setting is missing, and returns whether to store it. */
+static bool note_missing(struct ph_operation *op)
+{
+    json_object_set_new(op->result, "added", json_true());
+    return !ph_op_flag(op, "dry_run");
+}
+
+static int note_conflict(struct ph_operation *op, const char *reason)
+{
+    json_object_set_new(op->result, "conflict", json_string(reason));
+    return PH_OK;
+}
+
+/* In a dry run the domain may not exist yet. */
+static int read_domain(struct ph_operation *op, struct ph_bytes *out_domain)
+{
+    if (!ph_op_flag(op, "dry_run")) {
+        return ph_op_domain(op, out_domain);
+    }
+    struct ph_bytes text = {0};
+    const int result = ph_op_text(op, "domain", &text);
+    return result == PH_OK ? ph_domain_canonical(text, &op->arena, out_domain, op->err) : result;
+}
+
+/* ---- Rules and quotas ---- */
+
+static int read_rule(struct ph_operation *op, enum ph_account_state *out_kind, struct ph_rule *out_rule)
+{
+    struct ph_bytes name = {0};
+    int result = ph_op_text(op, "name", &name);
+    result = result == PH_OK ? ph_op_text(op, "subject", &out_rule->subject) : result;
+    result = result == PH_OK ? ph_op_text(op, "key", &out_rule->key) : result;
+    result = result == PH_OK ? ph_op_text(op, "value", &out_rule->value) : result;
+    for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
+        if (ph_bytes_eq(name, ph_bytes_str(ph_rule_types[i].command)) && out_rule->subject.len > 0) {
+            *out_kind = ph_rule_types[i].kind;
+            return ph_rule_types[i].needs_sending && !ph_accounts_can_send(op->admin->accounts)
+                       ? ph_fail(op->err, PH_EDENIED, "this rule needs outbound.mode")
+                       : PH_OK;
+        }
+    }
+    return result == PH_OK ? ph_fail(op->err, PH_EINVALID, "expected a kind of rule and a subject") : result;
+}
+
+static int import_rule(struct ph_operation *op)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    enum ph_account_state kind = PH_RULE_SETTING;
+    struct ph_rule rule = {0};
+    int result = read_rule(op, &kind, &rule);
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    if (result != PH_OK ||
+        (ph_op_flag(op, "if_first") && ph_rules_of(accounts, kind, rule.subject, &op->arena) != NULL)) {
+        return result;
+    }
+    const struct ph_bytes stored = ph_rule_get(accounts, kind, rule.subject, rule.key, &op->arena);
+    if (stored.len > 0) {
+        return ph_bytes_eq(stored, rule.value) ? PH_OK : note_conflict(op, "it has another value now");
+    }
+    struct ph_expire_counts counts;
+    if (kind == PH_RULE_RETENTION && ph_retention_days(&rule) > 0 &&
+        ph_op_retention_estimate(op, &rule, &counts) != PH_OK) {
+        json_object_set_new(op->result, "notice",
+                            json_string("The mail that this rule deletes could not be counted."));
+        *op->err = (struct ph_error){0};
+    }
+    return note_missing(op) ? ph_rule_set(accounts, kind, &rule, op->err) : PH_OK;
+}
+
+static int import_quota(struct ph_operation *op)
+{
+    const struct ph_access access = ph_op_access(op);
+    const uint64_t type = (uint64_t)number_of(op, "key");
+    const uint64_t max = (uint64_t)number_of(op, "value");
+    struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
+    struct ph_bytes domain = {0};
+    if (type >= PH_QUOTA_TYPE_COUNT) {
+        return ph_fail(op->err, PH_EINVALID, "expected a kind of quota");
+    }
+    int result = read_domain(op, &domain);
+    if (result == PH_OK) {
+        const struct ph_bytes anyone = ph_address_join(PH_BYTES("*"), domain, &op->arena);
+        result = ph_store_quota_limits_get(op->admin->db, anyone, limits, op->err);
+    }
+    if (result == PH_OK && limits[PH_QUOTA_DOMAIN].is_set[type]) {
+        return limits[PH_QUOTA_DOMAIN].max[type] == max ? PH_OK
+                                                        : note_conflict(op, "it has another value now");
+    }
+    return result == PH_OK && note_missing(op) ? ph_quota_set(op->admin->mailboxes, &access, PH_QUOTA_DOMAIN,
+                                                              domain, (enum ph_quota_type)type, &max, op->err)
+                                               : result;
+}
+
+/* ---- DKIM keys ---- */
+
+static int read_key(struct ph_operation *op, struct ph_dkim_key **out_key)
+{
+    struct ph_spool *content = op->request->content;
+    if (content == NULL || content->size == 0 || content->size > PH_DKIM_KEY_BYTES_MAX) {
+        return ph_fail(op->err, PH_EINVALID, "expected a private key of at most %d bytes",
+                       PH_DKIM_KEY_BYTES_MAX);
+    }
+    const size_t len = (size_t)content->size;
+    uint8_t *stored = ph_arena_alloc(&op->arena, len);
+    int result = ph_spool_read(content, 0, stored, len, op->err);
+    result = result == PH_OK ? ph_dkim_key_load(ph_bytes_of(stored, len), out_key, op->err) : result;
+    ph_wipe(stored, len);
+    return result;
+}
+
+/* A key that was active comes back as retired if another one signs in its place. */
+static int add_key(struct ph_operation *op, const struct ph_dkim_keys *keys, enum ph_dkim_algorithm algorithm,
+                   struct ph_dkim_key_row *row)
+{
+    const struct ph_dkim_entry *stored = ph_dkim_keys_find(keys, row->selector);
+    const int64_t state = number_of(op, "state");
+    if (stored != NULL) {
+        return ph_bytes_eq(stored->public_key, row->public_key)
+                   ? PH_OK
+                   : note_conflict(op, "another key has this selector now");
+    }
+    if (keys->count >= PH_DKIM_KEYS_MAX) {
+        return note_conflict(op, "the domain has too many keys");
+    }
+    const bool is_kept =
+        state == PH_DKIM_PENDING || (state == PH_DKIM_ACTIVE && ph_dkim_keys_active(keys, algorithm) == NULL);
+    struct ph_plan plan;
+    row->algorithm = ph_bytes_str(ph_dkim_algorithm_name(algorithm));
+    row->state = ph_bytes_str(ph_dkim_state_name(is_kept ? (enum ph_dkim_state)state : PH_DKIM_RETIRED));
+    ph_plan_init(&plan, &op->arena);
+    ph_store_dkim_key_put(&plan, row);
+    return note_missing(op) ? ph_db_apply(op->admin->db, &plan, op->err) : PH_OK;
+}
+
+static int import_dkim(struct ph_operation *op)
+{
+    struct ph_dkim_key_row row = {.created_ms = number_of(op, "created")};
+    struct ph_dkim_key *key = NULL;
+    struct ph_buf private_key = PH_BUF(PH_DKIM_KEY_BYTES_MAX);
+    struct ph_buf public_key = PH_BUF(PH_DKIM_KEY_BYTES_MAX);
+    int result = read_domain(op, &row.domain);
+    result = result == PH_OK ? ph_op_text(op, "selector", &row.selector) : result;
+    result = result == PH_OK ? read_key(op, &key) : result;
+    result = result == PH_OK ? ph_dkim_key_export(key, &private_key, &public_key, op->err) : result;
+    if (result == PH_OK) {
+        struct ph_dkim_keys keys;
+        row.private_key = ph_buf_view(&private_key);
+        row.public_key = ph_buf_view(&public_key);
+        ph_signer_begin_change(op->admin->signer);
+        result = ph_dkim_keys_read(op->admin->db, row.domain, &keys, op->err);
+        result = result == PH_OK ? add_key(op, &keys, ph_dkim_key_algorithm(key), &row) : result;
+        ph_signer_end_change(op->admin->signer);
+        ph_dkim_keys_fini(&keys);
+    }
+    ph_dkim_key_free(&key);
+    ph_buf_wipe(&private_key);
+    ph_buf_fini(&public_key);
+    return result;
+}
+
+/* ---- Special-use attributes ---- */
+
+struct use_search {
+    struct ph_uses uses;
+    struct ph_mailbox wanted;
+    bool is_found;
+};
+
+static int see_mailbox(const struct ph_mailbox *mailbox, void *ctx)
+{
+    struct use_search *search = ctx;
+    ph_uses_see(&search->uses, mailbox);
+    if (ph_bytes_eq(mailbox->name, search->wanted.name)) {
+        search->wanted.id = mailbox->id;
+        search->is_found = true;
+    }
+    return PH_OK;
+}
+
+static int import_use(struct ph_operation *op)
+{
+    struct ph_mailboxes *mailboxes = op->admin->mailboxes;
+    struct ph_access access = ph_op_access(op);
+    struct use_search search = {0};
+    const unsigned use = (unsigned)number_of(op, "value");
+    if (ph_use_name(use) == NULL) {
+        return ph_fail(op->err, PH_EINVALID, "expected a special-use attribute");
+    }
+    int result = ph_op_user_name(op, "user", &access.user);
+    search.wanted.user = access.user;
+    result = result == PH_OK ? ph_op_text(op, "mailbox", &search.wanted.name) : result;
+    result = result == PH_OK ? ph_uses_read(mailboxes, &access, &search.uses, op->err) : result;
+    result = result == PH_OK ? ph_mailbox_list(mailboxes, &access, access.user, see_mailbox, &search, op->err)
+                             : result;
+    const unsigned present = search.is_found ? ph_uses_of(&search.uses, &search.wanted.id) : 0;
+    if (result != PH_OK || (present & use) != 0) {
+        return result;
+    }
+    if (ph_uses_is_settled(&search.uses, use)) {
+        return note_conflict(op, "the user has moved or removed it");
+    }
+    if (!search.is_found && !ph_op_flag(op, "dry_run")) {
+        return note_conflict(op, "the mailbox no longer has this name");
+    }
+    if (!note_missing(op)) {
+        return PH_OK;
+    }
+    struct ph_plan plan;
+    ph_plan_init(&plan, &op->arena);
+    result = ph_uses_set(mailboxes, &access, &search.wanted, present | use, &plan, op->err);
+    return result == PH_OK ? ph_db_apply(op->admin->db, &plan, op->err) : result;
+}
+
+int ph_op_import_setting(struct ph_operation *op)
+{
+    static const struct {
+        const char *type;
+        ph_operation_run *run;
+    } types[] = {{"rule", import_rule}, {"quota", import_quota}, {"dkim", import_dkim}, {"use", import_use}};
+    struct ph_bytes type = {0};
+    const int result = ph_op_text(op, "type", &type);
+    for (size_t i = 0; result == PH_OK && i < sizeof types / sizeof types[0]; i++) {
+        if (ph_bytes_eq(type, ph_bytes_str(types[i].type))) {
+            return types[i].run(op);
+        }
+    }
+    return result == PH_OK ? ph_fail(op->err, PH_EINVALID, "type: expected rule, quota, dkim or use")
+                           : result;
+}

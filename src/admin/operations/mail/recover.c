@@ -1,0 +1,291 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/mail/recover.h"
+
+#include <stdlib.h>
+
+#include "admin/operations/operations-private.h"
+#include "admin/operations/store/store_read.h"
+#include "auth/identity.h"
+#include "delivery/expand/queued_names.h"
+#include "jmap/account/submission_track.h"
+#include "migrate/store/baseline.h"
+#include "migrate/store/queued.h"
+#include "store/account/directory_link.h"
+#include "store/account/user.h"
+#include "store/task_progress.h"
+
+enum { PIECE_BYTES = 65536, CONTENT_BYTES_MAX = 1 << 30 };
+
+static int read_content(struct ph_operation *op, struct ph_bytes *out_content)
+{
+    struct ph_spool *content = op->request->content;
+    if (content == NULL || content->size > CONTENT_BYTES_MAX) {
+        return ph_fail(op->err, PH_EINVALID, "mirror recover: expected content of at most %d bytes",
+                       CONTENT_BYTES_MAX);
+    }
+    uint8_t *bytes = ph_arena_alloc(&op->arena, (size_t)content->size + 1);
+    *out_content = ph_bytes_of(bytes, (size_t)content->size);
+    return ph_spool_read(content, 0, bytes, out_content->len, op->err);
+}
+
+static int write_content(struct ph_operation *op, struct ph_bytes content)
+{
+    int result = PH_OK;
+    for (size_t at = 0; result == PH_OK && at < content.len; at += PIECE_BYTES) {
+        result =
+            op->sink->octets(op->sink->ctx, ph_bytes_first(ph_bytes_from(content, at), PIECE_BYTES), op->err);
+    }
+    return result;
+}
+
+static int begin(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    struct ph_bytes source = {0};
+    int result = ph_op_text(op, "source", &source);
+    result = result == PH_OK ? ph_baseline_read(store->db, source, op->sink->octets, op->sink->ctx, op->err)
+                             : result;
+    /* A further pass would delete the recovered mail. */
+    return result == PH_OK && !ph_op_flag(op, "dry-run") ? ph_migration_admit_server(store->db, op->err)
+                                                         : result;
+}
+
+/* ---- Accounts ---- */
+
+/* Looks NAME up as a delivery does, which applies a change in the directory. */
+static int check_user(struct ph_operation *op, struct ph_bytes name, bool *out_is_user)
+{
+    const int result = ph_user_check(op->admin->accounts, name, op->err);
+    *out_is_user = result == PH_OK;
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+/* Sets the result's "user" if NAME exists and is not the account of another directory entry than ENTRY. */
+static int offer_user(struct ph_operation *op, struct ph_bytes name, struct ph_bytes entry, bool needs_entry)
+{
+    struct ph_user_row row = {0};
+    const int result = ph_store_user_get(op->admin->db, name, &op->arena, &row, op->err);
+    const bool has_entry = ph_bytes_eq(row.alg, PH_BYTES("ldap"));
+    if (result == PH_OK && json_object_get(op->result, "user") == NULL &&
+        (has_entry && entry.len > 0 ? ph_bytes_eq(row.password, entry) : !needs_entry)) {
+        json_object_set_new(op->result, "user", ph_op_string(name));
+    }
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+static int offer_key(struct ph_operation *op, struct ph_bytes key, struct ph_bytes entry)
+{
+    struct ph_bytes name;
+    return ph_identity_find(ph_accounts_states(op->admin->accounts), key, &op->arena, &name)
+               ? offer_user(op, name, entry, false)
+               : PH_OK;
+}
+
+/* The operator's choice for the old account KEY is a row of taskprogress that has the live key. */
+static int offer_chosen(struct ph_operation *op, struct ph_bytes key)
+{
+    const struct ph_bytes name =
+        ph_bytes_str(ph_arena_printf(&op->arena, "recovered account %s", ph_arena_strdup(&op->arena, key)));
+    struct ph_task_progress row = {PH_BYTES(""), PH_BYTES("")};
+    struct ph_bytes user = {0};
+    const bool is_given = json_object_get(op->request->arguments, "user") != NULL;
+    int result = is_given ? ph_op_user(op, &user)
+                          : ph_store_task_progress_get(op->admin->db, name, &op->arena, &row, op->err);
+    if (result != PH_OK) {
+        return result == PH_ENOTFOUND && !is_given ? PH_OK : result;
+    }
+    if (is_given) {
+        struct ph_plan plan;
+        row.position = ph_identity_key(ph_accounts_states(op->admin->accounts), user, &op->arena);
+        ph_plan_init(&plan, &op->arena);
+        ph_store_task_progress_put(&plan, name, &row, (int64_t)(ph_real_us(op->admin->clock) / 1000));
+        result = ph_op_flag(op, "dry-run") ? PH_OK : ph_db_apply(op->admin->db, &plan, op->err);
+    }
+    return result == PH_OK ? offer_key(op, row.position, PH_BYTES("")) : result;
+}
+
+static int offer_entry(struct ph_operation *op, struct ph_bytes name, struct ph_bytes entry)
+{
+    struct ph_bytes linked = {0};
+    int result = offer_user(op, name, entry, true);
+    result = result == PH_OK ? ph_store_directory_link_get(op->admin->db, entry, &op->arena, &linked, op->err)
+                             : result;
+    if (result == PH_OK && linked.len > 0) {
+        bool ignored = false;
+        result = check_user(op, linked, &ignored);
+        result = result == PH_OK
+                     ? ph_store_directory_link_get(op->admin->db, entry, &op->arena, &linked, op->err)
+                     : result;
+    }
+    return result == PH_OK && linked.len > 0 ? offer_user(op, linked, entry, true) : result;
+}
+
+static int find_account(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    struct ph_bytes key = {0};
+    struct ph_bytes name = {0};
+    struct ph_bytes entry = {0};
+    bool is_taken = false;
+    int result = ph_op_text(op, "key", &key);
+    result = result == PH_OK ? ph_op_text(op, "name", &name) : result;
+    result = result == PH_OK ? ph_op_text_or(op, "entry", PH_BYTES(""), &entry) : result;
+    result = result == PH_OK ? check_user(op, name, &is_taken) : result;
+    result = result == PH_OK ? offer_chosen(op, key) : result;
+    result = result == PH_OK && entry.len > 0 ? offer_entry(op, name, entry) : result;
+    result = result == PH_OK ? offer_key(op, key, entry) : result;
+    if (result != PH_OK || json_object_get(op->result, "user") != NULL) {
+        return result;
+    }
+    const bool is_removed = ph_identity_was_removed(states, key, &op->arena);
+    result = ph_identity_find(states, key, &op->arena, &name) ? ph_store_user_check(store->db, name, op->err)
+                                                              : PH_ENOTFOUND;
+    json_object_set_new(op->result, "removed", json_boolean(is_removed));
+    json_object_set_new(op->result, "new", json_boolean(!is_removed && !is_taken && result == PH_ENOTFOUND));
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+static int find_holder(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    (void)store;
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    const uint64_t at_us = (uint64_t)json_integer_value(json_object_get(op->request->arguments, "at"));
+    struct ph_bytes name = {0};
+    bool is_user = false;
+    int result = ph_op_text(op, "name", &name);
+    result = result == PH_OK ? check_user(op, name, &is_user) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    const struct ph_holder holder = ph_identity_at(states, name, at_us, &op->arena);
+    json_object_update_new(op->result,
+                           json_pack("{s:o, s:b, s:b, s:b}", "key", ph_op_string(holder.key), "was_vacant",
+                                     holder.is_vacant, "was_given_up",
+                                     ph_account_state_get(states, PH_ACCOUNT_HOLDERS, name, NULL, NULL),
+                                     "is_user", is_user));
+    return offer_key(op, holder.key, PH_BYTES(""));
+}
+
+/* ---- Mail ---- */
+
+static int note_mailbox(const struct ph_mailbox *mailbox, void *ctx)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&mailbox->id, id);
+    json_object_set_new(ctx, id, ph_op_string(mailbox->name));
+    return 0;
+}
+
+static int list_mailboxes(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    const struct ph_access access = ph_op_access(op);
+    struct ph_bytes user = {0};
+    const int result = ph_op_user(op, &user);
+    return result == PH_OK
+               ? ph_mailbox_list(store->mailboxes, &access, user, note_mailbox, op->result, op->err)
+               : result;
+}
+
+static int read_table(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    struct ph_buf rows = PH_BUF(SIZE_MAX);
+    struct ph_bytes table = {0};
+    int result = ph_op_text(op, "table", &table);
+    result = result == PH_OK ? ph_baseline_read_table(store, table, &rows, op->err) : result;
+    result = result == PH_OK ? write_content(op, ph_buf_view(&rows)) : result;
+    ph_buf_wipe(&rows);
+    return result;
+}
+
+static int list_queued(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    struct ph_queued_ids ids = {0};
+    int result = ph_queued_ids(store->queue, false, &ids, op->err);
+    if (result == PH_OK) {
+        result = write_content(op, ph_bytes_of(ids.list.items, ids.list.count * sizeof(struct ph_uuid)));
+    }
+    ph_array_fini(&ids.list);
+    return result;
+}
+
+static void replace_name(const json_t *names, const char **address)
+{
+    const char *name = json_string_value(json_object_get(names, *address));
+    *address = name != NULL ? name : *address;
+}
+
+static void replace_names(const json_t *names, uint64_t now_us, struct ph_queue_message *message)
+{
+    message->queued_us = now_us;
+    replace_name(names, &message->user);
+    replace_name(names, &message->sender);
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        replace_name(names, &message->recipients[i].address);
+    }
+}
+
+/* The events get new ids, so that clients see them as changes. A repeated event has no effect. */
+static int add_events(struct ph_operation *op, const struct ph_queue_message *message)
+{
+    const json_t *events = json_object_get(op->request->arguments, "events");
+    const struct ph_submission_store submissions = {op->admin->db, ph_mailboxes_ids(op->admin->mailboxes)};
+    struct ph_uuid id;
+    struct ph_bytes user;
+    int result = PH_OK;
+    if (!ph_submission_of(message, &id) || !ph_queued_user(op->admin->accounts, message, &op->arena, &user)) {
+        return PH_OK;
+    }
+    for (size_t i = 0; result == PH_OK && i < json_array_size(events); i++) {
+        result = ph_submission_append(&submissions, user, &id, json_incref(json_array_get(events, i)), NULL,
+                                      op->err);
+    }
+    return result;
+}
+
+static int add_queued(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    struct ph_bytes record = {0};
+    struct ph_queued queued = {0};
+    int result = read_content(op, &record);
+    result = result == PH_OK ? ph_queued_decode(record, &queued, op->err) : result;
+    queued.message.is_held = true;
+    const json_t *names = json_object_get(op->request->arguments, "names");
+    if (result == PH_OK && names != NULL) {
+        replace_names(names, ph_real_us(op->admin->clock), &queued.message);
+    }
+    result = result == PH_OK ? ph_queued_add(store, &queued, op->err) : result;
+    result = result == PH_OK ? add_events(op, &queued.message) : result;
+    free(queued.message.recipients);
+    return result;
+}
+
+static int note_keys(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    struct ph_bytes keys = {0};
+    const int result = read_content(op, &keys);
+    return result == PH_OK ? ph_baseline_add(store->db, keys, op->err) : result;
+}
+
+int ph_op_mirror_recover(struct ph_operation *op)
+{
+    static const struct {
+        const char *name;
+        int (*run)(struct ph_operation *op, const struct ph_migration_store *store);
+        bool writes;
+    } steps[] = {
+        {"begin", begin},          {"mailboxes", list_mailboxes}, {"table", read_table},
+        {"queued", list_queued},   {"queue", add_queued, true},   {"note", note_keys, true},
+        {"account", find_account}, {"holder", find_holder},
+    };
+    const struct ph_migration_store store = ph_admin_migration_store(op->admin, &op->arena);
+    struct ph_bytes name = {0};
+    const int result = ph_op_text(op, "step", &name);
+    for (size_t i = 0; result == PH_OK && i < sizeof steps / sizeof steps[0]; i++) {
+        if (ph_bytes_eq(name, ph_bytes_str(steps[i].name)) &&
+            !(steps[i].writes && ph_op_flag(op, "dry-run"))) {
+            return steps[i].run(op, &store);
+        }
+    }
+    return result != PH_OK ? result
+                           : ph_fail(op->err, PH_EINVALID,
+                                     "unknown step: the server and the command must be the same version");
+}

@@ -1,0 +1,348 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Stores, reads and activates a user's Sieve scripts. */
+#include "admin/operations/mail/sieve-private.h"
+#include "base/utf8.h"
+#include "mailbox/user/scripts.h"
+#include "mime/charset.h"
+
+/* A file may be larger than its script: UTF-16 and UTF-32 are converted. */
+enum { FILE_BYTES_MAX = 4 * PH_SIEVE_SCRIPT_BYTES_MAX + 4 };
+
+/* ---- From a file to a script ---- */
+
+static const char *find_wide_charset(struct ph_bytes file)
+{
+    if (ph_bytes_starts(file, PH_BYTES("\xFF\xFE")) || ph_bytes_starts(file, PH_BYTES("\xFE\xFF"))) {
+        return "utf-16";
+    }
+    /* A script starts with an ASCII character and has no NUL. */
+    if (file.len >= 4 && file.len % 2 == 0 && (file.ptr[0] == 0) != (file.ptr[1] == 0) &&
+        (file.ptr[0] == 0) == (file.ptr[2] == 0) && (file.ptr[1] == 0) == (file.ptr[3] == 0)) {
+        return file.ptr[0] == 0 ? "utf-16be" : "utf-16le";
+    }
+    return NULL;
+}
+
+static struct ph_bytes to_utf8(struct ph_bytes file, struct ph_arena *arena)
+{
+    const char *name = find_wide_charset(file);
+    struct ph_charset charset = {0};
+    struct ph_buf converted = PH_BUF(3 * file.len + 16);
+    if (name != NULL && ph_charset_open(&charset, ph_bytes_str(name))) {
+        ph_charset_convert(&charset, file, &converted);
+        ph_charset_finish(&charset, &converted);
+        file = ph_arena_bytes(arena, ph_buf_view(&converted));
+    }
+    ph_charset_close(&charset);
+    ph_buf_fini(&converted);
+    return file;
+}
+
+/* Removes what editors add to a text: a byte order mark, a final Ctrl-Z, and line ends other than LF and CRLF. */
+static struct ph_bytes normalize(struct ph_bytes file, struct ph_arena *arena)
+{
+    struct ph_bytes text = to_utf8(file, arena);
+    while (ph_bytes_starts(text, PH_BYTES("\xEF\xBB\xBF"))) {
+        text = ph_bytes_from(text, 3);
+    }
+    if (text.len > 0 && text.ptr[text.len - 1] == 0x1A) {
+        text.len--;
+    }
+    const bool has_lf = ph_bytes_find(text, '\n') < text.len;
+    uint8_t *out = ph_arena_alloc(arena, text.len + 1);
+    size_t len = 0;
+    for (size_t at = 0; at < text.len; at++) {
+        const bool is_doubled_cr = ph_bytes_starts(ph_bytes_from(text, at), PH_BYTES("\r\r\n"));
+        if (!is_doubled_cr) {
+            out[len++] = !has_lf && text.ptr[at] == '\r' ? (uint8_t)'\n' : text.ptr[at];
+        }
+    }
+    return ph_bytes_of(out, len);
+}
+
+/* Reads the first LEN bytes of the request's content as a script. */
+static int read_file(struct ph_operation *op, uint64_t len, struct ph_bytes *out_text)
+{
+    if (len > FILE_BYTES_MAX) {
+        return ph_fail(op->err, PH_ELIMIT, "the script is larger than %d bytes", PH_SIEVE_SCRIPT_BYTES_MAX);
+    }
+    uint8_t *file = ph_arena_alloc(&op->arena, (size_t)len + 1);
+    int result = len == 0 ? PH_OK : ph_spool_read(op->request->content, 0, file, (size_t)len, op->err);
+    if (result == PH_OK) {
+        *out_text = normalize(ph_bytes_of(file, (size_t)len), &op->arena);
+    }
+    return result;
+}
+
+static uint64_t content_size(const struct ph_operation *op)
+{
+    return op->request->content == NULL ? 0 : op->request->content->size;
+}
+
+/* Returns a copy of NAME that is short enough for an error text, and not cut inside a character. */
+static const char *short_name(struct ph_operation *op, struct ph_bytes name)
+{
+    size_t len = name.len < 60 ? name.len : 60;
+    while (len > 0 && len < name.len && (name.ptr[len] & 0xC0) == 0x80) {
+        len--;
+    }
+    return ph_arena_strdup(&op->arena, ph_bytes_first(name, len));
+}
+
+static int compile(struct ph_operation *op, struct ph_bytes name, struct ph_bytes text,
+                   struct ph_sieve_script **out_script)
+{
+    struct ph_sieve_diagnostic diagnostic = {0};
+    int result = ph_sieve_compile(text, out_script, &diagnostic);
+    return result == PH_OK ? PH_OK
+                           : ph_fail(op->err, result, "%s: line %u, column %u: %s", short_name(op, name),
+                                     diagnostic.line, diagnostic.column, diagnostic.text);
+}
+
+/* Reads the arguments "user" and "name" and the content, and checks that the script compiles and can be stored. */
+static int take_script(struct ph_operation *op, struct ph_bytes *out_user, struct ph_bytes *out_name,
+                       struct ph_bytes *out_text)
+{
+    const struct ph_access access = ph_op_access(op);
+    struct ph_sieve_script *script = NULL;
+    int result = ph_op_user(op, out_user);
+    result = result == PH_OK ? ph_op_text(op, "name", out_name) : result;
+    result = result == PH_OK ? read_file(op, content_size(op), out_text) : result;
+    if (result == PH_OK) {
+        result = ph_scripts_check_space(op->admin->mailboxes, &access, *out_user, *out_name, out_text->len,
+                                        op->err);
+    }
+    result = result == PH_OK ? compile(op, *out_name, *out_text, &script) : result;
+    ph_sieve_script_unref(&script);
+    return result;
+}
+
+/* ---- Stored scripts ---- */
+
+static bool has_flag(const struct ph_operation *op, const char *key)
+{
+    return json_is_true(json_object_get(op->request->arguments, key));
+}
+
+static int list_scripts(struct ph_operation *op, struct ph_bytes user, struct ph_script_list *out_list)
+{
+    const struct ph_access access = ph_op_access(op);
+    return ph_scripts_list(op->admin->mailboxes, &access, user, &op->arena, out_list, op->err);
+}
+
+/* Finds the script that the argument "name" names, or the active one if there is no such argument. */
+static int find_script(struct ph_operation *op, struct ph_bytes user, struct ph_script_info *out_info)
+{
+    struct ph_script_list list;
+    struct ph_bytes name;
+    int result = ph_op_text_or(op, "name", (struct ph_bytes){NULL, 0}, &name);
+    result = result == PH_OK ? list_scripts(op, user, &list) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    const struct ph_script_info *info =
+        name.ptr == NULL ? ph_script_list_active(&list) : ph_script_list_find(&list, name);
+    if (info != NULL) {
+        *out_info = *info;
+        return PH_OK;
+    }
+    if (name.ptr == NULL) {
+        (void)ph_fail(op->err, PH_ENOTFOUND, "%s has no active Sieve script", short_name(op, user));
+    } else {
+        (void)ph_fail(op->err, PH_ENOTFOUND, "%s has no Sieve script named \"%s\"", short_name(op, user),
+                      short_name(op, name));
+    }
+    return PH_ENOTFOUND;
+}
+
+static int read_script(struct ph_operation *op, struct ph_bytes user, struct ph_script_info *out_info,
+                       struct ph_bytes *out_text)
+{
+    const struct ph_access access = ph_op_access(op);
+    int result = find_script(op, user, out_info);
+    return result == PH_OK ? ph_scripts_get(op->admin->mailboxes, &access, user, out_info->name, &op->arena,
+                                            out_text, op->err)
+                           : result;
+}
+
+static json_t *describe(const struct ph_script_info *info)
+{
+    return json_pack("{s:o, s:b, s:I}", "name", ph_op_string(info->name), "active", info->is_active, "bytes",
+                     (json_int_t)info->size_bytes);
+}
+
+int ph_op_script_load(struct ph_operation *op, struct ph_bytes user, struct ph_op_script *out_script)
+{
+    const json_t *given = json_object_get(op->request->arguments, "script_bytes");
+    struct ph_script_info info = {0};
+    struct ph_bytes text = {0};
+    *out_script = (struct ph_op_script){.content_bytes = (uint64_t)json_integer_value(given)};
+    int result = PH_OK;
+    if (given == NULL) {
+        result = read_script(op, user, &info, &text);
+    } else if (json_object_get(op->request->arguments, "name") != NULL) {
+        result = ph_fail(op->err, PH_EINVALID, "expected either the name of a stored script or --script");
+    } else if (out_script->content_bytes > content_size(op)) {
+        result = ph_fail(op->err, PH_EINVALID, "script_bytes exceeds the content of the request");
+    } else {
+        result = ph_op_text_or(op, "script", PH_BYTES("script"), &info.name);
+        result = result == PH_OK ? read_file(op, out_script->content_bytes, &text) : result;
+    }
+    out_script->name = ph_arena_strdup(&op->arena, info.name);
+    return result == PH_OK ? compile(op, info.name, text, &out_script->compiled) : result;
+}
+
+/* ---- Operations ---- */
+
+static int store(struct ph_operation *op, struct ph_bytes user, struct ph_bytes name, struct ph_bytes text,
+                 bool activates)
+{
+    const struct ph_access access = ph_op_access(op);
+    struct ph_script_info info = {.name = name, .size_bytes = text.len};
+    int result = PH_OK;
+    if (!has_flag(op, "dry-run")) {
+        result = ph_scripts_put(op->admin->mailboxes, &access, user, name, text, &info, op->err);
+        if (result == PH_OK && activates) {
+            result = ph_scripts_activate(op->admin->mailboxes, &access, user, name, op->err);
+        }
+    }
+    info.is_active |= activates;
+    json_object_update_new(op->result, describe(&info));
+    return result;
+}
+
+/* A string in a legacy charset compiles, but would never match. Comment lines do no harm. */
+static int check_encoding(struct ph_operation *op, struct ph_bytes name, struct ph_bytes rest)
+{
+    for (unsigned number = 1; rest.len > 0; number++) {
+        const struct ph_bytes line = ph_bytes_first(rest, ph_bytes_find(rest, '\n'));
+        if (!ph_utf8_is_valid(line) && !ph_bytes_starts(ph_bytes_trim(line), PH_BYTES("#"))) {
+            return ph_fail(op->err, PH_EINVALID, "%s: line %u is not valid UTF-8; save the script as UTF-8",
+                           short_name(op, name), number);
+        }
+        rest = ph_bytes_from(rest, line.len + 1);
+    }
+    return PH_OK;
+}
+
+int ph_op_sieve_put(struct ph_operation *op)
+{
+    struct ph_bytes user = {0};
+    struct ph_bytes name = {0};
+    struct ph_bytes text = {0};
+    int result = take_script(op, &user, &name, &text);
+    result = result == PH_OK ? check_encoding(op, name, text) : result;
+    return result == PH_OK ? store(op, user, name, text, has_flag(op, "activate")) : result;
+}
+
+/* Stores a script of another server. Without "replace", neither an existing script nor the choice of the active one changes. */
+int ph_op_import_script(struct ph_operation *op)
+{
+    struct ph_bytes user = {0};
+    struct ph_bytes name = {0};
+    struct ph_bytes text = {0};
+    struct ph_script_list list = {0};
+    int result = take_script(op, &user, &name, &text);
+    if (result == PH_ELIMIT) {
+        /* An import takes PH_ELIMIT for a fault of the store, and would stop for all users. */
+        return ph_fail(op->err, PH_EINVALID, "%s", op->err->text);
+    }
+    result = result == PH_OK ? list_scripts(op, user, &list) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    const bool replaces = has_flag(op, "replace");
+    struct ph_script_info ours = {0};
+    struct ph_bytes our_text = {0};
+    const bool exists = ph_script_list_find(&list, name) != NULL;
+    result = exists ? read_script(op, user, &ours, &our_text) : PH_OK;
+    const bool is_same = exists && ph_bytes_eq(text, our_text);
+    const bool is_kept = exists && !replaces;
+    json_object_set_new(op->result, "state",
+                        json_string(is_same   ? "present"
+                                    : is_kept ? "kept"
+                                              : "imported"));
+    if (result != PH_OK || is_kept) {
+        json_object_update_new(op->result, describe(&ours));
+        return result;
+    }
+    return store(op, user, name, text,
+                 has_flag(op, "activate") && (replaces || ph_script_list_active(&list) == NULL));
+}
+
+int ph_op_sieve_get(struct ph_operation *op)
+{
+    struct ph_script_info info;
+    struct ph_bytes user;
+    struct ph_bytes text;
+    int result = ph_op_user(op, &user);
+    result = result == PH_OK ? read_script(op, user, &info, &text) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    json_object_update_new(op->result, describe(&info));
+    if (has_flag(op, "inline")) {
+        json_object_set_new(op->result, "script", ph_op_string(text));
+        return PH_OK;
+    }
+    enum { PIECE_BYTES = 32768 };
+    for (; result == PH_OK && text.len > 0; text = ph_bytes_from(text, PIECE_BYTES)) {
+        result = op->sink->octets(op->sink->ctx, ph_bytes_first(text, PIECE_BYTES), op->err);
+    }
+    return result;
+}
+
+int ph_op_sieve_list(struct ph_operation *op)
+{
+    struct ph_script_list list = {0};
+    struct ph_bytes user;
+    int result = ph_op_user(op, &user);
+    result = result == PH_OK ? list_scripts(op, user, &list) : result;
+    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+        result = ph_op_item(op, describe(&list.items[i]));
+    }
+    return result;
+}
+
+/* Finds the script that the required argument "name" names. */
+static int find_named(struct ph_operation *op, struct ph_bytes *out_user, struct ph_script_info *out_info)
+{
+    struct ph_bytes name;
+    int result = ph_op_user(op, out_user);
+    result = result == PH_OK ? ph_op_text(op, "name", &name) : result;
+    return result == PH_OK ? find_script(op, *out_user, out_info) : result;
+}
+
+int ph_op_sieve_activate(struct ph_operation *op)
+{
+    const struct ph_access access = ph_op_access(op);
+    struct ph_script_info info;
+    struct ph_bytes user;
+    int result = find_named(op, &user, &info);
+    return result == PH_OK ? ph_scripts_activate(op->admin->mailboxes, &access, user, info.name, op->err)
+                           : result;
+}
+
+int ph_op_sieve_deactivate(struct ph_operation *op)
+{
+    const struct ph_access access = ph_op_access(op);
+    struct ph_bytes user;
+    int result = ph_op_user(op, &user);
+    return result == PH_OK ? ph_scripts_activate(op->admin->mailboxes, &access, user, PH_BYTES(""), op->err)
+                           : result;
+}
+
+int ph_op_sieve_delete(struct ph_operation *op)
+{
+    const struct ph_access access = ph_op_access(op);
+    struct ph_script_info info;
+    struct ph_bytes user;
+    int result = find_named(op, &user, &info);
+    if (result == PH_OK && info.is_active) {
+        return ph_fail(op->err, PH_ECONFLICT,
+                       "the script \"%s\" is active: deactivate it or activate another one first",
+                       short_name(op, info.name));
+    }
+    return result == PH_OK ? ph_scripts_delete(op->admin->mailboxes, &access, user, info.name, op->err)
+                           : result;
+}

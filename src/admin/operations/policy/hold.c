@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A removal must name the hold's id, so that a repeated command cannot release somebody else's hold on the same account. */
+#include "admin/operations/policy/hold.h"
+
+#include "admin/account_data.h"
+#include "admin/audit.h"
+#include "admin/operations/accounts/lifecycle.h"
+#include "auth/address.h"
+#include "base/clock.h"
+
+enum { REASON_BYTES_MAX = 1000, ID_BITS = 48 };
+
+static json_t *item_of(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_arena *arena)
+{
+    return json_pack("{s:o, s:o, s:o, s:o, s:o, s:o*}", "id", ph_op_string(hold->id), "name",
+                     ph_op_string(ph_hold_name(ph_accounts_states(accounts), hold->subject, arena)), "since",
+                     ph_op_date((int64_t)hold->since_ms), "author", ph_op_string(hold->author), "reason",
+                     ph_op_string(hold->reason), "origin",
+                     hold->origin.len == 0 ? NULL : ph_op_string(hold->origin));
+}
+
+json_t *ph_hold_items(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
+{
+    json_t *items = json_array();
+    for (const struct ph_legal_hold *hold = ph_holds_of(accounts, name, arena); hold != NULL;
+         hold = hold->next) {
+        json_array_append_new(items, item_of(accounts, hold, arena));
+    }
+    return items;
+}
+
+/* ---- Arguments ---- */
+
+static bool is_control(uint8_t byte)
+{
+    return byte < ' ' || byte == 0x7F;
+}
+
+static int read_reason(struct ph_operation *op, struct ph_bytes *out_reason)
+{
+    if (json_object_get(op->request->arguments, "reason") == NULL) {
+        return ph_fail(op->err, PH_EINVALID, "--reason is required: say why the hold is placed");
+    }
+    const int result = ph_op_text_or(op, "reason", PH_BYTES(""), out_reason);
+    *out_reason = ph_bytes_trim(*out_reason);
+    bool is_valid = out_reason->len > 0 && out_reason->len <= REASON_BYTES_MAX;
+    for (size_t i = 0; is_valid && i < out_reason->len; i++) {
+        is_valid = !is_control(out_reason->ptr[i]);
+    }
+    return result != PH_OK || is_valid
+               ? result
+               : ph_fail(op->err, PH_EINVALID, "--reason: expected one line of text, of up to %d bytes",
+                         REASON_BYTES_MAX);
+}
+
+/* PH_ENOTFOUND: there is no such user or domain. */
+static int read_name(struct ph_operation *op, struct ph_bytes *out_name)
+{
+    struct ph_op_whose whose = {0};
+    struct ph_bytes text = {0};
+    int result = ph_op_text(op, "name", &text);
+    if (result == PH_OK && ph_bytes_find(text, '@') < text.len) {
+        result = ph_address_canonical(text, &op->arena, out_name, op->err);
+        return result == PH_OK ? ph_op_check_same_user(op, *out_name) : result;
+    }
+    result = result == PH_OK ? ph_op_find_whose(op, text, &whose) : result;
+    *out_name = whose.name;
+    return result == PH_OK && whose.scope == PH_QUOTA_GLOBAL
+               ? ph_fail(op->err, PH_EINVALID, "expected a user or a domain: place a hold on each domain")
+               : result;
+}
+
+static struct ph_bytes author_of(struct ph_operation *op)
+{
+    char actor[PH_AUDIT_ACTOR_BYTES];
+    const char *sudo_user = ph_audit_caller(op->request, actor);
+    const char *text =
+        sudo_user == NULL ? actor : ph_arena_printf(&op->arena, "%s (sudo: %.60s)", actor, sudo_user);
+    const size_t len = strlen(text);
+    uint8_t *author = ph_arena_alloc(&op->arena, len + 1);
+    for (size_t i = 0; i < len; i++) {
+        author[i] = is_control((uint8_t)text[i]) ? '?' : (uint8_t)text[i];
+    }
+    return ph_bytes_of(author, len);
+}
+
+/* ---- Operations ---- */
+
+int ph_op_hold_add(struct ph_operation *op)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_legal_hold hold = {.author = author_of(op), .origin = PH_BYTES("")};
+    struct ph_bytes name = {0};
+    int result = read_reason(op, &hold.reason);
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    result = result == PH_OK ? read_name(op, &name) : result;
+    result =
+        result == PH_OK ? ph_account_check_not_moving(ph_accounts_states(accounts), name, op->err) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    uint64_t number = 0;
+    ph_rand_fill(&ph_rand_system, &number, sizeof number);
+    hold.id =
+        ph_bytes_str(ph_arena_printf(&op->arena, "%012llx", (unsigned long long)(number >> (64 - ID_BITS))));
+    hold.subject = ph_hold_subject(accounts, name, &op->arena);
+    hold.since_ms = ph_real_us(op->admin->clock) / 1000;
+    result = ph_hold_add(accounts, &hold, op->err);
+    if (result == PH_OK) {
+        ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
+        json_object_update_new(op->result, item_of(accounts, &hold, &op->arena));
+        ph_op_warn_of_earlier_holders(op, name);
+    }
+    return result;
+}
+
+/* The name need not exist any more. */
+static int find_hold(struct ph_operation *op, struct ph_bytes *out_name,
+                     const struct ph_legal_hold **out_hold)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_bytes id = {0};
+    int result = ph_op_text(op, "id", &id);
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    result = result == PH_OK ? read_name(op, out_name) : result;
+    if (result != PH_OK && result != PH_ENOTFOUND) {
+        return result;
+    }
+    const char *advice = "see `posthouse hold list`";
+    for (*out_hold = ph_holds_of(accounts, PH_BYTES(""), &op->arena); *out_hold != NULL;
+         *out_hold = (*out_hold)->next) {
+        if (!ph_bytes_eq((*out_hold)->id, id)) {
+            continue;
+        }
+        const struct ph_bytes name =
+            ph_hold_name(ph_accounts_states(accounts), (*out_hold)->subject, &op->arena);
+        if (ph_bytes_eq(name, *out_name)) {
+            return PH_OK;
+        }
+        if ((*out_hold)->origin.len == 0) {
+            advice = ph_arena_printf(&op->arena, "that hold is on %s; give that name to end it",
+                                     ph_arena_strdup(&op->arena, name));
+        }
+    }
+    return ph_fail(op->err, PH_ENOTFOUND, "%.120s has no hold %.40s of its own: %s",
+                   ph_arena_strdup(&op->arena, *out_name), ph_arena_strdup(&op->arena, id), advice);
+}
+
+int ph_op_hold_remove(struct ph_operation *op)
+{
+    const struct ph_legal_hold *hold = NULL;
+    struct ph_bytes name = {0};
+    int result = find_hold(op, &name, &hold);
+    result = result == PH_OK ? ph_hold_remove(op->admin->accounts, hold, op->err) : result;
+    if (result == PH_OK) {
+        ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
+        ph_op_warn(op, ph_holds_of(op->admin->accounts, name, &op->arena) == NULL
+                           ? NULL
+                           : "another hold still applies: see `posthouse hold list`");
+    }
+    return result;
+}
+
+int ph_op_hold_list(struct ph_operation *op)
+{
+    struct ph_bytes name = PH_BYTES("");
+    int result = ph_account_learn_changes(op->admin, op->err);
+    if (result == PH_OK && json_object_get(op->request->arguments, "name") != NULL) {
+        result = read_name(op, &name);
+    }
+    json_t *items = result == PH_OK ? ph_hold_items(op->admin->accounts, name, &op->arena) : NULL;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
+        result = ph_op_item(op, json_incref(json_array_get(items, i)));
+    }
+    json_decref(items);
+    return result;
+}

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Changes retention rules. Each change first counts what it would delete, because removing an exemption deletes mail too. */
+#include "admin/operations/mail/expire.h"
+#include "admin/operations/policy/rules.h"
+#include "admin/user_rename.h"
+#include "auth/holds.h"
+#include "mailbox/separator.h"
+#include "task/expire_folders.h"
+
+/* The client waits for the count, so it covers only a part of a large site. */
+enum { ESTIMATE_ROWS = 200000 };
+
+static const char *amount(struct ph_operation *op, uint64_t count, const char *noun)
+{
+    return ph_arena_printf(&op->arena, "%llu %s%s", (unsigned long long)count, noun, count == 1 ? "" : "s");
+}
+
+static void put_notice(struct ph_operation *op, const struct ph_expire_counts *counts)
+{
+    const char *text = ph_arena_printf(
+        &op->arena, "With this change, the next run deletes %s (%s) from the mailboxes that it concerns.",
+        amount(op, counts->expired, "message"), amount(op, counts->octets, "byte"));
+    if (counts->waiting > 0) {
+        text = ph_arena_printf(&op->arena, "%s\nLater runs delete %s that arrived there only recently.", text,
+                               amount(op, counts->waiting, "old message"));
+    }
+    if (counts->is_partial) {
+        text = ph_arena_printf(
+            &op->arena, "%s\nThese figures cover only %s. `posthouse retention preview` counts for all.",
+            text, amount(op, counts->users, "user"));
+    }
+    json_object_set_new(op->result, "notice", json_string(text));
+    json_object_set_new(op->result, "partial", json_boolean(counts->is_partial));
+}
+
+int ph_op_retention_estimate(struct ph_operation *op, const struct ph_rule *change,
+                             struct ph_expire_counts *out_counts)
+{
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    const struct ph_bytes name = ph_rule_name_of(&job, change->subject);
+    struct ph_expire_options options = {
+        .follows_rules = true, .change = change, .is_dry_run = true, .budget = ESTIMATE_ROWS};
+    *out_counts = (struct ph_expire_counts){0};
+    if (ph_rule_is_removed(&job, change->subject)) {
+        return PH_OK;
+    }
+    if (ph_bytes_starts(change->subject, PH_BYTES("@"))) {
+        options.domain = name;
+    } else if (!ph_bytes_eq(change->subject, PH_BYTES(PH_RULE_SITE))) {
+        options.user = name;
+    }
+    const int result = ph_op_run_expiry(op, &options, out_counts);
+    put_notice(op, out_counts);
+    return result;
+}
+
+static const char *vault_warning(struct ph_operation *op, const struct ph_rule *rule)
+{
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    return ph_holds_of(op->admin->accounts, ph_rule_name_of(&job, rule->subject), &op->arena) != NULL
+               ? "the vault is off (vault.days), so mail that this rule deletes is kept only until the legal hold ends"
+               : "the vault is off (vault.days), so mail that this rule deletes cannot be restored, unless it is under a legal hold";
+}
+
+static int change_rule(struct ph_operation *op, bool is_removal)
+{
+    struct ph_rule *rule = NULL;
+    struct ph_expire_counts counts = {0};
+    struct ph_bytes name;
+    int result = ph_op_text(op, "name", &name); /* the other rules also accept a list */
+    result = result == PH_OK ? ph_op_rule_select(op, is_removal, &rule) : result;
+    for (; result == PH_OK && rule != NULL; rule = rule->next) {
+        rule->value = is_removal ? PH_BYTES("") : rule->value;
+        result = ph_op_retention_estimate(op, rule, &counts);
+        if (result == PH_ECORRUPT) { /* one damaged mailbox must not prevent every change */
+            ph_op_warn(op, ph_arena_printf(&op->arena, "the count is incomplete: %s", op->err->text));
+            result = PH_OK;
+        } else if (!is_removal && counts.mailboxes == 0 && !counts.is_partial) {
+            ph_op_warn(op, "this rule applies to no mailbox at present");
+        } else if (ph_retention_days(rule) > 0 && op->admin->vault_days == 0) {
+            ph_op_warn(op, vault_warning(op, rule));
+        }
+        if (result == PH_OK && !ph_op_flag(op, "dry-run")) {
+            result = ph_rule_set(op->admin->accounts, PH_RULE_RETENTION, rule, op->err);
+        }
+    }
+    return result;
+}
+
+int ph_op_retention_set(struct ph_operation *op)
+{
+    return change_rule(op, false);
+}
+
+int ph_op_retention_remove(struct ph_operation *op)
+{
+    return change_rule(op, true);
+}
+
+/* ---- A user who moves to another domain ---- */
+
+static void warn_of_rule(struct ph_operation *op, struct ph_bytes user, const struct ph_rule *rule)
+{
+    const struct ph_admin *admin = op->admin;
+    const struct ph_expire_options options = {.accounts = admin->accounts,
+                                              .mailboxes = admin->mailboxes,
+                                              .clock = admin->clock,
+                                              .user = user,
+                                              .follows_rules = true,
+                                              .is_dry_run = true};
+    struct ph_expire_counts counts;
+    struct ph_error ignored = {0};
+    ph_op_warn(op,
+               ph_arena_printf(&op->arena, "the user's mail is now under a shorter retention rule (%s)",
+                               ph_retention_describe(admin->accounts, rule,
+                                                     ph_mailboxes_separator(admin->mailboxes), &op->arena)));
+    if (ph_expire_run(&options, &counts, &ignored) == PH_OK) {
+        ph_op_warn(op, ph_arena_printf(&op->arena, "the next run deletes %s, and later runs %s",
+                                       amount(op, counts.expired, "message"),
+                                       amount(op, counts.waiting, "old message")));
+    }
+    ph_op_warn(op, "see `posthouse retention preview`");
+}
+
+int ph_op_rename_with_warning(struct ph_operation *op, struct ph_bytes from, struct ph_bytes to,
+                              bool keeps_old_address)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_expire_folders folders = {0};
+    struct ph_error ignored = {0}; /* a damaged mailbox must not prevent the rename */
+    if (ph_rules_exist(accounts, PH_RULE_RETENTION)) {
+        (void)!ph_expire_folders_read(op->admin->mailboxes, from, &op->arena, &folders, &ignored);
+    }
+    unsigned *before = ph_arena_alloc(&op->arena, (folders.list.count + 1) * sizeof *before);
+    for (size_t i = 0; i < folders.list.count; i++) {
+        before[i] = ph_retention_days(
+            ph_retention_find(accounts, from, &folders.list.items[i].level, NULL, &op->arena));
+    }
+    const int result = ph_user_rename(op->admin, from, to, keeps_old_address, op->err);
+    const struct ph_rule *shortest = NULL;
+    for (size_t i = 0; result == PH_OK && i < folders.list.count; i++) {
+        const struct ph_rule *rule =
+            ph_retention_find(accounts, to, &folders.list.items[i].level, NULL, &op->arena);
+        const unsigned days = ph_retention_days(rule);
+        if (days > 0 && (before[i] == 0 || days < before[i]) &&
+            (shortest == NULL || days < ph_retention_days(shortest))) {
+            shortest = rule;
+        }
+    }
+    if (shortest != NULL) {
+        warn_of_rule(op, to, shortest);
+    }
+    ph_array_fini(&folders.list);
+    return result;
+}

@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Arguments have the names of the type's fields, with two exceptions: a scope is given as "user" or "domain", and an action is the
+ * second word of the operation. The subject may be a list. All arguments are checked before the first change.
+ *
+ * Removals and lists compare names, not terms, so they also find a rule whose user, group or domain is gone.
+ */
+#include "admin/operations/policy/rules.h"
+
+#include "admin/account_data.h"
+#include "admin/operations/accounts/account_list-private.h"
+#include "delivery/policy/retention.h"
+
+enum { SUBJECTS_MAX = 4096 };
+
+struct request {
+    struct ph_operation *op;
+    struct ph_rule_job job;
+    const struct ph_rule_type *type;
+    struct ph_bytes verb;
+    struct ph_rule_field fields[PH_RULE_PARTS];
+    struct ph_bytes texts[PH_RULE_PARTS];
+    bool is_given[PH_RULE_PARTS];
+    const json_t *subjects; /* if they are a list */
+    struct ph_rule *rules;  /* to store, remove or list */
+};
+
+struct ph_rule_job ph_op_rule_job(struct ph_operation *op)
+{
+    return (struct ph_rule_job){op->admin, &op->arena, op->err};
+}
+
+int ph_op_forget_rules(struct ph_operation *op,
+                       int (*forget)(const struct ph_rule_job *job, struct ph_bytes name,
+                                     const char **out_warning),
+                       struct ph_bytes name)
+{
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    const char *warning = NULL;
+    const int result = forget(&job, name, &warning);
+    ph_op_warn(op, warning);
+    return result;
+}
+
+/* ---- Arguments ---- */
+
+static const json_t *argument(const struct request *request, const char *name)
+{
+    return json_object_get(request->op->request->arguments, name);
+}
+
+static int read_scope(struct request *request, enum ph_rule_part part)
+{
+    static const struct ph_rule_field user = {"user", PH_FORM_USER, "a user"};
+    static const struct ph_rule_field domain = {"domain", PH_FORM_DOMAIN | PH_FORM_LOCAL, "a domain"};
+    const bool has_user = argument(request, user.name) != NULL;
+    const bool has_domain = argument(request, domain.name) != NULL;
+    const bool has_all = ph_bytes_eq(request->verb, PH_BYTES("list")) && ph_op_flag(request->op, "all");
+    if (has_user + has_domain + has_all > 1) {
+        return ph_fail(request->job.err, PH_EINVALID, "expected only one scope: a user, a domain or all");
+    }
+    request->is_given[part] = !has_all;
+    request->texts[part] = PH_BYTES("all");
+    if (!has_user && !has_domain) {
+        return PH_OK;
+    }
+    request->fields[part] = has_user ? user : domain;
+    return ph_op_text(request->op, request->fields[part].name, &request->texts[part]);
+}
+
+static int read_part(struct request *request, enum ph_rule_part part, bool is_required)
+{
+    const char *name = request->fields[part].name;
+    if (name == NULL) {
+        return PH_OK;
+    }
+    if (strcmp(name, "scope") == 0) {
+        return read_scope(request, part);
+    }
+    if (strcmp(name, "action") == 0) {
+        request->texts[part] = request->verb;
+        return PH_OK;
+    }
+    const json_t *value = argument(request, name);
+    request->is_given[part] = is_required || value != NULL;
+    if (value == NULL && (request->fields[part].forms & PH_FORM_MAILBOXES) != 0) {
+        request->texts[part] = PH_BYTES(PH_RETENTION_ALL);
+        return PH_OK;
+    }
+    if (is_required && part == PH_RULE_SUBJECT && json_array_size(value) > 0) {
+        request->subjects = value;
+        return json_array_size(value) <= SUBJECTS_MAX
+                   ? PH_OK
+                   : ph_fail(request->job.err, PH_ELIMIT, "expected at most %d patterns", SUBJECTS_MAX);
+    }
+    return request->is_given[part] ? ph_op_text(request->op, name, &request->texts[part]) : PH_OK;
+}
+
+/* The first REQUIRED parts must be given. */
+static int read_request(struct ph_operation *op, unsigned required, struct request *out_request)
+{
+    *out_request =
+        (struct request){op, ph_op_rule_job(op), ph_rule_types, .verb = ph_bytes_str(op->request->operation)};
+    const struct ph_bytes command = ph_bytes_next_word(&out_request->verb);
+    while (!ph_bytes_eq(command, ph_bytes_str(out_request->type->command))) {
+        out_request->type++;
+    }
+    memcpy(out_request->fields, out_request->type->fields, sizeof out_request->fields);
+    int result = required > 0 ? ph_account_learn_changes(op->admin, op->err) : PH_OK;
+    for (unsigned part = 0; result == PH_OK && part < PH_RULE_PARTS; part++) {
+        result = read_part(out_request, part, part < required);
+    }
+    return result;
+}
+
+static int each_subject(struct request *request, int (*step)(struct request *request))
+{
+    int result = request->subjects == NULL ? step(request) : PH_OK;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(request->subjects); i++) {
+        request->texts[PH_RULE_SUBJECT] = ph_op_bytes_of(json_array_get(request->subjects, i));
+        result = step(request);
+    }
+    return result;
+}
+
+/* ---- Selecting rules ---- */
+
+static void select_rule(struct request *request, struct ph_rule rule)
+{
+    rule.next = request->rules;
+    request->rules = ph_arena_alloc(request->job.arena, sizeof rule);
+    *request->rules = rule;
+}
+
+static int parse_given(struct request *request, struct ph_rule *out_rule)
+{
+    struct ph_bytes *terms[] = {&out_rule->subject, &out_rule->key};
+    int result = PH_OK;
+    *out_rule = (struct ph_rule){PH_BYTES(""), PH_BYTES(""), PH_BYTES(PH_RULE_YES), NULL};
+    for (unsigned part = 0; result == PH_OK && part < PH_RULE_VALUE; part++) {
+        if (request->is_given[part]) {
+            result = ph_rule_parse(&request->job, &request->fields[part], request->texts[part], terms[part]);
+        }
+    }
+    return result;
+}
+
+static int select_new(struct request *request)
+{
+    struct ph_rule rule;
+    int result = parse_given(request, &rule);
+    if (result == PH_OK && request->type->parse_value != NULL) {
+        result = request->type->parse_value(&request->job, request->texts[PH_RULE_VALUE], &rule);
+    }
+    select_rule(request, rule);
+    return result;
+}
+
+static int select_stored(struct request *request)
+{
+    const struct ph_rule_job *job = &request->job;
+    struct ph_rule_name names[PH_RULE_VALUE] = {0};
+    int result = PH_OK;
+    for (unsigned part = 0; result == PH_OK && part < PH_RULE_VALUE; part++) {
+        if (request->is_given[part]) {
+            result = ph_rule_spell(job, &request->fields[part], request->texts[part], &names[part]);
+        }
+    }
+    const bool may_be_account = (request->fields[PH_RULE_SUBJECT].forms & PH_FORM_USER) != 0;
+    const struct ph_bytes subject = may_be_account ? PH_BYTES("") : names[PH_RULE_SUBJECT].term;
+    for (const struct ph_rule *rule =
+             ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
+         result == PH_OK && rule != NULL; rule = rule->next) {
+        bool is_match = true;
+        for (unsigned part = 0; is_match && part < PH_RULE_VALUE; part++) {
+            is_match = !request->is_given[part] ||
+                       ph_bytes_eq(ph_rule_name_of(job, ph_rule_term(rule, part)), names[part].text);
+        }
+        if (is_match) {
+            select_rule(request, *rule);
+        }
+    }
+    return result;
+}
+
+static int select_existing(struct request *request)
+{
+    const struct ph_rule *before = request->rules;
+    const int result = select_stored(request);
+    if (result != PH_OK || request->rules != before) {
+        return result;
+    }
+    return ph_fail(request->job.err, PH_ENOTFOUND, "no such rule: %s%s%s; see `posthouse %s list`",
+                   ph_arena_strdup(request->job.arena, request->texts[PH_RULE_SUBJECT]),
+                   request->is_given[PH_RULE_KEY] ? " " : "",
+                   ph_arena_strdup(request->job.arena, request->texts[PH_RULE_KEY]), request->type->command);
+}
+
+/* ---- Operations ---- */
+
+static int store_selected(struct request *request, bool is_removal)
+{
+    int result = PH_OK;
+    for (struct ph_rule *rule = request->rules; result == PH_OK && rule != NULL; rule = rule->next) {
+        rule->value = is_removal ? PH_BYTES("") : rule->value;
+        result = ph_rule_set(request->job.admin->accounts, request->type->kind, rule, request->job.err);
+    }
+    return result;
+}
+
+static struct ph_rule *posters_of(const struct request *request)
+{
+    return ph_rules_of(request->job.admin->accounts, PH_RULE_POSTER, request->rules->subject,
+                       request->job.arena);
+}
+
+/* A removed poster only kept the group closed, which the new one does now. */
+static int drop_removed_posters(struct request *request)
+{
+    const struct ph_rule *rule = posters_of(request);
+    for (request->rules = NULL; rule != NULL; rule = rule->next) {
+        if (ph_rule_is_removed(&request->job, rule->key)) {
+            select_rule(request, *rule);
+        }
+    }
+    return store_selected(request, true);
+}
+
+static void warn_of_relay_domain(const struct request *request)
+{
+    const struct ph_rule *rule = request->rules;
+    while (rule != NULL && !ph_bytes_starts(rule->subject, PH_BYTES("@"))) {
+        rule = rule->next;
+    }
+    if (rule != NULL) {
+        ph_op_warn(request->op,
+                   "for a whole domain, mail for unknown users is accepted and bounced later, often "
+                   "to a forged sender: add the addresses instead if you know them");
+    }
+}
+
+int ph_op_rule_add(struct ph_operation *op)
+{
+    struct request request;
+    int result = read_request(op, PH_RULE_PARTS, &request);
+    if (result == PH_OK && request.type->needs_sending && !ph_accounts_can_send(op->admin->accounts)) {
+        return ph_fail(op->err, PH_EDENIED, "%s needs sending, but outbound.mode is off",
+                       op->request->operation);
+    }
+    result = result == PH_OK ? each_subject(&request, select_new) : result;
+    result = result == PH_OK ? store_selected(&request, false) : result;
+    if (result == PH_OK && request.type->kind == PH_RULE_RELAY) {
+        warn_of_relay_domain(&request);
+    }
+    if (result == PH_OK && request.type->kind == PH_RULE_SEND_AS && request.rules != NULL &&
+        ph_recipient_is_missing(op->admin->accounts, op->admin->subaddress_separator,
+                                request.rules->subject)) {
+        ph_op_warn(op, "no user, alias or group has this address, so replies and bounces will not arrive");
+    }
+    return result == PH_OK && request.type->kind == PH_RULE_POSTER ? drop_removed_posters(&request) : result;
+}
+
+int ph_op_rule_remove(struct ph_operation *op)
+{
+    struct request request;
+    int result = read_request(op, PH_RULE_VALUE, &request);
+    result = result == PH_OK ? each_subject(&request, select_existing) : result;
+    result = result == PH_OK ? store_selected(&request, true) : result;
+    if (result == PH_OK && request.type->kind == PH_RULE_POSTER && posters_of(&request) == NULL) {
+        ph_op_warn(op, "that was the last poster, so the group is open to all");
+    }
+    return result;
+}
+
+int ph_op_rule_select(struct ph_operation *op, bool is_removal, struct ph_rule **out_rules)
+{
+    struct request request;
+    int result = read_request(op, is_removal ? PH_RULE_VALUE : PH_RULE_PARTS, &request);
+    result = result == PH_OK ? each_subject(&request, is_removal ? select_existing : select_new) : result;
+    *out_rules = request.rules;
+    return result;
+}
+
+int ph_op_rule_list(struct ph_operation *op)
+{
+    struct request request;
+    struct ph_rule unused;
+    int result = read_request(op, 0, &request);
+    result = result == PH_OK ? select_stored(&request) : result;
+    if (result == PH_OK && request.rules == NULL) {
+        return parse_given(&request, &unused); /* a misspelled name is an error, not an empty list */
+    }
+    json_t *items = ph_rule_items(&request.job, request.type, request.rules);
+    for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
+        result = ph_op_item(op, json_incref(json_array_get(items, i)));
+    }
+    json_decref(items);
+    return result;
+}

@@ -1,0 +1,305 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `queue retry`, `hold`, `release` and `delete`, for messages named by id or selected by a filter. Each page is one batch. */
+#include "admin/operations/queue/queue-private.h"
+#include "delivery/expand/queued_names.h"
+#include "delivery/outgoing/sending.h"
+#include "jmap/account/submission_track.h"
+#include "mailbox/history.h"
+
+struct chosen {
+    const char *user; /* of a JMAP submission; NULL for other mail */
+    struct ph_uuid submission;
+    bool is_undelivered; /* a quarantined message that is released by delivering it */
+    /* For the history. */
+    struct ph_bytes account;
+    struct ph_bytes sender;
+    const char *trace;
+};
+
+struct run {
+    struct ph_operation *op;
+    enum ph_queue_action action;
+    struct ph_op_queue_filter filter;
+    bool has_ids;
+    bool is_dry_run;
+    /* The batch. */
+    struct ph_arena arena;
+    struct ph_uuid ids[PH_OP_QUEUE_PAGE];
+    struct chosen chosen[PH_OP_QUEUE_PAGE];
+    int results[PH_OP_QUEUE_PAGE];
+    size_t count;
+    /* The totals. */
+    uint64_t changed;
+    uint64_t refused;
+    uint64_t left_in_quarantine;
+    struct ph_error refusal; /* of the first such message */
+};
+
+/* Notes a message that cannot be changed. The others still are. */
+static void refuse(struct run *run, const struct ph_uuid *id, int result, const char *reason)
+{
+    char text[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(id, text);
+    if (run->refused++ == 0) {
+        (void)ph_fail(&run->refusal, result, "%s: %s", text, reason);
+    }
+}
+
+static bool has_effect(const struct run *run, const struct ph_queue_message *message)
+{
+    switch (run->action) {
+    case PH_QUEUE_RETRY: return !message->is_held && message->not_before_us <= run->filter.now_us;
+    case PH_QUEUE_HOLD: return !message->is_held;
+    case PH_QUEUE_RELEASE: return message->is_held;
+    default: return true;
+    }
+}
+
+static int choose(const struct ph_queue_message *message, const char *owner, void *ctx, struct ph_error *err)
+{
+    struct run *run = ctx;
+    (void)owner;
+    (void)err;
+    if (!ph_op_queue_matches(&run->filter, message)) {
+        return PH_OK;
+    }
+    const bool ends_quarantine = run->action == PH_QUEUE_RELEASE && message->hold == PH_HOLD_QUARANTINE;
+    if (ends_quarantine && !run->has_ids && !ph_bytes_ieq(run->filter.state, PH_BYTES("quarantined"))) {
+        run->left_in_quarantine++;
+    } else if (has_effect(run, message)) {
+        struct chosen *chosen = &run->chosen[run->count];
+        struct ph_bytes user = {0};
+        const bool has_user = ph_queued_user(run->op->admin->accounts, message, &run->arena, &user);
+        *chosen = (struct chosen){
+            .is_undelivered = ends_quarantine && (message->marks & PH_QUEUE_UNEXPANDED) != 0 &&
+                              !ph_deliveries_can_send(run->op->admin->deliveries),
+            .account = ph_arena_bytes(&run->arena, has_user ? user : PH_BYTES("")),
+            .sender = ph_arena_bytes(&run->arena, ph_bytes_str(message->sender)),
+            .trace = message->origin.trace[0] == '\0'
+                         ? NULL
+                         : ph_arena_strdup(&run->arena, ph_bytes_str(message->origin.trace))};
+        if (run->action == PH_QUEUE_DELETE && has_user && ph_submission_of(message, &chosen->submission)) {
+            chosen->user = ph_arena_strdup(&run->arena, user);
+        }
+        run->ids[run->count++] = message->id;
+    } else if (run->has_ids && run->action == PH_QUEUE_RETRY) {
+        refuse(run, &message->id, PH_ECONFLICT,
+               message->is_held ? "the message is on hold; use `queue release`"
+                                : "its sender has scheduled the message for later");
+    }
+    return PH_OK;
+}
+
+static void add_to_history(const struct run *run, size_t at)
+{
+    static const char *const events[] = {
+        [PH_QUEUE_HOLD] = "held", [PH_QUEUE_RELEASE] = "released", [PH_QUEUE_DELETE] = "canceled"};
+    const struct chosen *chosen = &run->chosen[at];
+    const struct ph_by by = {.protocol = "admin", .trace = chosen->trace};
+    const struct ph_history_event event = {.name = events[run->action],
+                                           .user = chosen->account,
+                                           .has_sender = true,
+                                           .sender = chosen->sender,
+                                           .reason = "by an administrator",
+                                           .ids = {&run->ids[at], 0, 1}};
+    if (event.name != NULL) {
+        ph_history_tell(run->op->admin->mailboxes, &(struct ph_access){.is_administrator = true, .by = &by},
+                        &event, NULL);
+    }
+}
+
+/* Releases the quarantined messages of the batch one by one, and leaves the others. */
+static void release_undelivered(struct run *run)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < run->count; i++) {
+        struct ph_error failure = {0};
+        if (!run->chosen[i].is_undelivered) {
+            run->chosen[kept] = run->chosen[i];
+            run->ids[kept++] = run->ids[i];
+        } else if ((failure.code = ph_op_queue_release_quarantined(run->op, &run->ids[i], &failure)) ==
+                   PH_OK) {
+            add_to_history(run, i);
+            run->changed++;
+        } else {
+            refuse(run, &run->ids[i], failure.code, failure.text);
+        }
+    }
+    run->count = kept;
+}
+
+static int take_result(struct run *run, size_t at, const struct ph_error *failure)
+{
+    const struct ph_admin *admin = run->op->admin;
+    const struct ph_submission_store store = {.db = admin->db, .ids = ph_mailboxes_ids(admin->mailboxes)};
+    const struct chosen *chosen = &run->chosen[at];
+    const int result = run->results[at];
+    if (result == PH_OK) {
+        run->changed++;
+        add_to_history(run, at);
+        return chosen->user == NULL ? PH_OK
+                                    : ph_submission_track_deletion(&store, ph_bytes_str(chosen->user),
+                                                                   &chosen->submission, run->op->err);
+    }
+    if (result == PH_EBUSY) {
+        refuse(run, &run->ids[at], result, "the message is being sent right now; try again");
+    } else if (result != PH_ENOTFOUND) {
+        return ph_fail(run->op->err, result, "%s", failure->text);
+    } else if (run->has_ids) {
+        refuse(run, &run->ids[at], result, "no such message in the queue");
+    }
+    return PH_OK;
+}
+
+static struct ph_op_progress progress_of(const struct run *run)
+{
+    return (struct ph_op_progress){.done = run->changed,
+                                   .figures = json_pack("{s:I}", "messages", (json_int_t)run->changed)};
+}
+
+static int apply_batch(struct run *run)
+{
+    struct ph_error failure = {0};
+    int result = PH_OK;
+    if (run->count > 0 && run->action == PH_QUEUE_RETRY &&
+        !ph_deliveries_can_send(run->op->admin->deliveries)) {
+        return ph_fail(run->op->err, PH_EUNAVAILABLE,
+                       "queued mail cannot be sent, because outbound.mode is off");
+    }
+    if (run->is_dry_run) {
+        run->changed += run->count;
+        run->count = 0;
+    }
+    release_undelivered(run);
+    if (run->count > 0) {
+        ph_queue_act_each(run->op->admin->queue, run->ids, run->count, run->action, run->results, &failure);
+    }
+    for (size_t i = 0; i < run->count; i++) {
+        int one = take_result(run, i, &failure);
+        result = result == PH_OK ? one : result;
+    }
+    run->count = 0;
+    ph_arena_reset(&run->arena);
+    if (result == PH_OK && ph_op_is_time_to_tell(run->op)) {
+        const struct ph_op_progress progress = progress_of(run);
+        result = ph_op_went_on(run->op, &progress);
+    }
+    return result;
+}
+
+static int apply_to_ids(struct run *run, const struct ph_uuid *ids, size_t count)
+{
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        struct ph_error failure = {0};
+        result = ph_queue_get(run->op->admin->queue, &ids[i], choose, run, &failure);
+        if (result == PH_ENOTFOUND) {
+            refuse(run, &ids[i], result, "no such message in the queue");
+            result = PH_OK;
+        } else if (result != PH_OK) {
+            *run->op->err = failure;
+        }
+        if (result == PH_OK && (run->count == PH_OP_QUEUE_PAGE || i + 1 == count)) {
+            result = apply_batch(run);
+        }
+    }
+    return result;
+}
+
+static int apply_to_matches(struct run *run)
+{
+    struct ph_op_queue_cursor cursor = {0};
+    int result = PH_OK;
+    while (result == PH_OK && !cursor.is_at_end) {
+        result = ph_op_queue_next_page(run->op, &run->filter, &cursor, choose, run);
+        result = result == PH_OK ? apply_batch(run) : result;
+    }
+    return result;
+}
+
+static int read_selection(struct run *run, struct ph_uuid **out_ids, size_t *out_count)
+{
+    enum { IDS_MAX = 4096 };
+    struct ph_operation *op = run->op;
+    const bool has_all = json_is_true(json_object_get(op->request->arguments, "all"));
+    run->has_ids = json_object_get(op->request->arguments, "id") != NULL;
+    int result = ph_op_queue_filter(op, &run->filter);
+    if (result == PH_OK && (run->has_ids ? has_all : !has_all && !run->filter.has_conditions)) {
+        return ph_fail(
+            op->err, PH_EINVALID,
+            "%s: expected either message ids, or --all, --user, --sender, --recipient, --domain or --state",
+            op->request->operation);
+    }
+    return result == PH_OK && run->has_ids ? ph_op_ids(op, "id", IDS_MAX, out_ids, out_count) : result;
+}
+
+static int act(struct ph_operation *op, enum ph_queue_action action)
+{
+    struct run *run = ph_arena_zalloc(&op->arena, sizeof *run);
+    struct ph_uuid *ids = NULL;
+    size_t count = 0;
+    run->op = op;
+    run->action = action;
+    int result = ph_op_queue_check(op);
+    result = result == PH_OK ? read_selection(run, &ids, &count) : result;
+    if (result != PH_OK || op->is_rehearsal) {
+        return result;
+    }
+    ph_arena_init(&run->arena, 0);
+    result = run->has_ids ? apply_to_ids(run, ids, count) : apply_to_matches(run);
+    ph_arena_fini(&run->arena);
+    const struct ph_op_progress progress = progress_of(run);
+    ph_op_arrived(op, &progress);
+    json_object_set_new(op->result, "messages", json_integer((json_int_t)run->changed));
+    if (run->left_in_quarantine > 0) {
+        ph_op_warn(op, ph_arena_printf(
+                           &op->arena,
+                           "quarantined messages not released: %llu; give their ids, or --state quarantined",
+                           (unsigned long long)run->left_in_quarantine));
+    }
+    if (result == PH_OK && run->refused > 0) {
+        result =
+            ph_fail(op->err, run->refusal.code, "%s (messages changed: %llu, not changed: %llu)",
+                    run->refusal.text, (unsigned long long)run->changed, (unsigned long long)run->refused);
+    }
+    return result;
+}
+
+/* A message that is being handed over right now can no longer be held. */
+int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const char *state, bool is_dry_run,
+                          uint64_t *out_count)
+{
+    struct run *run = ph_arena_zalloc(&op->arena, sizeof *run);
+    run->op = op;
+    run->action = PH_QUEUE_HOLD;
+    run->is_dry_run = is_dry_run;
+    run->filter = (struct ph_op_queue_filter){.user = user,
+                                              .subject = ph_op_subject_of(op->admin, user, &op->arena),
+                                              .state = ph_bytes_str(state),
+                                              .now_us = ph_real_us(op->admin->clock)};
+    ph_arena_init(&run->arena, 0);
+    const int result = op->admin->queue == NULL ? PH_OK : apply_to_matches(run);
+    ph_arena_fini(&run->arena);
+    *out_count = run->changed;
+    return result;
+}
+
+int ph_op_queue_retry(struct ph_operation *op)
+{
+    return act(op, PH_QUEUE_RETRY);
+}
+
+int ph_op_queue_hold(struct ph_operation *op)
+{
+    return act(op, PH_QUEUE_HOLD);
+}
+
+int ph_op_queue_release(struct ph_operation *op)
+{
+    return act(op, PH_QUEUE_RELEASE);
+}
+
+int ph_op_queue_delete(struct ph_operation *op)
+{
+    return act(op, PH_QUEUE_DELETE);
+}

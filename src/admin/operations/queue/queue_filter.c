@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Selects messages of the outbound queue, one page at a time. */
+#include "admin/operations/queue/queue-private.h"
+
+int ph_op_queue_check(struct ph_operation *op)
+{
+    if (op->admin->queue == NULL) {
+        return ph_fail(op->err, PH_EUNAVAILABLE,
+                       "the store has no outbound queue; run `posthouse schema upgrade` to add it");
+    }
+    return PH_OK;
+}
+
+const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t now_us)
+{
+    if (message->is_held) {
+        return "held";
+    }
+    if (message->not_before_us > now_us) {
+        return "scheduled";
+    }
+    return message->attempts > 0 ? "deferred" : "new";
+}
+
+static int read_condition(struct ph_operation *op, const char *key, struct ph_op_queue_filter *filter,
+                          struct ph_bytes *out_value)
+{
+    if (json_object_get(op->request->arguments, key) == NULL) {
+        return PH_OK;
+    }
+    filter->has_conditions = true;
+    int result = ph_op_text(op, key, out_value);
+    if (result == PH_OK && out_value->len == 0) {
+        return ph_fail(op->err, PH_EINVALID, "%s: expected a value, found an empty text%s", key,
+                       strcmp(key, "sender") == 0 ? "; the null sender is <>" : "");
+    }
+    return result;
+}
+
+/* Removes the angle brackets of "<user@example.org>". */
+static struct ph_bytes without_brackets(struct ph_bytes address)
+{
+    bool has_brackets = address.len > 2 && address.ptr[0] == '<' && address.ptr[address.len - 1] == '>';
+    return has_brackets ? ph_bytes_of(address.ptr + 1, address.len - 2) : address;
+}
+
+int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_filter)
+{
+    struct ph_op_queue_filter filter = {.now_us = ph_real_us(op->admin->clock)};
+    int result = read_condition(op, "user", &filter, &filter.user);
+    result = result == PH_OK ? read_condition(op, "sender", &filter, &filter.sender) : result;
+    result = result == PH_OK ? read_condition(op, "recipient", &filter, &filter.recipient) : result;
+    result = result == PH_OK ? read_condition(op, "domain", &filter, &filter.domain) : result;
+    result = result == PH_OK ? read_condition(op, "state", &filter, &filter.state) : result;
+    if (result == PH_OK && filter.state.len > 0 &&
+        !ph_bytes_has_word(PH_BYTES("new deferred scheduled held quarantined"), filter.state)) {
+        struct ph_bytes shown = ph_bytes_first(filter.state, 60);
+        result = ph_fail(op->err, PH_EINVALID,
+                         "state: expected new, deferred, scheduled, held or quarantined, found \"%.*s\"",
+                         (int)shown.len, (const char *)shown.ptr);
+    }
+    filter.subject = ph_op_subject_of(op->admin, filter.user, &op->arena);
+    filter.sender = without_brackets(filter.sender);
+    filter.recipient = without_brackets(filter.recipient);
+    if (filter.domain.len > 1 && filter.domain.ptr[0] == '@') {
+        filter.domain = ph_bytes_from(filter.domain, 1);
+    }
+    *out_filter = filter;
+    return result;
+}
+
+static bool meets(struct ph_bytes condition, const char *value)
+{
+    return condition.len == 0 || ph_bytes_ieq(condition, ph_bytes_str(value));
+}
+
+static bool has_recipient(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
+{
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        const struct ph_queue_recipient *recipient = &message->recipients[i];
+        const char *at = strrchr(recipient->address, '@');
+        if (recipient->result.state == PH_QUEUE_PENDING && meets(filter->recipient, recipient->address) &&
+            meets(filter->domain, at == NULL ? "" : at + 1)) {
+            return true;
+        }
+    }
+    return filter->recipient.len == 0 && filter->domain.len == 0;
+}
+
+bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
+{
+    return (filter->user.len == 0 ||
+            ph_op_subject_had(&filter->subject, ph_bytes_str(message->user), message->queued_us, false)) &&
+           meets(filter->sender, message->sender[0] == '\0' ? "<>" : message->sender) &&
+           (meets(filter->state, ph_op_queue_state(message, filter->now_us)) ||
+            (message->hold == PH_HOLD_QUARANTINE && meets(filter->state, "quarantined"))) &&
+           has_recipient(filter, message);
+}
+
+struct page {
+    const struct ph_op_queue_filter *filter;
+    ph_queue_each *each;
+    void *ctx;
+    struct ph_uuid last;
+    unsigned count;
+};
+
+static int visit(const struct ph_queue_message *message, const char *owner, void *ctx, struct ph_error *err)
+{
+    struct page *page = ctx;
+    page->last = message->id;
+    page->count++;
+    return ph_op_queue_matches(page->filter, message) ? page->each(message, owner, page->ctx, err) : PH_OK;
+}
+
+int ph_op_queue_next_page(struct ph_operation *op, const struct ph_op_queue_filter *filter,
+                          struct ph_op_queue_cursor *cursor, ph_queue_each *each, void *ctx)
+{
+    struct page page = {.filter = filter, .each = each, .ctx = ctx, .last = cursor->after};
+    int result = ph_queue_list(op->admin->queue, cursor->has_after ? &cursor->after : NULL, PH_OP_QUEUE_PAGE,
+                               visit, &page, op->err);
+    /* A short page is not the end: messages may have left the queue while it was read. */
+    *cursor =
+        (struct ph_op_queue_cursor){.after = page.last, .has_after = true, .is_at_end = page.count == 0};
+    return result;
+}

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `queue list` and `queue show`. A page is collected before it is written, so a slow reader does not hold up the queue. */
+#include <limits.h>
+
+#include "admin/operations/queue/queue-private.h"
+#include "delivery/expand/queued_names.h"
+#include "mime/header.h"
+
+enum { HEADER_BYTES_MAX = 64 * 1024 };
+
+static json_t *text_of(const char *text)
+{
+    return ph_op_string(ph_bytes_str(text));
+}
+
+static json_t *date_or_null(uint64_t unix_us)
+{
+    return unix_us == 0 ? json_null() : ph_op_date((int64_t)(unix_us / 1000));
+}
+
+static json_t *recipient_item(const struct ph_queue_recipient *recipient)
+{
+    static const char *const states[] = {[PH_QUEUE_PENDING] = "pending",
+                                         [PH_QUEUE_SENT] = "sent",
+                                         [PH_QUEUE_FAILED] = "failed",
+                                         [PH_QUEUE_CANCELED] = "canceled"};
+    const struct ph_queue_result *result = &recipient->result;
+    return json_pack("{s:o, s:s, s:o, s:o, s:o, s:b}", "address", text_of(recipient->address), "state",
+                     states[result->state], "status", text_of(result->status), "remote_host",
+                     text_of(result->remote_host), "reply", text_of(result->reply), "is_remote_reply",
+                     (int)result->is_remote_reply);
+}
+
+/* Adds "hold", a word for programs, and "hold_reason". */
+static void describe_hold(struct ph_accounts *accounts, const struct ph_queue_message *message, json_t *item,
+                          struct ph_arena *arena)
+{
+    static const char *const holds[][2] = {
+        [PH_HOLD_NONE] = {"administrator", "held by an administrator"},
+        [PH_HOLD_LIMIT] = {"limit", "a sending limit was reached"},
+        [PH_HOLD_QUARANTINE] = {"quarantine", "quarantined"},
+        [PH_HOLD_JOURNAL] = {"journal", "the journal copy cannot be delivered"},
+    };
+    const char *hold = holds[message->hold][0];
+    const char *reason = holds[message->hold][1];
+    struct ph_bytes user;
+    const bool exists = ph_queued_user(accounts, message, arena, &user);
+    if (message->hold == PH_HOLD_NONE && (!exists || ph_user_is_suspended(accounts, user))) {
+        hold = "account";
+        reason = exists ? "the user is suspended" : "the user was removed";
+    } else if (message->hold != PH_HOLD_NONE && message->origin.hold_text != NULL) {
+        reason = ph_arena_printf(arena, "%s: %s", reason, message->origin.hold_text);
+    }
+    json_object_set_new(item, "hold", json_string(hold));
+    json_object_set_new(item, "hold_reason", text_of(reason));
+}
+
+static json_t *message_item(struct ph_accounts *accounts, const struct ph_queue_message *message,
+                            const char *owner, uint64_t now_us)
+{
+    struct ph_arena arena;
+    struct ph_bytes user;
+    ph_arena_init(&arena, 0);
+    const bool exists = ph_queued_user(accounts, message, &arena, &user);
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&message->id, id);
+    json_t *recipients = json_array();
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        json_array_append_new(recipients, recipient_item(&message->recipients[i]));
+    }
+    uint64_t next_us =
+        message->next_attempt_us > message->not_before_us ? message->next_attempt_us : message->not_before_us;
+    json_t *item = json_pack("{s:s, s:s, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "id", id, "state",
+                             ph_op_queue_state(message, now_us), "size", (json_int_t)message->size, "queued",
+                             date_or_null(message->queued_us), "next_attempt",
+                             date_or_null(message->is_held ? 0 : next_us), "attempts",
+                             (json_int_t)message->attempts, "sender", text_of(message->sender), "user",
+                             ph_op_string(user), "server", text_of(owner), "recipients", recipients);
+    if (!exists) {
+        json_object_set_new(item, "user_removed", json_true());
+    }
+    if (message->is_held) {
+        describe_hold(accounts, message, item, &arena);
+    }
+    if (message->origin.entry != PH_ENTRY_UNKNOWN) {
+        json_object_set_new(item, "origin", json_string(ph_entry_info(message->origin.entry)->name));
+        json_object_set_new(item, "trace", text_of(message->origin.trace));
+    }
+    ph_arena_fini(&arena);
+    return item;
+}
+
+/* ---- queue list ---- */
+
+struct listing {
+    struct ph_accounts *accounts;
+    json_t *page; /* NULL: only count */
+    uint64_t now_us;
+    uint64_t limit;
+    uint64_t messages;
+    uint64_t bytes;
+};
+
+static int collect(const struct ph_queue_message *message, const char *owner, void *ctx, struct ph_error *err)
+{
+    struct listing *listing = ctx;
+    (void)err;
+    if (listing->messages < listing->limit) {
+        listing->messages++;
+        listing->bytes += message->size;
+        if (listing->page != NULL) {
+            json_array_append_new(listing->page,
+                                  message_item(listing->accounts, message, owner, listing->now_us));
+        }
+    }
+    return PH_OK;
+}
+
+static int write_page(struct ph_operation *op, json_t *page)
+{
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(page); i++) {
+        result = ph_op_item(op, json_incref(json_array_get(page, i)));
+    }
+    json_array_clear(page);
+    return result;
+}
+
+int ph_op_queue_list(struct ph_operation *op)
+{
+    const json_t *after = json_object_get(op->request->arguments, "after");
+    struct ph_op_queue_filter filter = {0};
+    struct ph_op_queue_cursor cursor = {.has_after = after != NULL};
+    unsigned limit = 0;
+    int result = ph_op_queue_check(op);
+    result = result == PH_OK ? ph_op_queue_filter(op, &filter) : result;
+    result = result == PH_OK ? ph_op_number_or(op, "limit", UINT_MAX, UINT_MAX, &limit) : result;
+    if (result == PH_OK && after != NULL) {
+        result = ph_op_id(op, after, &cursor.after);
+    }
+    bool only_counts = json_is_true(json_object_get(op->request->arguments, "count"));
+    struct listing listing = {.accounts = op->admin->accounts,
+                              .page = only_counts ? NULL : json_array(),
+                              .now_us = filter.now_us,
+                              .limit = limit};
+    while (result == PH_OK && !cursor.is_at_end && listing.messages < listing.limit) {
+        result = ph_op_queue_next_page(op, &filter, &cursor, collect, &listing);
+        result = result == PH_OK ? write_page(op, listing.page) : result;
+    }
+    json_decref(listing.page);
+    json_object_set_new(op->result, "messages", json_integer((json_int_t)listing.messages));
+    json_object_set_new(op->result, "bytes", json_integer((json_int_t)listing.bytes));
+    return result;
+}
+
+/* ---- queue show ---- */
+
+static int describe(const struct ph_queue_message *message, const char *owner, void *ctx,
+                    struct ph_error *err)
+{
+    struct ph_operation *op = ctx;
+    (void)err;
+    json_object_update_new(op->result,
+                           message_item(op->admin->accounts, message, owner, ph_real_us(op->admin->clock)));
+    return PH_OK;
+}
+
+static int add_header(struct ph_operation *op, const struct ph_uuid *id)
+{
+    struct ph_buf content = PH_BUF(HEADER_BYTES_MAX);
+    int result = ph_queue_get_content(op->admin->queue, id, HEADER_BYTES_MAX, &content, op->err);
+    if (result == PH_OK) {
+        struct ph_header_end end = {0};
+        ph_header_end_feed(&end, ph_buf_view(&content));
+        size_t len = end.is_found ? (size_t)end.offset - 2 : content.len;
+        json_object_set_new(op->result, "header", ph_op_string(ph_bytes_first(ph_buf_view(&content), len)));
+    }
+    ph_buf_fini(&content);
+    return result == PH_ECORRUPT ? PH_OK : result; /* the envelope of a damaged message is still shown */
+}
+
+int ph_op_queue_show(struct ph_operation *op)
+{
+    const json_t *given = json_object_get(op->request->arguments, "id");
+    struct ph_uuid id;
+    int result = ph_op_queue_check(op);
+    result = result == PH_OK ? ph_op_id(op, given, &id) : result;
+    result = result == PH_OK ? ph_queue_get(op->admin->queue, &id, describe, op, op->err) : result;
+    result = result == PH_OK ? add_header(op, &id) : result;
+    if (result == PH_ENOTFOUND) {
+        return ph_fail(op->err, result, "%s: no such message in the queue", json_string_value(given));
+    }
+    return result;
+}

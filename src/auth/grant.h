@@ -1,0 +1,26 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What an API token or a named administrator may do: scopes (auth/tokens.h), in all domains or in some. A NULL grant allows
+ * everything. Threads: any.
+ */
+#ifndef PH_AUTH_GRANT_H
+#define PH_AUTH_GRANT_H
+
+#include "base/bytes.h"
+
+struct ph_grant {
+    unsigned scopes;
+    struct ph_bytes domains; /* canonical, separated by spaces; empty: all */
+};
+
+static inline bool ph_grant_is_limited(const struct ph_grant *grant)
+{
+    return grant != NULL && grant->domains.len > 0;
+}
+
+/* Returns what follows the last "@" of NAME, or all of it. */
+struct ph_bytes ph_grant_domain_of(struct ph_bytes name);
+/* Reports whether NAME, a canonical address or domain, is within GRANT's domains. A limited grant never covers "all". */
+bool ph_grant_covers(const struct ph_grant *grant, struct ph_bytes name);
+
+#endif
