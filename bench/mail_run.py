@@ -9,6 +9,7 @@ from typing import Any
 import cyrus
 import mail_servers
 import measure
+import meters
 import servers
 from mail_works import APPEND, APPENDS_PER_SESSION, KINDS, Kind, Work
 from works import Load
@@ -25,6 +26,8 @@ class Settings:
     is_quick: bool
     has_cheap_hashes: bool
     is_encrypted: bool = False
+    baseline: pathlib.Path | None = None
+    meter: meters.Meter = dataclasses.field(default_factory=meters.Meter)
 
 
 class Run:
@@ -32,14 +35,19 @@ class Run:
         """Without CYRUS_PACKAGES, no peer runs."""
         self.settings = settings
         self.load = Load(build)
-        self.ours = mail_servers.Posthouse(directory / "posthouse", build / "posthouse", settings.has_cheap_hashes)
+        self.builds = mail_servers.builds(directory, build / "posthouse", settings.baseline, settings.meter, settings.has_cheap_hashes)
+        self.ours = self.builds[0]
         if settings.is_encrypted:
-            self.ours.encrypt()
+            for server in self.builds:
+                server.encrypt()
         self.limit = mail_servers.Limit(directory / "limit", build / "bench" / "posthouse-copy")
+        self.counts_instructions = isinstance(settings.meter, meters.Instructions)
         self.peers: list[Any] = []
         if cyrus_packages is not None:
             self.peers = [mail_servers.Dovecot(directory / "dovecot"), cyrus.Cyrus(directory / "cyrus", cyrus_packages)]
-        self.servers: list[Any] = [self.ours, *self.peers, self.limit]
+        self.servers: list[Any] = [*self.builds, *self.peers]
+        if not self.counts_instructions:
+            self.servers.append(self.limit)
         self.results: Results = {server.name: {"works": {}, "disk": {}, "logins": {}} for server in self.servers}
         self.written = dict.fromkeys(self.results, 0)  # operations so far; the next write goes to the next user
 
@@ -54,7 +62,9 @@ class Run:
         self.load.run(server, "imap-login", "imap", connections=min(users, 8), count=users, users=users, user=prefix)
 
     def disk_bytes(self, server: Any) -> int:
-        if server is not self.ours:
+        if self.counts_instructions:
+            return 0  # a restart under valgrind takes seconds
+        if server not in self.builds:
             return mail_servers.disk_bytes(server.directory / "mail")
         server.stop()  # checkpoints and removes SQLite's write-ahead log, whose size does not follow the mail
         size = mail_servers.disk_bytes(server.store) - mail_servers.preallocated_bytes(server.store)
@@ -102,28 +112,29 @@ class Run:
         """Each reader fetches all their mail in one session, so every server sends the same messages."""
         return {"user": kind.name, "users": self.readers(kind), "count": self.readers(kind), "messages": self.mailbox_messages(kind)}
 
-    def timed(self, server: Any, work: str, port_name: str, **options: Any) -> tuple[float, dict[str, Any]]:
-        """Returns the server's CPU time in milliseconds, and the result of the load generator."""
-        before = measure.cpu_s(server.process.pid)
-        result = self.load.run(server, work, port_name, **options)
-        return (measure.cpu_s(server.process.pid) - before) * 1000, result
+    def timed(self, server: Any, name: str, work: str, port_name: str, **options: Any) -> tuple[float, dict[str, Any]]:
+        """Returns the server's cost in the unit of the meter, and the result of the load generator."""
+        with self.settings.meter.reading(server.process.pid, f"{name}.{server.name}") as cost:
+            result = self.load.run(server, work, port_name, **options)
+        return cost.value, result
 
     def measure(self, work: Work, server: servers.Server) -> dict[str, float]:
         options = self.write_options(work, server) if work.operation.is_write else self.read_options(work.kind)
         if work.is_tls:
             options["tls"] = True
-        cpu_ms, result = self.timed(server, work.operation.load, work.port_name, connections=work.kind.connections, **options)
+        cost, result = self.timed(server, work.name, work.operation.load, work.port_name, connections=work.kind.connections, **options)
         messages = options["count"] * options.get("messages", 1)
         if result["messages"] != messages:
             raise RuntimeError(f"{server.name}, {work.name}: {result['messages']} messages instead of {messages}")
-        return {"cpu_ms": cpu_ms / messages, "rate": messages / max(result["seconds"], 0.001), "bytes": result["octets"] / messages}
+        rate = messages / max(result["seconds"], 0.001)
+        return {self.settings.meter.key: cost / messages, "rate": rate, "bytes": result["octets"] / messages}
 
     def measure_logins(self, server: Any) -> None:
         """Both Posthouse and Dovecot have the same Argon2id hash for these users."""
         prefix = mail_servers.HASHED_PREFIX
         server.add_users(prefix, LOGIN_USERS)
         for name in ("first", "repeated"):
-            cpu_ms, _ = self.timed(server, "imap-login", "imaps", tls=True, count=LOGIN_USERS, users=LOGIN_USERS, user=prefix)
+            cpu_ms, _ = self.timed(server, name, "imap-login", "imaps", tls=True, count=LOGIN_USERS, users=LOGIN_USERS, user=prefix)
             self.results[server.name]["logins"][name] = cpu_ms / LOGIN_USERS
 
     def run(self, works: list[Work]) -> Results:
@@ -136,7 +147,7 @@ class Run:
                     for server in self.servers if number % 2 == 0 else self.servers[::-1]:
                         if work.port_name in server.ports:  # Cyrus has no implicit TLS for LMTP
                             self.results[server.name]["works"].setdefault(work.name, []).append(self.measure(work, server))
-            for server in (self.ours, *self.peers[:1]):
+            for server in () if self.counts_instructions else (self.ours, *self.peers[:1]):
                 self.measure_logins(server)
         finally:
             for server in self.servers:

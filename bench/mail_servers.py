@@ -6,6 +6,7 @@ import pathlib
 import re
 import subprocess
 
+import meters
 import servers
 
 HASHED_PREFIX = "hashed"  # users whose passwords Dovecot checks with Argon2id too
@@ -68,6 +69,20 @@ class Posthouse(servers.Posthouse):
         if found is None:
             raise RuntimeError("`user export` shows no Argon2id hash")
         return found[0]
+
+
+def builds(
+    directory: pathlib.Path, binary: pathlib.Path, baseline: pathlib.Path | None, meter: meters.Meter, has_cheap_hashes: bool
+) -> list[Posthouse]:
+    """Returns the server of BINARY, and that of BASELINE if there is one."""
+    made = []
+    for name, path in ((Posthouse.name, binary), (servers.BASELINE, baseline)):
+        if path is not None:
+            server = Posthouse(directory / name, path, has_cheap_hashes)
+            server.name = name
+            server.run_under(meter)
+            made.append(server)
+    return made
 
 
 class Dovecot(servers.Dovecot):

@@ -17,6 +17,8 @@ PASSWORD = "a-password-of-the-load"
 START_SECONDS = 60
 STOP_SECONDS = 60
 ADMIN_CONNECTIONS = 16
+BASELINE = "baseline"  # the name of a second Posthouse, from another binary
+NO_SANDBOX = {"landlock": False, "seccomp": "off"}
 
 
 def free_port():
@@ -95,6 +97,7 @@ class Posthouse(Server):
     def __init__(self, directory, binary, has_cheap_hashes=True):
         super().__init__(directory)
         self.binary = binary
+        self.prefix = []
         self.store = directory / "store"
         self.store.mkdir(mode=0o700, exist_ok=True)
         self.config = directory / "posthouse.yaml"
@@ -117,9 +120,15 @@ class Posthouse(Server):
             encoding="utf-8",
         )
 
+    def run_under(self, meter):
+        """Call it before the first start."""
+        self.prefix = meter.prefix(self.directory)
+        if self.prefix:
+            self.config.write_text(f"{self.config.read_text()}sandbox: {json.dumps(NO_SANDBOX)}\n")
+
     def start(self):
         with open(self.log, "wb") as stderr:
-            command = [self.binary, "--config", self.config, "serve"]
+            command = [*self.prefix, self.binary, "--config", self.config, "serve"]
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=stderr)
         self.wait_until(lambda: "event=ready" in self.log_text())
         found = re.findall(r"event=listening\b.*?protocol=(\w+) address=127\.0\.0\.1:(\d+) tls=(\w+)", self.log_text())

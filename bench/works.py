@@ -7,6 +7,7 @@ import json
 import subprocess
 
 import measure
+import meters
 import servers
 
 READ_USERS = 32
@@ -118,13 +119,15 @@ class Load:
 
 
 class Bench:
-    def __init__(self, made, nothing, variants, release, is_quick, directory, names):
+    def __init__(self, made, nothing, variants, release, is_quick, directory, names, meter):
         """VARIANTS: peers that are set otherwise, each for one work alone; by the name of that. NAMES: the works to run."""
         self.servers = made
         self.variants = {name: server for name, server in variants.items() if name in names}
         self.works = [work for work in WORKS if work.name in names]
         self.measures_memory = IDLE_MEMORY in names
         self.nothing = nothing
+        self.meter = meter
+        self.counts_instructions = isinstance(meter, meters.Instructions)
         self.load = Load(release)
         self.is_quick = is_quick
         self.directory = directory
@@ -154,7 +157,7 @@ class Bench:
         needed = {work.user for work in self.works}
         if "large" in needed:
             self.load.run(server, "deliver", "lmtp", connections=8, count=self.large, users=1, user="large", **deliver)
-        if server.name == "posthouse" and "huge" in needed:
+        if isinstance(server, servers.Posthouse) and "huge" in needed:
             self.load.run(server, "deliver", "lmtp", connections=32, count=self.huge, users=1, user="huge", **deliver)
         # Where each client has a process, as many are there from then on as there will be clients.
         self.load.run(server, "deliver", "lmtp", connections=32, count=64, **deliver)
@@ -200,11 +203,9 @@ class Bench:
         if work.is_cold:
             self.cool(work, server)
         other = self.holding(server, "imap-hold", "imap", connections=1, user=work.user) if work.is_shared else contextlib.nullcontext()
-        with other:
-            before = measure.cpu_s(server.process.pid)
+        with other, self.meter.reading(server.process.pid, f"{work.name}.{server.name}") as cost:
             result = self.load.run(server, work.load, work.protocol, **self.options(work, count))
-            cpu = measure.cpu_s(server.process.pid) - before
-        return {"cpu_ms": cpu * 1000 / count, "rate": count / result["seconds"], "p50_ms": result["p50_ms"],
+        return {self.meter.key: cost.value / count, "rate": count / result["seconds"], "p50_ms": result["p50_ms"],
                 "p99_ms": result["p99_ms"]}  # fmt: skip
 
     def cool(self, work, server):
@@ -276,9 +277,11 @@ class Bench:
 
     def measure_all(self, works, number, results):
         for work in works:
-            more = [self.nothing] if work.has_floor else [self.variants[work.name]] if work.name in self.variants else []
+            more = [self.variants[work.name]] if work.name in self.variants else []
+            if work.has_floor and not self.counts_instructions:
+                more = [self.nothing]
             for server in [*(self.servers if number % 2 == 0 else reversed(self.servers)), *more]:
-                if work.only in ("", server.name):
+                if work.only in ("", server.name) or server.name == servers.BASELINE:
                     results[server.name]["works"].setdefault(work.name, []).append(self.measure(work, server))
 
     def run_started(self, rounds):
@@ -293,6 +296,8 @@ class Bench:
             self.say(f"cold, round {number + 1} of {rounds}")
             self.measure_all(cold, number, results)
         for server in self.servers:
+            if self.counts_instructions or server.name == servers.BASELINE:
+                continue
             self.say(f"{server.name}: system calls")
             for work in self.works:
                 if work.traced > 0:
