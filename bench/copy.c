@@ -168,27 +168,49 @@ static void acknowledge_all(void)
     }
 }
 
-static void send_message(const struct endpoint *endpoint, const char *number_text)
+/* Sends the first LEN bytes of the block if the next NEEDED bytes might not fit behind them. Returns the length that is left. */
+static size_t make_room(const struct endpoint *endpoint, size_t len, size_t needed)
 {
-    size_t number = strtoul(number_text, NULL, 10);
+    if (len + needed <= BLOCK_BYTES + LINE_BYTES) {
+        return len;
+    }
+    transmit(endpoint, block, len);
+    return 0;
+}
+
+/* Appends a response to the LEN bytes in the block. Returns the length that has not been sent yet. */
+static size_t put_message(const struct endpoint *endpoint, size_t number, size_t len)
+{
     require(number >= 1 && number <= endpoint->mailbox->count, "no such message");
     struct location rest = endpoint->mailbox->messages[number - 1];
     bool is_imap = endpoint->protocol == IMAP;
-    char *at =
-        block + (is_imap ? snprintf(block, LINE_BYTES, "* %zu FETCH (BODY[] {%zu}\r\n", number, rest.len)
-                         : snprintf(block, LINE_BYTES, "+OK\r\n"));
+    len = make_room(endpoint, len, LINE_BYTES);
+    len += (size_t)(is_imap
+                        ? snprintf(block + len, LINE_BYTES, "* %zu FETCH (BODY[] {%zu}\r\n", number, rest.len)
+                        : snprintf(block + len, LINE_BYTES, "+OK\r\n"));
     while (rest.len > 0) {
-        size_t len = rest.len < BLOCK_BYTES ? rest.len : BLOCK_BYTES;
-        require(pread(store_fd, at, len, rest.offset) == (ssize_t)len, "pread");
-        rest.offset += (off_t)len;
-        rest.len -= len;
-        at += len;
-        if (rest.len == 0) {
-            at += snprintf(at, LINE_BYTES, "%s", is_imap ? ")\r\nx OK\r\n" : ".\r\n");
-        }
-        transmit(endpoint, block, (size_t)(at - block));
-        at = block;
+        size_t step = rest.len < BLOCK_BYTES ? rest.len : BLOCK_BYTES;
+        len = make_room(endpoint, len, step);
+        require(pread(store_fd, block + len, step, rest.offset) == (ssize_t)step, "pread");
+        rest.offset += (off_t)step;
+        rest.len -= step;
+        len += step;
     }
+    return len + (size_t)snprintf(block + len, LINE_BYTES / 2, "%s\r\n", is_imap ? ")" : ".");
+}
+
+/* SET is a number or "1:*". */
+static void send_messages(const struct endpoint *endpoint, const char *set)
+{
+    char *end;
+    size_t first = strtoul(set, &end, 10);
+    size_t last = *end == ':' ? endpoint->mailbox->count : first;
+    size_t len = 0;
+    for (size_t number = first; number <= last; number++) {
+        len = put_message(endpoint, number, len);
+    }
+    len += (size_t)snprintf(block + len, LINE_BYTES / 2, "%s", endpoint->protocol == IMAP ? "x OK\r\n" : "");
+    transmit(endpoint, block, len);
 }
 
 /* ---- Commands, which are in the block ---- */
@@ -219,7 +241,7 @@ static void answer_pop3(struct endpoint *endpoint)
         endpoint->mailbox = mailbox_of(after("USER "));
     }
     if (after("RETR ") != NULL) {
-        send_message(endpoint, after("RETR "));
+        send_messages(endpoint, after("RETR "));
     } else if (after("LIST") != NULL || after("UIDL") != NULL) {
         reply(endpoint, "+OK\r\n.\r\n");
     } else {
@@ -233,7 +255,7 @@ static void answer_imap(struct endpoint *endpoint, size_t len)
         endpoint->mailbox = mailbox_of(after("x LOGIN "));
     }
     if (after("x FETCH ") != NULL) {
-        send_message(endpoint, after("x FETCH "));
+        send_messages(endpoint, after("x FETCH "));
     } else if (after("x APPEND INBOX {") != NULL) {
         store_message(endpoint, strcspn(block, "\n") + 1, len, strtoul(after("x APPEND INBOX {"), NULL, 10));
     } else {

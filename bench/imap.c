@@ -10,8 +10,8 @@
 enum { COMMAND_BYTES = 512 };
 
 static const char listing[] =
-    "FETCH 1:* (UID RFC822.SIZE FLAGS BODY.PEEK[HEADER.FIELDS (From To Cc Bcc Subject Date Message-ID Priority "
-    "X-Priority References Newsgroups In-Reply-To Content-Type Reply-To)])";
+    "UID RFC822.SIZE FLAGS BODY.PEEK[HEADER.FIELDS (From To Cc Bcc Subject Date Message-ID Priority "
+    "X-Priority References Newsgroups In-Reply-To Content-Type Reply-To)]";
 
 /* The octets of a literal that LINE announces; -1: none. */
 static long literal_of(const char *line)
@@ -64,6 +64,9 @@ void imap_command(struct peer *peer, struct imap_counts *counts, const char *fmt
     va_start(args, fmt);
     int len = vsnprintf(line + 2, sizeof line - 4, fmt, args) + 2;
     va_end(args);
+    if (len > COMMAND_BYTES - 3) {
+        fail("the command is too long: %s", line + 2);
+    }
     memcpy(line + len, "\r\n", 2);
     peer_send(peer, line, (size_t)len + 2);
     (void)finish(peer, counts);
@@ -91,9 +94,9 @@ long imap_select(struct peer *peer)
     return finish(peer, &counts);
 }
 
-void imap_list(struct peer *peer, struct imap_counts *counts)
+void imap_list(struct peer *peer, struct imap_counts *counts, const char *items)
 {
-    imap_command(peer, counts, "%s", listing);
+    imap_command(peer, counts, "FETCH 1:* (%s)", items != NULL ? items : listing);
 }
 
 void imap_append(struct peer *peer, const char *message, size_t len)

@@ -21,8 +21,8 @@ __attribute__((format(printf, 3, 4))) void imap_command(struct peer *peer, struc
                                                         const char *fmt, ...);
 /* SELECT INBOX; returns how many messages there are. */
 long imap_select(struct peer *peer);
-/* What a mail program lists of every message. */
-void imap_list(struct peer *peer, struct imap_counts *counts);
+/* Fetches ITEMS of all messages with one command. NULL means what Thunderbird lists. */
+void imap_list(struct peer *peer, struct imap_counts *counts, const char *items);
 void imap_append(struct peer *peer, const char *message, size_t len);
 /* IDLE, up to the server's "+". */
 void imap_idle(struct peer *peer);

@@ -35,6 +35,7 @@
  *   --size N          without --mail: bytes of each message of generated words; 0 for 1 to 18 KiB (0)
  *   --first N         with --users: operation number i is for user (N + i) modulo their number (0)
  *   --messages N      read, delete and their like of IMAP: as many messages a session at most (20)
+ *   --items TEXT      imap-list: the FETCH items, without parentheses (those of Thunderbird)
  *   --imap PORT       news: where the recipient is in IDLE
  *   --password TEXT
  *   --tls             TLS from the first octet; the certificate is not looked at
@@ -67,6 +68,7 @@ struct load {
     const char *work;
     const char *user;
     const char *password;
+    const char *items;
     struct peer_target target;
     struct peer_target idle_target; /* of news */
     long connections;
@@ -274,7 +276,7 @@ static void session_of_imap_list(struct worker *worker, long operation)
     struct imap_counts counts = {0, 0};
     imap_begin(worker, number_of_user(worker, operation));
     (void)imap_select(&worker->peer);
-    imap_list(&worker->peer, &counts);
+    imap_list(&worker->peer, &counts, worker->load->items);
     imap_end(worker, &counts);
 }
 
@@ -532,6 +534,7 @@ static void take_options(struct load *load, int argc, char **argv)
         {"recipients", required_argument, NULL, 'r'},
         {"size", required_argument, NULL, 's'},
         {"messages", required_argument, NULL, 'm'},
+        {"items", required_argument, NULL, 'I'},
         {"imap", required_argument, NULL, 'i'},
         {"password", required_argument, NULL, 'p'},
         {"tls", no_argument, NULL, 't'},
@@ -555,6 +558,7 @@ static void take_options(struct load *load, int argc, char **argv)
         case 'r': load->recipients = number_of(optarg, 1, 1000); break;
         case 's': load->size = number_of(optarg, 0, MESSAGE_MAX_BYTES); break;
         case 'm': load->messages_max = number_of(optarg, 0, 100000000); break;
+        case 'I': load->items = optarg; break;
         case 'i': imap_port = optarg; break;
         case 'p': load->password = optarg; break;
         case 't': load->target.tls = make_tls_context(); break;

@@ -85,7 +85,12 @@ class Run:
             self.log_in(server, WRITERS, self.settings.users)
         # The first read verifies the passwords, starts processes and fills the peers' cache files.
         for work in {(work.kind, work.operation): work for work in works if not work.operation.is_write}.values():
-            self.measure(work, server)
+            if self.can_run(work, server):
+                self.measure(work, server)
+
+    def can_run(self, work: Work, server: servers.Server) -> bool:
+        """Cyrus has no implicit TLS for LMTP, and the limit does not parse headers."""
+        return work.port_name in server.ports and (work.operation.has_limit or server is not self.limit)
 
     def write_options(self, work: Work, server: servers.Server) -> dict[str, Any]:
         kind = work.kind
@@ -110,6 +115,8 @@ class Run:
 
     def measure(self, work: Work, server: servers.Server) -> dict[str, float]:
         options = self.write_options(work, server) if work.operation.is_write else self.read_options(work.kind)
+        if work.operation.items:
+            options["items"] = work.operation.items
         if work.is_tls:
             options["tls"] = True
         cpu_ms, result = self.timed(server, work.operation.load, work.port_name, connections=work.kind.connections, **options)
@@ -134,7 +141,7 @@ class Run:
                 measure.progress(f"mail, round {number + 1} of {self.settings.rounds}")
                 for work in works:
                     for server in self.servers if number % 2 == 0 else self.servers[::-1]:
-                        if work.port_name in server.ports:  # Cyrus has no implicit TLS for LMTP
+                        if self.can_run(work, server):
                             self.results[server.name]["works"].setdefault(work.name, []).append(self.measure(work, server))
             for server in (self.ours, *self.peers[:1]):
                 self.measure_logins(server)

@@ -26,6 +26,8 @@ class Operation:
     load: str  # the work of bench/load.c
     protocol: str
     is_write: bool
+    items: str = ""  # for --items of bench/load.c
+    has_limit: bool = True  # whether bench/copy.c can answer it
 
 
 MIX = Kind("mix", "mix", "mix", 8, 1600, (800, 200))
@@ -37,12 +39,16 @@ DELIVER = Operation("deliver", "LMTP delivery", "deliver", "lmtp", is_write=True
 APPEND = Operation("append", "IMAP APPEND", "imap-append", "imap", is_write=True)
 FETCH = Operation("fetch", "IMAP FETCH BODY[]", "imap-read", "imap", is_write=False)
 RETR = Operation("retr", "POP3 RETR", "read", "pop3", is_write=False)
+FETCH_ALL = Operation("fetch-all", "IMAP, one FETCH of all bodies", "imap-list", "imap", is_write=False, items="UID RFC822.SIZE BODY.PEEK[]")
+HEADERS = Operation("headers", "IMAP header list", "imap-list", "imap", is_write=False, has_limit=False)
 
 # The most CPU that Posthouse may take, relative to Dovecot. These works also run in clear.
 TARGETS = {
     (MIX, DELIVER): 0.13,
     (MIX, APPEND): 0.29,
     (MIX, FETCH): 0.35,
+    (MIX, FETCH_ALL): 0.2,
+    (MIX, HEADERS): 0.15,
     (LARGE, DELIVER): 0.35,
     (LARGE, FETCH): 0.6,
     (LARGE, RETR): 0.3,
@@ -74,5 +80,6 @@ class Work:
 
 WORKS = [
     *(Work(kind, operation, is_tls=True) for kind in KINDS for operation in (DELIVER, APPEND, FETCH, RETR)),
+    *(Work(MIX, operation, is_tls=True) for operation in (FETCH_ALL, HEADERS)),
     *(Work(kind, operation, is_tls=False) for kind, operation in TARGETS),
 ]
