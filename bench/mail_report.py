@@ -6,7 +6,7 @@ from typing import Any
 
 import report
 from mail_run import Results
-from mail_works import MIX, WORKS, Work
+from mail_works import IN_CLEAR, MIX, WORKS, Work
 
 SERVERS = (report.OURS, *report.PEERS)
 
@@ -21,12 +21,12 @@ def full_title(work: Work) -> str:
 
 def cpu_table(results: Results, is_tls: bool) -> str:
     head = [f"per message, {'over TLS' if is_tls else 'in clear'}", *(f"{title} CPU ms" for title in report.TITLES), "limit CPU ms",
-            "CPU relative to Dovecot", "target", *(f"{title} bytes on disk" for title in report.TITLES)]  # fmt: skip
+            "CPU relative to Dovecot", *(f"{title} bytes on disk" for title in report.TITLES)]  # fmt: skip
     rows = []
     for work in measured(results, is_tls):
         cpu = [report.number(report.median(results, server, work.name, "cpu_ms"), 3) for server in (*SERVERS, "limit")]
         disk = [report.number(results.get(server, {}).get("disk", {}).get(work.kind.name), 0) for server in SERVERS]
-        rows.append([work.title, *cpu, report.spread(report.ratios(results, work.name, "cpu_ms"), 2), report.number(work.target), *disk])
+        rows.append([work.title, *cpu, report.spread(report.ratios(results, work.name, "cpu_ms"), 2), *disk])
     return str(report.markdown(head, rows)) if rows else ""
 
 
@@ -49,7 +49,7 @@ def logins_table(results: Results) -> str:
 def readme_table(results: Results) -> str:
     rows = []
     for work in measured(results, is_tls=True):
-        if work.kind == MIX or work.target is not None:
+        if work.kind == MIX or (work.kind, work.operation) in IN_CLEAR:
             cpu = report.medians(results, work.name, "cpu_ms", 3 if work.kind == MIX else 1)[:2]
             rows.append([work.title, *cpu])
     rows.append(["bytes on disk, mix", *(report.number(results[server]["disk"][MIX.name], 0) for server in (report.OURS, "dovecot"))])

@@ -42,17 +42,17 @@ RETR = Operation("retr", "POP3 RETR", "read", "pop3", is_write=False)
 FETCH_ALL = Operation("fetch-all", "IMAP, one FETCH of all bodies", "imap-list", "imap", is_write=False, items="UID RFC822.SIZE BODY.PEEK[]")
 HEADERS = Operation("headers", "IMAP header list", "imap-list", "imap", is_write=False, has_limit=False)
 
-# The most CPU that Posthouse may take, relative to Dovecot. These works also run in clear.
-TARGETS = {
-    (MIX, DELIVER): 0.13,
-    (MIX, APPEND): 0.29,
-    (MIX, FETCH): 0.35,
-    (MIX, FETCH_ALL): 0.2,
-    (MIX, HEADERS): 0.15,
-    (LARGE, DELIVER): 0.35,
-    (LARGE, FETCH): 0.6,
-    (LARGE, RETR): 0.3,
-}
+# These works also run in clear.
+IN_CLEAR = [
+    (MIX, DELIVER),
+    (MIX, APPEND),
+    (MIX, FETCH),
+    (MIX, FETCH_ALL),
+    (MIX, HEADERS),
+    (LARGE, DELIVER),
+    (LARGE, FETCH),
+    (LARGE, RETR),
+]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -73,13 +73,9 @@ class Work:
     def port_name(self) -> str:
         return self.operation.protocol + ("s" if self.is_tls else "")
 
-    @property
-    def target(self) -> float | None:
-        return TARGETS.get((self.kind, self.operation))
-
 
 WORKS = [
     *(Work(kind, operation, is_tls=True) for kind in KINDS for operation in (DELIVER, APPEND, FETCH, RETR)),
     *(Work(MIX, operation, is_tls=True) for operation in (FETCH_ALL, HEADERS)),
-    *(Work(kind, operation, is_tls=False) for kind, operation in TARGETS),
+    *(Work(kind, operation, is_tls=False) for kind, operation in IN_CLEAR),
 ]
