@@ -178,7 +178,8 @@ def compare(build: pathlib.Path, rounds: int, options: argparse.Namespace) -> No
     with contextlib.ExitStack() as stack:
         directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="posthouse-bench-")))
         contact_point, _ = stack.enter_context(cassandra_node(directory / "cassandra"))
-        for name, keyspace, binary in ((report.OURS, "database", build / "posthouse"), (servers.BASELINE, servers.BASELINE, options.baseline)):
+        builds = ((report.OURS, "database", build / "posthouse"), (servers.BASELINE, servers.BASELINE, options.baseline))
+        for name, keyspace, binary in builds:
             if binary is not None:
                 server = stack.enter_context(posthouse(binary, keyspace, contact_point, {}, meter))
                 stores.append(Store(name, server, build / "bench" / "posthouse-load", {}, meter))
