@@ -57,6 +57,7 @@ bool ph_utf8_next(struct ph_bytes *rest, uint32_t *out_code)
 bool ph_utf8_is_valid(struct ph_bytes text)
 {
     uint32_t code;
+    text = ph_bytes_from(text, ph_utf8_ascii_len(text));
     while (text.len > 0) {
         if (!ph_utf8_next(&text, &code)) {
             return false;

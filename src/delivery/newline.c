@@ -17,6 +17,21 @@ void ph_newline_convert(struct ph_newline *newline, struct ph_bytes text, struct
     }
 }
 
+struct ph_bytes ph_newline_view(struct ph_newline *newline, struct ph_bytes text, struct ph_buf *space)
+{
+    if (text.len == 0) {
+        return text;
+    }
+    if ((text.ptr[0] != '\n' || newline->is_behind_cr) && ph_scan_find(text, PH_SCAN_BARE_LF) == text.len) {
+        newline->is_behind_cr = text.ptr[text.len - 1] == '\r';
+        return text;
+    }
+    ph_buf_clear(space);
+    (void)ph_buf_reserve(space, text.len); /* once, not line by line */
+    ph_newline_convert(newline, text, space);
+    return ph_buf_view(space);
+}
+
 static struct ph_bytes after_byte_order_mark(struct ph_bytes text)
 {
     const struct ph_bytes mark = PH_BYTES("\xEF\xBB\xBF");

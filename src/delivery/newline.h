@@ -15,6 +15,8 @@ struct ph_newline {
 
 /* Appends TEXT to OUT, whose maximum leaves room for twice as many octets. */
 void ph_newline_convert(struct ph_newline *newline, struct ph_bytes text, struct ph_buf *out);
+/* Returns the converted TEXT: TEXT itself if it has no bare LF, otherwise the new content of SPACE, whose maximum is as above. */
+struct ph_bytes ph_newline_view(struct ph_newline *newline, struct ph_bytes text, struct ph_buf *space);
 
 /* Returns the length of what precedes the message in START, the first bytes of a file: a UTF-8 byte order mark and an mbox
  * "From " line. Lines end with LF or CRLF. */

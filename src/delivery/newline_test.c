@@ -16,6 +16,15 @@ static void check(struct ph_bytes text, struct ph_bytes wanted)
         ph_newline_convert(&newline, ph_bytes_first(text, cut), &out);
         ph_newline_convert(&newline, ph_bytes_from(text, cut), &out);
         assert_true(ph_bytes_eq(ph_buf_view(&out), wanted));
+
+        struct ph_buf space = PH_BUF(256);
+        newline = (struct ph_newline){0};
+        ph_buf_clear(&out);
+        ph_buf_bytes(&out, ph_newline_view(&newline, ph_bytes_first(text, cut), &space));
+        ph_buf_bytes(&out, ph_newline_view(&newline, ph_bytes_from(text, cut), &space));
+        assert_true(ph_bytes_eq(ph_buf_view(&out), wanted));
+        assert_true((space.cap == 0) == (text.len == wanted.len)); /* only a bare LF causes a copy */
+        ph_buf_fini(&space);
         ph_buf_fini(&out);
     }
 }

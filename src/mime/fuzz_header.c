@@ -28,11 +28,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct ph_bytes rest = header;
     struct ph_header_field field;
     size_t total = 0;
+    const struct ph_bytes names[] = {PH_BYTES("A"), PH_BYTES("To")};
+    struct ph_bytes selected = header;
+    struct ph_header_field named;
     while (ph_header_next(&rest, &field)) {
         check(field.whole.len > 0 && field.whole.ptr == header.ptr + total);
         check(field.name.len + field.value.len <= field.whole.len);
         total += field.whole.len;
+        if (ph_header_is(&field, names[0]) || ph_header_is(&field, names[1])) {
+            check(ph_header_next_of(&selected, names, 2, &named) && named.whole.ptr == field.whole.ptr);
+        }
     }
+    check(!ph_header_next_of(&selected, names, 2, &named));
     check(total + (end.is_found ? 2 : 0) == header.len);
     return 0;
 }

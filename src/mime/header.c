@@ -80,14 +80,42 @@ void ph_header_end_feed(struct ph_header_end *end, struct ph_bytes octets)
     end->offset += at;
 }
 
-bool ph_header_find(struct ph_bytes fields, struct ph_bytes name, struct ph_bytes *out_value)
+static bool may_start_with_any(struct ph_bytes text, const struct ph_bytes *names, size_t count)
 {
-    struct ph_header_field field;
-    while (ph_header_next(&fields, &field)) {
-        if (ph_header_is(&field, name)) {
-            *out_value = field.value;
+    enum { CASE_BIT = 0x20 };
+    for (size_t i = 0; i < count; i++) {
+        const size_t len = names[i].len;
+        if (len > 0 && len < text.len && (text.ptr[len] == ':' || is_blank(text.ptr[len])) &&
+            (text.ptr[0] | CASE_BIT) == (names[i].ptr[0] | CASE_BIT)) {
             return true;
         }
     }
     return false;
+}
+
+bool ph_header_next_of(struct ph_bytes *rest, const struct ph_bytes *names, size_t count,
+                       struct ph_header_field *out_field)
+{
+    while (rest->len > 0 && !ph_bytes_starts(*rest, PH_BYTES("\r\n"))) {
+        if (!may_start_with_any(*rest, names, count)) {
+            *rest = ph_bytes_from(*rest, line_len(*rest));
+        } else if (ph_header_next(rest, out_field)) {
+            for (size_t i = 0; i < count; i++) {
+                if (ph_header_is(out_field, names[i])) {
+                    return true;
+                }
+            }
+        }
+    }
+    return false;
+}
+
+bool ph_header_find(struct ph_bytes fields, struct ph_bytes name, struct ph_bytes *out_value)
+{
+    struct ph_header_field field;
+    const bool is_found = ph_header_next_of(&fields, &name, 1, &field);
+    if (is_found) {
+        *out_value = field.value;
+    }
+    return is_found;
 }

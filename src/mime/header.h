@@ -23,6 +23,11 @@ struct ph_header_field {
 /* Takes the next field off the front of *REST. False at the empty line, which is left, and at the end. */
 bool ph_header_next(struct ph_bytes *rest, struct ph_header_field *out_field);
 
+/* Takes fields off the front of *REST up to and including the next one with one of the COUNT NAMES, in any case. No name is empty.
+ * It is faster than ph_header_next, because it does not parse most other fields. */
+bool ph_header_next_of(struct ph_bytes *rest, const struct ph_bytes *names, size_t count,
+                       struct ph_header_field *out_field);
+
 /* The value of the first field of that NAME, in any case. */
 bool ph_header_find(struct ph_bytes fields, struct ph_bytes name, struct ph_bytes *out_value);
 

@@ -48,6 +48,22 @@ static void test_lines_that_are_no_fields(void **state)
     assert_int_equal(rest.len, 0);
 }
 
+static void test_fields_of_some_names(void **state)
+{
+    (void)state;
+    const struct ph_bytes names[] = {PH_BYTES("To"), PH_BYTES("Date")};
+    struct ph_bytes rest =
+        PH_BYTES("X: a\r\n To: folded\r\nTx: b\r\nTo be\r\nTop: c\nTo: bare\r\ntO \t: 1\r\n 2\r\n"
+                 "DATE:3\r\nTo\r\n\r\nTo: body\r\n");
+    struct ph_header_field field;
+    assert_true(ph_header_next_of(&rest, names, 2, &field));
+    assert_true(ph_bytes_eq(field.value, PH_BYTES(" 1\r\n 2")));
+    assert_true(ph_header_next_of(&rest, names, 2, &field));
+    assert_true(ph_bytes_eq(field.whole, PH_BYTES("DATE:3\r\n")));
+    assert_false(ph_header_next_of(&rest, names, 2, &field));
+    assert_true(ph_bytes_eq(rest, PH_BYTES("\r\nTo: body\r\n")));
+}
+
 static void test_a_line_feed_alone_ends_nothing(void **state)
 {
     (void)state;
@@ -103,6 +119,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fields_in_order),
+        cmocka_unit_test(test_fields_of_some_names),
         cmocka_unit_test(test_lines_that_are_no_fields),
         cmocka_unit_test(test_a_line_feed_alone_ends_nothing),
         cmocka_unit_test(test_a_message_that_starts_with_a_blank),

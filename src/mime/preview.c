@@ -87,11 +87,19 @@ static bool is_blank(uint32_t code)
            (code >= 0x2028 && code <= 0x202F) || code == 0xFEFF || code == 0x034F || code == 0x00AD;
 }
 
-/* How many octets of TEXT, up to MAX, are characters of ASCII that are seen: most of most texts. */
+static bool is_visible_ascii(uint8_t c)
+{
+    return c > ' ' && c < 0x7F;
+}
+
+/* Returns how many bytes of TEXT, up to MAX, can be copied unchanged: visible ASCII, and single spaces before it. */
 static size_t plain_len(struct ph_bytes text, unsigned max)
 {
     size_t len = 0;
-    while (len < text.len && len < max && text.ptr[len] > ' ' && text.ptr[len] < 0x7F) {
+    text = ph_bytes_first(text, max);
+    while (len < text.len &&
+           (is_visible_ascii(text.ptr[len]) ||
+            (text.ptr[len] == ' ' && len + 1 < text.len && is_visible_ascii(text.ptr[len + 1])))) {
         len++;
     }
     return len;

@@ -75,6 +75,7 @@ static void test_previews(void **state)
     (void)state;
     check("\r\n", "");
     check("\r\nHello,\r\n\r\n  how  are\tyou?\r\n", "Hello, how are you?");
+    check("\r\na b  c \x7F d \xC3\xBC e \r\nf", "a b c d \xC3\xBC e f");
     check("\r\n> quoted\r\nMy answer\r\n> more\r\n", "My answer");
     check("\r\n> only quoted\r\n", "> only quoted");
     check("Content-Type: text/html; charset=iso-8859-1\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n"

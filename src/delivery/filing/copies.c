@@ -18,36 +18,28 @@
 
 enum { BATCH_TRIES = 4, PIECE_BYTES = 32768 };
 
-struct header_facts {
-    bool has_date;
-    bool has_message_id;
-    size_t return_path_end; /* after the last Return-Path field; 0: none */
-};
-
 struct span {
     size_t at;
     size_t len;
 };
 
-static struct header_facts read_facts(struct ph_bytes header)
+/* Returns the offset behind the last Return-Path field, or 0 if there is none. */
+static size_t find_return_path_end(struct ph_bytes header)
 {
-    struct header_facts facts = {0};
+    size_t end = 0;
     struct ph_bytes rest = header;
     struct ph_header_field field;
-    while (ph_header_next(&rest, &field)) {
-        facts.has_date = facts.has_date || ph_header_is(&field, PH_BYTES("Date"));
-        facts.has_message_id = facts.has_message_id || ph_header_is(&field, PH_BYTES("Message-ID"));
-        if (ph_header_is(&field, PH_BYTES("Return-Path"))) {
-            facts.return_path_end = header.len - rest.len;
-        }
+    const struct ph_bytes name = PH_BYTES("Return-Path");
+    while (ph_header_next_of(&rest, &name, 1, &field)) {
+        end = header.len - rest.len;
     }
-    return facts;
+    return end;
 }
 
 /* Writes what follows the trace fields of each mailbox and precedes what is taken from the spool. *OUT_ADDED has the fields
  * that the message lacked. */
 static void put_common(struct ph_delivery *delivery, const struct ph_trace *trace, uint64_t now_us,
-                       const struct header_facts *facts, struct ph_buf *out, struct span *out_added)
+                       size_t return_path_end, struct ph_buf *out, struct span *out_added)
 {
     const char *hostname = delivery->shared->options.hostname;
     struct ph_bytes only =
@@ -55,16 +47,18 @@ static void put_common(struct ph_delivery *delivery, const struct ph_trace *trac
     ph_buf_bytes(out, delivery->trace_fields);
     ph_trace_put_received(out, trace, hostname, delivery->id_text, only, now_us);
     out_added->at = out->len;
-    if (ph_delivery_has(delivery, PH_ORIGIN_COMPLETED) && !facts->has_message_id) {
+    const bool is_completed = ph_delivery_has(delivery, PH_ORIGIN_COMPLETED);
+    struct ph_bytes value;
+    if (is_completed && !ph_header_find(delivery->header, PH_BYTES("Message-ID"), &value)) {
         ph_buf_printf(out, "Message-ID: <%s@%s>\r\n", delivery->id_text, hostname);
     }
-    if (ph_delivery_has(delivery, PH_ORIGIN_COMPLETED) && !facts->has_date) {
+    if (is_completed && !ph_header_find(delivery->header, PH_BYTES("Date"), &value)) {
         ph_buf_str(out, "Date: ");
         ph_date_put(out, now_us);
         ph_buf_str(out, "\r\n");
     }
     out_added->len = out->len - out_added->at;
-    struct ph_bytes rest = ph_bytes_first(delivery->header, facts->return_path_end);
+    struct ph_bytes rest = ph_bytes_first(delivery->header, return_path_end);
     struct ph_header_field field;
     while (ph_header_next(&rest, &field)) {
         if (!ph_header_is(&field, PH_BYTES("Return-Path"))) {
@@ -350,21 +344,21 @@ static int make_plan(struct ph_delivery *delivery, struct ph_bytes common, struc
 int ph_filing_store(struct ph_delivery *delivery, const struct ph_trace *trace)
 {
     const struct ph_bytes header = delivery->header;
-    const struct header_facts facts = read_facts(header);
+    const size_t return_path_end = find_return_path_end(header);
     const uint64_t now_us = ph_real_us(delivery->shared->options.clock);
     struct ph_buf common = PH_BUF(header.len + delivery->trace_fields.len + PH_TRACE_BYTES_MAX);
     struct span added;
-    put_common(delivery, trace, now_us, &facts, &common, &added);
+    put_common(delivery, trace, now_us, return_path_end, &common, &added);
     const struct ph_filing_input input = {
-        .trace = trace, .common = ph_buf_view(&common), .rest = ph_bytes_from(header, facts.return_path_end)};
+        .trace = trace, .common = ph_buf_view(&common), .rest = ph_bytes_from(header, return_path_end)};
     int rc = common.has_overflowed
                  ? ph_fail(&delivery->error, PH_EBUG, "the trace header fields are too large")
                  : ph_filing_decide(delivery, &input);
     if (rc == PH_OK) {
-        rc = ph_delivery_take_room(delivery, common.len + delivery->spool.size - facts.return_path_end);
+        rc = ph_delivery_take_room(delivery, common.len + delivery->spool.size - return_path_end);
     }
     if (rc == PH_OK && delivery->targets.count > 0) {
-        rc = make_plan(delivery, input.common, added, facts.return_path_end, now_us);
+        rc = make_plan(delivery, input.common, added, return_path_end, now_us);
     }
     ph_buf_fini(&common);
     return rc;

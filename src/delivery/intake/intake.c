@@ -215,10 +215,11 @@ int ph_intake_check_loops(struct ph_delivery *delivery)
     struct ph_header_field field;
     unsigned received = 0;
     bool has_destination = false;
-    while (ph_header_next(&rest, &field)) {
-        if (ph_header_is(&field, PH_BYTES("Received"))) {
+    const struct ph_bytes names[] = {PH_BYTES("Received"), PH_BYTES("Delivered-To")};
+    while (ph_header_next_of(&rest, names, sizeof names / sizeof names[0], &field)) {
+        if (ph_header_is(&field, names[0])) {
             received++;
-        } else if (ph_header_is(&field, PH_BYTES("Delivered-To"))) {
+        } else {
             ph_target_set_mark_loop(&delivery->targets, ph_trace_read_delivered_to(field.value));
         }
     }
