@@ -73,7 +73,8 @@ void ph_imap_put_capabilities(struct ph_conn *conn, const struct ph_imap_session
     ph_buf_str(out, "CAPABILITY");
     for (size_t i = 0; i < sizeof capabilities / sizeof capabilities[0]; i++) {
         if (capabilities[i].when == ALWAYS || is_logged_in) {
-            ph_buf_printf(out, " %s", capabilities[i].word);
+            ph_buf_byte(out, ' ');
+            ph_buf_str(out, capabilities[i].word);
         }
     }
     if (is_logged_in) {
