@@ -14,6 +14,8 @@ sources = files(
   'cmd/acl.c',
   'cmd/any.c',
   'cmd/append.c',
+  'cmd/append_arguments.c',
+  'cmd/append_store.c',
   'cmd/copy.c',
   'cmd/expunge.c',
   'cmd/idle.c',

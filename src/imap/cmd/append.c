@@ -7,79 +7,22 @@
  * Lines that end in LF alone are made CRLF, as everywhere where mail comes in; a literal8 is taken as it is.
  * So is the content of a CATENATE URL, which is copied a piece at a time, with other sessions in between.
  */
-#include "imap/cmd/append.h"
-
 #include <limits.h>
 #include <stdlib.h>
 
 #include "base/mem.h"
 #include "blob/spool_pool.h"
-#include "delivery/newline.h"
-#include "imap/fetch/url_reader.h"
-#include "imap/parse/append.h"
-#include "imap/parse/parse.h"
+#include "imap/cmd/append-private.h"
 #include "imap/place.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/acl/rights.h"
-#include "mailbox/message/properties.h"
-#include "mailbox/user/quota.h"
-#include "mime/summary.h"
 
 enum {
     SPOOL_MEMORY_BYTES = 128 * 1024,
     PIECE_BYTES = 64 * 1024,
-    MESSAGES_MAX = 1000,
     LINE_MAX_BYTES = 8 * 1024, /* between two messages */
     COPIED_LIMITS_MAX = 10,    /* the URLs of one command may copy so many times APPENDLIMIT */
     ARENA_BYTES = 4 * 1024,
-};
-
-/* Set when the plan is done. */
-struct appended {
-    struct ph_uuid id;
-    struct ph_numbers numbers;
-    struct appended *next;
-};
-
-struct ph_imap_append {
-    struct ph_arena arena;
-    struct ph_plan plan;
-    struct ph_spool spool;
-    struct ph_spool_pool *spool_pool;
-    struct ph_buf lines;
-    struct ph_summary summary;
-    struct ph_newline newline;
-    struct ph_header_end header_end;
-    struct ph_mailbox mailbox;
-
-    /* The message at hand. */
-    struct ph_imap_flags flags;
-    int64_t date_ms;
-    bool has_date;
-    bool is_binary;
-    uint64_t size; /* of its parts so far, as they were announced */
-    uint64_t left; /* octets of the literal that are to come */
-
-    /* The text since the last message literal. */
-    struct ph_arena line_arena;
-    struct ph_imap_append_state state;
-    const struct ph_imap_append_step *step; /* the next to run */
-    struct ph_imap_literal literal;         /* that ends the text */
-    struct ph_imap_url_reader *source;      /* of the step, if that is a URL */
-    uint64_t copied;                        /* bytes from all URLs */
-
-    uint32_t replaced_uid; /* of REPLACE, in the selected mailbox; 0: APPEND */
-    uint64_t
-        replaced_bytes; /* that its account has back then, if it is the one that the new message comes to */
-    const struct ph_value *replaced_modseq;
-
-    const char *refusal; /* a NO at the end; what comes until then is dropped */
-    bool is_bad;         /* the refusal is a BAD */
-    struct appended *first;
-    struct appended **last; /* where the next one goes */
-    size_t count;
-    size_t begun; /* with those that were dropped */
-    int result;
 };
 
 void ph_imap_forget_append(struct ph_imap_session *session)
@@ -98,125 +41,10 @@ void ph_imap_forget_append(struct ph_imap_session *session)
     }
 }
 
-/* ---- What stands before a message ---- */
-
-struct beginning {
-    struct ph_bytes tag;
-    struct ph_bytes name;
-    const char *name_refusal; /* as in the reader */
-    bool is_uid;
-    bool is_replace;
-    uint32_t replaced; /* number or UID; 0: "*" */
-};
-
-/* The arguments up to the mailbox, with the space before them. */
-static bool take_target(struct ph_imap_reader *reader, struct beginning *beginning)
-{
-    if (beginning->is_replace &&
-        !(ph_imap_take(reader, ' ') &&
-          (ph_imap_take(reader, '*') ||
-           (ph_imap_number(reader, &beginning->replaced) && beginning->replaced != 0)))) {
-        return false;
-    }
-    const bool is_taken = ph_imap_take(reader, ' ') && ph_imap_mailbox(reader, &beginning->name);
-    beginning->name_refusal = reader->name_refusal;
-    return is_taken;
-}
-
-/* Tag, APPEND and the mailbox; or tag, [UID] REPLACE, a message and the mailbox. HEAD is without its last CRLF. */
-static bool take_beginning(struct ph_imap_reader *reader, struct beginning *out_beginning)
-{
-    size_t tag_len = ph_bytes_find(reader->rest, ' ');
-    *out_beginning = (struct beginning){.tag = ph_bytes_first(reader->rest, tag_len)};
-    reader->rest = ph_bytes_from(reader->rest, tag_len);
-    if (tag_len == 0 || tag_len > PH_IMAP_TAG_MAX || !ph_imap_take(reader, ' ')) {
-        return false;
-    }
-    if (!ph_imap_word(reader, "APPEND")) {
-        out_beginning->is_replace = true;
-        out_beginning->is_uid = ph_imap_word(reader, "UID");
-        if ((out_beginning->is_uid && !ph_imap_take(reader, ' ')) || !ph_imap_word(reader, "REPLACE")) {
-            return false;
-        }
-    }
-    return take_target(reader, out_beginning);
-}
-
-/* Parse the text up to a message literal, or to the end of the command. It may begin at most `messages_max` messages. */
-static bool take_steps(struct ph_imap_reader *reader, struct ph_imap_append_state *state, bool has_literal,
-                       unsigned messages_max, const struct ph_imap_append_step **out_steps)
-{
-    struct ph_imap_append_step *first;
-    if (!ph_imap_append_steps(reader, state, &first)) {
-        return false;
-    }
-    *out_steps = first;
-    const struct ph_imap_append_step *step = first;
-    unsigned messages = 0;
-    for (; step->next != NULL; step = step->next) {
-        messages += step->kind == PH_IMAP_APPEND_BEGIN ? 1 : 0;
-    }
-    return messages <= messages_max && (step->kind == PH_IMAP_APPEND_LITERAL) == has_literal;
-}
-
-/* The command up to its first message literal, or all of one that has only URLs. */
-struct ph_imap_append_head {
-    struct beginning beginning;
-    struct ph_imap_append_state state;
-    const struct ph_imap_append_step *steps;
-};
-
-static bool take_first_steps(struct ph_imap_reader *reader, bool has_literal,
-                             struct ph_imap_append_head *head)
-{
-    return take_steps(reader, &head->state, has_literal, head->beginning.is_replace ? 1 : UINT_MAX,
-                      &head->steps);
-}
-
-static bool take_head(struct ph_bytes text, bool is_utf8, char separator, struct ph_arena *arena,
-                      struct ph_imap_append_head *out_head)
-{
-    struct ph_imap_reader reader;
-    *out_head = (struct ph_imap_append_head){0};
-    ph_imap_reader_init(&reader, ph_imap_frame_text(text, 0), arena, is_utf8);
-    reader.separator = separator;
-    return take_beginning(&reader, &out_head->beginning) && take_first_steps(&reader, true, out_head);
-}
-
-bool ph_imap_append_is_at_message(struct ph_bytes head, bool is_utf8, struct ph_arena *arena)
-{
-    struct ph_imap_append_head parsed;
-    return take_head(head, is_utf8, '.', arena, &parsed);
-}
-
-const char *ph_imap_parse_append(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
-{
-    struct ph_imap_append_head *head = ph_arena_zalloc(reader->arena, sizeof *head);
-    head->beginning.is_uid = out_command->is_uid;
-    head->beginning.is_replace = strcmp(out_command->row->name, "REPLACE") == 0;
-    out_command->append = head;
-    return take_target(reader, &head->beginning) && take_first_steps(reader, false, head)
-               ? NULL
-               : "Usage: APPEND mailbox [(flags)] [date] data, or REPLACE message mailbox [(flags)] [date] data; "
-                 "data is a literal or CATENATE (parts)";
-}
-
 /* ---- Literals ---- */
 
-static const char *refusal_of(const struct ph_error *err)
-{
-    return err->code == PH_ENOTFOUND ? "[TRYCREATE] No such mailbox" : ph_imap_text_of(err->code);
-}
-
-static enum ph_step end_append(struct ph_conn *conn, struct ph_imap_session *session, const char *refusal)
-{
-    bool is_bad = session->append->is_bad;
-    ph_imap_forget_append(session);
-    return is_bad ? ph_imap_bad(conn, session, refusal) : ph_imap_no(conn, session, refusal);
-}
-
 /* Which message REPLACE means, or why there is none. */
-static void find_replaced(struct ph_imap_session *session, const struct beginning *beginning)
+static void find_replaced(struct ph_imap_session *session, const struct ph_imap_append_beginning *beginning)
 {
     struct ph_imap_append *append = session->append;
     uint32_t count = session->view == NULL ? 0 : ph_view_count(session->view);
@@ -264,25 +92,16 @@ static void copy_flags(struct ph_imap_append *append, const struct ph_imap_flags
     }
 }
 
-/* What an account has more when a message of so many octets is there. RFC 8508 section 3.4: that a message goes counts, too. */
-static struct ph_usage growth_of(const struct ph_imap_session *session, uint64_t octets)
-{
-    const struct ph_imap_append *append = session->append;
-    bool gives_back = append->replaced_uid != 0 && ph_bytes_eq(append->mailbox.user, session->mailbox.user);
-    uint64_t back = gives_back ? append->replaced_bytes : 0;
-    return (struct ph_usage){gives_back ? 0 : 1, octets > back ? octets - back : 0};
-}
-
 /* Before the client sends it in vain; what counts is said when it is there. */
 static void look_for_room(struct ph_conn *conn, const struct ph_imap_session *session, uint64_t octets)
 {
     struct ph_imap_append *append = session->append;
-    const struct ph_usage more = growth_of(session, octets);
+    const struct ph_usage more = ph_imap_append_growth(session, octets);
     struct ph_error err = {0};
     if (append->refusal == NULL && (more.messages > 0 || more.octets > 0) &&
         ph_quota_look(ph_imap_context_of(conn)->mailboxes, append->mailbox.user, &more, &err) != PH_OK) {
         ph_imap_log_trouble(conn, &err);
-        append->refusal = refusal_of(&err);
+        append->refusal = ph_imap_append_refusal_of(&err);
     }
 }
 
@@ -296,7 +115,7 @@ static void begin_message(struct ph_imap_append *append, const struct ph_imap_ap
     append->header_end = (struct ph_header_end){0};
     ph_summary_clear(&append->summary);
     ph_spool_clear(&append->spool);
-    if (append->refusal == NULL && append->count == MESSAGES_MAX) {
+    if (append->refusal == NULL && append->count == PH_IMAP_APPEND_MESSAGES_MAX) {
         append->refusal = "[LIMIT] Too many messages in one APPEND";
     }
 }
@@ -327,7 +146,7 @@ static enum ph_step begin_literal(struct ph_conn *conn, struct ph_imap_session *
     announce(conn, session, append->left);
     if (append->literal.is_sync) {
         if (append->refusal != NULL) {
-            return end_append(conn, session, append->refusal); /* nothing of it will come */
+            return ph_imap_append_refuse(conn, session, append->refusal); /* nothing of it will come */
         }
         ph_buf_str(ph_conn_out(conn), "+ Ready for literal data\r\n");
     }
@@ -363,7 +182,7 @@ static enum ph_step begin(struct ph_conn *conn, struct ph_imap_session *session,
          ph_rights_check(context->mailboxes, &access, &append->mailbox, PH_RIGHT_INSERT, &err) != PH_OK ||
          ph_view_check_numbers(context->mailboxes, &append->mailbox.id, &err) != PH_OK)) {
         ph_imap_log_trouble(conn, &err);
-        append->refusal = refusal_of(&err);
+        append->refusal = ph_imap_append_refusal_of(&err);
     }
     append->last = &append->first;
     append->state = head->state;
@@ -379,7 +198,7 @@ enum ph_step ph_imap_append_begin(struct ph_conn *conn, struct ph_imap_session *
     struct ph_imap_append_head parsed;
     struct ph_imap_command *command = ph_arena_zalloc(&session->arena, sizeof *command);
     session->command = command;
-    if (!take_head(head, is_utf8, session->separator, &session->arena, &parsed)) {
+    if (!ph_imap_append_take_head(head, is_utf8, session->separator, &session->arena, &parsed)) {
         return ph_imap_hang_up(conn, "[SERVERBUG] Internal error", "append parsed twice");
     }
     command->tag = parsed.beginning.tag;
@@ -407,10 +226,7 @@ static int keep(struct ph_imap_append *append, struct ph_bytes octets, struct ph
         struct ph_bytes piece = ph_bytes_first(octets, PIECE_BYTES);
         octets = ph_bytes_from(octets, piece.len);
         if (!append->is_binary) {
-            ph_buf_clear(&append->lines);
-            (void)ph_buf_reserve(&append->lines, piece.len); /* once, not line by line */
-            ph_newline_convert(&append->newline, piece, &append->lines);
-            piece = ph_buf_view(&append->lines);
+            piece = ph_newline_view(&append->newline, piece, &append->lines);
         }
         ph_header_end_feed(&append->header_end, piece);
         ph_summary_feed(&append->summary, piece);
@@ -419,92 +235,11 @@ static int keep(struct ph_imap_append *append, struct ph_bytes octets, struct ph
     return result;
 }
 
-static struct ph_bytes join_keywords(struct ph_imap_append *append)
-{
-    const struct ph_imap_flags *flags = &append->flags;
-    size_t len = 0;
-    for (size_t i = 0; i < flags->keyword_count; i++) {
-        len += flags->keywords[i].len + 1;
-    }
-    if (len == 0) {
-        return (struct ph_bytes){NULL, 0};
-    }
-    uint8_t *text = ph_arena_alloc(&append->arena, len);
-    size_t at = 0;
-    for (size_t i = 0; i < flags->keyword_count; i++) {
-        memcpy(text + at, flags->keywords[i].ptr, flags->keywords[i].len);
-        at += flags->keywords[i].len;
-        text[at++] = ' ';
-    }
-    return ph_bytes_of(text, len - 1);
-}
-
-/* The message is complete: into the plan with it. */
-static int add_message(struct ph_conn *conn, struct ph_imap_session *session, struct ph_imap_append *append,
-                       struct ph_error *err)
-{
-    const struct ph_imap_context *context = ph_imap_context_of(conn);
-    struct ph_access access = ph_imap_access(session);
-    struct ph_append_origin *origin = ph_arena_zalloc(&append->arena, sizeof *origin);
-    origin->kept.flags = append->flags.system | PH_FLAG_RECENT;
-    origin->kept.keywords = join_keywords(append);
-    struct appended *appended = ph_arena_zalloc(&append->arena, sizeof *appended);
-    int64_t now_ms = (int64_t)(ph_real_us(ph_conn_clock(conn)) / 1000);
-    struct ph_append message = {
-        .message_id = ph_uuid_gen_next(ph_mailboxes_ids(context->mailboxes)),
-        .header_bytes = append->header_end.offset,
-        .total_bytes = append->spool.size,
-        .internal_date_ms = append->has_date ? append->date_ms : now_ms,
-        .has_summary = true,
-        .origin = origin,
-        .out_numbers = &appended->numbers,
-    };
-    appended->id = message.message_id;
-    ph_summary_finish(&append->summary, (struct ph_bytes){NULL, 0}, &message.envelope,
-                      &message.bodystructure);
-    ph_append_add_preview(&message, ph_summary_tree(&append->summary), &append->spool, message.header_bytes,
-                          &append->arena);
-    struct ph_blob_item items[2] = {
-        {.kind = PH_BLOB_HEADER,
-         .content = {.spool = &append->spool, .offset = 0, .length = message.header_bytes},
-         .references = 1,
-         .message = &message.message_id},
-        {.kind = PH_BLOB_BODY,
-         .content = {.spool = &append->spool,
-                     .offset = message.header_bytes,
-                     .length = message.total_bytes - message.header_bytes},
-         .references = 1},
-    };
-    const struct ph_blob_content whole = {.spool = &append->spool, .length = message.total_bytes};
-    int result = ph_message_properties(context->mailboxes, &whole, &append->arena, &message.properties, err);
-    result = result == PH_OK ? ph_blob_put_all(context->blobs, &append->plan, items, 2, err) : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    if (append->replaced_uid != 0) {
-        const struct ph_usage more = growth_of(session, message.total_bytes);
-        message.quota = PH_QUOTA_TAKEN;
-        if (more.messages > 0 || more.octets > 0) {
-            result = ph_quota_take(context->mailboxes, append->mailbox.user, &more, PH_QUOTA_KEEP,
-                                   &append->plan, err);
-        }
-        if (result != PH_OK) {
-            return result;
-        }
-    }
-    message.header_blob = items[0].id;
-    message.body_blob = items[1].id;
-    *append->last = appended;
-    append->last = &appended->next;
-    append->count++;
-    return ph_mailbox_append(context->mailboxes, &access, append->mailbox.user, append->mailbox.name,
-                             &message, &append->plan, err);
-}
-
 static void refuse_rest(struct ph_conn *conn, struct ph_imap_append *append, const struct ph_error *err)
 {
     ph_imap_log_trouble(conn, err);
-    append->refusal = err->code == PH_EINVALID ? "[CANNOT] The message contains a NUL byte" : refusal_of(err);
+    append->refusal = err->code == PH_EINVALID ? "[CANNOT] The message contains a NUL byte"
+                                               : ph_imap_append_refusal_of(err);
 }
 
 static void end_message(struct ph_conn *conn, struct ph_imap_session *session)
@@ -514,7 +249,7 @@ static void end_message(struct ph_conn *conn, struct ph_imap_session *session)
     if (append->refusal == NULL && append->size == 0) {
         append->refusal = empty_message;
     }
-    if (append->refusal == NULL && add_message(conn, session, append, &err) != PH_OK) {
+    if (append->refusal == NULL && ph_imap_append_add_message(conn, session, append, &err) != PH_OK) {
         refuse_rest(conn, append, &err);
     }
 }
@@ -619,126 +354,7 @@ static void copy_url(struct ph_conn *conn, struct ph_imap_session *session, stru
     }
 }
 
-/* ---- The end ---- */
-
-static void stored(struct ph_plan *plan, int result, void *conn)
-{
-    struct ph_imap_session *session = ph_conn_session(conn);
-    (void)plan;
-    session->append->result = result;
-    ph_conn_resume(conn);
-}
-
-static const char *replace_refusal_of(const struct ph_error *err)
-{
-    return err->code == PH_ENOTFOUND ? "[EXPUNGEISSUED] The message to replace has been expunged"
-                                     : ph_imap_text_of(err->code);
-}
-
-/* RFC 8508 section 4.3: who is told of the new message before the old one's EXPUNGE, a piece of news, can follow. */
-static enum ph_step end_replace(struct ph_conn *conn, struct ph_imap_session *session, const char *appended,
-                                uint64_t modseq)
-{
-    session->expunged++;
-    ph_buf_printf(ph_conn_out(conn), "* OK %s\r\n", appended);
-    if (ph_imap_is_enabled(session, PH_IMAP_ENABLED_QRESYNC) && modseq != 0) {
-        return ph_imap_ok(conn, session,
-                          ph_arena_printf(&session->arena, "[HIGHESTMODSEQ %llu] REPLACE completed",
-                                          (unsigned long long)modseq));
-    }
-    return ph_imap_ok(conn, session, "REPLACE completed");
-}
-
-/* Where the store gives UIDs later: now, if it can. */
-static void find_numbers(struct ph_conn *conn, struct ph_imap_session *session, struct ph_imap_append *append)
-{
-    struct ph_uuid *ids = ph_arena_alloc(&session->arena, append->count * sizeof *ids);
-    struct ph_numbers *numbers = ph_arena_zalloc(&session->arena, append->count * sizeof *numbers);
-    struct ph_error err = {0};
-    size_t at = 0;
-    for (const struct appended *one = append->first; one != NULL; one = one->next) {
-        ids[at++] = one->id;
-    }
-    if (ph_view_numbers_find(ph_imap_context_of(conn)->mailboxes, &append->mailbox.id, ids, at, numbers,
-                             &err) != PH_OK) {
-        ph_imap_log_trouble(conn, &err);
-    }
-    at = 0;
-    for (struct appended *one = append->first; one != NULL; one = one->next) {
-        one->numbers = numbers[at++];
-    }
-}
-
-/* "[APPENDUID ...] Appended", or without it where a message has no UID yet (RFC 4315 section 3). */
-static const char *text_of(struct ph_imap_session *session, const struct ph_imap_append *append,
-                           const struct ph_imap_set *set, size_t numbered)
-{
-    if (numbered < append->count) {
-        return "Appended";
-    }
-    struct ph_buf text = PH_BUF((size_t)32 * MESSAGES_MAX);
-    ph_buf_printf(&text, "[APPENDUID %u ", append->mailbox.uid_validity);
-    ph_imap_set_put(set, &text);
-    ph_buf_str(&text, "] Appended");
-    const char *kept = ph_arena_strdup(&session->arena, ph_buf_view(&text));
-    ph_buf_fini(&text);
-    return kept;
-}
-
-static enum ph_step stored_resumed(struct ph_conn *conn, struct ph_imap_session *session)
-{
-    struct ph_imap_append *append = session->append;
-    if (append->result != PH_OK) {
-        struct ph_error err = append->plan.error;
-        err.code = append->result;
-        ph_imap_log_trouble(conn, &err);
-        return end_append(conn, session,
-                          append->replaced_uid != 0 ? replace_refusal_of(&err) : refusal_of(&err));
-    }
-    session->appended += append->count;
-    struct ph_uid_range *uids = ph_arena_alloc(&session->arena, append->count * sizeof *uids);
-    struct ph_imap_set set = {.ranges = uids};
-    size_t numbered = 0;
-    if (append->first->numbers.uid > UINT32_MAX) {
-        find_numbers(conn, session, append);
-    }
-    for (const struct appended *one = append->first; one != NULL; one = one->next) {
-        if (one->numbers.uid != 0) {
-            set.count = ph_imap_ranges_add(uids, set.count, (uint32_t)one->numbers.uid);
-            numbered++;
-        }
-    }
-    if (session->view != NULL && ph_uuid_eq(&append->mailbox.id, &session->mailbox.id)) {
-        session->made = uids;
-        session->made_count = set.count;
-    }
-    const char *kept = text_of(session, append, &set, numbered);
-    const struct ph_value *modseq = append->replaced_modseq;
-    bool is_replace = append->replaced_uid != 0;
-    uint64_t replaced_modseq = modseq != NULL && modseq->type == PH_VALUE_I64 ? (uint64_t)modseq->i64
-                               : is_replace ? ph_view_count_changes(session->view)
-                                            : 0;
-    ph_imap_forget_append(session);
-    return is_replace ? end_replace(conn, session, kept, replaced_modseq) : ph_imap_ok(conn, session, kept);
-}
-
-static enum ph_step store(struct ph_conn *conn, struct ph_imap_session *session)
-{
-    struct ph_imap_append *append = session->append;
-    struct ph_error err = {0};
-    if (append->refusal == NULL && append->replaced_uid != 0 &&
-        ph_view_replace(session->view, append->replaced_uid, &append->plan, &append->replaced_modseq, &err) !=
-            PH_OK) {
-        ph_imap_log_trouble(conn, &err);
-        append->refusal = replace_refusal_of(&err);
-    }
-    if (append->refusal != NULL) {
-        return end_append(conn, session, append->refusal);
-    }
-    session->resume = stored_resumed;
-    ph_db_submit(ph_mailboxes_db(ph_imap_context_of(conn)->mailboxes), &append->plan, stored, conn);
-    return PH_STEP_PARK;
-}
+/* ---- Steps ---- */
 
 /* Run the steps of the parsed text. Yields to other sessions after each piece of a URL. */
 static enum ph_step run_steps(struct ph_conn *conn, struct ph_imap_session *session)
@@ -747,7 +363,7 @@ static enum ph_step run_steps(struct ph_conn *conn, struct ph_imap_session *sess
     for (;; append->step = append->step->next) {
         switch (append->step->kind) {
         case PH_IMAP_APPEND_BEGIN:
-            if (append->begun++ > 2 * MESSAGES_MAX) {
+            if (append->begun++ > 2 * PH_IMAP_APPEND_MESSAGES_MAX) {
                 return ph_imap_hang_up(conn, "[LIMIT] Too many messages in one APPEND",
                                        "too many messages in APPEND");
             }
@@ -763,7 +379,7 @@ static enum ph_step run_steps(struct ph_conn *conn, struct ph_imap_session *sess
             return PH_STEP_MORE;
         case PH_IMAP_APPEND_END: end_message(conn, session); break;
         case PH_IMAP_APPEND_LITERAL: return begin_literal(conn, session);
-        case PH_IMAP_APPEND_STORE: return store(conn, session);
+        case PH_IMAP_APPEND_STORE: return ph_imap_append_store(conn, session);
         }
     }
 }
@@ -780,8 +396,8 @@ static enum ph_step take_line(struct ph_conn *conn, struct ph_imap_session *sess
                         ph_arena_bytes(&append->line_arena, ph_imap_frame_text(framed, session->scanned)),
                         &append->line_arena, false);
     session->scanned = 0;
-    if (take_steps(&reader, &append->state, literal != NULL, append->replaced_uid == 0 ? UINT_MAX : 0,
-                   &append->step)) {
+    if (ph_imap_append_take_steps(&reader, &append->state, literal != NULL,
+                                  append->replaced_uid == 0 ? UINT_MAX : 0, &append->step)) {
         append->literal = literal == NULL ? (struct ph_imap_literal){0} : *literal;
         return run_steps(conn, session);
     }
