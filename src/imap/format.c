@@ -5,8 +5,8 @@
  */
 #include "imap/format.h"
 
-#include <time.h>
-
+#include "base/date_split.h"
+#include "base/digits.h"
 #include "store/message/row.h"
 
 enum { QUOTED_MAX = 1024 }; /* longer is a literal: some clients read lines of a fixed length */
@@ -133,16 +133,18 @@ void ph_imap_put_date_time(struct ph_buf *out, int64_t unix_ms)
 {
     static const char months[12][4] = {"Jan", "Feb", "Mar", "Apr", "May", "Jun",
                                        "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
-    int64_t floor_ms = unix_ms % 1000 < 0 ? unix_ms - 1000 : unix_ms;
-    time_t seconds = (time_t)(floor_ms / 1000);
     struct tm tm;
-    /* The grammar has four digits for a year. */
-    if (gmtime_r(&seconds, &tm) == NULL || tm.tm_year + 1900 > 9999 || tm.tm_year + 1900 < 0) {
-        seconds = 0;
-        gmtime_r(&seconds, &tm);
-    }
-    ph_buf_printf(out, "\"%2d-%s-%04d %02d:%02d:%02d +0000\"", tm.tm_mday, months[tm.tm_mon],
-                  tm.tm_year + 1900, tm.tm_hour, tm.tm_min, tm.tm_sec);
+    (void)ph_date_split(unix_ms, &tm);
+    /* printf would take a quarter of a listing's time. */
+    char text[] = "\" d-mmm-yyyy hh:mm:ss +0000\"";
+    const unsigned day_digits = tm.tm_mday < 10 ? 1 : 2;
+    ph_digits_put(text + 3 - day_digits, day_digits, (unsigned)tm.tm_mday);
+    memcpy(text + 4, months[tm.tm_mon], 3);
+    ph_digits_put(text + 8, 4, (unsigned)(tm.tm_year + 1900));
+    ph_digits_put(text + 13, 2, (unsigned)tm.tm_hour);
+    ph_digits_put(text + 16, 2, (unsigned)tm.tm_min);
+    ph_digits_put(text + 19, 2, (unsigned)tm.tm_sec);
+    ph_buf_append(out, text, sizeof text - 1);
 }
 
 static const char *const text_names[] = {

@@ -71,6 +71,8 @@ static void dates(void **state)
     expect("\" 1-Jan-1970 00:00:00 +0000\"");
     ph_imap_put_date_time(&out, -1);
     expect("\"31-Dec-1969 23:59:59 +0000\"");
+    ph_imap_put_date_time(&out, INT64_C(-62134819200000));
+    expect("\"10-Jan-0001 00:00:00 +0000\"");
     ph_imap_put_date_time(&out, INT64_MAX);
     expect("\" 1-Jan-1970 00:00:00 +0000\"");
 }
