@@ -306,53 +306,49 @@ static int check_name(const struct ph_blob_reader *reader, struct ph_error *err)
     return PH_OK;
 }
 
-int ph_segment_open_blob(struct ph_blob_store *base, struct ph_blob_reader *reader, struct ph_error *err)
+/* Opens up to PH_BLOB_PLACES_MAX readers with at most one statement. Neighbours that read the same blob share a lookup. */
+static int open_group(struct ph_segment_store *store, struct ph_blob_reader *const *readers, unsigned count,
+                      struct ph_error *err)
 {
-    struct ph_segment_store *store = (struct ph_segment_store *)base;
-    struct ph_blob_place place;
-    if (reader->has_place) {
-        return PH_OK;
-    }
-    int result = check_name(reader, err);
-    if (result == PH_OK) {
-        result = ph_blob_place_get(store->db, &reader->id.uuid, &place, err);
-    }
-    return result == PH_OK ? take_place(reader, &place, err) : result;
-}
-
-static int open_pair(struct ph_segment_store *store, struct ph_blob_reader *const readers[2],
-                     struct ph_error *err)
-{
-    struct ph_blob_place places[2];
-    if (ph_blob_id_eq(&readers[0]->id, &readers[1]->id)) {
-        int result = ph_segment_open_blob(&store->base, readers[0], err);
-        places[0] = place_of(readers[0]);
-        return result == PH_OK && !readers[1]->has_place ? take_place(readers[1], &places[0], err) : result;
-    }
-    if (readers[0]->has_place && readers[1]->has_place) {
-        return PH_OK;
-    }
-    const struct ph_uuid *const ids[2] = {&readers[0]->id.uuid, &readers[1]->id.uuid};
-    for (unsigned i = 0; i < 2; i++) {
+    const struct ph_uuid *ids[PH_BLOB_PLACES_MAX];
+    unsigned lookups[PH_BLOB_PLACES_MAX] = {0}; /* for each reader, its index in ids */
+    unsigned id_count = 0;
+    for (unsigned i = 0; i < count; i++) {
+        if (readers[i]->has_place) {
+            continue;
+        }
         int result = check_name(readers[i], err);
         if (result != PH_OK) {
             return result;
         }
+        if (id_count == 0 || !ph_uuid_eq(ids[id_count - 1], &readers[i]->id.uuid)) {
+            ids[id_count++] = &readers[i]->id.uuid;
+        }
+        lookups[i] = id_count - 1;
     }
-    int result = ph_blob_place_get_two(store->db, ids, places, err);
-    for (unsigned i = 0; i < 2 && result == PH_OK; i++) {
-        result = take_place(readers[i], &places[i], err);
+    if (id_count == 0) {
+        return PH_OK;
+    }
+    struct ph_blob_place places[PH_BLOB_PLACES_MAX];
+    int result = ph_blob_places_get(store->db, ids, id_count, places, err);
+    for (unsigned i = 0; i < count && result == PH_OK; i++) {
+        result = readers[i]->has_place ? PH_OK : take_place(readers[i], &places[lookups[i]], err);
     }
     return result;
+}
+
+int ph_segment_open_blob(struct ph_blob_store *base, struct ph_blob_reader *reader, struct ph_error *err)
+{
+    return open_group((struct ph_segment_store *)base, &reader, 1, err);
 }
 
 int ph_segment_open_blobs(struct ph_blob_store *base, struct ph_blob_reader *const *readers, unsigned count,
                           struct ph_error *err)
 {
     int result = PH_OK;
-    for (unsigned i = 0; i < count && result == PH_OK; i += 2) {
-        result = count - i >= 2 ? open_pair((struct ph_segment_store *)base, readers + i, err)
-                                : ph_segment_open_blob(base, readers[i], err);
+    for (unsigned i = 0; i < count && result == PH_OK; i += PH_BLOB_PLACES_MAX) {
+        const unsigned group = count - i < PH_BLOB_PLACES_MAX ? count - i : PH_BLOB_PLACES_MAX;
+        result = open_group((struct ph_segment_store *)base, readers + i, group, err);
     }
     return result;
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "blob/segment/rows.h"
 
+#include <assert.h>
+
 /* ---- Segments ---- */
 
 static bool is_u32(int64_t value)
@@ -129,14 +131,23 @@ int ph_blob_place_get(struct ph_db *db, const struct ph_uuid *id, struct ph_blob
     return result;
 }
 
-int ph_blob_place_get_two(struct ph_db *db, const struct ph_uuid *const ids[2],
-                          struct ph_blob_place out_places[2], struct ph_error *err)
+int ph_blob_places_get(struct ph_db *db, const struct ph_uuid *const *ids, unsigned count,
+                       struct ph_blob_place *out_places, struct ph_error *err)
 {
+    assert(count >= 1 && count <= PH_BLOB_PLACES_MAX);
+    if (count == 1) {
+        return ph_blob_place_get(db, ids[0], out_places, err);
+    }
+    const enum ph_stmt stmt = count == 2 ? PH_STMT_BLOB_GET_TWO : PH_STMT_BLOB_GET_MANY;
+    const unsigned param_count = count == 2 ? 2 : PH_BLOB_PLACES_MAX;
+    struct ph_value params[PH_BLOB_PLACES_MAX];
+    for (unsigned i = 0; i < param_count; i++) {
+        params[i] = i < count ? ph_uuid_value(ids[i]) : ph_null();
+    }
     struct ph_rows *rows = NULL;
-    bool is_found[2] = {false, false};
+    bool is_found[PH_BLOB_PLACES_MAX] = {false};
     int next = 0;
-    int result =
-        ph_db_query(db, &rows, err, PH_STMT_BLOB_GET_TWO, ph_uuid_value(ids[0]), ph_uuid_value(ids[1]));
+    int result = ph_db_query_values(db, stmt, params, param_count, &rows, err);
     while (result == PH_OK && (next = ph_rows_next(rows, err)) == 1) {
         int64_t which = 0;
         (void)ph_row_i64(rows, 5, &which);
@@ -147,8 +158,8 @@ int ph_blob_place_get_two(struct ph_db *db, const struct ph_uuid *const ids[2],
     if (result == PH_OK) {
         result = next;
     }
-    if (result == PH_OK && !(is_found[0] && is_found[1])) {
-        result = fail_missing(err, ids[is_found[0] ? 1 : 0]);
+    for (unsigned i = 0; i < count && result == PH_OK; i++) {
+        result = is_found[i] ? PH_OK : fail_missing(err, ids[i]);
     }
     return result;
 }

@@ -50,9 +50,10 @@ struct ph_blob_place {
 /* PH_ENOTFOUND. */
 int ph_blob_place_get(struct ph_db *db, const struct ph_uuid *id, struct ph_blob_place *out_place,
                       struct ph_error *err) PH_MUST_USE;
-/* The same of two by one statement. */
-int ph_blob_place_get_two(struct ph_db *db, const struct ph_uuid *const ids[2],
-                          struct ph_blob_place out_places[2], struct ph_error *err) PH_MUST_USE;
+enum { PH_BLOB_PLACES_MAX = 16 }; /* the parameters of BLOB_GET_MANY */
+/* Finds COUNT blobs, from 1 to PH_BLOB_PLACES_MAX, with one statement. PH_ENOTFOUND names the first that is missing. */
+int ph_blob_places_get(struct ph_db *db, const struct ph_uuid *const *ids, unsigned count,
+                       struct ph_blob_place *out_places, struct ph_error *err) PH_MUST_USE;
 /* Of a row that has the columns of BLOB_GET from COLUMN on. PH_ECORRUPT where one of them cannot be. */
 int ph_blob_place_of_row(const struct ph_rows *rows, unsigned column, struct ph_blob_place *out_place,
                          struct ph_error *err) PH_MUST_USE;

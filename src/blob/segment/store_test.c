@@ -413,6 +413,31 @@ static void one_statement_opens_a_header_and_a_body(void **state)
     }
 }
 
+static void one_statement_opens_sixteen_blobs(void **state)
+{
+    enum { COUNT = 17 };
+    struct ph_test_segments *s = *state;
+    struct ph_blob_reader readers[COUNT];
+    struct ph_blob_reader *all[COUNT];
+    struct ph_error err = {0};
+    for (unsigned i = 0; i < COUNT; i++) {
+        deliver(s, 2 * (uint64_t)i, 100 + i, 20000);
+        all[i] = &readers[COUNT - 1 - i]; /* not in the order of their ids */
+    }
+    for (unsigned count = 1; count <= COUNT; count++) {
+        for (unsigned i = 0; i < count; i++) {
+            ph_blob_reader_init(all[i], &s->messages[COUNT - 1 - i].header_blob, 0);
+        }
+        const struct ph_test_cost before = ph_test_cost(s->store.db);
+        assert_int_equal(ph_blob_open_first(s->blobs, all, count, &err), PH_OK);
+        for (unsigned i = COUNT - count; i < COUNT; i++) {
+            assert_int_equal(readers[i].size, 100 + i);
+            read_to_end(s, &readers[i], s->messages[i].seed, 100 + i);
+        }
+        assert_int_equal(ph_test_cost(s->store.db).reads - before.reads, count <= 16 ? 1 : 2);
+    }
+}
+
 static void header_and_body_of_a_small_message_are_one_blob(void **state)
 {
     struct ph_test_segments *s = *state;
@@ -612,6 +637,7 @@ int main(void)
         TEST(ids_ascend_where_the_clock_was_set_back),
         TEST(damaged_octets_are_never_handed_out),
         TEST(one_statement_opens_a_header_and_a_body),
+        TEST(one_statement_opens_sixteen_blobs),
         TEST(header_and_body_of_a_small_message_are_one_blob),
         TEST(of_two_one_of_which_is_not_there_the_missing_one_is_named),
         TEST(damage_is_found_in_a_message_that_was_opened_as_a_pair),

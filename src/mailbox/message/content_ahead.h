@@ -2,6 +2,7 @@
 /*
  * Content that will be wanted soon: who reads one message of a list whole most often reads the next as well, and where the store is
  * far away that is a round trip for each. So the next few small ones are fetched together with the one that is wanted now.
+ * A local store fetches nothing, but finds their places with one statement.
  *
  * Memory: up to 128 KiB for a client that is reading, twice that while content is shared by header and body: no more than one large message holds.
  */

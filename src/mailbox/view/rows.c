@@ -583,6 +583,27 @@ int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *ro
     return result;
 }
 
+/* A local store only looks up where content is, so its size does not matter. */
+static bool can_open_ahead(const struct ph_view_rows *rows, const struct ph_message_row *row,
+                           enum ph_message_part part, uint64_t *total)
+{
+    return rows->session->mailboxes->caps.has_remote_reads ? ph_content_ahead_fits(row, part, total)
+                                                           : ph_message_row_is_complete(row);
+}
+
+/* A place that was looked up before an expunge may have been erased since. Remote content is already in memory. */
+static bool may_be_erased(const struct ph_view_rows *rows, uint32_t uid)
+{
+    struct ph_view *view = rows->session->view;
+    if (rows->session->mailboxes->caps.has_remote_reads) {
+        return false;
+    }
+    pthread_mutex_lock(&view->lock);
+    const bool is_gone = view->list != rows->list && ph_view_list_get(view->list, uid) == NULL;
+    pthread_mutex_unlock(&view->lock);
+    return is_gone;
+}
+
 /* The message that was given last, and those behind it. */
 static void fetch_ahead(struct ph_view_rows *rows, enum ph_message_part part, struct ph_content_ahead *ahead)
 {
@@ -596,7 +617,7 @@ static void fetch_ahead(struct ph_view_rows *rows, enum ph_message_part part, st
             fill_kept(wanted->kept, rows->wants, &row);
             wanted->row = places_of(rows->session, &row);
         }
-        if (wanted->is_there && !ph_content_ahead_fits(&wanted->row, part, &total)) {
+        if (wanted->is_there && !can_open_ahead(rows, &wanted->row, part, &total)) {
             break;
         }
         if (wanted->is_there) {
@@ -615,7 +636,10 @@ int ph_view_rows_open(struct ph_view_rows *rows, struct ph_view_row *row, enum p
     struct ph_view_session *session = rows->session;
     struct ph_content_ahead *ahead = part == PH_MESSAGE_WHOLE ? &rows->whole : &rows->headers;
     bool is_here = ph_content_ahead_take(ahead, &row->message.id, out_reader);
-    if (!is_here && session->mailboxes->caps.has_remote_reads && !row->is_gone) {
+    if (is_here && may_be_erased(rows, (uint32_t)row->message.uid)) {
+        ph_message_close(out_reader);
+        is_here = false;
+    } else if (!is_here && !row->is_gone) {
         fetch_ahead(rows, part, ahead);
         is_here = ph_content_ahead_take(ahead, &row->message.id, out_reader);
     }

@@ -83,7 +83,7 @@ static void read_whole(struct ph_test_view *f, struct ph_message_reader *reader,
     ph_message_close(reader);
 }
 
-/* Far away, several come in a round; one that is gone meanwhile takes no other along. */
+/* Several come in a round; one that is gone meanwhile takes no other along. */
 static void messages_that_are_read_one_after_the_other_are_fetched_together(void **state)
 {
     struct ph_test_view *f = *state;
@@ -120,13 +120,42 @@ static void messages_that_are_read_one_after_the_other_are_fetched_together(void
         seen++;
     } while (ph_view_rows_next(rows, &row, &err) == 1);
     assert_int_equal(seen, COUNT);
-    if (!ph_db_traits(f->mail.store.db)->is_local) {
-        assert_in_range(ph_db_rounds(f->mail.store.db) - rounds, 3, COUNT - 1);
-    }
+    assert_in_range(ph_db_rounds(f->mail.store.db) - rounds, 3, COUNT - 1);
     ph_view_rows_end(&rows);
     ph_view_close(&other);
     ph_view_close(&session);
     ph_buf_fini(&text);
+}
+
+static void a_message_expunged_after_its_place_was_looked_up_is_gone(void **state)
+{
+    struct ph_test_view *f = *state;
+    if (!ph_test_view_has_numbers(f)) {
+        return;
+    }
+    const bool is_local = ph_db_traits(f->mail.store.db)->is_local; /* otherwise its content is in memory */
+    const struct ph_uid_range all = {1, UINT32_MAX};
+    struct ph_error err = {0};
+    struct ph_view_rows *rows = NULL;
+    struct ph_view_row row;
+    ph_test_view_deliver(f, 3);
+    struct ph_view_session *session = ph_test_view_open(f, &f->inbox, true);
+    struct ph_view_session *other = ph_test_view_open(f, &f->inbox, false);
+    const struct ph_uid_range second = {ph_view_at(other, 2)->uid, ph_view_at(other, 2)->uid};
+    assert_int_equal(ph_view_rows_begin(session, &all, 1, PH_VIEW_WANT_PLACES, &rows, &err), PH_OK);
+    for (unsigned number = 1; number <= 3; number++) {
+        struct ph_message_reader reader;
+        assert_int_equal(ph_view_rows_next(rows, &row, &err), 1);
+        assert_int_equal(ph_view_rows_open(rows, &row, PH_MESSAGE_WHOLE, &reader, &err),
+                         number == 2 && is_local ? PH_ENOTFOUND : PH_OK);
+        ph_message_close(&reader);
+        if (number == 1) {
+            assert_int_equal(ph_test_view_expunge(f, other, &second, false), 1);
+        }
+    }
+    ph_view_rows_end(&rows);
+    ph_view_close(&other);
+    ph_view_close(&session);
 }
 
 static void content_is_found_by_rows_from_memory(void **state)
@@ -158,9 +187,8 @@ static void content_is_found_by_rows_from_memory(void **state)
         assert_string_equal(ph_buf_cstr(&text),
                             ph_arena_printf(&f->arena, "Subject: %u\r\n\r\nHello.\r\n", i));
     }
-    if (!traits->is_local) { /* where it is shared no rows are kept, and reading them takes two more */
-        assert_int_equal(ph_db_rounds(f->mail.store.db) - rounds, COUNT / 8 + (traits->is_shared ? 2 : 0));
-    }
+    /* Where the store is shared no rows are kept, and reading them takes two more. */
+    assert_int_equal(ph_db_rounds(f->mail.store.db) - rounds, COUNT / 8 + (traits->is_shared ? 2 : 0));
     ph_view_rows_end(&rows);
     ph_view_close(&session);
     ph_buf_fini(&text);
@@ -172,6 +200,7 @@ static int run_suite(const struct ph_test_engine *engine)
 #define VIEW_TEST(name) {#name, name, ph_test_view_set_up, ph_test_view_tear_down, (void *)(uintptr_t)engine}
         VIEW_TEST(what_is_listed_again_is_as_it_was),
         VIEW_TEST(messages_that_are_read_one_after_the_other_are_fetched_together),
+        VIEW_TEST(a_message_expunged_after_its_place_was_looked_up_is_gone),
         VIEW_TEST(content_is_found_by_rows_from_memory),
 #undef VIEW_TEST
     };

@@ -231,7 +231,7 @@ void ph_view_rows_end(struct ph_view_rows **rows);
 int ph_view_content_open(struct ph_view_session *session, struct ph_view_row *row, enum ph_message_part part,
                          struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
 
-/* The same of the row that ROWS gave last. Where the store is far away, what the next ones have is fetched with it, if it is small. */
+/* The same for the row that ROWS gave last. The next few are opened with it; a remote store also fetches them, if they are small. */
 int ph_view_rows_open(struct ph_view_rows *rows, struct ph_view_row *row, enum ph_message_part part,
                       struct ph_message_reader *out_reader, struct ph_error *err) PH_MUST_USE;
 
