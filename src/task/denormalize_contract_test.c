@@ -352,11 +352,13 @@ static void an_old_store_is_served_before_during_and_after(void **state)
     uint64_t fallbacks = ph_test_count(f->mail.store.db, PH_STMT_MESSAGE_GET) +
                          ph_test_count(f->mail.store.db, PH_STMT_IMAP_UID_GET) +
                          ph_test_count(f->mail.store.db, PH_STMT_BLOB_GET) +
+                         ph_test_count(f->mail.store.db, PH_STMT_BLOB_GET_MANY) +
                          ph_test_count(f->mail.store.db, PH_STMT_BLOB_GET_TWO);
     assert_rows(f, 1, MESSAGES);
     assert_int_equal(ph_test_count(f->mail.store.db, PH_STMT_MESSAGE_GET) +
                          ph_test_count(f->mail.store.db, PH_STMT_IMAP_UID_GET) +
                          ph_test_count(f->mail.store.db, PH_STMT_BLOB_GET) +
+                         ph_test_count(f->mail.store.db, PH_STMT_BLOB_GET_MANY) +
                          ph_test_count(f->mail.store.db, PH_STMT_BLOB_GET_TWO),
                      fallbacks);
     task.options.is_dry_run = true;
