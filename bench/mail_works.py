@@ -4,6 +4,7 @@
 import dataclasses
 
 APPENDS_PER_SESSION = 25
+WHOLE_MESSAGE = "UID RFC822.SIZE BODY.PEEK[]"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,7 +40,7 @@ DELIVER = Operation("deliver", "LMTP delivery", "deliver", "lmtp", is_write=True
 APPEND = Operation("append", "IMAP APPEND", "imap-append", "imap", is_write=True)
 FETCH = Operation("fetch", "IMAP FETCH BODY[]", "imap-read", "imap", is_write=False)
 RETR = Operation("retr", "POP3 RETR", "read", "pop3", is_write=False)
-FETCH_ALL = Operation("fetch-all", "IMAP, one FETCH of all bodies", "imap-list", "imap", is_write=False, items="UID RFC822.SIZE BODY.PEEK[]")
+FETCH_ALL = Operation("fetch-all", "IMAP, one FETCH of all bodies", "imap-list", "imap", is_write=False, items=WHOLE_MESSAGE)
 HEADERS = Operation("headers", "IMAP header list", "imap-list", "imap", is_write=False, has_limit=False)
 
 # The most CPU that Posthouse may take, relative to Dovecot. These works also run in clear.
