@@ -25,6 +25,7 @@ struct ph_change_log;
 struct ph_counts;
 struct ph_block_index;
 struct ph_defaults;
+struct ph_index_builder;
 struct ph_list_cache;
 struct ph_run_cache;
 struct ph_scripts;
@@ -53,6 +54,7 @@ struct ph_mailboxes {
     struct ph_feeds *feeds;
     struct ph_notifier *notifier; /* NULL: there are no other servers to notify */
     struct ph_threads *threads;   /* of JMAP: which message is in which */
+    struct ph_index_builder *index_builder;
     struct ph_counts *counts;
     struct ph_quotas *quotas;
     struct ph_vacations *vacations;

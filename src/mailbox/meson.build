@@ -76,6 +76,7 @@ sources = files(
   'email/email_index.c',
   'email/emails.c',
   'email/emails_ahead.c',
+  'email/index_builder.c',
   'email/index_verify.c',
   'email/roll.c',
   'email/rows.c',

@@ -11,6 +11,7 @@
 #include "mailbox/cluster/backend.h"
 #include "mailbox/counts/counts.h"
 #include "mailbox/deferred/backend.h"
+#include "mailbox/email/index_builder.h"
 #include "mailbox/email/threads.h"
 #include "mailbox/fts/block_index.h"
 #include "mailbox/fts/text_index.h"
@@ -105,6 +106,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->lists = mailboxes->caps.sees_all_changes ? ph_list_cache_new(LIST_CACHE_BYTES) : NULL;
     mailboxes->feeds = ph_feeds_new();
     mailboxes->threads = ph_threads_new();
+    mailboxes->index_builder = ph_index_builder_new(mailboxes);
     mailboxes->counts = ph_counts_new(mailboxes);
     mailboxes->quotas = ph_quotas_new(mailboxes, &options->quota);
     mailboxes->vacations = ph_vacations_new();
@@ -131,6 +133,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
 {
     if (*mailboxes != NULL) {
         ph_retries_stop((*mailboxes)->node.retries);
+        ph_index_builder_free(&(*mailboxes)->index_builder);
         ph_counts_free(&(*mailboxes)->counts);
         ph_text_index_free(&(*mailboxes)->texts);
         ph_block_index_free(&(*mailboxes)->text_blocks);

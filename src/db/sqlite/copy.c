@@ -13,6 +13,7 @@
 
 #include "db/restored.h"
 #include "db/sqlite/engine.h"
+#include "db/sqlite/guard_vfs.h"
 
 enum { STEP_BYTES = 1 << 20, PAGE_BYTES_MAX = 65536 };
 
@@ -85,11 +86,11 @@ static int copy_to(struct ph_sqlite_connection *source, const char *path, uint64
     if (sqlite3_open_v2(path, &target.handle,
                         SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX |
                             SQLITE_OPEN_EXRESCODE,
-                        NULL) != SQLITE_OK) {
+                        ph_guard_vfs()) != SQLITE_OK) {
         result = ph_sqlite_fail(&target, err, path);
     }
     if (result == PH_OK) {
-        /* Who calls syncs the file once, when it is whole. */
+        /* The VFS syncs the file as it grows, and the caller when it is whole. */
         result = ph_sqlite_exec(&target, "PRAGMA synchronous = OFF; PRAGMA journal_mode = OFF", err);
     }
     if (result == PH_OK) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A database file is the default VFS's own object, with three methods replaced and the guard appended.
+ * A database file is the default VFS's own object, with four methods replaced and our state appended.
  */
 #include "db/sqlite/guard_vfs.h"
 
@@ -11,6 +11,13 @@
 #include <sqlite3.h>
 
 #include "db/sqlite/reset_guard.h"
+
+enum { UNSYNCED_BYTES_MAX = 2 << 20 };
+
+struct state {
+    struct ph_reset_guard guard;
+    int unsynced_bytes; /* at most */
+};
 
 static const char vfs_name[] = "posthouse-guard";
 
@@ -23,13 +30,30 @@ static sqlite3_io_methods methods;
 
 static size_t lower_size(void)
 {
-    size_t align = _Alignof(struct ph_reset_guard);
+    size_t align = _Alignof(struct state);
     return ((size_t)lower->szOsFile + align - 1) / align * align;
+}
+
+static struct state *state_of(sqlite3_file *file)
+{
+    return (struct state *)(void *)((char *)file + lower_size());
 }
 
 static struct ph_reset_guard *guard_of(sqlite3_file *file)
 {
-    return (struct ph_reset_guard *)(void *)((char *)file + lower_size());
+    return &state_of(file)->guard;
+}
+
+static int do_write(sqlite3_file *file, const void *data, int size, sqlite3_int64 offset)
+{
+    struct state *state = state_of(file);
+    const int rc = lower_methods->xWrite(file, data, size, offset);
+    state->unsynced_bytes += rc == SQLITE_OK ? size : 0;
+    if (state->unsynced_bytes < UNSYNCED_BYTES_MAX) {
+        return rc;
+    }
+    state->unsynced_bytes = 0;
+    return lower_methods->xSync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY);
 }
 
 static int do_shm_lock(sqlite3_file *file, int first, int count, int flags)
@@ -65,12 +89,13 @@ static int do_open(sqlite3_vfs *vfs, const char *name, sqlite3_file *file, int f
     if (lower_methods == NULL) {
         lower_methods = file->pMethods;
         methods = *lower_methods;
+        methods.xWrite = do_write;
         methods.xShmLock = do_shm_lock;
         methods.xShmMap = do_shm_map;
         methods.xShmUnmap = do_shm_unmap;
     }
     if (file->pMethods == lower_methods) {
-        *guard_of(file) = (struct ph_reset_guard){0};
+        *state_of(file) = (struct state){0};
         file->pMethods = &methods;
     }
     pthread_mutex_unlock(&methods_lock);
@@ -83,7 +108,7 @@ static void register_vfs(void)
     lower = sqlite3_vfs_find(NULL);
     vfs = *lower;
     vfs.zName = vfs_name;
-    vfs.szOsFile = (int)(lower_size() + sizeof(struct ph_reset_guard));
+    vfs.szOsFile = (int)(lower_size() + sizeof(struct state));
     vfs.xOpen = do_open;
     vfs.pNext = NULL;
     sqlite3_vfs_register(&vfs, 0);

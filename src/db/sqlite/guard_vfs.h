@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A SQLite VFS that applies the rules of reset_guard.h. Every connection to the store's database is opened through it.
+ *
+ * It also syncs a database file after every few MiB that are written to it. A commit's sync waits behind whatever the disk has
+ * been given, so a checkpoint or a backup must not give it much at once. And SQLite leaves the sync of a checkpoint that commits
+ * have overtaken to the next one, which is the writer's.
  */
 #ifndef PH_DB_SQLITE_GUARD_VFS_H
 #define PH_DB_SQLITE_GUARD_VFS_H

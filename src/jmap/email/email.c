@@ -69,7 +69,7 @@ static int read_emails(struct ph_jmap_call *call, const struct ph_uuid *ids, siz
     *out_emails = ph_arena_zalloc(&call->arena, (count + 1) * sizeof **out_emails);
     if (result == PH_OK && mail != NULL && count > 1) {
         return ph_emails_read_listed(call->request->jmap->mailboxes, &call->request->access,
-                                     folders->mailboxes, mail->rolls, folders->count, ids, count,
+                                     folders->mailboxes, mail->rolls, folders->count, ids, count, true,
                                      &call->arena, *out_emails, call->err);
     }
     const struct ph_emails_options options = {.rows = rows, .is_for_write = call->is_write};

@@ -190,7 +190,7 @@ static int read_batch(struct querying *querying, const struct wanted *wanted, si
     struct ph_email *emails = ph_arena_alloc(&batch.arena, count * sizeof *emails);
     int result = ph_emails_read_listed(call->request->jmap->mailboxes, &call->request->access,
                                        &querying->mail->folders->mailboxes[first->folders[0]], &part, 1, ids,
-                                       count, &batch.arena, emails, call->err);
+                                       count, false, &batch.arena, emails, call->err);
     struct ph_emails_ahead *ahead = ph_emails_ahead_new(call->request->jmap->mailboxes, emails, count);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (emails[i].mailbox_count > 0) {

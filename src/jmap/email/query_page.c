@@ -28,6 +28,9 @@
 enum { RESULTS_MAX = 5000, FIRST_STEP = 32, MEMBERS_MAX = 500 };
 /* A filtered page gives up after this many messages, plus so many for each result. */
 enum { JUDGED_MAX = 48, JUDGED_PER_RESULT = 5 };
+/* In a local store it goes on while it is likely to be full within this share of the messages, which costs less than a scan of all.
+ * Their rows stay in memory, so there is a limit. */
+enum { PATIENT_SHARE = 4, PATIENT_MAX = 25000 };
 
 /* Not an error: the results do not belong to one state. After so many attempts, the response reports no changes yet. */
 enum { RACED = PH_JMAP_NEEDS_SCAN - 1, ATTEMPTS_MAX = 3 };
@@ -44,6 +47,8 @@ struct page {
     bool is_filtered;       /* by more than the index decides */
     size_t judged;
     size_t matched;
+    size_t messages; /* of the mailboxes of a filtered page in a local store; otherwise 0 */
+    enum ph_index_access index;
     const struct ph_jmap_folders *folders;
     const struct ph_mailbox *mailboxes;
     size_t mailbox_count;
@@ -114,9 +119,10 @@ static void leave_out_excluded(struct page *page)
     page->mailboxes = kept;
 }
 
-static int open_index(struct page *page, bool *out_is_usable)
+static int open_index(struct page *page, bool needs_threads)
 {
     struct ph_jmap_call *call = page->call;
+    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
     int result = ph_jmap_read_folders(call, &page->folders);
     if (result != PH_OK) {
         return result;
@@ -127,7 +133,6 @@ static int open_index(struct page *page, bool *out_is_usable)
         const char *id = ph_jmap_real_id(call, page->mailbox_id);
         const struct ph_jmap_folder *folder = id == NULL ? NULL : ph_jmap_find_folder(page->folders, id);
         if (folder == NULL) {
-            *out_is_usable = false;
             return PH_OK;
         }
         page->mailboxes += folder - page->folders->list;
@@ -135,8 +140,15 @@ static int open_index(struct page *page, bool *out_is_usable)
     } else if (page->excluded != NULL) {
         leave_out_excluded(page);
     }
-    return ph_email_index_open(call->request->jmap->mailboxes, &call->request->access, page->mailboxes,
-                               page->mailbox_count, out_is_usable, call->err);
+    if (!needs_threads) {
+        return ph_email_index_try_open(mailboxes, &call->request->access, page->mailboxes,
+                                       page->mailbox_count, &page->index, call->err);
+    }
+    bool is_usable = false;
+    result = ph_email_index_open(mailboxes, &call->request->access, page->mailboxes, page->mailbox_count,
+                                 &is_usable, call->err);
+    page->index = is_usable ? PH_INDEX_USABLE : PH_INDEX_UNUSABLE;
+    return result;
 }
 
 /* ---- Reading results ---- */
@@ -463,7 +475,10 @@ static int answer_changes(struct page *page, const char *since)
 
 static bool is_sparse(const struct page *page)
 {
-    return page->judged > JUDGED_MAX + (JUDGED_PER_RESULT * page->matched);
+    const size_t share =
+        page->messages / PATIENT_SHARE < PATIENT_MAX ? page->messages / PATIENT_SHARE : PATIENT_MAX;
+    const size_t earned = page->matched < PH_QUERY_HEAD ? share * (page->matched + 1) / PH_QUERY_HEAD : share;
+    return page->judged > JUDGED_MAX + (JUDGED_PER_RESULT * page->matched) + earned;
 }
 
 static int judge_entries(const struct ph_uuid *ids, size_t count, bool *is_kept, void *ctx)
@@ -552,6 +567,10 @@ static int answer_filtered(struct page *page, const char *since)
         return PH_JMAP_NEEDS_SCAN;
     }
     ph_date_scan_filter(page->scan, judge_entries, page);
+    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
+    if (result == PH_OK && ph_mailboxes_caps(mailboxes)->sees_all_changes) {
+        result = ph_rolls_count(mailboxes, page->mailboxes, page->mailbox_count, &page->messages, call->err);
+    }
     if (result == PH_OK) {
         result = since == NULL ? read_for_query(page) : ph_jmap_email_query_changes_find(&changes, since);
     }
@@ -583,9 +602,12 @@ static int answer_page(struct page *page, const char *since)
     page->scan = ph_date_scan_new(request->jmap->mailboxes, page->mailboxes, page->mailbox_count,
                                   &page->order, request->rows);
     page->querying->has_head_state = page->is_filtered;
-    if (page->is_filtered) {
+    if (page->index == PH_INDEX_PENDING) {
+        result = ph_date_scan_read_rolls(page->scan, &request->access, page->call->err);
+    }
+    if (result == PH_OK && page->is_filtered) {
         result = answer_filtered(page, since);
-    } else {
+    } else if (result == PH_OK) {
         result = since == NULL ? answer_query(page) : answer_changes(page, since);
     }
     if (result == RACED && page->attempt + 1 == ATTEMPTS_MAX) {
@@ -620,7 +642,8 @@ int ph_jmap_query_by_date(struct querying *querying, const char *since, bool *ou
         take_filter(&page, querying->filter);
         /* A further attempt may find new mailboxes. */
         result = attempt > 0 && querying->collapses ? ph_jmap_watch_threads(page.call, NULL) : PH_OK;
-        result = result == PH_OK ? open_index(&page, out_is_answered) : result;
+        result = result == PH_OK ? open_index(&page, since != NULL && querying->collapses) : result;
+        *out_is_answered = page.index != PH_INDEX_UNUSABLE;
         result = result == PH_OK && *out_is_answered ? answer_page(&page, since) : result;
     }
     *out_is_answered &= result != PH_JMAP_NEEDS_SCAN;

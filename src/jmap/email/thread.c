@@ -60,18 +60,18 @@ static int find_members(struct ph_jmap_call *call, const struct ph_uuid *threads
 {
     struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
     const struct ph_jmap_folders *folders;
-    bool has_index = false;
+    enum ph_index_access index = PH_INDEX_UNUSABLE;
     int result = ph_jmap_read_folders(call, &folders);
     if (result == PH_OK) {
-        result = ph_email_index_open(mailboxes, &call->request->access, folders->mailboxes, folders->count,
-                                     &has_index, call->err);
+        result = ph_email_index_try_open(mailboxes, &call->request->access, folders->mailboxes,
+                                         folders->count, &index, call->err);
     }
     if (result != PH_OK) {
         return result;
     }
-    return has_index ? ph_thread_members(mailboxes, folders->mailboxes, folders->count, threads, count,
-                                         add_member, members, call->err)
-                     : scan(call, threads, count, members);
+    return index == PH_INDEX_USABLE ? ph_thread_members(mailboxes, folders->mailboxes, folders->count,
+                                                        threads, count, add_member, members, call->err)
+                                    : scan(call, threads, count, members);
 }
 
 int ph_jmap_read_thread_members(struct ph_jmap_call *call, const struct ph_uuid *threads, size_t count,

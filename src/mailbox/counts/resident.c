@@ -5,11 +5,14 @@
 
 #include "base/mem.h"
 #include "mailbox/counts/scan.h"
+#include "mailbox/email/email_index.h"
 #include "mailbox/view/views.h"
 #include "net/pool.h"
 
 /* The fixed memory of a table and of each of its mailboxes, in units of one message. */
 enum { TABLE_WEIGHT = 16, MAILBOX_WEIGHT = 2 };
+/* From so many messages on, the first count of a mailbox takes their threads from the email index. */
+enum { LARGE_MESSAGES = 1000 };
 
 struct version {
     uint64_t key; /* of the mailbox */
@@ -222,7 +225,10 @@ static int find_changes(struct ph_mailboxes *mailboxes, const struct ph_mailbox 
     for (size_t i = 0; result == PH_OK && i < now->count; i++) {
         const struct version *version = &now->items[i];
         const struct version *old = find_version(before, version);
-        if (old == NULL || old->list != version->list) {
+        if (old == NULL && ph_view_list_count(version->list) >= LARGE_MESSAGES) {
+            result = ph_email_index_load_threads(mailboxes, &list[version->position], err);
+        }
+        if (result == PH_OK && (old == NULL || old->list != version->list)) {
             result = add_difference(mailboxes, &list[version->position], old == NULL ? empty : old->list,
                                     version, changes, err);
         }

@@ -374,19 +374,26 @@ int ph_count_table_group(struct ph_count_table *table, const struct ph_mailbox *
 
 /* ---- Filling ---- */
 
-static void sort_unique(const struct ph_count_table *table, struct ph_count_entries *entries)
+static void sort_unique(struct ph_count_entries *entries, enum ph_count_index index)
 {
     size_t kept = 0;
     if (entries->count > 1) {
-        qsort(entries->items, entries->count, sizeof *entries->items, by_message);
+        qsort(entries->items, entries->count, sizeof *entries->items, orders[index]);
     }
     for (size_t i = 0; i < entries->count; i++) {
-        if (ph_count_table_mailbox(table, entries->items[i].mailbox) != NULL &&
-            (kept == 0 || by_message(&entries->items[kept - 1], &entries->items[i]) != 0)) {
+        if (kept == 0 || orders[index](&entries->items[kept - 1], &entries->items[i]) != 0) {
             entries->items[kept++] = entries->items[i];
         }
     }
     entries->count = kept;
+}
+
+static void add_unsorted(struct ph_count_table *table, enum ph_count_index index,
+                         const struct ph_count_entry *entry)
+{
+    struct ph_count_page *page = page_of(table, index, entry);
+    ph_array_push(&page->entries, *entry);
+    page->is_changed = true;
 }
 
 /* Replaces the pages with enough of them for EXPECTED entries. */
@@ -403,16 +410,21 @@ static void fill(struct ph_count_table *table, struct ph_count_entries *entries,
         table->bits++;
     }
     table->pages = ph_zalloc(ph_count_table_page_count(table) * sizeof *table->pages);
-    sort_unique(table, entries);
-    for (unsigned index = 0; index < PH_COUNT_INDEXES; index++) {
-        if (index == PH_COUNT_BY_THREAD && entries->count > 1) {
-            qsort(entries->items, entries->count, sizeof *entries->items, by_thread);
+    for (size_t i = 0; i < entries->count; i++) {
+        if (ph_count_table_mailbox(table, entries->items[i].mailbox) != NULL) {
+            add_unsorted(table, PH_COUNT_BY_MESSAGE, &entries->items[i]);
         }
-        for (size_t i = 0; i < entries->count; i++) {
-            struct ph_count_page *page = page_of(table, index, &entries->items[i]);
-            ph_array_push(&page->entries, entries->items[i]);
-            page->is_changed = true;
+    }
+    /* Sorting each page takes less than half the comparisons of sorting all entries. */
+    for (size_t i = 0; i < (size_t)1 << table->bits; i++) {
+        struct ph_count_entries *unique = &table->pages[i].entries;
+        sort_unique(unique, PH_COUNT_BY_MESSAGE);
+        for (size_t at = 0; at < unique->count; at++) {
+            add_unsorted(table, PH_COUNT_BY_THREAD, &unique->items[at]);
         }
+    }
+    for (size_t i = 0; i < (size_t)1 << table->bits; i++) {
+        sort_unique(&thread_page(table, i)->entries, PH_COUNT_BY_THREAD);
     }
     recount(table);
 }

@@ -192,6 +192,44 @@ static size_t shortfall(const struct ph_date_scan *scan, const struct cursor *cu
     return before < wanted ? wanted - before : 0;
 }
 
+static int compare_entries(const void *a, const void *b, void *scan)
+{
+    return comes_before(scan, a, b) ? -1 : 1; /* a mailbox has each id once */
+}
+
+/* Buffers all entries of CURSOR's mailbox. Their threads are unknown, like those of new entries in the index. */
+static void take_roll(struct ph_date_scan *scan, struct cursor *cursor, const struct ph_roll *roll)
+{
+    ph_array_reserve(&cursor->entries.list, roll->count);
+    for (size_t i = 0; i < roll->count; i++) {
+        const struct ph_roll_message *message =
+            &roll->list[scan->order.is_descending ? roll->count - 1 - i : i];
+        const struct ph_index_entry entry = {
+            .mailbox = cursor->from.mailbox, .date_ms = message->internal_date_ms, .id = message->id};
+        if (entry.date_ms >= scan->order.after_ms && entry.date_ms < scan->order.before_ms) {
+            ph_array_push(&cursor->entries.list, entry);
+        }
+    }
+    if (cursor->entries.list.count > 1) {
+        qsort_r(cursor->entries.list.items, cursor->entries.list.count, sizeof(struct ph_index_entry),
+                compare_entries, scan);
+    }
+    cursor->is_at_end = true;
+}
+
+int ph_date_scan_read_rolls(struct ph_date_scan *scan, const struct ph_access *access, struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_roll *rolls = ph_arena_zalloc(&arena, (scan->count + 1) * sizeof *rolls);
+    const int result = ph_rolls_read(scan->mailboxes, access, scan->list, scan->count, &arena, rolls, err);
+    for (size_t i = 0; result == PH_OK && i < scan->count; i++) {
+        take_roll(scan, &scan->cursors[i], &rolls[i]);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
 static size_t first_limit(const struct ph_date_scan *scan, size_t wanted)
 {
     if (!scan->mailboxes->caps.has_remote_reads) {

@@ -10,10 +10,13 @@
 #include "base/mem.h"
 #include "db/optional.h"
 #include "mailbox/email/email_index-private.h"
+#include "mailbox/email/index_builder.h"
 #include "mailbox/email/threads.h"
 #include "mailbox/mailbox-private.h"
 
 enum { READ_ROWS = 4000, PLAN_ENTRIES = 500 };
+/* A request that must not wait indexes up to so many messages itself. */
+enum { PROMPT_MESSAGES_MAX = 1000 };
 
 static bool has_index(const struct ph_mailboxes *mailboxes)
 {
@@ -72,13 +75,22 @@ void ph_email_index_invalidate(struct ph_mailboxes *mailboxes, struct ph_plan *p
 struct build {
     struct ph_mailboxes *mailboxes;
     const struct ph_mailbox *mailbox;
+    const atomic_bool *stop;        /* may be NULL */
     struct ph_index_entries stored; /* by id, once all are read */
     struct ph_arena plan_arena;
     struct ph_plan plan;
 };
 
+static bool is_stopped(const struct build *build)
+{
+    return build->stop != NULL && atomic_load(build->stop);
+}
+
 static int flush(struct build *build, struct ph_error *err)
 {
+    if (is_stopped(build)) {
+        return ph_fail(err, PH_EUNAVAILABLE, "the server is stopping");
+    }
     int result = build->plan.count == 0 ? PH_OK : ph_db_apply(build->mailboxes->db, &build->plan, err);
     ph_arena_fini(&build->plan_arena);
     ph_arena_init(&build->plan_arena, 0);
@@ -163,8 +175,9 @@ static int remove_stale(struct build *build, const bool *is_needed, struct ph_er
     return result;
 }
 
-static int correct(struct build *build, const struct ph_access *access, struct ph_error *err)
+static int correct(struct build *build, struct ph_error *err)
 {
+    static const struct ph_access administrator = {.is_administrator = true};
     struct ph_arena arena;
     struct ph_roll roll;
     ph_arena_init(&arena, 0);
@@ -172,7 +185,7 @@ static int correct(struct build *build, const struct ph_access *access, struct p
         qsort(build->stored.list.items, build->stored.list.count, sizeof(struct ph_index_entry),
               by_id_and_date);
     }
-    int result = ph_rolls_read(build->mailboxes, access, build->mailbox, 1, &arena, &roll, err);
+    int result = ph_rolls_read(build->mailboxes, &administrator, build->mailbox, 1, &arena, &roll, err);
     struct ph_uuid *threads = ph_arena_alloc(&arena, (roll.count + 1) * sizeof *threads);
     bool *is_needed = ph_arena_zalloc(&arena, build->stored.list.count + 1);
     if (result == PH_OK) {
@@ -188,25 +201,29 @@ static int correct(struct build *build, const struct ph_access *access, struct p
     return result;
 }
 
-static int build_index(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                       const struct ph_mailbox *mailbox, struct ph_error *err)
+bool ph_email_index_build(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                          const atomic_bool *stop)
 {
-    struct build build = {.mailboxes = mailboxes, .mailbox = mailbox};
+    struct build build = {.mailboxes = mailboxes, .mailbox = mailbox, .stop = stop};
+    struct ph_error trouble = {0};
     ph_arena_init(&build.plan_arena, 0);
     ph_plan_init(&build.plan, &build.plan_arena);
     if (has_triggers(mailboxes)) {
         ph_store_email_index_begin(&build.plan, &mailbox->id);
     }
-    int result = flush(&build, err);
-    result = result == PH_OK ? read_stored(&build, err) : result;
-    result = result == PH_OK ? correct(&build, access, err) : result;
+    int result = flush(&build, &trouble);
+    result = result == PH_OK ? read_stored(&build, &trouble) : result;
+    result = result == PH_OK ? correct(&build, &trouble) : result;
     if (result == PH_OK) {
         ph_store_email_index_set_complete(&build.plan, &mailbox->id, true);
-        result = flush(&build, err);
+        result = flush(&build, &trouble);
+    }
+    if (result != PH_OK && !is_stopped(&build)) {
+        ph_log_event(mailboxes->log, PH_LOG_WARNING, "email-index", "%s", trouble.text);
     }
     ph_array_fini(&build.stored.list);
     ph_arena_fini(&build.plan_arena);
-    return result;
+    return result == PH_OK;
 }
 
 /* ---- Opening ---- */
@@ -236,13 +253,37 @@ static bool is_complete(const struct ph_mailboxes *mailboxes, enum ph_index_stat
                                           ph_db_finalized_us(mailboxes->db) == PH_DB_FINALIZED_AT_CREATION);
 }
 
-int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
-                        const struct ph_mailbox *list, size_t count, bool *out_is_usable,
-                        struct ph_error *err)
+/* Builds the index of MAILBOX. With a BUDGET of messages that is too small for it, the background does. */
+static int complete(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, size_t *budget,
+                    enum ph_index_access *index, struct ph_error *err)
+{
+    if (budget != NULL) {
+        size_t messages = 0;
+        const int result = ph_rolls_count(mailboxes, mailbox, 1, &messages, err);
+        if (result != PH_OK) {
+            return result;
+        }
+        if (messages > *budget) {
+            ph_index_builder_add(mailboxes->index_builder, mailbox);
+            *index = PH_INDEX_PENDING;
+            return PH_OK;
+        }
+        *budget -= messages;
+    }
+    if (!ph_email_index_build(mailboxes, mailbox, NULL)) {
+        *index = PH_INDEX_UNUSABLE; /* mail must stay readable on a full disk */
+    }
+    return PH_OK;
+}
+
+static int open_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                    const struct ph_mailbox *list, size_t count, size_t *budget,
+                    enum ph_index_access *out_access, struct ph_error *err)
 {
     int result = PH_OK;
-    *out_is_usable = has_index(mailboxes) && ph_db_trusts_derived(mailboxes->db);
-    if (!*out_is_usable || count == 0) {
+    *out_access =
+        has_index(mailboxes) && ph_db_trusts_derived(mailboxes->db) ? PH_INDEX_USABLE : PH_INDEX_UNUSABLE;
+    if (*out_access == PH_INDEX_UNUSABLE || count == 0) {
         return PH_OK;
     }
     for (size_t i = 0; result == PH_OK && i < count; i++) {
@@ -252,14 +293,49 @@ int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *
     if (result == PH_OK) {
         result = read_states(mailboxes, list, count, states, err);
     }
-    for (size_t i = 0; result == PH_OK && *out_is_usable && i < count; i++) {
-        struct ph_error trouble = {0};
-        if (!is_complete(mailboxes, states[i]) &&
-            build_index(mailboxes, access, &list[i], &trouble) != PH_OK) {
-            ph_log_event(mailboxes->log, PH_LOG_WARNING, "email-index", "%s", trouble.text);
-            *out_is_usable = false; /* mail must stay readable on a full disk */
+    for (size_t i = 0; result == PH_OK && *out_access != PH_INDEX_UNUSABLE && i < count; i++) {
+        if (!is_complete(mailboxes, states[i])) {
+            result = complete(mailboxes, &list[i], budget, out_access, err);
         }
     }
     free(states);
+    return result;
+}
+
+int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                        const struct ph_mailbox *list, size_t count, bool *out_is_usable,
+                        struct ph_error *err)
+{
+    enum ph_index_access index;
+    const int result = open_all(mailboxes, access, list, count, NULL, &index, err);
+    *out_is_usable = index == PH_INDEX_USABLE;
+    return result;
+}
+
+int ph_email_index_try_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            const struct ph_mailbox *list, size_t count, enum ph_index_access *out_access,
+                            struct ph_error *err)
+{
+    size_t budget = PROMPT_MESSAGES_MAX;
+    return open_all(mailboxes, access, list, count, has_triggers(mailboxes) ? &budget : NULL, out_access,
+                    err);
+}
+
+int ph_email_index_load_threads(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                                struct ph_error *err)
+{
+    struct build build = {.mailboxes = mailboxes, .mailbox = mailbox};
+    enum ph_index_state state = PH_INDEX_NO_STATE;
+    int result = read_states(mailboxes, mailbox, 1, &state, err);
+    if (result == PH_OK && state == PH_INDEX_COMPLETE) {
+        result = read_stored(&build, err);
+    }
+    for (size_t i = 0; result == PH_OK && i < build.stored.list.count; i++) {
+        const struct ph_index_entry *entry = &build.stored.list.items[i];
+        if (ph_index_entry_has_thread(entry)) {
+            ph_thread_learn(mailboxes, mailbox->user, &entry->id, &entry->thread);
+        }
+    }
+    ph_array_fini(&build.stored.list);
     return result;
 }

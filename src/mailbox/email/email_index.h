@@ -30,6 +30,20 @@ int ph_email_index_open(struct ph_mailboxes *mailboxes, const struct ph_access *
                         const struct ph_mailbox *list, size_t count, bool *out_is_usable,
                         struct ph_error *err) PH_MUST_USE;
 
+enum ph_index_access { PH_INDEX_UNUSABLE, PH_INDEX_USABLE, PH_INDEX_PENDING };
+
+/* The same for a caller that has a client waiting. On SQLite it builds only as much as takes a few milliseconds, and leaves the
+ * rest to the background. The index is PH_INDEX_PENDING then: ph_date_scan_read_rolls replaces it, and ph_thread_members must not
+ * be used. */
+int ph_email_index_try_open(struct ph_mailboxes *mailboxes, const struct ph_access *access,
+                            const struct ph_mailbox *list, size_t count, enum ph_index_access *out_access,
+                            struct ph_error *err) PH_MUST_USE;
+
+/* Copies the threads that a complete index of MAILBOX has into the thread cache (threads.h). That is several times faster than
+ * finding them in the messages' rows. */
+int ph_email_index_load_threads(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                                struct ph_error *err) PH_MUST_USE;
+
 /* Messages are ordered by date, then by id, both in the same direction. */
 struct ph_date_order {
     bool is_descending;
@@ -45,6 +59,9 @@ struct ph_date_scan *ph_date_scan_new(struct ph_mailboxes *mailboxes, const stru
                                       size_t count, const struct ph_date_order *order,
                                       struct ph_email_rows *rows);
 void ph_date_scan_free(struct ph_date_scan **scan);
+/* Makes a new scan take its entries from the rolls of the mailboxes, not from the index. */
+int ph_date_scan_read_rolls(struct ph_date_scan *scan, const struct ph_access *access,
+                            struct ph_error *err) PH_MUST_USE;
 /* Clears IS_KEPT for those of COUNT messages that are no results. Their rows have been loaded. An error ends the read. */
 typedef int ph_date_filter(const struct ph_uuid *ids, size_t count, bool *is_kept, void *ctx);
 void ph_date_scan_filter(struct ph_date_scan *scan, ph_date_filter *filter, void *ctx);

@@ -349,12 +349,13 @@ int ph_emails_read(struct ph_mailboxes *mailboxes, const struct ph_access *acces
 
 int ph_emails_read_listed(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           const struct ph_mailbox *among, const struct ph_roll *rolls, size_t among_count,
-                          const struct ph_uuid *ids, size_t count, struct ph_arena *arena,
-                          struct ph_email *out_emails, struct ph_error *err)
+                          const struct ph_uuid *ids, size_t count, bool wants_previews,
+                          struct ph_arena *arena, struct ph_email *out_emails, struct ph_error *err)
 {
     struct listing listing = {.arena = arena, .emails = out_emails};
     int result = PH_OK;
-    const unsigned wants = PH_LISTING_ENVELOPE | PH_LISTING_STRUCTURE | PH_LISTING_PREVIEW;
+    const unsigned wants =
+        PH_LISTING_ENVELOPE | PH_LISTING_STRUCTURE | (wants_previews ? PH_LISTING_PREVIEW : 0);
     listing.sought = ph_arena_zalloc(arena, (count + 1) * sizeof *listing.sought);
     listing.runs = ph_arena_alloc(arena, (count + 1) * sizeof *listing.runs);
     listing.run_mailboxes = ph_arena_alloc(arena, (count + 1) * sizeof *listing.run_mailboxes);

@@ -39,11 +39,12 @@ int ph_emails_read(struct ph_mailboxes *mailboxes, const struct ph_access *acces
                    struct ph_email *out_emails, struct ph_error *err) PH_MUST_USE;
 
 /* The same by what is known of the mailboxes already: ROLLS, as many as AMONG. The rows of messages that lie next to each other are one read, not one
- * each. */
+ * each. A stored preview may cost a lookup in another table, and is read only with WANTS_PREVIEWS. */
 int ph_emails_read_listed(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           const struct ph_mailbox *among, const struct ph_roll *rolls, size_t among_count,
-                          const struct ph_uuid *ids, size_t count, struct ph_arena *arena,
-                          struct ph_email *out_emails, struct ph_error *err) PH_MUST_USE;
+                          const struct ph_uuid *ids, size_t count, bool wants_previews,
+                          struct ph_arena *arena, struct ph_email *out_emails,
+                          struct ph_error *err) PH_MUST_USE;
 
 /* Opens its content, as ph_message_open does. */
 int ph_email_open(struct ph_mailboxes *mailboxes, struct ph_email *email, enum ph_message_part part,

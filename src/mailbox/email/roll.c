@@ -158,6 +158,21 @@ int ph_rolls_read(struct ph_mailboxes *mailboxes, const struct ph_access *access
     return result;
 }
 
+static void add_count(struct ph_view *view, void *ctx, size_t index)
+{
+    (void)index;
+    pthread_mutex_lock(&view->lock);
+    *(size_t *)ctx += ph_view_list_count(view->list);
+    pthread_mutex_unlock(&view->lock);
+}
+
+int ph_rolls_count(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
+                   size_t *out_messages, struct ph_error *err)
+{
+    *out_messages = 0;
+    return look_at_views(mailboxes, list, count, add_count, out_messages, err);
+}
+
 static void read_mark(struct ph_view *view, void *ctx, size_t index)
 {
     pthread_mutex_lock(&view->lock);

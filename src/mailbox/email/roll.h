@@ -38,6 +38,10 @@ int ph_rolls_read(struct ph_mailboxes *mailboxes, const struct ph_access *access
                   const struct ph_mailbox *list, size_t count, struct ph_arena *arena,
                   struct ph_roll *out_rolls, struct ph_error *err) PH_MUST_USE;
 
+/* Sums the messages of COUNT mailboxes, from their views. Only for a store with `assigns_uids_on_write`. Checks no rights. */
+int ph_rolls_count(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
+                   size_t *out_messages, struct ph_error *err) PH_MUST_USE;
+
 /* The marks alone, which cost little where there are numbers. */
 int ph_rolls_look(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                   const struct ph_mailbox *list, size_t count, struct ph_roll_mark *out_marks,

@@ -36,22 +36,39 @@ static struct ph_bytes without_prefixes(struct ph_bytes folded)
     return folded;
 }
 
+enum { REFERENCES, IN_REPLY_TO, MESSAGE_ID, SUBJECT, THREAD_FIELDS };
+
+/* Finds the first field of each name in one pass. VALUES starts zeroed. */
+static void find_fields(struct ph_bytes fields, struct ph_bytes values[THREAD_FIELDS])
+{
+    const struct ph_bytes names[THREAD_FIELDS] = {PH_BYTES("References"), PH_BYTES("In-Reply-To"),
+                                                  PH_BYTES("Message-ID"), PH_BYTES("Subject")};
+    struct ph_header_field field;
+    while (ph_header_next(&fields, &field)) {
+        for (size_t i = 0; i < THREAD_FIELDS; i++) {
+            if (field.name.len == names[i].len && values[i].ptr == NULL && ph_header_is(&field, names[i])) {
+                values[i] = field.value;
+            }
+        }
+    }
+}
+
 struct ph_uuid ph_thread_id(struct ph_bytes fields, const struct ph_uuid *message)
 {
-    static const char *const names[] = {"References", "In-Reply-To", "Message-ID"};
+    struct ph_bytes values[THREAD_FIELDS] = {{0}};
     struct ph_arena arena;
     struct ph_bytes ancestor = {0};
-    struct ph_bytes value;
+    find_fields(fields, values);
     ph_arena_init(&arena, 0);
-    for (size_t i = 0; ancestor.len == 0 && i < sizeof names / sizeof names[0]; i++) {
-        if (ph_header_find(fields, ph_bytes_str(names[i]), &value)) {
-            (void)ph_message_ids(value, &arena, &ancestor, 1);
+    for (size_t i = REFERENCES; ancestor.len == 0 && i <= MESSAGE_ID; i++) {
+        if (values[i].ptr != NULL) {
+            (void)ph_message_ids(values[i], &arena, &ancestor, 1);
         }
     }
     struct ph_buf subject = PH_BUF(SUBJECT_MAX);
     struct ph_buf folded = PH_BUF(SUBJECT_MAX);
-    if (ph_header_find(fields, PH_BYTES("Subject"), &value)) {
-        (void)ph_base_subject(value, &subject);
+    if (values[SUBJECT].ptr != NULL) {
+        (void)ph_base_subject(values[SUBJECT], &subject);
         ph_fold(ph_buf_view(&subject), &folded);
     }
     if (ancestor.len == 0) {

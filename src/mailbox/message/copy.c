@@ -12,7 +12,7 @@
 #include "mailbox/user/quota.h"
 #include "store/message/state.h"
 
-enum { TRIES_MAX = 16 };
+enum { TRIES_MAX = 16, SHORT_STEP = 250 };
 
 /* TARGETS that lie deleted where a copy would not: the next EXPUNGE there would take what was put there a moment ago. */
 int ph_transfer_revive(const struct ph_transfer *transfer, const struct ph_message_state *sources,
@@ -234,8 +234,11 @@ struct ph_transfer ph_transfer_slice(const struct ph_transfer *all, size_t at, s
 int ph_transfer_run(struct ph_transfer *transfer, struct ph_error *err)
 {
     int result = PH_OK;
-    for (size_t at = 0; result == PH_OK && at < transfer->count; at += PH_EXPUNGE_CHUNK) {
-        struct ph_transfer some = ph_transfer_slice(transfer, at, PH_EXPUNGE_CHUNK);
+    /* Deliveries wait for each transaction. What needs several anyway is cut into short ones. */
+    const bool is_long = transfer->mailboxes->caps.has_transactions && transfer->count > PH_EXPUNGE_CHUNK;
+    const size_t step = is_long ? SHORT_STEP : PH_EXPUNGE_CHUNK;
+    for (size_t at = 0; result == PH_OK && at < transfer->count; at += step) {
+        struct ph_transfer some = ph_transfer_slice(transfer, at, step);
         result = transfer->mailboxes->backend->transfer_chunk(&some, err);
         transfer->done_count += some.done_count;
     }

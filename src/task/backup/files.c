@@ -15,6 +15,8 @@
 #include "task/backup/backup-private.h"
 
 enum { PIECE_BYTES = 1 << 20 };
+/* A delivery's sync waits behind whatever the disk has been given, so a copy is synced in steps. */
+enum { UNSYNCED_BYTES_MAX = 2 << 20 };
 
 static int fail_path(struct ph_error *err, int errnum, const char *path)
 {
@@ -65,6 +67,7 @@ static int pump_all(const struct pump *pump, uint64_t *out_octets, struct ph_err
         return fail_path(err, errno, pump->source);
     }
     uint64_t left = (uint64_t)info.st_size;
+    uint64_t unsynced = 0;
     *out_octets = left;
     while (left > 0) {
         size_t want = left < PIECE_BYTES ? (size_t)left : PIECE_BYTES;
@@ -82,6 +85,13 @@ static int pump_all(const struct pump *pump, uint64_t *out_octets, struct ph_err
         }
         if (pump->target != NULL && !ph_write_all(pump->to, ph_bytes_of(pump->piece, (size_t)got))) {
             return fail_path(err, errno, pump->target);
+        }
+        unsynced += (uint64_t)got;
+        if (pump->target != NULL && unsynced >= UNSYNCED_BYTES_MAX) {
+            if (fdatasync(pump->to) != 0) {
+                return fail_path(err, errno, pump->target);
+            }
+            unsynced = 0;
         }
         left -= (uint64_t)got;
         pause_for((uint64_t)got, pump->bytes_per_second);
