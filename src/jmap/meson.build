@@ -51,6 +51,7 @@ sources = files(
   'email/query_digest.c',
   'email/query_filter.c',
   'email/query_page.c',
+  'email/query_fields.c',
   'email/query_sort.c',
   'email/query_threads.c',
   'email/set.c',

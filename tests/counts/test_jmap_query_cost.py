@@ -9,7 +9,7 @@ import re
 from support import preload
 from support.account import Account
 from support.jmap import Jmap
-from support.jmap_index import first_pages, import_old_mail, inbox_of
+from support.jmap_index import await_index, first_pages, import_old_mail, inbox_of
 from support.posthouse import Server
 
 VM_STEPS = pathlib.Path(__file__).with_name("vm_steps.c")
@@ -54,18 +54,51 @@ def reads_of(server, start):
     return sum(one["count"] for name, one in statements.items() if name.startswith(start))
 
 
-def test_sorting_and_filtering_by_header_read_rows_in_batches_of_128():
+def test_sorting_by_header_and_filtering_by_structure_read_rows_in_batches_of_128():
     """Each batch is one range of the mailbox. Batches of scattered messages would each search the whole mailbox."""
-    queries = [*({"sort": [{"property": name}]} for name in ("from", "to", "subject", "sentAt")),
-               *({"filter": {name: "sender3"}} for name in ("from", "to", "subject")), {"filter": {"hasAttachment": True}}]
+    queries = [*({"sort": [{"property": name}]} for name in ("from", "to", "subject", "sentAt")), {"filter": {"hasAttachment": True}}]
     for count in (128, 1280):
         with store_of(count) as account:
             account.server.start()
             with Jmap(account.server.address("jmap", "none"), account.user, account.password) as jmap:
                 jmap.call("Email/query", limit=1)  # builds the index by date
+                await_index(account.server)
                 ranges, rows = reads_of(account.server, "MESSAGE_ID_ROWS"), reads_of(account.server, "IMAP_UID_")
                 for query in queries:
                     jmap.call("Email/query", **query, limit=10)
                 assert reads_of(account.server, "MESSAGE_ID_ROWS") - ranges == len(queries) * count // 128
                 # A filter first tries the newest messages, by key, in case most of them match.
                 assert reads_of(account.server, "IMAP_UID_") - rows <= 200 * sum("filter" in query for query in queries)
+
+
+def test_filters_by_header_in_a_large_mailbox():
+    with store_of(3000) as account:
+        server = account.server
+        server.start()
+        with Jmap(server.address("jmap", "none"), account.user, account.password) as jmap:
+            jmap.call("Email/query", limit=1)
+            await_index(server)
+            # No message matches: one pass over the envelopes rules out all.
+            for name in ("from", "to", "subject"):
+                ranges = reads_of(server, "MESSAGE_ID_ROWS")
+                assert jmap.call("Email/query", filter={name: "nobody"}, limit=10)["ids"] == []
+                assert reads_of(server, "MESSAGE_ID_ROWS") - ranges == 1
+            # One message in 11 matches: the index fills the page.
+            ranges = reads_of(server, "MESSAGE_ID_ROWS")
+            assert len(jmap.call("Email/query", filter={"from": "sender3"}, limit=10)["ids"]) == 10
+            assert reads_of(server, "MESSAGE_ID_ROWS") == ranges
+
+
+def test_counts_after_a_restart_take_the_threads_from_the_index():
+    with store_of(1200) as account:
+        server = account.server
+        server.start()
+        with Jmap(server.address("jmap", "none"), account.user, account.password) as jmap:
+            before = jmap.call("Mailbox/get")["list"]
+            jmap.call("Email/query", limit=1)
+        await_index(server)
+        server.restart()
+        with Jmap(server.address("jmap", "none"), account.user, account.password) as jmap:
+            assert jmap.call("Mailbox/get")["list"] == before
+        assert sum(mailbox["totalThreads"] for mailbox in before) == 600
+        assert reads_of(server, "MESSAGE_ID_ROWS") == 0

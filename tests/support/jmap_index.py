@@ -4,7 +4,9 @@
 import collections
 import datetime
 import imaplib
+import json
 import random
+import time
 
 from support.jmap import ref
 
@@ -25,6 +27,14 @@ def import_old_mail(account, count, mailbox="INBOX"):
     mbox.write_bytes(b"".join(f"From a@example.net {(START + datetime.timedelta(hours=hour)).ctime()}\n".encode()
                               + message(hour, hour // 2).replace(b"\r", b"") + b"\n" for hour in hours))
     account.server.cli("import", account.user, mbox, "--mailbox", mailbox, timeout=600)
+
+
+def await_index(server):
+    """Waits until this run of the server has completed an index."""
+    deadline = time.monotonic() + 120
+    while not json.loads(server.cli("--json", "status").stdout)["statements"].get("EMAIL_INDEX_STATE_SET", {}).get("count"):
+        assert time.monotonic() < deadline, server.log_tail()
+        time.sleep(0.05)
 
 
 def inbox_of(jmap):

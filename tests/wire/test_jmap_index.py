@@ -3,13 +3,25 @@
 
 import contextlib
 import imaplib
+import random
 import sqlite3
 
 import pytest
 
 from support.account import Account
 from support.jmap import Jmap
-from support.jmap_index import check_filtered_changes, check_random_account, check_threads, import_old_mail, scanned
+from support.jmap_index import (
+    await_index,
+    check_filtered_changes,
+    check_pages,
+    check_random_account,
+    check_threads,
+    first_pages,
+    import_old_mail,
+    inbox_of,
+    message,
+    scanned,
+)
 from support.posthouse import Server
 
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
@@ -53,6 +65,50 @@ def test_a_store_without_the_index_gets_one(account):
     with client_of(account) as jmap:
         assert jmap.call("Email/query", limit=5)["ids"] == scanned(jmap, {"limit": 5})["ids"]
         check_threads(jmap)
+
+
+def alter_store(server, script):
+    server.stop()
+    with contextlib.closing(sqlite3.connect(server.data_dir / "posthouse.db")) as database:
+        database.executescript(script)
+    server.start()
+
+
+@pytest.mark.asan
+@pytest.mark.tsan
+def test_a_large_mailbox_is_served_until_its_index_is_complete(account):
+    import_old_mail(account, 1100)
+    # The background build fails after some of its entries.
+    alter_store(account.server, "CREATE TRIGGER refuse BEFORE INSERT ON emailIndex WHEN NEW.threadId != zeroblob(16) "
+                                "AND (SELECT count(*) FROM emailIndex) > 700 BEGIN SELECT RAISE(ABORT, 'refused'); END")
+    query = {"limit": 20}
+    with client_of(account) as jmap:
+        inbox = inbox_of(jmap)
+        first_pages(jmap, inbox)
+        check_pages(jmap, random.Random(1), [inbox], times=16)
+        state = jmap.call("Email/query", **query)["queryState"]
+        account.deliver(message(2000, 3))
+        changes = jmap.call("Email/queryChanges", sinceQueryState=state)
+        page = jmap.call("Email/query", **query)
+        assert changes["added"] == [{"id": page["ids"][0], "index": 0}] and changes["removed"] == []
+    alter_store(account.server, "DROP TRIGGER refuse")
+    with client_of(account) as jmap:
+        assert jmap.call("Email/query", **query)["ids"] == page["ids"]
+        await_index(account.server)
+        assert jmap.call("Email/query", limit=1200)["ids"] == scanned(jmap, {})["ids"]
+        check_pages(jmap, random.Random(2), [inbox])
+
+
+def test_header_conditions_find_the_same_with_and_without_the_pass_over_envelopes(account):
+    import_old_mail(account, 30)
+    account.deliver(b"From: J\xfcrgen <j@example.net>\r\nContent-Type: text/plain; charset=iso-8859-1\r\n\r\nRaw\r\n")
+    account.deliver(b"From: =?utf-8?q?J=C3=BCrgen?= <j@example.net>\r\n\r\nEncoded\r\n")
+    account.deliver("From: JÜRGEN <j@example.net>\r\n".encode() + b"To: someone@example.net\r\n" * 1000 + b"\r\nNo envelope\r\n")
+    with client_of(account) as jmap:
+        for where, count in (({"from": "jürgen"}, 3), ({"from": "sender3", "subject": "tea"}, 3), ({"to": "someone"}, 1), ({"cc": ""}, 0)):
+            found = scanned(jmap, {"filter": where})["ids"]
+            assert len(found) == count, where
+            assert found == scanned(jmap, {"filter": {"operator": "OR", "conditions": [where]}})["ids"]
 
 
 def test_threads_of_mail_that_arrived_after_the_index_was_built(account):

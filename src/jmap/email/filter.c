@@ -120,6 +120,34 @@ int ph_jmap_email_filter_check(struct ph_jmap_call *call, const json_t *filter,
     return ph_jmap_check_filter(call, filter, check, out_keywords);
 }
 
+const char *ph_jmap_condition_field(const char *name)
+{
+    const struct condition *condition = find_condition(name);
+    return condition == NULL ? NULL : condition->field;
+}
+
+/* The check of FILTER has limited its depth. */
+void ph_jmap_each_required(const json_t *filter, ph_jmap_required *each, void *ctx)
+{
+    const char *kind = json_string_value(json_object_get(filter, "operator"));
+    const char *name;
+    size_t index;
+    json_t *value;
+    if (kind == NULL) {
+        json_object_foreach((json_t *)(uintptr_t)filter, name, value)
+        {
+            each(name, value, ctx);
+        }
+    } else if (strcmp(kind, "AND") == 0) {
+        json_array_foreach(json_object_get(filter, "conditions"), index, value)
+        {
+            ph_jmap_each_required(value, each, ctx);
+        }
+    } else {
+        each("operator", filter, ctx);
+    }
+}
+
 /* ---- What is in memory ---- */
 
 static bool is_in(const struct ph_jmap_judging *judging, const char *id)

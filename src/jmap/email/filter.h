@@ -44,6 +44,11 @@ struct ph_jmap_judging {
 unsigned ph_jmap_add_thread_keyword(struct ph_jmap_thread_keywords *keywords, const char *keyword);
 int ph_jmap_email_filter_check(struct ph_jmap_call *call, const json_t *filter,
                                struct ph_jmap_thread_keywords *out_keywords) PH_MUST_USE;
+/* Returns the header field that the condition NAME searches, or NULL. */
+const char *ph_jmap_condition_field(const char *name);
+/* Calls EACH for the conditions that every result of a checked FILTER must meet. An OR or a NOT counts as one, named "operator". */
+typedef void ph_jmap_required(const char *name, const json_t *value, void *ctx);
+void ph_jmap_each_required(const json_t *filter, ph_jmap_required *each, void *ctx);
 /* Finds what some and all of each thread have of KEYWORDS. */
 void ph_jmap_judge_threads(struct ph_jmap_candidate *all, size_t count,
                            const struct ph_jmap_thread_keywords *keywords, struct ph_arena *arena);

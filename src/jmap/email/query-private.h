@@ -69,6 +69,10 @@ struct querying {
 
 /* ---- Reading every message ---- */
 
+/* Finds messages in the roll of FOLDER that cannot be results. *OUT_IS_RULED_OUT has an item for each message, or is NULL. */
+int ph_jmap_query_rule_out(struct querying *querying, size_t folder,
+                           const bool **out_is_ruled_out) PH_MUST_USE;
+
 /* Fills the results with the messages that match the filter. */
 int ph_jmap_query_filter(struct querying *querying) PH_MUST_USE;
 

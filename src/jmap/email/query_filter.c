@@ -83,7 +83,7 @@ static void merge_roll(struct querying *querying, const struct ph_roll *roll)
     }
 }
 
-static void gather(struct querying *querying)
+static int gather(struct querying *querying)
 {
     const struct ph_jmap_mail *mail = querying->mail;
     struct ph_arena *arena = &querying->call->arena;
@@ -97,16 +97,22 @@ static void gather(struct querying *querying)
     struct place *places = ph_alloc(room * sizeof *places);
     size_t count = 0;
     for (size_t i = first; i < end; i++) {
+        const bool *is_ruled_out;
+        const int result = ph_jmap_query_rule_out(querying, i, &is_ruled_out);
+        if (result != PH_OK) {
+            free(places);
+            return result;
+        }
         for (size_t at = 0; at < mail->rolls[i].count; at++) {
-            if (ph_jmap_is_visible(&mail->rolls[i].list[at])) {
+            if (ph_jmap_is_visible(&mail->rolls[i].list[at]) && (is_ruled_out == NULL || !is_ruled_out[at])) {
                 places[count++] = (struct place){&mail->rolls[i].list[at],
                                                  mail->threads == NULL ? NULL : &mail->threads[i][at], i};
             }
         }
     }
     qsort(places, count, sizeof *places, by_id);
-    querying->candidates = ph_arena_alloc(arena, room * sizeof *querying->candidates);
-    size_t *folders = ph_arena_alloc(arena, room * sizeof *folders);
+    querying->candidates = ph_arena_alloc(arena, (count + 1) * sizeof *querying->candidates);
+    size_t *folders = ph_arena_alloc(arena, (count + 1) * sizeof *folders);
     for (size_t i = 0; i < count; i++) {
         const struct ph_roll_message *message = places[i].message;
         folders[i] = places[i].folder;
@@ -133,6 +139,7 @@ static void gather(struct querying *querying)
             merge_roll(querying, &mail->rolls[i]);
         }
     }
+    return PH_OK;
 }
 
 /* ---- Judging ---- */
@@ -355,7 +362,10 @@ int ph_jmap_query_judge_ids(struct querying *querying, const struct ph_jmap_fold
 
 int ph_jmap_query_filter(struct querying *querying)
 {
-    gather(querying);
+    const int result = gather(querying);
+    if (result != PH_OK) {
+        return result;
+    }
     if (querying->thread_keywords.count > 0) {
         ph_jmap_judge_threads(querying->candidates, querying->candidate_count, &querying->thread_keywords,
                               &querying->call->arena);

@@ -63,8 +63,9 @@ struct page {
 
 /* ---- Which queries ---- */
 
-static void take_condition(struct page *page, const char *name, const json_t *value)
+static void take_condition(const char *name, const json_t *value, void *ctx)
 {
+    struct page *page = ctx;
     const char *text = json_string_value(value);
     int64_t date = 0;
     if (strcmp(name, "inMailbox") == 0 && page->mailbox_id == NULL) {
@@ -75,28 +76,6 @@ static void take_condition(struct page *page, const char *name, const json_t *va
         page->order.before_ms = date < page->order.before_ms ? date : page->order.before_ms;
     } else {
         page->excluded = strcmp(name, "inMailboxOtherThan") == 0 ? value : page->excluded;
-        page->is_filtered = true;
-    }
-}
-
-/* FILTER has been validated, which also limits its depth. */
-static void take_filter(struct page *page, const json_t *filter)
-{
-    const char *kind = json_string_value(json_object_get(filter, "operator"));
-    const char *name;
-    size_t index;
-    json_t *value;
-    if (kind == NULL) {
-        json_object_foreach((json_t *)(uintptr_t)filter, name, value)
-        {
-            take_condition(page, name, value);
-        }
-    } else if (strcmp(kind, "AND") == 0) {
-        json_array_foreach(json_object_get(filter, "conditions"), index, value)
-        {
-            take_filter(page, value);
-        }
-    } else {
         page->is_filtered = true;
     }
 }
@@ -639,7 +618,7 @@ int ph_jmap_query_by_date(struct querying *querying, const char *since, bool *ou
                                       .after_ms = INT64_MIN,
                                       .before_ms = INT64_MAX},
                             .attempt = attempt};
-        take_filter(&page, querying->filter);
+        ph_jmap_each_required(querying->filter, take_condition, &page);
         /* A further attempt may find new mailboxes. */
         result = attempt > 0 && querying->collapses ? ph_jmap_watch_threads(page.call, NULL) : PH_OK;
         result = result == PH_OK ? open_index(&page, since != NULL && querying->collapses) : result;

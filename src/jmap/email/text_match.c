@@ -47,17 +47,14 @@ static void put_folded(struct ph_bytes value, struct ph_buf *out)
     ph_buf_fini(&text);
 }
 
-bool ph_jmap_fields_match(struct ph_bytes fields, const char *name, const char *text)
+bool ph_jmap_fields_have(struct ph_bytes fields, const char *name, const struct ph_bytes *words, size_t count)
 {
-    struct ph_arena arena;
-    struct ph_bytes words[PH_JMAP_WORDS_MAX];
+    const struct ph_bytes wanted = ph_bytes_str(name);
     struct ph_buf folded = PH_BUF(TEXT_MAX);
     struct ph_header_field field;
     bool does = false;
-    ph_arena_init(&arena, 0);
-    size_t count = text == NULL ? 0 : ph_jmap_words(text, &arena, words);
     while (!does && ph_header_next(&fields, &field)) {
-        if (!ph_header_is(&field, ph_bytes_str(name))) {
+        if (!ph_header_is(&field, wanted)) {
             continue;
         }
         ph_buf_clear(&folded);
@@ -68,6 +65,16 @@ bool ph_jmap_fields_match(struct ph_bytes fields, const char *name, const char *
         }
     }
     ph_buf_fini(&folded);
+    return does;
+}
+
+bool ph_jmap_fields_match(struct ph_bytes fields, const char *name, const char *text)
+{
+    struct ph_arena arena;
+    struct ph_bytes words[PH_JMAP_WORDS_MAX];
+    ph_arena_init(&arena, 0);
+    const bool does =
+        ph_jmap_fields_have(fields, name, words, text == NULL ? 0 : ph_jmap_words(text, &arena, words));
     ph_arena_fini(&arena);
     return does;
 }

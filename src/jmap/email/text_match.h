@@ -14,6 +14,9 @@ size_t ph_jmap_words(const char *text, struct ph_arena *arena, struct ph_bytes o
 
 /* Whether a field NAME has all words of TEXT; TEXT NULL: whether there is such a field. */
 bool ph_jmap_fields_match(struct ph_bytes fields, const char *name, const char *text);
+/* The same with COUNT WORDS from ph_jmap_words. */
+bool ph_jmap_fields_have(struct ph_bytes fields, const char *name, const struct ph_bytes *words,
+                         size_t count);
 /* Whether the text of the message has them, and WITH_HEADER its subject and addresses too, each word anywhere. */
 int ph_jmap_text_matches(struct ph_jmap_message *message, const char *text, bool with_header,
                          bool *out_does) PH_MUST_USE;

@@ -8,6 +8,8 @@
 #include "mailbox/acl/rights.h"
 #include "mailbox/email/roll-private.h"
 #include "mailbox/view/views.h"
+#include "mime/summary.h"
+#include "store/message/listing.h"
 #include "store/message/view.h"
 
 static void add(struct ph_roll_reading *reading, const struct ph_roll_message *message)
@@ -156,6 +158,40 @@ int ph_rolls_read(struct ph_mailboxes *mailboxes, const struct ph_access *access
     }
     free(readings);
     return result;
+}
+
+struct fields_reading {
+    const struct ph_roll *roll;
+    size_t at;
+    ph_roll_fields_each *each;
+    void *ctx;
+};
+
+static int take_fields(const struct ph_message_row *row, void *ctx, struct ph_error *err)
+{
+    struct fields_reading *reading = ctx;
+    const struct ph_roll_message *list = reading->roll->list;
+    struct ph_bytes fields;
+    (void)err;
+    while (list[reading->at].uid < row->uid) { /* the read ends at the roll's last UID */
+        reading->at++;
+    }
+    return ph_uuid_eq(&list[reading->at].id, &row->message_id) && ph_summary_fields(row->envelope, &fields)
+               ? reading->each(reading->at, fields, reading->ctx)
+               : PH_OK;
+}
+
+int ph_roll_read_fields(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                        const struct ph_roll *roll, ph_roll_fields_each *each, void *ctx,
+                        struct ph_error *err)
+{
+    if (roll->count == 0) {
+        return PH_OK;
+    }
+    const struct ph_listing_run all = {roll->list[0].uid, roll->list[roll->count - 1].uid};
+    struct fields_reading reading = {roll, 0, each, ctx};
+    return ph_store_message_listing(mailboxes->db, &mailbox->id, &all, 1, PH_LISTING_ENVELOPE, take_fields,
+                                    &reading, err);
 }
 
 static void add_count(struct ph_view *view, void *ctx, size_t index)

@@ -38,6 +38,13 @@ int ph_rolls_read(struct ph_mailboxes *mailboxes, const struct ph_access *access
                   const struct ph_mailbox *list, size_t count, struct ph_arena *arena,
                   struct ph_roll *out_rolls, struct ph_error *err) PH_MUST_USE;
 
+/* Calls EACH with the position in ROLL and the listed header fields (mime/summary.h) of every message whose row has them. A result
+ * of EACH other than PH_OK ends the read and is returned. */
+typedef int ph_roll_fields_each(size_t at, struct ph_bytes fields, void *ctx);
+int ph_roll_read_fields(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                        const struct ph_roll *roll, ph_roll_fields_each *each, void *ctx,
+                        struct ph_error *err) PH_MUST_USE;
+
 /* Sums the messages of COUNT mailboxes, from their views. Only for a store with `assigns_uids_on_write`. Checks no rights. */
 int ph_rolls_count(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
                    size_t *out_messages, struct ph_error *err) PH_MUST_USE;

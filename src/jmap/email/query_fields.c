@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Rules out messages by the conditions on addresses and the subject that every result must meet. One pass over a mailbox's
+ * envelopes costs less than half of judging each message. What remains is judged as usual, so a message in doubt remains.
+ */
+#include "jmap/core/budget.h"
+#include "jmap/email/query-private.h"
+#include "jmap/email/text_match.h"
+#include "mime/raw_text.h"
+
+enum { CONDITIONS_MAX = 4, ROWS_PER_CHECK = 1024, IS_OUT_OF_TIME = 1 };
+
+struct condition {
+    const char *field;
+    struct ph_bytes words[PH_JMAP_WORDS_MAX];
+    size_t word_count;
+};
+
+struct pass {
+    struct ph_jmap_call *call;
+    struct condition conditions[CONDITIONS_MAX];
+    size_t count;
+    size_t rows;
+    bool *is_ruled_out;
+};
+
+static void take_condition(const char *name, const json_t *value, void *ctx)
+{
+    struct pass *pass = ctx;
+    const char *field = ph_jmap_condition_field(name);
+    if (field != NULL && ph_summary_covers(ph_bytes_str(field)) && pass->count < CONDITIONS_MAX) {
+        struct condition *condition = &pass->conditions[pass->count++];
+        condition->field = field;
+        condition->word_count = ph_jmap_words(json_string_value(value), &pass->call->arena, condition->words);
+    }
+}
+
+static int judge_fields(size_t at, struct ph_bytes fields, void *ctx)
+{
+    struct pass *pass = ctx;
+    bool is_match = true;
+    for (size_t i = 0; is_match && i < pass->count; i++) {
+        const struct condition *condition = &pass->conditions[i];
+        is_match = ph_jmap_fields_have(fields, condition->field, condition->words, condition->word_count);
+    }
+    /* The charset of raw text may be named elsewhere in the message. */
+    pass->is_ruled_out[at] = !is_match && !ph_raw_text_is_in(fields);
+    return ++pass->rows % ROWS_PER_CHECK == 0 && ph_jmap_must_stop_reading(pass->call->request)
+               ? IS_OUT_OF_TIME
+               : PH_OK;
+}
+
+int ph_jmap_query_rule_out(struct querying *querying, size_t folder, const bool **out_is_ruled_out)
+{
+    struct ph_jmap_call *call = querying->call;
+    struct ph_mailboxes *mailboxes = call->request->jmap->mailboxes;
+    const struct ph_roll *roll = &querying->mail->rolls[folder];
+    struct pass pass = {.call = call};
+    *out_is_ruled_out = NULL;
+    /* A condition on threads needs all their messages. A remote store would send the rows of the matches twice. */
+    if (querying->thread_keywords.count == 0 && !ph_mailboxes_caps(mailboxes)->has_remote_reads) {
+        ph_jmap_each_required(querying->filter, take_condition, &pass);
+    }
+    if (pass.count == 0) {
+        return PH_OK;
+    }
+    pass.is_ruled_out = ph_arena_zalloc(&call->arena, (roll->count + 1) * sizeof *pass.is_ruled_out);
+    *out_is_ruled_out = pass.is_ruled_out;
+    const int result = ph_roll_read_fields(mailboxes, &querying->mail->folders->mailboxes[folder], roll,
+                                           judge_fields, &pass, call->err);
+    return result == IS_OUT_OF_TIME ? PH_OK : result; /* judging the rest refuses the request */
+}
