@@ -64,7 +64,8 @@ class Webmail:
         [self.inbox] = [mailbox["id"] for mailbox in self.call(("Mailbox/get", {}))["list"] if mailbox["role"] == "inbox"]
 
     def page(self, conditions: dict[str, str], **arguments: bool) -> None:
-        query = {"filter": {"inMailbox": self.inbox, **conditions}, "sort": [{"property": "receivedAt", "isAscending": False}], "limit": PAGE}
+        newest_first = [{"property": "receivedAt", "isAscending": False}]
+        query = {"filter": {"inMailbox": self.inbox, **conditions}, "sort": newest_first, "limit": PAGE}
         ids = {"resultOf": "Email/query", "name": "Email/query", "path": "/ids"}
         emails = self.call(("Email/query", {**query, **arguments}), ("Email/get", {"#ids": ids, "properties": SHOWN}))["list"]
         if len(emails) != PAGE and not conditions:
