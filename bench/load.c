@@ -7,6 +7,7 @@
  *
  * WORK is one of
  *   deliver   LMTP; messages, over one connection a thread
+ *   submit    the same over submission, with a login, to an outside address
  *   login     POP3; sessions of USER, PASS, STAT, QUIT
  *   uidl      POP3; sessions of USER, PASS, UIDL, QUIT
  *   read      POP3; sessions of USER, PASS, STAT, LIST, UIDL, then RETR of the first messages, QUIT
@@ -16,6 +17,8 @@
  *   imap-list    the same, with a FETCH of what a mail program lists of all messages
  *   imap-read    the same, with a FETCH of each of the first messages, whole
  *   imap-store   the same, with a STORE for each of the first messages
+ *   imap-move    the same, with a MOVE of each to Archive
+ *   imap-expunge the same, with a STORE of \Deleted and an EXPUNGE for each
  *   imap-append  the same, with as many APPENDs
  *   imap-search  the same, with a SEARCH TEXT of four letters that few messages have, others each time
  *   imap-scan    the same, with two letters that none has: no index of longer pieces helps
@@ -45,6 +48,7 @@
  */
 #include <errno.h>
 #include <getopt.h>
+#include <openssl/evp.h>
 #include <openssl/ssl.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -156,6 +160,35 @@ static void deliver(struct worker *worker, long operation)
     for (long i = 0; i < worker->load->recipients; i++) {
         peer_expect(&worker->peer, "250");
     }
+}
+
+static void submit(struct worker *worker, long operation)
+{
+    struct peer *peer = &worker->peer;
+    char user[USER_BYTES];
+    name_user(worker->load, worker->number, user);
+    if (peer->fd < 0) {
+        unsigned char plain[USER_BYTES * 3];
+        unsigned char encoded[USER_BYTES * 4 + 1];
+        const int len = snprintf((char *)plain, sizeof plain, "%c%s%c%.128s", 0, user, 0, worker->load->password);
+        EVP_EncodeBlock(encoded, plain, len);
+        peer_connect(peer, worker->number);
+        peer_expect(peer, "220");
+        peer_command(peer, "250", "EHLO load.bench.example");
+        peer_command(peer, "235", "AUTH PLAIN %s", encoded);
+    }
+    peer_command(peer, "250", "MAIL FROM:<%s>", user);
+    peer_command(peer, "250", "RCPT TO:<recipient@outside.example>");
+    peer_command(peer, "354", "DATA");
+    /* The generated message becomes the body, because its From field is not the user's. */
+    const int head = snprintf(worker->text, USER_BYTES * 2, "From: <%s>\r\nSubject: Forwarded\r\n\r\n", user);
+    peer_send(peer, worker->text, (size_t)head);
+    const size_t len = next_message(worker, operation, user, true);
+    memcpy(worker->text + len, ".\r\n", 3);
+    peer_send(peer, worker->text, len + 3);
+    peer_expect(peer, "250");
+    atomic_fetch_add(&worker->load->messages, 1);
+    atomic_fetch_add(&worker->load->octets, (long)len);
 }
 
 static void log_in(struct worker *worker, unsigned long number)
@@ -325,6 +358,28 @@ static void session_of_imap_store(struct worker *worker, long operation)
     imap_end(worker, &counts);
 }
 
+static void session_of_imap_move(struct worker *worker, long operation)
+{
+    struct imap_counts counts = {0, 0};
+    imap_begin(worker, number_of_user(worker, operation));
+    for (long left = first_messages(worker, imap_select(&worker->peer)); left > 0; left--) {
+        imap_command(&worker->peer, &counts, "MOVE 1 Archive");
+        counts.messages++;
+    }
+    imap_end(worker, &counts);
+}
+
+static void session_of_imap_expunge(struct worker *worker, long operation)
+{
+    struct imap_counts counts = {0, 0};
+    imap_begin(worker, number_of_user(worker, operation));
+    for (long left = first_messages(worker, imap_select(&worker->peer)); left > 0; left--) {
+        imap_command(&worker->peer, &counts, "STORE 1 +FLAGS (\\Deleted)");
+        imap_command(&worker->peer, &counts, "EXPUNGE");
+    }
+    imap_end(worker, &counts);
+}
+
 static void session_of_imap_append(struct worker *worker, long operation)
 {
     struct imap_counts counts = {.messages = worker->load->messages_max};
@@ -372,6 +427,7 @@ static const struct work {
     void (*operate)(struct worker *worker, long operation);
 } works[] = {
     {"deliver", deliver},
+    {"submit", submit},
     {"login", session_of_login},
     {"uidl", session_of_uidl},
     {"read", session_of_read},
@@ -383,6 +439,8 @@ static const struct work {
     {"imap-search", session_of_imap_search},
     {"imap-scan", session_of_imap_scan},
     {"imap-store", session_of_imap_store},
+    {"imap-move", session_of_imap_move},
+    {"imap-expunge", session_of_imap_expunge},
     {"imap-append", session_of_imap_append},
     {"imap-hold", session_of_imap_hold},
     {"news", deliver_to_idler},

@@ -12,3 +12,6 @@ executable('posthouse-steady', files('message.c', 'peer.c', 'steady.c'), depende
 
 # The store alone: how many deliveries a second a disk takes, and what each writes.
 executable('store-bench', files('store_bench.c'), dependencies: below, link_depends: link_needs, build_by_default: true)
+
+# Preloaded by serial_time.py: how long each mutex is held.
+shared_module('posthouse-locks', files('locks.c'), name_prefix: '', dependencies: [threads], build_by_default: true)

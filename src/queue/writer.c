@@ -231,6 +231,7 @@ static void wait_for_turn(struct ph_queue *queue)
 
 static void *run(void *arg)
 {
+    pthread_setname_np(pthread_self(), "queue-writer");
     struct ph_queue *queue = arg;
     pthread_mutex_lock(&queue->lock);
     for (;;) {

@@ -449,6 +449,7 @@ static bool wait_for_work(struct ph_sqlite_writer *writer)
 
 static void *thread_main(void *arg)
 {
+    pthread_setname_np(pthread_self(), "store-writer");
     struct ph_sqlite_writer *writer = arg;
     while (wait_for_work(writer)) {
         writer->batch_count = 0;

@@ -548,6 +548,7 @@ static void create_vapid_key(const struct ph_jmap *jmap)
 
 static void *run(void *ctx)
 {
+    pthread_setname_np(pthread_self(), "jmap-push");
     struct ph_jmap_pusher *pusher = ctx;
     const bool must_poll = !ph_mailboxes_caps(pusher->jmap->mailboxes)->sees_all_changes;
     bool is_ending = false;

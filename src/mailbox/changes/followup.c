@@ -158,6 +158,7 @@ static void wait_until(struct ph_change_log *log, uint64_t until_us)
 
 void *ph_change_followup_run(void *arg)
 {
+    pthread_setname_np(pthread_self(), "change-log");
     struct ph_change_log *log = arg;
     uint64_t refresh_us = ph_mono_us(&ph_clock_system) + DELAY_US;
     pthread_mutex_lock(&log->lock);

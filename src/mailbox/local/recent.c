@@ -70,6 +70,7 @@ static void write_changed(struct ph_recents *recents)
 
 static void *thread_main(void *arg)
 {
+    pthread_setname_np(pthread_self(), "recent-uids");
     struct ph_recents *recents = arg;
     pthread_mutex_lock(&recents->lock);
     while (!recents->is_stopping) {
