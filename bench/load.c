@@ -170,7 +170,8 @@ static void submit(struct worker *worker, long operation)
     if (peer->fd < 0) {
         unsigned char plain[USER_BYTES * 3];
         unsigned char encoded[USER_BYTES * 4 + 1];
-        const int len = snprintf((char *)plain, sizeof plain, "%c%s%c%.128s", 0, user, 0, worker->load->password);
+        const int len =
+            snprintf((char *)plain, sizeof plain, "%c%s%c%.128s", 0, user, 0, worker->load->password);
         EVP_EncodeBlock(encoded, plain, len);
         peer_connect(peer, worker->number);
         peer_expect(peer, "220");

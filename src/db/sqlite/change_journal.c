@@ -5,7 +5,7 @@
  * A position is the journal's random epoch, an entry's sequence number, and that entry's random tag. A store that was rolled back
  * uses the sequence numbers again, and the tag reveals that.
  *
- * The triggers use OR FAIL, like those of the schema: a statement that cannot abort needs no statement journal.
+ * The triggers call random(), so each statement that fires one needs a statement journal (see schema_message.def).
  */
 #include "db/change_journal.h"
 

@@ -10,6 +10,7 @@
 
 #include "db/db-private.h"
 #include "db/reserve.h"
+#include "db/sqlite/finisher.h"
 #include "db/sqlite/sqlite.h"
 
 /* ---- connection.c: a connection with its prepared statements ---- */
@@ -141,8 +142,6 @@ bool ph_sqlite_checkpoint_for_space(struct ph_sqlite_checkpointer *checkpointer,
                                     struct ph_sqlite_connection *writer, struct ph_loan *loan);
 
 /* ---- writer.c: the one thread that writes ---- */
-
-enum { PH_SQLITE_BATCH_MAX = 512 };
 
 struct ph_sqlite_writer {
     struct ph_db *db;

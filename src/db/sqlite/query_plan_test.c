@@ -250,6 +250,42 @@ static void triggers_use_keys(void **state)
     assert_true(count >= 15);
 }
 
+/* Whether SQLite keeps a statement journal for SQL: it fires a trigger, and a function or a constraint can abort it. */
+static bool needs_journal(sqlite3 *db, const char *sql)
+{
+    enum { OPCODE = 1, P2 = 3, ON_ERROR_ABORT = 2 };
+    char *explain = sqlite3_mprintf("EXPLAIN %s", sql);
+    sqlite3_stmt *stmt = NULL;
+    bool has_trigger = false;
+    bool can_abort = false;
+    assert_int_equal(sqlite3_prepare_v2(db, explain, -1, &stmt, NULL), SQLITE_OK);
+    while (sqlite3_step(stmt) == SQLITE_ROW) {
+        const char *opcode = (const char *)sqlite3_column_text(stmt, OPCODE);
+        has_trigger = has_trigger || starts(opcode, "Program");
+        can_abort = can_abort || starts(opcode, "Function") ||
+                    (starts(opcode, "Halt") && sqlite3_column_int(stmt, P2) == ON_ERROR_ABORT);
+    }
+    assert_int_equal(sqlite3_finalize(stmt), SQLITE_OK);
+    sqlite3_free(explain);
+    return has_trigger && can_abort;
+}
+
+static void common_writes_need_no_statement_journal(void **state)
+{
+    static const enum ph_stmt common[] = {
+        PH_STMT_MESSAGE_ID_INSERT, PH_STMT_MESSAGE_ID_INSERT_KEPT,   PH_STMT_IMAP_UID_SET_FLAGS,
+        PH_STMT_MESSAGE_ID_DELETE, PH_STMT_MESSAGE_ID_DELETE_MARKED, PH_STMT_MESSAGE_ID_DELETE_OF,
+        PH_STMT_IMAP_UID_DELETE,   PH_STMT_QUEUE_CONTENT_DELETE,     PH_STMT_EXPUNGED_INSERT,
+    };
+    sqlite3 *db = ((struct fixture *)*state)->db;
+    assert_true(needs_journal(db, "DELETE FROM messageIdTable WHERE uid = random()"));
+    for (size_t i = 0; i < sizeof common / sizeof common[0]; i++) {
+        if (needs_journal(db, ph_stmt_info(common[i])->sql)) {
+            fail_msg("%s needs a statement journal", ph_stmt_info(common[i])->name);
+        }
+    }
+}
+
 /* ---- The full-text index: its statements are private, so they are traced while each of its functions runs ---- */
 
 static char *traced[TRACED_MAX];
@@ -345,6 +381,7 @@ int main(void)
         cmocka_unit_test(scans_and_sorts_are_recognized),
         cmocka_unit_test(named_statements_use_keys),
         cmocka_unit_test(triggers_use_keys),
+        cmocka_unit_test(common_writes_need_no_statement_journal),
         cmocka_unit_test(the_full_text_index_uses_keys),
         cmocka_unit_test(every_allowance_is_needed),
     };

@@ -4,7 +4,7 @@
  *
  * It takes every plan that waits, runs them in one transaction, takes those that came meanwhile, and commits when
  * none is left or the batch is full: one sync for all. While the sync runs the next batch gathers. Completions follow the
- * commit, in order.
+ * commit, in order (finisher.h).
  *
  * Peers that wait for their reply before they send more would fall into two groups: one commits while the other
  * gathers, at twice the syncs. So where syncs cost more time than statements, a batch waits for as many plans as the last one
@@ -54,7 +54,9 @@ static int bind_encrypted(struct ph_sqlite_writer *writer, const struct ph_plan_
     return PH_OK;
 }
 
-static int run_entry(struct ph_sqlite_writer *writer, struct ph_plan *plan, const struct ph_plan_entry *entry)
+/* *OUT_HAS_ROW: the statement changed a row or, if it is a query, found one. */
+static int run_entry(struct ph_sqlite_writer *writer, struct ph_plan *plan, const struct ph_plan_entry *entry,
+                     bool *out_has_row)
 {
     const char *sql = ph_stmt_info(entry->stmt)->sql;
     if (sql != NULL && sql[0] == '\0') {
@@ -77,6 +79,8 @@ static int run_entry(struct ph_sqlite_writer *writer, struct ph_plan *plan, cons
             result = ph_sqlite_fail(&writer->connection, err, ph_stmt_info(entry->stmt)->name);
         }
         sqlite3_reset(stmt);
+        *out_has_row = sqlite3_stmt_readonly(stmt) != 0 ? rc == SQLITE_ROW
+                                                        : sqlite3_changes(writer->connection.handle) > 0;
     }
     ph_db_count(writer->db, entry->stmt, &plan->span, ph_mono_us(writer->db->clock) - started_us,
                 result != PH_OK);
@@ -93,11 +97,12 @@ static int run_entries(struct ph_sqlite_writer *writer, struct ph_plan *plan, bo
             if ((unsigned)entry->stage != stage) {
                 continue;
             }
-            int result = run_entry(writer, plan, entry);
+            bool has_row = true;
+            int result = run_entry(writer, plan, entry, &has_row);
             if (result != PH_OK) {
                 return result;
             }
-            if (entry->required != 0 && sqlite3_changes(writer->connection.handle) == 0) {
+            if (entry->required != 0 && !has_row) {
                 *out_is_unmet = true;
                 return ph_fail(&plan->error, entry->required, "%s changed nothing",
                                ph_stmt_info(entry->stmt)->name);
@@ -291,11 +296,12 @@ static void log_failure(struct ph_sqlite_writer *writer, unsigned plans, const s
     ph_log_end(&line);
 }
 
-/* Flag changes count: IMAP clients set \Deleted before they expunge. */
+/* Flag changes count: IMAP clients set \Deleted before they expunge. So do copies, which may go to Trash or the vault. */
 static bool has_removals(const struct ph_plan *plan)
 {
     const struct ph_plan_entry *entry = plan->first;
     while (entry != NULL && entry->stmt != PH_STMT_IMAP_UID_SET_FLAGS &&
+           entry->stmt != PH_STMT_MESSAGE_ID_REQUIRE &&
            strncmp(ph_stmt_info(entry->stmt)->sql, "DELETE", 6) != 0) {
         entry = entry->next;
     }
@@ -451,19 +457,16 @@ static void *thread_main(void *arg)
 {
     pthread_setname_np(pthread_self(), "store-writer");
     struct ph_sqlite_writer *writer = arg;
+    struct ph_sqlite_finisher *finisher = ph_sqlite_finisher_new(writer->db);
     while (wait_for_work(writer)) {
         writer->batch_count = 0;
         take_waiting(writer);
         run_range(writer, 0, writer->batch_count, true);
-        for (unsigned i = 0; i < writer->batch_count; i++) {
-            ph_db_lists_note(writer->db, writer->batch[i]);
-        }
-        for (unsigned i = 0; i < writer->batch_count; i++) {
-            ph_plan_finish(writer->batch[i], writer->results[i]);
-        }
+        ph_sqlite_finish(finisher, writer->batch, writer->results, writer->batch_count);
         ph_sqlite_change_journal_expire(writer);
         ph_sqlite_checkpointer_look(writer->checkpointer, &writer->connection, writer->log_frames);
     }
+    ph_sqlite_finisher_free(&finisher);
     return NULL;
 }
 

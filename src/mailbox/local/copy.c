@@ -11,12 +11,8 @@
  * change. */
 static void require(struct ph_copying *c, const struct ph_message_state *there, struct ph_plan *plan)
 {
-    const struct ph_flag_change same = {.keywords = there->kept.keywords};
-    struct ph_number_slots slots[2];
-    ph_store_message_state_set_flags(plan, there, &same, ph_real_us(c->mailboxes->clock), slots);
-    for (unsigned i = 0; i < 2; i++) {
-        *slots[i].modseq = there->has_modseq ? ph_i64((int64_t)there->row.modseq) : ph_null();
-    }
+    (void)c;
+    ph_store_message_state_require(plan, there);
 }
 
 /* Keep the target mailbox. If it were deleted concurrently, the copies would be unreachable and a MOVE

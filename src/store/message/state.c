@@ -293,6 +293,15 @@ void ph_store_message_state_project(struct ph_plan *plan, const struct ph_messag
     ph_plan_add_values(plan, PH_STAGE_PROJECTION, PH_STMT_MESSAGE_ID_SET_FLAGS, 0, values, SET_PARAMS);
 }
 
+void ph_store_message_state_require(struct ph_plan *plan, const struct ph_message_state *seen)
+{
+    const struct ph_message_row *row = &seen->row;
+    ph_plan_require(plan, PH_ECONFLICT, PH_STAGE_TRUTH, PH_STMT_MESSAGE_ID_REQUIRE,
+                    ph_uuid_value(&row->mailbox_id), row->has_uid ? ph_i64((int64_t)row->uid) : ph_null(),
+                    ph_uuid_value(&row->message_id),
+                    seen->has_modseq ? ph_i64((int64_t)row->modseq) : ph_null());
+}
+
 void ph_store_message_state_set_saved(struct ph_plan *plan, const struct ph_message_state *seen,
                                       int64_t save_date_ms)
 {

@@ -18,6 +18,8 @@ struct ph_message_state {
 /* When it came to its mailbox, as SEEN says. Only of a store that is local. */
 void ph_store_message_state_set_saved(struct ph_plan *plan, const struct ph_message_state *seen,
                                       int64_t save_date_ms);
+/* Makes PLAN fail with PH_ECONFLICT if the message was changed or removed since SEEN was read. SQLite only. */
+void ph_store_message_state_require(struct ph_plan *plan, const struct ph_message_state *seen);
 /* COUNT messages of a mailbox, side by side, into OUT_STATES in the order of IDS. */
 int ph_store_message_state_get(struct ph_db *db, const struct ph_uuid *mailbox_id, const struct ph_uuid *ids,
                                size_t count, struct ph_arena *arena, struct ph_message_state *out_states,
