@@ -50,10 +50,10 @@ static void *thread_main(void *arg)
 }
 
 void ph_sqlite_finish(struct ph_sqlite_finisher *finisher, struct ph_plan *const *plans, const int *results,
-                      unsigned count)
+                      unsigned count, unsigned waiting)
 {
     assert(count <= PH_SQLITE_BATCH_MAX);
-    bool is_for_thread = count >= PH_SQLITE_LARGE_BATCH;
+    bool is_for_thread = count >= PH_SQLITE_LARGE_BATCH && waiting >= PH_SQLITE_LARGE_BATCH;
     take(&finisher->is_free);
     finisher->count = count;
     for (unsigned i = 0; i < count; i++) {

@@ -2,8 +2,8 @@
 /*
  * Completes the plans of a batch after its transaction: their hooks update views and wake sessions.
  *
- * A large batch is completed on a second thread, so that the writer can run the next one. A small one is completed on the
- * writer's thread, because waking a thread would cost more. Plans are always completed one at a time and in order.
+ * A large batch is completed on a second thread if another large one is waiting for the writer. Otherwise the writer completes it:
+ * starting a small batch sooner would only cause more syncs. Plans are always completed one at a time and in order.
  *
  * A plan without statements is always completed on the writer's thread. Its hook may use the writer's connection.
  *
@@ -22,8 +22,8 @@ struct ph_sqlite_finisher *ph_sqlite_finisher_new(struct ph_db *db);
 /* Waits for the last batch. */
 void ph_sqlite_finisher_free(struct ph_sqlite_finisher **finisher);
 
-/* Waits for the previous batch. The caller may reuse both arrays as soon as this returns. */
+/* Waits for the previous batch. WAITING plans are queued for the writer. The caller may reuse both arrays as soon as this returns. */
 void ph_sqlite_finish(struct ph_sqlite_finisher *finisher, struct ph_plan *const *plans, const int *results,
-                      unsigned count);
+                      unsigned count, unsigned waiting);
 
 #endif

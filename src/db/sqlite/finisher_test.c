@@ -48,13 +48,18 @@ static void plans_complete_in_order_and_on_the_right_thread(void **state)
 {
     static const struct {
         unsigned count;
+        unsigned waiting;
         bool has_empty_plan;
         bool is_on_writer;
     } batches[] = {
-        {1, false, true},         {PH_SQLITE_BATCH_MAX, false, false},
-        {LARGE - 1, false, true}, {LARGE, false, false},
-        {LARGE, true, true},      {PH_SQLITE_BATCH_MAX, false, false},
-        {LARGE, false, false},
+        {1, LARGE, false, true},
+        {PH_SQLITE_BATCH_MAX, LARGE, false, false},
+        {LARGE - 1, LARGE, false, true},
+        {LARGE, LARGE, false, false},
+        {LARGE, LARGE, true, true},
+        {LARGE, LARGE - 1, false, true},
+        {PH_SQLITE_BATCH_MAX, LARGE, false, false},
+        {LARGE, LARGE, false, false},
     };
     enum { BATCHES = sizeof batches / sizeof batches[0] };
     static struct fixture f;
@@ -73,7 +78,7 @@ static void plans_complete_in_order_and_on_the_right_thread(void **state)
             is_on_writer[total] = batches[batch].is_on_writer;
             results[i] = (int)total++;
         }
-        ph_sqlite_finish(finisher, plans, results, batches[batch].count);
+        ph_sqlite_finish(finisher, plans, results, batches[batch].count, batches[batch].waiting);
     }
     ph_sqlite_finisher_free(&finisher);
     assert_int_equal(f.count, total);

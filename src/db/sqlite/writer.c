@@ -462,7 +462,8 @@ static void *thread_main(void *arg)
         writer->batch_count = 0;
         take_waiting(writer);
         run_range(writer, 0, writer->batch_count, true);
-        ph_sqlite_finish(finisher, writer->batch, writer->results, writer->batch_count);
+        ph_sqlite_finish(finisher, writer->batch, writer->results, writer->batch_count,
+                         ph_sqlite_waiting(writer->db));
         ph_sqlite_change_journal_expire(writer);
         ph_sqlite_checkpointer_look(writer->checkpointer, &writer->connection, writer->log_frames);
     }
