@@ -115,8 +115,8 @@ def table(configuration: str, results: dict[str, Any]) -> str:
         serial = max(writer, thread_us, lock_us)
         rows.append([title, f"{result['total']:,.0f}", f"{writer:.1f}", f"{thread_us:.1f} `{thread}`" if thread_us >= 0.5 else "-",
                      f"{lock_us:.1f} `{lock}`", f"{round(1e6 / serial, -3):,.0f}", f"{result['total'] / serial:.0f}"])  # fmt: skip
-    head = [configuration, "total CPU µs", "writer µs", "busiest other thread µs", "busiest lock µs", "ceiling, per second", "ceiling, cores"]
-    return str(report.markdown(head, rows))
+    times = ["total CPU µs", "writer µs", "busiest other thread µs", "busiest lock µs"]
+    return str(report.markdown([configuration, *times, "ceiling, per second", "ceiling, cores"], rows))
 
 
 def run(build: pathlib.Path, data: str | None, rounds: int, is_quick: bool) -> None:
