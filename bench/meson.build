@@ -3,6 +3,10 @@
 # The client side of tools/run-bench. It knows nothing of the server but its protocols, so that it can load others too.
 executable('posthouse-load', files('corpus.c', 'imap.c', 'load.c', 'mail.c', 'message.c', 'peer.c'),
   dependencies: [threads, openssl], build_by_default: true)
+# The clients of the working day, and the sink for the mail that they send.
+executable('posthouse-day',
+  files('corpus.c', 'day.c', 'day_imap.c', 'day_mail.c', 'day_pop3.c', 'day_smtp.c', 'mail.c', 'message.c', 'peer.c'),
+  dependencies: [threads, openssl, meson.get_compiler('c').find_library('m')], build_by_default: true)
 # What the kernel takes for a load, whatever server is at the other end.
 executable('posthouse-nothing', files('nothing.c'), dependencies: [threads], build_by_default: true)
 # The limit for the headline benchmark: it only copies and syncs messages.

@@ -38,9 +38,10 @@ static void choose_source(const struct peer *peer, unsigned number)
     }
     int on = 1;
     setsockopt(peer->fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+    uint32_t first = peer->target->first_source != 0 ? peer->target->first_source : INADDR_LOOPBACK;
     struct sockaddr_in source = {
         .sin_family = AF_INET,
-        .sin_addr.s_addr = htonl(INADDR_LOOPBACK + number % peer->target->sources),
+        .sin_addr.s_addr = htonl(first + number % peer->target->sources),
     };
     if (bind(peer->fd, (const struct sockaddr *)&source, sizeof source) < 0) {
         fail("bind: %s", strerror(errno));
@@ -65,10 +66,16 @@ void peer_connect(struct peer *peer, unsigned number)
     peer->start = peer->end = 0;
     peer->ssl = NULL;
     if (peer->target->tls != NULL) {
-        peer->ssl = SSL_new(peer->target->tls);
-        if (peer->ssl == NULL || SSL_set_fd(peer->ssl, peer->fd) != 1 || SSL_connect(peer->ssl) != 1) {
-            fail("TLS: %s", ERR_error_string(ERR_get_error(), NULL));
-        }
+        peer_start_tls(peer, peer->target->tls);
+    }
+}
+
+void peer_start_tls(struct peer *peer, SSL_CTX *tls)
+{
+    peer->ssl = SSL_new(tls);
+    if (peer->ssl == NULL || SSL_set_fd(peer->ssl, peer->fd) != 1 ||
+        (SSL_is_server(peer->ssl) ? SSL_accept(peer->ssl) : SSL_connect(peer->ssl)) != 1) {
+        fail("TLS: %s", ERR_error_string(ERR_get_error(), NULL));
     }
 }
 

@@ -10,6 +10,7 @@
 #include <openssl/types.h>
 #include <stdbool.h>
 #include <stddef.h>
+#include <stdint.h>
 
 enum { PEER_INPUT_BYTES = 64 * 1024 }; /* a line: a SEARCH may find all of 10,000 */
 
@@ -18,6 +19,7 @@ struct peer_target {
     SSL_CTX *tls; /* NULL: in clear */
     unsigned
         sources; /* so many loopback addresses to connect from, 127.0.0.1 and on; 0: as the kernel chooses */
+    uint32_t first_source; /* replaces 127.0.0.1 unless it is 0; in host byte order */
 };
 
 struct peer {
@@ -32,6 +34,8 @@ __attribute__((noreturn, format(printf, 1, 2))) void fail(const char *fmt, ...);
 
 /* Connects from the source address that NUMBER chooses; for TLS, shakes hands. The certificate is not looked at. */
 void peer_connect(struct peer *peer, unsigned number);
+/* Shakes hands on a connection in clear, as the client or as the server that TLS was made for. */
+void peer_start_tls(struct peer *peer, SSL_CTX *tls);
 void peer_close(struct peer *peer);
 void peer_send(struct peer *peer, const char *octets, size_t len);
 /* The next line without CRLF, valid until the next call. */

@@ -65,6 +65,16 @@ def end(process: subprocess.Popen[bytes]) -> None:
     process.wait()
 
 
+def make_queue(directory: pathlib.Path) -> None:
+    """Creates the directories of Postfix."""
+    for name in ("queue", "queue/pid", "data"):
+        (directory / name).mkdir(mode=0o755)
+    shutil.chown(directory / "data", "postfix")
+    for name in POSTFIX_QUEUES:
+        (directory / "queue" / name).mkdir(mode=0o700)
+        shutil.chown(directory / "queue" / name, "postfix")
+
+
 class Sink:
     """smtp-sink, which prints its counters to a file."""
 
@@ -165,12 +175,7 @@ class Postfix(Relay):
 
     def start(self) -> None:
         self.start_opendkim()
-        for name in ("queue", "queue/pid", "data"):
-            (self.directory / name).mkdir(mode=0o755)
-        shutil.chown(self.directory / "data", "postfix")
-        for name in POSTFIX_QUEUES:
-            (self.directory / "queue" / name).mkdir(mode=0o700)
-            shutil.chown(self.directory / "queue" / name, "postfix")
+        make_queue(self.directory)
         self.ports = {False: servers.free_port(), True: servers.free_port()}
         (self.directory / "main.cf").write_text(
             f"{POSTFIX_SETTINGS}queue_directory = {self.directory}/queue\ndata_directory = {self.directory}/data\n"

@@ -42,6 +42,25 @@ def make_certificate(directory):
     return certificate, key
 
 
+def ask(store, *requests):
+    """The results of requests (operation, arguments, octets) to the admin socket, one after the other."""
+    results = []
+    with socket.socket(socket.AF_UNIX) as admin:
+        admin.connect(str(store / "admin.sock"))
+        lines = admin.makefile("rb")
+        lines.readline()
+        for operation, arguments, octets in requests:
+            line = {"operation": operation, "arguments": arguments, "octets": len(octets)}
+            admin.sendall(json.dumps(line).encode() + b"\n" + octets)
+            answer = json.loads(lines.readline())
+            while "item" in answer:
+                answer = json.loads(lines.readline())
+            if not answer["ok"]:
+                raise RuntimeError(f"{operation} {arguments}: {answer}")
+            results.append(answer["result"])
+    return results
+
+
 class Server:
     """`ports` has "lmtp", "pop3", "pop3s", "imap" and "imaps" once it runs; `process` is the first of its processes."""
 
@@ -127,22 +146,7 @@ class Posthouse(Server):
         return self
 
     def ask(self, *requests):
-        """The results of requests (operation, arguments, octets) to the admin socket, one after the other."""
-        results = []
-        with socket.socket(socket.AF_UNIX) as admin:
-            admin.connect(str(self.store / "admin.sock"))
-            lines = admin.makefile("rb")
-            lines.readline()
-            for operation, arguments, octets in requests:
-                line = {"operation": operation, "arguments": arguments, "octets": len(octets)}
-                admin.sendall(json.dumps(line).encode() + b"\n" + octets)
-                answer = json.loads(lines.readline())
-                while "item" in answer:
-                    answer = json.loads(lines.readline())
-                if not answer["ok"]:
-                    raise RuntimeError(f"{operation} {arguments}: {answer}")
-                results.append(answer["result"])
-        return results
+        return ask(self.store, *requests)
 
     def add_domain(self):
         self.ask(("domain add", {"domain": DOMAIN}, b""))

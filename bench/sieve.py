@@ -28,8 +28,8 @@ CONNECTIONS = 8  # each delivers to a user of its own
 FOLDER = "Filed"
 
 
-def script() -> str:
-    """Returns rules as a webmail's filter page writes them. Only the last one matches, so every rule is evaluated."""
+def script(last_rule: str = f'if address :matches "from" "*@*" {{ fileinto :create "{FOLDER}"; stop; }}') -> str:
+    """Returns rules as a webmail's filter page writes them. Only the last one can match, so every rule is evaluated."""
     tests = [
         *(f'address :is "from" "person{n}@example.net"' for n in range(5)),
         *(f'header :contains "subject" "[project-{n}]"' for n in range(5)),
@@ -40,7 +40,7 @@ def script() -> str:
         'allof (size :over 5M, not exists "x-priority")',
     ]
     rules = [f'if {test} {{ fileinto "Folder{number}"; stop; }}' for number, test in enumerate(tests)]
-    rules.append(f'if address :matches "from" "*@*" {{ fileinto :create "{FOLDER}"; stop; }}')
+    rules.append(last_rule)
     return "\n".join(['require ["fileinto", "mailbox", "envelope", "subaddress", "regex"];', *rules, ""])
 
 

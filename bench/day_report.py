@@ -1,0 +1,77 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The tables of the working day."""
+
+import pathlib
+from typing import Any
+
+import report
+
+KINDS = {
+    "receive": "incoming message",
+    "send": "submission",
+    "save": "IMAP APPEND to Sent",
+    "list": "IMAP list of new mail",
+    "read": "IMAP read",
+    "flag": "IMAP flag",
+    "search": "IMAP search",
+    "move": "IMAP move",
+    "delete": "IMAP delete",
+    "poll": "POP3 poll",
+    "login": "IMAP session with a password hash",
+}
+
+
+def summary_table(results: dict[str, Any]) -> str:
+    sites = results["sites"]
+    fixed = [site["fixed"] for site in sites.values()]
+    rows = [
+        ("CPU, ms per second", [one["cpu_ms"] for one in fixed], 0),
+        ("memory (PSS), MiB", [one["pss_kib"] / 1024 for one in fixed], 0),
+        ("written, KiB per second", [one["written"] / 1024 for one in fixed], 0),
+        ("p50 latency, ms", [one["p50"] for one in fixed], 1),
+        ("p99 latency, ms", [one["p99"] for one in fixed], 1),
+        ("highest load with p99 under 100 ms, operations per second", [site["highest"] for site in sites.values()], 0),
+    ]
+    head = [f"{results['size']['accounts']:,} accounts, {results['size']['rate']} operations per second", *sites, "ratio"]
+    cells = [
+        [title, *(report.number(value, digits) for value in values), report.number(values[0] / values[1] if any(values[1:]) else None, 3)]
+        for title, values, digits in rows
+    ]
+    return str(report.markdown(head, cells))
+
+
+def kinds_table(results: dict[str, Any]) -> str:
+    kinds = [site["fixed"]["kinds"] for site in results["sites"].values()]
+    rows = [
+        [title, f"{kinds[0][kind]['count']:,}", *(f"{one[kind]['p50']:.1f} / {one[kind]['p99']:.1f}" for one in kinds)]
+        for kind, title in KINDS.items()
+    ]
+    return str(report.markdown(["latency at the fixed load, p50 / p99 ms", "operations", *results["sites"]], rows))
+
+
+def steps_table(results: dict[str, Any]) -> str:
+    head = ["site", "operations per second", "p50 ms", "p99 ms", "backlog s", "CPU ms per second", "load generator's CPU ms per second"]
+    columns = (("rate", 0), ("p50", 1), ("p99", 1), ("backlog_s", 1), ("cpu_ms", 0), ("generator_cpu_ms", 0))
+    rows = [
+        [name, *(report.number(step[key], digits) for key, digits in columns)]
+        for name, site in results["sites"].items()
+        for step in sorted([site["fixed"], *site["steps"]], key=lambda step: step["rate"])
+    ]
+    return str(report.markdown(head, rows))
+
+
+def verified_line(results: dict[str, Any]) -> str:
+    return " ".join(
+        f"{name}: {site['verified']['messages']:,} messages verified, {site['verified']['notifications']:,} IDLE notifications."
+        for name, site in results["sites"].items()
+    )
+
+
+def as_text(results: dict[str, Any]) -> str:
+    return str(report.paragraphs([table(results) for table in (summary_table, kinds_table, steps_table, verified_line)]))
+
+
+def record(results: dict[str, Any], docs: pathlib.Path) -> None:
+    about = report.describe_machine(results["machine"])
+    report.write_section(docs / report.SUMMARY_PAGE, "day", [about, summary_table(results), kinds_table(results)])
+    report.write_section(docs / report.DETAILS_PAGE, "day", [about, steps_table(results), verified_line(results)])
