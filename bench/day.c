@@ -336,6 +336,7 @@ static void open_day(struct day *day, char **arguments)
     open_keys(day, arguments[2], arguments[3]);
     day->smtp = target_of("25", NULL);
     day->submission = target_of("465", day->client_tls);
+    day->smtp.acknowledges_at_once = day->submission.acknowledges_at_once = true;
     day->imap = target_of("993", day->client_tls);
     day->pop3 = target_of("995", day->client_tls);
     day->stock = target_of(arguments[4], NULL);

@@ -128,6 +128,9 @@ void day_connect(struct day_worker *worker, const struct day_task *task)
         fail("out of memory");
     }
     log_in(worker->day, task->account->imap, task->account);
+    /* Dovecot creates a default mailbox at its first use, which should not fall into the day. */
+    command(task->account->imap, "STATUS Sent (UIDNEXT)", 0);
+    command(task->account->imap, "STATUS Archive (UIDNEXT)", 0);
     enter_idle(task->account->imap);
 }
 
@@ -203,7 +206,7 @@ void day_save(struct day_worker *worker, const struct day_task *task)
     struct peer *peer = leave_idle(worker->day, task->account);
     size_t len = day_mail_make(worker, task->message, false);
     send_command(peer, "APPEND Sent (\\Seen) {%u+}", (unsigned)len);
-    stpcpy(worker->text + len, "\r\n");
+    memcpy(worker->text + len, "\r\n", 3);
     peer_send(peer, worker->text, len + 2);
     finish(peer);
     worker->day->messages[task->message].is_accepted = true;

@@ -12,6 +12,12 @@ enum { FIELDS_BYTES = 1024, SIGNATURE_BYTES = 256, OWN_BYTES = 2048 };
 
 #define ID_PREFIX "<day."
 
+/* Copies TEXT with its NUL, and returns the position of the NUL. */
+static char *put(char *out, const char *text)
+{
+    return (char *)mempcpy(out, text, strlen(text) + 1) - 1;
+}
+
 /* Writes the fields that the signature covers, in relaxed form if IS_CANONICAL. */
 static size_t write_fields(const struct day *day, unsigned id, bool is_canonical, char *out)
 {
@@ -45,9 +51,9 @@ size_t day_mail_make(struct day_worker *worker, unsigned id, bool is_for_smtp)
     const struct day_message *message = &day->messages[id];
     char *line = worker->text + OWN_BYTES;
     char *end = line + mail_make(&day->mail, id, is_for_smtp, line);
-    char *at = stpcpy(worker->text, message->signature != NULL ? message->signature : "");
+    char *at = put(worker->text, message->signature != NULL ? message->signature : "");
     at += write_fields(day, id, false, at);
-    at = stpcpy(at, message->place == DAY_LISTS ? "List-Id: <talk.example.net>\r\n" : "");
+    at = put(at, message->place == DAY_LISTS ? "List-Id: <talk.example.net>\r\n" : "");
     for (bool is_kept = true; *line != '\r';) {
         size_t len = (size_t)((char *)memchr(line, '\n', (size_t)(end - line)) + 1 - line);
         is_kept = *line == ' ' || *line == '\t' ? is_kept : !is_replaced(line);
@@ -58,7 +64,7 @@ size_t day_mail_make(struct day_worker *worker, unsigned id, bool is_for_smtp)
         line += len;
     }
     memmove(at, line, (size_t)(end - line));
-    return (size_t)(stpcpy(at + (end - line), is_for_smtp ? ".\r\n" : "") - worker->text);
+    return (size_t)(put(at + (end - line), is_for_smtp ? ".\r\n" : "") - worker->text);
 }
 
 EVP_MD_CTX *day_hash_begin(void)
@@ -127,7 +133,7 @@ void day_mail_sign(struct day_worker *worker, unsigned id)
     char body_hash[DAY_HASH_BYTES];
     hash_body(worker, id, body_hash);
     char covered[2 * FIELDS_BYTES];
-    char *tags = stpcpy(covered + write_fields(day, id, true, covered), "dkim-signature:");
+    char *tags = put(covered + write_fields(day, id, true, covered), "dkim-signature:");
     snprintf(
         tags, FIELDS_BYTES / 2,
         "v=1; a=rsa-sha256; c=relaxed/relaxed; d=sender%u.example; s=day; h=from:to:message-id; bh=%s; b=",

@@ -110,6 +110,9 @@ void peer_send(struct peer *peer, const char *octets, size_t len)
 
 static ssize_t receive(struct peer *peer)
 {
+    if (peer->target != NULL && peer->target->acknowledges_at_once) {
+        setsockopt(peer->fd, IPPROTO_TCP, TCP_QUICKACK, &(int){1}, sizeof(int));
+    }
     size_t room = sizeof peer->input - peer->end;
     ssize_t got = peer->ssl != NULL ? SSL_read(peer->ssl, peer->input + peer->end, (int)room)
                                     : recv(peer->fd, peer->input + peer->end, room, 0);
