@@ -20,16 +20,22 @@ void ph_cache_init(struct ph_cache *cache, const struct ph_cache_options *option
     cache->options.entries_max = sets * options->ways;
     cache->options.evicts_before = options->evicts_before == NULL ? expires_before : options->evicts_before;
     cache->entries = ph_zalloc(cache->options.entries_max * options->entry_size);
+    cache->places = ph_zalloc(sets * sizeof *cache->places);
 }
 
 void ph_cache_fini(struct ph_cache *cache)
 {
     free(cache->entries);
+    free(cache->places);
     *cache = (struct ph_cache){0};
 }
 
-static struct ph_cache_entry *choose_victim(const struct ph_cache *cache, uint32_t hash, uint64_t now)
+static struct ph_cache_entry *choose_victim(struct ph_cache *cache, uint32_t hash, uint64_t now)
 {
+    uint32_t *place = ph_cache_place(cache, hash);
+    if (*place == 0) {
+        *place = ++cache->used_set_count;
+    }
     uint8_t *set = ph_cache_set(cache, hash);
     struct ph_cache_entry *victim = (void *)set;
     for (size_t way = 1; way < cache->options.ways && victim->expires > now; way++) {
@@ -83,7 +89,7 @@ void ph_cache_clear(struct ph_cache *cache, void (*release)(void *entry))
 
 void *ph_cache_next(const struct ph_cache *cache, size_t *cursor)
 {
-    while (cache->count > 0 && *cursor < cache->options.entries_max) {
+    while (cache->count > 0 && *cursor < (size_t)cache->used_set_count * cache->options.ways) {
         struct ph_cache_entry *entry = (void *)(cache->entries + (*cursor)++ * cache->options.entry_size);
         if (entry->expires != 0) {
             return entry;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * A set-associative cache with a fixed number of entries, a TTL, and hit and miss counts. It allocates once, in ph_cache_init.
+ * Sets are laid out in the order of their first use, so the resident memory follows the number of entries, not the capacity.
  *
  * An entry is a struct of the caller's that has a struct ph_cache_entry as its first member and holds its own key. The hash of the
  * key selects a set of `ways` entries. A new entry replaces the one with the same key, else a free or expired one, else the first
@@ -34,7 +35,9 @@ struct ph_cache_options {
 struct ph_cache {
     struct ph_cache_options options;
     uint8_t *entries;
+    uint32_t *places; /* by set: its position in `entries`, from 1; 0: never used */
     uint32_t set_count;
+    uint32_t used_set_count;
     size_t count; /* used entries, expired ones included */
     uint64_t hits;
     uint64_t misses;
@@ -57,12 +60,17 @@ void ph_cache_clear(struct ph_cache *cache, void (*release)(void *entry));
 /* Returns the next used entry, expired or not, or NULL at the end. *CURSOR starts at 0 and stays valid across changes. */
 void *ph_cache_next(const struct ph_cache *cache, size_t *cursor);
 
-/* Returns the first entry of the set for HASH. */
-static inline uint8_t *ph_cache_set(const struct ph_cache *cache, uint32_t hash)
+static inline uint32_t *ph_cache_place(const struct ph_cache *cache, uint32_t hash)
 {
     const uint32_t sets = cache->set_count;
-    const size_t set = (sets & (sets - 1)) == 0 ? hash & (sets - 1) : hash % sets;
-    return cache->entries + set * cache->options.ways * cache->options.entry_size;
+    return &cache->places[(sets & (sets - 1)) == 0 ? hash & (sets - 1) : hash % sets];
+}
+
+/* Returns the first entry of the set for HASH, or NULL if that set was never used. */
+static inline uint8_t *ph_cache_set(const struct ph_cache *cache, uint32_t hash)
+{
+    const size_t place = *ph_cache_place(cache, hash);
+    return place == 0 ? NULL : cache->entries + (place - 1) * cache->options.ways * cache->options.entry_size;
 }
 
 /* Returns the entry with KEY even if it is expired, or NULL. Counts neither a hit nor a miss. */
@@ -70,7 +78,7 @@ static inline void *ph_cache_peek(const struct ph_cache *cache, uint32_t hash, p
                                   const void *key)
 {
     uint8_t *set = ph_cache_set(cache, hash);
-    for (size_t way = 0; way < cache->options.ways; way++) {
+    for (size_t way = 0; set != NULL && way < cache->options.ways; way++) {
         struct ph_cache_entry *entry = (void *)(set + way * cache->options.entry_size);
         if (entry->expires != 0 && has_key(entry, key)) {
             return entry;
