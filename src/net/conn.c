@@ -103,6 +103,7 @@ void ph_conn_ask_close(struct ph_conn *conn, enum ph_close_reason reason)
         /* An owner that has taken it meanwhile has set 0, finishes what it is at, and sets one of its own. */
         uint64_t soon_ms = ph_mono_ms(conn->listener->pool->options.clock) + PH_CONN_DRAIN_MS;
         atomic_compare_exchange_strong(&conn->deadline_ms, &deadline, soon_ms);
+        ph_registry_schedule(conn->listener->pool, soon_ms);
     }
     /* Ending our input wakes the owner through epoll and leaves a way for the last line. A peer that had its
      * time to read that line, or that does not read at all, is cut off. */
@@ -118,6 +119,12 @@ static uint64_t phase_end(struct ph_conn *conn, uint64_t now_ms, unsigned phase_
         conn->phase_end_ms = now_ms + phase_ms;
     }
     return conn->phase_end_ms;
+}
+
+static void store_deadline(struct ph_conn *conn, uint64_t deadline_ms)
+{
+    atomic_store(&conn->deadline_ms, deadline_ms);
+    ph_registry_schedule(conn->listener->pool, deadline_ms);
 }
 
 static void set_deadline(struct ph_conn *conn)
@@ -140,7 +147,7 @@ static void set_deadline(struct ph_conn *conn)
     case PH_NEXT_CLOSE: deadline = is_orderly ? deadline : now_ms + PH_CONN_DRAIN_MS; break;
     default: deadline = is_late ? now_ms + PH_CONN_DRAIN_MS : deadline; break;
     }
-    atomic_store_explicit(&conn->deadline_ms, deadline, memory_order_relaxed);
+    store_deadline(conn, deadline);
 }
 
 static void keep_input(struct ph_conn *conn)
@@ -227,7 +234,7 @@ static bool arm(struct ph_conn *conn, uint32_t events)
     if (events == EPOLLIN && may_idle(conn)) {
         if (conn->was_woken && conn->deadline_before_ms != 0 && !ph_conn_is_outgoing(conn) &&
             conn->bytes_in + conn->bytes_out == conn->bytes_before) {
-            atomic_store_explicit(&conn->deadline_ms, conn->deadline_before_ms, memory_order_relaxed);
+            store_deadline(conn, conn->deadline_before_ms);
         }
         ph_wake_idle(conn);
         events |= PH_EVENT_WAKE;

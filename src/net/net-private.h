@@ -181,6 +181,7 @@ struct ph_pool {
     struct ph_map users;       /* the same by user: user_counts.c */
     struct ph_hash_key address_hash_key;
     uint64_t next_id;
+    _Atomic uint64_t sweep_at_ms; /* no deadline or interval of a connection ends earlier */
     uint64_t accepted;
     uint64_t refused;
     struct ph_tls_context *tls;
@@ -253,6 +254,8 @@ int ph_registry_add_client(struct ph_pool *pool, struct ph_conn *conn);
 /* Counts the address that a PROXY header gave; NULL, or why it is too many. */
 const char *ph_registry_count_address(struct ph_pool *pool, struct ph_conn *conn);
 void ph_registry_remove(struct ph_pool *pool, struct ph_conn *conn);
+/* Makes sure that a sweep runs at AT_MS, unless that is 0. Call it after storing deadline_ms or tick_at_ms. */
+void ph_registry_schedule(struct ph_pool *pool, uint64_t at_ms);
 /* Deadlines that have passed; with SHUTDOWN true, every connection. */
 void ph_registry_sweep(struct ph_pool *pool, uint64_t now_ms, bool is_shutdown);
 /* connections.c: a round of the housekeeper's while the pool drains. True: nobody is left, or the time is over. */

@@ -143,6 +143,7 @@ static void link_locked(struct ph_pool *pool, struct ph_conn *conn)
         conn->next->previous = &conn->next;
     }
     pool->connections = conn;
+    ph_registry_schedule(pool, atomic_load(&conn->deadline_ms));
 }
 
 int ph_registry_add_client(struct ph_pool *pool, struct ph_conn *conn)
@@ -203,13 +204,29 @@ void ph_registry_remove(struct ph_pool *pool, struct ph_conn *conn)
     pthread_mutex_unlock(&pool->list_lock);
 }
 
+void ph_registry_schedule(struct ph_pool *pool, uint64_t at_ms)
+{
+    uint64_t known_ms = atomic_load(&pool->sweep_at_ms);
+    while (at_ms != 0 && at_ms < known_ms &&
+           !atomic_compare_exchange_weak(&pool->sweep_at_ms, &known_ms, at_ms)) {
+    }
+}
+
+/* A time that is stored during the walk is either read here, or scheduled after the reset: all these accesses are
+ * sequentially consistent. */
 void ph_registry_sweep(struct ph_pool *pool, uint64_t now_ms, bool is_shutdown)
 {
+    if (!is_shutdown && now_ms < atomic_load(&pool->sweep_at_ms)) {
+        return;
+    }
     pthread_mutex_lock(&pool->list_lock);
+    atomic_store(&pool->sweep_at_ms, UINT64_MAX);
     for (struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
-        uint64_t deadline = atomic_load_explicit(&conn->deadline_ms, memory_order_relaxed);
+        uint64_t deadline = atomic_load(&conn->deadline_ms);
         bool is_late = deadline != 0 && now_ms >= deadline;
         ph_wake_tick(conn, now_ms);
+        ph_registry_schedule(pool, deadline);
+        ph_registry_schedule(pool, atomic_load(&conn->tick_at_ms));
         if (is_late || is_shutdown) {
             ph_conn_ask_close(conn, is_shutdown ? PH_CLOSE_SHUTDOWN : PH_CLOSE_TIMEOUT);
         }

@@ -88,7 +88,8 @@ void ph_wake_idle(struct ph_conn *conn)
 {
     const uint64_t at_ms =
         conn->tick_ms == 0 ? 0 : ph_mono_ms(conn->listener->pool->options.clock) + conn->tick_ms;
-    atomic_store_explicit(&conn->tick_at_ms, at_ms, memory_order_release);
+    atomic_store(&conn->tick_at_ms, at_ms);
+    ph_registry_schedule(conn->listener->pool, at_ms);
 }
 
 void ph_wake_tick(struct ph_conn *conn, uint64_t now_ms)
