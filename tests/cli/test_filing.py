@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sieve actions, administrator scripts and Junk filing on SQLite."""
 
+import json
+
 import pytest
 
 from support import filing
@@ -40,6 +42,25 @@ def test_every_copy_counts_towards_the_quota(shared):
     user = User(shared, f'redirect "{full.user}";')
     user.receive("no room")
     assert len(full.filed()) == 3 and ["full" in one[ERROR] for one in user.mail()] == [True]
+
+
+def test_a_script_that_is_no_longer_compiled_is_not_read_again(shared):
+    def reads():
+        return json.loads(shared.cli("status", "--json").stdout)["statements"]["SCRIPT_CONTENT_GET"]["count"]
+
+    users = [User(shared, f'fileinto :create "Box{number}";') for number in range(70)]  # 64 small scripts stay compiled
+    users[0].set_script(f'# {"too large to be cached as source " * 200}\nfileinto :create "Box0";')
+    for user in users:
+        user.receive("first")
+    before = reads()
+    for user in users:
+        user.receive("second")
+    assert reads() == before
+    users[1].set_script('fileinto :create "Changed";')
+    users[1].receive("third")
+    assert users[1].filed() == [("Box1", "first"), ("Box1", "second"), ("Changed", "third")]
+    for number in (0, 2, 69):
+        assert users[number].filed() == [(f"Box{number}", "first"), (f"Box{number}", "second")]
 
 
 def test_administrator_scripts(make_server, tmp_path):

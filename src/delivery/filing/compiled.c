@@ -1,5 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* An entry is valid for one state of the user's scripts, so no change has to invalidate it. */
+/*
+ * An entry is valid for one state of the user's scripts, so no change has to invalidate it.
+ *
+ * A compiled script is about 15 times as large as its source, and a small one compiles in a fraction of a delivery's time.
+ * Small scripts are therefore cached as source, and only the last few that were compiled are also kept in that form.
+ */
 #include "delivery/filing/compiled.h"
 
 #include <dirent.h>
@@ -14,6 +19,7 @@
 #include "delivery/delivery-private.h"
 
 enum { ENTRIES_MAX = 16384, WAYS = 4, BYTES_MAX = 128 * 1024 * 1024, PIECE_BYTES = 4096 };
+enum { RECENT_MAX = 64, SMALL_SOURCE_BYTES = 4096, SMALL_SCRIPT_BYTES = 128 * 1024 };
 static const char SUFFIX[] = ".sieve";
 
 struct key {
@@ -26,7 +32,9 @@ struct entry {
     char *user;
     char *name;
     uint64_t state;
-    struct ph_sieve_script *script;
+    struct ph_sieve_script *script; /* NULL if the entry has the source */
+    char *source;
+    size_t source_len;
 };
 
 struct ph_compiled_scripts {
@@ -34,9 +42,11 @@ struct ph_compiled_scripts {
     atomic_bool has_admin;
     pthread_mutex_t lock; /* for the rest */
     struct ph_admin_sieve *admin;
-    bool has_entries; /* the table is allocated for the first script */
+    bool has_entries; /* the tables are allocated for the first script */
     struct ph_cache entries;
-    size_t bytes;
+    struct ph_cache recent; /* small scripts, compiled */
+    uint64_t time;          /* counts insertions, so that the oldest entry is replaced */
+    size_t bytes;           /* of `entries` */
     size_t eviction_cursor;
 };
 
@@ -218,6 +228,7 @@ static void release(void *item)
     struct entry *entry = item;
     free(entry->user);
     free(entry->name);
+    free(entry->source);
     ph_sieve_script_unref(&entry->script);
 }
 
@@ -231,6 +242,8 @@ void ph_compiled_scripts_free(struct ph_compiled_scripts **cache_ptr)
     if (cache->has_entries) {
         ph_cache_clear(&cache->entries, release);
         ph_cache_fini(&cache->entries);
+        ph_cache_clear(&cache->recent, release);
+        ph_cache_fini(&cache->recent);
     }
     pthread_mutex_destroy(&cache->lock);
     free(cache);
@@ -247,16 +260,34 @@ static bool has_key(const void *item, const void *wanted)
            ph_bytes_eq(ph_bytes_str(entry->name), key->name);
 }
 
-static struct ph_sieve_script *find(struct ph_compiled_scripts *cache, const struct key *key, uint64_t state)
+static const struct entry *peek(const struct ph_cache *table, const struct key *key, uint64_t state)
 {
-    const uint32_t hash = ph_hash_pair(key->user, key->name);
+    const struct entry *entry = ph_cache_peek(table, ph_hash_pair(key->user, key->name), has_key, key);
+    return entry != NULL && entry->state == state ? entry : NULL;
+}
+
+/* Returns the compiled script. Otherwise, copies the source to ARENA if it is cached. */
+static struct ph_sieve_script *find(struct ph_compiled_scripts *cache, const struct key *key, uint64_t state,
+                                    struct ph_arena *arena, struct ph_bytes *out_source)
+{
+    struct ph_sieve_script *script = NULL;
     pthread_mutex_lock(&cache->lock);
-    const struct entry *entry =
-        cache->has_entries ? ph_cache_peek(&cache->entries, hash, has_key, key) : NULL;
-    struct ph_sieve_script *script =
-        entry != NULL && entry->state == state ? ph_sieve_script_ref(entry->script) : NULL;
+    if (cache->has_entries) {
+        const struct entry *entry = peek(&cache->recent, key, state);
+        entry = entry != NULL ? entry : peek(&cache->entries, key, state);
+        if (entry != NULL && entry->script != NULL) {
+            script = ph_sieve_script_ref(entry->script);
+        } else if (entry != NULL) {
+            *out_source = ph_arena_bytes(arena, ph_bytes_of(entry->source, entry->source_len));
+        }
+    }
     pthread_mutex_unlock(&cache->lock);
     return script;
+}
+
+static size_t bytes_of(const struct entry *entry)
+{
+    return entry->script != NULL ? ph_sieve_script_bytes(entry->script) : entry->source_len;
 }
 
 /* Removes entries in turn until the rest fits. The caller holds the lock. */
@@ -268,36 +299,57 @@ static void evict(struct ph_compiled_scripts *cache)
             cache->eviction_cursor = 0;
             continue;
         }
-        cache->bytes -= ph_sieve_script_bytes(entry->script);
+        cache->bytes -= bytes_of(entry);
         release(entry);
         ph_cache_remove(&cache->entries, entry);
     }
 }
 
-static void put(struct ph_compiled_scripts *cache, const struct key *key, uint64_t state,
-                struct ph_sieve_script *script)
+static void open_tables(struct ph_compiled_scripts *cache)
 {
-    static const struct ph_cache_options options = {.entry_size = sizeof(struct entry),
-                                                    .entries_max = ENTRIES_MAX,
-                                                    .ways = WAYS,
-                                                    .ttl = PH_CACHE_FOREVER};
-    const struct entry entry = {.user = ph_bytes_dup(key->user),
-                                .name = ph_bytes_dup(key->name),
-                                .state = state,
-                                .script = ph_sieve_script_ref(script)};
+    struct ph_cache_options options = {
+        .entry_size = sizeof(struct entry), .entries_max = ENTRIES_MAX, .ways = WAYS, .ttl = UINT64_MAX / 2};
+    ph_cache_init(&cache->entries, &options);
+    options.entries_max = RECENT_MAX;
+    options.ways = 2 * WAYS;
+    ph_cache_init(&cache->recent, &options);
+    cache->has_entries = true;
+}
+
+/* Takes over the script or the source of ENTRY. TABLE is one of the two in CACHE. */
+static void put(struct ph_compiled_scripts *cache, struct ph_cache *table, const struct key *key,
+                struct entry entry)
+{
+    entry.user = ph_bytes_dup(key->user);
+    entry.name = ph_bytes_dup(key->name);
     struct entry replaced;
     pthread_mutex_lock(&cache->lock);
     if (!cache->has_entries) {
-        ph_cache_init(&cache->entries, &options);
-        cache->has_entries = true;
+        open_tables(cache);
     }
-    (void)ph_cache_put(&cache->entries, ph_hash_pair(key->user, key->name), has_key, key, 1, &entry,
+    (void)ph_cache_put(table, ph_hash_pair(key->user, key->name), has_key, key, ++cache->time, &entry,
                        &replaced);
-    cache->bytes += ph_sieve_script_bytes(script);
-    cache->bytes -= replaced.script == NULL ? 0 : ph_sieve_script_bytes(replaced.script);
-    evict(cache);
+    if (table == &cache->entries) {
+        cache->bytes += bytes_of(&entry);
+        cache->bytes -= bytes_of(&replaced);
+        evict(cache);
+    }
     pthread_mutex_unlock(&cache->lock);
     release(&replaced);
+}
+
+/* IS_NEW: SOURCE was read from the store. */
+static void keep(struct ph_compiled_scripts *cache, const struct key *key, uint64_t state,
+                 struct ph_bytes source, bool is_new, struct ph_sieve_script *script)
+{
+    const bool is_small =
+        source.len <= SMALL_SOURCE_BYTES && ph_sieve_script_bytes(script) <= SMALL_SCRIPT_BYTES;
+    if (is_small && is_new) {
+        put(cache, &cache->entries, key,
+            (struct entry){.state = state, .source = ph_bytes_dup(source), .source_len = source.len});
+    }
+    put(cache, is_small ? &cache->recent : &cache->entries, key,
+        (struct entry){.state = state, .script = ph_sieve_script_ref(script)});
 }
 
 /* Checks that the scripts did not change while one was read. It would otherwise be cached under a state that may return. */
@@ -315,15 +367,16 @@ int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_bytes u
                             struct ph_error *err)
 {
     const struct key key = {user, name};
-    *out_script = active->exists ? find(cache, &key, active->state) : NULL;
+    struct ph_arena arena;
+    struct ph_bytes source = {0};
+    ph_arena_init(&arena, 0);
+    *out_script = active->exists ? find(cache, &key, active->state, &arena, &source) : NULL;
     if (*out_script != NULL) {
         return PH_OK;
     }
     const struct ph_access access = {.user = user, .is_administrator = true};
-    struct ph_arena arena;
-    struct ph_bytes source;
-    ph_arena_init(&arena, 0);
-    int result = ph_scripts_get(cache->mailboxes, &access, user, name, &arena, &source, err);
+    const bool is_new = source.ptr == NULL;
+    int result = is_new ? ph_scripts_get(cache->mailboxes, &access, user, name, &arena, &source, err) : PH_OK;
     if (result == PH_OK) {
         result = ph_sieve_compile(source, out_script, out_diagnostic) == PH_OK ? PH_OK : PH_EINVALID;
     } else if (result == PH_EINVALID) {
@@ -331,9 +384,9 @@ int ph_compiled_scripts_get(struct ph_compiled_scripts *cache, struct ph_bytes u
     } else if (result == PH_ELIMIT) {
         result = PH_EUNAVAILABLE;
     }
-    ph_arena_fini(&arena);
-    if (result == PH_OK && active->exists && is_unchanged(cache, user, active->state)) {
-        put(cache, &key, active->state, *out_script);
+    if (result == PH_OK && active->exists && (!is_new || is_unchanged(cache, user, active->state))) {
+        keep(cache, &key, active->state, source, is_new, *out_script);
     }
+    ph_arena_fini(&arena);
     return result;
 }
