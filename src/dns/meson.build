@@ -2,6 +2,7 @@
 
 sources = files(
   'addresses.c',
+  'answer_cache.c',
   'dns.c',
   'endpoint.c',
   'liveness.c',
@@ -19,6 +20,7 @@ fuzzers = files(
   'fuzz_dns.c',
   'fuzz_rdata.c',
 )
+unit_tests = files('answer_cache_test.c')
 test_support = files(
   'test_resolver.c',
 )

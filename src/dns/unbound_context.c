@@ -115,23 +115,14 @@ static int configure(struct ub_ctx *context, const struct ph_resolver_options *o
                           : add_validation(context, options, anchor);
 }
 
-static void discard_result(void *ctx, int status, struct ub_result *result)
-{
-    (void)ctx;
-    (void)status;
-    ub_resolve_free(result);
-}
-
-/* Applies the configuration, which reads the trust anchors, and starts the thread with a query that is answered locally. */
+/* Applies the configuration, which reads the trust anchors. The first query starts the thread, which takes about 4 MB. */
 static int start(struct ub_ctx *context)
 {
     int status = UB_NOERROR;
     for (size_t i = 0; i < COUNT(built_in_zones) && status == UB_NOERROR; i++) {
         status = ub_ctx_zone_remove(context, built_in_zones[i]);
     }
-    return status != UB_NOERROR
-               ? status
-               : ub_resolve_async(context, "localhost", PH_RR_A, ns_c_in, NULL, discard_result, NULL);
+    return status;
 }
 
 int ph_unbound_open(const struct ph_resolver_options *options, const struct ph_name_server *server,

@@ -7,6 +7,7 @@
 #include "app/config/sender_auth.h"
 #include "app/server/router.h"
 #include "base/mem.h"
+#include "dns/answer_cache.h"
 
 static enum ph_sender_action action_of(enum ph_config_sender_action action)
 {
@@ -53,6 +54,9 @@ int ph_server_inbound_open(struct ph_server_inbound *inbound, const struct ph_co
         return PH_OK;
     }
     int result = ph_app_resolver_new(config, log, &auth->resolver, err);
+    if (result == PH_OK) {
+        auth->resolver = ph_answer_cache_new(auth->resolver, &ph_clock_system);
+    }
     inbound->trusted_networks =
         ph_zalloc((settings->trusted_networks_count + 1U) * sizeof(struct ph_network));
     for (unsigned i = 0; result == PH_OK && i < settings->trusted_networks_count; i++) {
