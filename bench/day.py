@@ -89,7 +89,7 @@ class Day:
             "is_kept_up": total["p99"] < P99_LIMIT_MS and backlog < BACKLOG_LIMIT_SECONDS,
             "kinds": {kind: percentiles(some) for kind, some in latencies.items()},
         }
-        measure.progress(f"{self.site.name}, {rate} a second: p99 {total['p99']:.1f} ms, backlog {backlog:.1f} s, CPU {figures['cpu_ms']:.0f} ms/s")
+        measure.progress(f"{self.site.name}, {rate} a second: p99 {total['p99']:.1f} ms, backlog {backlog:.1f} s")
         return figures
 
     def search(self, fixed: Figures) -> list[Figures]:
@@ -120,7 +120,8 @@ class Day:
 
 
 def measure_site(site: day_servers.Site, world: day_servers.World, build: pathlib.Path, size: Size) -> Figures:
-    command: list[day_servers.Word] = [build / "bench" / "posthouse-day", str(size.accounts), world.dkim_key, world.sink_pem, *site.stock_listener]
+    program = build / "bench" / "posthouse-day"
+    command: list[day_servers.Word] = [program, str(size.accounts), world.dkim_key, world.sink_pem, *site.stock_listener]
     try:
         site.start(size.accounts)
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as generator:

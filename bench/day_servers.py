@@ -48,6 +48,8 @@ tlsmgr    unix  - - n 1000? 1 tlsmgr
 tlsproxy  unix  - - n - 0 tlsproxy
 """
 
+DOVECOT_MAILBOXES = "".join(f"mailbox {name} {{\nauto = subscribe\n}}\n" for name in ("Drafts", "Sent", "Junk", "Trash", "Archive"))
+
 DOVECOT_SETTINGS = f"""
 protocols = lmtp pop3 imap
 listen = {ADDRESS}
@@ -64,7 +66,7 @@ auth_cache_ttl = 5 mins
 namespace inbox {{
   inbox = yes
   separator = /
-{"".join(f"  mailbox {name} {{{chr(10)}    auto = subscribe{chr(10)}  }}{chr(10)}" for name in ("Drafts", "Sent", "Junk", "Trash", "Archive"))}}}
+{DOVECOT_MAILBOXES}}}
 protocol lmtp {{
   mail_plugins = sieve
 }}
@@ -164,7 +166,8 @@ class World(Processes):
             ]
         zone = self.write("zone", "\n".join([*records, f'spf.provider.example. TXT "v=spf1 ip4:{NETWORK} -all"', ""]))
         files = "".join(f'  {name}: "{self.directory}/{name}"\n' for name in ("pidfile", "zonelistfile", "xfrdfile"))
-        settings = f'server:\n  ip-address: 127.0.0.1\n  username: ""\n  database: ""\n  rrl-ratelimit: 0\n  xfrdir: "{self.directory}"\n{files}'
+        settings = f'server:\n  ip-address: 127.0.0.1\n  username: ""\n  database: ""\n  rrl-ratelimit: 0\n'
+        settings += f'  xfrdir: "{self.directory}"\n{files}'
         settings += f'remote-control:\n  control-enable: no\nzone:\n  name: "."\n  zonefile: "{zone}"\n'
         self.launch(["/usr/sbin/nsd", "-d", "-c", self.write("nsd.conf", settings)], ("127.0.0.1", 53))
 
@@ -172,6 +175,9 @@ class World(Processes):
 class Site(Processes):
     name: str
     stock_listener: tuple[str, str]  # the port and greeting for the mail that the accounts start with
+
+    def start(self, accounts: int) -> None:
+        raise NotImplementedError
 
     def queue_is_empty(self) -> bool:
         """Whether all accepted incoming mail is in its mailbox."""
