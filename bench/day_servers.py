@@ -166,7 +166,7 @@ class World(Processes):
             ]
         zone = self.write("zone", "\n".join([*records, f'spf.provider.example. TXT "v=spf1 ip4:{NETWORK} -all"', ""]))
         files = "".join(f'  {name}: "{self.directory}/{name}"\n' for name in ("pidfile", "zonelistfile", "xfrdfile"))
-        settings = f'server:\n  ip-address: 127.0.0.1\n  username: ""\n  database: ""\n  rrl-ratelimit: 0\n'
+        settings = 'server:\n  ip-address: 127.0.0.1\n  username: ""\n  database: ""\n  rrl-ratelimit: 0\n'
         settings += f'  xfrdir: "{self.directory}"\n{files}'
         settings += f'remote-control:\n  control-enable: no\nzone:\n  name: "."\n  zonefile: "{zone}"\n'
         self.launch(["/usr/sbin/nsd", "-d", "-c", self.write("nsd.conf", settings)], ("127.0.0.1", 53))
