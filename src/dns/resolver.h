@@ -82,7 +82,7 @@ struct ph_resolver_options {
     const struct ph_log *log;
 };
 
-/* Starts the threads. No query is sent before the first lookup. */
+/* Starts its own thread. No query is sent before the first lookup. */
 int ph_resolver_new(const struct ph_resolver_options *options, struct ph_resolver **out_resolver,
                     struct ph_error *err) PH_MUST_USE;
 /* Completes all lookups as PH_DNS_FAILED before it returns. Later lookups fail immediately. */
