@@ -17,6 +17,8 @@ PASSWORD = "a-password-of-the-load"
 START_SECONDS = 60
 STOP_SECONDS = 60
 ADMIN_CONNECTIONS = 16
+BASELINE = "baseline"  # the name of a second Posthouse, from another binary
+NO_SANDBOX = {"landlock": False, "seccomp": "off"}
 
 
 def free_port():
@@ -40,6 +42,25 @@ def make_certificate(directory):
                "-out", certificate, "-keyout", key]  # fmt: skip
     subprocess.run(command, check=True, stderr=subprocess.DEVNULL)
     return certificate, key
+
+
+def ask(store, *requests):
+    """The results of requests (operation, arguments, octets) to the admin socket, one after the other."""
+    results = []
+    with socket.socket(socket.AF_UNIX) as admin:
+        admin.connect(str(store / "admin.sock"))
+        lines = admin.makefile("rb")
+        lines.readline()
+        for operation, arguments, octets in requests:
+            line = {"operation": operation, "arguments": arguments, "octets": len(octets)}
+            admin.sendall(json.dumps(line).encode() + b"\n" + octets)
+            answer = json.loads(lines.readline())
+            while "item" in answer:
+                answer = json.loads(lines.readline())
+            if not answer["ok"]:
+                raise RuntimeError(f"{operation} {arguments}: {answer}")
+            results.append(answer["result"])
+    return results
 
 
 class Server:
@@ -95,6 +116,7 @@ class Posthouse(Server):
     def __init__(self, directory, binary, has_cheap_hashes=True):
         super().__init__(directory)
         self.binary = binary
+        self.prefix = []
         self.store = directory / "store"
         self.store.mkdir(mode=0o700, exist_ok=True)
         self.config = directory / "posthouse.yaml"
@@ -117,9 +139,15 @@ class Posthouse(Server):
             encoding="utf-8",
         )
 
+    def run_under(self, meter):
+        """Call it before the first start."""
+        self.prefix = meter.prefix(self.directory)
+        if self.prefix:
+            self.config.write_text(f"{self.config.read_text()}sandbox: {json.dumps(NO_SANDBOX)}\n")
+
     def start(self):
         with open(self.log, "wb") as stderr:
-            command = [self.binary, "--config", self.config, "serve"]
+            command = [*self.prefix, self.binary, "--config", self.config, "serve"]
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stderr=stderr)
         self.wait_until(lambda: "event=ready" in self.log_text())
         found = re.findall(r"event=listening\b.*?protocol=(\w+) address=127\.0\.0\.1:(\d+) tls=(\w+)", self.log_text())
@@ -127,22 +155,7 @@ class Posthouse(Server):
         return self
 
     def ask(self, *requests):
-        """The results of requests (operation, arguments, octets) to the admin socket, one after the other."""
-        results = []
-        with socket.socket(socket.AF_UNIX) as admin:
-            admin.connect(str(self.store / "admin.sock"))
-            lines = admin.makefile("rb")
-            lines.readline()
-            for operation, arguments, octets in requests:
-                line = {"operation": operation, "arguments": arguments, "octets": len(octets)}
-                admin.sendall(json.dumps(line).encode() + b"\n" + octets)
-                answer = json.loads(lines.readline())
-                while "item" in answer:
-                    answer = json.loads(lines.readline())
-                if not answer["ok"]:
-                    raise RuntimeError(f"{operation} {arguments}: {answer}")
-                results.append(answer["result"])
-        return results
+        return ask(self.store, *requests)
 
     def add_domain(self):
         self.ask(("domain add", {"domain": DOMAIN}, b""))
