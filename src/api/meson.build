@@ -46,9 +46,11 @@ sources += custom_target(
   'console_files.c',
   input: files(
     'console/account.js',
+    'console/actions.js',
     'console/addresses.js',
     'console/audit.js',
     'console/backup.js',
+    'console/base.css',
     'console/connections.js',
     'console/console.css',
     'console/console.js',
@@ -56,10 +58,12 @@ sources += custom_target(
     'console/history.js',
     'console/index.html',
     'console/list.js',
+    'console/navigation.js',
     'console/overview.js',
     'console/page.js',
     'console/queue.js',
     'console/server.js',
+    'console/session.js',
     'console/store.js',
     'console/tasks.js',
     'console/user.js',
@@ -70,7 +74,7 @@ sources += custom_target(
 )
 sources += custom_target(
   'account_files.c',
-  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/page.js'),
+  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js'),
   output: 'account_files.c',
   command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
 )

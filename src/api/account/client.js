@@ -2,6 +2,8 @@
 
 import { element } from "./page.js";
 
+export { card, checkbox, dateTime, field, paragraph } from "./page.js";
+
 const TOKEN = "posthouse-account";
 const STATUS_MS = 8000;
 let statusTimer;
@@ -35,23 +37,6 @@ export async function request(method, path, body) {
   const sentence = `${/^\S*@/.test(text) ? text : text[0].toUpperCase() + text.slice(1)}.`;
   if (response.status === 401 && token === session.get()) session.end(sentence);
   throw new Error(sentence);
-}
-
-export const paragraph = (...children) => element("p", {}, ...children);
-export const card = (title, ...children) => element("section", { class: "card" }, element("h2", {}, title), ...children);
-export const dateTime = (text) => new Date(text).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
-
-// With `rows`, the field is a text area.
-export function field(name, label, { hint, value = "", ...attributes } = {}) {
-  const id = `field-${name}`;
-  const input = element(attributes.rows ? "textarea" : "input", { id, name, "aria-describedby": hint && `${id}-hint`, ...attributes });
-  input.value = value;
-  return element("div", { class: "field" },
-    element("label", { for: id }, label), input, hint ? element("small", { id: `${id}-hint` }, hint) : null);
-}
-
-export function checkbox(name, label, checked, value = "on") {
-  return element("label", { class: "check" }, element("input", { type: "checkbox", name, value, checked }), element("span", {}, label));
 }
 
 // ACTION gets the FormData. Its error appears above the button, and the input stays.

@@ -1,77 +1,76 @@
-// Routing, signing in and out, and reporting the outcome of changes.
+// Showing the page that the address names, signing in and out, and reporting the outcome of changes.
 
-import { addresses, targets } from "./addresses.js";
-import { audit } from "./audit.js";
-import { connections } from "./connections.js";
-import { domains, users } from "./domains.js";
-import { history } from "./history.js";
-import { overview } from "./overview.js";
-import { button, element, form } from "./page.js";
-import { queue } from "./queue.js";
+import { locate, menu } from "./navigation.js";
+import { button, code, element, form, note, paragraph, present } from "./page.js";
 import { token } from "./server.js";
-import { store } from "./store.js";
-import { tasks } from "./tasks.js";
-import { user } from "./user.js";
+import { session } from "./session.js";
 
+const STATUS_MS = 8000;
 const view = document.getElementById("view");
-const news = document.getElementById("news");
-const parts = document.getElementById("parts");
+const status = document.getElementById("status");
+const sections = document.getElementById("sections");
+const menuButton = document.getElementById("menu");
+const caller = document.getElementById("caller");
 const leave = document.getElementById("leave");
 let visits = 0; // counts navigations
 let renders = 0; // also counts the refreshes after a change
+let statusTimer;
 
-// [pattern of the address, view, address of its section]. A view resolves to the elements of its page.
-const ROUTES = [
-  [/^#?\/?$/, overview, "#/"],
-  [/^#\/domains$/, domains, "#/domains"],
-  [/^#\/domains\/(.+)$/, users, "#/domains"],
-  [/^#\/users$/, users, "#/domains"],
-  [/^#\/users\/(.+)$/, user, "#/domains"],
-  [/^#\/history\/(.+)$/, history, "#/domains"],
-  [/^#\/aliases$/, addresses("alias"), "#/aliases"],
-  [/^#\/aliases\/(.+)$/, targets("alias"), "#/aliases"],
-  [/^#\/groups$/, addresses("group"), "#/groups"],
-  [/^#\/groups\/(.+)$/, targets("group"), "#/groups"],
-  [/^#\/forwards$/, addresses("forward"), "#/forwards"],
-  [/^#\/forwards\/(.+)$/, targets("forward"), "#/forwards"],
-  [/^#\/connections$/, connections, "#/connections"],
-  [/^#\/queue(?:\/(.*))?$/, queue, "#/queue"],
-  [/^#\/tasks$/, tasks, "#/tasks"],
-  [/^#\/audit$/, audit, "#/audit"],
-  [/^#\/store$/, store, "#/store"],
-];
+function go(address) {
+  if (location.hash === address) navigate();
+  else location.hash = address;
+}
 
-const go = (address) => { location.hash = address; };
-
-function report(text, isFailure = false) {
-  news.textContent = text;
-  news.className = isFailure ? "failed" : "";
+// A failure or a warning stays until the next action.
+function report(text, isFailure = false, stays = isFailure) {
+  status.textContent = text;
+  status.className = isFailure && text ? "error" : "";
+  clearTimeout(statusTimer);
+  if (!stays) statusTimer = setTimeout(() => status.replaceChildren(), STATUS_MS);
 }
 
 // Ends the current page: its late responses are dropped, and its open questions are canceled.
 function endVisit() {
   visits++;
   renders++;
+  menuButton.ariaExpanded = "false";
   for (const dialog of document.querySelectorAll("dialog")) dialog.close("");
 }
 
 function display(content) {
-  view.replaceChildren(...content.flat().filter((one) => one !== null));
+  view.replaceChildren(...present(content));
   const heading = view.querySelector("h1");
   document.title = heading ? `${heading.textContent} · Posthouse` : "Posthouse";
+}
+
+function showFrame(currentKey) {
+  const { actor, role } = session.get() ?? {};
+  sections.hidden = menuButton.hidden = leave.hidden = !token.get();
+  sections.replaceChildren(...(session.get() ? menu(currentKey) : []));
+  caller.textContent = [actor, role].filter(Boolean).join(" · ");
 }
 
 function signIn(reason = "") {
   endVisit();
   token.forget();
+  session.forget();
   report(reason, true);
-  parts.hidden = leave.hidden = true;
+  showFrame();
   display([element("h1", {}, "Sign in"),
-    element("p", {}, "Enter an admin API token. To create one, run: ", element("code", {}, "posthouse token create console --scope all --days 30")),
+    paragraph("Enter an admin API token. To create one, run: ", code("posthouse token create console --scope all --days 30")),
     form([["token", "Token", { type: "password", autocomplete: "current-password" }]], "Sign in", ({ token: given }) => {
       token.set(given.trim());
       navigate();
     })]);
+}
+
+// Refreshes the page. The focus returns to the button in the same place, if that still has the same text.
+async function refresh() {
+  const buttons = () => [...view.querySelectorAll("button")];
+  const focused = document.activeElement;
+  const place = buttons().indexOf(focused);
+  if (!await render()) return;
+  (buttons()[place]?.textContent === focused.textContent ? buttons()[place] : view).focus({ preventScroll: true });
 }
 
 // Returns the `again` of the current page. It awaits a change, refreshes the page, and resolves to whether the change
@@ -82,44 +81,39 @@ function changeHandler() {
     const title = view.querySelector("h1")?.textContent;
     report("");
     let failure = null;
-    await Promise.resolve(change).catch((problem) => { failure = problem; });
+    const result = await Promise.resolve(change).catch((problem) => { failure = problem; });
     if (visit !== visits) {
       if (failure && token.get()) report(`${title}: ${failure.message}`, true);
     } else if (failure?.status === 401) {
       signIn(failure.message);
+    } else if (failure) {
+      report(failure.message, true);
     } else {
-      report(failure ? failure.message : "Done.", failure !== null);
-      if (refreshes && !failure) await render();
+      if (refreshes) await refresh();
+      if (visit === visits) report(result?.warning ? `Done. Note: ${result.warning}` : "Done.", false, Boolean(result?.warning));
     }
     return visit === visits && !failure;
   };
-}
-
-function markSection(address) {
-  for (const part of parts.children) {
-    if (part.hash === address) part.setAttribute("aria-current", "page");
-    else part.removeAttribute("aria-current");
-  }
 }
 
 // Loads the page that the address names. Resolves to whether it was displayed.
 async function render() {
   const number = ++renders;
   const stopped = () => number !== renders;
-  const [place] = location.hash.split("?");
-  const [pattern, make, section] = ROUTES.find(([one]) => one.test(place)) ?? ROUTES[0];
-  markSection(section);
   let content;
   try {
-    const name = decodeURIComponent(pattern.exec(place)?.[1] ?? "");
-    content = await make({ again: changeHandler(), go, name, stopped, signIn });
+    await session.load();
+    if (stopped()) return false;
+    const { key, view: make, name = "", tab } = locate(location.hash);
+    showFrame(key);
+    content = await make({ again: changeHandler(), go, name: decodeURIComponent(name), tab, stopped, signIn });
   } catch (problem) {
     if (problem.status === 401 && !stopped()) signIn(problem.message);
-    content = [element("h1", {}, "Cannot show this page"), element("p", { class: "failed", role: "alert" }, problem.message),
+    if (!session.get()) showFrame();
+    content = [element("h1", {}, "Cannot show this page"), element("p", { class: "error", role: "alert" }, problem.message),
       button("Try again", navigate)];
   }
   if (stopped()) return false;
-  parts.hidden = leave.hidden = false;
   display(content);
   return true;
 }
@@ -129,14 +123,25 @@ async function navigate() {
     signIn();
     return;
   }
+  const wasOnTab = document.activeElement.matches(".tabs a");
   endVisit();
   report("");
-  display([element("p", { class: "note" }, "Loading…")]);
-  if (await render()) view.focus({ preventScroll: true });
+  display([element("br"), note("Loading…")]);
+  if (await render()) (wasOnTab && view.querySelector(".tabs [aria-current]") || view).focus({ preventScroll: true });
 }
 
 addEventListener("hashchange", navigate);
 leave.addEventListener("click", () => signIn());
+menuButton.addEventListener("click", () => {
+  menuButton.ariaExpanded = String(menuButton.ariaExpanded !== "true");
+  if (menuButton.ariaExpanded === "true") sections.querySelector("[aria-current], a")?.focus();
+});
+sections.addEventListener("click", (event) => event.target.hash === location.hash && navigate());
+sections.addEventListener("keydown", (event) => {
+  if (event.key !== "Escape") return;
+  menuButton.ariaExpanded = "false";
+  menuButton.focus();
+});
 document.querySelector(".skip").addEventListener("click", (event) => {
   event.preventDefault(); // the fragment is the route
   view.focus();

@@ -1,36 +1,58 @@
-// Parts of a page that load on their own: sections, and tables with search and paging.
+// Parts of a page that load on their own: cards, tabs, filters, and tables with search and paging.
 
-import { button, element, form, table } from "./page.js";
+import { button, card, element, form, note, table } from "./page.js";
 
-const PAGE = 50;
 const POLL_MS = 2000;
 
-export const failure = (what, problem) => element("p", { class: "failed", role: "alert" }, `${what}: ${problem.message}`);
+export const pageSize = () => (matchMedia("(max-width: 48rem)").matches ? 10 : 20);
+export const failure = (what, problem) => element("p", { class: "error", role: "alert" }, `${what}: ${problem.message}`);
 
 // Calls ACTION periodically until the page is left.
 export function repeat(action, stopped) {
   setTimeout(() => stopped() || action().catch(() => {}).finally(() => repeat(action, stopped)), POLL_MS);
 }
 
-// Resolves to a titled section. If LOAD fails, for example because of the token's scopes, the rest of the page is still shown.
+// Resolves to a card. If LOAD fails, the rest of the page is still shown.
 export async function section(title, load) {
   const content = await load().catch((problem) => {
     if (problem.status === 401) throw problem;
-    return [failure("Not available", problem)];
+    return failure("Not available", problem);
   });
-  return element("section", { class: "part" }, element("h2", {}, title), ...content);
+  const made = card(title, content);
+  made.classList.add("part");
+  return made;
 }
 
-// The address holds a list's search and position, so that reloading and the back button work. The history entry holds
-// the positions of the previous pages.
+// Resolves to the tabs of a page and the content of the current one. Tabs are [key, title, view]; false ones are left out.
+export async function tabbed(context, base, allTabs, ...values) {
+  const tabs = allTabs.filter(Boolean);
+  const current = tabs.find(([key]) => key === context.tab) ?? tabs[0];
+  const links = tabs.map((tab) => element("a", { href: tab[0] ? `${base}/${tab[0]}` : base, "aria-current": tab === current && "page" }, tab[1]));
+  return [element("nav", { class: "tabs", "aria-label": "Parts of this page" }, links), await current?.[2](context, ...values)];
+}
+
+const parameters = () => new URLSearchParams(location.hash.split("?")[1]);
+
+// Returns [the form, the current values]. The address holds the values, so that reloading and the back button work.
+export function filters({ go }, allFields, verb = "Filter") {
+  const fields = allFields.filter(Boolean);
+  const values = Object.fromEntries(fields.map(([name, , attributes]) => [name, parameters().get(name) ?? attributes?.options?.[0][0] ?? ""]));
+  const made = form(fields.map(([name, label, attributes]) => [name, label, { required: false, ...attributes, value: values[name] }]), verb, (given) => {
+    const chosen = Object.entries(given).map(([name, value]) => [name, value.trim()]).filter(([, value]) => value !== "");
+    go(`${location.hash.split("?")[0]}?${new URLSearchParams(chosen)}`);
+  });
+  made.role = "search";
+  return [made, values];
+}
+
+// The address holds a list's search and position. The history entry holds the positions of the previous pages.
 function readState(key) {
-  const given = new URLSearchParams(location.hash.split("?")[1]);
-  return { search: given.get(`${key}search`) ?? "", position: given.get(`${key}from`) ?? "", trail: history.state?.[key] ?? [] };
+  return { search: parameters().get(`${key}search`) ?? "", position: parameters().get(`${key}from`) ?? "", trail: history.state?.[key] ?? [] };
 }
 
 function writeState(key, { search, position, trail }) {
-  const [place, old] = location.hash.split("?");
-  const given = new URLSearchParams(old);
+  const [place] = location.hash.split("?");
+  const given = parameters();
   for (const [name, value] of [[`${key}search`, search], [`${key}from`, position]]) {
     if (value === "") given.delete(name);
     else given.set(name, value);
@@ -39,37 +61,49 @@ function writeState(key, { search, position, trail }) {
 }
 
 function pager({ search, position, trail }, next, move) {
-  return element("p", { class: "actions" },
+  return element("div", { class: "actions pager" },
     position === "" ? null : button("First page", () => move({ search, position: "", trail: [] })),
     trail.length < 2 ? null : button("Previous page", () => move({ search, position: trail.at(-1), trail: trail.slice(0, -1) })),
     next === null ? null : button("Next page", () => move({ search, position: next, trail: [...trail, position] })));
 }
 
+// Returns a `load` for items that are all in the browser. A search looks at textOf(item).
+export const local = (items, textOf = String) => async ({ search, offset, limit }) => items
+  .filter((item) => textOf(item).toLowerCase().includes(search.toLowerCase())).slice(Number(offset), Number(offset) + limit);
+
 // Resolves to a table that shows one page of a list.
 //   load({search, limit, after or offset}) resolves to the items.
 //   cursor(item) gives the `after` of the next page. Without it, the list pages by `offset`.
-//   search is the placeholder of the search field; without it there is none.
+//   complete(item) resolves to the item with its details. It is called only for the visible rows.
+//   search is the placeholder of the search field; without it there is none. whenEmpty says what to do without items.
 //   key tells several lists of one page apart. With polls, the page is reloaded periodically.
-export async function pagedList({ stopped, signIn }, { caption, columns, load, cursor, search, key = "", polls = false }) {
+export async function pagedList({ stopped, signIn }, options) {
+  const { caption, columns, load, cursor, complete, search, whenEmpty, size = pageSize(), key = "", polls = false } = options;
   const body = element("div");
   let state = readState(key);
   let loads = 0;
   let displayed = null;
 
-  function contentOf(found) {
-    const items = found.slice(0, PAGE);
-    const next = found.length <= PAGE ? null : cursor?.(items.at(-1)) ?? String(Number(state.position) + PAGE);
-    return [table(state.search ? `${caption} that match “${state.search}”` : caption, columns, items), pager(state, next, move)];
+  async function fetchPage() {
+    const found = await load({ search: state.search, limit: size + 1, [cursor ? "after" : "offset"]: state.position });
+    const items = found.slice(0, size);
+    const next = found.length <= size ? null : cursor?.(items.at(-1)) ?? String(Number(state.position) + size);
+    return { items: complete ? await Promise.all(items.map(complete)) : items, next };
+  }
+
+  function contentOf({ items, next }) {
+    const nothing = state.search ? `Nothing matches “${state.search}”.` : state.position ? "There are no more items." : whenEmpty;
+    if (searchForm) searchForm.hidden = items.length === 0 && !state.search && !state.position;
+    return [table(caption, columns, items, nothing), pager(state, next, move)];
   }
 
   async function refresh() {
     const number = ++loads;
-    const found = await load({ search: state.search, limit: PAGE + 1, [cursor ? "after" : "offset"]: state.position })
-      .catch((problem) => problem);
+    const found = await fetchPage().catch((problem) => problem);
     if (number !== loads || stopped()) return;
     if (found.status === 401) signIn(found.message);
     const text = JSON.stringify([state, found]);
-    if (text !== displayed) body.replaceChildren(...(Array.isArray(found) ? contentOf(found) : [failure(caption, found)]));
+    if (text !== displayed) body.replaceChildren(...(found instanceof Error ? [failure(caption, found)] : contentOf(found)));
     displayed = text; // an unchanged table keeps its focus and selection
   }
 
@@ -79,14 +113,15 @@ export async function pagedList({ stopped, signIn }, { caption, columns, load, c
     displayed = null;
     writeState(key, state);
     const wasInside = body.contains(document.activeElement);
-    body.replaceChildren(element("p", { class: "note" }, "Loading…"));
+    body.replaceChildren(note("Loading…"));
     await refresh();
     if (wasInside && !stopped()) list.focus();
   }
 
-  const list = element("div", { class: "list", tabindex: "-1" }, search === undefined ? null
-    : form([["search", "Search", { type: "search", required: false, placeholder: search, value: state.search }]], "Search",
-      (values) => move({ search: values.search.trim(), position: "", trail: [] })), body);
+  const searchForm = search && form([["search", "Search", { type: "search", required: false, placeholder: search, value: state.search }]], "Search",
+    (values) => move({ search: values.search.trim(), position: "", trail: [] }));
+  searchForm?.setAttribute("role", "search");
+  const list = element("div", { class: "list", tabindex: "-1" }, searchForm, body);
   await refresh();
   if (polls) repeat(refresh, stopped);
   return list;

@@ -2,7 +2,7 @@
 
 import { backup } from "./backup.js";
 import { repeat } from "./list.js";
-import { element, number, sparkline, table } from "./page.js";
+import { element, number, table } from "./page.js";
 import { figures, get, healthReport } from "./server.js";
 
 const SAMPLES = 60;
@@ -28,7 +28,7 @@ function live(container, stopped) {
     container.replaceChildren(
       element("div", {}, element("dt", {}, "Connections"), element("dd", {}, number(now.values.posthouse_connections ?? 0))),
       ...RATES.map(([title], at) => element("div", {}, element("dt", {}, title),
-        element("dd", {}, (past[at].at(-1) ?? 0).toFixed(1)), sparkline(past[at]))));
+        element("dd", {}, (past[at].at(-1) ?? 0).toFixed(1)))));
   }
   return sample().finally(() => repeat(sample, stopped));
 }

@@ -1,4 +1,7 @@
-// Elements, tables and forms: the little that every view is made of. Text is always set as text, never as HTML.
+// What the views of the console and of the self-service page are made of. Text is always set as text, never as HTML.
+
+// Children may be nested arrays. Those that are null, undefined or false are left out.
+export const present = (children) => children.flat(Infinity).filter((child) => child !== null && child !== undefined && child !== false);
 
 export function element(name, attributes = {}, ...children) {
   const made = document.createElement(name);
@@ -7,62 +10,16 @@ export function element(name, attributes = {}, ...children) {
     else if (value === true) made.setAttribute(key, "");
     else if (value !== false && value !== null && value !== undefined) made.setAttribute(key, value);
   }
-  made.append(...children.flat().filter((child) => child !== null && child !== undefined).map(
-    (child) => (child instanceof Node ? child : String(child))));
+  made.append(...present(children).map((child) => (child instanceof Node ? child : String(child))));
   return made;
 }
 
-export const link = (href, text) => element("a", { href }, text);
+// ---- Values ----
 
-export function button(text, action, isGrave = false) {
-  return element("button", { type: "button", class: isGrave ? "grave" : null, onclick: action }, text);
-}
-
-// Columns are [title, item => cell, "number", "time", "control", "title" or nothing]. On a phone, each row is a card if
-// the table has many columns or a "title" column.
-export function table(caption, columns, items) {
-  const kind = (column) => ({ class: column[2] });
-  const head = columns.map((column) => element("th", { scope: "col", ...kind(column) }, column[0]));
-  const rows = items.map((item) => element("tr", {}, columns.map((column) => element("td", { ...kind(column), "data-label": column[0] },
-    column[1](item)))));
-  const isWide = columns.length > 4 || columns.some((column) => column[2] === "title")
-    || columns.filter((column) => column[2] !== "number").length > 3;
-  return element("section", {}, element("table", { class: isWide ? "wide" : null },
-    element("caption", {}, items.length === 0 ? `${caption}: none` : caption),
-    element("thead", { hidden: items.length === 0 }, element("tr", {}, head)), element("tbody", {}, rows)));
-}
-
-function control(name, { options, rows, ...attributes }) {
-  if (options) return element("select", { name }, options.map((option) => element("option", {}, option)));
-  if (rows) return element("textarea", { name, rows }, attributes.value);
-  return element("input", { name, required: true, autocomplete: "off", ...attributes });
-}
-
-// Fields are [name, label, attributes]; ACTION gets their values.
-export function form(fields, verb, action) {
-  const inputs = fields.map(([name, label, attributes = {}]) => element("label", {}, label, control(name, attributes)));
-  const made = element("form", {}, inputs, element("button", {}, verb));
-  made.addEventListener("submit", (event) => {
-    event.preventDefault();
-    action(Object.fromEntries(new FormData(made)));
-  });
-  return made;
-}
-
-// Resolves to whether the user is sure.
-export function confirmed(question, verb) {
-  return new Promise((resolve) => {
-    const dialog = element("dialog", { "aria-label": question },
-      element("form", { method: "dialog" }, element("p", {}, question),
-        element("button", { value: "" }, "Cancel"), element("button", { value: "yes", class: "grave" }, verb)));
-    dialog.addEventListener("close", () => {
-      dialog.remove();
-      resolve(dialog.returnValue === "yes");
-    });
-    document.body.append(dialog);
-    dialog.showModal();
-  });
-}
+export const number = (value) => new Intl.NumberFormat("en").format(value);
+export const counted = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
+export const dateTime = (text) => new Date(text).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
+export const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 export function octets(count) {
   const units = ["B", "KiB", "MiB", "GiB", "TiB"];
@@ -72,18 +29,127 @@ export function octets(count) {
   return `${value.toFixed(at === 0 || value >= 100 ? 0 : 1)} ${units[at]}`;
 }
 
-export const number = (value) => new Intl.NumberFormat("en").format(value);
+// Shows an RFC 3339 date in the browser's time zone, or else OTHERWISE.
+export function time(text, otherwise = "", timeStyle = "short") {
+  if (!text || Number.isNaN(Date.parse(text))) return otherwise && element("span", { class: "note" }, otherwise);
+  return element("time", { datetime: text, title: text }, new Date(text).toLocaleString(undefined, { dateStyle: "medium", timeStyle }));
+}
 
-export function sparkline(values) {
-  const space = "http://www.w3.org/2000/svg";
-  const picture = document.createElementNS(space, "svg");
-  const line = document.createElementNS(space, "polyline");
-  const most = Math.max(...values, 1e-9);
-  picture.setAttribute("viewBox", "0 0 100 100");
-  picture.setAttribute("preserveAspectRatio", "none");
-  picture.setAttribute("aria-hidden", "true");
-  line.setAttribute("points", values.map((value, at) =>
-    `${(at * 100) / Math.max(values.length - 1, 1)},${98 - (value * 96) / most}`).join(" "));
-  picture.append(line);
-  return picture;
+// Shortens a text whose length others decide. The tooltip has all of it.
+export const brief = (text, max = 120) => (text?.length > max ? element("span", { title: text }, `${text.slice(0, max)}…`) : text);
+
+// ---- Text and boxes. A tone is "good", "warning", "error" or "note". ----
+
+export const link = (href, text) => element("a", { href }, text);
+export const paragraph = (...children) => element("p", {}, ...children);
+export const note = (...children) => element("p", { class: "note" }, ...children);
+export const detail = (text) => (text ? element("small", {}, text) : null);
+export const code = (text) => element("code", {}, text);
+export const badge = (text, tone = "note") => element("span", { class: `badge ${tone}` }, text);
+export const notice = (tone, ...children) => element("p", { class: `notice ${tone}` }, ...children);
+export const empty = (...children) => element("p", { class: "empty" }, ...children);
+export const actions = (...buttons) => element("div", { class: "actions" }, ...buttons);
+export const columns = (...cards) => element("div", { class: "columns" }, ...cards);
+export const preformatted = (label, text) => element("pre", { tabindex: 0, role: "group", "aria-label": label }, text);
+export const heading = (title, ...buttons) => element("div", { class: "heading" }, element("h1", {}, title), actions(...buttons));
+
+// TITLE is a text, or [text, ...buttons].
+export function card(title, ...children) {
+  const [text, ...buttons] = [title].flat();
+  const name = element("h2", {}, text);
+  return element("section", { class: "card" }, buttons.length > 0 ? element("div", { class: "heading" }, name, actions(...buttons)) : name, ...children);
+}
+
+// Rows are [label, value]. Those without a value are left out.
+export function facts(rows) {
+  const filled = rows.filter((row) => row && present([row[1]]).some((value) => value !== ""));
+  return element("dl", { class: "facts" }, filled.map(([label, value]) => [element("dt", {}, label), element("dd", {}, value)]));
+}
+
+export const figures = (rows) => element("dl", { class: "figures" },
+  rows.map(([label, value]) => element("div", {}, element("dt", {}, label), element("dd", {}, value))));
+
+// Shows USED of MAX. A MAX that is not a number, or is negative, means no limit.
+export function meter(label, used, max, format = number) {
+  if (typeof max !== "number" || max < 0) return format(used);
+  const tone = used >= max ? "error" : used >= 0.9 * max ? "warning" : "";
+  return [`${format(used)} of ${format(max)}`, element("progress", { class: `meter ${tone}`, value: max === 0 ? 1 : used, max: max || 1, "aria-label": label })];
+}
+
+// Columns are [title, item => cell, kind]; false ones are left out. The kind is "title", "number", "time", "word", "control"
+// or nothing. On a phone, the rows of a table with more than three columns, or with a "title" column, are stacked.
+// LABEL names the table for screen readers. WHEN_EMPTY replaces a table without items.
+export function table(label, allColumns, items, whenEmpty = "None.") {
+  if (items.length === 0) return element("div", { class: "table" }, empty(whenEmpty));
+  const shown = allColumns.filter(Boolean);
+  const head = shown.map(([title, , kind]) => element("th", { scope: "col", class: kind, "aria-label": title ? null : "Actions" }, title));
+  const rows = items.map((item) => element("tr", {}, shown.map(([title, cell, kind]) => element("td", { class: kind, "data-label": title }, cell(item)))));
+  const isWide = shown.length > 3 || shown.some((column) => column[2] === "title");
+  return element("div", { class: "table" }, element("table", { class: isWide ? "wide" : null, "aria-label": label },
+    element("thead", {}, element("tr", {}, head)), element("tbody", {}, rows)));
+}
+
+// ---- Controls ----
+
+export function button(text, action, isGrave = false) {
+  return element("button", { type: "button", class: isGrave ? "grave" : null, onclick: action }, text);
+}
+
+// Shows TEXT with a button that copies it. Browsers offer navigator.clipboard only over HTTPS and on localhost.
+export function copyable(label, text) {
+  const shown = code(text);
+  const copy = button("Copy", async () => {
+    getSelection().selectAllChildren(shown);
+    const isCopied = await navigator.clipboard?.writeText(text).then(() => true, () => false) || document.execCommand("copy");
+    copy.textContent = isCopied ? "Copied" : "Selected";
+  });
+  copy.ariaLabel = `Copy ${label}`;
+  copy.addEventListener("blur", () => { copy.textContent = "Copy"; });
+  return element("div", { class: "copyable" }, shown, copy);
+}
+
+let fieldCount = 0;
+
+// With `rows`, the field is a text area. With `options`, which are values or [value, text], it is a menu.
+export function field(name, label, { hint, value, options, ...attributes } = {}) {
+  const id = `field-${++fieldCount}`;
+  const choices = options?.map((option) => [option].flat()).map(([key, text = key]) => element("option", { value: key }, text));
+  const input = element(options ? "select" : attributes.rows ? "textarea" : "input", { id, name, "aria-describedby": hint && `${id}-hint`, ...attributes }, choices);
+  if (value !== undefined) input.value = value ?? "";
+  return element("div", { class: "field" },
+    element("label", { for: id }, label), input, hint ? element("small", { id: `${id}-hint` }, hint) : null);
+}
+
+export function checkbox(name, label, checked, value = "on") {
+  return element("label", { class: "check" }, element("input", { type: "checkbox", name, value, checked }), element("span", {}, label));
+}
+
+// Fields are [name, label, attributes]; false ones are left out. One-line fields are required unless they say otherwise.
+export const controls = (fields) => fields.filter(Boolean).map(([name, label, attributes = {}]) => (attributes.type === "checkbox"
+  ? checkbox(name, label, attributes.checked, attributes.value)
+  : field(name, label, { required: !attributes.options && !attributes.rows, autocomplete: "off", autocapitalize: "none", spellcheck: "false", ...attributes })));
+
+// Returns a form in one row. ACTION gets the values of the fields.
+export function form(fields, verb, action) {
+  const made = element("form", { class: "inline" }, controls(fields), element("button", { type: "submit" }, verb));
+  made.addEventListener("submit", (event) => {
+    event.preventDefault();
+    action(Object.fromEntries(new FormData(made)));
+  });
+  return made;
+}
+
+// Opens a modal dialog that is removed when it closes.
+export function modal(label, content) {
+  const dialog = element("dialog", { "aria-label": label, onclose: () => dialog.remove() }, content);
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+// Resolves to whether the user is sure.
+export function confirmed(question, verb) {
+  const dialog = modal(question, element("form", { method: "dialog" }, paragraph(question),
+    actions(element("button", { value: "" }, "Cancel"), element("button", { value: "yes", class: "grave" }, verb))));
+  return new Promise((resolve) => { dialog.addEventListener("close", () => resolve(dialog.returnValue === "yes")); });
 }

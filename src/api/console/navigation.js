@@ -1,0 +1,62 @@
+// The sections of the console, and the view that an address names.
+
+import { addresses, targets } from "./addresses.js";
+import { audit } from "./audit.js";
+import { connections } from "./connections.js";
+import { domains, users } from "./domains.js";
+import { overview } from "./overview.js";
+import { element } from "./page.js";
+import { queue } from "./queue.js";
+import { may } from "./session.js";
+import { store } from "./store.js";
+import { tasks } from "./tasks.js";
+import { user } from "./user.js";
+
+// A section is [key, title, the operation that it needs or a function that decides, the view of #/KEY, the view of
+// #/KEY/NAME[/TAB]]. A view gets a context (console.js), and resolves to the elements of its page.
+const GROUPS = [
+  ["", [["", "Overview", "status", overview]]],
+  ["Accounts", [
+    ["domains", "Domains", "domain list", domains, users],
+    ["users", "Users", "user list", users, user],
+    ["aliases", "Aliases", "alias list", addresses("alias"), targets("alias")],
+    ["groups", "Groups", "alias list", addresses("group"), targets("group")],
+    ["forwards", "Forwards", "alias list", addresses("forward"), targets("forward")],
+  ]],
+  ["Mail", [
+    ["queue", "Queue", "queue list", queue],
+  ]],
+  ["Security", [
+    ["audit", "Audit log", "audit", audit],
+  ]],
+  ["Server", [
+    ["connections", "Connections", "connection list", connections],
+    ["tasks", "Tasks", "task list", tasks],
+    ["store", "Store", "status", store],
+  ]],
+];
+
+const isAllowed = ([, , need]) => (typeof need === "function" ? need() : may(need));
+
+// Returns the links to the sections that the caller may use.
+export function menu(currentKey) {
+  const entry = ([key, title]) => element("a", { href: `#/${key}`, "aria-current": key === currentKey && "page" }, title);
+  return GROUPS.filter(([, sections]) => sections.some(isAllowed)).map(([title, sections]) => element("div", { role: "group", "aria-label": title || null },
+    title ? element("p", { "aria-hidden": "true" }, title) : null, sections.filter(isAllowed).map(entry)));
+}
+
+function refusal(text) {
+  return () => { throw new Error(text); };
+}
+
+// Returns {key, view, name, tab} for the fragment of an address. Without a section, it is the first that the caller may use.
+export function locate(hash) {
+  const [, given = "", name = "", tab = ""] = hash.split("?")[0].split("/");
+  if (given === "history") return locate(`#/users/${name}/history`); // the address in earlier releases
+  const sections = GROUPS.flatMap(([, members]) => members);
+  const section = sections.find(given === "" ? isAllowed : ([key]) => key === given);
+  if (given !== "" && !section) return { view: refusal("The console has no such page.") };
+  if (!section || !isAllowed(section)) return { view: refusal("Your role or token does not include this page.") };
+  const [key, , , list, one] = section;
+  return name !== "" && one ? { key, view: one, name, tab } : { key, view: list, name: "", tab: name };
+}
