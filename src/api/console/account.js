@@ -1,48 +1,88 @@
-// A user's display name, password, suspension and app passwords.
+// The ways into a user's account: the password, the second factor, login limits, app passwords and support grants.
 
-import { pagedList } from "./list.js";
-import { button, confirmed, element, form } from "./page.js";
+import { action, inform } from "./actions.js";
+import { row } from "./inventory.js";
+import { pagedList, section } from "./list.js";
+import { actions, badge, brief, card, copyable, facts, paragraph, table, time } from "./page.js";
 import { ask, get, path } from "./server.js";
+import { may } from "./session.js";
 
-function suspension({ again, name }, isSuspended) {
-  const place = path("users", name, "suspended");
-  return isSuspended ? button("Resume user", () => again(ask("DELETE", place))) : button("Suspend user", async () => {
-    if (await confirmed(`Suspend ${name}? Their logins and sessions stop. Their mail still arrives.`, "Suspend")) await again(ask("PUT", place));
-  }, true);
+function credentials(context, account) {
+  const { name } = context;
+  const { protocols = "all", networks = "all" } = account.login_limits ?? {};
+  return card("Sign-in", facts([
+    ["Second factor", account.second_factor ? badge("On", "good") : badge("Off")],
+    ["Protocols", protocols],
+    ["Networks", networks],
+    ...["oidc_subject", "certificate_login", "tokens", "push"].map((key) => row(key, account[key])),
+  ]), actions(
+    action(context, "user passwd", "Set password", {
+      text: "Their sessions end. App passwords and tokens stay valid.",
+      fields: [["password", "New password", { type: "password", autocomplete: "new-password" }]],
+      run: (values) => ask("PUT", `${path("users", name)}?force`, values),
+    }),
+    action(context, "user set", "Limit logins", {
+      verb: "Save",
+      text: "Enter lists with commas, or all. The user's sessions end.",
+      fields: [["protocols", "Protocols", { value: protocols, hint: "imap, pop3, submission, managesieve, jmap" }],
+        ["networks", "Networks", { value: networks, hint: "Such as 192.0.2.0/24" }]],
+      run: (values) => ask("PUT", path("users", name, "login"), values),
+    }),
+    account.second_factor && action(context, "user reset-second-factor", "Reset second factor", {
+      isGrave: true,
+      verb: "Reset",
+      text: `The password alone will be enough to sign in as ${name}. First make sure that the request really comes from them.`,
+      run: () => ask("DELETE", path("users", name, "second-factor")),
+    }),
+    action(context, "user revoke-tokens", "Revoke all tokens", {
+      isGrave: true, verb: "Revoke", text: `All tokens and app passwords of ${name} stop working.`, run: () => ask("DELETE", path("users", name, "tokens")),
+    })));
 }
 
-// STORED is the result of GET /users/{user}/account.
-export function account(context, stored) {
-  const { again, go, name } = context;
-  const remove = async () => {
-    if (await confirmed(`Remove ${name} and all their mail? It can only be restored from a backup.`, "Remove")
-      && await again(ask("DELETE", path("users", name)), false)) go("#/domains");
-  };
-  return [
-    stored.suspended ? element("p", { class: "degraded" }, "This user is suspended and cannot log in. Their mail still arrives.") : null,
-    form([["displayName", "Display name", { required: false, value: stored.display_name }]], "Save name",
-      (values) => again(ask("PUT", `${path("users", name, "display-name")}?${new URLSearchParams(values)}`))),
-    form([["password", "New password", { type: "password", autocomplete: "new-password" }]], "Set",
-      ({ password }) => again(ask("PUT", `${path("users", name)}?force`, { password }))),
-    element("p", { class: "actions" }, suspension(context, stored.suspended), button("Remove user and all mail", remove, true)),
-  ];
-}
-
-export async function appPasswords(context) {
+function appPasswords(context) {
   const place = path("users", context.name, "app-passwords");
-  const revoke = async ({ name }) => {
-    if (await confirmed(`Revoke the app password “${name}” of ${context.name}?`, "Revoke")) await context.again(ask("DELETE", place + path(name)));
-  };
-  return [await pagedList(context, {
+  const create = action(context, "app-password create", "Create app password", {
+    verb: "Create",
+    fields: [["name", "Name", { maxlength: 64, hint: "The device or program that will use it." }]],
+    run: (values) => ask("POST", place, values),
+    then: ({ password }) => inform("New app password", paragraph("It is shown only once."), copyable("the password", password)).then(() => context.again()),
+  });
+  const revoke = ({ name }) => action(context, "app-password revoke", "Revoke", {
+    isGrave: true, text: `Programs that use “${name}” can no longer log in.`, run: () => ask("DELETE", place + path(name)),
+  });
+  return section(["App passwords", create], () => pagedList(context, {
     caption: "App passwords",
     key: "password-",
+    size: 5,
+    whenEmpty: "None. Users can create them on the self-service page.",
     load: (page) => get(place, page),
     columns: [
-      ["Name", (one) => one.name],
+      ["Name", (one) => one.name, "title"],
       ["Protocols", (one) => one.protocols.join(", ")],
-      ["Created", (one) => one.created, "time"],
-      ["Last used", (one) => one.lastUsed ?? "never", "time"],
-      ["", (one) => button("Revoke", () => revoke(one), true), "control"],
+      ["Created", (one) => time(one.created), "time"],
+      ["Last used", (one) => time(one.lastUsed, "Never"), "time"],
+      ["", revoke, "control"],
     ],
-  })];
+  }));
 }
+
+function support(context) {
+  const place = path("users", context.name, "support");
+  const grant = action(context, "support grant", "Grant access", {
+    verb: "Grant",
+    text: `The administrator can log in as ${context.name} until the grant expires. Each login is audited.`,
+    fields: [["to", "Administrator", { placeholder: "name@example.org" }],
+      ["for", "Duration", { options: [["1h", "1 hour"], ["8h", "8 hours"], ["1d", "1 day"]] }], ["reason", "Reason"]],
+    run: (values) => ask("POST", place, values),
+  });
+  const revoke = (one) => action(context, "support revoke", "Revoke", { isGrave: true, run: () => ask("DELETE", place + path(one.to)) });
+  return section(["Support access", grant], async () => table("Support grants", [
+    ["Administrator", (one) => one.to, "title"],
+    ["Reason", (one) => brief(one.reason)],
+    ["Expires", (one) => time(one.expires), "time"],
+    ["", revoke, "control"],
+  ], await get(place), "Nobody may log in as this user."));
+}
+
+export const signInTab = (context, account) => Promise.all([
+  credentials(context, account), may("app-password list") && appPasswords(context), may("support list") && support(context)]);

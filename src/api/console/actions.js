@@ -1,6 +1,7 @@
 // Buttons that change something. Each names its operation, and exists only if the caller may use it.
 
 import { actions, button, controls, element, modal, paragraph } from "./page.js";
+import { get, path } from "./server.js";
 import { may } from "./session.js";
 
 const trimmed = (form) => Object.fromEntries([...new FormData(form)].map(
@@ -62,4 +63,13 @@ export function action(context, operation, label, options) {
     .catch((problem) => context.again(Promise.reject(problem))) : context.again(Promise.resolve().then(() => options.run({})))), options.isGrave);
   made.classList.toggle("primary", options.isPrimary === true);
   return made;
+}
+
+// Waits for the end of the task that the request SUBMITTED starts, and fails if the task does. Resolves to its result.
+export async function finished(submitted) {
+  const { taskId } = await submitted;
+  if (!may("task await")) return null;
+  const { status, additionalInformation: outcome } = await get(path("tasks", taskId, "await"), { timeout: "1h" });
+  if (status !== "completed") throw new Error(outcome?.error?.text ?? `The task is ${status}.`);
+  return outcome?.result;
 }

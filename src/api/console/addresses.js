@@ -1,8 +1,12 @@
 // Aliases, groups and forwards: the list of each type, and the targets of one address.
 
-import { pagedList } from "./list.js";
-import { button, confirmed, element, form, link, number } from "./page.js";
+import { action } from "./actions.js";
+import { back } from "./links.js";
+import { local, pagedList } from "./list.js";
+import { heading, link, note, number } from "./page.js";
 import { ask, get, path } from "./server.js";
+
+const SHOWN = 3;
 
 const TYPES = {
   alias: {
@@ -22,61 +26,66 @@ const TYPES = {
   },
 };
 
-function targetFields(type) {
-  const copy = ["copy", "Keep a copy", { type: "checkbox", required: false, checked: true }];
-  return [["target", TYPES[type].target], ...(type === "forward" ? [copy] : [])];
+function addAction(context, type, label, fields, addressOf) {
+  const { target: title, route } = TYPES[type];
+  return action(context, "alias add", label, {
+    isPrimary: fields.length > 0,
+    verb: "Add",
+    fields: [...fields, ["target", title], type === "forward" && ["copy", "Keep a copy", { type: "checkbox", checked: true }]],
+    async run(values) {
+      const address = addressOf(values);
+      await ask("PUT", route(address, values.target));
+      if (values.copy) await ask("PUT", route(address, address));
+    },
+  });
 }
 
-async function add(type, address, { target, copy }) {
-  await ask("PUT", TYPES[type].route(address, target.trim()));
-  if (copy) await ask("PUT", TYPES[type].route(address, address));
-}
+const addAddress = (context, type) => addAction(context, type, `Add ${type}`, [["address", TYPES[type].source]], (values) => values.address);
+
+// Returns the button that adds a target to the page's address.
+export const addTarget = (context, type) => addAction(context, type, type === "group" ? "Add member" : "Add target", [], () => context.name);
 
 function summary({ targets: first, targetCount }) {
-  return first.join(", ") + (targetCount > first.length ? ` and ${number(targetCount - first.length)} more` : "");
+  return first.slice(0, SHOWN).join(", ") + (targetCount > SHOWN ? ` and ${number(targetCount - SHOWN)} more` : "");
 }
 
-// Returns the view of all addresses of TYPE.
-export const addresses = (type) => async (context) => {
-  const { title, help, source, page } = TYPES[type];
-  return [
-    element("h1", {}, title), element("p", { class: "note" }, help),
-    form([["address", source], ...targetFields(type)], "Add", (values) => context.again(add(type, values.address.trim(), values))),
-    await pagedList(context, {
-      caption: title,
-      search: "address or target",
-      load: (position) => get("/addresses", { ...position, type }),
-      cursor: (one) => one.address,
-      columns: [[source, (one) => link(`#${path(page, one.address)}`, one.address), "title"], [TYPES[type].targets, summary]],
-    }),
-  ];
-};
+// With DOMAIN, it lists the addresses and targets that contain @DOMAIN, and has no search.
+export const addressList = (context, type, domain) => pagedList(context, {
+  caption: TYPES[type].title,
+  search: domain ? undefined : "Address or target",
+  whenEmpty: domain ? ["This domain has no aliases. Add them under ", link("#/aliases", "Aliases"), "."] : `There are no ${TYPES[type].page} yet. Add the first one.`,
+  load: (page) => get("/addresses", { ...page, type, ...(domain && { search: `@${domain}` }) }),
+  cursor: (one) => one.address,
+  columns: [[TYPES[type].source, (one) => link(`#${path(TYPES[type].page, one.address)}`, one.address), "title"], [TYPES[type].targets, summary]],
+});
 
-// Resolves to the elements that list and change the targets of the page's address. The server returns all of them at
-// once, because an address has at most 10,000.
-export async function targetEditor(context, type, searches) {
-  const { again, name } = context;
-  const { kinds, route } = TYPES[type];
+// Returns the view of all addresses of TYPE.
+export const addresses = (type) => async (context) => [
+  heading(TYPES[type].title, addAddress(context, type)), note(TYPES[type].help), await addressList(context, type),
+];
+
+// Resolves to the list of the targets of the page's address. The server returns all of them at once, because an address
+// has at most 10,000. A list with a SIZE is short, and has no search.
+export async function targetList(context, type, size) {
+  const { name } = context;
+  const { kinds, route, targets: caption } = TYPES[type];
   const all = (await get(path("mappings", "user", name))).filter((one) => kinds.includes(one.type))
     .map((one) => (one.type === "DomainAlias" ? `@${one.mapping}` : one.mapping));
-  const remove = async (target) => {
-    if (await confirmed(`Stop delivering the mail of ${name} to ${target}?`, "Remove")) await again(ask("DELETE", route(name, target)));
-  };
-  return [
-    await pagedList(context, {
-      caption: TYPES[type].targets,
-      key: "target-",
-      search: searches ? "part of the address" : undefined,
-      load: async ({ search, offset, limit }) => all.filter((one) => one.toLowerCase().includes(search.toLowerCase()))
-        .slice(Number(offset), Number(offset) + limit),
-      columns: [["Address", (target) => (target === name ? `${target} (keeps a copy)` : target)],
-        ["", (target) => button("Remove", () => remove(target), true), "control"]],
-    }),
-    form(targetFields(type), "Add", (values) => again(add(type, name, values))),
-  ];
+  const remove = (target) => action(context, "alias remove", "Remove", {
+    isGrave: true, text: `Stop delivering the mail of ${name} to ${target}?`, run: () => ask("DELETE", route(name, target)),
+  });
+  return pagedList(context, {
+    caption,
+    size,
+    key: "target-",
+    search: size ? undefined : "Part of the address",
+    whenEmpty: type === "forward" ? "Mail is not forwarded." : `This ${type} no longer exists. Adding an address creates it again.`,
+    load: local(all),
+    columns: [["Address", (target) => (target === name ? `${target} (keeps a copy)` : target)], ["", remove, "control"]],
+  });
 }
 
 // Returns the view of one address of TYPE.
 export const targets = (type) => async (context) => [
-  element("h1", {}, context.name), element("p", { class: "note" }, TYPES[type].help), await targetEditor(context, type, true),
+  back(`#/${TYPES[type].page}`, TYPES[type].title), heading(context.name, addTarget(context, type)), await targetList(context, type),
 ];

@@ -1,38 +1,31 @@
-// The audit log, with filters. The address holds the filters.
+// The audit log, with filters.
 
-import { pagedList } from "./list.js";
-import { element, form } from "./page.js";
+import { filters, pagedList } from "./list.js";
+import { badge, brief, detail, heading, time } from "./page.js";
 import { get } from "./server.js";
 
-const FILTERS = [["user", "Target"], ["actor", "Actor"], ["operation", "Operation"], ["since", "Since (UTC)", "date"], ["until", "Until (UTC)", "date"]];
+const TYPES = [["", "Any"], ["change", "Changes"], ["read", "Reads"]];
 
-const detail = (text) => (text ? element("small", {}, text) : null);
 const describe = (values) => Object.entries(values ?? {}).map(([key, value]) => `${key}: ${value}`).join("; ");
 
+// Returns the instant of a local DAY and CLOCK time.
+const instant = (day, clock) => day && new Date(`${day}T${clock}`).toISOString().replace(/\.\d+Z$/, "Z");
+
 export async function audit(context) {
-  const given = new URLSearchParams(location.hash.split("?")[1]);
-  const filter = Object.fromEntries([...FILTERS.map(([key]) => key), "type"].map((key) => [key, given.get(key) ?? ""]));
-  const fields = FILTERS.map(([key, label, type]) => [key, label, { type, required: false, value: filter[key] }]);
-  const filters = form([...fields, ["type", "Type", { options: ["any", "change", "read"] }]], "Filter", (values) => {
-    const chosen = Object.entries(values).map(([key, value]) => [key, value.trim()])
-      .filter(([key, value]) => value !== "" && !(key === "type" && value === "any"));
-    context.go(`#/audit?${new URLSearchParams(chosen)}`);
-  });
-  filters.elements.type.value = filter.type || "any";
-  return [
-    element("h1", {}, "Audit log"), filters,
-    await pagedList(context, {
-      caption: "Records, newest first",
-      load: (page) => get("/audit", { ...page, ...filter }),
-      cursor: (record) => record.id,
-      columns: [
-        ["Time", (record) => record.time, "time"],
-        ["Actor", (record) => [record.actor, detail(record.sudo_user && `sudo by ${record.sudo_user}`)]],
-        ["Operation", (record) => [record.operation, detail(describe(record.arguments))]],
-        ["Target", (record) => record.target],
-        ["From", (record) => [record.remote, detail(`${record.via} on ${record.server}`)]],
-        ["Result", (record) => record.result],
-      ],
-    }),
-  ];
+  const [form, { since, until, ...filter }] = filters(context, [["user", "Target"], ["actor", "Actor"], ["operation", "Operation"],
+    ["since", "Since", { type: "date" }], ["until", "Until", { type: "date" }], ["type", "Type", { options: TYPES }]]);
+  return [heading("Audit log"), form, await pagedList(context, {
+    caption: "Records, newest first",
+    size: 10,
+    whenEmpty: "No record matches. Try fewer filters.",
+    load: (page) => get("/audit", { ...page, ...filter, since: instant(since, "00:00:00"), until: instant(until, "23:59:59") }),
+    cursor: (record) => record.id,
+    columns: [
+      ["Time", (record) => time(record.time), "time"],
+      ["Operation", (record) => [record.operation, record.result !== "ok" && [" ", badge(record.result, "error")], detail(brief(describe(record.arguments)))], "title"],
+      ["Target", (record) => brief(record.target)],
+      ["Actor", (record) => [record.actor, detail(record.sudo_user && `sudo by ${record.sudo_user}`)]],
+      ["From", (record) => [record.remote, detail(`${record.via} on ${record.server}`)]],
+    ],
+  })];
 }

@@ -1,27 +1,29 @@
 // Open connections, of the server or of one user.
 
-import { userLink } from "./domains.js";
+import { action } from "./actions.js";
+import { userLink } from "./links.js";
 import { pagedList } from "./list.js";
-import { button, element } from "./page.js";
+import { badge, heading, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 
-export function connectionList(context, route) {
-  const disconnect = (name) => context.again(ask("DELETE", path("servers", "channels", name)));
+export function connectionList(context, route, size) {
+  const disconnect = ({ username }) => username && action(context, "connection close", "Disconnect user", {
+    isGrave: true, run: () => ask("DELETE", path("servers", "channels", username)),
+  });
   return pagedList(context, {
     caption: "Connections",
     key: "connection-",
+    size,
+    whenEmpty: "No mail program is connected to this server.",
     load: (page) => get(route, page),
     columns: [
-      ["User", (one) => (one.username ? userLink(one.username) : "")],
-      ["Protocol", (one) => one.protocol],
+      ["User", (one) => (one.username ? userLink(one.username) : "Not logged in"), "title"],
+      ["Protocol", (one) => [one.protocol, !one.isEncrypted && [" ", badge("No TLS", "warning")]], "word"],
       ["Client", (one) => one.remoteAddress],
-      ["Since", (one) => one.connectionDate, "time"],
-      ["TLS", (one) => (one.isEncrypted ? "yes" : "no")],
-      ["", (one) => (one.username ? button("Disconnect user", () => disconnect(one.username), true) : ""), "control"],
+      ["Since", (one) => time(one.connectionDate), "time"],
+      ["", disconnect, "control"],
     ],
   });
 }
 
-export async function connections(context) {
-  return [element("h1", {}, "Connections"), await connectionList(context, "/servers/channels")];
-}
+export const connections = async (context) => [heading("Connections"), await connectionList(context, "/servers/channels")];

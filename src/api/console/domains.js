@@ -1,48 +1,32 @@
-// The lists of domains and of users.
+// The list of domains.
 
+import { action } from "./actions.js";
+import { domainLink } from "./links.js";
 import { pagedList } from "./list.js";
-import { button, confirmed, element, form, link } from "./page.js";
+import { badge, heading, meter, octets } from "./page.js";
 import { ask, get, path } from "./server.js";
+import { isLimited } from "./session.js";
 
-export const userLink = (name) => link(`#${path("users", name)}`, name);
+export const domainState = (domain) => [domain.suspended ? badge("Suspended", "error") : badge("Active", "good"), domain.isolated && [" ", badge("Isolated")]];
 
 export async function domains(context) {
-  const { again, go } = context;
-  const remove = async (name) => {
-    if (await confirmed(`Remove the domain ${name}? Its mail will no longer be accepted.`, "Remove")) await again(ask("DELETE", path("domains", name)));
-  };
-  return [
-    element("h1", {}, "Domains and users"),
-    form([["search", "Find a user", { type: "search", required: false, placeholder: "part of the address" }]], "Find",
-      ({ search }) => go(`#/users?${new URLSearchParams({ search: search.trim() })}`)),
-    element("h2", {}, "Domains"),
-    await pagedList(context, {
-      caption: "Domains",
-      search: "part of the name",
-      load: (page) => get("/domains", page),
-      columns: [["Domain", (name) => link(`#${path("domains", name)}`, name)], ["", (name) => button("Remove", () => remove(name), true), "control"]],
-    }),
-    form([["name", "Domain"]], "Add", ({ name }) => again(ask("PUT", path("domains", name.trim())))),
-  ];
-}
-
-// Shows the users of the domain NAME, or of all domains.
-export async function users(context) {
-  const { again, name } = context;
-  if (name) await get(path("domains", name));
-  const add = ({ local, password }) => {
-    const address = local.includes("@") ? local.trim() : `${local.trim()}@${name}`;
-    return again(ask("PUT", path("users", address), { password }));
-  };
-  return [
-    element("h1", {}, name || "Users of all domains"),
-    name ? form([["local", "Local part (before the @)"], ["password", "Password", { type: "password", autocomplete: "new-password" }]], "Add", add) : null,
-    await pagedList(context, {
-      caption: "Users",
-      search: "part of the address",
-      load: (page) => get("/users", { ...page, domain: name }),
-      cursor: (user) => user.username,
-      columns: [["User", (user) => userLink(user.username)]],
-    }),
-  ];
+  const add = !isLimited() && action(context, "domain add", "Add domain", {
+    isPrimary: true,
+    verb: "Add",
+    fields: [["name", "Domain", { placeholder: "example.org", hint: "The next page shows the DNS records to publish." }]],
+    run: ({ name }) => ask("PUT", path("domains", name)).then(() => name.toLowerCase()),
+    then: (name) => context.go(`#${path("domains", name, "dns")}`),
+  });
+  return [heading("Domains", add), await pagedList(context, {
+    caption: "Domains",
+    search: "Part of the name",
+    whenEmpty: "There are no domains yet. Add the domain that you want to receive mail for.",
+    load: (page) => get("/domainDetails", page),
+    columns: [
+      ["Domain", (one) => domainLink(one.domain), "title"],
+      ["State", domainState, "word"],
+      ["Users", (one) => meter("Users", one.users, one.user_limit)],
+      ["Storage", (one) => meter("Storage", one.bytes, one.bytes_limit, octets)],
+    ],
+  })];
 }

@@ -1,50 +1,51 @@
 // A user's message history and deleted messages.
 
-import { userLink } from "./domains.js";
-import { pagedList, section } from "./list.js";
-import { button, element } from "./page.js";
-import { ask, finished, get, path } from "./server.js";
+import { action, finished } from "./actions.js";
+import { traceLink } from "./links.js";
+import { filters, pagedList } from "./list.js";
+import { brief, detail, note, time } from "./page.js";
+import { ask, get, path } from "./server.js";
+import { EVENT_NAMES, eventBadge } from "./trace.js";
 
-async function deleted(context) {
+const FILTERED_EVENTS = 2000;
+
+export function deleted(context) {
   const place = path("deletedMessages", "users", context.name);
   const restore = ({ messageId, originMailbox }) => finished(ask("POST", `${place}?action=restore`, {
     combinator: "and", criteria: [{ fieldName: "messageId", operator: "equals", value: messageId },
       { fieldName: "originMailboxes", operator: "equals", value: originMailbox }],
   }));
-  return [await pagedList(context, {
+  return pagedList(context, {
     caption: "Deleted messages, newest first",
-    key: "deleted-",
-    search: "sender or subject",
+    search: "Sender or subject",
+    whenEmpty: "There is no deleted message to restore. The setting vault.days decides how long they are kept.",
     load: ({ search, ...page }) => get(place, { ...page, text: search, newest: true }),
     columns: [
-      ["Subject", (one) => one.subject],
-      ["Mailbox", (one) => one.originMailbox],
-      ["Deleted", (one) => one.deletionDate, "time"],
-      ["", (one) => button("Restore", () => context.again(restore(one))), "control"],
+      ["Subject", (one) => brief(one.subject) || "(no subject)", "title"],
+      ["Mailbox", (one) => brief(one.originMailbox)],
+      ["Deleted", (one) => time(one.deletionDate), "time"],
+      ["", (one) => action(context, "deleted restore", "Restore", { run: () => restore(one) }), "control"],
     ],
-  })];
+  });
 }
 
-async function events(context) {
-  return [await pagedList(context, {
-    caption: "Events, newest first",
-    load: (page) => get(path("users", context.name, "history"), { ...page, newest: true }),
-    columns: [
-      ["Time", (one) => one.time, "time"],
-      ["Event", (one) => (one.reason ? `${one.event}: ${one.reason}` : one.event)],
-      ["Mailbox", (one) => one.mailbox],
-      ["Protocol", (one) => one.protocol ?? ""],
-      ["Client", (one) => one.remote ?? ""],
-      ["Sender", (one) => one.sender ?? ""],
-      ["Recipient", (one) => one.recipient ?? one.to ?? ""],
-      ["Message", (one) => one.message],
-    ],
-  })];
-}
-
-export async function history(context) {
-  return [
-    element("h1", {}, "Message history of ", userLink(context.name)),
-    ...await Promise.all([section("Deleted messages that can be restored", () => deleted(context)), section("Events", () => events(context))]),
-  ];
+export async function events(context) {
+  const [form, { event, text }] = filters(context, [["event", "Event", { options: [["", "Any"], ...EVENT_NAMES] }], ["text", "Address, mailbox or reason"]]);
+  const read = (page) => get(path("users", context.name, "history"), { ...page, newest: true });
+  const matches = (one) => (!event || one.event === event) && Object.values(one).join("\n").toLowerCase().includes(text.toLowerCase());
+  const recent = (event || text) && await read({ limit: FILTERED_EVENTS });
+  return [form, recent.length === FILTERED_EVENTS && note(`The filter covers the newest ${FILTERED_EVENTS} events. Trace searches all of them.`),
+    await pagedList(context, {
+      caption: "Events, newest first",
+      whenEmpty: recent ? "No event matches." : "Nothing is recorded for this user yet.",
+      load: recent ? async ({ offset, limit }) => recent.filter(matches).slice(Number(offset), Number(offset) + limit) : read,
+      columns: [
+        ["Time", (one) => traceLink(one.trace || one.message, time(one.time)) ?? time(one.time), "time"],
+        ["Event", (one) => [eventBadge(one.event), detail(brief(one.reason))]],
+        ["Sender", (one) => brief(one.sender)],
+        ["Recipient", (one) => brief(one.recipient ?? one.to)],
+        ["Mailbox", (one) => brief(one.to_mailbox ? `${one.mailbox} → ${one.to_mailbox}` : one.mailbox)],
+        ["Client", (one) => [one.protocol, detail(one.remote)]],
+      ],
+    })];
 }

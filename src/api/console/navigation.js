@@ -3,34 +3,52 @@
 import { addresses, targets } from "./addresses.js";
 import { audit } from "./audit.js";
 import { connections } from "./connections.js";
-import { domains, users } from "./domains.js";
+import { domain } from "./domain.js";
+import { domains } from "./domains.js";
 import { overview } from "./overview.js";
 import { element } from "./page.js";
-import { queue } from "./queue.js";
+import { policy } from "./policy.js";
+import { quarantine, queue, queuedMail } from "./queue.js";
+import { holds, retention } from "./retention.js";
+import { routing } from "./routing.js";
+import { certificates, lockouts, tokens } from "./security.js";
 import { may } from "./session.js";
 import { store } from "./store.js";
 import { tasks } from "./tasks.js";
+import { trace } from "./trace.js";
 import { user } from "./user.js";
+import { users } from "./users.js";
 
 // A section is [key, title, the operation that it needs or a function that decides, the view of #/KEY, the view of
 // #/KEY/NAME[/TAB]]. A view gets a context (console.js), and resolves to the elements of its page.
 const GROUPS = [
   ["", [["", "Overview", "status", overview]]],
   ["Accounts", [
-    ["domains", "Domains", "domain list", domains, users],
+    ["domains", "Domains", "domain list", domains, domain],
     ["users", "Users", "user list", users, user],
     ["aliases", "Aliases", "alias list", addresses("alias"), targets("alias")],
     ["groups", "Groups", "alias list", addresses("group"), targets("group")],
     ["forwards", "Forwards", "alias list", addresses("forward"), targets("forward")],
   ]],
   ["Mail", [
-    ["queue", "Queue", "queue list", queue],
+    ["trace", "Trace", "trace", trace],
+    ["queue", "Queue", "queue list", queue, queuedMail],
+    ["quarantine", "Quarantine", "queue list", quarantine, queuedMail],
+  ]],
+  ["Rules", [
+    ["policy", "Policy", "policy list", policy],
+    ["routing", "Routing", () => may("route list") || may("route test"), routing],
+    ["retention", "Retention", "retention list", retention],
+    ["holds", "Legal holds", "hold list", holds],
   ]],
   ["Security", [
+    ["tokens", "API tokens", "token list", tokens],
+    ["lockouts", "Lockouts", "lockout list", lockouts],
     ["audit", "Audit log", "audit", audit],
   ]],
   ["Server", [
     ["connections", "Connections", "connection list", connections],
+    ["certificates", "Certificates", "certificate list", certificates],
     ["tasks", "Tasks", "task list", tasks],
     ["store", "Store", "status", store],
   ]],

@@ -1,68 +1,109 @@
-// The outbound queue: one page of messages, with a filter. The address holds the filter and the position.
+// The outbound queue and the quarantine: the lists, and one message with its header.
 
-import { button, confirmed, element, form, link, octets, table } from "./page.js";
-import { ask, finished, path } from "./server.js";
+import { action, finished } from "./actions.js";
+import { back, traceLink } from "./links.js";
+import { filters, local, pagedList, section } from "./list.js";
+import { actions, badge, brief, capitalized, card, detail, element, facts, heading, link, note, number, octets, preformatted, time } from "./page.js";
+import { ask, get, path, query } from "./server.js";
+import { isLimited, may } from "./session.js";
+import { senderText } from "./trace.js";
 
-const PAGE = 100;
 const MAILS = "/mailQueues/outgoing/mails";
-const FILTERS = ["user", "sender", "domain", "state"];
-const STATE_CLASSES = { deferred: "degraded", held: "unhealthy" };
+const STATES = [["", "Any"], ["new", "New"], ["deferred", "Deferred"], ["scheduled", "Scheduled"], ["held", "Held"]];
+const TONES = { deferred: "warning", held: "error", failed: "error", sent: "good" };
+const HOLDS = {
+  administrator: "Held by an administrator", account: "The account is suspended or removed", limit: "Over a sending limit",
+  journal: "The journal refused its copy", quarantine: "Quarantined by a filter",
+};
+const RECIPIENTS_SHOWN = 2;
 
-const query = (values) => new URLSearchParams(Object.entries(values).filter(([, value]) => value && value !== "any"));
-const address = (values) => `#/queue/${encodeURIComponent(query(values))}`;
+const stateBadge = (state) => badge(capitalized(state), TONES[state]);
+const replyOf = (one) => one.reply && (one.remoteHost ? `${one.remoteHost}: ${one.reply}` : one.reply);
+const pageOf = (mail) => (mail.hold === "quarantine" ? "quarantine" : "queue");
 
-// Starts a task for all matching messages and waits for its end.
-const changeAll = (method, parameters) => finished(ask(method, `${MAILS}?${query(parameters)}`));
-
-function recipients(mail) {
-  return mail.deliveries.filter((one) => one.state === "pending").map((one) => element("div", { class: "recipient" }, one.recipient,
-    one.reply ? element("small", {}, one.remoteHost ? `${one.remoteHost}: ${one.reply}` : one.reply) : null));
+function reason(mail) {
+  if (mail.state === "held") return mail.holdReason || HOLDS[mail.hold];
+  return mail.deliveries.filter((one) => one.state === "pending").map(replyOf).find(Boolean);
 }
 
-function actions(mail, again) {
+function recipients({ recipients: all }) {
+  return [all.slice(0, RECIPIENTS_SHOWN).map((one) => element("div", {}, brief(one, 80))), all.length > RECIPIENTS_SHOWN && detail(`and ${all.length - RECIPIENTS_SHOWN} more`)];
+}
+
+// With LEAVE, the caller's page ends when the message may be gone.
+function mailActions(context, mail, leave) {
   const place = MAILS + path(mail.name);
-  const act = (text, action) => button(text, () => again(ask("POST", `${place}?action=${action}`)));
-  return element("div", { class: "actions" },
-    mail.state === "deferred" ? act("Retry", "retry") : null,
-    mail.state === "held" ? act("Release", "release") : act("Hold", "hold"),
-    button("Delete", async () => {
-      if (await confirmed(`Delete the message ${mail.name}? Its sender is not notified.`, "Delete")) await again(ask("DELETE", place));
-    }, true));
-}
-
-function bulkActions(filter, again) {
-  const which = query(filter).size > 0 ? "matching" : "all";
-  const act = (verb, action) => button(`${verb} ${which}`, () => again(changeAll("POST", { ...filter, action })));
-  return element("p", { class: "actions" }, act("Retry", "retry"), act("Hold", "hold"), act("Release", "release"),
-    button(`Delete ${which}`, async () => {
-      if (await confirmed(`Delete ${which} messages, on every page? Their senders are not notified.`, "Delete")) await again(changeAll("DELETE", filter));
-    }, true));
-}
-
-export async function queue({ again, go, name }) {
-  const given = new URLSearchParams(name);
-  const filter = Object.fromEntries(FILTERS.map((key) => [key, given.get(key) ?? ""]));
-  const after = given.get("after");
-  const found = await ask("GET", `${MAILS}?${query({ ...filter, after, limit: PAGE + 1 })}`);
-  const mails = found.slice(0, PAGE);
-  const text = (key, label) => [key, label, { required: false, value: filter[key] }];
-  const search = form([text("user", "User"), text("sender", "Sender"), text("domain", "Recipient domain"),
-    ["state", "State", { options: ["any", "new", "deferred", "scheduled", "held", "quarantined"] }]], "Filter", (values) => go(address(values)));
-  search.elements.state.value = filter.state || "any";
+  const act = (label, name, options) => action(context, `queue ${name}`, label, { run: () => ask("POST", `${place}?action=${name}`), ...options });
+  const isQuarantined = mail.hold === "quarantine";
   return [
-    element("h1", {}, "Mail queue"), search,
-    table("Messages, oldest first", [
-      ["Queued", (mail) => [mail.queuedDate, element("small", {}, mail.name)]],
-      ["State", (mail) => [element("span", { class: STATE_CLASSES[mail.state] }, mail.state),
-        mail.holdReason ? element("small", {}, mail.holdReason) : null,
-        mail.nextDelivery ? element("small", {}, `next: ${mail.nextDelivery}`) : null]],
-      ["Size", (mail) => octets(mail.size), "number"],
-      ["Sender", (mail) => [mail.sender || "<>", mail.user && mail.user !== mail.sender ? element("small", {}, mail.user) : null]],
+    mail.state === "deferred" && act("Retry", "retry", { then: leave }),
+    mail.state === "held" ? act("Release", "release", { then: leave, text: isQuarantined && "A filter quarantined this message. Deliver it anyway?" }) : act("Hold", "hold"),
+    action(context, "queue delete", "Delete", { isGrave: true, then: leave, text: "Delete this message? Its sender is not notified.", run: () => ask("DELETE", place) }),
+  ];
+}
+
+function bulkActions(context, filter, verbs) {
+  const isFiltered = Object.values(filter).some(Boolean);
+  if (isLimited() && !filter.user) return null; // a task must name whose mail it changes
+  return verbs.map((verb) => action(context, `queue ${verb.toLowerCase()}`, `${verb} ${isFiltered ? "matching" : "all"}`, {
+    verb,
+    isGrave: verb === "Delete",
+    text: `${verb} ${isFiltered ? "the matching" : "all"} messages, on every page?${verb === "Delete" ? " Their senders are not notified." : ""}`,
+    run: () => finished(verb === "Delete" ? ask("DELETE", query(MAILS, filter)) : ask("POST", query(MAILS, { ...filter, action: verb.toLowerCase() }))),
+  }));
+}
+
+async function list(context, { title, help, fixed, verbs, whenEmpty }) {
+  const [form, chosen] = filters(context, [["user", "User"], ["sender", "Sender"], ["domain", "Recipient domain"], !fixed && ["state", "State", { options: STATES }]]);
+  const filter = { ...chosen, ...fixed };
+  const isFiltered = Object.values(chosen).some(Boolean);
+  let hasMail = false;
+  const mails = await pagedList(context, {
+    caption: "Messages, oldest first",
+    size: 10,
+    whenEmpty: isFiltered ? "No message matches." : whenEmpty,
+    load: (page) => get(MAILS, { ...filter, ...page }).then((found) => {
+      hasMail = found.length > 0;
+      return found;
+    }),
+    cursor: (mail) => mail.name,
+    columns: [
+      ["Queued", (mail) => (may("queue show") ? link(`#${path(pageOf(mail), mail.name)}`, time(mail.queuedDate)) : time(mail.queuedDate)), "time"],
+      ["Sender", (mail) => [senderText(mail.sender), mail.user !== mail.sender && detail(mail.user)]],
       ["Recipients", recipients],
-      ["", (mail) => actions(mail, again)],
-    ], mails),
-    element("p", { class: "actions" }, after ? link(address(filter), "First page") : null,
-      found.length > PAGE ? link(address({ ...filter, after: mails.at(-1).name }), "Next page") : null),
-    mails.length > 0 ? bulkActions(filter, again) : null,
+      ["Reason", (mail) => (fixed ? brief(reason(mail)) : [stateBadge(mail.state), detail(brief(reason(mail)))])],
+      ["", (mail) => actions(mailActions(context, mail)), "control"],
+    ],
+  });
+  return [heading(title, hasMail && bulkActions(context, filter, verbs)), note(help), (hasMail || isFiltered) && form, mails];
+}
+
+export const queue = (context) => list(context, {
+  title: "Queue", help: "Mail that waits to be sent, oldest first. Held mail stays until you release it.",
+  verbs: ["Retry", "Hold", "Release", "Delete"], whenEmpty: "The queue is empty. To see what was sent, use Trace.",
+});
+
+export const quarantine = (context) => list(context, {
+  title: "Quarantine", help: "Mail that a filter stopped. It stays until you release or delete it.", fixed: { state: "quarantined" },
+  verbs: ["Release", "Delete"], whenEmpty: "No mail is quarantined. There is nothing to review.",
+});
+
+export async function queuedMail(context) {
+  const mail = await get(MAILS + path(context.name));
+  const parent = `#/${pageOf(mail)}`;
+  return [
+    back(parent, capitalized(pageOf(mail))), heading("Queued message", mailActions(context, mail, () => context.go(parent))),
+    element("div", { class: "card" }, facts([
+      ["State", [stateBadge(mail.state), mail.hold && ` ${HOLDS[mail.hold]}`]], ["Reason", brief(mail.holdReason, 1000)],
+      ["Sender", senderText(mail.sender)], ["Account", mail.user], ["Queued", time(mail.queuedDate)], ["Next attempt", time(mail.nextDelivery)],
+      ["Attempts", number(mail.attempts)], ["Size", octets(mail.size)], ["Queue id", mail.name], ["History", traceLink(mail.trace ?? mail.name, "Trace this message")],
+    ])),
+    await section("Recipients", () => pagedList(context, {
+      caption: "Recipients",
+      size: 5,
+      load: local(mail.deliveries),
+      columns: [["Recipient", (one) => one.recipient, "title"], ["State", (one) => stateBadge(one.state), "word"], ["Last reply", (one) => brief(replyOf(one), 500)]],
+    })),
+    card("Header", preformatted("Header", mail.header ?? "")),
   ];
 }

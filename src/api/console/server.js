@@ -18,7 +18,9 @@ export class Problem extends Error {
 async function request(method, path, body, accepts = (response) => response.ok) {
   if (!token.get()) throw new Problem(401, ""); // signed out while a view was loading
   const headers = { Authorization: `Bearer ${token.get()}` };
-  const response = await fetch(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) });
+  const response = await fetch(path, { method, headers, body: body === undefined ? undefined : JSON.stringify(body) }).catch(() => {
+    throw new Problem(0, "The server cannot be reached. Check your connection and try again.");
+  });
   if (accepts(response)) return response;
   const problem = await response.json().catch(() => ({}));
   throw new Problem(response.status, problem.detail ?? `the server responded with HTTP status ${response.status}`);
@@ -30,11 +32,14 @@ export async function ask(method, path, body) {
   return text === "" ? null : JSON.parse(text);
 }
 
-// Sends a GET request with the PARAMETERS that are not empty.
-export function get(path, parameters = {}) {
-  const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== "" && value !== undefined));
-  return ask("GET", query.size > 0 ? `${path}?${query}` : path);
+// Adds the PARAMETERS that are not empty to PATH.
+export function query(path, parameters) {
+  const given = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== "" && value !== undefined && value !== false));
+  return given.size > 0 ? `${path}?${given}` : path;
 }
+
+export const get = (path, parameters = {}) => ask("GET", query(path, parameters));
+export const getText = async (path) => (await request("GET", path)).text();
 
 // An unhealthy server sends its report with the status 503.
 export async function healthReport() {
@@ -42,17 +47,11 @@ export async function healthReport() {
   return (await request("GET", "/healthcheck", undefined, isReport)).json();
 }
 
-// Waits for the end of the task that the request SUBMITTED starts, and fails if the task does.
-export async function finished(submitted) {
-  const { taskId } = await submitted;
-  const task = await get(path("tasks", taskId, "await"), { timeout: "1h" }).catch((problem) => {
-    if (problem.status === 403) return null; // this token may start the task, but not read its state
-    throw problem;
-  });
-  if (task !== null && task.status !== "completed") throw new Problem(0, task.additionalInformation?.error?.text ?? `The task is ${task.status}.`);
-}
-
-export const path = (...parts) => parts.map((part) => `/${encodeURIComponent(part)}`).join("");
+// Browsers resolve "." and ".." even if they are escaped, so a request for an item with such a name would reach its parent.
+export const path = (...parts) => parts.map((part) => {
+  if (part === "." || part === "..") throw new Problem(0, `A browser cannot send the name “${part}”. Use the command line for it.`);
+  return `/${encodeURIComponent(part)}`;
+}).join("");
 
 // {name: sum over its labels}
 export async function figures() {

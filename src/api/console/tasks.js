@@ -1,20 +1,25 @@
 // Maintenance tasks: those that the store can run, and the recent ones.
 
+import { action } from "./actions.js";
 import { pagedList } from "./list.js";
-import { button, element, form, number } from "./page.js";
+import { badge, brief, detail, form, heading, meter, time } from "./page.js";
 import { ask, get, path } from "./server.js";
+import { mayAll } from "./session.js";
 
 const FLAGS = { dryRun: "Dry run", repair: "Repair", full: "Read all content" };
+const STATES = {
+  waiting: ["Waiting"], inProgress: ["Running", "warning"], cancelRequested: ["Canceling", "warning"], completed: ["Completed", "good"],
+  canceled: ["Canceled"], failed: ["Failed", "error"],
+};
 
-function progressOf(task) {
-  const { done, of } = task.additionalInformation?.progress ?? {};
-  if (task.status !== "inProgress") return "";
-  return of ? element("progress", { max: of, value: done, "aria-label": "Progress" }, `${done} of ${of}`) : number(done ?? 0);
+function stateOf({ status, additionalInformation: { progress, error, findingCount } = {} }) {
+  return [badge(...STATES[status]), detail(status === "inProgress" && meter("Progress", progress?.done ?? 0, progress?.of || null)),
+    detail(brief(error?.text, 300)), detail(findingCount > 0 && `Findings: ${findingCount}`)];
 }
 
 // Returns a form that shows only the flags of the selected task.
 function starter(types, again) {
-  const checkboxes = Object.entries(FLAGS).map(([flag, label]) => [flag, label, { type: "checkbox", required: false, value: "true" }]);
+  const checkboxes = Object.entries(FLAGS).map(([flag, label]) => [flag, label, { type: "checkbox", value: "true" }]);
   const made = form([["task", "Task", { options: types.map((type) => type.task) }], ...checkboxes], "Start",
     (values) => again(ask("POST", `/tasks?${new URLSearchParams(values)}`)));
   const update = () => {
@@ -27,20 +32,14 @@ function starter(types, again) {
 }
 
 export async function tasks(context) {
-  const { again } = context;
-  const [types, list] = await Promise.all([get("/taskTypes"), pagedList(context, {
+  const cancel = (task) => ["waiting", "inProgress"].includes(task.status)
+    && action(context, "task cancel", "Cancel", { isGrave: true, run: () => ask("DELETE", path("tasks", task.taskId)) });
+  const [types, list] = await Promise.all([mayAll("task submit") && mayAll("check") && get("/taskTypes"), pagedList(context, {
     caption: "Tasks, newest first",
     polls: true,
+    whenEmpty: "No task has run recently.",
     load: (page) => get("/tasks", page),
-    columns: [
-      ["Task", (task) => task.type],
-      ["State", (task) => element("span", { class: task.status }, task.status)],
-      ["Progress", progressOf],
-      ["Started", (task) => task.startedDate ?? "", "time"],
-      ["Error", (task) => task.additionalInformation?.error?.text ?? ""],
-      ["", (task) => (["waiting", "inProgress"].includes(task.status)
-        ? button("Cancel", () => again(ask("DELETE", path("tasks", task.taskId))), true) : ""), "control"],
-    ],
+    columns: [["Task", (task) => task.type, "title"], ["State", stateOf], ["Started", (task) => time(task.startedDate), "time"], ["", cancel, "control"]],
   })]);
-  return [element("h1", {}, "Tasks"), starter(types, again), list];
+  return [heading("Tasks"), types && starter(types, context.again), list];
 }

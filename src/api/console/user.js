@@ -1,63 +1,80 @@
 // The page of one user.
 
-import { account, appPasswords } from "./account.js";
-import { targetEditor } from "./addresses.js";
-import { connectionList } from "./connections.js";
-import { pagedList, section } from "./list.js";
-import { element, form, link, number, octets } from "./page.js";
-import { ask, get, path } from "./server.js";
-import { vacation } from "./vacation.js";
+import { signInTab } from "./account.js";
+import { action } from "./actions.js";
+import { departure } from "./departure.js";
+import { deleted, events } from "./history.js";
+import { inventory } from "./inventory.js";
+import { back, domainLink } from "./links.js";
+import { section, tabbed } from "./list.js";
+import { activity } from "./logins.js";
+import { delivery, mailboxes } from "./mail.js";
+import { actions, card, columns, facts, heading, link, meter, note, notice, octets, time } from "./page.js";
+import { quotaAction } from "./quota.js";
+import { ask, get, path, query } from "./server.js";
+import { may } from "./session.js";
+import { userState } from "./users.js";
 
-const MIB = 1048576;
+// The members of `user show` that have a place of their own. All others are listed under "Addresses and rules".
+const PLACED = ["user", "id", "display_name", "suspended", "closed", "shared_mailbox", "last_login", "quota", "login_limits", "oidc_subject",
+  "certificate_login", "tokens", "app_passwords", "push", "second_factor", "support"];
 
-async function mailboxes(context) {
-  const count = (key, format) => (mailbox) => (mailbox[key] === null ? "" : format(mailbox[key]));
-  return [await pagedList(context, {
-    caption: "Mailboxes",
-    search: "part of the name",
-    load: (page) => get(path("users", context.name, "mailboxes"), { ...page, counts: true }),
-    columns: [
-      ["Name", (mailbox) => mailbox.mailboxName],
-      ["Messages", count("messageCount", number), "number"],
-      ["Unread", count("unseenMessageCount", number), "number"],
-      ["Size", count("size", octets), "number"],
-    ],
-  })];
+function identity(context, account) {
+  const { name } = context;
+  return card("Account", facts([
+    ["State", userState(account)],
+    ["Name", account.display_name],
+    ["Domain", name.includes("@") && domainLink(name.slice(name.lastIndexOf("@") + 1))],
+    ["Last login", [time(account.last_login?.time, "Never"), account.last_login && ` by ${account.last_login.protocol}`]],
+    ["Account id", account.id],
+  ]), actions(
+    action(context, "user set", "Change name", {
+      verb: "Save",
+      fields: [["displayName", "Display name", { required: false, value: account.display_name, autocapitalize: "words" }]],
+      run: (values) => ask("PUT", `${path("users", name, "display-name")}?${new URLSearchParams(values)}`),
+    }),
+    action(context, "user rename", "Change address", {
+      verb: "Rename",
+      text: "The user keeps their mail, password and settings. Their sessions end, and their mail programs need the new address.",
+      fields: [["address", "New address"], ["keep", "Keep the old address as an alias", { type: "checkbox", checked: true }]],
+      run: ({ address, keep }) => ask("POST", query(path("users", name, "rename", address), { noAlias: !keep })).then(() => address),
+      then: (address) => context.go(`#${path("users", address)}`),
+    })));
 }
 
-async function quota({ again, name }) {
-  const place = path("quota", "users", name);
+async function storage(context) {
+  const place = path("quota", "users", context.name);
   const { occupation, computed, user: own } = await get(place);
-  const limit = (value, format) => (value === -1 || value === null ? "no limit" : `limit ${format(value)}`);
-  const value = own.size === null || own.size < 0 ? "" : own.size / MIB;
-  return [
-    element("p", {}, `Size: ${octets(occupation.size)} (${limit(computed.size, octets)}). `,
-      `Messages: ${number(occupation.count)} (${limit(computed.count, number)}).`),
-    form([["size", "Size limit in MiB (leave empty to inherit the default)", { type: "number", min: 0, step: "any", required: false, value }]], "Set",
-      ({ size }) => again(ask("PUT", place, { size: size === "" ? null : Math.round(Number(size) * MIB) }))),
-  ];
+  const source = (key) => (computed[key] === null || computed[key] < 0 ? ", no limit" : null);
+  return [facts([
+    ["Space", [meter("Space", occupation.size, computed.size, octets), source("size")]],
+    ["Messages", [meter("Messages", occupation.count, computed.count), source("count")]],
+    ["Quota", own.size === null && own.count === null ? "Inherited from the domain or the server" : "Set for this user"],
+  ]), actions(quotaAction(context, "Change quota", place, own))];
 }
+
+const summary = async (context, account) => [
+  columns(identity(context, account), may("quota show") && await section("Storage", () => storage(context))),
+  card("Addresses and rules", inventory(account, PLACED) ?? note("This user has no aliases, groups, forwards, shares or rules of their own.")),
+  departure(context, account),
+];
 
 export async function user(context) {
-  const { name } = context;
-  const stored = get(path("users", name, "account"));
-  await stored.catch((problem) => {
-    if (problem.status !== 403) throw problem; // a token without the scope accounts still sees the other sections
-  });
-  const search = new URLSearchParams({ search: name });
+  const account = await get(path("users", context.name, "account"));
+  const name = account.user;
   return [
-    element("h1", {}, name),
-    element("p", { class: "actions" }, link(`#${path("history", name)}`, "Message history"),
-      link(`#/aliases?${search}`, "Their aliases"), link(`#/groups?${search}`, "Their groups"),
-      link(`#/audit?${new URLSearchParams({ user: name })}`, "Audit records")),
-    ...await Promise.all([
-      section("Account", async () => account(context, await stored)),
-      section("App passwords", () => appPasswords(context)),
-      section("Quota", () => quota(context)),
-      section("Forwarding", () => targetEditor(context, "forward", false)),
-      section("Out of office", () => vacation(context)),
-      section("Connections", async () => [await connectionList(context, path("servers", "channels", name))]),
-      section("Mailboxes", () => mailboxes(context)),
-    ]),
+    back("#/users", "Users"),
+    heading(name, may("trace") && link(query("#/trace", { recipient: name }), "Trace mail"), may("audit") && link(query("#/audit", { user: name }), "Audit records")),
+    account.closed ? notice("warning", "This account is closed. Its mail is kept, and its mailbox takes no new mail.")
+      : account.suspended && notice("error", "This user is suspended and cannot log in. Their mail still arrives."),
+    await tabbed({ ...context, name }, `#${path("users", name)}`, [
+      ["", "Summary", summary],
+      ["access", "Access", signInTab],
+      (may("user logins") || may("connection list")) && ["logins", "Logins", activity],
+      ["delivery", "Delivery", delivery],
+      ["mailboxes", "Mailboxes", mailboxes],
+      may("history") && ["history", "History", events],
+      may("deleted list") && ["deleted", "Deleted mail", deleted],
+    ], account),
   ];
 }

@@ -1,0 +1,52 @@
+// Lists of users: of all domains, or of one.
+
+import { action } from "./actions.js";
+import { userLink } from "./links.js";
+import { pagedList } from "./list.js";
+import { badge, brief, detail, heading, meter, octets, time } from "./page.js";
+import { ask, get, path } from "./server.js";
+import { may } from "./session.js";
+
+// ACCOUNT is the result of `user show`.
+export function userState(account) {
+  if (account.closed) return badge("Left");
+  if (account.shared_mailbox) return badge("Shared mailbox");
+  return account.suspended ? badge("Suspended", "error") : badge("Active", "good");
+}
+
+export const addUser = (context, domain) => action(context, "user add", "Add user", {
+  isPrimary: true,
+  verb: "Add",
+  fields: [["name", "Address", { placeholder: `name@${domain ?? "example.org"}`, hint: domain && `The part before @${domain} is enough.` }],
+    ["password", "Password", { type: "password", autocomplete: "new-password" }]],
+  async run({ name, password }) {
+    const address = name.includes("@") || !domain ? name : `${name}@${domain}`;
+    await ask("PUT", path("users", address), { password });
+    return address;
+  },
+  then: (address) => context.go(`#${path("users", address)}`),
+});
+
+// A user whose details cannot be read is still listed.
+async function withDetails({ username }) {
+  const read = (operation, place) => (may(operation) ? get(place).catch(() => null) : null);
+  const [account, quota] = await Promise.all([read("user show", path("users", username, "account")), read("quota show", path("quota", "users", username))]);
+  return { username, account, quota };
+}
+
+export const userList = (context, domain) => pagedList(context, {
+  caption: "Users",
+  search: "Part of the address",
+  whenEmpty: "There are no users yet. Add one to give them a mailbox.",
+  load: (page) => get("/users", { ...page, domain }),
+  cursor: (user) => user.username,
+  complete: withDetails,
+  columns: [
+    ["User", ({ username, account }) => [userLink(username), detail(brief(account?.display_name, 60))], "title"],
+    ["State", ({ account }) => (account ? userState(account) : badge("Not available", "warning")), "word"],
+    ["Storage", ({ quota }) => quota && meter("Storage", quota.occupation.size, quota.computed.size, octets)],
+    ["Last login", ({ account }) => account && time(account.last_login?.time, "Never"), "time"],
+  ],
+});
+
+export const users = async (context) => [heading("Users", addUser(context)), await userList(context)];
