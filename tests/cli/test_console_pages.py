@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The console in a real browser, with many users and folders: lists, addresses, late responses and a phone's screen."""
+"""The console in a real browser: every page for every role, its layout, hostile text, and an operator's chores."""
 
+import contextlib
+import json
 import pathlib
 import subprocess
 
@@ -8,49 +10,68 @@ import pytest
 from conftest import SETTINGS, USER, Store
 from test_console import PLAYWRIGHT
 
-from support.damage import change
-from support.lists import ADMIN, Lists
+from support.console_site import MARKUP, RECORDS, populate
+from support.dns import NameServer
+from support.lists import Lists
 from support.packages import environment
+from support.smtp_sink import Sink
 
-pytestmark = pytest.mark.peer
+pytestmark = [pytest.mark.peer, pytest.mark.slow, pytest.mark.timeout(900)]
 
-SCRIPT = pathlib.Path(__file__).parents[1] / "support" / "console_browser.py"
-MARKUP = "<img src=x onerror=alert(1)>"
-
-
-def populate(server):
-    server.add_alice()
-    numbers = "WITH RECURSIVE n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < 99999)"
-    change(server, f"INSERT INTO user (name, domain) {numbers} SELECT printf('u%05d@example.org', i), 'example.org' FROM n")
-    with server.admin() as admin:
-        for name in [MARKUP, *(f"Folder {number:03}" for number in range(999))]:
-            assert "error" not in admin.ask("mailbox create", {"user": USER, "name": name})
-    for subject in ("older", MARKUP):
-        server.cli("deliver", USER, stdin=f"Subject: {subject}\r\n\r\n".encode())
-        [message] = server.json("message", "list", USER)
-        server.cli("message", "delete", USER, message["id"])
-    server.cli("backup", server.data_dir / "copies")
-    assert server.code("backup", server.data_dir / "copies") != 0
+SUPPORT = pathlib.Path(__file__).parents[1] / "support"
+LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
+             for protocol, tls in (("admin", "none"), ("imap", "none"), ("smtp", "starttls"), ("submission", "starttls"))]  # fmt: skip
+CALLERS = {"administrator": ["all"], "helpdesk": ["read,helpdesk"], "auditor": ["read"], "compliance": ["read,compliance"],
+           "customer": ["all", "--domain", "example.org"]}  # fmt: skip
+HARMLESS = {"Search", "Filter", "Preview", "Next page", "Copy", "DNS record", "Show", "Show as zone file", "Check again"}
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(900)
-@pytest.mark.peer
-def test_every_page(tmp_path):
-    python = environment(PLAYWRIGHT) / "python"
-    with Store(settings={**SETTINGS, "vault": {"days": 30}}, listeners=ADMIN) as server:
-        populate(server)
-        api = Lists(server)
-        for name in ("laptop", "old phone"):
-            api.request("POST", "users", USER, "app-passwords", body={"name": name})
-        command = [python, "-I", SCRIPT, api.url + "/", api.token, tmp_path]
-        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-        assert result.returncode == 0, result.stderr[-6000:]
-        assert sorted((one["type"], one["address"], one["target"]) for one in server.json("alias", "list")) == [
-            ("alias", "info@example.org", USER),
-            ("forward", USER, USER),
-            ("forward", USER, "u00001@example.org"),
-            ("group", "team@example.org", "u00002@example.org"),
-        ]
-        assert api.get("vacation", USER) == {"enabled": True, "fromDate": None, "toDate": "2099-01-02T11:00:00Z", "subject": MARKUP,
-                                             "textBody": "Back soon.\nAlice", "htmlBody": None}  # fmt: skip
+@pytest.fixture(params=[(150, 25), pytest.param((10000, 500), marks=pytest.mark.long)], ids=["small", "large"])
+def site(request, tmp_path):
+    with contextlib.ExitStack() as stack:
+        names = stack.enter_context(NameServer(RECORDS, "127.77.48.{}".format(request.param[1] % 256)))
+        sink = stack.enter_context(contextlib.closing(Sink("-r", "RCPT", "-b", f"450 4.2.0 {MARKUP} {'W' * 200}")))
+        settings = {**SETTINGS, "vault": {"days": 30}, "outbound": {"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}}
+        server = Store(settings=settings, listeners=LISTENERS, prefix=names.prefix())
+        server.config["milters"] = [{"address": f"unix:{server.directory}/none", "protocols": ["smtp"], "default_action": "quarantine",
+                                     "quarantine_holds": True}]  # fmt: skip
+        server.write_config()
+        populate(stack.enter_context(server), tmp_path, *request.param)
+        yield server
+
+
+def drive(script, *arguments):
+    command = [environment(PLAYWRIGHT) / "python", "-E", "-B", SUPPORT / "console" / script, *arguments]
+    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stderr[-6000:]
+    return result.stdout
+
+
+def test_every_page_for_every_role(site, tmp_path):
+    tokens = [f"{role}={site.json('token', 'create', role, '--scope', *grant)['token']}" for role, grant in CALLERS.items()]
+    seen = json.loads(drive("tour.py", Lists(site).url + "/", tmp_path, *tokens))
+    assert [f"{role}: {fault}" for role in CALLERS for fault in seen[role]["faults"]] == []
+    assert {"Trace", "Quarantine", "Policy", "Retention", "Legal holds", "Certificates"} <= set(seen["administrator"]["sections"])
+    assert set(seen["auditor"]["buttons"]) <= HARMLESS
+    assert {"Set password", "Remove user"} & set(seen["helpdesk"]["buttons"]) == {"Set password"}
+    assert {"Place hold", "Set password"} & set(seen["compliance"]["buttons"]) == {"Place hold"}
+    assert {"Add user", "Add domain", "Change limits"} & set(seen["customer"]["buttons"]) == {"Add user"}
+    assert {"Users", "Store", "API tokens"} & set(seen["customer"]["sections"]) == {"Users"}
+
+
+def test_an_operators_chores(site):
+    api = Lists(site)
+    site.cli("admin", "add", USER, "--role", "helpdesk")
+    drive("chores.py", api.url + "/", api.token)
+    assert sorted((one["type"], one["address"], one["target"]) for one in site.json("alias", "list")) == [
+        ("alias", "info@example.org", USER),
+        ("alias", "u00003@example.org", "zoe@example.org"),
+        ("forward", USER, USER),
+        ("forward", USER, "u00001@example.org"),
+        ("forward", "u00006@example.org", USER),
+        ("group", "all@example.org", "mallory@example.org"),
+        ("group", "team@example.org", "u00002@example.org"),
+    ]
+    assert api.get("vacation", USER) == {"enabled": True, "fromDate": None, "toDate": "2099-01-02T11:00:00Z", "subject": MARKUP,
+                                         "textBody": "Back soon.\nAlice", "htmlBody": None}  # fmt: skip
+    site.cli("user", "verify", "zoe@example.org", "--password-stdin", stdin=b" spaces count ")

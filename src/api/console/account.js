@@ -7,11 +7,13 @@ import { actions, badge, brief, card, copyable, facts, paragraph, table, time } 
 import { ask, get, path } from "./server.js";
 import { may } from "./session.js";
 
+const SECOND_FACTORS = { totp: "Authenticator app", oidc: "At the identity provider" };
+
 function credentials(context, account) {
   const { name } = context;
   const { protocols = "all", networks = "all" } = account.login_limits ?? {};
   return card("Sign-in", facts([
-    ["Second factor", account.second_factor ? badge("On", "good") : badge("Off")],
+    ["Second factor", SECOND_FACTORS[account.second_factor] ? badge(SECOND_FACTORS[account.second_factor], "good") : badge("Off")],
     ["Protocols", protocols],
     ["Networks", networks],
     ...["oidc_subject", "certificate_login", "tokens", "push"].map((key) => row(key, account[key])),
@@ -28,7 +30,7 @@ function credentials(context, account) {
         ["networks", "Networks", { value: networks, hint: "Such as 192.0.2.0/24" }]],
       run: (values) => ask("PUT", path("users", name, "login"), values),
     }),
-    account.second_factor && action(context, "user reset-second-factor", "Reset second factor", {
+    account.second_factor in SECOND_FACTORS && action(context, "second-factor reset", "Reset second factor", {
       isGrave: true,
       verb: "Reset",
       text: `The password alone will be enough to sign in as ${name}. First make sure that the request really comes from them.`,

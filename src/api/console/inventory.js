@@ -14,6 +14,7 @@ const LABELS = new Map(Object.entries({
 
 const ITEMS = new Map(Object.entries({
   access_to: (one) => `${one.mailbox} of ${one.owner}`,
+  administrator: (one) => `${one.role}, for ${one.domains}`,
   holds: (one) => `${one.reason} (on ${one.name})`,
   oidc_subject: (one) => `${one.subject} at ${one.issuer}`,
   redirects: (one) => `${one.to} (${one.active ? "active" : "inactive"} script ${one.script})`,

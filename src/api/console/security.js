@@ -60,6 +60,6 @@ export async function tokens(context) {
       ["Expires", (one) => (Date.parse(one.expires) < Date.now() ? badge("Expired", "error") : time(one.expires, "Never")), "time"],
       ["", revoke, "control"],
     ],
-  }), card("Create a token", paragraph("Tokens are created on the server's command line, so that a stolen session cannot make itself permanent."),
+  }), card("Create a token", paragraph("Run this on the server. Add --domain to limit the token to some domains."),
     copyable("the command", "posthouse token create NAME --scope read --days 90"))];
 }
