@@ -231,28 +231,62 @@ int64_t ph_claims_expiry(const json_t *claims)
     return seconds < 0 ? 0 : (int64_t)seconds;
 }
 
-int ph_claims_check(const struct ph_claim_rules *rules, const json_t *claims, bool is_introspected,
-                    int64_t now_seconds, struct ph_error *err)
+static int check_issuer(const char *issuer, const json_t *claims, struct ph_error *err)
+{
+    return has_text(claims, "iss", issuer) ? PH_OK
+                                           : ph_fail(err, PH_EDENIED, "the token's issuer is not oidc.issuer");
+}
+
+static int check_times(const json_t *claims, bool needs_expiry, int64_t now_seconds, struct ph_error *err)
 {
     const json_t *start = json_object_get(claims, "nbf");
-    if (!has_text(claims, "iss", rules->issuer) &&
-        (!is_introspected || json_object_get(claims, "iss") != NULL)) {
-        return ph_fail(err, PH_EDENIED, "the token's issuer is not oidc.issuer");
-    }
-    if (!has_audience(rules, claims)) {
-        return ph_fail(err, PH_EDENIED, "the token's audience is not in oidc.audiences");
-    }
-    if (!is_introspected && !json_is_number(json_object_get(claims, "exp"))) {
+    if (needs_expiry && !json_is_number(json_object_get(claims, "exp"))) {
         return ph_fail(err, PH_EDENIED, "the token has no expiry time");
     }
     if (start != NULL &&
         (!json_is_number(start) || json_number_value(start) > (double)(now_seconds + PH_JWT_SKEW_SECONDS))) {
         return ph_fail(err, PH_EDENIED, "the token is not valid yet: compare the clocks");
     }
+    return PH_OK;
+}
+
+int ph_claims_check(const struct ph_claim_rules *rules, const json_t *claims, bool is_introspected,
+                    int64_t now_seconds, struct ph_error *err)
+{
+    if ((!is_introspected || json_object_get(claims, "iss") != NULL) &&
+        check_issuer(rules->issuer, claims, err) != PH_OK) {
+        return PH_EDENIED;
+    }
+    if (!has_audience(rules, claims)) {
+        return ph_fail(err, PH_EDENIED, "the token's audience is not in oidc.audiences");
+    }
+    if (check_times(claims, !is_introspected, now_seconds, err) != PH_OK) {
+        return PH_EDENIED;
+    }
     if (!is_bearer_access_token(claims)) {
         return ph_fail(err, PH_EDENIED, "the token is not a bearer access token");
     }
     return check_scope(rules, claims, err);
+}
+
+int ph_claims_check_id_token(const char *issuer, const char *client_id, const char *nonce,
+                             const json_t *claims, int64_t now_seconds, struct ph_error *err)
+{
+    const json_t *audience = json_object_get(claims, "aud");
+    const bool needs_party = json_array_size(audience) > 1 || json_object_get(claims, "azp") != NULL;
+    if (check_issuer(issuer, claims, err) != PH_OK || check_times(claims, true, now_seconds, err) != PH_OK) {
+        return PH_EDENIED;
+    }
+    if (!lists(audience, ph_bytes_str(client_id)) || (needs_party && !has_text(claims, "azp", client_id))) {
+        return ph_fail(err, PH_EDENIED, "the token's audience is not oidc.sign_in_client_id");
+    }
+    if (ph_claims_expiry(claims) <= now_seconds) {
+        return ph_fail(err, PH_EDENIED, "the token has expired");
+    }
+    if (!has_text(claims, "nonce", nonce)) {
+        return ph_fail(err, PH_EDENIED, "the token's nonce is not that of this sign-in");
+    }
+    return has_text(claims, "sub", "") ? ph_fail(err, PH_EDENIED, "the token has no subject") : PH_OK;
 }
 
 int ph_claims_user(const struct ph_claim_rules *rules, const json_t *claims, struct ph_bytes *out_name,

@@ -42,6 +42,9 @@ struct ph_claim_rules {
  * `iss` and `exp`. */
 int ph_claims_check(const struct ph_claim_rules *rules, const json_t *claims, bool is_introspected,
                     int64_t now_seconds, struct ph_error *err) PH_MUST_USE;
+/* The same for an ID token that answers the request of CLIENT_ID with NONCE, and its expiry (OpenID Connect Core section 3.1.3.7). */
+int ph_claims_check_id_token(const char *issuer, const char *client_id, const char *nonce,
+                             const json_t *claims, int64_t now_seconds, struct ph_error *err) PH_MUST_USE;
 /* Returns the Unix time at which the token expires, or INT64_MAX. */
 int64_t ph_claims_expiry(const json_t *claims);
 /* Finds the login name, which belongs to CLAIMS. Returns PH_EDENIED with the reason. */

@@ -7,6 +7,7 @@ sources = files(
   'ldap_value.c',
   'oidc.c',
   'oidc_provider.c',
+  'oidc_sign_in.c',
 )
 needs = [sodium, openssl, jose, jansson, ldap]
 unit_tests = files(

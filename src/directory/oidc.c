@@ -9,10 +9,8 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "base/cache.h"
 #include "base/mem.h"
-#include "directory/jwt.h"
-#include "directory/oidc_provider.h"
+#include "directory/oidc-private.h"
 
 enum { THREADS = 8, CACHE_ENTRIES = 16384, CACHE_WAYS = 4, NAME_BYTES_MAX = 320, SECOND_US = 1000 * 1000 };
 
@@ -26,23 +24,13 @@ struct verified {
     char subject[PH_OIDC_SUBJECT_MAX + 1];
 };
 
-struct ph_oidc {
-    struct ph_oidc_options options; /* its texts are in `arena` */
-    struct ph_arena arena;
-    struct ph_claim_rules rules;
-    struct ph_bytes error_challenge;
-    struct ph_oidc_provider *provider;
-    struct ph_jobs *jobs;
-    pthread_mutex_t lock;
-    struct ph_cache cache;
-};
-
 static void copy_options(struct ph_oidc *oidc, const struct ph_oidc_options *options)
 {
     struct ph_oidc_options *own = &oidc->options;
     *own = *options;
     const char **texts[] = {&own->issuer,   &own->user_claim, &own->scope,         &own->client_id,
-                            &own->jwks_url, &own->ca_file,    &own->client_secret, &own->introspection_url};
+                            &own->jwks_url, &own->ca_file,    &own->client_secret, &own->introspection_url,
+    &own->sign_in_client_id, &own->sign_in_secret, &own->sign_in_scope, &own->console_url, &own->self_service_url};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         *texts[i] = ph_arena_strdup(&oidc->arena, ph_bytes_str(*texts[i]));
     }
@@ -110,6 +98,11 @@ void ph_oidc_hurry(struct ph_oidc *oidc)
     ph_oidc_provider_hurry(oidc->provider);
 }
 
+bool ph_oidc_accepts_tokens(const struct ph_oidc *oidc)
+{
+    return oidc->options.audience_count > 0;
+}
+
 int ph_oidc_submit(struct ph_oidc *oidc, struct ph_job *job)
 {
     return ph_jobs_submit(oidc->jobs, job);
@@ -122,13 +115,13 @@ struct ph_bytes ph_oidc_error_challenge(const struct ph_oidc *oidc)
 
 /* ---- Verifying ---- */
 
-static int64_t now_seconds(const struct ph_oidc *oidc)
+int64_t ph_oidc_now_seconds(const struct ph_oidc *oidc)
 {
     return (int64_t)(ph_real_us(oidc->options.clock) / SECOND_US);
 }
 
 /* A signature that the cached keys do not verify may be from a key that the provider has just added. */
-static int check_signature(struct ph_oidc *oidc, const struct ph_jwt *jwt, struct ph_error *err)
+int ph_oidc_check_signature(struct ph_oidc *oidc, const struct ph_jwt *jwt, struct ph_error *err)
 {
     unsigned version = 0;
     for (unsigned attempt = 0; attempt < 2; attempt++) {
@@ -155,27 +148,37 @@ static int introspect(struct ph_oidc *oidc, struct ph_bytes token, json_t **out_
                : result;
 }
 
-static int take_name(struct ph_oidc *oidc, const json_t *claims, struct verified *out, struct ph_error *err)
+int ph_oidc_read_user(const struct ph_oidc *oidc, const json_t *claims, struct ph_oidc_verdict *out_verdict,
+                      struct ph_error *err)
 {
-    struct ph_bytes name = {0};
-    const int result = ph_claims_user(&oidc->rules, claims, &name, err);
+    const double issued = json_number_value(json_object_get(claims, "iat"));
+    *out_verdict = (struct ph_oidc_verdict){.issuer = ph_bytes_str(oidc->options.issuer),
+                                            .subject = ph_claim_text(claims, "sub"),
+                                            .issued_seconds = issued > 0 && issued < 1e15 ? (int64_t)issued : 0};
+    const int result = ph_claims_user(&oidc->rules, claims, &out_verdict->name, err);
     if (result != PH_OK) {
         return result;
     }
-    if (name.len > NAME_BYTES_MAX) {
+    if (out_verdict->name.len > NAME_BYTES_MAX) {
         return ph_fail(err, PH_EDENIED, "the token's user name is longer than %d bytes", NAME_BYTES_MAX);
     }
-    const struct ph_bytes subject = ph_claim_text(claims, "sub");
-    const double issued = json_number_value(json_object_get(claims, "iat"));
-    if (subject.len > PH_OIDC_SUBJECT_MAX) {
-        return ph_fail(err, PH_EDENIED, "the token's subject is longer than %d bytes", PH_OIDC_SUBJECT_MAX);
+    return out_verdict->subject.len > PH_OIDC_SUBJECT_MAX
+               ? ph_fail(err, PH_EDENIED, "the token's subject is longer than %d bytes", PH_OIDC_SUBJECT_MAX)
+               : PH_OK;
+}
+
+static int take_name(struct ph_oidc *oidc, const json_t *claims, struct verified *out, struct ph_error *err)
+{
+    struct ph_oidc_verdict user;
+    const int result = ph_oidc_read_user(oidc, claims, &user, err);
+    if (result == PH_OK) {
+        (void)snprintf(out->subject, sizeof out->subject, "%.*s", (int)user.subject.len,
+                       (const char *)user.subject.ptr);
+        out->issued_seconds = user.issued_seconds;
+        memcpy(out->name, user.name.ptr, user.name.len);
+        out->name_len = user.name.len;
     }
-    (void)snprintf(out->subject, sizeof out->subject, "%.*s", (int)subject.len,
-                   subject.len == 0 ? "" : (const char *)subject.ptr);
-    out->issued_seconds = issued > 0 && issued < 1e15 ? (int64_t)issued : 0;
-    memcpy(out->name, name.ptr, name.len);
-    out->name_len = name.len;
-    return PH_OK;
+    return result;
 }
 
 /* Returns PH_OK without a name for an expired token, which the caller refuses. */
@@ -184,12 +187,12 @@ static int verify_jwt(struct ph_oidc *oidc, struct ph_bytes token, const struct 
 {
     json_t *response = NULL;
     /* The claims come first, so that tokens of other providers cause no request. */
-    int result = ph_claims_check(&oidc->rules, jwt->claims, false, now_seconds(oidc), err);
+    int result = ph_claims_check(&oidc->rules, jwt->claims, false, ph_oidc_now_seconds(oidc), err);
     if (result == PH_OK) {
-        result = check_signature(oidc, jwt, err);
+        result = ph_oidc_check_signature(oidc, jwt, err);
     }
     out->expiry_seconds = ph_claims_expiry(jwt->claims);
-    if (result != PH_OK || out->expiry_seconds <= now_seconds(oidc)) {
+    if (result != PH_OK || out->expiry_seconds <= ph_oidc_now_seconds(oidc)) {
         return result;
     }
     if (oidc->options.client_id[0] != '\0' && oidc->options.introspects_jwt) {
@@ -209,7 +212,7 @@ static int verify_opaque(struct ph_oidc *oidc, struct ph_bytes token, struct ver
     json_t *claims = NULL;
     int result = introspect(oidc, token, &claims, err);
     if (result == PH_OK) {
-        result = ph_claims_check(&oidc->rules, claims, true, now_seconds(oidc), err);
+        result = ph_claims_check(&oidc->rules, claims, true, ph_oidc_now_seconds(oidc), err);
     }
     if (result == PH_OK) {
         out->expiry_seconds = ph_claims_expiry(claims);
@@ -255,7 +258,7 @@ static bool find_cached(struct ph_oidc *oidc, uint64_t now_us, struct verified *
     return found != NULL;
 }
 
-static bool is_printable(struct ph_bytes token)
+bool ph_oidc_is_printable(struct ph_bytes token)
 {
     for (size_t i = 0; i < token.len; i++) {
         if (token.ptr[i] <= ' ' || token.ptr[i] > '~') {
@@ -270,7 +273,7 @@ int ph_oidc_verify(struct ph_oidc *oidc, struct ph_bytes token, struct ph_arena 
 {
     struct verified verified = {0};
     *out_verdict = (struct ph_oidc_verdict){0};
-    if (token.len == 0 || token.len > PH_JWT_MAX || !is_printable(token)) {
+    if (token.len == 0 || token.len > PH_JWT_MAX || !ph_oidc_is_printable(token)) {
         return ph_fail(err, PH_EDENIED, "the token is empty, too long, or not printable ASCII");
     }
     crypto_hash_sha256(verified.hash, token.ptr, token.len);
@@ -280,7 +283,7 @@ int ph_oidc_verify(struct ph_oidc *oidc, struct ph_bytes token, struct ph_arena 
     if (result != PH_OK) {
         return result;
     }
-    if (verified.expiry_seconds <= now_seconds(oidc) || verified.name_len == 0) {
+    if (verified.expiry_seconds <= ph_oidc_now_seconds(oidc) || verified.name_len == 0) {
         out_verdict->has_expired = true;
         return ph_fail(err, PH_EDENIED, "the token has expired");
     }

@@ -29,6 +29,11 @@ struct ph_oidc_options {
     const char *jwks_url;
     const char *introspection_url;
     const char *ca_file;
+    const char *sign_in_client_id; /* for directory/oidc_sign_in.h */
+    const char *sign_in_secret;    /* empty: a public client */
+    const char *sign_in_scope;
+    const char *console_url; /* empty: that page has no sign-in by the provider */
+    const char *self_service_url;
     bool requires_email_verified;
     bool trusts_email;
     bool introspects_jwt;
@@ -45,6 +50,9 @@ int ph_oidc_new(const struct ph_oidc_options *options, struct ph_oidc **out_oidc
 void ph_oidc_free(struct ph_oidc **oidc);
 /* Aborts the requests to the provider, now and from now on. */
 void ph_oidc_hurry(struct ph_oidc *oidc);
+
+/* Reports whether there is an audience for access tokens. Without one, the provider serves only for sign-in. */
+bool ph_oidc_accepts_tokens(const struct ph_oidc *oidc);
 
 /* Runs JOB on a thread for tokens, so that a slow provider delays no password check. PH_EBUSY: the queue is full. */
 int ph_oidc_submit(struct ph_oidc *oidc, struct ph_job *job) PH_MUST_USE;

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "directory/jwt.h"
 #include "http/client.h"
+#include "http/uri.h"
 
 enum {
     RESPONSE_MAX = 256 * 1024,
@@ -161,11 +162,21 @@ static void return_handle(struct ph_oidc_provider *provider, CURL *curl)
     }
 }
 
+/* What a request has besides its URL. Each text may be NULL. */
+struct query {
+    const char *form;      /* makes it a POST */
+    const char *client_id; /* for Basic authentication */
+    const char *client_secret;
+    const char *client_keys; /* where those two are configured */
+    const char *bearer;
+    bool may_be_refused; /* the status 400 has a JSON object as well (RFC 6749 section 5.2) */
+};
+
 /* RFC 6749 section 2.3.1: the client's id and secret are form-encoded before Basic authentication. */
-static bool set_credentials(CURL *curl, const struct ph_oidc_options *options)
+static bool set_credentials(CURL *curl, const struct query *query)
 {
-    char *id = curl_easy_escape(curl, options->client_id, 0);
-    char *secret = curl_easy_escape(curl, options->client_secret, 0);
+    char *id = curl_easy_escape(curl, query->client_id, 0);
+    char *secret = curl_easy_escape(curl, query->client_secret, 0);
     const bool is_set = id != NULL && secret != NULL &&
                         curl_easy_setopt(curl, CURLOPT_USERNAME, id) == CURLE_OK &&
                         curl_easy_setopt(curl, CURLOPT_PASSWORD, secret) == CURLE_OK;
@@ -177,8 +188,17 @@ static bool set_credentials(CURL *curl, const struct ph_oidc_options *options)
     return is_set;
 }
 
-static CURLcode transfer(struct ph_oidc_provider *provider, CURL *curl, const char *url, const char *form,
-                         struct ph_buf *body)
+static bool set_query(CURL *curl, const struct query *query)
+{
+    return (query->form == NULL || curl_easy_setopt(curl, CURLOPT_POSTFIELDS, query->form) == CURLE_OK) &&
+           (query->client_id == NULL || set_credentials(curl, query)) &&
+           (query->bearer == NULL ||
+            (curl_easy_setopt(curl, CURLOPT_HTTPAUTH, (long)CURLAUTH_BEARER) == CURLE_OK &&
+             curl_easy_setopt(curl, CURLOPT_XOAUTH2_BEARER, query->bearer) == CURLE_OK));
+}
+
+static CURLcode transfer(struct ph_oidc_provider *provider, CURL *curl, const char *url,
+                         const struct query *query, struct ph_buf *body)
 {
     const struct ph_oidc_options *options = provider->options;
     struct curl_slist *headers = curl_slist_append(NULL, "Accept: application/json");
@@ -188,16 +208,15 @@ static CURLcode transfer(struct ph_oidc_provider *provider, CURL *curl, const ch
         curl_easy_setopt(curl, CURLOPT_USERAGENT, "Posthouse") == CURLE_OK &&
         curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers) == CURLE_OK &&
         ph_http_client_set_body(curl, body) && ph_http_client_set_cancel(curl, &provider->is_hurried) &&
-        (form == NULL ||
-         (set_credentials(curl, options) && curl_easy_setopt(curl, CURLOPT_POSTFIELDS, form) == CURLE_OK));
+        (query == NULL || set_query(curl, query));
     const CURLcode code = is_ready ? curl_easy_perform(curl) : CURLE_FAILED_INIT;
     curl_slist_free_all(headers);
     return code;
 }
 
-/* Gets a JSON object from URL. With a FORM, it sends a POST with the client's credentials. Redirects are not followed. */
-static int request(struct ph_oidc_provider *provider, const char *url, const char *form, json_t **out_object,
-                   struct ph_error *err)
+/* Gets a JSON object from URL. QUERY is NULL for a public document. Redirects are not followed. */
+static int request(struct ph_oidc_provider *provider, const char *url, const struct query *query,
+                   json_t **out_object, struct ph_error *err)
 {
     CURL *curl = NULL;
     long status = 0;
@@ -206,14 +225,15 @@ static int request(struct ph_oidc_provider *provider, const char *url, const cha
         return PH_EUNAVAILABLE;
     }
     struct ph_buf body = PH_BUF(RESPONSE_MAX);
-    const CURLcode code = transfer(provider, curl, url, form, &body);
+    const CURLcode code = transfer(provider, curl, url, query, &body);
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     return_handle(provider, curl);
-    json_t *object = code == CURLE_OK && status == 200 && body.len > 0
+    const bool is_answer = status == 200 || (status == 400 && query != NULL && query->may_be_refused);
+    json_t *object = code == CURLE_OK && is_answer && body.len > 0
                          ? json_loadb((const char *)body.ptr, body.len, 0, NULL)
                          : NULL;
     const bool is_too_large = body.has_overflowed;
-    ph_buf_fini(&body);
+    ph_buf_wipe(&body);
     if (json_is_object(object)) {
         *out_object = object;
         return PH_OK;
@@ -223,12 +243,13 @@ static int request(struct ph_oidc_provider *provider, const char *url, const cha
         ph_fail(err, PH_EUNAVAILABLE, "%.120s: %s", url,
                 is_too_large ? "the response is too large" : curl_easy_strerror(code));
     } else if (status != 200) {
-        ph_fail(err, PH_EUNAVAILABLE, "%.120s: HTTP status %ld%s", url, status,
-                form != NULL && status == 401 ? ": check oidc.client_id and oidc.client_secret_file" : "");
+        const bool is_client = status == 401 && query != NULL && query->client_keys != NULL;
+        ph_fail(err, PH_EUNAVAILABLE, "%.120s: HTTP status %ld%s%s", url, status, is_client ? ": check " : "",
+                is_client ? query->client_keys : "");
     } else {
         ph_fail(err, PH_EUNAVAILABLE, "%.120s: the response is not a JSON object", url);
     }
-    return report(provider, form == NULL || code != CURLE_OK, err);
+    return report(provider, query == NULL || code != CURLE_OK, err);
 }
 
 /* ---- Discovery ---- */
@@ -375,30 +396,61 @@ int ph_oidc_provider_keys(struct ph_oidc_provider *provider, unsigned *version, 
     return result;
 }
 
-/* ---- Introspection ---- */
+/* ---- Requests about one user ---- */
+
+static int ask(struct ph_oidc_provider *provider, const char *configured, const char *member,
+               const struct query *query, json_t **out_response, struct ph_error *err)
+{
+    char *url = NULL;
+    *out_response = NULL;
+    int result = find_endpoint(provider, configured, member, false, &url, err);
+    if (result == PH_OK) {
+        result = request(provider, url, query, out_response, err);
+    }
+    free(url);
+    return result;
+}
 
 int ph_oidc_provider_introspect(struct ph_oidc_provider *provider, struct ph_bytes token,
                                 json_t **out_response, struct ph_error *err)
 {
-    char *url = NULL;
-    *out_response = NULL;
-    int result = find_endpoint(provider, provider->options->introspection_url, "introspection_endpoint",
-                               false, &url, err);
-    if (result == PH_OK) {
-        struct ph_buf form = PH_BUF(3 * token.len + 64);
-        (void)ph_buf_reserve(&form, 3 * token.len + 63); /* growing would leave copies of the token */
-        ph_buf_str(&form, "token_type_hint=access_token&token=");
-        for (size_t i = 0; i < token.len; i++) {
-            const char c = ph_ascii_lower((char)token.ptr[i]);
-            if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-' || c == '_' || c == '.') {
-                ph_buf_byte(&form, token.ptr[i]);
-            } else {
-                ph_buf_printf(&form, "%%%02X", token.ptr[i]);
-            }
-        }
-        result = request(provider, url, ph_buf_cstr(&form), out_response, err);
-        ph_buf_wipe(&form);
-    }
-    free(url);
+    const struct ph_oidc_options *options = provider->options;
+    struct ph_buf form = PH_BUF(3 * token.len + 64);
+    (void)ph_buf_reserve(&form, 3 * token.len + 63); /* growing would leave copies of the token */
+    ph_buf_str(&form, "token_type_hint=access_token&token=");
+    ph_uri_encode(token, &form);
+    const struct query query = {.form = ph_buf_cstr(&form),
+                                .client_id = options->client_id,
+                                .client_secret = options->client_secret,
+                                .client_keys = "oidc.client_id and oidc.client_secret_file"};
+    const int result =
+        ask(provider, options->introspection_url, "introspection_endpoint", &query, out_response, err);
+    ph_buf_wipe(&form);
     return result;
+}
+
+int ph_oidc_provider_authorization_url(struct ph_oidc_provider *provider, char **out_url,
+                                       struct ph_error *err)
+{
+    *out_url = NULL;
+    return find_endpoint(provider, "", "authorization_endpoint", false, out_url, err);
+}
+
+int ph_oidc_provider_redeem(struct ph_oidc_provider *provider, const char *form, json_t **out_response,
+                            struct ph_error *err)
+{
+    const struct ph_oidc_options *options = provider->options;
+    const struct query query = {
+        .form = form,
+        .client_id = options->sign_in_secret[0] != '\0' ? options->sign_in_client_id : NULL,
+        .client_secret = options->sign_in_secret,
+        .client_keys = "oidc.sign_in_client_id and oidc.sign_in_secret_file",
+        .may_be_refused = true};
+    return ask(provider, "", "token_endpoint", &query, out_response, err);
+}
+
+int ph_oidc_provider_user_info(struct ph_oidc_provider *provider, const char *token, json_t **out_claims,
+                               struct ph_error *err)
+{
+    return ask(provider, "", "userinfo_endpoint", &(struct query){.bearer = token}, out_claims, err);
 }

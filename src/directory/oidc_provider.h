@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The HTTP client of an OpenID Connect provider: discovery, the signing keys and introspection.
+ * The HTTP client of an OpenID Connect provider: discovery, the signing keys, introspection, and the endpoints for sign-in.
  *
  * Every failure is logged and returned as PH_EUNAVAILABLE. Threads: any. Blocking: up to the timeout for each request.
  */
@@ -26,5 +26,15 @@ int ph_oidc_provider_keys(struct ph_oidc_provider *provider, unsigned *version, 
 /* Returns the provider's JSON object about TOKEN, active or not. */
 int ph_oidc_provider_introspect(struct ph_oidc_provider *provider, struct ph_bytes token,
                                 json_t **out_response, struct ph_error *err) PH_MUST_USE;
+
+/* The caller frees *OUT_URL, also after a failure. */
+int ph_oidc_provider_authorization_url(struct ph_oidc_provider *provider, char **out_url,
+                                       struct ph_error *err) PH_MUST_USE;
+/* Posts FORM to the token endpoint as the sign-in client. Returns the tokens, or an object with "error". */
+int ph_oidc_provider_redeem(struct ph_oidc_provider *provider, const char *form, json_t **out_response,
+                            struct ph_error *err) PH_MUST_USE;
+/* Returns the claims of the user of the access TOKEN, which is printable ASCII. */
+int ph_oidc_provider_user_info(struct ph_oidc_provider *provider, const char *token, json_t **out_claims,
+                               struct ph_error *err) PH_MUST_USE;
 
 #endif

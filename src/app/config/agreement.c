@@ -317,18 +317,24 @@ static void check_acme(struct ph_config_document *document)
     }
 }
 
-static void check_oidc_url(struct ph_config_document *document, const char *key)
+/* PAGE is how the URL of one of our own pages ends, or NULL. */
+static void check_oidc_url(struct ph_config_document *document, const char *key, const char *page)
 {
     const int node = find_key(document, "oidc", key);
     if (is_empty(document, node)) {
         return;
     }
     char *url = ph_bytes_dup(ph_config_node_text(document, node));
+    const size_t len = strlen(url);
+    char path[KEY_PATH_MAX];
+    snprintf(path, sizeof path, "oidc.%s", key);
     if (!ph_oidc_url_is_secure(url)) {
-        char path[KEY_PATH_MAX];
-        snprintf(path, sizeof path, "oidc.%s", key);
         ph_config_document_problem(document, node, path,
                                    "expected an https URL (http only for localhost), found %.100s", url);
+    } else if (page != NULL && (strpbrk(url, "?#") != NULL || len < strlen(page) ||
+                                strcmp(url + len - strlen(page), page) != 0)) {
+        ph_config_document_problem(document, node, path,
+                                   "expected the page's URL, which ends in %s, found %.100s", page, url);
     }
     free(url);
 }
@@ -336,12 +342,19 @@ static void check_oidc_url(struct ph_config_document *document, const char *key)
 static void check_oidc(struct ph_config_document *document)
 {
     static const char *const needs[][2] = {
-        {"issuer", "audiences"},
         {"audiences", "issuer"},
         {"client_id", "client_secret_file"},
         {"client_secret_file", "client_id"},
         {"introspection_url", "client_id"},
+        {"sign_in_client_id", "issuer"},
+        {"sign_in_secret_file", "sign_in_client_id"},
+        {"console_url", "sign_in_client_id"},
+        {"self_service_url", "sign_in_client_id"},
     };
+    if (!is_empty(document, find_key(document, "oidc", "issuer")) &&
+        is_empty(document, find_key(document, "oidc", "sign_in_client_id"))) {
+        need(document, "oidc", "audiences", "oidc.issuer");
+    }
     for (size_t i = 0; i < sizeof needs / sizeof needs[0]; i++) {
         if (!is_empty(document, find_key(document, "oidc", needs[i][0]))) {
             char why[KEY_PATH_MAX];
@@ -349,9 +362,11 @@ static void check_oidc(struct ph_config_document *document)
             need(document, "oidc", needs[i][1], why);
         }
     }
-    check_oidc_url(document, "issuer");
-    check_oidc_url(document, "jwks_url");
-    check_oidc_url(document, "introspection_url");
+    check_oidc_url(document, "issuer", NULL);
+    check_oidc_url(document, "jwks_url", NULL);
+    check_oidc_url(document, "introspection_url", NULL);
+    check_oidc_url(document, "console_url", "/");
+    check_oidc_url(document, "self_service_url", "/account/");
 }
 
 void ph_config_check_agreement(struct ph_config_document *document)

@@ -315,6 +315,7 @@ static void add_remote(struct path_list *readable, const struct ph_config_root *
                                  root->ldap.bind_password_file,
                                  root->rspamd.password_file,
                                  root->oidc.client_secret_file,
+                                 root->oidc.sign_in_secret_file,
                                  root->oidc.tls_ca_file,
                                  root->history.token_file,
                                  root->history.tls_ca_file,

@@ -15,6 +15,7 @@ int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *l
         return PH_OK;
     }
     char secret[SECRET_MAX] = "";
+    char sign_in_secret[SECRET_MAX] = "";
     struct ph_oidc *oidc = NULL;
     const struct ph_oidc_options options = {
         .clock = &ph_clock_system,
@@ -29,6 +30,11 @@ int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *l
         .jwks_url = config->jwks_url,
         .introspection_url = config->introspection_url,
         .ca_file = config->tls_ca_file,
+        .sign_in_client_id = config->sign_in_client_id,
+        .sign_in_secret = sign_in_secret,
+        .sign_in_scope = config->sign_in_scope,
+        .console_url = config->console_url,
+        .self_service_url = config->self_service_url,
         .requires_email_verified = config->require_email_verified,
         .trusts_email = config->trust_email,
         .introspects_jwt = config->introspect_jwt,
@@ -42,6 +48,10 @@ int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *l
                      ? PH_OK
                      : ph_secret_file_read("oidc.client_secret_file", config->client_secret_file, secret,
                                            sizeof secret, err);
+    if (result == PH_OK && config->sign_in_secret_file[0] != '\0') {
+        result = ph_secret_file_read("oidc.sign_in_secret_file", config->sign_in_secret_file, sign_in_secret,
+                                     sizeof sign_in_secret, err);
+    }
     if (result == PH_OK) {
         result = ph_oidc_new(&options, &oidc, err);
     }
@@ -49,5 +59,6 @@ int ph_app_oidc_enable(const struct ph_config_root *root, const struct ph_log *l
         ph_auth_set_oidc(auth, oidc);
     }
     ph_wipe(secret, sizeof secret);
+    ph_wipe(sign_in_secret, sizeof sign_in_secret);
     return result;
 }
