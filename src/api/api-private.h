@@ -8,6 +8,7 @@
 
 #include "api/api.h"
 #include "api/routes.h"
+#include "api/sign_in.h"
 #include "auth/grant.h"
 
 enum {
@@ -22,6 +23,7 @@ enum {
     PH_HTTP_TIMEOUT = 408,
     PH_HTTP_CONFLICT = 409,
     PH_HTTP_TOO_LARGE = 413,
+    PH_HTTP_TOO_MANY_REQUESTS = 429,
     PH_HTTP_INTERNAL_ERROR = 500,
     PH_HTTP_UNAVAILABLE = 503,
     PH_HTTP_NO_ROOM = 507,
@@ -44,6 +46,8 @@ struct ph_api_call {
     const char *actor;     /* for the audit log; NULL without a valid token */
     bool is_audited;       /* the main operation has run, which writes its own audit record */
     struct ph_error *err;
+    struct ph_web_session session; /* of a named administrator; otherwise empty */
+    const char *role;              /* likewise; otherwise NULL */
 };
 
 /* ---- What came ---- */
@@ -91,6 +95,8 @@ int ph_api_list(struct ph_api_call *call, const char *operation,
 int ph_api_page(struct ph_api_call *call, json_t *all) PH_MUST_USE;
 /* A problem (RFC 9457) with James's members beside it. */
 void ph_api_problem(struct ph_http_response *response, unsigned status, const char *detail);
+/* The same with the members of the object MORE. */
+void ph_api_problem_with(struct ph_http_response *response, unsigned status, const char *detail, json_t *more);
 
 /* ---- Handlers ---- */
 
@@ -180,6 +186,13 @@ ph_api_handler ph_api_alive;
 ph_api_handler ph_api_health, ph_api_health_checks, ph_api_health_check, ph_api_metrics, ph_api_status;
 ph_api_handler ph_api_channels, ph_api_connected_users, ph_api_channels_close;
 ph_api_handler ph_api_reload, ph_api_reload_certificate, ph_api_openapi, ph_api_schema, ph_api_tokens;
+/* session.c */
+ph_api_handler ph_api_session, ph_api_sign_in, ph_api_sign_out, ph_api_second_factor, ph_api_second_factor_on,
+    ph_api_second_factor_off, ph_api_recovery_codes;
+/* Returns the view of CALL that api/sign_in.h takes. ANSWER is an object. */
+struct ph_page_call ph_api_page_call(struct ph_api_call *call, json_t *answer);
+/* Sets the call's session, grant and actor from the session TOKEN. Returns PH_EDENIED if the session has ended. */
+int ph_api_authenticate_session(struct ph_api_call *call, struct ph_bytes token) PH_MUST_USE;
 /* console.c */
 ph_api_handler ph_api_console, ph_api_console_file;
 

@@ -34,10 +34,21 @@ static void refuse_stranger(struct ph_http_response *response, const char *why)
     ph_http_response_add(response, "WWW-Authenticate", "Bearer");
 }
 
+static int authenticate_token(struct ph_api_call *call, struct ph_bytes token)
+{
+    const struct ph_admin *admin = call->api->admin;
+    struct ph_bytes name = {0};
+    const int result =
+        ph_token_check(admin->db, admin->clock, token, &call->arena, &call->grant, &name, call->err);
+    if (result == PH_OK) {
+        call->actor = ph_arena_printf(&call->arena, "token:%.*s", (int)name.len, (const char *)name.ptr);
+    }
+    return result;
+}
+
 /* False with a response. */
 static bool authorize(struct ph_api_call *call)
 {
-    const struct ph_admin *admin = call->api->admin;
     struct ph_bytes token = find_token(call->request);
     const char *operation = call->route->operation;
     if (token.len == 0) {
@@ -47,8 +58,8 @@ static bool authorize(struct ph_api_call *call)
         }
         return operation == NULL;
     }
-    struct ph_bytes name = {0};
-    int result = ph_token_check(admin->db, admin->clock, token, &call->arena, &call->grant, &name, call->err);
+    const int result = ph_web_token_page(token) == PH_WEB_CONSOLE ? ph_api_authenticate_session(call, token)
+                                                                  : authenticate_token(call, token);
     if (result == PH_EDENIED) {
         refuse_stranger(call->response, call->err->text);
         return false;
@@ -57,14 +68,15 @@ static bool authorize(struct ph_api_call *call)
         ph_api_problem(call->response, PH_HTTP_UNAVAILABLE, call->err->text);
         return false;
     }
-    call->actor = ph_arena_printf(&call->arena, "token:%.*s", (int)name.len, (const char *)name.ptr);
     if (operation != NULL && ph_admin_check_scopes(&call->grant, operation, call->err) != PH_OK) {
         ph_api_audit_request(call, PH_EDENIED);
-        ph_api_problem(call->response, PH_HTTP_FORBIDDEN, call->err->text);
+        ph_api_problem(call->response, PH_HTTP_FORBIDDEN,
+                       call->grant.scopes == PH_TOKEN_SIGNED_IN ? "set up a second factor first"
+                       : call->role != NULL                     ? "your role does not allow this request"
+                                                                : call->err->text);
         return false;
     }
-    (void)snprintf(call->response->by, sizeof call->response->by, "%.*s", (int)name.len,
-                   (const char *)name.ptr);
+    (void)snprintf(call->response->by, sizeof call->response->by, "%s", strchr(call->actor, ':') + 1);
     return true;
 }
 

@@ -25,6 +25,8 @@
 struct ph_api {
     struct ph_admin *admin; /* borrowed */
     const char *spool_directory;
+    unsigned session_seconds; /* of the console */
+    bool requires_second_factor;
     /* What only the whole server can do. */
     /* Calls EACH for what the tables of the store lack, with the statement that adds it, or NULL. */
     int (*check_schema)(void *server, void (*each)(const char *text, const char *statement, void *ctx),

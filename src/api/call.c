@@ -303,12 +303,18 @@ static const struct {
     {PH_HTTP_TIMEOUT, "Timeout", "Request Timeout"},
     {PH_HTTP_CONFLICT, "WrongState", "Conflict"},
     {PH_HTTP_TOO_LARGE, "TooLarge", "Content Too Large"},
+    {PH_HTTP_TOO_MANY_REQUESTS, "TooManyRequests", "Too Many Requests"},
     {PH_HTTP_UNAVAILABLE, "Unavailable", "Service Unavailable"},
     {PH_HTTP_NO_ROOM, "OverQuota", "Insufficient Storage"},
     {PH_HTTP_INTERNAL_ERROR, "ServerError", "Internal Server Error"},
 };
 
 void ph_api_problem(struct ph_http_response *response, unsigned status, const char *detail)
+{
+    ph_api_problem_with(response, status, detail, NULL);
+}
+
+void ph_api_problem_with(struct ph_http_response *response, unsigned status, const char *detail, json_t *more)
 {
     size_t at = 0;
     while (problems[at].status != status && problems[at].status != PH_HTTP_INTERNAL_ERROR) {
@@ -321,6 +327,7 @@ void ph_api_problem(struct ph_http_response *response, unsigned status, const ch
                                 "message", text == NULL ? json_null() : text, "cause");
     /* James reports the underlying cause in "details". */
     json_object_set(problem, "details", json_object_get(problem, "detail"));
+    json_object_update(problem, more);
     /* Whatever was begun is not the answer. */
     ph_spool_clear(&response->content);
     response->status = problems[at].status;

@@ -36,12 +36,15 @@ sources = files(
   'name_cache.c',
   'password.c',
   'references.c',
+  'roles.c',
   'sasl.c',
   'sasl_bearer.c',
   'scram.c',
+  'second_factor.c',
   'subject.c',
   'throttle.c',
   'tokens.c',
+  'totp.c',
   'unicode.c',
   'user_move.c',
   'user_import.c',
@@ -62,6 +65,7 @@ unit_tests = files(
   'sasl_test.c',
   'scram_test.c',
   'throttle_test.c',
+  'totp_test.c',
 )
 contract_tests = files(
   'accounts_test.c',
@@ -76,4 +80,5 @@ fuzzers = files(
   'fuzz_james_regex.c',
   'fuzz_sasl.c',
   'fuzz_sasl_bearer.c',
+  'fuzz_totp.c',
 )

@@ -30,6 +30,9 @@ enum ph_token_scope {
 #define PH_TOKEN_SCOPE_BIT(name, text, doc) PH_TOKEN_##name = 1 << PH_TOKEN_SCOPE_INDEX_##name,
     PH_TOKEN_SCOPES(PH_TOKEN_SCOPE_BIT)
 #undef PH_TOKEN_SCOPE_BIT
+    /* No token can have these. */
+    PH_TOKEN_ROLES = 1 << PH_TOKEN_SCOPE_COUNT,           /* change roles: the role "administrator" has it */
+    PH_TOKEN_SIGNED_IN = 1 << (PH_TOKEN_SCOPE_COUNT + 1), /* every session of the console has it */
 };
 /* These include all that helpdesk and compliance allow. */
 #define PH_TOKEN_ALL \

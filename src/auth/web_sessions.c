@@ -50,15 +50,31 @@ int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_pass
     return result;
 }
 
-static struct ph_bytes make_token(struct ph_bytes user, struct ph_arena *arena)
+/* The stored hash covers the prefix too, so a token cannot be taken to the other page. */
+static struct ph_bytes prefix_of(enum ph_web_page page)
 {
-    const size_t len = RANDOM_BYTES + user.len;
-    uint8_t *raw = ph_arena_alloc(arena, len);
-    struct ph_buf text = PH_BUF(2 * len);
-    randombytes_buf(raw, RANDOM_BYTES);
-    memcpy(raw + RANDOM_BYTES, user.ptr, user.len);
-    ph_base64_encode(ph_bytes_of(raw, len), &text);
+    return page == PH_WEB_CONSOLE ? PH_BYTES("console_") : PH_BYTES("");
+}
+
+enum ph_web_page ph_web_token_page(struct ph_bytes token)
+{
+    return ph_bytes_starts(token, prefix_of(PH_WEB_CONSOLE)) ? PH_WEB_CONSOLE : PH_WEB_SELF_SERVICE;
+}
+
+static struct ph_bytes make_token(const struct ph_web_session *session, struct ph_arena *arena)
+{
+    struct ph_buf raw = PH_BUF(SIZE_MAX);
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    randombytes_buf(ph_buf_reserve(&raw, TOKEN_BYTES_MAX), RANDOM_BYTES);
+    raw.len = RANDOM_BYTES;
+    ph_buf_bytes(&raw, session->user);
+    ph_buf_str(&raw, session->via.len > 0 ? "\n" : "");
+    ph_buf_bytes(&raw, session->via);
+    (void)ph_buf_reserve(&text, TOKEN_BYTES_MAX);
+    ph_buf_bytes(&text, prefix_of(session->page));
+    ph_base64_encode(ph_buf_view(&raw), &text);
     const struct ph_bytes token = ph_arena_bytes(arena, ph_buf_view(&text));
+    ph_buf_wipe(&raw);
     ph_buf_wipe(&text);
     return token;
 }
@@ -69,13 +85,13 @@ int ph_web_session_begin(struct ph_db *db, const struct ph_clock *clock, struct 
     const struct ph_uuid id = id_of(session->user);
     struct ph_plan plan;
     ph_plan_init(&plan, arena);
-    session->token = make_token(session->user, arena);
+    session->token = make_token(session, arena);
     ph_store_mark_set(db, &plan, &id, mark_of(session, arena), now_ms(clock), seconds);
     return ph_db_apply(db, &plan, err);
 }
 
-/* Returns the user that TOKEN claims, or nothing if it is malformed. */
-static struct ph_bytes user_of(struct ph_bytes token, struct ph_arena *arena)
+/* Returns the text after the random bytes of TOKEN, or nothing if it is malformed. */
+static struct ph_bytes claim_of(struct ph_bytes token, struct ph_arena *arena)
 {
     struct ph_buf raw = PH_BUF(TOKEN_BYTES_MAX);
     struct ph_bytes user = {0};
@@ -89,7 +105,10 @@ static struct ph_bytes user_of(struct ph_bytes token, struct ph_arena *arena)
 int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes token,
                         struct ph_arena *arena, struct ph_web_session *out_session, struct ph_error *err)
 {
-    struct ph_web_session session = {.user = user_of(token, arena), .token = token};
+    struct ph_web_session session = {.token = token, .page = ph_web_token_page(token)};
+    const struct ph_bytes claim = claim_of(ph_bytes_from(token, prefix_of(session.page).len), arena);
+    session.user = ph_bytes_first(claim, ph_bytes_find(claim, '\n'));
+    session.via = ph_bytes_from(claim, session.user.len + 1);
     if (session.user.len == 0) {
         return ph_fail(err, PH_EDENIED, "malformed session token");
     }

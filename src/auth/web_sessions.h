@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Sessions of the self-service page. They are in the store, so every node accepts them and a restart keeps them.
+ * Sessions of the self-service page and the console. They are in the store, so every node accepts them and a restart keeps them.
  *
- * A token holds 256 random bits and the user's name. The store has only a hash of the token and of a stamp of the user's
+ * A token holds 256 random bits, the page, the user's name and how they signed in. The store has only a hash of the token and of a stamp of the user's
  * password, in a row that expires. A session therefore ends with any change of the password.
  *
  * Threads: any. Blocking: the store.
@@ -12,8 +12,21 @@
 
 #include "db/db.h"
 
-/* The protocol name of the page's logins and changes. */
+/* The protocol names of the pages' logins. */
 #define PH_WEB_PROTOCOL "account"
+#define PH_CONSOLE_PROTOCOL "console"
+
+enum ph_web_page { PH_WEB_SELF_SERVICE, PH_WEB_CONSOLE };
+
+static inline const char *ph_web_protocol(enum ph_web_page page)
+{
+    return page == PH_WEB_CONSOLE ? PH_CONSOLE_PROTOCOL : PH_WEB_PROTOCOL;
+}
+
+/* Returns the page that TOKEN claims to be of. Only a session of the console has PH_WEB_CONSOLE, and no API token does. */
+enum ph_web_page ph_web_token_page(struct ph_bytes token);
+
+#define PH_WEB_VIA_CODE "code"
 
 enum { PH_WEB_SESSION_HASH_BYTES = 32 };
 
@@ -29,9 +42,13 @@ struct ph_web_session {
     struct ph_bytes user;  /* canonical */
     struct ph_bytes token; /* ASCII */
     struct ph_password_stamp stamp;
+    enum ph_web_page page;
+    /* Empty: the user gave only a password. Otherwise UTF-8 that says how they were verified, such as PH_WEB_VIA_CODE or "oidc".
+     * The holder of the token can read it, but not change it. */
+    struct ph_bytes via;
 };
 
-/* Stores a new session for the user and stamp of SESSION, and sets its token, in ARENA. */
+/* Stores a new session with the other members of SESSION, and sets its token, in ARENA. */
 int ph_web_session_begin(struct ph_db *db, const struct ph_clock *clock, struct ph_web_session *session,
                          unsigned seconds, struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 /* Finds the session of TOKEN, which it borrows. Returns PH_EDENIED if there is none, or if it has ended. */

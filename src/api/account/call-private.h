@@ -4,7 +4,7 @@
 #define PH_API_ACCOUNT_CALL_PRIVATE_H
 
 #include "api/account/self_service.h"
-#include "auth/web_sessions.h"
+#include "api/sign_in.h"
 
 struct ph_account_call {
     const struct ph_self_service *service;
@@ -35,6 +35,8 @@ struct ph_account_operation {
 /* Runs an administrative operation on the session's user, and in that user's name. */
 int ph_account_run(struct ph_account_call *call, const struct ph_account_operation *operation) PH_MUST_USE;
 
+/* Returns the view of CALL that api/sign_in.h takes. */
+struct ph_page_call ph_account_page_call(struct ph_account_call *call);
 /* Sets the call's session from the request. Returns PH_EDENIED if there is none or its user may no longer log in. */
 int ph_account_authenticate(struct ph_account_call *call) PH_MUST_USE;
 
@@ -42,6 +44,8 @@ typedef int ph_account_handler(struct ph_account_call *call);
 
 /* sign_in.c */
 ph_account_handler ph_account_sign_in, ph_account_sign_out, ph_account_get, ph_account_change_password;
+ph_account_handler ph_account_second_factor, ph_account_second_factor_on, ph_account_second_factor_off,
+    ph_account_recovery_codes;
 /* programs.c */
 ph_account_handler ph_account_app_passwords, ph_account_app_password_create, ph_account_app_password_revoke,
     ph_account_mail_program;

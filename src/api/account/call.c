@@ -5,11 +5,8 @@
 
 int ph_account_text(struct ph_account_call *call, const char *name, struct ph_bytes *out_text)
 {
-    const json_t *value = json_object_get(call->body, name);
-    *out_text = ph_bytes_str(json_is_string(value) ? json_string_value(value) : "");
-    return value == NULL || json_is_null(value) || json_is_string(value)
-               ? PH_OK
-               : ph_fail(call->err, PH_EINVALID, "%s: expected a string", name);
+    const struct ph_page_call page = ph_account_page_call(call);
+    return ph_page_text(&page, name, out_text);
 }
 
 int ph_account_flag(struct ph_account_call *call, const char *name, bool *out_flag)

@@ -14,7 +14,6 @@ enum {
     BODY_BYTES_MAX = 256 * 1024,
     HTTP_FOUND = 302,
     HTTP_UNSUPPORTED_TYPE = 415,
-    HTTP_TOO_MANY_REQUESTS = 429,
 };
 
 static const char PAGE[] = "/account/";
@@ -31,6 +30,10 @@ static const struct route {
     {"DELETE", "api/session", ph_account_sign_out},
     {"GET", "api/account", ph_account_get},
     {"POST", "api/password", ph_account_change_password},
+    {"GET", "api/second-factor", ph_account_second_factor},
+    {"POST", "api/second-factor", ph_account_second_factor_on},
+    {"POST", "api/second-factor/off", ph_account_second_factor_off},
+    {"POST", "api/second-factor/recovery-codes", ph_account_recovery_codes},
     {"GET", "api/app-passwords", ph_account_app_passwords},
     {"POST", "api/app-passwords", ph_account_app_password_create},
     {"POST", "api/app-passwords/revoke", ph_account_app_password_revoke},
@@ -84,13 +87,19 @@ static void report_failure(const struct ph_account_call *call, int result, struc
 {
     const char *text = call->err->text;
     struct ph_log_line line;
+    if (result == PH_EDENIED && json_object_get(call->answer, PH_PAGE_NEEDS_CODE) != NULL) {
+        json_object_set_new(call->answer, "error", json_string(text));
+        respond_json(response, PH_HTTP_UNAUTHORIZED, call->answer);
+        ph_http_response_add(response, "WWW-Authenticate", "Bearer");
+        return;
+    }
     switch (result) {
     case PH_EINVALID: refuse(response, PH_HTTP_BAD_REQUEST, text); break;
     case PH_EDENIED: refuse(response, PH_HTTP_FORBIDDEN, text); break;
     case PH_ENOTFOUND: refuse(response, PH_HTTP_NOT_FOUND, text); break;
     case PH_ECONFLICT:
     case PH_EOVERQUOTA: refuse(response, PH_HTTP_CONFLICT, text); break;
-    case PH_ELIMIT: refuse(response, HTTP_TOO_MANY_REQUESTS, text); break;
+    case PH_ELIMIT: refuse(response, PH_HTTP_TOO_MANY_REQUESTS, text); break;
     default:
         ph_log_begin(&line, call->admin->log, PH_LOG_ERROR, "trouble");
         ph_log_error(&line, call->err);

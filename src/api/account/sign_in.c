@@ -1,137 +1,67 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Sessions and the password. Every password check is an ordinary login, with its throttling. */
+/* Sessions and the password, on top of api/sign_in.h. */
 #include "api/account/call-private.h"
-#include "auth/access.h"
-#include "auth/conn_login.h"
 #include "auth/directory.h"
-#include "auth/user_name.h"
 #include "base/utf8.h"
-#include "base/wait.h"
 
-static void wake(void *ctx)
+struct ph_page_call ph_account_page_call(struct ph_account_call *call)
 {
-    ph_wait_done(ctx, PH_OK);
+    return (struct ph_page_call){.admin = call->admin,
+                                 .request = call->request,
+                                 .page = PH_WEB_SELF_SERVICE,
+                                 .session_seconds = call->service->session_seconds,
+                                 .session = &call->session,
+                                 .arena = &call->arena,
+                                 .body = call->body,
+                                 .answer = call->answer,
+                                 .err = call->err};
 }
 
-static void log_login(const struct ph_account_call *call, const struct ph_login *login, int result)
+static int run(struct ph_account_call *call, ph_page_handler *handler)
 {
-    struct ph_log_line line;
-    char peer[PH_ADDRESS_TEXT_MAX];
-    ph_address_format(&call->request->peer, peer);
-    ph_log_begin(&line, call->admin->log, PH_LOG_INFO, "login");
-    ph_log_str(&line, "protocol", PH_WEB_PROTOCOL);
-    ph_log_str(&line, "remote", peer);
-    ph_log_bytes(&line, "user", ph_bytes_first(ph_login_user(login), PH_LOGIN_LOGGED_USER_MAX));
-    ph_log_str(&line, "result", result == PH_OK ? "ok" : ph_error_name(result));
-    if (result != PH_OK) {
-        ph_log_str(&line, "reason", ph_login_error(login)->text);
-    }
-    ph_log_end(&line);
-}
-
-/* Behind a proxy that does not name the client, one user's failures must not count against all. */
-static const struct ph_address *peer_of(const struct ph_account_call *call)
-{
-    static const struct ph_address unknown = {.family = PH_ADDRESS_UNIX};
-    return !call->request->has_tls && ph_address_is_here(&call->request->peer) ? &unknown
-                                                                               : &call->request->peer;
-}
-
-/* Returns PH_EDENIED with the text WRONG for any refused credentials. */
-static int check_password(struct ph_account_call *call, struct ph_bytes name, struct ph_bytes password,
-                          const char *wrong, struct ph_bytes *out_user)
-{
-    struct ph_login *login = ph_login_new(call->admin->auth, peer_of(call), PH_WEB_PROTOCOL);
-    struct ph_wait wait;
-    ph_wait_init(&wait);
-    ph_login_password(login, name, password, wake, &wait);
-    (void)ph_wait_end(&wait);
-    int result = ph_login_state(login) == PH_LOGIN_OK ? PH_OK : ph_login_error(login)->code;
-    log_login(call, login, result);
-    *out_user = ph_arena_bytes(&call->arena, ph_login_user(login));
-    if (result == PH_EDENIED || result == PH_EINVALID) {
-        result = ph_fail(call->err, PH_EDENIED, "%s", wrong);
-    } else if (result == PH_ELIMIT) {
-        result = ph_fail(call->err, result, "there were too many failed logins; try again later");
-    } else if (result != PH_OK) {
-        result = ph_fail(call->err, PH_EUNAVAILABLE, "%s", ph_login_error(login)->text);
-    }
-    ph_login_free(&login);
-    return result;
-}
-
-static int begin_session(struct ph_account_call *call)
-{
-    const int result = ph_web_session_begin(call->admin->db, call->admin->clock, &call->session,
-                                            call->service->session_seconds, &call->arena, call->err);
-    if (result == PH_OK) {
-        json_object_set_new(call->answer, "token", ph_account_string(call->session.token));
-    }
-    return result;
-}
-
-/* Reads the stamp of the user that NAME most likely stands for. Any failure leaves zeros. */
-static struct ph_password_stamp guess_stamp(struct ph_account_call *call, struct ph_bytes name)
-{
-    struct ph_password_stamp stamp = {0};
-    struct ph_error ignored = {0};
-    struct ph_bytes user = ph_user_address(call->admin->accounts, name, &call->arena);
-    const bool is_known =
-        ph_user_canonical(call->admin->accounts, user, &call->arena, &user, &ignored) == PH_OK &&
-        ph_password_stamp_get(call->admin->db, user, &stamp, &ignored) == PH_OK;
-    return is_known ? stamp : (struct ph_password_stamp){0};
+    const struct ph_page_call page = ph_account_page_call(call);
+    return handler(&page);
 }
 
 int ph_account_sign_in(struct ph_account_call *call)
 {
-    static const char wrong[] = "the address or the password is wrong";
-    struct ph_web_session *session = &call->session;
-    struct ph_bytes name = {0};
-    struct ph_bytes password = {0};
-    int result = ph_account_text(call, "user", &name);
-    result = result == PH_OK ? ph_account_text(call, "password", &password) : result;
-    if (result != PH_OK) {
-        return result;
-    }
-    const struct ph_password_stamp before = guess_stamp(call, name);
-    result = check_password(call, name, password, wrong, &session->user);
-    result = result == PH_OK
-                 ? ph_password_stamp_get(call->admin->db, session->user, &session->stamp, call->err)
-                 : result;
-    /* The login may have upgraded the hash. But if the password was changed meanwhile, the old one must not get a
-     * session with the new stamp. */
-    if (result == PH_OK && memcmp(&before, &session->stamp, sizeof before) != 0) {
-        result = check_password(call, name, password, wrong, &name);
-    }
-    return result == PH_OK ? begin_session(call) : result;
+    return run(call, ph_page_sign_in);
 }
 
 int ph_account_sign_out(struct ph_account_call *call)
 {
-    return ph_web_session_end(call->admin->db, &call->session, call->err);
+    return run(call, ph_page_sign_out);
+}
+
+int ph_account_second_factor(struct ph_account_call *call)
+{
+    return run(call, ph_page_second_factor);
+}
+
+int ph_account_second_factor_on(struct ph_account_call *call)
+{
+    return run(call, ph_page_second_factor_on);
+}
+
+int ph_account_second_factor_off(struct ph_account_call *call)
+{
+    return run(call, ph_page_second_factor_off);
+}
+
+int ph_account_recovery_codes(struct ph_account_call *call)
+{
+    return run(call, ph_page_recovery_codes);
 }
 
 int ph_account_authenticate(struct ph_account_call *call)
 {
-    const struct ph_admin *admin = call->admin;
+    const struct ph_page_call page = ph_account_page_call(call);
     const struct ph_bytes scheme = PH_BYTES("bearer ");
     const struct ph_bytes field = ph_bytes_str(ph_http_header(call->request, "Authorization"));
     if (!ph_bytes_istarts(field, scheme)) {
         return ph_fail(call->err, PH_EDENIED, "no session token");
     }
-    struct ph_bytes user = {0};
-    int result = ph_web_session_find(admin->db, admin->clock, ph_bytes_trim(ph_bytes_from(field, scheme.len)),
-                                     &call->arena, &call->session, call->err);
-    result = result == PH_OK
-                 ? ph_user_for_login(admin->accounts, call->session.user, &call->arena, &user, call->err)
-                 : result;
-    result = result == PH_OK
-                 ? ph_access_check(admin->accounts, user, PH_WEB_PROTOCOL, peer_of(call), call->err)
-                 : result;
-    if (result == PH_ENOTFOUND || (result == PH_OK && !ph_bytes_eq(user, call->session.user))) {
-        return ph_fail(call->err, PH_EDENIED, "the user was removed or renamed");
-    }
-    return result;
+    return ph_page_authenticate(&page, ph_bytes_trim(ph_bytes_from(field, scheme.len)));
 }
 
 int ph_account_get(struct ph_account_call *call)
@@ -182,22 +112,17 @@ static int check_new_password(struct ph_account_call *call, struct ph_bytes curr
 /* The change ends all sessions of the user, so the answer has the token of a new one. */
 int ph_account_change_password(struct ph_account_call *call)
 {
-    struct ph_web_session *session = &call->session;
+    const struct ph_page_call page = ph_account_page_call(call);
     struct ph_bytes current = {0};
     struct ph_bytes password = {0};
-    struct ph_bytes user = {0};
     int result = ph_account_text(call, "current", &current);
     result = result == PH_OK ? ph_account_text(call, "new", &password) : result;
     result = result == PH_OK ? check_new_password(call, current, password) : result;
-    result = result == PH_OK
-                 ? check_password(call, session->user, current, "the current password is wrong", &user)
-                 : result;
+    result =
+        result == PH_OK ? ph_page_check_password(&page, current, "the current password is wrong") : result;
     if (result == PH_OK) {
         result =
             ph_account_run(call, &(struct ph_account_operation){.name = "user passwd", .secret = password});
     }
-    result = result == PH_OK
-                 ? ph_password_stamp_get(call->admin->db, session->user, &session->stamp, call->err)
-                 : result;
-    return result == PH_OK ? begin_session(call) : result;
+    return result == PH_OK ? ph_page_begin_session(&page, call->session.user, call->session.via) : result;
 }

@@ -1,0 +1,219 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Every password check is an ordinary login, with its throttling. */
+#include "api/sign_in.h"
+
+#include "auth/access.h"
+#include "auth/conn_login.h"
+#include "auth/directory.h"
+#include "auth/second_factor.h"
+#include "auth/user_name.h"
+#include "base/wait.h"
+
+int ph_page_text(const struct ph_page_call *call, const char *name, struct ph_bytes *out_text)
+{
+    const json_t *value = json_object_get(call->body, name);
+    *out_text = ph_bytes_str(json_is_string(value) ? json_string_value(value) : "");
+    return value == NULL || json_is_null(value) || json_is_string(value)
+               ? PH_OK
+               : ph_fail(call->err, PH_EINVALID, "%s: expected a string", name);
+}
+
+/* Behind a proxy that does not name the client, one user's failures must not count against all. */
+const struct ph_address *ph_page_peer(const struct ph_page_call *call)
+{
+    static const struct ph_address unknown = {.family = PH_ADDRESS_UNIX};
+    return !call->request->has_tls && ph_address_is_here(&call->request->peer) ? &unknown
+                                                                               : &call->request->peer;
+}
+
+/* ---- Sessions ---- */
+
+static int check_writable(const struct ph_page_call *call)
+{
+    return call->admin->is_mirror
+               ? ph_fail(call->err, PH_EDENIED, "this server is a mirror; sign in with an API token")
+               : PH_OK;
+}
+
+static int check_access(const struct ph_page_call *call, struct ph_bytes user)
+{
+    return ph_access_check(call->admin->accounts, user, ph_web_protocol(call->page), ph_page_peer(call),
+                           call->err);
+}
+
+/* The session has its user and stamp. */
+static int store_session(const struct ph_page_call *call, struct ph_bytes via)
+{
+    call->session->page = call->page;
+    call->session->via = via;
+    const int result = ph_web_session_begin(call->admin->db, call->admin->clock, call->session,
+                                            call->session_seconds, call->arena, call->err);
+    if (result == PH_OK) {
+        json_object_set_new(call->answer, "token",
+                            json_stringn((const char *)call->session->token.ptr, call->session->token.len));
+    }
+    return result;
+}
+
+int ph_page_begin_session(const struct ph_page_call *call, struct ph_bytes user, struct ph_bytes via)
+{
+    call->session->user = user;
+    int result = check_writable(call);
+    result = result == PH_OK ? check_access(call, user) : result;
+    result = result == PH_OK ? ph_password_stamp_get(call->admin->db, user, &call->session->stamp, call->err)
+                             : result;
+    return result == PH_OK ? store_session(call, via) : result;
+}
+
+int ph_page_authenticate(const struct ph_page_call *call, struct ph_bytes token)
+{
+    const struct ph_admin *admin = call->admin;
+    struct ph_web_session *session = call->session;
+    struct ph_bytes user = {0};
+    int result = ph_web_token_page(token) == call->page
+                     ? ph_web_session_find(admin->db, admin->clock, token, call->arena, session, call->err)
+                     : ph_fail(call->err, PH_EDENIED, "the session is of another page");
+    result = result == PH_OK ? ph_user_for_login(admin->accounts, session->user, call->arena, &user, call->err)
+                             : result;
+    result = result == PH_OK ? check_access(call, user) : result;
+    if (result == PH_ENOTFOUND || (result == PH_OK && !ph_bytes_eq(user, session->user))) {
+        return ph_fail(call->err, PH_EDENIED, "the user was removed or renamed");
+    }
+    /* A server that did not know of the second factor may have begun the session. */
+    if (result == PH_OK && session->via.len == 0 &&
+        ph_second_factor_of(admin->accounts, user) != PH_SECOND_FACTOR_NONE) {
+        return ph_fail(call->err, PH_EDENIED, "the session began without the second factor");
+    }
+    return result;
+}
+
+int ph_page_sign_out(const struct ph_page_call *call)
+{
+    const int result = check_writable(call);
+    return result == PH_OK ? ph_web_session_end(call->admin->db, call->session, call->err) : result;
+}
+
+/* ---- The password ---- */
+
+struct attempt {
+    struct ph_bytes name;
+    struct ph_bytes password;
+    const struct ph_bytes *code; /* NULL: the password is enough */
+    const char *wrong;           /* the text for any refused credentials */
+    struct ph_bytes user;        /* set by the check, like the next */
+    bool has_used_code;
+};
+
+static void wake(void *ctx)
+{
+    ph_wait_done(ctx, PH_OK);
+}
+
+/* Being asked for the code is a step of a login, and must not look like a failure to fail2ban. */
+static void log_login(const struct ph_page_call *call, const struct ph_login *login, int result)
+{
+    struct ph_log_line line;
+    char peer[PH_ADDRESS_TEXT_MAX];
+    const char *failure =
+        ph_login_code(login) == PH_LOGIN_CODE_MISSING ? "code-needed" : ph_error_name(result);
+    ph_address_format(&call->request->peer, peer);
+    ph_log_begin(&line, call->admin->log, PH_LOG_INFO, "login");
+    ph_log_str(&line, "protocol", ph_web_protocol(call->page));
+    ph_log_str(&line, "remote", peer);
+    ph_log_bytes(&line, "user", ph_bytes_first(ph_login_user(login), PH_LOGIN_LOGGED_USER_MAX));
+    ph_log_str(&line, "result", result == PH_OK ? "ok" : failure);
+    if (result != PH_OK) {
+        ph_log_str(&line, "reason", ph_login_error(login)->text);
+    }
+    ph_log_end(&line);
+}
+
+static int explain(const struct ph_page_call *call, const struct ph_login *login, const char *wrong)
+{
+    const struct ph_error *failure = ph_login_error(login);
+    const enum ph_login_code code = ph_login_code(login);
+    if (code == PH_LOGIN_CODE_MISSING || code == PH_LOGIN_CODE_REFUSED) {
+        json_object_set_new(call->answer, PH_PAGE_NEEDS_CODE, json_true());
+        return ph_fail(call->err, failure->code, "%s", failure->text);
+    }
+    switch (failure->code) {
+    case PH_EDENIED:
+    case PH_EINVALID: return ph_fail(call->err, PH_EDENIED, "%s", wrong);
+    case PH_ELIMIT: return ph_fail(call->err, PH_ELIMIT, "there were too many failed logins; try again later");
+    default: return ph_fail(call->err, PH_EUNAVAILABLE, "%s", failure->text);
+    }
+}
+
+static int check(const struct ph_page_call *call, struct attempt *attempt)
+{
+    /* The JMAP listeners, which serve the self-service page, have their own rule for this. */
+    if (call->page == PH_WEB_CONSOLE && !call->request->has_tls && !ph_address_is_here(&call->request->peer)) {
+        return ph_fail(call->err, PH_EDENIED, "a password from another machine needs HTTPS");
+    }
+    int result = check_writable(call);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_login *login = ph_login_new(call->admin->auth, ph_page_peer(call), ph_web_protocol(call->page));
+    struct ph_wait wait;
+    ph_wait_init(&wait);
+    if (attempt->code != NULL) {
+        ph_login_expect_code(login, *attempt->code);
+    }
+    ph_login_password(login, attempt->name, attempt->password, wake, &wait);
+    (void)ph_wait_end(&wait);
+    result = ph_login_state(login) == PH_LOGIN_OK ? PH_OK : ph_login_error(login)->code;
+    log_login(call, login, result);
+    attempt->user = ph_arena_bytes(call->arena, ph_login_user(login));
+    attempt->has_used_code = ph_login_code(login) == PH_LOGIN_CODE_ACCEPTED;
+    result = result == PH_OK ? PH_OK : explain(call, login, attempt->wrong);
+    ph_login_free(&login);
+    return result;
+}
+
+int ph_page_check_password(const struct ph_page_call *call, struct ph_bytes password, const char *wrong)
+{
+    return check(call, &(struct attempt){.name = call->session->user, .password = password, .wrong = wrong});
+}
+
+/* Reads the stamp of the user that NAME most likely stands for. Any failure leaves zeros. */
+static struct ph_password_stamp guess_stamp(const struct ph_page_call *call, struct ph_bytes name)
+{
+    struct ph_password_stamp stamp = {0};
+    struct ph_error ignored = {0};
+    struct ph_bytes user = ph_user_address(call->admin->accounts, name, call->arena);
+    const bool is_known =
+        ph_user_canonical(call->admin->accounts, user, call->arena, &user, &ignored) == PH_OK &&
+        ph_password_stamp_get(call->admin->db, user, &stamp, &ignored) == PH_OK;
+    return is_known ? stamp : (struct ph_password_stamp){0};
+}
+
+int ph_page_sign_in(const struct ph_page_call *call)
+{
+    struct ph_web_session *session = call->session;
+    struct ph_bytes code = {0};
+    struct attempt attempt = {
+        .code = &code,
+        .wrong = call->page == PH_WEB_CONSOLE
+                     ? "the address or the password is wrong, or the user is not an administrator"
+                     : "the address or the password is wrong"};
+    int result = ph_page_text(call, "user", &attempt.name);
+    result = result == PH_OK ? ph_page_text(call, "password", &attempt.password) : result;
+    result = result == PH_OK ? ph_page_text(call, "code", &code) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    const struct ph_password_stamp before = guess_stamp(call, attempt.name);
+    result = check(call, &attempt);
+    const struct ph_bytes via = attempt.has_used_code ? PH_BYTES(PH_WEB_VIA_CODE) : PH_BYTES("");
+    session->user = attempt.user;
+    result = result == PH_OK ? ph_password_stamp_get(call->admin->db, session->user, &session->stamp, call->err)
+                             : result;
+    /* The login may have upgraded the hash. But if the password was changed meanwhile, the old one must not get a
+     * session with the new stamp. */
+    if (result == PH_OK && memcmp(&before, &session->stamp, sizeof before) != 0) {
+        attempt.code = NULL; /* it is used up */
+        result = check(call, &attempt);
+    }
+    return result == PH_OK ? store_session(call, via) : result;
+}

@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The value of the state PH_RULE_ADMINISTRATOR is the role's name and then its domains, separated by spaces. */
+#include "auth/roles.h"
+
+#include "auth/identity.h"
+#include "auth/tokens.h"
+
+static const struct {
+    const char *name;
+    unsigned scopes;
+} roles[] = {
+    {"administrator", PH_TOKEN_ALL | PH_TOKEN_HELPDESK | PH_TOKEN_COMPLIANCE | PH_TOKEN_ROLES},
+    {"helpdesk", PH_TOKEN_READ | PH_TOKEN_HELPDESK},
+    {"auditor", PH_TOKEN_READ},
+    {"compliance", PH_TOKEN_READ | PH_TOKEN_COMPLIANCE},
+};
+
+int ph_role_parse(struct ph_bytes name, struct ph_role *out_role, struct ph_error *err)
+{
+    for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++) {
+        if (ph_bytes_eq(name, ph_bytes_str(roles[i].name))) {
+            *out_role = (struct ph_role){roles[i].name, {roles[i].scopes, PH_BYTES("")}};
+            return PH_OK;
+        }
+    }
+    return ph_fail(err, PH_EINVALID, "expected a role: administrator, helpdesk, auditor or compliance");
+}
+
+/* The role of a later release allows nothing here. */
+static bool parse_value(struct ph_bytes value, struct ph_role *out_role)
+{
+    if (ph_role_parse(ph_bytes_next_word(&value), out_role, NULL) != PH_OK) {
+        return false;
+    }
+    out_role->grant.domains = value.len > 0 ? value : PH_BYTES("");
+    return true;
+}
+
+bool ph_role_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+                 struct ph_role *out_role)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_bytes value = {0};
+    return ph_account_state_is_used(states, PH_RULE_ADMINISTRATOR) &&
+           ph_account_state_get(states, PH_RULE_ADMINISTRATOR, ph_identity_key(states, user, arena), arena,
+                                &value) &&
+           parse_value(value, out_role);
+}
+
+int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_role *role,
+                struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_arena arena;
+    struct ph_buf value = PH_BUF(SIZE_MAX);
+    ph_arena_init(&arena, 0);
+    if (role != NULL) {
+        ph_buf_printf(&value, "%s%s", role->name, role->grant.domains.len > 0 ? " " : "");
+        ph_buf_bytes(&value, role->grant.domains);
+    }
+    const int result = ph_account_state_set(states, PH_RULE_ADMINISTRATOR,
+                                            ph_identity_key(states, user, &arena), ph_buf_view(&value), err);
+    ph_buf_fini(&value);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+struct listing {
+    struct ph_arena *arena;
+    struct ph_administrator *first;
+};
+
+/* `user` holds the key until the lock of the states is released. */
+static void collect(struct ph_bytes key, struct ph_bytes value, void *ctx)
+{
+    struct listing *listing = ctx;
+    struct ph_administrator *one = ph_arena_alloc(listing->arena, sizeof *one);
+    *one = (struct ph_administrator){.user = ph_arena_bytes(listing->arena, key), .next = listing->first};
+    listing->first = parse_value(ph_arena_bytes(listing->arena, value), &one->role) ? one : listing->first;
+}
+
+static bool is_before(struct ph_bytes a, struct ph_bytes b)
+{
+    const int order = memcmp(a.ptr, b.ptr, a.len < b.len ? a.len : b.len);
+    return order < 0 || (order == 0 && a.len < b.len);
+}
+
+struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_arena *arena)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct listing listing = {arena, NULL};
+    struct ph_administrator *sorted = NULL;
+    ph_account_state_each(states, PH_RULE_ADMINISTRATOR, PH_BYTES(""), collect, &listing);
+    while (listing.first != NULL) {
+        struct ph_administrator *one = listing.first;
+        listing.first = one->next;
+        if (ph_identity_find(states, one->user, arena, &one->user)) {
+            struct ph_administrator **place = &sorted;
+            while (*place != NULL && is_before((*place)->user, one->user)) {
+                place = &(*place)->next;
+            }
+            one->next = *place;
+            *place = one;
+        }
+    }
+    return sorted;
+}
+
+static int drop_domain(struct ph_accounts *accounts, struct ph_administrator *one, struct ph_bytes domain,
+                       struct ph_error *err)
+{
+    struct ph_buf kept = PH_BUF(SIZE_MAX);
+    for (struct ph_bytes rest = one->role.grant.domains; rest.len > 0;) {
+        const struct ph_bytes word = ph_bytes_next_word(&rest);
+        if (!ph_bytes_eq(word, domain)) {
+            ph_buf_str(&kept, kept.len > 0 ? " " : "");
+            ph_buf_bytes(&kept, word);
+        }
+    }
+    one->role.grant.domains = ph_buf_view(&kept);
+    /* An empty list would mean all domains. */
+    const int result = ph_role_set(accounts, one->user, kept.len > 0 ? &one->role : NULL, err);
+    ph_buf_fini(&kept);
+    return result;
+}
+
+int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err)
+{
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    for (struct ph_administrator *one = ph_roles_list(accounts, &arena); result == PH_OK && one != NULL;
+         one = one->next) {
+        result = ph_bytes_has_word(one->role.grant.domains, domain) ? drop_domain(accounts, one, domain, err)
+                                                                    : PH_OK;
+    }
+    ph_arena_fini(&arena);
+    return result;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Named administrators: users with a role, which is a fixed set of scopes, for all domains or some. A role is stored under the
+ * account's key (auth/identity.h), so a rename keeps it and the next holder of the address does not get it.
+ *
+ * Users and domains are canonical. Threads: any. Lookups answer from memory; changes block on the store.
+ */
+#ifndef PH_AUTH_ROLES_H
+#define PH_AUTH_ROLES_H
+
+#include "auth/accounts.h"
+#include "auth/grant.h"
+
+struct ph_role {
+    const char *name; /* static: "administrator", "helpdesk", "auditor" or "compliance" */
+    struct ph_grant grant;
+};
+
+/* Sets the name and the scopes of *OUT_ROLE. PH_EINVALID lists the roles. */
+int ph_role_parse(struct ph_bytes name, struct ph_role *out_role, struct ph_error *err) PH_MUST_USE;
+/* Reports whether USER has a role. Its domains are in ARENA. Does not check whether the user may log in. */
+bool ph_role_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+                 struct ph_role *out_role);
+/* Replaces the role of USER, who exists. NULL removes it. */
+int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_role *role,
+                struct ph_error *err) PH_MUST_USE;
+
+struct ph_administrator {
+    struct ph_bytes user;
+    struct ph_role role;
+    struct ph_administrator *next;
+};
+/* Returns all administrators, sorted by name, in ARENA. */
+struct ph_administrator *ph_roles_list(struct ph_accounts *accounts, struct ph_arena *arena);
+/* Takes DOMAIN out of every role. A role that has no other domain is removed. */
+int ph_roles_forget_domain(struct ph_accounts *accounts, struct ph_bytes domain,
+                           struct ph_error *err) PH_MUST_USE;
+
+#endif
