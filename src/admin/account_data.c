@@ -30,6 +30,7 @@ static const struct ph_account_kind *const kinds[] = {
     &ph_kind_app_passwords,
     &ph_kind_web_sessions,
     &ph_kind_push_subscriptions,
+    &ph_kind_support_grants,
     &ph_kind_directory_link,
     &ph_kind_mailboxes,
     &ph_kind_holds,

@@ -46,6 +46,7 @@ extern const struct ph_account_kind ph_kind_mailboxes, ph_kind_special_uses, ph_
     ph_kind_script_redirects, ph_kind_duplicates, ph_kind_push_subscriptions, ph_kind_submissions;
 extern const struct ph_account_kind ph_kind_holds;
 extern const struct ph_account_kind ph_kind_retention;
+extern const struct ph_account_kind ph_kind_support_grants;
 extern const struct ph_account_kind ph_kind_send_as, ph_kind_delegates, ph_kind_poster_of,
     ph_kind_sender_rules, ph_kind_policy, ph_kind_may_forward_to, ph_kind_journal_of, ph_kind_route;
 

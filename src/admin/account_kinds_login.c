@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that concern logins and addresses. */
 #include "admin/account_kind-private.h"
+#include "admin/operations/accounts/support.h"
 #include "admin/operations/operations-private.h"
 #include "auth/access.h"
 #include "auth/account_state.h"
@@ -239,6 +240,26 @@ static int remove_web_sessions(struct ph_kind_run *run)
 const struct ph_account_kind ph_kind_web_sessions = {
     "web_sessions", "annotation", CREDENTIAL | PH_ACCOUNT_RENAME_LAST, .remove = remove_web_sessions,
     .move = remove_web_sessions};
+
+static int list_support_grants(struct ph_kind_run *run)
+{
+    for (const struct ph_support_grant *grant = ph_support_list(run->admin->accounts, run->user, run->arena);
+         grant != NULL; grant = grant->next) {
+        json_t *item = ph_support_item(grant);
+        json_object_del(item, "user");
+        json_array_append_new(run->value, item);
+    }
+    return PH_OK;
+}
+
+static int remove_support_grants(struct ph_kind_run *run)
+{
+    return ph_support_forget(run->admin->accounts, run->user, run->err);
+}
+
+const struct ph_account_kind ph_kind_support_grants = {
+    "support_grants", "annotation", PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
+    .list = list_support_grants, .remove = remove_support_grants};
 
 static int move_directory_link(struct ph_kind_run *run)
 {

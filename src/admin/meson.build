@@ -116,6 +116,7 @@ sources = files(
   'operations/mail/subscribe.c',
   'operations/server/task.c',
   'operations/time_range.c',
+  'operations/accounts/support.c',
   'operations/accounts/token.c',
   'operations/mail/trace.c',
   'operations/mail/trace_filter.c',

@@ -205,6 +205,9 @@ static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
         describe_mapping(d, row, verb_of(old, live));
     } else if (ph_account_state_row_parse(row->at[1].bytes, &state, &name) && state == PH_RULE_HOLD) {
         describe_hold(d, name, verb_of(old, live));
+    } else if (state == PH_RULE_SUPPORT) {
+        report(d, "support grant on", text_of(d->run, ph_bytes_first(name, ph_bytes_find(name, '\t'))),
+               verb_of(old, live));
     } else if (ph_account_state_is_rule(state)) {
         describe_rule(d, state, name, verb_of(old, live));
     } else {

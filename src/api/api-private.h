@@ -193,6 +193,7 @@ ph_api_handler ph_api_session, ph_api_sign_in, ph_api_sign_out, ph_api_second_fa
 struct ph_page_call ph_api_page_call(struct ph_api_call *call, json_t *answer);
 /* Sets the call's session, grant and actor from the session TOKEN. Returns PH_EDENIED if the session has ended. */
 int ph_api_authenticate_session(struct ph_api_call *call, struct ph_bytes token) PH_MUST_USE;
+ph_api_handler ph_api_sso, ph_api_sso_start, ph_api_sso_finish;
 /* console.c */
 ph_api_handler ph_api_console, ph_api_console_file;
 

@@ -241,7 +241,10 @@ void ph_api_answer(void *ctx, const struct ph_http_request *request, struct ph_h
     begin_call(&call, ctx, request, response, &err);
     /* Once more: the token may have been revoked while the content came in. */
     if (find_route(&call) && authorize(&call)) {
-        ph_http_parameters(request, take_parameter, &call);
+        /* The query of the console's page is for its script: the identity provider sends the browser there. */
+        if (call.route->run != ph_api_console) {
+            ph_http_parameters(request, take_parameter, &call);
+        }
         int result = err.code;
         for (size_t i = 0; i < call.path.count; i++) {
             char *name = ph_arena_strdup(&call.arena, call.path.values[i].name);

@@ -116,10 +116,10 @@ int ph_api_metrics(struct ph_api_call *call)
 static json_t *channel(struct ph_api_call *call, const json_t *item)
 {
     (void)call;
-    return json_pack("{s:O, s:O, s:O, s:O, s:O}", "protocol", json_object_get(item, "protocol"),
+    return json_pack("{s:O, s:O, s:O, s:O, s:O, s:O*}", "protocol", json_object_get(item, "protocol"),
                      "remoteAddress", json_object_get(item, "address"), "connectionDate",
                      json_object_get(item, "since"), "isEncrypted", json_object_get(item, "tls"), "username",
-                     json_object_get(item, "user"));
+                     json_object_get(item, "user"), "support", json_object_get(item, "support"));
 }
 
 int ph_api_channels(struct ph_api_call *call)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The sessions of named administrators, on top of api/sign_in.h. */
 #include "api/api-private.h"
+#include "api/sso.h"
 #include "auth/roles.h"
 
 struct ph_page_call ph_api_page_call(struct ph_api_call *call, json_t *answer)
@@ -76,17 +77,27 @@ int ph_api_session(struct ph_api_call *call)
 }
 
 /* Only a success is audited. Failures are in the log, like those of every login. */
-int ph_api_sign_in(struct ph_api_call *call)
+static int sign_in(struct ph_api_call *call, ph_page_handler *handler)
 {
     const struct ph_page_call page = ph_api_page_call(call, json_object());
     const int result = json_is_object(call->content)
-                           ? ph_page_sign_in(&page)
+                           ? handler(&page)
                            : ph_fail(call->err, PH_EINVALID, "expected a JSON object");
     call->actor = result == PH_OK ? actor_of(call) : NULL;
     if (result == PH_OK && lacks_second_factor(call)) {
         json_object_set_new(page.answer, "secondFactorRequired", json_true());
     }
     return respond(call, result, page.answer, PH_HTTP_UNAUTHORIZED);
+}
+
+int ph_api_sign_in(struct ph_api_call *call)
+{
+    return sign_in(call, ph_page_sign_in);
+}
+
+int ph_api_sso_finish(struct ph_api_call *call)
+{
+    return sign_in(call, ph_page_sso_finish);
 }
 
 int ph_api_sign_out(struct ph_api_call *call)
@@ -101,6 +112,16 @@ static int run(struct ph_api_call *call, ph_page_handler *handler)
     const struct ph_page_call page = ph_api_page_call(call, json_object());
     call->is_audited = true; /* by the handler */
     return respond(call, handler(&page), page.answer, PH_HTTP_FORBIDDEN);
+}
+
+int ph_api_sso(struct ph_api_call *call)
+{
+    return run(call, ph_page_sso);
+}
+
+int ph_api_sso_start(struct ph_api_call *call)
+{
+    return run(call, ph_page_sso_start);
 }
 
 int ph_api_second_factor(struct ph_api_call *call)

@@ -110,7 +110,7 @@ static void wake(void *ctx)
 }
 
 /* Being asked for the code is a step of a login, and must not look like a failure to fail2ban. */
-static void log_login(const struct ph_page_call *call, const struct ph_login *login, int result)
+void ph_page_log_login(const struct ph_page_call *call, const struct ph_login *login, int result)
 {
     struct ph_log_line line;
     char peer[PH_ADDRESS_TEXT_MAX];
@@ -163,7 +163,7 @@ static int check(const struct ph_page_call *call, struct attempt *attempt)
     ph_login_password(login, attempt->name, attempt->password, wake, &wait);
     (void)ph_wait_end(&wait);
     result = ph_login_state(login) == PH_LOGIN_OK ? PH_OK : ph_login_error(login)->code;
-    log_login(call, login, result);
+    ph_page_log_login(call, login, result);
     attempt->user = ph_arena_bytes(call->arena, ph_login_user(login));
     attempt->has_used_code = ph_login_code(login) == PH_LOGIN_CODE_ACCEPTED;
     result = result == PH_OK ? PH_OK : explain(call, login, attempt->wrong);

@@ -40,6 +40,8 @@ int ph_page_authenticate(const struct ph_page_call *call, struct ph_bytes token)
 /* Verifies the password of the session's user again. Returns PH_EDENIED with the text WRONG, or PH_ELIMIT. */
 int ph_page_check_password(const struct ph_page_call *call, struct ph_bytes password,
                            const char *wrong) PH_MUST_USE;
+/* Logs LOGIN, which has ended with RESULT. */
+void ph_page_log_login(const struct ph_page_call *call, const struct ph_login *login, int result);
 
 typedef int ph_page_handler(const struct ph_page_call *call);
 

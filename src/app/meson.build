@@ -99,6 +99,7 @@ sources = files(
   'server/sendmail_spool.c',
   'server/server.c',
   'server/session_watch.c',
+  'server/support_watch.c',
   'server/signals.c',
   'setup/doctor.c',
   'setup/doctor_certificates.c',

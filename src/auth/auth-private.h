@@ -13,6 +13,7 @@
 #include "auth/delay.h"
 #include "auth/password.h"
 #include "auth/scram.h"
+#include "auth/support_login.h"
 #include "auth/throttle.h"
 #include "directory/oidc.h"
 #include "store/account/user.h"
@@ -27,6 +28,8 @@ struct ph_auth {
     struct ph_delays *delays;
     struct ph_jobs *jobs;
     struct ph_oidc *oidc; /* NULL: no logins with tokens */
+    ph_support_observer *support_observer;
+    void *support_ctx;
     bool has_certificate_logins;
     atomic_bool is_hurried;
     atomic_uint generations[PH_AUTH_GENERATIONS]; /* of users, by a hash of the name */

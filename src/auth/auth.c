@@ -114,7 +114,7 @@ static const char *password_mechanisms(const struct ph_auth *auth, bool may_plai
 
 const char *ph_auth_mechanisms(const struct ph_auth *auth, bool may_plaintext)
 {
-    if (auth->oidc != NULL && may_plaintext) {
+    if (auth->oidc != NULL && ph_oidc_accepts_tokens(auth->oidc) && may_plaintext) {
         return ph_bytes_has_word(ph_bytes_str(password_mechanisms(auth, true)), PH_BYTES("SCRAM-SHA-256"))
                    ? "SCRAM-SHA-256 PLAIN LOGIN OAUTHBEARER XOAUTH2"
                    : "PLAIN LOGIN OAUTHBEARER XOAUTH2";

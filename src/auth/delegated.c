@@ -17,7 +17,12 @@ void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc)
 
 bool ph_auth_has_oidc(const struct ph_auth *auth)
 {
-    return auth->oidc != NULL;
+    return auth->oidc != NULL && ph_oidc_accepts_tokens(auth->oidc);
+}
+
+struct ph_oidc *ph_auth_oidc(const struct ph_auth *auth)
+{
+    return auth->oidc;
 }
 
 /* Reduces RESULT to PH_OK, PH_EDENIED or PH_EUNAVAILABLE. */
@@ -68,8 +73,7 @@ int ph_auth_verify_app_password(struct ph_auth *auth, const char *protocol, stru
     return result == PH_OK ? ph_auth_check_account(auth, user, err) : classify(result, err);
 }
 
-/* Finds the account for NAME by the rules for login names. */
-static int find_account(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
+int ph_auth_find_account(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
                         struct ph_bytes *out_user, struct ph_error *err)
 {
     const bool has_domain = ph_bytes_find(name, '@') < name.len;
@@ -92,7 +96,7 @@ static int check_claimed(struct ph_accounts *accounts, const struct ph_token_log
                          struct ph_arena *arena, struct ph_error *err)
 {
     struct ph_bytes user = {0};
-    const int result = find_account(accounts, login->claimed, arena, &user, err);
+    const int result = ph_auth_find_account(accounts, login->claimed, arena, &user, err);
     return result == PH_EDENIED || (result == PH_OK && !ph_bytes_eq(user, login->user))
                ? ph_fail(err, PH_EDENIED, "the client names another user than the token")
                : result;
@@ -104,11 +108,13 @@ int ph_auth_verify_token(struct ph_auth *auth, struct ph_token_login *login, str
     struct ph_accounts *accounts = auth->options.accounts;
     struct ph_oidc_verdict verdict;
     struct ph_bytes user = {0};
-    int result = ph_oidc_verify(auth->oidc, login->token, arena, &verdict, err);
+    int result = login->callback != NULL
+                     ? ph_oidc_sign_in_finish(auth->oidc, login->callback, arena, &verdict, err)
+                     : ph_oidc_verify(auth->oidc, login->token, arena, &verdict, err);
     login->has_expired = verdict.has_expired;
     login->user = verdict.name;
     if (result == PH_OK) {
-        result = find_account(accounts, verdict.name, arena, &user, err);
+        result = ph_auth_find_account(accounts, verdict.name, arena, &user, err);
     }
     if (result == PH_OK) {
         login->user = user;
@@ -158,12 +164,12 @@ int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses,
 {
     struct ph_accounts *accounts = auth->options.accounts;
     struct ph_bytes wanted = {0};
-    if (claimed.len > 0 && find_account(accounts, claimed, arena, &wanted, err) != PH_OK) {
+    if (claimed.len > 0 && ph_auth_find_account(accounts, claimed, arena, &wanted, err) != PH_OK) {
         return err->code;
     }
     int result = PH_EDENIED;
     while (result == PH_EDENIED && addresses.len > 0) {
-        result = find_account(accounts, ph_bytes_next_word(&addresses), arena, out_user, err);
+        result = ph_auth_find_account(accounts, ph_bytes_next_word(&addresses), arena, out_user, err);
         if (result == PH_OK && claimed.len > 0 && !ph_bytes_eq(*out_user, wanted)) {
             result = ph_fail(err, PH_EDENIED, "the client names another user than the certificate");
         }

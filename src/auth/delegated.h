@@ -10,14 +10,24 @@
 #define PH_AUTH_DELEGATED_H
 
 #include "auth/auth.h"
-#include "directory/oidc.h"
+#include "directory/oidc_sign_in.h"
 
 /* Enables logins with tokens, and takes ownership of OIDC. Call it before the first login. */
 void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc);
+/* Reports whether access tokens are accepted. */
 bool ph_auth_has_oidc(const struct ph_auth *auth);
+/* Returns the provider's client, or NULL. */
+struct ph_oidc *ph_auth_oidc(const struct ph_auth *auth);
 
 /* Like ph_login_password, for a bearer token, which must live until DONE. Needs ph_auth_has_oidc. */
 void ph_login_token(struct ph_login *login, struct ph_bytes token, ph_login_done *done, void *ctx);
+/* The same for a browser that returns from the provider. CALLBACK must live until DONE. */
+void ph_login_callback(struct ph_login *login, const struct ph_oidc_callback *callback, ph_login_done *done,
+                       void *ctx);
+
+/* Finds the account for NAME by the rules for login names. */
+int ph_auth_find_account(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
+                         struct ph_bytes *out_user, struct ph_error *err) PH_MUST_USE;
 
 /* Notes that a listener offers SASL EXTERNAL, for ph_auth_admits_certificate. Call it before other threads use AUTH. */
 void ph_auth_note_certificate_logins(struct ph_auth *auth);
@@ -46,6 +56,7 @@ int ph_auth_verify_app_password(struct ph_auth *auth, const char *protocol, stru
 
 struct ph_token_login {
     struct ph_bytes token;
+    const struct ph_oidc_callback *callback; /* NULL: the token is an access token; otherwise it is this one's code */
     struct ph_bytes claimed; /* the name that the client sent with the token, or empty */
     struct ph_bytes user; /* out: the account, or after a failure the token's user if known; in the arena */
     bool has_expired;     /* out */

@@ -31,6 +31,7 @@
 #include "auth/james_password.h"
 #include "auth/last_login.h"
 #include "auth/sasl.h"
+#include "auth/support.h"
 #include "auth/user_name.h"
 #include "auth/web_sessions.h"
 #include "base/mem.h"
@@ -53,6 +54,7 @@ struct ph_login {
     struct ph_error error;
     struct ph_arena arena;
     struct ph_bytes user;           /* canonical; what the peer claimed, where that cannot be a name */
+    struct ph_bytes other_user;     /* whom the user asks to log in as, or empty */
     bool is_name;                   /* it can be one */
     struct ph_buf password;         /* as sent; empty if it cannot be one */
     struct ph_buf prepared;         /* the password after SASLprep; empty if that rejects it */
@@ -148,10 +150,45 @@ const struct ph_error *ph_login_error(const struct ph_login *login)
 
 /* ---- Endings: each is the last touch ---- */
 
-static void complete(struct ph_login *login)
+static void hand_back(struct ph_login *login)
 {
     ph_login_done *done = login->done;
     void *ctx = login->done_ctx;
+    login->is_pending = false;
+    done(ctx);
+}
+
+/* On a hash thread, because it writes an audit record. */
+static void become_other_user(struct ph_job *job)
+{
+    struct ph_login *login = (struct ph_login *)((char *)job - offsetof(struct ph_login, job));
+    struct ph_support_login support = {login->other_user, login->user, login->protocol, &login->peer};
+    if (ph_auth_admit_support(login->auth, &support, &login->arena, &login->error) == PH_OK) {
+        login->credential_name = ph_arena_printf(&login->arena, PH_CREDENTIAL_SUPPORT "%s",
+                                                 ph_arena_strdup(&login->arena, login->user));
+        login->user = support.user;
+    } else {
+        login->state = PH_LOGIN_FAILED;
+    }
+    hand_back(login);
+}
+
+/* Ends a login whose own user has passed every check, or has failed. */
+static void conclude(struct ph_login *login)
+{
+    if (login->state == PH_LOGIN_OK && login->other_user.len > 0) {
+        login->job.run = become_other_user;
+        if (ph_jobs_submit(login->auth->jobs, &login->job) == PH_OK) {
+            return;
+        }
+        login->state = PH_LOGIN_FAILED;
+        ph_fail(&login->error, PH_EBUSY, "too many concurrent logins");
+    }
+    hand_back(login);
+}
+
+static void complete(struct ph_login *login)
+{
     struct ph_accounts *accounts = login->auth->options.accounts;
     /* Last, so that it covers every mechanism, the credential cache, and a suspension during the delay. */
     if (login->state == PH_LOGIN_OK &&
@@ -161,8 +198,7 @@ static void complete(struct ph_login *login)
     if (login->state == PH_LOGIN_OK && strcmp(login->protocol, "admin") != 0) {
         ph_last_login_note(accounts, login->user, login->protocol);
     }
-    login->is_pending = false;
-    done(ctx);
+    conclude(login);
 }
 
 static void complete_delayed(struct ph_delayed *delayed)
@@ -367,6 +403,10 @@ static void submit(struct ph_login *login)
 
 static void check_password(struct ph_login *login, struct ph_bytes user, struct ph_bytes password)
 {
+    struct ph_bytes other = login->sasl.other_user;
+    if (other.len > 0 || (ph_support_is_offered(login->protocol) && ph_support_split_name(user, &other, &user))) {
+        login->other_user = ph_arena_bytes(&login->arena, other);
+    }
     if (take_name(login, user) != PH_OK) {
         finish(login, PH_LOGIN_FAILED);
         return;
@@ -430,7 +470,8 @@ static void verify_token(struct ph_job *job)
 
 static void check_token(struct ph_login *login, struct ph_bytes claimed, struct ph_bytes token)
 {
-    login->token = (struct ph_token_login){.token = token, .claimed = claimed};
+    login->token.token = token;
+    login->token.claimed = claimed;
     login->user = ph_arena_bytes(&login->arena, ph_bytes_first(claimed, CLAIMED_NAME_MAX));
     ph_throttle_attempt(login->auth->throttle, &login->peer, ph_token_throttle_name(token, &login->arena),
                         &login->attempt);
@@ -449,6 +490,13 @@ void ph_login_token(struct ph_login *login, struct ph_bytes token, ph_login_done
 {
     begin_step(login, done, ctx);
     check_token(login, PH_BYTES(""), token);
+}
+
+void ph_login_callback(struct ph_login *login, const struct ph_oidc_callback *callback, ph_login_done *done,
+                       void *ctx)
+{
+    login->token.callback = callback;
+    ph_login_token(login, callback->code, done, ctx);
 }
 
 /* ---- Client certificates ---- */
@@ -561,6 +609,7 @@ void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_i
     }
     ph_sasl_init(&login->sasl, found);
     login->sasl.default_domain = login->auth->options.accounts->default_domain;
+    login->sasl.allows_other_user = ph_support_is_offered(login->protocol);
     proceed(login, ph_sasl_start(&login->sasl, has_initial, initial, &login->error));
 }
 

@@ -42,6 +42,8 @@ sources = files(
   'scram.c',
   'second_factor.c',
   'subject.c',
+  'support.c',
+  'support_login.c',
   'throttle.c',
   'tokens.c',
   'totp.c',

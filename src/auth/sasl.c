@@ -4,7 +4,7 @@
  * mechanism in which the client speaks first is sent an empty challenge when it brought no initial response (RFC
  * 4422 section 3).
  *
- * Nobody may act for another here: an authorization identity is absent or means the same user.
+ * An authorization identity is absent or means the same user, except in PLAIN for a support login (auth/support_login.h).
  */
 #include "auth/sasl.h"
 
@@ -62,7 +62,8 @@ static int plain_message(struct ph_sasl *sasl, struct ph_bytes message, struct p
     }
     sasl->user = user;
     sasl->password = password;
-    if (is_other_user(sasl, authzid)) {
+    sasl->other_user = is_other_user(sasl, authzid) ? authzid : (struct ph_bytes){0};
+    if (sasl->other_user.len > 0 && !sasl->allows_other_user) {
         return ph_fail(err, PH_EDENIED, "PLAIN: logging in as another user is not supported");
     }
     return PH_SASL_PASSWORD;

@@ -38,11 +38,13 @@ struct ph_sasl_mechanism;
 struct ph_sasl {
     const struct ph_sasl_mechanism *mechanism;
     const char *default_domain; /* of names without one, or NULL; the caller sets it after ph_sasl_init */
+    bool allows_other_user;     /* in PLAIN; set likewise */
     unsigned step;
     struct ph_arena arena;
     struct ph_buf secret; /* what holds a password: wiped */
     struct ph_scram scram;
     struct ph_bytes user; /* as the peer wrote it */
+    struct ph_bytes other_user; /* whom `user` asks to act as, or empty */
     struct ph_bytes password;
     struct ph_bytes challenge;
 };

@@ -12,6 +12,10 @@ static void check_claims(const json_t *claims)
     static const struct ph_claim_rules rules = {
         "https://id.example.org", audiences, 1, "email", "email", true};
     struct ph_bytes name;
+    if (ph_claims_check_id_token(rules.issuer, "pages", "nonce", claims, 1000, NULL) == PH_OK &&
+        ph_claim_text(claims, "sub").len == 0) {
+        abort();
+    }
     if (ph_claims_check(&rules, claims, true, 1000, NULL) == PH_OK && ph_claims_expiry(claims) > 1000 &&
         ph_claims_user(&rules, claims, &name, NULL) == PH_OK && name.len == 0) {
         abort();

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "net/credentials.h"
 #include "net/guest.h"
 #include "net/net-private.h"
 
@@ -95,6 +96,19 @@ void ph_pool_users(struct ph_pool *pool, void (*each)(const char *user, void *ct
     for (const struct ph_guest *guest = pool->guests; guest != NULL; guest = guest->next) {
         if (guest->user[0] != '\0' && !guest->is_for_operators) {
             each(guest->user, ctx);
+        }
+    }
+    pthread_mutex_unlock(&pool->list_lock);
+}
+
+void ph_pool_credentials(struct ph_pool *pool, const char *prefix,
+                         void (*each)(uint64_t id, const char *rest, void *ctx), void *ctx)
+{
+    const size_t len = strlen(prefix);
+    pthread_mutex_lock(&pool->list_lock);
+    for (const struct ph_conn *conn = pool->connections; conn != NULL; conn = conn->next) {
+        if (conn->user != NULL && strncmp(ph_conn_credential(conn), prefix, len) == 0) {
+            each(conn->id, ph_conn_credential(conn) + len, ctx);
         }
     }
     pthread_mutex_unlock(&pool->list_lock);

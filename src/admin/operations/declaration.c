@@ -2,6 +2,7 @@
 #include "admin/operations/declaration.h"
 
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/accounts/support.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/mail/import_setting.h"
 #include "admin/operations/mail/recover.h"

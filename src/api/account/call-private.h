@@ -46,6 +46,8 @@ typedef int ph_account_handler(struct ph_account_call *call);
 ph_account_handler ph_account_sign_in, ph_account_sign_out, ph_account_get, ph_account_change_password;
 ph_account_handler ph_account_second_factor, ph_account_second_factor_on, ph_account_second_factor_off,
     ph_account_recovery_codes;
+/* sso.c */
+ph_account_handler ph_account_sso, ph_account_sso_start, ph_account_sso_finish;
 /* programs.c */
 ph_account_handler ph_account_app_passwords, ph_account_app_password_create, ph_account_app_password_revoke,
     ph_account_mail_program;

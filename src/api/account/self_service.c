@@ -27,6 +27,9 @@ static const struct route {
     ph_account_handler *run;
 } routes[] = {
     {"POST", "api/session", ph_account_sign_in},
+    {"GET", "api/session/sso", ph_account_sso},
+    {"POST", "api/session/sso/start", ph_account_sso_start},
+    {"POST", "api/session/sso", ph_account_sso_finish},
     {"DELETE", "api/session", ph_account_sign_out},
     {"GET", "api/account", ph_account_get},
     {"POST", "api/password", ph_account_change_password},
@@ -148,6 +151,12 @@ static const struct ph_console_file *find_file(const struct ph_http_request *req
     return NULL;
 }
 
+static bool needs_session(const struct route *route)
+{
+    return route->run != ph_account_sign_in && route->run != ph_account_sso &&
+           route->run != ph_account_sso_start && route->run != ph_account_sso_finish;
+}
+
 static bool has_body(const struct route *route)
 {
     return strcmp(route->method, "POST") == 0 || strcmp(route->method, "PUT") == 0;
@@ -174,7 +183,7 @@ static void end_call(struct ph_account_call *call)
 static bool authorize(struct ph_account_call *call, const struct route *route,
                       struct ph_http_response *response)
 {
-    const int result = route->run == ph_account_sign_in ? PH_OK : ph_account_authenticate(call);
+    const int result = needs_session(route) ? ph_account_authenticate(call) : PH_OK;
     if (result == PH_EDENIED) {
         refuse(response, PH_HTTP_UNAUTHORIZED, "your session has ended; sign in again");
     } else if (result != PH_OK) {
@@ -220,7 +229,7 @@ bool ph_self_service_admit(const struct ph_self_service *service, const struct p
     struct ph_error err = {0};
     struct ph_account_call call;
     begin_call(&call, service, request, &err);
-    *out_content_max = route->run == ph_account_sign_in ? SIGN_IN_BYTES_MAX : BODY_BYTES_MAX;
+    *out_content_max = needs_session(route) ? BODY_BYTES_MAX : SIGN_IN_BYTES_MAX;
     const bool is_admitted =
         authorize(&call, route, response) && admit_body(request, *out_content_max, response);
     end_call(&call);

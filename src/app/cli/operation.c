@@ -140,6 +140,7 @@ static const struct {
     {PH_CLI_FROM, "from"},
     {PH_CLI_TO, "to"},
     {PH_CLI_UNTIL, "until"},
+    {PH_CLI_FOR, "for"},
     {PH_CLI_SELECTOR, "selector"},
     {PH_CLI_ALGORITHM, "algorithm"},
     {PH_CLI_SENDER, "sender"},

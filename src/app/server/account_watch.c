@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "app/server/support_watch.h"
 #include "auth/access.h"
 #include "auth/identity.h"
 #include "auth/listing.h"
@@ -27,6 +28,7 @@ struct recheck {
 struct ph_account_watch {
     const struct ph_admin *admin;
     struct ph_account_states *states;
+    struct ph_support_watch *support;
     bool polls;
     bool is_failing;
     pthread_t thread;
@@ -36,8 +38,9 @@ struct ph_account_watch {
     PH_ARRAY(struct recheck) rechecks;
 };
 
-static void end_sessions(const struct ph_admin *admin, struct ph_bytes text)
+static void end_sessions(const struct ph_account_watch *watch, struct ph_bytes text)
 {
+    const struct ph_admin *admin = watch->admin;
     struct ph_bytes user;
     struct ph_bytes selection;
     ph_access_parse_ending(text, &user, &selection);
@@ -50,6 +53,7 @@ static void end_sessions(const struct ph_admin *admin, struct ph_bytes text)
     } else {
         (void)ph_pool_close_sessions(admin->pool, 0, name, selection.len == 0 ? NULL : credential);
     }
+    ph_support_watch_end(watch->support, user);
     free(credential);
     free(name);
 }
@@ -59,9 +63,10 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
     struct ph_account_watch *watch = ctx;
     const struct ph_admin *admin = watch->admin;
     if (state == PH_ACCOUNT_END_SESSIONS) {
-        end_sessions(admin, user);
+        end_sessions(watch, user);
         return;
     }
+    ph_support_watch_check(watch->support);
     if (state == PH_ACCOUNT_MAPPINGS_CHANGED) {
         ph_mapping_uncache(admin->accounts, user);
         return;
@@ -160,6 +165,7 @@ static void *run(void *ctx)
 static void release(struct ph_account_watch *watch)
 {
     ph_account_states_observe(watch->states, NULL, NULL);
+    ph_support_watch_free(&watch->support);
     for (size_t i = 0; i < watch->rechecks.count; i++) {
         free(watch->rechecks.items[i].user);
     }
@@ -176,6 +182,7 @@ int ph_account_watch_new(const struct ph_admin *admin, struct ph_account_watch *
     pthread_condattr_t attributes;
     watch->admin = admin;
     watch->states = ph_accounts_states(admin->accounts);
+    watch->support = ph_support_watch_new(admin);
     watch->polls = !ph_mailboxes_caps(admin->mailboxes)->sees_all_changes;
     pthread_mutex_init(&watch->lock, NULL);
     pthread_condattr_init(&attributes);

@@ -36,10 +36,10 @@ static bool is_control(uint8_t byte)
     return byte < ' ' || byte == 0x7F;
 }
 
-static int read_reason(struct ph_operation *op, struct ph_bytes *out_reason)
+int ph_op_reason(struct ph_operation *op, const char *why, struct ph_bytes *out_reason)
 {
     if (json_object_get(op->request->arguments, "reason") == NULL) {
-        return ph_fail(op->err, PH_EINVALID, "--reason is required: say why the hold is placed");
+        return ph_fail(op->err, PH_EINVALID, "--reason is required: say why %s", why);
     }
     const int result = ph_op_text_or(op, "reason", PH_BYTES(""), out_reason);
     *out_reason = ph_bytes_trim(*out_reason);
@@ -91,7 +91,7 @@ int ph_op_hold_add(struct ph_operation *op)
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_legal_hold hold = {.author = author_of(op), .origin = PH_BYTES("")};
     struct ph_bytes name = {0};
-    int result = read_reason(op, &hold.reason);
+    int result = ph_op_reason(op, "the hold is placed", &hold.reason);
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
     result = result == PH_OK ? read_name(op, &name) : result;
     result =

@@ -5,7 +5,9 @@
 #include <time.h>
 
 #include "admin/operations/operations-private.h"
+#include "auth/support.h"
 #include "base/mem.h"
+#include "net/credentials.h"
 
 enum { PAGE = 200 };
 
@@ -19,7 +21,13 @@ static json_t *number_or_null(int64_t number)
     return number < 0 ? json_null() : json_integer((json_int_t)number);
 }
 
-static json_t *item_of(const struct ph_connection *connection, uint64_t now_s)
+static void add_administrator(uint64_t id, const char *name, void *ctx)
+{
+    json_object_setn_new_nocheck(ctx, (const char *)&id, sizeof id, ph_op_string(ph_bytes_str(name)));
+}
+
+/* SUPPORT has the administrator of each support session, by the bytes of its id. */
+static json_t *item_of(const struct ph_connection *connection, const json_t *support, uint64_t now_s)
 {
     char address[PH_ADDRESS_TEXT_MAX];
     char since[32];
@@ -28,11 +36,12 @@ static json_t *item_of(const struct ph_connection *connection, uint64_t now_s)
     ph_address_format(&connection->peer, address);
     strftime(since, sizeof since, "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&began, &parts));
     return json_pack(
-        "{s:I, s:s, s:s, s:o, s:b, s:s, s:o, s:o, s:o}", "id", (json_int_t)connection->id, "protocol",
+        "{s:I, s:s, s:s, s:o, s:b, s:s, s:o, s:o, s:o, s:O*}", "id", (json_int_t)connection->id, "protocol",
         connection->protocol, "address", address, "user", ph_op_string(ph_bytes_str(connection->user)), "tls",
         (int)connection->has_tls, "since", since, "idle_seconds",
         number_or_null(connection->idle_ms < 0 ? -1 : connection->idle_ms / 1000), "octets_in",
-        number_or_null(connection->octets_in), "octets_out", number_or_null(connection->octets_out));
+        number_or_null(connection->octets_in), "octets_out", number_or_null(connection->octets_out), "support",
+        json_object_getn(support, (const char *)&connection->id, sizeof connection->id));
 }
 
 /* The canonical address, or "" where KEY is not given. Of a user that was removed there may still be sessions. */
@@ -60,15 +69,18 @@ int ph_op_connection_list(struct ph_operation *op)
     uint64_t now_s = ph_real_us(op->admin->clock) / 1000000U;
     uint64_t before = UINT64_MAX;
     unsigned count;
+    json_t *support = json_object();
+    ph_pool_credentials(op->admin->pool, PH_CREDENTIAL_SUPPORT, add_administrator, support);
     do {
         count = ph_pool_connections(op->admin->pool, before, page, PAGE);
         for (unsigned i = 0; result == PH_OK && i < count; i++) {
             before = page[i].id;
             if (user.len == 0 || ph_bytes_eq(user, ph_bytes_str(page[i].user))) {
-                result = ph_op_item(op, item_of(&page[i], now_s));
+                result = ph_op_item(op, item_of(&page[i], support, now_s));
             }
         }
     } while (result == PH_OK && count == PAGE);
+    json_decref(support);
     free(page);
     return result;
 }

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/accounts/support.h"
+
+#include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/permission.h"
+#include "admin/operations/policy/hold.h"
+#include "base/duration.h"
+
+enum { HOURS_MAX = 24 };
+
+json_t *ph_support_item(const struct ph_support_grant *grant)
+{
+    return json_pack("{s:o, s:o, s:o, s:o}", "user", ph_op_string(grant->user), "to",
+                     ph_op_string(grant->administrator), "until", ph_op_date((int64_t)grant->until_ms), "reason",
+                     ph_op_string(grant->reason));
+}
+
+static int read_expiry(struct ph_operation *op, uint64_t *out_until_ms)
+{
+    struct ph_bytes text = {0};
+    uint64_t seconds = 0;
+    const int result = ph_op_text_or(op, "for", PH_BYTES("1h"), &text);
+    if (result != PH_OK) {
+        return result;
+    }
+    const char *given = ph_arena_strdup(&op->arena, text);
+    if (!ph_duration_parse(given, "", &seconds) || seconds > HOURS_MAX * UINT64_C(3600)) {
+        return ph_fail(op->err, PH_EINVALID,
+                       "--for: expected a duration such as 30m or 2h, of up to %dh, found \"%.60s\"", HOURS_MAX,
+                       given);
+    }
+    *out_until_ms = (ph_real_us(op->admin->clock) / 1000) + (seconds * 1000);
+    return PH_OK;
+}
+
+int ph_op_support_grant(struct ph_operation *op)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_support_grant grant = {0};
+    int result = json_object_get(op->request->arguments, "to") != NULL
+                     ? ph_op_user_name(op, "to", &grant.administrator)
+                     : ph_fail(op->err, PH_EINVALID, "--to is required: name the administrator");
+    result = result == PH_OK ? ph_op_reason(op, "the access is needed", &grant.reason) : result;
+    result = result == PH_OK ? read_expiry(op, &grant.until_ms) : result;
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    result = result == PH_OK ? ph_op_settled_user(op, &grant.user) : result;
+    result = result == PH_OK ? ph_support_check_role(accounts, grant.user, grant.administrator, op->err) : result;
+    result = result == PH_OK ? ph_support_put(accounts, &grant, op->err) : result;
+    if (result == PH_OK) {
+        json_object_update_new(op->result, ph_support_item(&grant));
+    }
+    return result;
+}
+
+int ph_op_support_list(struct ph_operation *op)
+{
+    struct ph_bytes user = PH_BYTES("");
+    int result = ph_account_learn_changes(op->admin, op->err);
+    if (result == PH_OK && json_object_get(op->request->arguments, "user") != NULL) {
+        result = ph_op_user(op, &user);
+    }
+    for (const struct ph_support_grant *grant = ph_support_list(op->admin->accounts, user, &op->arena);
+         result == PH_OK && grant != NULL; grant = grant->next) {
+        result = ph_op_covers(op->request, grant->user) ? ph_op_item(op, ph_support_item(grant)) : PH_OK;
+    }
+    return result;
+}
+
+int ph_op_support_revoke(struct ph_operation *op)
+{
+    struct ph_bytes user = {0};
+    struct ph_bytes administrator = {0};
+    int result = ph_account_learn_changes(op->admin, op->err);
+    result = result == PH_OK ? ph_op_user(op, &user) : result;
+    result = result == PH_OK ? ph_op_user_name(op, "who", &administrator) : result;
+    return result == PH_OK ? ph_support_revoke(op->admin->accounts, user, administrator, op->err) : result;
+}

@@ -1,0 +1,243 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Each pair of user and administrator that has logged in here is checked every second, from memory, until its grant ends. A login
+ * that was admitted just before may not have named its user to the pool yet, so the pair's sessions are closed for a while longer.
+ */
+#include "app/server/support_watch.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "admin/audit.h"
+#include "admin/operations/operations-private.h"
+#include "auth/delegated.h"
+#include "auth/support.h"
+#include "auth/support_login.h"
+#include "base/array.h"
+#include "base/mem.h"
+
+enum { CLOSING_TICKS = 30, DIRECTORY_TICKS = 10 };
+
+struct pair {
+    char *user;
+    char *administrator;
+    unsigned closing_ticks; /* that are left; 0: the grant applies */
+};
+
+struct ph_support_watch {
+    const struct ph_admin *admin;
+    sem_t wake;
+    atomic_bool is_stopping;
+    pthread_mutex_t lock; /* of the rest */
+    bool has_thread;
+    pthread_t thread;
+    PH_ARRAY(struct pair) pairs;
+};
+
+/* ---- These need the lock ---- */
+
+static void close_sessions(const struct ph_admin *admin, const struct pair *pair, const char *reason)
+{
+    struct ph_buf credential = PH_BUF(SIZE_MAX);
+    ph_buf_printf(&credential, PH_CREDENTIAL_SUPPORT "%s", pair->administrator);
+    const unsigned count = ph_pool_close_sessions(admin->pool, 0, pair->user, ph_buf_cstr(&credential));
+    ph_buf_fini(&credential);
+    if (count > 0 && reason != NULL) {
+        struct ph_log_line line;
+        ph_log_begin(&line, admin->log, PH_LOG_INFO, "support-ended");
+        ph_log_str(&line, "user", pair->user);
+        ph_log_str(&line, "administrator", pair->administrator);
+        ph_log_u64(&line, "connections", count);
+        ph_log_str(&line, "reason", reason);
+        ph_log_end(&line);
+    }
+}
+
+static void end_pair(const struct ph_admin *admin, struct pair *pair, const char *reason)
+{
+    pair->closing_ticks = CLOSING_TICKS;
+    close_sessions(admin, pair, reason);
+}
+
+static void check_pairs(struct ph_support_watch *watch)
+{
+    for (size_t i = 0; i < watch->pairs.count; i++) {
+        struct pair *pair = &watch->pairs.items[i];
+        struct ph_error err = {0};
+        if (pair->closing_ticks == 0 && ph_support_check(watch->admin->accounts, ph_bytes_str(pair->user),
+                                                         ph_bytes_str(pair->administrator), &err) != PH_OK) {
+            end_pair(watch->admin, pair, err.text);
+        }
+    }
+}
+
+static void free_pair(struct pair *pair)
+{
+    free(pair->user);
+    free(pair->administrator);
+}
+
+static void close_ended_pairs(struct ph_support_watch *watch)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < watch->pairs.count; i++) {
+        struct pair pair = watch->pairs.items[i];
+        if (pair.closing_ticks > 0) {
+            close_sessions(watch->admin, &pair, NULL);
+        }
+        if (pair.closing_ticks > 0 && --pair.closing_ticks == 0) {
+            free_pair(&pair);
+        } else {
+            watch->pairs.items[kept++] = pair;
+        }
+    }
+    watch->pairs.count = kept;
+}
+
+static void add_pair(struct ph_support_watch *watch, const struct ph_support_login *login)
+{
+    for (size_t i = 0; i < watch->pairs.count; i++) {
+        struct pair *pair = &watch->pairs.items[i];
+        if (ph_bytes_eq(ph_bytes_str(pair->user), login->user) &&
+            ph_bytes_eq(ph_bytes_str(pair->administrator), login->administrator)) {
+            pair->closing_ticks = 0;
+            return;
+        }
+    }
+    ph_array_push(&watch->pairs, (struct pair){ph_bytes_dup(login->user), ph_bytes_dup(login->administrator), 0});
+    sem_post(&watch->wake);
+}
+
+/* ---- The thread ---- */
+
+void ph_support_watch_check(struct ph_support_watch *watch)
+{
+    pthread_mutex_lock(&watch->lock);
+    check_pairs(watch);
+    pthread_mutex_unlock(&watch->lock);
+}
+
+void ph_support_watch_end(struct ph_support_watch *watch, struct ph_bytes administrator)
+{
+    pthread_mutex_lock(&watch->lock);
+    for (size_t i = 0; i < watch->pairs.count; i++) {
+        if (ph_bytes_eq(ph_bytes_str(watch->pairs.items[i].administrator), administrator)) {
+            end_pair(watch->admin, &watch->pairs.items[i], "a credential of the administrator has ended");
+        }
+    }
+    pthread_mutex_unlock(&watch->lock);
+}
+
+/* Only this thread removes pairs, so their names stay valid while the lock is released for the directory. */
+static void check_directory(struct ph_support_watch *watch)
+{
+    for (size_t i = 0; i < watch->pairs.count && !atomic_load(&watch->is_stopping); i++) {
+        const struct ph_bytes administrator = ph_bytes_str(watch->pairs.items[i].administrator);
+        struct ph_error err = {0};
+        pthread_mutex_unlock(&watch->lock);
+        const int result = ph_auth_check_directory(watch->admin->auth, administrator, &err);
+        pthread_mutex_lock(&watch->lock);
+        if (result == PH_EDENIED && watch->pairs.items[i].closing_ticks == 0) {
+            end_pair(watch->admin, &watch->pairs.items[i], err.text);
+        }
+    }
+}
+
+/* Returns false when the server stops. */
+static bool await_tick(struct ph_support_watch *watch, bool is_idle)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_sec++;
+    while ((is_idle ? sem_wait(&watch->wake) : sem_timedwait(&watch->wake, &until)) != 0 && errno == EINTR) {
+    }
+    return !atomic_load(&watch->is_stopping);
+}
+
+static void *run(void *ctx)
+{
+    struct ph_support_watch *watch = ctx;
+    bool is_idle = true;
+    pthread_setname_np(pthread_self(), "ph-support");
+    for (unsigned tick = 1; await_tick(watch, is_idle); tick++) {
+        pthread_mutex_lock(&watch->lock);
+        close_ended_pairs(watch);
+        check_pairs(watch);
+        if (tick % DIRECTORY_TICKS == 0) {
+            check_directory(watch);
+        }
+        is_idle = watch->pairs.count == 0;
+        pthread_mutex_unlock(&watch->lock);
+    }
+    return NULL;
+}
+
+/* ---- Logins ---- */
+
+static void audit(const struct ph_admin *admin, const struct ph_support_login *login)
+{
+    struct ph_buf actor = PH_BUF(SIZE_MAX);
+    json_t *arguments = json_pack("{s:o}", "user", ph_op_string(login->user));
+    ph_buf_str(&actor, "admin:");
+    ph_buf_bytes(&actor, login->administrator);
+    const struct ph_admin_request request = {.operation = "support login",
+                                             .arguments = arguments,
+                                             .by = &(struct ph_by){.protocol = login->protocol, .peer = login->peer},
+                                             .actor = ph_buf_cstr(&actor)};
+    ph_audit_record(admin, &request, PH_AUDIT_READ, PH_OK);
+    json_decref(arguments);
+    ph_buf_fini(&actor);
+}
+
+static int observe(void *ctx, const struct ph_support_login *login, struct ph_error *err)
+{
+    struct ph_support_watch *watch = ctx;
+    pthread_mutex_lock(&watch->lock);
+    const int failure = watch->has_thread ? 0 : pthread_create(&watch->thread, NULL, run, watch);
+    if (failure == 0) {
+        watch->has_thread = true;
+        add_pair(watch, login);
+    }
+    pthread_mutex_unlock(&watch->lock);
+    if (failure != 0) {
+        return ph_fail_errno(err, PH_EUNAVAILABLE, failure, "cannot start the thread for support sessions");
+    }
+    audit(watch->admin, login);
+    return PH_OK;
+}
+
+struct ph_support_watch *ph_support_watch_new(const struct ph_admin *admin)
+{
+    struct ph_support_watch *watch = ph_zalloc(sizeof *watch);
+    watch->admin = admin;
+    sem_init(&watch->wake, 0, 0);
+    pthread_mutex_init(&watch->lock, NULL);
+    ph_auth_observe_support(admin->auth, observe, watch);
+    return watch;
+}
+
+void ph_support_watch_free(struct ph_support_watch **watch_ptr)
+{
+    struct ph_support_watch *watch = *watch_ptr;
+    if (watch == NULL) {
+        return;
+    }
+    ph_auth_observe_support(watch->admin->auth, NULL, NULL);
+    atomic_store(&watch->is_stopping, true);
+    sem_post(&watch->wake);
+    if (watch->has_thread) {
+        pthread_join(watch->thread, NULL);
+    }
+    for (size_t i = 0; i < watch->pairs.count; i++) {
+        free_pair(&watch->pairs.items[i]);
+    }
+    ph_array_fini(&watch->pairs);
+    pthread_mutex_destroy(&watch->lock);
+    sem_destroy(&watch->wake);
+    free(watch);
+    *watch_ptr = NULL;
+}

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The name of the state PH_RULE_SUPPORT is "USER-KEY\tADMINISTRATOR-KEY", and its value is "MILLISECONDS REASON". */
+#include "auth/support.h"
+
+#include "auth/identity.h"
+#include "auth/roles.h"
+
+struct row {
+    struct ph_bytes name;
+    struct ph_bytes user_key;
+    struct ph_bytes administrator_key;
+    uint64_t until_ms; /* 0 if the value is malformed */
+    struct ph_bytes reason;
+    struct row *next;
+};
+
+struct reading {
+    struct ph_arena *arena;
+    struct row *first;
+};
+
+static void add_row(struct ph_bytes name, struct ph_bytes value, void *ctx)
+{
+    struct reading *reading = ctx;
+    struct row *row = ph_arena_alloc(reading->arena, sizeof *row);
+    const size_t tab = ph_bytes_find(name, '\t');
+    const size_t space = ph_bytes_find(value, ' ');
+    name = ph_arena_bytes(reading->arena, name);
+    *row = (struct row){.name = name,
+                        .user_key = ph_bytes_first(name, tab),
+                        .administrator_key = ph_bytes_from(name, tab + 1),
+                        .reason = ph_arena_bytes(reading->arena, ph_bytes_from(value, space + 1)),
+                        .next = reading->first};
+    if (!ph_bytes_to_u64(ph_bytes_first(value, space), &row->until_ms)) {
+        row->until_ms = 0;
+    }
+    reading->first = row;
+}
+
+/* USER is empty for all rows. */
+static struct row *rows_of(struct ph_account_states *states, struct ph_bytes user, struct ph_arena *arena)
+{
+    struct reading reading = {arena, NULL};
+    ph_account_state_each(states, PH_RULE_SUPPORT, user.len == 0 ? user : ph_identity_key(states, user, arena),
+                          add_row, &reading);
+    return reading.first;
+}
+
+static bool has_expired(const struct ph_account_states *states, const struct row *row)
+{
+    return row->until_ms <= ph_account_states_now_us(states) / 1000;
+}
+
+/* Returns NULL unless there is a grant that has not expired. */
+static const struct row *find(struct ph_account_states *states, struct ph_bytes user,
+                              struct ph_bytes administrator, struct ph_arena *arena)
+{
+    const struct ph_bytes key = ph_identity_key(states, administrator, arena);
+    const struct row *row = rows_of(states, user, arena);
+    while (row != NULL && (!ph_bytes_eq(row->administrator_key, key) || has_expired(states, row))) {
+        row = row->next;
+    }
+    return row;
+}
+
+static int drop(struct ph_account_states *states, const struct row *row, struct ph_error *err)
+{
+    return ph_account_state_set(states, PH_RULE_SUPPORT, row->name, PH_BYTES(""), err);
+}
+
+int ph_support_check_role(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
+                          struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_role role;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    if (ph_bytes_eq(user, administrator)) {
+        result = ph_fail(err, PH_EDENIED, "the administrator and the user are the same account");
+    } else if (!ph_role_get(accounts, administrator, &arena, &role) || !ph_grant_covers(&role.grant, user)) {
+        result = ph_fail(err, PH_EDENIED, "%.90s has no role that covers %.90s",
+                         ph_arena_strdup(&arena, administrator), ph_arena_strdup(&arena, user));
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_support_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
+                     struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    int result = find(ph_accounts_states(accounts), user, administrator, &arena) != NULL
+                     ? ph_support_check_role(accounts, user, administrator, err)
+                     : ph_fail(err, PH_EDENIED, "there is no support grant to log in as %.120s",
+                               ph_arena_strdup(&arena, user));
+    result = result == PH_OK ? ph_user_check_active(accounts, administrator, err) : result;
+    result = result == PH_OK ? ph_user_check_active(accounts, user, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static bool is_before(const struct ph_support_grant *a, const struct ph_support_grant *b)
+{
+    const int order = ph_bytes_cmp(a->user, b->user);
+    return (order != 0 ? order : ph_bytes_cmp(a->administrator, b->administrator)) < 0;
+}
+
+struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph_bytes user,
+                                         struct ph_arena *arena)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_support_grant *first = NULL;
+    for (const struct row *row = rows_of(states, user, arena); row != NULL; row = row->next) {
+        struct ph_support_grant *grant = ph_arena_alloc(arena, sizeof *grant);
+        *grant = (struct ph_support_grant){.until_ms = row->until_ms, .reason = row->reason};
+        if (has_expired(states, row) || !ph_identity_find(states, row->user_key, arena, &grant->user) ||
+            !ph_identity_find(states, row->administrator_key, arena, &grant->administrator)) {
+            continue;
+        }
+        struct ph_support_grant **place = &first;
+        while (*place != NULL && is_before(*place, grant)) {
+            place = &(*place)->next;
+        }
+        grant->next = *place;
+        *place = grant;
+    }
+    return first;
+}
+
+int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *grant, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); result == PH_OK && row != NULL;
+         row = row->next) {
+        result = has_expired(states, row) ? drop(states, row, err) : PH_OK;
+    }
+    if (result == PH_OK) {
+        const char *name =
+            ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, ph_identity_key(states, grant->user, &arena)),
+                            ph_arena_strdup(&arena, ph_identity_key(states, grant->administrator, &arena)));
+        const char *value = ph_arena_printf(&arena, "%llu %s", (unsigned long long)grant->until_ms,
+                                            ph_arena_strdup(&arena, grant->reason));
+        result = ph_account_state_set(states, PH_RULE_SUPPORT, ph_bytes_str(name), ph_bytes_str(value), err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_support_revoke(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
+                      struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct row *row = find(states, user, administrator, &arena);
+    const int result = row != NULL
+                           ? drop(states, row, err)
+                           : ph_fail(err, PH_ENOTFOUND, "%.90s has no support grant for %.90s",
+                                     ph_arena_strdup(&arena, administrator), ph_arena_strdup(&arena, user));
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_support_forget(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes key = ph_identity_key(states, user, &arena);
+    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); result == PH_OK && row != NULL;
+         row = row->next) {
+        if (ph_bytes_eq(row->user_key, key) || ph_bytes_eq(row->administrator_key, key)) {
+            result = drop(states, row, err);
+        }
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
