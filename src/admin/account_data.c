@@ -25,6 +25,8 @@ static const struct ph_account_kind *const kinds[] = {
     &ph_kind_closed,
     &ph_kind_login_limits,
     &ph_kind_oidc_subject,
+    &ph_kind_role,
+    &ph_kind_second_factor,
     &ph_kind_last_login,
     &ph_kind_tokens,
     &ph_kind_app_passwords,

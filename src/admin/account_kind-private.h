@@ -44,6 +44,7 @@ extern const struct ph_account_kind ph_kind_display_name, ph_kind_suspended, ph_
 extern const struct ph_account_kind ph_kind_mailboxes, ph_kind_special_uses, ph_kind_metadata, ph_kind_shares,
     ph_kind_shared_with_user, ph_kind_subscriptions, ph_kind_quota, ph_kind_vacation, ph_kind_scripts,
     ph_kind_script_redirects, ph_kind_duplicates, ph_kind_push_subscriptions, ph_kind_submissions;
+extern const struct ph_account_kind ph_kind_role, ph_kind_second_factor;
 extern const struct ph_account_kind ph_kind_holds;
 extern const struct ph_account_kind ph_kind_retention;
 extern const struct ph_account_kind ph_kind_send_as, ph_kind_delegates, ph_kind_poster_of,

@@ -15,7 +15,7 @@ enum { LIST_ITEMS_MAX = 20, TEXT_BYTES_MAX = 1024 };
 static const char shown[] =
     "address age algorithm datacenter days delay directory display-name domain forward from group id identifier mailbox messages "
     "fingerprint message-id search to "
-    "name networks octets oidc-subject protocols queue rate reason recipient rights scope seconds selector sender source state target "
+    "name networks octets oidc-subject protocols queue rate reason recipient rights role scope seconds selector sender source state target "
     "task timeout type until user wait who group hop keep key pattern value since";
 
 static unsigned flags_of(const char *operation)

@@ -205,6 +205,10 @@ static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
         describe_mapping(d, row, verb_of(old, live));
     } else if (ph_account_state_row_parse(row->at[1].bytes, &state, &name) && state == PH_RULE_HOLD) {
         describe_hold(d, name, verb_of(old, live));
+    } else if (state == PH_RULE_ADMINISTRATOR || state == PH_ACCOUNT_SECOND_FACTOR) {
+        (void)ph_identity_find(d->run->states, name, d->run->arena, &name);
+        report(d, state == PH_RULE_ADMINISTRATOR ? "role of" : "second factor of", text_of(d->run, name),
+               verb_of(old, live));
     } else if (ph_account_state_is_rule(state)) {
         describe_rule(d, state, name, verb_of(old, live));
     } else {

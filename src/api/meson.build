@@ -51,6 +51,7 @@ sources += custom_target(
     'console/account.js',
     'console/actions.js',
     'console/addresses.js',
+    'console/administrators.js',
     'console/audit.js',
     'console/backup.js',
     'console/base.css',
@@ -65,8 +66,10 @@ sources += custom_target(
     'console/overview.js',
     'console/page.js',
     'console/queue.js',
+    'console/second_factor.js',
     'console/server.js',
     'console/session.js',
+    'console/sign_in.js',
     'console/store.js',
     'console/tasks.js',
     'console/user.js',
@@ -77,10 +80,10 @@ sources += custom_target(
 )
 sources += custom_target(
   'account_files.c',
-  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js'),
+  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/second_factor.js'),
   output: 'account_files.c',
   command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
 )
-needs = [jansson, unistring]
+needs = [dependency('libqrencode'), jansson, unistring]
 unit_tests = files('routes_test.c')
 fuzzers = files('fuzz_route.c')

@@ -4,6 +4,7 @@
 #include "auth/account_state.h"
 #include "auth/app_passwords.h"
 #include "auth/auth-private.h"
+#include "auth/roles.h"
 #include "auth/web_sessions.h"
 
 enum { LIST_BYTES_MAX = 4096 };
@@ -40,7 +41,7 @@ struct ph_login_limits ph_access_limits(struct ph_accounts *accounts, struct ph_
 
 static int check_protocol(struct ph_bytes *word, struct ph_arena *arena, struct ph_error *err)
 {
-    static const char names[] = PH_APP_PASSWORD_PROTOCOLS " " PH_WEB_PROTOCOL;
+    static const char names[] = PH_APP_PASSWORD_PROTOCOLS " " PH_WEB_PROTOCOL " " PH_CONSOLE_PROTOCOL;
     *word = ph_bytes_ieq(*word, PH_BYTES("smtp"))    ? PH_BYTES("submission")
             : ph_bytes_ieq(*word, PH_BYTES("sieve")) ? PH_BYTES("managesieve")
                                                      : *word;
@@ -112,10 +113,23 @@ static bool is_in_networks(struct ph_bytes networks, const struct ph_address *pe
     return false;
 }
 
+static int check_role(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_role role;
+    ph_arena_init(&arena, 0);
+    const bool has_role = ph_role_get(accounts, user, &arena, &role);
+    ph_arena_fini(&arena);
+    return has_role ? PH_OK : ph_fail(err, PH_EDENIED, "the user is not an administrator");
+}
+
 int ph_access_check(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
                     const struct ph_address *peer, struct ph_error *err)
 {
     int result = ph_user_check_active(accounts, user, err);
+    if (result == PH_OK && strcmp(protocol, PH_CONSOLE_PROTOCOL) == 0) {
+        result = check_role(accounts, user, err);
+    }
     /* `user verify` logs in as "admin". */
     if (result != PH_OK ||
         !ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_LIMITS, user, NULL, NULL) ||

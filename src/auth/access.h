@@ -38,7 +38,8 @@ struct ph_login_limits ph_access_limits(struct ph_accounts *accounts, struct ph_
 int ph_access_set_limits(struct ph_accounts *accounts, struct ph_bytes user,
                          const struct ph_login_limits *limits, struct ph_error *err) PH_MUST_USE;
 
-/* Like ph_user_check_active, and applies the user's limits. PEER NULL: only the protocol is checked. Every ph_login does this. */
+/* Like ph_user_check_active, and applies the user's limits; the console also needs a role.
+ * PEER NULL: only the protocol is checked. Every ph_login does this. */
 int ph_access_check(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
                     const struct ph_address *peer, struct ph_error *err) PH_MUST_USE;
 

@@ -6,6 +6,7 @@
 #ifndef PH_AUTH_AUTH_PRIVATE_H
 #define PH_AUTH_AUTH_PRIVATE_H
 
+#include <pthread.h>
 #include <stdatomic.h>
 
 #include "auth/auth.h"
@@ -28,6 +29,7 @@ struct ph_auth {
     struct ph_jobs *jobs;
     struct ph_oidc *oidc; /* NULL: no logins with tokens */
     bool has_certificate_logins;
+    pthread_mutex_t code_lock; /* held while the code of a second factor is checked */
     atomic_bool is_hurried;
     atomic_uint generations[PH_AUTH_GENERATIONS]; /* of users, by a hash of the name */
     atomic_uint_fast64_t unavailable_us;    /* monotonic: when the store last gave a hash thread no answer */

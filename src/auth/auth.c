@@ -51,6 +51,7 @@ static int start(struct ph_auth *auth, struct ph_error *err)
 int ph_auth_new(const struct ph_auth_options *options, struct ph_auth **out_auth, struct ph_error *err)
 {
     struct ph_auth *auth = ph_zalloc(sizeof *auth);
+    pthread_mutex_init(&auth->code_lock, NULL);
     auth->options = *options;
     auth->credentials = ph_credential_cache_new(options->clock, options->rand, options->cache_entries_max,
                                                 options->cache_seconds);
@@ -84,6 +85,7 @@ void ph_auth_free(struct ph_auth **auth_ptr)
     ph_delays_free(&auth->delays);
     ph_throttle_free(&auth->throttle);
     ph_credential_cache_free(&auth->credentials);
+    pthread_mutex_destroy(&auth->code_lock);
     ph_wipe(auth, sizeof *auth);
     free(auth);
     *auth_ptr = NULL;

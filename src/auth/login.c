@@ -31,6 +31,7 @@
 #include "auth/james_password.h"
 #include "auth/last_login.h"
 #include "auth/sasl.h"
+#include "auth/second_factor.h"
 #include "auth/user_name.h"
 #include "auth/web_sessions.h"
 #include "base/mem.h"
@@ -57,7 +58,7 @@ struct ph_login {
     struct ph_buf password;         /* as sent; empty if it cannot be one */
     struct ph_buf prepared;         /* the password after SASLprep; empty if that rejects it */
     struct ph_directory_user entry; /* its id is empty unless the password is in the directory */
-    const char *refusal;            /* why the directory refuses the user, or NULL */
+    const char *refusal;            /* why the user or their password is refused, or NULL */
     const char *credential_name;    /* NULL: the password */
     struct ph_attempt attempt;
     struct ph_credential credential;
@@ -68,6 +69,9 @@ struct ph_login {
     struct ph_bytes certified; /* the addresses of the client certificate; empty: EXTERNAL is not offered */
     uint64_t certified_since_s;
     bool is_token_refused; /* the error challenge was sent: the next step fails with `error` */
+    bool expects_code;
+    struct ph_bytes code;
+    enum ph_login_code code_outcome;
     ph_login_done *done;
     void *done_ctx;
 };
@@ -146,6 +150,24 @@ const struct ph_error *ph_login_error(const struct ph_login *login)
     return &login->error;
 }
 
+void ph_login_expect_code(struct ph_login *login, struct ph_bytes code)
+{
+    login->expects_code = true;
+    login->code = code;
+}
+
+enum ph_login_code ph_login_code(const struct ph_login *login)
+{
+    return login->code_outcome;
+}
+
+static const char *password_refusal(const struct ph_login *login)
+{
+    return login->is_name
+               ? ph_second_factor_refusal(login->auth->options.accounts, login->user, login->protocol)
+               : NULL;
+}
+
 /* ---- Endings: each is the last touch ---- */
 
 static void complete(struct ph_login *login)
@@ -156,6 +178,12 @@ static void complete(struct ph_login *login)
     /* Last, so that it covers every mechanism, the credential cache, and a suspension during the delay. */
     if (login->state == PH_LOGIN_OK &&
         ph_access_check(accounts, login->user, login->protocol, &login->peer, &login->error) != PH_OK) {
+        login->state = PH_LOGIN_FAILED;
+    }
+    const char *refusal =
+        login->state == PH_LOGIN_OK && login->credential_name == NULL ? password_refusal(login) : NULL;
+    if (refusal != NULL) {
+        ph_fail(&login->error, PH_EDENIED, "%s", refusal);
         login->state = PH_LOGIN_FAILED;
     }
     if (login->state == PH_LOGIN_OK && strcmp(login->protocol, "admin") != 0) {
@@ -297,6 +325,36 @@ static int bind_as_user(struct ph_login *login)
     return ph_directory_verify(&lookup, &login->entry, ph_buf_view(&login->password));
 }
 
+/* Ends a login whose password is right. The throttle counts no success before the code is right too. */
+static void check_code(struct ph_login *login)
+{
+    struct ph_accounts *accounts = login->auth->options.accounts;
+    if (!login->expects_code || ph_second_factor_of(accounts, login->user) != PH_SECOND_FACTOR_TOTP) {
+        succeed(login);
+        return;
+    }
+    if (ph_access_check(accounts, login->user, login->protocol, &login->peer, &login->error) != PH_OK) {
+        finish(login, PH_LOGIN_FAILED);
+        return;
+    }
+    if (login->code.len == 0) {
+        login->code_outcome = PH_LOGIN_CODE_MISSING;
+        fail(login, PH_EDENIED, "a code from your authenticator app is needed");
+        return;
+    }
+    const int result = ph_second_factor_check(login->auth, login->user, login->code, &login->error);
+    if (result == PH_OK) {
+        login->code_outcome = PH_LOGIN_CODE_ACCEPTED;
+        succeed(login);
+        return;
+    }
+    if (result == PH_EDENIED || result == PH_ELIMIT) {
+        login->code_outcome = PH_LOGIN_CODE_REFUSED;
+        ph_throttle_failed(login->auth->throttle, &login->attempt);
+    }
+    finish(login, PH_LOGIN_FAILED);
+}
+
 /* On a hash thread, or on a thread of the directory for its users. */
 static void hash(struct ph_job *job)
 {
@@ -320,7 +378,9 @@ static void hash(struct ph_job *job)
     const struct ph_auth_password password = {ph_buf_view(&login->password), ph_buf_view(&login->prepared)};
     struct ph_bytes nobody = {0};
     char name[PH_APP_PASSWORD_NAME_MAX + 1] = "";
-    const bool is_bind = can_be_right && login->entry.id.len > 0;
+    /* A password that is off is not looked at, so nothing tells whether it was right. */
+    const bool is_usable = can_be_right && login->refusal == NULL;
+    const bool is_bind = is_usable && login->entry.id.len > 0;
     int result = !can_be_right ? PH_ENOTFOUND
                                : ph_auth_verify_app_password(auth, login->protocol, login->user,
                                                              password.sent, name, &login->error);
@@ -332,12 +392,12 @@ static void hash(struct ph_job *job)
     }
     if (result == PH_ENOTFOUND) {
         result = is_bind ? bind_as_user(login)
-                         : ph_auth_verify(auth, login->protocol, can_be_right ? login->user : nobody,
+                         : ph_auth_verify(auth, login->protocol, is_usable ? login->user : nobody,
                                           &password, &login->error);
     }
     if (result == PH_OK) {
         ph_credential_cache_put(auth->credentials, mark, &login->credential);
-        succeed(login);
+        check_code(login);
         return;
     }
     if (result == PH_EDENIED) {
@@ -381,8 +441,9 @@ static void check_password(struct ph_login *login, struct ph_bytes user, struct 
         ph_credential_hash(login->auth->credentials, login->user, ph_buf_view(&login->password),
                            &login->credential);
         ph_directory_bind_credential(&login->entry, &login->credential);
-        /* The self-service page can change the password, so it must not accept one that another node has replaced. */
-        if (strcmp(login->protocol, PH_WEB_PROTOCOL) != 0 &&
+        login->refusal = password_refusal(login);
+        /* The web pages can change credentials, so they must not accept a password that another node has replaced. */
+        if (login->refusal == NULL && !ph_is_web_protocol(login->protocol) &&
             ph_credential_cache_has(login->auth->credentials, &login->credential)) {
             succeed(login);
             return;
@@ -505,7 +566,7 @@ static void give_keys(struct ph_login *login)
     }
     ph_rand_fill(login->auth->options.rand, random, sizeof random);
     ph_base64_encode(ph_bytes_of(random, sizeof random), &nonce);
-    (void)ph_sasl_keys(&login->sasl, &keys, is_known, ph_buf_view(&nonce));
+    (void)ph_sasl_keys(&login->sasl, &keys, is_known && password_refusal(login) == NULL, ph_buf_view(&nonce));
     ph_wipe(&keys, sizeof keys);
     ph_buf_fini(&nonce);
     /* It is the outcome that comes late. */

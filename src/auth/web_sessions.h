@@ -23,6 +23,11 @@ static inline const char *ph_web_protocol(enum ph_web_page page)
     return page == PH_WEB_CONSOLE ? PH_CONSOLE_PROTOCOL : PH_WEB_PROTOCOL;
 }
 
+static inline bool ph_is_web_protocol(const char *protocol)
+{
+    return strcmp(protocol, PH_WEB_PROTOCOL) == 0 || strcmp(protocol, PH_CONSOLE_PROTOCOL) == 0;
+}
+
 /* Returns the page that TOKEN claims to be of. Only a session of the console has PH_WEB_CONSOLE, and no API token does. */
 enum ph_web_page ph_web_token_page(struct ph_bytes token);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/declaration.h"
 
+#include "admin/operations/accounts/administrators.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/mail/import_setting.h"
@@ -21,6 +22,8 @@ enum {
 #define SCOPE(name, text, doc) name = PH_TOKEN_##name,
     PH_TOKEN_SCOPES(SCOPE)
 #undef SCOPE
+        ROLES = PH_TOKEN_ROLES,
+    SIGNED_IN = PH_TOKEN_SIGNED_IN,
 };
 enum {
     EXEMPT = PH_OP_EXEMPT,

@@ -116,6 +116,7 @@
     X(SIEVE_PORT, "--sieve-port", 0, "PORT",                                                                  \
       "also copy Sieve scripts from this ManageSieve port, usually 4190")                                     \
     X(DISPLAY_NAME, "--display-name", 0, "NAME", "the user's full name; empty to remove it")                  \
+    X(ROLE, "--role", 0, "ROLE", "administrator, helpdesk, auditor or compliance")                            \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
     X(NETWORKS, "--networks", 0, "LIST",                                                                      \

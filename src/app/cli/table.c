@@ -35,6 +35,7 @@ const struct ph_cli_command ph_cli_commands[] = {
 #include "app/cli/table_users.def"
 #include "app/cli/table_user_lists.def"
 #include "app/cli/table_app_password.def"
+#include "app/cli/table_administrators.def"
 #include "app/cli/table_policy.def"
 #include "app/cli/table_sieve.def"
 #include "app/cli/table_mail.def"

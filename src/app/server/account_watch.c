@@ -66,7 +66,8 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
         ph_mapping_uncache(admin->accounts, user);
         return;
     }
-    if (ph_account_state_is_rule(state) || state == PH_ACCOUNT_GRANTED_GROUP) {
+    if (ph_account_state_is_rule(state) || state == PH_ACCOUNT_GRANTED_GROUP ||
+        state == PH_ACCOUNT_SECOND_FACTOR) {
         return;
     }
     if (state != PH_ACCOUNT_SUSPENDED) {

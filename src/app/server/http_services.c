@@ -194,6 +194,8 @@ int ph_http_services_start(struct ph_http_services *services, const struct ph_co
         .is_enabled = root->self_service.serve_page,
         .allows_outside_forwarding = root->self_service.outside_forwarding,
     };
+    services->api.session_seconds = root->console.session_minutes * 60U;
+    services->api.requires_second_factor = root->console.require_second_factor;
     prepare_autoconfig(services, config->root);
     services->jmap.visitors = ph_jmap_visitors_new();
     services->jmap.snapshots = ph_jmap_snapshots_new();

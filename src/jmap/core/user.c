@@ -10,6 +10,7 @@
 #include "auth/conn_login.h"
 #include "auth/delegated.h"
 #include "auth/last_login.h"
+#include "auth/second_factor.h"
 #include "auth/tokens.h"
 #include "base/wait.h"
 #include "jmap/jmap-private.h"
@@ -213,7 +214,8 @@ int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const c
                    ? ph_token_check_hash(ph_mailboxes_db(jmap->mailboxes), jmap->clock, hash, user, err)
                    : ph_fail(err, PH_EDENIED, "no credentials");
     }
-    int result = mark_password(jmap, user, now, err);
+    const char *refusal = ph_second_factor_refusal(jmap->accounts, user, "jmap");
+    int result = refusal != NULL ? ph_fail(err, PH_EDENIED, "%s", refusal) : mark_password(jmap, user, now, err);
     return result == PH_OK && strcmp(now, mark) != 0 ? ph_fail(err, PH_EDENIED, "the password was changed")
                                                      : result;
 }

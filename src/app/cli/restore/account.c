@@ -158,6 +158,13 @@ static void report_omissions(struct account *a, const json_t *skipped)
         ph_restore_report_skipped(a->r, a->user, ph_arena_printf(&a->arena, "legal hold \"%s\"", reason),
                                   "place it again if it still applies");
     }
+    if (json_is_object(json_object_get(a->settings, "administrator"))) {
+        ph_restore_report_skipped(a->r, a->user, "administrator's role", "grant it again with `admin add`");
+    }
+    if (ph_bytes_eq(ph_bytes_str(json_string_value(json_object_get(a->settings, "second_factor"))), PH_BYTES("totp"))) {
+        ph_restore_report_skipped(a->r, a->user, "secret of the second factor",
+                                  "the user cannot sign in before `second-factor reset`");
+    }
     for (size_t i = 0; domain == NULL && i < json_array_size(skipped); i++) {
         ph_restore_report_skipped(a->r, a->user, json_string_value(json_array_get(skipped, i)), NULL);
     }

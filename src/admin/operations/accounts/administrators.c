@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/accounts/administrators.h"
+
+#include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/permission.h"
+#include "auth/account_state.h"
+#include "auth/delegated.h"
+#include "auth/second_factor.h"
+
+/* Another server may have changed the user less than a poll ago. */
+static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
+{
+    const int result = ph_account_learn_changes(op->admin, op->err);
+    return result == PH_OK ? ph_op_settled_user(op, out_user) : result;
+}
+
+/* ---- Roles ---- */
+
+json_t *ph_role_item(const struct ph_role *role, struct ph_arena *arena)
+{
+    char *domains = ph_arena_strdup(arena, role->grant.domains.len > 0 ? role->grant.domains : PH_BYTES("all"));
+    for (char *at = strchr(domains, ' '); at != NULL; at = strchr(at, ' ')) {
+        *at = ',';
+    }
+    return json_pack("{s:s, s:s}", "role", role->name, "domains", domains);
+}
+
+static json_t *item_of(struct ph_operation *op, struct ph_bytes user, const struct ph_role *role)
+{
+    json_t *item = json_pack("{s:o}", "user", ph_op_string(user));
+    json_object_update_new(item, ph_role_item(role, &op->arena));
+    json_object_set_new(item, "second_factor",
+                        json_string(ph_second_factor_name(ph_second_factor_of(op->admin->accounts, user))));
+    return item;
+}
+
+int ph_op_admin_add(struct ph_operation *op)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    struct ph_role role = {0};
+    struct ph_bytes user = {0};
+    struct ph_bytes name = {0};
+    int result = ph_op_text_or(op, "role", PH_BYTES(""), &name);
+    result = result == PH_OK ? ph_role_parse(name, &role, op->err) : result;
+    result = result == PH_OK ? ph_op_granted_domains(op, &role.grant.domains) : result;
+    result = result == PH_OK ? take_user(op, &user) : result;
+    if (result == PH_OK &&
+        ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SHARED, user, NULL, NULL)) {
+        return ph_fail(op->err, PH_EINVALID, "a shared mailbox cannot be an administrator");
+    }
+    result = result == PH_OK ? ph_role_set(accounts, user, &role, op->err) : result;
+    if (result == PH_OK) {
+        json_object_update_new(op->result, item_of(op, user, &role));
+        ph_op_warn(op, ph_user_is_suspended(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
+    }
+    return result;
+}
+
+int ph_op_admin_list(struct ph_operation *op)
+{
+    int result = ph_account_learn_changes(op->admin, op->err);
+    for (const struct ph_administrator *one = ph_roles_list(op->admin->accounts, &op->arena);
+         result == PH_OK && one != NULL; one = one->next) {
+        result = ph_op_item(op, item_of(op, one->user, &one->role));
+    }
+    return result;
+}
+
+int ph_op_admin_remove(struct ph_operation *op)
+{
+    struct ph_role role;
+    struct ph_bytes user = {0};
+    const int result = take_user(op, &user);
+    if (result == PH_OK && !ph_role_get(op->admin->accounts, user, &op->arena, &role)) {
+        return ph_fail(op->err, PH_ENOTFOUND, "%.120s is not an administrator",
+                       ph_arena_strdup(&op->arena, user));
+    }
+    return result == PH_OK ? ph_role_set(op->admin->accounts, user, NULL, op->err) : result;
+}
+
+/* ---- Second factors ---- */
+
+static int set_second_factor(struct ph_operation *op, enum ph_second_factor factor)
+{
+    struct ph_bytes user = {0};
+    int result = take_user(op, &user);
+    result = result == PH_OK ? ph_second_factor_set(op->admin->accounts, user, factor, op->err) : result;
+    return result == PH_OK ? ph_second_factor_end_sessions(op->admin->auth, user, op->err) : result;
+}
+
+int ph_op_second_factor_reset(struct ph_operation *op)
+{
+    return set_second_factor(op, PH_SECOND_FACTOR_NONE);
+}
+
+int ph_op_second_factor_oidc(struct ph_operation *op)
+{
+    ph_op_warn(op, op->admin->pool != NULL && !ph_auth_has_oidc(op->admin->auth)
+                       ? "this server has no OIDC provider, so only the user's app passwords work"
+                       : NULL);
+    return set_second_factor(op, PH_SECOND_FACTOR_OIDC);
+}
