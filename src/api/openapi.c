@@ -30,6 +30,7 @@ static const struct {
     {PH_HTTP_TIMEOUT, "The task did not finish before the timeout."},
     {PH_HTTP_CONFLICT, "The resource already exists or is in use."},
     {PH_HTTP_TOO_LARGE, "The request is too large."},
+    {PH_HTTP_TOO_MANY_REQUESTS, "Too many passwords or codes were wrong. Try again later."},
     {PH_HTTP_UNAVAILABLE, "The store is unavailable or the server is overloaded. Try again later."},
 };
 

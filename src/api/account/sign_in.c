@@ -2,6 +2,7 @@
 /* Sessions and the password, on top of api/sign_in.h. */
 #include "api/account/call-private.h"
 #include "auth/directory.h"
+#include "auth/second_factor.h"
 #include "base/utf8.h"
 
 struct ph_page_call ph_account_page_call(struct ph_account_call *call)
@@ -79,6 +80,8 @@ int ph_account_get(struct ph_account_call *call)
                                          ph_account_string(name), "can_change_password", !is_in_directory,
                                          "password_min_length", (int)call->service->password_min_length,
                                          "vault_days", (int)call->admin->vault_days));
+        json_object_set_new(call->answer, "needs_app_password",
+                            json_boolean(ph_second_factor_of(call->admin->accounts, user) != PH_SECOND_FACTOR_NONE));
     }
     return result;
 }

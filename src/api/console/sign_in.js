@@ -6,7 +6,7 @@ import { secondFactorSection } from "./second_factor.js";
 import { ask, token } from "./server.js";
 import { session } from "./session.js";
 
-// Resolves to the elements of the page. ENTER is called once the token is set.
+// Returns the elements of the page. ENTER is called once the token is set.
 export function signInPage(enter) {
   function use(given) {
     token.set(given);
