@@ -100,12 +100,6 @@ int ph_support_check(struct ph_accounts *accounts, struct ph_bytes user, struct 
     return result;
 }
 
-static bool is_before(const struct ph_support_grant *a, const struct ph_support_grant *b)
-{
-    const int order = ph_bytes_cmp(a->user, b->user);
-    return (order != 0 ? order : ph_bytes_cmp(a->administrator, b->administrator)) < 0;
-}
-
 struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph_bytes user,
                                          struct ph_arena *arena)
 {
@@ -119,7 +113,7 @@ struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph
             continue;
         }
         struct ph_support_grant **place = &first;
-        while (*place != NULL && is_before(*place, grant)) {
+        while (*place != NULL && (*place)->until_ms < grant->until_ms) {
             place = &(*place)->next;
         }
         grant->next = *place;

@@ -29,7 +29,7 @@ int ph_support_check_role(struct ph_accounts *accounts, struct ph_bytes user, st
 int ph_support_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
                      struct ph_error *err) PH_MUST_USE;
 
-/* Returns the grants on USER that have not expired, or all of them if USER is empty. They are sorted by name, and in ARENA. */
+/* Returns the grants on USER that have not expired, or all of them if USER is empty. They are sorted by expiry, and in ARENA. */
 struct ph_support_grant *ph_support_list(struct ph_accounts *accounts, struct ph_bytes user,
                                          struct ph_arena *arena);
 /* Adds or replaces a grant, and deletes all that have expired. */

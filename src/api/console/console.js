@@ -1,9 +1,10 @@
 // Showing the page that the address names, signing in and out, and reporting the outcome of changes.
 
 import { locate, menu } from "./navigation.js";
-import { button, code, element, form, note, paragraph, present } from "./page.js";
+import { button, element, note, present } from "./page.js";
 import { token } from "./server.js";
 import { session } from "./session.js";
+import { signInPage, signOut } from "./sign_in.js";
 
 const STATUS_MS = 8000;
 const view = document.getElementById("view");
@@ -56,12 +57,8 @@ function signIn(reason = "") {
   session.forget();
   report(reason, true);
   showFrame();
-  display([element("h1", {}, "Sign in"),
-    paragraph("Enter an admin API token. To create one, run: ", code("posthouse token create console --scope all --days 30")),
-    form([["token", "Token", { type: "password", autocomplete: "current-password" }]], "Sign in", ({ token: given }) => {
-      token.set(given.trim());
-      navigate();
-    })]);
+  display(signInPage(navigate));
+  view.querySelector("input").focus();
 }
 
 // Refreshes the page. The focus returns to the button in the same place, if that still has the same text.
@@ -131,7 +128,7 @@ async function navigate() {
 }
 
 addEventListener("hashchange", navigate);
-leave.addEventListener("click", () => signIn());
+leave.addEventListener("click", () => signOut().then(() => signIn()));
 menuButton.addEventListener("click", () => {
   menuButton.ariaExpanded = String(menuButton.ariaExpanded !== "true");
   if (menuButton.ariaExpanded === "true") sections.querySelector("[aria-current], a")?.focus();
