@@ -7,6 +7,7 @@ sources = files(
   'account/programs.c',
   'account/self_service.c',
   'account/sign_in.c',
+  'account/sso.c',
   'account/storage.c',
   'accounts.c',
   'address_list.c',
@@ -35,9 +36,13 @@ sources = files(
   'reports.c',
   'routes.c',
   'search.c',
+  'second_factor.c',
   'senders.c',
   'server.c',
+  'session.c',
   'sieve.c',
+  'sign_in.c',
+  'sso.c',
   'task_james.c',
   'tasks.c',
   'vacation.c',
@@ -48,6 +53,7 @@ sources += custom_target(
     'console/account.js',
     'console/actions.js',
     'console/addresses.js',
+    'console/administrators.js',
     'console/audit.js',
     'console/backup.js',
     'console/base.css',
@@ -68,6 +74,7 @@ sources += custom_target(
     'console/navigation.js',
     'console/overview.js',
     'console/page.js',
+    'console/password_form.js',
     'console/policy.js',
     'console/queue.js',
     'console/quota.js',
@@ -75,9 +82,11 @@ sources += custom_target(
     'console/retention.js',
     'console/routing.js',
     'console/rules.js',
+    'console/second_factor.js',
     'console/security.js',
     'console/server.js',
     'console/session.js',
+    'console/sign_in.js',
     'console/store.js',
     'console/tasks.js',
     'console/trace.js',
@@ -90,10 +99,10 @@ sources += custom_target(
 )
 sources += custom_target(
   'account_files.c',
-  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js'),
+  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/password_form.js', 'console/second_factor.js'),
   output: 'account_files.c',
   command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
 )
-needs = [jansson, unistring]
-unit_tests = files('routes_test.c')
+needs = [dependency('libqrencode'), jansson, unistring]
+unit_tests = files('routes_test.c', 'sign_in_test.c')
 fuzzers = files('fuzz_route.c')

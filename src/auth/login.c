@@ -31,6 +31,8 @@
 #include "auth/james_password.h"
 #include "auth/last_login.h"
 #include "auth/sasl.h"
+#include "auth/second_factor.h"
+#include "auth/support.h"
 #include "auth/user_name.h"
 #include "auth/web_sessions.h"
 #include "base/mem.h"
@@ -53,11 +55,12 @@ struct ph_login {
     struct ph_error error;
     struct ph_arena arena;
     struct ph_bytes user;           /* canonical; what the peer claimed, where that cannot be a name */
+    struct ph_bytes other_user;     /* whom the user asks to log in as, or empty */
     bool is_name;                   /* it can be one */
     struct ph_buf password;         /* as sent; empty if it cannot be one */
     struct ph_buf prepared;         /* the password after SASLprep; empty if that rejects it */
     struct ph_directory_user entry; /* its id is empty unless the password is in the directory */
-    const char *refusal;            /* why the directory refuses the user, or NULL */
+    const char *refusal;            /* why the user or their password is refused, or NULL */
     const char *credential_name;    /* NULL: the password */
     struct ph_attempt attempt;
     struct ph_credential credential;
@@ -68,6 +71,9 @@ struct ph_login {
     struct ph_bytes certified; /* the addresses of the client certificate; empty: EXTERNAL is not offered */
     uint64_t certified_since_s;
     bool is_token_refused; /* the error challenge was sent: the next step fails with `error` */
+    bool expects_code;
+    struct ph_bytes code;
+    enum ph_login_code code_outcome;
     ph_login_done *done;
     void *done_ctx;
 };
@@ -146,23 +152,81 @@ const struct ph_error *ph_login_error(const struct ph_login *login)
     return &login->error;
 }
 
+void ph_login_expect_code(struct ph_login *login, struct ph_bytes code)
+{
+    login->expects_code = true;
+    login->code = code;
+}
+
+enum ph_login_code ph_login_code(const struct ph_login *login)
+{
+    return login->code_outcome;
+}
+
+static const char *password_refusal(const struct ph_login *login)
+{
+    return login->is_name
+               ? ph_second_factor_refusal(login->auth->options.accounts, login->user, login->protocol)
+               : NULL;
+}
+
 /* ---- Endings: each is the last touch ---- */
 
-static void complete(struct ph_login *login)
+static void hand_back(struct ph_login *login)
 {
     ph_login_done *done = login->done;
     void *ctx = login->done_ctx;
+    login->is_pending = false;
+    done(ctx);
+}
+
+/* On a hash thread, because it writes an audit record. */
+static void become_other_user(struct ph_job *job)
+{
+    struct ph_login *login = (struct ph_login *)((char *)job - offsetof(struct ph_login, job));
+    struct ph_support_login support = {login->other_user, login->user, login->protocol, &login->peer};
+    if (ph_auth_admit_support(login->auth, &support, &login->arena, &login->error) == PH_OK) {
+        login->credential_name = ph_arena_printf(&login->arena, PH_CREDENTIAL_SUPPORT "%s",
+                                                 ph_arena_strdup(&login->arena, login->user));
+        login->user = support.user;
+    } else {
+        login->state = PH_LOGIN_FAILED;
+    }
+    hand_back(login);
+}
+
+/* Ends a login whose own user has passed every check, or has failed. */
+static void conclude(struct ph_login *login)
+{
+    if (login->state == PH_LOGIN_OK && login->other_user.len > 0) {
+        login->job.run = become_other_user;
+        if (ph_jobs_submit(login->auth->jobs, &login->job) == PH_OK) {
+            return;
+        }
+        login->state = PH_LOGIN_FAILED;
+        ph_fail(&login->error, PH_EBUSY, "too many concurrent logins");
+    }
+    hand_back(login);
+}
+
+static void complete(struct ph_login *login)
+{
     struct ph_accounts *accounts = login->auth->options.accounts;
     /* Last, so that it covers every mechanism, the credential cache, and a suspension during the delay. */
     if (login->state == PH_LOGIN_OK &&
         ph_access_check(accounts, login->user, login->protocol, &login->peer, &login->error) != PH_OK) {
         login->state = PH_LOGIN_FAILED;
     }
+    const char *refusal =
+        login->state == PH_LOGIN_OK && login->credential_name == NULL ? password_refusal(login) : NULL;
+    if (refusal != NULL) {
+        ph_fail(&login->error, PH_EDENIED, "%s", refusal);
+        login->state = PH_LOGIN_FAILED;
+    }
     if (login->state == PH_LOGIN_OK && strcmp(login->protocol, "admin") != 0) {
         ph_last_login_note(accounts, login->user, login->protocol);
     }
-    login->is_pending = false;
-    done(ctx);
+    conclude(login);
 }
 
 static void complete_delayed(struct ph_delayed *delayed)
@@ -297,6 +361,36 @@ static int bind_as_user(struct ph_login *login)
     return ph_directory_verify(&lookup, &login->entry, ph_buf_view(&login->password));
 }
 
+/* Ends a login whose password is right. The throttle counts no success before the code is right too. */
+static void check_code(struct ph_login *login)
+{
+    struct ph_accounts *accounts = login->auth->options.accounts;
+    if (!login->expects_code || ph_second_factor_of(accounts, login->user) != PH_SECOND_FACTOR_TOTP) {
+        succeed(login);
+        return;
+    }
+    if (ph_access_check(accounts, login->user, login->protocol, &login->peer, &login->error) != PH_OK) {
+        finish(login, PH_LOGIN_FAILED);
+        return;
+    }
+    if (login->code.len == 0) {
+        login->code_outcome = PH_LOGIN_CODE_MISSING;
+        fail(login, PH_EDENIED, "a code from your authenticator app is needed");
+        return;
+    }
+    const int result = ph_second_factor_check(login->auth, login->user, login->code, &login->error);
+    if (result == PH_OK) {
+        login->code_outcome = PH_LOGIN_CODE_ACCEPTED;
+        succeed(login);
+        return;
+    }
+    if (result == PH_EDENIED || result == PH_ELIMIT) {
+        login->code_outcome = PH_LOGIN_CODE_REFUSED;
+        ph_throttle_failed(login->auth->throttle, &login->attempt);
+    }
+    finish(login, PH_LOGIN_FAILED);
+}
+
 /* On a hash thread, or on a thread of the directory for its users. */
 static void hash(struct ph_job *job)
 {
@@ -320,7 +414,9 @@ static void hash(struct ph_job *job)
     const struct ph_auth_password password = {ph_buf_view(&login->password), ph_buf_view(&login->prepared)};
     struct ph_bytes nobody = {0};
     char name[PH_APP_PASSWORD_NAME_MAX + 1] = "";
-    const bool is_bind = can_be_right && login->entry.id.len > 0;
+    /* A password that is off is not looked at, so nothing tells whether it was right. */
+    const bool is_usable = can_be_right && login->refusal == NULL;
+    const bool is_bind = is_usable && login->entry.id.len > 0;
     int result = !can_be_right ? PH_ENOTFOUND
                                : ph_auth_verify_app_password(auth, login->protocol, login->user,
                                                              password.sent, name, &login->error);
@@ -332,12 +428,12 @@ static void hash(struct ph_job *job)
     }
     if (result == PH_ENOTFOUND) {
         result = is_bind ? bind_as_user(login)
-                         : ph_auth_verify(auth, login->protocol, can_be_right ? login->user : nobody,
+                         : ph_auth_verify(auth, login->protocol, is_usable ? login->user : nobody,
                                           &password, &login->error);
     }
     if (result == PH_OK) {
         ph_credential_cache_put(auth->credentials, mark, &login->credential);
-        succeed(login);
+        check_code(login);
         return;
     }
     if (result == PH_EDENIED) {
@@ -367,6 +463,10 @@ static void submit(struct ph_login *login)
 
 static void check_password(struct ph_login *login, struct ph_bytes user, struct ph_bytes password)
 {
+    struct ph_bytes other = login->sasl.other_user;
+    if (other.len > 0 || (ph_support_is_offered(login->protocol) && ph_support_split_name(user, &other, &user))) {
+        login->other_user = ph_arena_bytes(&login->arena, other);
+    }
     if (take_name(login, user) != PH_OK) {
         finish(login, PH_LOGIN_FAILED);
         return;
@@ -381,8 +481,9 @@ static void check_password(struct ph_login *login, struct ph_bytes user, struct 
         ph_credential_hash(login->auth->credentials, login->user, ph_buf_view(&login->password),
                            &login->credential);
         ph_directory_bind_credential(&login->entry, &login->credential);
-        /* The self-service page can change the password, so it must not accept one that another node has replaced. */
-        if (strcmp(login->protocol, PH_WEB_PROTOCOL) != 0 &&
+        login->refusal = password_refusal(login);
+        /* The web pages can change credentials, so they must not accept a password that another node has replaced. */
+        if (login->refusal == NULL && !ph_is_web_protocol(login->protocol) &&
             ph_credential_cache_has(login->auth->credentials, &login->credential)) {
             succeed(login);
             return;
@@ -430,7 +531,8 @@ static void verify_token(struct ph_job *job)
 
 static void check_token(struct ph_login *login, struct ph_bytes claimed, struct ph_bytes token)
 {
-    login->token = (struct ph_token_login){.token = token, .claimed = claimed};
+    login->token.token = token;
+    login->token.claimed = claimed;
     login->user = ph_arena_bytes(&login->arena, ph_bytes_first(claimed, CLAIMED_NAME_MAX));
     ph_throttle_attempt(login->auth->throttle, &login->peer, ph_token_throttle_name(token, &login->arena),
                         &login->attempt);
@@ -449,6 +551,13 @@ void ph_login_token(struct ph_login *login, struct ph_bytes token, ph_login_done
 {
     begin_step(login, done, ctx);
     check_token(login, PH_BYTES(""), token);
+}
+
+void ph_login_callback(struct ph_login *login, const struct ph_oidc_callback *callback, ph_login_done *done,
+                       void *ctx)
+{
+    login->token.callback = callback;
+    ph_login_token(login, callback->code, done, ctx);
 }
 
 /* ---- Client certificates ---- */
@@ -505,7 +614,7 @@ static void give_keys(struct ph_login *login)
     }
     ph_rand_fill(login->auth->options.rand, random, sizeof random);
     ph_base64_encode(ph_bytes_of(random, sizeof random), &nonce);
-    (void)ph_sasl_keys(&login->sasl, &keys, is_known, ph_buf_view(&nonce));
+    (void)ph_sasl_keys(&login->sasl, &keys, is_known && password_refusal(login) == NULL, ph_buf_view(&nonce));
     ph_wipe(&keys, sizeof keys);
     ph_buf_fini(&nonce);
     /* It is the outcome that comes late. */
@@ -561,6 +670,7 @@ void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_i
     }
     ph_sasl_init(&login->sasl, found);
     login->sasl.default_domain = login->auth->options.accounts->default_domain;
+    login->sasl.allows_other_user = ph_support_is_offered(login->protocol);
     proceed(login, ph_sasl_start(&login->sasl, has_initial, initial, &login->error));
 }
 

@@ -50,7 +50,7 @@ export function password(account) {
     return [paragraph("Your password is kept in your organisation's directory, so it cannot be changed here. Change it as you do for your other work accounts, or ask your administrator.")];
   }
   const secret = { type: "password", required: true, autocomplete: "new-password" };
-  return [paragraph("Your mail programs will ask for the new password. App passwords stay valid."), form([
+  return [paragraph(account.needs_app_password ? "" : "Your mail programs will ask for the new password. ", "App passwords stay valid."), form([
     element("input", { autocomplete: "username", value: account.user, hidden: true }), // for password managers
     field("current", "Current password", { ...secret, autocomplete: "current-password" }),
     field("new", "New password", { ...secret, hint: `At least ${account.password_min_length} characters.` }),
@@ -138,7 +138,7 @@ export async function mailProgram(account) {
   return [
     paragraph("Many programs need only your address and password. If yours asks for more, enter these settings."),
     hasProfile && paragraph(element("a", { href: profile }, "Download a profile for iPhone, iPad or Mac")),
-    card("Signing in", definitions([["User name", account.user], ["Password", "Your password, or an app password"]])),
+    card("Signing in", definitions([["User name", account.user], ["Password", account.needs_app_password ? "An app password" : "Your password, or an app password"]])),
     ...preferred.map((server) => serverCard(server, servers)),
   ];
 }

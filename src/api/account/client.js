@@ -1,6 +1,6 @@
 // Requests and forms. The session token is kept per tab and sent in a header, so no other site can make a request with it.
 
-import { element } from "./page.js";
+import { cardForm, sentence } from "./password_form.js";
 
 export { card, checkbox, dateTime, field, paragraph } from "./page.js";
 
@@ -32,29 +32,12 @@ export async function request(method, path, body) {
   });
   const answer = await response.json().catch(() => null);
   if (response.ok && answer !== null) return answer;
-  const text = answer?.error ?? `the server answered with status ${response.status}; try again later`;
-  // Texts that start with an address keep its spelling.
-  const sentence = `${/^\S*@/.test(text) ? text : text[0].toUpperCase() + text.slice(1)}.`;
-  if (response.status === 401 && token === session.get()) session.end(sentence);
-  throw new Error(sentence);
+  const text = sentence(answer?.error ?? `the server answered with status ${response.status}; try again later`);
+  if (response.status === 401 && token === session.get()) session.end(text);
+  throw new Error(text);
 }
 
-// ACTION gets the FormData. Its error appears above the button, and the input stays.
-export function form(children, verb, action) {
-  const error = element("p", { class: "error", role: "alert" });
-  const made = element("form", { class: "card", method: "post" }, children, error, element("button", { type: "submit" }, verb));
-  made.addEventListener("submit", async (event) => {
-    event.preventDefault();
-    if (made.ariaBusy) return;
-    made.ariaBusy = "true";
-    error.replaceChildren();
-    report("");
-    try {
-      await action(new FormData(made), made);
-    } catch (failure) {
-      error.textContent = failure.message;
-    }
-    made.ariaBusy = null;
-  });
-  return made;
-}
+export const form = (children, verb, action) => cardForm(children, verb, (data, made) => {
+  report("");
+  return action(data, made);
+});

@@ -14,7 +14,6 @@ enum {
     BODY_BYTES_MAX = 256 * 1024,
     HTTP_FOUND = 302,
     HTTP_UNSUPPORTED_TYPE = 415,
-    HTTP_TOO_MANY_REQUESTS = 429,
 };
 
 static const char PAGE[] = "/account/";
@@ -28,9 +27,16 @@ static const struct route {
     ph_account_handler *run;
 } routes[] = {
     {"POST", "api/session", ph_account_sign_in},
+    {"GET", "api/session/sso", ph_account_sso},
+    {"POST", "api/session/sso/start", ph_account_sso_start},
+    {"POST", "api/session/sso", ph_account_sso_finish},
     {"DELETE", "api/session", ph_account_sign_out},
     {"GET", "api/account", ph_account_get},
     {"POST", "api/password", ph_account_change_password},
+    {"GET", "api/second-factor", ph_account_second_factor},
+    {"POST", "api/second-factor", ph_account_second_factor_on},
+    {"POST", "api/second-factor/off", ph_account_second_factor_off},
+    {"POST", "api/second-factor/recovery-codes", ph_account_recovery_codes},
     {"GET", "api/app-passwords", ph_account_app_passwords},
     {"POST", "api/app-passwords", ph_account_app_password_create},
     {"POST", "api/app-passwords/revoke", ph_account_app_password_revoke},
@@ -84,13 +90,19 @@ static void report_failure(const struct ph_account_call *call, int result, struc
 {
     const char *text = call->err->text;
     struct ph_log_line line;
+    if (result == PH_EDENIED && json_object_get(call->answer, PH_PAGE_NEEDS_CODE) != NULL) {
+        json_object_set_new(call->answer, "error", json_string(text));
+        respond_json(response, PH_HTTP_UNAUTHORIZED, call->answer);
+        ph_http_response_add(response, "WWW-Authenticate", "Bearer");
+        return;
+    }
     switch (result) {
     case PH_EINVALID: refuse(response, PH_HTTP_BAD_REQUEST, text); break;
     case PH_EDENIED: refuse(response, PH_HTTP_FORBIDDEN, text); break;
     case PH_ENOTFOUND: refuse(response, PH_HTTP_NOT_FOUND, text); break;
     case PH_ECONFLICT:
     case PH_EOVERQUOTA: refuse(response, PH_HTTP_CONFLICT, text); break;
-    case PH_ELIMIT: refuse(response, HTTP_TOO_MANY_REQUESTS, text); break;
+    case PH_ELIMIT: refuse(response, PH_HTTP_TOO_MANY_REQUESTS, text); break;
     default:
         ph_log_begin(&line, call->admin->log, PH_LOG_ERROR, "trouble");
         ph_log_error(&line, call->err);
@@ -139,6 +151,12 @@ static const struct ph_console_file *find_file(const struct ph_http_request *req
     return NULL;
 }
 
+static bool needs_session(const struct route *route)
+{
+    return route->run != ph_account_sign_in && route->run != ph_account_sso &&
+           route->run != ph_account_sso_start && route->run != ph_account_sso_finish;
+}
+
 static bool has_body(const struct route *route)
 {
     return strcmp(route->method, "POST") == 0 || strcmp(route->method, "PUT") == 0;
@@ -165,7 +183,7 @@ static void end_call(struct ph_account_call *call)
 static bool authorize(struct ph_account_call *call, const struct route *route,
                       struct ph_http_response *response)
 {
-    const int result = route->run == ph_account_sign_in ? PH_OK : ph_account_authenticate(call);
+    const int result = needs_session(route) ? ph_account_authenticate(call) : PH_OK;
     if (result == PH_EDENIED) {
         refuse(response, PH_HTTP_UNAUTHORIZED, "your session has ended; sign in again");
     } else if (result != PH_OK) {
@@ -211,7 +229,7 @@ bool ph_self_service_admit(const struct ph_self_service *service, const struct p
     struct ph_error err = {0};
     struct ph_account_call call;
     begin_call(&call, service, request, &err);
-    *out_content_max = route->run == ph_account_sign_in ? SIGN_IN_BYTES_MAX : BODY_BYTES_MAX;
+    *out_content_max = needs_session(route) ? BODY_BYTES_MAX : SIGN_IN_BYTES_MAX;
     const bool is_admitted =
         authorize(&call, route, response) && admit_body(request, *out_content_max, response);
     end_call(&call);

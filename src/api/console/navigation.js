@@ -1,6 +1,7 @@
 // The sections of the console, and the view that an address names.
 
 import { addresses, targets } from "./addresses.js";
+import { administrators } from "./administrators.js";
 import { audit } from "./audit.js";
 import { connections } from "./connections.js";
 import { domain } from "./domain.js";
@@ -13,6 +14,7 @@ import { holds, retention } from "./retention.js";
 import { routing } from "./routing.js";
 import { certificates, lockouts, tokens } from "./security.js";
 import { may } from "./session.js";
+import { secondFactor } from "./sign_in.js";
 import { store } from "./store.js";
 import { tasks } from "./tasks.js";
 import { trace } from "./trace.js";
@@ -45,6 +47,8 @@ const GROUPS = [
     ["tokens", "API tokens", "token list", tokens],
     ["lockouts", "Lockouts", "lockout list", lockouts],
     ["audit", "Audit log", "audit", audit],
+    ["administrators", "Administrators", "admin list", administrators],
+    ["second-factor", "Your second factor", "session change", secondFactor],
   ]],
   ["Server", [
     ["connections", "Connections", "connection list", connections],

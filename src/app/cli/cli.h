@@ -116,10 +116,12 @@
     X(SIEVE_PORT, "--sieve-port", 0, "PORT",                                                                  \
       "also copy Sieve scripts from this ManageSieve port, usually 4190")                                     \
     X(DISPLAY_NAME, "--display-name", 0, "NAME", "the user's full name; empty to remove it")                  \
+    X(ROLE, "--role", 0, "ROLE", "administrator, helpdesk, auditor or compliance")                            \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
     X(NETWORKS, "--networks", 0, "LIST",                                                                      \
       "networks from which the user may log in, such as 192.0.2.0/24; or all")                                \
+    X(FOR, "--for", 0, "DURATION", "how long the grant lasts, such as 30m; default 1h, at most 24h") \
     X(OIDC_SUBJECT, "--oidc-subject", 0, "SUB",                                                               \
       "the user's OIDC subject; empty to let the next token bind the account")                                \
     X(FORWARD, "--forward", 0, "ADDRESS", "send new mail to this address instead of refusing it")             \
