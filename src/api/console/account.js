@@ -81,7 +81,7 @@ function support(context) {
   return section(["Support access", grant], async () => table("Support grants", [
     ["Administrator", (one) => one.to, "title"],
     ["Reason", (one) => brief(one.reason)],
-    ["Expires", (one) => time(one.expires), "time"],
+    ["Expires", (one) => time(one.until), "time"],
     ["", revoke, "control"],
   ], await get(place), "Nobody may log in as this user."));
 }

@@ -4,7 +4,7 @@ import { filters, pagedList } from "./list.js";
 import { badge, brief, detail, heading, time } from "./page.js";
 import { get } from "./server.js";
 
-const TYPES = [["", "Any"], ["change", "Changes"], ["read", "Reads"]];
+const TYPES = [["", "Any"], ["change", "Changes"], ["read", "Reads"], ["access", "Access to accounts"]];
 
 const describe = (values) => Object.entries(values ?? {}).map(([key, value]) => `${key}: ${value}`).join("; ");
 
