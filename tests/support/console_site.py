@@ -36,10 +36,10 @@ def add_accounts(server: Any, users: int, domains: int) -> None:
     server.cli("user", "set", ALICE, "--display-name", "Alice Liddell")
     server.cli("user", "suspend", "u00004@example.org")
     server.cli("quota", "set", ALICE, "--bytes", "20K")
-    server.cli("domain", "set", "example.org", "--users", "500", "--bytes", "50G")
+    server.cli("domain", "set", "example.org", "--user-limit", "500", "--total-bytes", "50G")
     server.cli("domain", "suspend", "shop002.example")
-    for _ in range(2):
-        server.cli("dkim", "generate", "example.org", "--selector", f"key{_}", "--algorithm", "ed25519")
+    for selector in ("key0", "key1"):
+        server.cli("dkim", "generate", "example.org", "--selector", selector, "--algorithm", "ed25519")
 
 
 def add_hostile_user(server: Any) -> None:

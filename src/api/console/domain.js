@@ -10,7 +10,7 @@ import { actions, card, columns, counted, facts, heading, meter, notice, octets,
 import { quotaAction, quotaText, sizeText } from "./quota.js";
 import { reports } from "./reports.js";
 import { ask, get, path } from "./server.js";
-import { may } from "./session.js";
+import { isLimited, may } from "./session.js";
 import { addUser, userList } from "./users.js";
 
 const ISOLATION = [["default", "As set for the server"], ["on", "On"], ["off", "Off"]];
@@ -30,7 +30,7 @@ async function usage(context, details) {
     fields: [limit("user_limit", "Users"), limit("bytes_limit", "Storage, such as 50G", sizeText), limit("messages_limit", "Messages")],
     run: (values) => ask("PUT", path("domains", context.name, "settings"),
       Object.fromEntries(Object.entries(values).map(([key, value]) => [key, value || "none"]))),
-  }), each && quotaAction(context, "Change user quota", place, each.domain))];
+  }), each && !isLimited() && quotaAction(context, "Change user quota", place, each.domain))];
 }
 
 function state(context, details) {

@@ -4,20 +4,26 @@ import { tabbed } from "./list.js";
 import { badge, detail, heading } from "./page.js";
 import { removal, ruleList, scopeField, scopeParameters, scopeText } from "./rules.js";
 import { ask, path, query } from "./server.js";
-import { may } from "./session.js";
+import { isLimited, may } from "./session.js";
 
-// [key, title, values]
+// [key, title, values, the values that a caller with limited domains may set]
 const SETTINGS = [
-  ["spam", "Spam", "file or tag"],
-  ["spam-forwarding", "Forwarding of spam", "keep, always or never"],
-  ["outside-forwarding", "Forwarding to the outside", "allow or deny"],
+  ["spam", "Spam", "file or tag", "file or tag"],
+  ["spam-forwarding", "Forwarding of spam", "keep, always or never", "never"],
+  ["outside-forwarding", "Forwarding to the outside", "allow or deny", "deny"],
   ["limit-per-hour", "Recipients per user and hour", "a number"],
   ["limit-per-day", "Recipients per user and day", "a number"],
   ["total-per-hour", "Recipients per domain and hour", "a number"],
   ["total-per-day", "Recipients per domain and day", "a number"],
-  ["journal", "Journal", "an address or none"],
-  ["hold-notice", "Notices of held mail", "on or off"],
+  ["journal", "Journal", "an address or none", "an address in your domains"],
+  ["hold-notice", "Notices of held mail", "on or off", "on or off"],
 ];
+
+const settingOptions = () => SETTINGS.map(([key, title, ...values]) => [key, title, values[isLimited() ? 1 : 0]])
+  .filter(([, , values]) => values).map(([key, title, values]) => [key, `${title} (${values})`]);
+
+// Removing a setting restores the wider one, so a limited caller may remove only those that they may set freely.
+const mayUnset = (key) => !isLimited() || ["spam", "hold-notice", "journal"].includes(key);
 
 const settings = ruleList({
   caption: "Settings",
@@ -27,10 +33,10 @@ const settings = ruleList({
   columns: [["Setting", ({ key }) => [SETTINGS.find((one) => one[0] === key)?.[1] ?? key, detail(key)], "title"],
     ["Applies to", (rule) => scopeText(rule.name)], ["Value", (rule) => rule.value]],
   add: () => ["policy set", "Add setting", {
-    fields: [scopeField("name"), ["key", "Setting", { options: SETTINGS.map(([key, title, values]) => [key, `${title} (${values})`]) }], ["value", "Value"]],
+    fields: [scopeField("name"), ["key", "Setting", { options: settingOptions() }], ["value", "Value"]],
     run: ({ name, key, value }) => ask("PUT", path("policy", "settings", name, key), { value }),
   }],
-  remove: ({ name, key }) => removal("policy unset", `Remove ${key} for ${name}? The wider setting or the default applies again.`, () => path("policy", "settings", name, key)),
+  remove: ({ name, key }) => mayUnset(key) && removal("policy unset", `Remove ${key} for ${name}? The wider setting or the default applies again.`, () => path("policy", "settings", name, key)),
 });
 
 const senders = ruleList({

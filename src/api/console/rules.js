@@ -4,7 +4,7 @@ import { action } from "./actions.js";
 import { local, pagedList } from "./list.js";
 import { element, note } from "./page.js";
 import { ask, get } from "./server.js";
-import { isLimited, may } from "./session.js";
+import { isLimited } from "./session.js";
 
 // Rules name whom they apply to: a user, a domain, or "all".
 export const scopeText = (name) => (name === "all" ? "Everyone" : name);
@@ -15,12 +15,12 @@ export const scopeField = (key) => [key, "Applies to", isLimited() ? { hint: "A 
 export const removal = (operation, text, place) => [operation, "Remove", { text, run: () => ask("DELETE", place()) }];
 
 // Returns a view. The server keeps rules in memory and has no search for them, so the browser gets all and searches.
-//   add() and remove(rule) return [operation, label, options] for `action`.
+//   add() and remove(rule) return [operation, label, options] for `action`. A rule that cannot be removed has false.
 export const ruleList = ({ caption, route, help, whenEmpty, columns, add, remove }) => async (context) => {
   const rules = await get(route);
   const [operation, label, options] = add();
   const removeButton = (rule) => {
-    const [needed, text, more] = remove(rule);
+    const [needed, text, more] = remove(rule) || [];
     return action(context, needed, text, { isGrave: true, ...more });
   };
   return [
@@ -30,7 +30,7 @@ export const ruleList = ({ caption, route, help, whenEmpty, columns, add, remove
       search: rules.length > 10 ? "Any part of a rule" : undefined,
       whenEmpty,
       load: local(rules, (rule) => Object.values(rule).join("\n")),
-      columns: [...columns, rules.length > 0 && may(remove(rules[0])[0]) && ["", removeButton, "control"]],
+      columns: [...columns, ["", removeButton, "control"]],
     }),
   ];
 };
