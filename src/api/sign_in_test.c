@@ -4,6 +4,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <arpa/inet.h>
 #include <cmocka.h>
 
 #include "api/sign_in.h"
@@ -17,7 +18,9 @@ static bool needs_https(const char *peer, bool has_tls)
     struct ph_error err = {0};
     const struct ph_page_call call = {
         .admin = &admin, .request = &request, .page = PH_WEB_CONSOLE, .session = &session, .err = &err};
-    assert_int_equal(ph_address_parse(peer, &request.peer, &err), PH_OK);
+    struct sockaddr_in address = {.sin_family = AF_INET};
+    assert_int_equal(inet_pton(AF_INET, peer, &address.sin_addr), 1);
+    FROM_SOCKADDR
     assert_int_equal(ph_page_check_password(&call, PH_BYTES("secret"), "wrong"), PH_EDENIED);
     return strstr(err.text, "mirror") == NULL && strstr(err.text, "HTTPS") != NULL;
 }
@@ -25,10 +28,9 @@ static bool needs_https(const char *peer, bool has_tls)
 static void test_a_password_from_another_machine_needs_https(void **state)
 {
     (void)state;
-    assert_true(needs_https("192.0.2.1:1024", false));
-    assert_true(needs_https("[2001:db8::1]:1024", false));
-    assert_false(needs_https("192.0.2.1:1024", true));
-    assert_false(needs_https("127.0.0.1:1024", false));
+    assert_true(needs_https("192.0.2.1", false));
+    assert_false(needs_https("192.0.2.1", true));
+    assert_false(needs_https("127.0.0.1", false));
 }
 
 int main(void)

@@ -18,7 +18,8 @@ from support.smtp_sink import Sink
 
 ROUTES = ["DELETE session", "GET account", "POST password", "GET app-passwords", "POST app-passwords", "POST app-passwords/revoke",
           "GET out-of-office", "PUT out-of-office", "GET forwarding", "PUT forwarding", "GET quota", "POST deleted/search",
-          "POST deleted/restore", "GET mail-program"]  # fmt: skip
+          "POST deleted/restore", "GET mail-program", "GET second-factor", "POST second-factor", "POST second-factor/off",
+          "POST second-factor/recovery-codes"]  # fmt: skip
 
 
 @contextlib.contextmanager

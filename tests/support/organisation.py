@@ -31,6 +31,7 @@ class Person:
     is_banned: bool = False  # from forwarding to the outside
     blocks_pest: bool = False
     retention_days: int = 0
+    is_auditor: bool = False
     delegates: frozenset = frozenset()  # who may send as this person
     holds: frozenset = frozenset()  # their ids
     held_mail: frozenset = frozenset()
@@ -184,6 +185,7 @@ class Organisation:
         heir = self.pick(lambda one: one is not person and not one.has_left and not one.forward and self.random.random() < 0.5)
         self.site.run("user", "leave", person.address, *(["--forward", heir.address] if heir else []))
         self.detach(person)
+        person.is_auditor = False
         person.forward, person.keeps_copy, person.redirects, person.has_left, person.is_suspended = heir, False, False, True, True
         return f"{person.number} to {heir and heir.number}"
 
@@ -249,6 +251,13 @@ class Organisation:
             return False
         person.retention_days = 100 + next(self.numbers)
         self.site.run("retention", "set", person.address, str(person.retention_days))
+        return f"{person.number}"
+
+    def step_grant_role(self):
+        if not (person := self.pick()):
+            return False
+        self.site.run("admin", "add", person.address, "--role", "auditor")
+        person.is_auditor = True
         return f"{person.number}"
 
     def step_grant_send_as(self):
@@ -367,7 +376,7 @@ class Organisation:
         if person.address:
             person.inbox += [subject for subject in then.inbox if subject not in person.inbox]
         elif not is_taken:
-            vars(person).update(vars(then), inbox=list(then.inbox), forward=None, delegates=frozenset())
+            vars(person).update(vars(then), inbox=list(then.inbox), forward=None, delegates=frozenset(), is_auditor=False)
             person.holds = person.held_mail = frozenset()
             self.give_address(person, then.address)
         return f"{person.number} as {then.address}"
@@ -396,8 +405,10 @@ class Organisation:
     def check_policy(self):
         """A rule belongs to a person, and never passes to the next holder of an address."""
         rules = {rule["name"]: int(rule["days"]) for rule in self.site.json("retention", "list") if "state" not in rule}
+        auditors = {one["user"] for one in self.site.json("admin", "list")}
         for person in self.staff():
             assert rules.get(person.address, 0) == person.retention_days, f"the retention rule of {person.number}"
+            assert (person.address in auditors) == person.is_auditor, f"the role of {person.number}"
         for person in self.staff(lambda one: not one.has_left):
             with self.site.smtp() as client:
                 assert client.ehlo()[0] == client.mail(PEST)[0] == 250
