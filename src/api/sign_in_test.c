@@ -20,7 +20,7 @@ static bool needs_https(const char *peer, bool has_tls)
         .admin = &admin, .request = &request, .page = PH_WEB_CONSOLE, .session = &session, .err = &err};
     struct sockaddr_in address = {.sin_family = AF_INET};
     assert_int_equal(inet_pton(AF_INET, peer, &address.sin_addr), 1);
-    FROM_SOCKADDR
+    ph_address_from_sockaddr((const struct sockaddr *)&address, &request.peer);
     assert_int_equal(ph_page_check_password(&call, PH_BYTES("secret"), "wrong"), PH_EDENIED);
     return strstr(err.text, "mirror") == NULL && strstr(err.text, "HTTPS") != NULL;
 }
