@@ -4,8 +4,9 @@ import { paragraph, report, request, session } from "./client.js";
 import { button, element } from "./page.js";
 import { appPasswords, mailProgram, overview, password } from "./access.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
-import { passwordForm } from "./password_form.js";
+import { passwordForm, ssoSlot } from "./password_form.js";
 import { secondFactorSection } from "./second_factor.js";
+import { finishSso } from "./sso.js";
 
 const secondFactor = async () => [await secondFactorSection({
   request: (method, suffix, body) => request(method, `second-factor${suffix}`, body), setToken: session.set,
@@ -38,7 +39,7 @@ function showSignIn(reason) {
   document.querySelector("dialog")?.close();
   sections.hidden = signOut.hidden = true;
   user.replaceChildren();
-  display("Sign in", [reason && paragraph(reason), passwordForm("api/session", ({ token }) => {
+  display("Sign in", [reason && paragraph(reason), ssoSlot("api/"), passwordForm("api/session", ({ token }) => {
     session.set(token);
     return show();
   })]);
@@ -75,4 +76,7 @@ addEventListener("hashchange", () => {
   report("");
   show();
 });
-show();
+finishSso("api/").then((token) => {
+  if (token) session.set(token);
+  show();
+});

@@ -4,7 +4,7 @@ import { locate, menu } from "./navigation.js";
 import { button, element, note, present } from "./page.js";
 import { token } from "./server.js";
 import { session } from "./session.js";
-import { signInPage, signOut } from "./sign_in.js";
+import { resumeSignIn, signInPage, signOut } from "./sign_in.js";
 
 const STATUS_MS = 8000;
 const view = document.getElementById("view");
@@ -143,4 +143,4 @@ document.querySelector(".skip").addEventListener("click", (event) => {
   event.preventDefault(); // the fragment is the route
   view.focus();
 });
-navigate();
+resumeSignIn().then(navigate);

@@ -1,6 +1,7 @@
-// The form with which both the console and the self-service page sign in.
+// The forms with which both the console and the self-service page sign in.
 
 import { element, field } from "./page.js";
+import { ssoButton } from "./sso.js";
 
 // ACTION gets the FormData and the form. Its error appears above the button, and the input stays.
 export function cardForm(children, verb, action) {
@@ -23,6 +24,13 @@ export function cardForm(children, verb, action) {
 
 // Texts that start with an address keep its spelling.
 export const sentence = (text) => `${/^\S*@/.test(text) ? text : text[0].toUpperCase() + text.slice(1)}.`;
+
+// Returns an element that gets the button for single sign-on, if the server offers that.
+export function ssoSlot(base) {
+  const slot = element("div");
+  ssoButton(base).then((made) => made && slot.append(made));
+  return slot;
+}
 
 // Posts the credentials to URL, and asks for a code if the server wants one. SIGNED_IN gets the server's answer.
 export function passwordForm(url, signedIn) {

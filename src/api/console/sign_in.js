@@ -1,10 +1,11 @@
 // Signing in to the console: as a named administrator, or with an API token.
 
 import { card, code, element, form, notice, paragraph } from "./page.js";
-import { passwordForm, sentence } from "./password_form.js";
+import { passwordForm, sentence, ssoSlot } from "./password_form.js";
 import { secondFactorSection } from "./second_factor.js";
 import { ask, token } from "./server.js";
 import { session } from "./session.js";
+import { finishSso } from "./sso.js";
 
 // Returns the elements of the page. ENTER is called once the token is set.
 export function signInPage(enter) {
@@ -14,12 +15,19 @@ export function signInPage(enter) {
   }
   return [
     element("h1", {}, "Sign in"),
+    ssoSlot("/"),
     isSecureContext ? passwordForm("/session", (answer) => use(answer.token))
       : notice("warning", "Signing in with a password needs HTTPS, or a browser on the server's own machine."),
     card("API token",
       paragraph("To create one, run: ", code("posthouse token create console --scope all --days 30")),
       form([["token", "Token", { type: "password" }]], "Use token", (values) => use(values.token.trim()))),
   ];
+}
+
+// Takes the session of a single sign-on that has just returned to this page.
+export async function resumeSignIn() {
+  const given = await finishSso("/");
+  if (given) token.set(given);
 }
 
 // Ends the session on the server. An API token stays valid.
