@@ -87,6 +87,7 @@ sources += custom_target(
     'console/server.js',
     'console/session.js',
     'console/sign_in.js',
+    'console/sso.js',
     'console/store.js',
     'console/tasks.js',
     'console/trace.js',
@@ -99,7 +100,7 @@ sources += custom_target(
 )
 sources += custom_target(
   'account_files.c',
-  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/password_form.js', 'console/second_factor.js'),
+  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/password_form.js', 'console/second_factor.js', 'console/sso.js'),
   output: 'account_files.c',
   command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
 )

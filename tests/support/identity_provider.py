@@ -28,6 +28,7 @@ PACKAGE = "oidc-provider@9.5.1"
 AUDIENCE = "mail"
 CLIENT = "posthouse"
 SECRET = "a secret: with +, % and /"
+SIGN_IN_CLIENT = "pages"
 CALLBACK = "http://127.0.0.1/callback"
 
 # The provider gets a new signing key at each start. A user's login name is their address.
@@ -36,7 +37,7 @@ import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { createServer } from "node:http";
 import Provider from "oidc-provider";
 
-const [port, audience, client, secret, callback] = process.argv.slice(1);
+const [port, audience, client, secret, callback, pagesClient, ...pages] = process.argv.slice(1);
 const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
 const server = createServer().listen(Number(port), "127.0.0.1", () => {
   const provider = new Provider(`http://127.0.0.1:${server.address().port}`, {
@@ -45,7 +46,11 @@ const server = createServer().listen(Number(port), "127.0.0.1", () => {
     clients: [
       { client_id: "program", token_endpoint_auth_method: "none", redirect_uris: [callback] },
       { client_id: client, client_secret: secret, grant_types: [], response_types: [], redirect_uris: [] },
+      { client_id: pagesClient, client_secret: secret, redirect_uris: [callback, ...pages] },
     ],
+    pkce: { required: () => true },
+    claims: { email: ["email", "email_verified"] },
+    findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, email: sub, email_verified: true }) }),
     extraTokenClaims: (_, token) => ({ email: token.accountId, email_verified: true }),
     features: {
       introspection: { enabled: true, allowedPolicy: () => true },
@@ -69,14 +74,17 @@ class _StopAtCallback(urllib.request.HTTPRedirectHandler):
 
 
 class Provider:
-    def __init__(self):
+    def __init__(self, pages=()):
+        """`pages` are the redirect URIs of the client for sign-in."""
+        self.pages = pages
         self.port = 0
         self.process = None
 
     def start(self):
         node, directory = node_environment(PACKAGE)
         self.process = subprocess.Popen(
-            [*WITH_US, node, "--input-type=module", "--eval", SCRIPT, str(self.port), AUDIENCE, CLIENT, SECRET, CALLBACK],
+            [*WITH_US, node, "--input-type=module", "--eval", SCRIPT, str(self.port), AUDIENCE, CLIENT, SECRET, CALLBACK,
+             SIGN_IN_CLIENT, *self.pages],
             cwd=directory, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, start_new_session=True)
         self.port = int(next(line for line in self.process.stdout if line.startswith("port ")).split()[1])
         self.issuer = f"http://127.0.0.1:{self.port}"
@@ -135,11 +143,14 @@ def _public_jwk(kid, key):
 
 class MockProvider:
     """`keys` are published by kid, `active` maps tokens to introspection responses, `requests` lists the requested paths.
+    `codes` maps authorization codes to (the request's parameters, the tokens), and `user_info` is what any access token gets.
     While `failure` is set, it is the (status, body) of every response. Requests wait while `is_answering` is clear."""
 
     def __init__(self, certificate=None):
         self.keys = {"rsa": new_key(), "ec": new_key("EC")}
         self.active = {}
+        self.codes = {}
+        self.user_info = {}
         self.requests = []
         self.failure = None
         self.is_answering = threading.Event()
@@ -158,12 +169,32 @@ class MockProvider:
         self.is_answering.wait()
         if self.failure:
             return self.failure
+        if path == "/realm/token":
+            return self._redeem({name: values[0] for name, values in form.items()})
         return 200, json.dumps({
             "/realm/.well-known/openid-configuration": {
-                "issuer": self.issuer, "jwks_uri": f"{self.issuer}/keys", "introspection_endpoint": f"{self.issuer}/introspect"},
+                "issuer": self.issuer, "jwks_uri": f"{self.issuer}/keys", "introspection_endpoint": f"{self.issuer}/introspect",
+                "authorization_endpoint": f"{self.issuer}/auth?tenant=1", "token_endpoint": f"{self.issuer}/token",
+                "userinfo_endpoint": f"{self.issuer}/me"},
+            "/realm/me": self.user_info,
             "/realm/keys": {"keys": [_public_jwk(kid, key) for kid, key in self.keys.items()]},
             "/realm/introspect": self.active.get(form.get("token", [""])[0], {"active": False}),
         }[path]).encode()
+
+    def _redeem(self, form):
+        asked, tokens = self.codes.pop(form["code"], ({}, None))
+        challenge = base64.urlsafe_b64encode(hashlib.sha256(form["code_verifier"].encode()).digest()).rstrip(b"=").decode()
+        if (asked.get("code_challenge"), asked.get("redirect_uri")) != (challenge, form["redirect_uri"]):
+            return 400, json.dumps({"error": "invalid_grant", "error_description": f"bad code {form['code']}"}).encode()
+        return 200, json.dumps(tokens).encode()
+
+    def authorize(self, url, user, **changes):
+        """Answers the authorization request `url` for `user`, with `changes` as in `token`. Returns the callback's parameters."""
+        asked = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(url).query))
+        claims = {"aud": asked["client_id"], "nonce": asked["nonce"], "sub": f"subject of {user}", "iat": int(time.time()), **changes}
+        code = f"code+{secrets.token_hex(16)}&="
+        self.codes[code] = asked, {"id_token": self.token(user, **claims), "access_token": secrets.token_hex(16)}
+        return {"code": code, "state": asked["state"]}
 
     def _handler(self):
         answer = self._answer

@@ -57,6 +57,7 @@ class Organisation:
         self.aliases = {}  # address -> person
         self.groups = {address: set() for address in GROUPS}
         self.credentials = []  # (person, address, password or None, token or None)
+        self.support = []  # (person, helper, their addresses at the time of the grant)
         self.delayed = []  # (queue id, subject, sender, recipient)
         self.deferred = []  # (subject, sender)
         self.outside = []  # (address, subject)
@@ -374,6 +375,25 @@ class Organisation:
 
     # ---- Checks ----
 
+    def step_support(self):
+        person = self.pick(lambda one: not one.is_suspended)
+        helper = self.pick(lambda one: one is not person and not one.is_suspended)
+        if not helper:
+            return False
+        self.site.run("admin", "add", helper.address, "--role", "helpdesk")
+        self.site.run("support", "grant", person.address, "--to", helper.address, "--reason", "a ticket")
+        self.support.append((person, helper, (person.address, helper.address)))
+        assert self.site.login(f"{person.address}*{helper.address}", helper.password) == logins.OK
+        return f"{helper.number} as {person.number}"
+
+    def check_support(self):
+        """A support grant never passes to the next holder of either address."""
+        granted = {(person, helper) for person, helper, _ in self.support}
+        for *_, addresses in self.support:
+            person, helper = map(self.holder, addresses)
+            if helper and (person, helper) not in granted:
+                assert self.site.login("*".join(addresses), helper.password) == logins.DENIED, f"the support grant {addresses}"
+
     def check_inbox(self, person):
         assert self.site.inbox(person.address) == sorted(person.inbox), f"the INBOX of person {person.number}"
 
@@ -415,6 +435,7 @@ class Organisation:
         assert sorted(self.site.relay.received) == sorted(self.outside)
         self.check_policy()
         self.check_holds()
+        self.check_support()
         for person, address, password, token in self.credentials:
             outcome = logins.with_token(self.site.server, "imap", token) if token else self.site.login(address, password)
             is_allowed = person.address == address and not person.is_suspended

@@ -6,6 +6,7 @@ import { appPasswords, mailProgram, overview, password } from "./access.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
 import { passwordForm } from "./password_form.js";
 import { secondFactorSection } from "./second_factor.js";
+import { finishSso, ssoPlace } from "./sso.js";
 
 const secondFactor = async () => [await secondFactorSection({
   request: (method, suffix, body) => request(method, `second-factor${suffix}`, body), setToken: session.set,
@@ -41,7 +42,7 @@ function showSignIn(reason) {
   display("Sign in", [reason && paragraph(reason), passwordForm("api/session", ({ token }) => {
     session.set(token);
     return show();
-  })]);
+  }), ssoPlace("api/")]);
   main.querySelector("input").focus();
 }
 
@@ -75,4 +76,7 @@ addEventListener("hashchange", () => {
   report("");
   show();
 });
-show();
+finishSso("api/").then((token) => {
+  if (token) session.set(token);
+  show();
+});

@@ -5,6 +5,7 @@ import { button, element, note, present } from "./page.js";
 import { token } from "./server.js";
 import { session } from "./session.js";
 import { signInPage, signOut } from "./sign_in.js";
+import { finishSso } from "./sso.js";
 
 const STATUS_MS = 8000;
 const view = document.getElementById("view");
@@ -143,4 +144,7 @@ document.querySelector(".skip").addEventListener("click", (event) => {
   event.preventDefault(); // the fragment is the route
   view.focus();
 });
-navigate();
+finishSso("/").then((given) => {
+  if (given) token.set(given);
+  navigate();
+});

@@ -5,6 +5,7 @@ import { passwordForm, sentence } from "./password_form.js";
 import { secondFactorSection } from "./second_factor.js";
 import { ask, token } from "./server.js";
 import { session } from "./session.js";
+import { ssoPlace } from "./sso.js";
 
 // Returns the elements of the page. ENTER is called once the token is set.
 export function signInPage(enter) {
@@ -16,6 +17,7 @@ export function signInPage(enter) {
     element("h1", {}, "Sign in"),
     isSecureContext ? passwordForm("/session", (answer) => use(answer.token))
       : notice("warning", "Signing in with a password needs HTTPS, or a browser on the server's own machine."),
+    ssoPlace("/"),
     card("API token",
       paragraph("To create one, run: ", code("posthouse token create console --scope all --days 30")),
       form([["token", "Token", { type: "password" }]], "Use token", (values) => use(values.token.trim()))),

@@ -1,21 +1,21 @@
-// Sign-in through the identity provider, for the console and the self-service page. BASE is the URL that "session" is relative to.
+// Sign-in through the identity provider, for the console and the self-service page. BASE precedes "session" in a URL.
 // The flow's secret stays in this tab, so a link from someone else's sign-in cannot finish here.
 
 import { element } from "./page.js";
+import { sentence } from "./password_form.js";
 
 const FLOW = `posthouse-sso ${location.pathname}`;
 let problem = ""; // of the last attempt; the next button shows it
 
 async function call(base, method, path, body) {
-  const response = await fetch(`${base.replace(/[^/]$/, "$&/")}session/sso${path}`, {
+  const response = await fetch(`${base}session/sso${path}`, {
     method, headers: { "Content-Type": "application/json" }, body: JSON.stringify(body), credentials: "omit",
   }).catch(() => {
     throw new Error("The server cannot be reached. Check your connection and try again.");
   });
   const answer = await response.json().catch(() => null);
   if (response.ok && answer !== null) return answer;
-  const text = answer?.error ?? answer?.detail ?? `the server answered with status ${response.status}`;
-  throw new Error(`${text[0].toUpperCase()}${text.slice(1)}.`);
+  throw new Error(sentence(answer?.error ?? answer?.detail ?? `the server answered with status ${response.status}`));
 }
 
 // Resolves to the button with its error text, or to null if this page has no single sign-on.
@@ -33,7 +33,14 @@ export async function ssoButton(base) {
       error.textContent = failure.message;
     }
   }
-  return element("div", { class: "sso" }, element("button", { type: "button", onclick: start }, "Use single sign-on"), error);
+  return element("div", { class: "card" }, element("button", { type: "button", onclick: start }, "Use single sign-on"), error);
+}
+
+// Returns an element that becomes the button, or disappears.
+export function ssoPlace(base) {
+  const place = element("div");
+  ssoButton(base).then((made) => (made ? place.replaceWith(made) : place.remove()));
+  return place;
 }
 
 // Resolves to a session token if the provider has just sent the browser back and the server accepts that, and otherwise to null.
