@@ -9,6 +9,7 @@ from conftest import Store
 
 from support import logins, support_login
 from support.logins import DENIED, OK
+from support.sign_in import Console, enrol
 from support.site import is_closed
 from support.sso import Tab
 from support.support_login import PASSWORD, add_pair, grant, login, session
@@ -71,9 +72,11 @@ def test_limits_and_suspension(server):
     assert login(server, user, helper) == DENIED
 
 
-def test_an_app_password(server):
+def test_a_second_factor_needs_an_app_password(server):
     user, helper = add_pair(server, "app")
     grant(server, user, helper)
+    enrol(Console(server).sign_in(helper), "/session/second-factor")
+    assert login(server, user, helper) == DENIED
     own, users = (server.json("app-password", "create", name, "desk")["password"] for name in (helper, user))
     assert login(server, user, helper, users) == DENIED
     with session(server, user, helper, own) as one:

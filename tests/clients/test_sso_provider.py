@@ -11,8 +11,8 @@ from support.cassandra import free_ports
 from support.identity_provider import SECRET, Provider
 from support.packages import environment
 from support.process import run
+from support.roundcube import PLAYWRIGHT
 
-PLAYWRIGHT = "@@"
 SCRIPT = pathlib.Path(__file__).parents[1] / "support" / "sso_browser.py"
 USER = "alice@example.org"
 

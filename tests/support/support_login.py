@@ -3,21 +3,16 @@
 Commands go to the first, and logins to the second."""
 
 import contextlib
-import json
 
 from support import logins
 from support.logins import DENIED, OK
 from support.process import until
+from support.self_service import PASSWORD, cli
 from support.site import is_closed, is_open
 
-PASSWORD = "the password of support"
 PROTOCOLS = ["imap", "pop3", "managesieve"]
 SETTINGS = {"auth": {"argon2_memory_kib": 64, "argon2_passes": 1, "failures_before_delay": 10000, "failures": 10000},
             "self_service": {"serve_page": True}}
-
-
-def cli(server, *words):
-    return json.loads(server.cli("--json", *words).stdout)
 
 
 def add_pair(server, name):

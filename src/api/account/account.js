@@ -4,9 +4,9 @@ import { paragraph, report, request, session } from "./client.js";
 import { button, element } from "./page.js";
 import { appPasswords, mailProgram, overview, password } from "./access.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
-import { passwordForm } from "./password_form.js";
+import { passwordForm, ssoSlot } from "./password_form.js";
 import { secondFactorSection } from "./second_factor.js";
-import { finishSso, ssoPlace } from "./sso.js";
+import { finishSso } from "./sso.js";
 
 const secondFactor = async () => [await secondFactorSection({
   request: (method, suffix, body) => request(method, `second-factor${suffix}`, body), setToken: session.set,
@@ -39,10 +39,10 @@ function showSignIn(reason) {
   document.querySelector("dialog")?.close();
   sections.hidden = signOut.hidden = true;
   user.replaceChildren();
-  display("Sign in", [reason && paragraph(reason), passwordForm("api/session", ({ token }) => {
+  display("Sign in", [reason && paragraph(reason), ssoSlot("api/"), passwordForm("api/session", ({ token }) => {
     session.set(token);
     return show();
-  }), ssoPlace("api/")]);
+  })]);
   main.querySelector("input").focus();
 }
 

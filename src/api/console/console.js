@@ -4,8 +4,7 @@ import { locate, menu } from "./navigation.js";
 import { button, element, note, present } from "./page.js";
 import { token } from "./server.js";
 import { session } from "./session.js";
-import { signInPage, signOut } from "./sign_in.js";
-import { finishSso } from "./sso.js";
+import { resumeSignIn, signInPage, signOut } from "./sign_in.js";
 
 const STATUS_MS = 8000;
 const view = document.getElementById("view");
@@ -144,7 +143,4 @@ document.querySelector(".skip").addEventListener("click", (event) => {
   event.preventDefault(); // the fragment is the route
   view.focus();
 });
-finishSso("/").then((given) => {
-  if (given) token.set(given);
-  navigate();
-});
+resumeSignIn().then(navigate);

@@ -2,7 +2,6 @@
 // The flow's secret stays in this tab, so a link from someone else's sign-in cannot finish here.
 
 import { element } from "./page.js";
-import { sentence } from "./password_form.js";
 
 const FLOW = `posthouse-sso ${location.pathname}`;
 let problem = ""; // of the last attempt; the next button shows it
@@ -15,7 +14,8 @@ async function call(base, method, path, body) {
   });
   const answer = await response.json().catch(() => null);
   if (response.ok && answer !== null) return answer;
-  throw new Error(sentence(answer?.error ?? answer?.detail ?? `the server answered with status ${response.status}`));
+  const text = answer?.error ?? answer?.detail ?? `the server answered with status ${response.status}`;
+  throw new Error(`${text[0].toUpperCase()}${text.slice(1)}.`);
 }
 
 // Resolves to the button with its error text, or to null if this page has no single sign-on.
@@ -34,13 +34,6 @@ export async function ssoButton(base) {
     }
   }
   return element("div", { class: "card" }, element("button", { type: "button", onclick: start }, "Use single sign-on"), error);
-}
-
-// Returns an element that becomes the button, or disappears.
-export function ssoPlace(base) {
-  const place = element("div");
-  ssoButton(base).then((made) => (made ? place.replaceWith(made) : place.remove()));
-  return place;
 }
 
 // Resolves to a session token if the provider has just sent the browser back and the server accepts that, and otherwise to null.
