@@ -158,6 +158,16 @@ static void describe(const struct ph_admin *admin, const struct ph_admin_request
     put_text(record, "type", type == PH_AUDIT_READ ? "read" : "change");
     put_text(record, "operation", request->operation);
     put_target(record, admin, ph_audit_target(request->operation, request->arguments));
+    if (ph_audit_gives_access(request->operation, request->arguments)) {
+        json_object_set_new(record, "access", json_true());
+    }
+    json_t *users = ph_audit_users(admin, request->operation, request->arguments);
+    if (users != NULL) {
+        json_object_set_new(record, "users", users);
+        if (text_of(record, "target")[0] == '\0') {
+            json_object_set(record, "target", json_array_get(users, 0));
+        }
+    }
     put_caller(record, request);
     put_text(record, "server", admin->audit->options.hostname);
     json_object_set_new(record, "arguments", ph_audit_arguments(request->arguments));

@@ -61,9 +61,16 @@ const char *ph_audit_caller(const struct ph_admin_request *request, char out_act
 enum ph_audit_type ph_audit_type_of(const char *operation, const json_t *arguments);
 /* Reports whether a client repeats OPERATION for each batch of messages, so that one record stands for many calls. */
 bool ph_audit_is_batch(const char *operation);
+/* Reports whether OPERATION with ARGUMENTS gives someone access to an account or its mail. */
+bool ph_audit_gives_access(const char *operation, const json_t *arguments);
 /* Returns a new object with the arguments as a record may show them. */
 json_t *ph_audit_arguments(const json_t *arguments);
 /* Returns the user, address or domain that OPERATION is about, "all" for all mail, or "". Borrowed from ARGUMENTS. */
 const char *ph_audit_target(const char *operation, const json_t *arguments);
+
+/* ---- audit_users.c ---- */
+
+/* Returns a new array of the users whose mail OPERATION opens although ARGUMENTS do not name them, or NULL. */
+json_t *ph_audit_users(const struct ph_admin *admin, const char *operation, const json_t *arguments);
 
 #endif

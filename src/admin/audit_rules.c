@@ -38,7 +38,23 @@ enum ph_audit_type ph_audit_type_of(const char *operation, const json_t *argumen
         (strcmp(operation, "check") == 0 && !has_flag(arguments, "repair"))) {
         return PH_AUDIT_NONE;
     }
-    return (flags & PH_OP_READS) != 0 ? PH_AUDIT_READ : PH_AUDIT_CHANGE;
+    const bool only_reads =
+        (flags & PH_OP_READS) != 0 || ((flags & PH_OP_DRY_RUN_READS) != 0 && has_flag(arguments, dry_run));
+    return only_reads ? PH_AUDIT_READ : PH_AUDIT_CHANGE;
+}
+
+bool ph_audit_gives_access(const char *operation, const json_t *arguments)
+{
+    /* These give access only with one argument, or with one value of it. */
+    static const char *const conditions[][3] = {
+        {"user set", "oidc-subject", NULL}, {"user leave", "forward", NULL}, {"policy set", "key", "journal"}};
+    for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++) {
+        const char *value = json_string_value(json_object_get(arguments, conditions[i][1]));
+        if (strcmp(operation, conditions[i][0]) == 0) {
+            return value != NULL && (conditions[i][2] == NULL || strcasestr(value, conditions[i][2]) != NULL);
+        }
+    }
+    return (flags_of(operation) & PH_OP_ACCESS) != 0;
 }
 
 bool ph_audit_is_batch(const char *operation)

@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "admin/task_item.h"
+#include "admin/tasks.h"
+#include "auth/tokens.h"
 #include "base/mem.h"
 
 enum { FINDINGS_KEPT = 20 };
@@ -144,12 +146,20 @@ static void *thread_main(void *arg)
     struct ph_task_run *run = arg;
     const struct ph_by by = {.protocol =
                                  run->operation}; /* so the history says what deleted somebody's mail */
-    const struct ph_admin_request request = {
-        .operation = run->operation, .arguments = run->arguments, .by = &by, .actor = run->actor};
+    const char *domains = json_string_value(json_object_get(run->arguments, PH_TASK_DOMAINS));
+    const struct ph_grant grant = {PH_TOKEN_ALL, ph_bytes_str(domains == NULL ? "" : domains)};
+    json_t *arguments = json_copy(run->arguments);
+    json_object_del(arguments, PH_TASK_DOMAINS);
+    const struct ph_admin_request request = {.operation = run->operation,
+                                             .arguments = arguments,
+                                             .by = &by,
+                                             .actor = run->actor,
+                                             .grant = domains == NULL ? NULL : &grant};
     const struct ph_admin_sink sink = {run, take_item, take_octets};
     struct ph_error err = {0};
     json_t *answer = NULL;
     int result = ph_admin_run(run->options.admin, &request, &sink, &answer, &err);
+    json_decref(arguments);
     pthread_mutex_lock(&run->lock);
     run->result = result;
     run->err = err;

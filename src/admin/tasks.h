@@ -17,6 +17,9 @@
 
 struct ph_tasks;
 
+/* The argument that holds the domains of a task's submitter, if those are limited. The task runs with that limit. */
+#define PH_TASK_DOMAINS "within"
+
 struct ph_tasks_options {
     struct ph_admin *admin; /* what their operations work on */
     struct ph_uuid_gen *ids;

@@ -108,7 +108,10 @@ int ph_api_user_put(struct ph_api_call *call)
     struct ph_bytes password;
     int result = find_password(call, &password);
     if (result == PH_OK) {
-        result = ph_api_run_with(call, "user add", password);
+        /* The help desk may set a password, but not add a user. */
+        result = ph_api_flag(call, PH_API_FORCE) && check_user(call) == PH_OK
+                     ? PH_ECONFLICT
+                     : ph_api_run_with(call, "user add", password);
     }
     if (result == PH_ECONFLICT && ph_api_flag(call, PH_API_FORCE)) {
         *call->err = (struct ph_error){0};

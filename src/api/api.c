@@ -203,6 +203,14 @@ static int parse_content(struct ph_api_call *call)
     return result;
 }
 
+/* A handler may read the store before its operation runs, or instead of one. */
+static int check_path(struct ph_api_call *call)
+{
+    return call->route->operation == NULL
+               ? PH_OK
+               : ph_admin_check_names(&call->grant, call->route->operation, call->arguments, call->err);
+}
+
 /* ---- Failures ---- */
 
 static unsigned status_of(int class)
@@ -235,13 +243,15 @@ void ph_api_answer(void *ctx, const struct ph_http_request *request, struct ph_h
             char *name = ph_arena_strdup(&call.arena, call.path.values[i].name);
             ph_api_put_bytes(&call, name, call.path.values[i].value);
         }
+        const int admitted = result == PH_OK ? check_path(&call) : PH_OK;
+        result = result == PH_OK ? admitted : result;
         if (result == PH_OK) {
             result = parse_content(&call);
         }
         if (result == PH_OK) {
             result = call.route->run(&call);
         }
-        if (!call.is_audited && strcmp(call.route->method, "GET") != 0) {
+        if (!call.is_audited && (admitted != PH_OK || strcmp(call.route->method, "GET") != 0)) {
             ph_api_audit_request(&call, result);
         }
         if (result != PH_OK) {

@@ -85,6 +85,17 @@ static bool is_lookup(const char *operation)
            strcmp(operation, "sieve test") != 0;
 }
 
+/* Reports whether OPERATION is only a step towards OF_ROUTE, which is NULL for a public route. */
+static bool leads_to(const char *operation, const char *of_route)
+{
+    if (of_route == NULL) {
+        return is_lookup(operation);
+    }
+    /* A restore selects messages from the vault, and shows none. */
+    return (is_lookup(operation) && strcmp(operation, of_route) != 0) ||
+           (strcmp(operation, "deleted list") == 0 && strcmp(of_route, "deleted restore") == 0);
+}
+
 static int run(struct ph_api_call *call, const char *operation, struct ph_spool *content, ph_api_each *each,
                void *ctx, json_t **out_result)
 {
@@ -92,9 +103,9 @@ static int run(struct ph_api_call *call, const char *operation, struct ph_spool 
     const struct ph_admin_sink sink = {&items, sink_item, sink_octets};
     const struct ph_by by = {.protocol = "api", .peer = &call->request->peer};
     /* The scopes of the route's operation cover the lookups that lead to it. The domains still apply. */
-    const struct ph_grant for_lookup = {PH_TOKEN_ALL, call->grant.domains};
-    const bool is_main = call->route->operation != NULL && strcmp(call->route->operation, operation) == 0;
-    const struct ph_grant *grant = !is_main && is_lookup(operation) ? &for_lookup : &call->grant;
+    const char *of_route = call->route->operation;
+    const struct ph_grant for_lookup = {PH_TOKEN_ALL, of_route == NULL ? PH_BYTES("") : call->grant.doof_routes};
+    const struct ph_grant *grant = leads_to(operation, of_route) ? &for_lookup : &call->grant;
     const struct ph_admin_request request = {.operation = operation,
                                              .arguments = call->arguments,
                                              .content = content,

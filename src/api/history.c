@@ -115,6 +115,9 @@ int ph_api_trace(struct ph_api_call *call)
 
 int ph_api_trace_matches(struct ph_api_call *call)
 {
+    if (call->parameters[PH_API_DOMAIN] != NULL) {
+        ph_api_put(call, "domains", call->parameters[PH_API_DOMAIN]);
+    }
     put_trace_arguments(call);
     keep_local(call);
     return ph_api_list(call, "trace matches", event);

@@ -75,7 +75,9 @@ int ph_api_user_leave(struct ph_api_call *call)
     if (call->parameters[PH_API_FORWARD] != NULL) {
         ph_api_put(call, "forward", call->parameters[PH_API_FORWARD]);
     }
-    json_object_set_new(call->arguments, "force", json_boolean(ph_api_flag(call, PH_API_FORCE)));
+    if (ph_api_flag(call, PH_API_FORCE)) {
+        json_object_set_new(call->arguments, "force", json_true());
+    }
     return run_departure(call, "user leave");
 }
 

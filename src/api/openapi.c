@@ -2,6 +2,8 @@
 /* The OpenAPI document, from the table that requests go by. */
 #include <stdio.h>
 
+#include "admin/operations/declaration.h"
+#include "admin/operations/permission.h"
 #include "api/api-private.h"
 
 /* clang-format off */
@@ -150,6 +152,32 @@ static json_t *parameters_of(const struct ph_api_route *route)
     return parameters;
 }
 
+/* Each scope is a security requirement of its own, because any one of them is enough. */
+static void put_rights(json_t *operation, const struct ph_op_declaration *declaration)
+{
+    static const char *const names[] = {
+#define SCOPE(name, text, doc) text,
+        PH_TOKEN_SCOPES(SCOPE)
+#undef SCOPE
+    };
+    json_t *security = json_array();
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    for (unsigned i = 0; i < PH_TOKEN_SCOPE_COUNT; i++) {
+        if ((declaration->scopes & 1U << i) != 0) {
+            json_array_append_new(security, json_pack("{s:[s]}", "token", names[i]));
+            ph_buf_printf(&text, "%s%s", text.len == 0 ? "Needs the scope " : " or ", names[i]);
+        }
+    }
+    if (text.len == 0) { /* an empty list would mean that the route is public */
+        json_array_append_new(security, json_pack("{s:[]}", "token"));
+        ph_buf_str(&text, "Needs the session of a named administrator");
+    }
+    ph_buf_str(&text, ph_op_suits_domains(declaration) ? "." : ", for all domains.");
+    json_object_set_new(operation, "description", json_string(ph_buf_cstr(&text)));
+    json_object_set_new(operation, "security", security);
+    ph_buf_fini(&text);
+}
+
 static json_t *operation_of(const struct ph_api_route *route)
 {
     json_t *operation = json_pack("{s:s, s:[s], s:o, s:o}", "summary", route->summary, "tags", route->group,
@@ -161,6 +189,8 @@ static json_t *operation_of(const struct ph_api_route *route)
     }
     if (route->operation == NULL) {
         json_object_set_new(operation, "security", json_array());
+    } else {
+        put_rights(operation, ph_op_declaration(route->operation));
     }
     return operation;
 }

@@ -178,7 +178,7 @@ int ph_api_channels_close(struct ph_api_call *call)
         result = connected_users(call, &names);
     }
     json_object_set_new(call->arguments, "id", names);
-    if (result == PH_OK) {
+    if (result == PH_OK && (!json_is_array(names) || json_array_size(names) > 0)) {
         result = ph_api_run(call, "connection close", NULL, NULL, NULL);
     }
     return result == PH_OK ? ph_api_no_content(call) : result;

@@ -171,6 +171,62 @@ int ph_token_revoke(struct ph_db *db, struct ph_bytes name, struct ph_error *err
     return result;
 }
 
+/* ---- Domains ---- */
+
+struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes)
+{
+    const uint8_t *limit = scopes->len == 0 || ph_bytes_starts(*scopes, ph_bytes_str(OF_USER))
+                               ? NULL
+                               : memmem(scopes->ptr, scopes->len, IN_DOMAINS, sizeof IN_DOMAINS - 1);
+    if (limit == NULL) {
+        return PH_BYTES("");
+    }
+    const struct ph_bytes stored = *scopes;
+    scopes->len = (size_t)(limit - stored.ptr);
+    return ph_bytes_from(stored, scopes->len + sizeof IN_DOMAINS - 1);
+}
+
+static int drop_domain(const struct ph_admin_token_row *row, void *ctx)
+{
+    struct search *search = ctx;
+    struct ph_arena *arena = search->plan->arena;
+    struct ph_bytes scopes = row->scopes;
+    struct ph_bytes rest = ph_token_split_domains(&scopes);
+    if (!ph_bytes_has_word(rest, search->name)) {
+        return 0;
+    }
+    const char *kept = "";
+    while (rest.len > 0) {
+        const struct ph_bytes domain = ph_bytes_next_word(&rest);
+        if (!ph_bytes_eq(domain, search->name)) {
+            kept = ph_arena_printf(arena, "%s%s%s", kept, kept[0] == '\0' ? IN_DOMAINS : " ",
+                                   ph_arena_strdup(arena, domain));
+        }
+    }
+    const struct ph_bytes hash = ph_arena_bytes(arena, row->hash);
+    if (kept[0] == '\0') {
+        ph_store_admin_token_remove(search->plan, hash);
+    } else {
+        ph_store_admin_token_set_scopes(
+            search->plan, hash, ph_bytes_str(ph_arena_printf(arena, "%s%s", ph_arena_strdup(arena, scopes), kept)));
+    }
+    search->is_found = true;
+    return 0;
+}
+
+int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    struct search search = {.name = domain, .plan = &plan};
+    int result = ph_store_admin_token_list(db, drop_domain, &search, err);
+    result = result == PH_OK && search.is_found ? ph_db_apply(db, &plan, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
 /* ---- Checking ---- */
 
 static int find_hash(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes hash,
@@ -210,12 +266,7 @@ int ph_token_check(struct ph_db *db, const struct ph_clock *clock, struct ph_byt
         return ph_fail(err, PH_EDENIED, "this is a user's JMAP token, not an admin API token");
     }
     *out_name = row.name;
-    const char *stored = ph_arena_strdup(arena, row.scopes);
-    const char *limit = strstr(stored, IN_DOMAINS);
-    if (limit != NULL) {
-        out_grant->domains = ph_bytes_str(limit + sizeof IN_DOMAINS - 1);
-        row.scopes.len = (size_t)(limit - stored);
-    }
+    out_grant->domains = ph_token_split_domains(&row.scopes);
     return ph_token_scopes_parse(row.scopes, &out_grant->scopes, err);
 }
 

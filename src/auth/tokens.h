@@ -66,6 +66,10 @@ void ph_token_hash(struct ph_bytes text, uint8_t out_hash[PH_TOKEN_HASH]);
 /* Whether the token with HASH still is USER's. PH_EDENIED. */
 int ph_token_check_hash(struct ph_db *db, const struct ph_clock *clock, const uint8_t hash[PH_TOKEN_HASH],
                         struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+/* Cuts the domains off the stored SCOPES of a token, and returns them. They are empty for a token of all domains. */
+struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes);
+/* Takes the canonical DOMAIN out of every token. A token that has no other domain is revoked. */
+int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_error *err) PH_MUST_USE;
 /* Adds to PLAN that the tokens of USER, who goes, go with him. */
 int ph_token_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan,
                          struct ph_error *err) PH_MUST_USE;

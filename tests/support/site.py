@@ -82,7 +82,7 @@ def subject_of(message):
 class Site:
     """With a `twin`, that is a second server of the same store; otherwise it is the same server."""
 
-    def __init__(self, stack, settings=None, has_twin=False):
+    def __init__(self, stack, settings=None, has_twin=False, protocols=("smtp",)):
         self.stack = stack
         self.has_sentinel = False
         self.backups = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -96,7 +96,7 @@ class Site:
         oidc = {"issuer": self.provider.issuer, "audiences": [AUDIENCE], **settings.pop("oidc", {})}
         settings = {"compatibility_level": 1, "outbound": outbound, "auth": auth, "oidc": oidc,
                     "sandbox": {"directories": [str(self.backups)]}, **settings}
-        self.server = stack.enter_context(Server(settings, logins.listeners("smtp")))
+        self.server = stack.enter_context(Server(settings, logins.listeners(*protocols)))
         self.server.domain_add(DOMAIN)
         self.twin = stack.enter_context(Server(settings, logins.listeners("smtp"))) if has_twin else self.server
 

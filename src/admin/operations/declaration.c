@@ -33,6 +33,8 @@ enum {
     NO_EMPTY = PH_OP_NO_EMPTY,
     ON_MIRROR = PH_OP_ON_MIRROR,
     NARROWS = PH_OP_NARROWS,
+    CONTROLS = PH_OP_CONTROLS,
+    DRY_RUN_READS = PH_OP_DRY_RUN_READS,
 };
 
 static const struct ph_op_declaration operations[] = {
@@ -75,9 +77,17 @@ enum ph_op_argument ph_op_argument(const struct ph_op_declaration *declaration, 
     while (rest.len > 0) {
         const struct ph_bytes word = ph_bytes_next_word(&rest);
         const bool is_name = ph_bytes_starts(word, PH_BYTES("@"));
-        if (ph_bytes_eq(ph_bytes_from(word, is_name ? 1 : 0), ph_bytes_str(key))) {
-            return is_name ? PH_OP_ARGUMENT_NAME : PH_OP_ARGUMENT_PLAIN;
+        const bool is_destination = ph_bytes_starts(word, PH_BYTES(">"));
+        if (ph_bytes_eq(ph_bytes_from(word, is_name || is_destination ? 1 : 0), ph_bytes_str(key))) {
+            const enum ph_op_argument other = is_destination ? PH_OP_ARGUMENT_DESTINATION : PH_OP_ARGUMENT_PLAIN;
+            return is_name ? PH_OP_ARGUMENT_NAME : other;
         }
     }
     return PH_OP_ARGUMENT_UNDECLARED;
+}
+
+const json_t *ph_op_first_name(const struct ph_op_declaration *declaration, const json_t *arguments)
+{
+    const char *mark = strchr(declaration->arguments, '@');
+    return mark == NULL ? NULL : json_object_getn(arguments, mark + 1, strcspn(mark + 1, " "));
 }

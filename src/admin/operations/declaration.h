@@ -8,6 +8,7 @@
 #ifndef PH_ADMIN_OPERATIONS_DECLARATION_H
 #define PH_ADMIN_OPERATIONS_DECLARATION_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 #include "base/bytes.h"
@@ -26,6 +27,9 @@ enum ph_op_flag {
     PH_OP_ON_MIRROR = 1 << 8, /* a mirror accepts it although it is a change */
     /* A caller with limited domains needs to name nothing: the operation itself leaves out the rest (ph_op_covers). */
     PH_OP_NARROWS = 1 << 9,
+    /* It removes, locks or unlocks an account. Like PH_OP_ACCESS, it is refused if that user's role is wider than the caller's grant. */
+    PH_OP_CONTROLS = 1 << 14,
+    PH_OP_DRY_RUN_READS = 1 << 15, /* with "dry-run" it changes nothing, but can show mail */
 };
 
 struct ph_operation;
@@ -37,7 +41,8 @@ struct ph_op_declaration {
     unsigned flags;
     /*
      * The only arguments that a task, or a caller with limited domains, may give. Those with a leading "@" name users, addresses
-     * or domains. Such a caller must give at least one of them, and all that it gives must be in its domains.
+     * or domains. Such a caller must give at least one of them, and all that it gives must be in its domains. The first is the account
+     * that the operation acts on. One with a leading ">" is a destination, which may also be outside the site.
      */
     const char *arguments;
 };
@@ -49,7 +54,9 @@ bool ph_op_has_flag(const char *name, enum ph_op_flag flag);
 /* Numbers the operations from 1, for metrics. */
 unsigned ph_op_number(const struct ph_op_declaration *declaration);
 
-enum ph_op_argument { PH_OP_ARGUMENT_UNDECLARED, PH_OP_ARGUMENT_PLAIN, PH_OP_ARGUMENT_NAME };
+enum ph_op_argument { PH_OP_ARGUMENT_UNDECLARED, PH_OP_ARGUMENT_PLAIN, PH_OP_ARGUMENT_NAME, PH_OP_ARGUMENT_DESTINATION };
 enum ph_op_argument ph_op_argument(const struct ph_op_declaration *declaration, const char *key);
+/* Returns the value in ARGUMENTS of the first argument that is declared with "@", or NULL. */
+const json_t *ph_op_first_name(const struct ph_op_declaration *declaration, const json_t *arguments);
 
 #endif

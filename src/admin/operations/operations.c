@@ -6,6 +6,8 @@
 #include "admin/operations/empty_arguments.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
+#include "admin/operations/redaction.h"
+#include "admin/tasks.h"
 #include "auth/user_name.h"
 #include "base/rfc3339.h"
 
@@ -20,6 +22,17 @@ bool ph_admin_has(const char *operation)
 bool ph_admin_is_bound(struct ph_bytes operation)
 {
     return ph_bytes_starts(operation, PH_BYTES("account "));
+}
+
+static void redact_answer(struct ph_operation *op, int result)
+{
+    if (result == PH_OK) {
+        json_t *redacted = ph_redact_value(op->request->grant, op->admin->accounts, op->result);
+        json_decref(op->result);
+        op->result = redacted;
+    } else if (op->err != NULL) {
+        ph_redact_error(op->request->grant, op->admin->accounts, op->err);
+    }
 }
 
 int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
@@ -49,6 +62,9 @@ int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
     result = result == PH_OK ? ph_op_check_empty_arguments(&op) : result;
     result = result == PH_OK ? declaration->run(&op) : result;
     ph_audit_end(admin, &entry, result, op.result);
+    if (ph_grant_is_limited(request->grant)) {
+        redact_answer(&op, result);
+    }
     ph_span_leave(&scope, "admin", request->operation, result != PH_OK);
     /* Whoever asked: by the admin socket, by HTTP, or the server itself. */
     ph_metrics_count_command(admin->pool == NULL ? NULL : ph_pool_metrics(admin->pool), "admin",
@@ -80,7 +96,7 @@ int ph_admin_rehearse(struct ph_admin *admin, const char *operation, const json_
     json_t *value;
     json_object_foreach((json_t *)(uintptr_t)arguments, name, value)
     {
-        if (ph_op_argument(task, name) == PH_OP_ARGUMENT_UNDECLARED) {
+        if (ph_op_argument(task, name) == PH_OP_ARGUMENT_UNDECLARED && strcmp(name, PH_TASK_DOMAINS) != 0) {
             return ph_fail(err, PH_EINVALID, "%s does not accept \"%.60s\"", operation, name);
         }
     }
@@ -168,6 +184,12 @@ int ph_op_user(struct ph_operation *op, struct ph_bytes *out_user)
 
 int ph_op_item(struct ph_operation *op, json_t *item)
 {
+    /* The items of an operation that reads mail are the mail of the caller's own user. */
+    if (ph_grant_is_limited(op->request->grant) && !ph_op_has_flag(op->request->operation, PH_OP_READS)) {
+        json_t *redacted = ph_redact_value(op->request->grant, op->admin->accounts, item);
+        json_decref(item);
+        item = redacted;
+    }
     int result = op->sink->item(op->sink->ctx, item, op->err);
     json_decref(item);
     return result;

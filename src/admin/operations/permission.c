@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/permission.h"
 
+#include "admin/operations/accounts/account_list-private.h"
+#include "admin/operations/accounts/address_pattern.h"
 #include "admin/operations/declaration.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/permission_limits.h"
 #include "auth/address.h"
+#include "auth/roles.h"
+#include "auth/tokens.h"
+#include "auth/user_name.h"
 
 int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation, struct ph_error *err)
 {
@@ -13,75 +18,183 @@ int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation, s
                : ph_fail(err, PH_EDENIED, "the token's scopes do not allow this request");
 }
 
-static bool covers_name(const struct ph_grant *grant, const json_t *value)
+/* ---- Domains ---- */
+
+bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text)
 {
-    if (!json_is_string(value)) {
-        return false;
-    }
     struct ph_arena arena;
-    struct ph_error ignored = {0};
-    struct ph_bytes domain =
-        ph_grant_domain_of(ph_bytes_of(json_string_value(value), json_string_length(value)));
+    struct ph_bytes domain = {0};
+    if (!ph_grant_is_limited(grant)) {
+        return true;
+    }
     ph_arena_init(&arena, 0);
-    const bool is_covered =
-        ph_domain_canonical(domain, &arena, &domain, &ignored) == PH_OK && ph_grant_covers(grant, domain);
+    const bool is_covered = ph_bytes_find(text, 0) == text.len &&
+                            ph_domain_canonical(ph_grant_domain_of(text), &arena, &domain, NULL) == PH_OK &&
+                            ph_grant_covers(grant, domain);
     ph_arena_fini(&arena);
     return is_covered;
 }
 
-static bool covers_names(const struct ph_grant *grant, const json_t *value)
+bool ph_grant_is_foreign(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text)
 {
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        if (!covers_name(grant, json_array_get(value, i))) {
-            return false;
-        }
-    }
-    return json_array_size(value) > 0 || covers_name(grant, value);
+    struct ph_error ignored = {0};
+    return !ph_grant_covers_text(grant, text) &&
+           ph_domain_check(accounts, ph_grant_domain_of(text), &ignored) != PH_ENOTFOUND;
 }
 
-static int check_domains(const struct ph_grant *grant, const struct ph_op_declaration *declaration,
-                         const json_t *arguments, bool can_narrow, struct ph_error *err)
+bool ph_grant_covers_all(const struct ph_grant *grant, struct ph_bytes domains)
 {
-    bool is_confined = can_narrow && (declaration->flags & PH_OP_NARROWS) != 0;
+    bool is_covered = domains.len > 0 || !ph_grant_is_limited(grant);
+    while (is_covered && domains.len > 0) {
+        is_covered = ph_grant_covers(grant, ph_bytes_next_word(&domains));
+    }
+    return is_covered;
+}
+
+/* In a keyspace shared with James, a user's name may lack "@", and then only looks like a domain. */
+static bool covers_name(const struct ph_grant *grant, const char *key, const json_t *value)
+{
+    const struct ph_bytes text = ph_op_bytes_of(value);
+    return ph_grant_covers_text(grant, text) &&
+           (strcmp(key, "user") != 0 || ph_bytes_find(text, '@') < text.len);
+}
+
+static int check_name(const struct ph_grant *grant, const char *operation, const char *key,
+                      const json_t *value, struct ph_error *err)
+{
+    bool is_covered = json_array_size(value) > 0 || covers_name(grant, key, value);
+    for (size_t i = 0; is_covered && i < json_array_size(value); i++) {
+        is_covered = covers_name(grant, key, json_array_get(value, i));
+    }
+    return is_covered ? PH_OK
+                      : ph_fail(err, PH_EDENIED, "%s: the %s is not in one of your domains", operation, key);
+}
+
+/* Some operations remove brackets, spaces or a final dot, so a spelling with one could hide a domain of the site. */
+static int check_destination(const struct ph_admin *admin, const struct ph_admin_request *request,
+                             const char *key, const json_t *value, struct ph_error *err)
+{
+    const struct ph_bytes text = ph_op_bytes_of(value);
+    const struct ph_bytes domain = ph_grant_domain_of(text);
+    struct ph_arena arena;
+    struct ph_bytes canonical = {0};
+    ph_arena_init(&arena, 0);
+    const bool is_plain = json_is_string(value) && ph_bytes_find(text, 0) == text.len &&
+                          (domain.len == text.len || (ph_domain_canonical(domain, &arena, &canonical, NULL) == PH_OK &&
+                                                      domain.ptr[domain.len - 1] != '.'));
+    ph_arena_fini(&arena);
+    return is_plain && !ph_grant_is_foreign(request->grant, admin->accounts, text)
+               ? PH_OK
+               : ph_fail(err, PH_EDENIED, "%s: \"%s\" must be in one of your domains, or outside this site",
+                         request->operation, key);
+}
+
+static int refuse_site(const char *operation, struct ph_error *err)
+{
+    return ph_fail(err, PH_EDENIED, "%s: this request needs rights for all domains", operation);
+}
+
+bool ph_op_suits_domains(const struct ph_op_declaration *declaration)
+{
+    return (declaration->flags & PH_OP_NARROWS) != 0 || strchr(declaration->arguments, '@') != NULL;
+}
+
+int ph_admin_check_names(const struct ph_grant *grant, const char *operation, const json_t *arguments,
+                         struct ph_error *err)
+{
+    if (!ph_grant_is_limited(grant)) {
+        return PH_OK;
+    }
+    const struct ph_op_declaration *declaration = ph_op_declaration(operation);
+    int result = declaration != NULL && ph_op_suits_domains(declaration) ? PH_OK : refuse_site(operation, err);
     const char *key = NULL;
     json_t *value = NULL;
     json_object_foreach((json_t *)arguments, key, value)
     {
-        const enum ph_op_argument kind = ph_op_argument(declaration, key);
-        if (kind == PH_OP_ARGUMENT_UNDECLARED) {
-            return ph_fail(err, PH_EDENIED, "%s: \"%.60s\" needs rights for all domains", declaration->name,
-                           key);
+        if (result == PH_OK && ph_op_argument(declaration, key) == PH_OP_ARGUMENT_NAME) {
+            result = check_name(grant, operation, key, value, err);
         }
-        if (kind == PH_OP_ARGUMENT_NAME && !covers_names(grant, value)) {
-            return ph_fail(err, PH_EDENIED, "%s: the %s is not in one of your domains", declaration->name,
-                           key);
+    }
+    return result;
+}
+
+static int check_domains(const struct ph_admin *admin, const struct ph_admin_request *request,
+                         bool can_narrow, struct ph_error *err)
+{
+    const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
+    bool is_confined = can_narrow && (declaration->flags & PH_OP_NARROWS) != 0;
+    int result = ph_admin_check_names(request->grant, request->operation, request->arguments, err);
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach((json_t *)request->arguments, key, value)
+    {
+        const enum ph_op_argument kind = ph_op_argument(declaration, key);
+        if (result == PH_OK && kind == PH_OP_ARGUMENT_UNDECLARED) {
+            result =
+                ph_fail(err, PH_EDENIED, "%s: \"%.60s\" needs rights for all domains", declaration->name, key);
+        } else if (result == PH_OK && kind == PH_OP_ARGUMENT_DESTINATION) {
+            result = check_destination(admin, request, key, value, err);
         }
         is_confined = is_confined || kind == PH_OP_ARGUMENT_NAME;
     }
-    return is_confined
-               ? PH_OK
-               : ph_fail(err, PH_EDENIED, "%s: this request needs rights for all domains", declaration->name);
+    result = result == PH_OK && !is_confined ? refuse_site(declaration->name, err) : result;
+    return result == PH_OK ? ph_admin_check_limits(admin, request, err) : result;
 }
+
+/* ---- The accounts of administrators ---- */
+
+static bool includes(const struct ph_grant *grant, const struct ph_grant *other)
+{
+    const unsigned implied =
+        (grant->scopes & PH_TOKEN_ALL) == PH_TOKEN_ALL ? PH_TOKEN_HELPDESK | PH_TOKEN_COMPLIANCE : 0;
+    return (other->scopes & ~(grant->scopes | implied)) == 0 && ph_grant_covers_all(grant, other->domains);
+}
+
+static int check_role(const struct ph_admin *admin, const struct ph_admin_request *request,
+                      struct ph_error *err)
+{
+    const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
+    if ((declaration->flags & (PH_OP_ACCESS | PH_OP_CONTROLS)) == 0) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_bytes user = ph_op_bytes_of(ph_op_first_name(declaration, request->arguments));
+    struct ph_role role;
+    ph_arena_init(&arena, 0);
+    /* Rules accept an address in angle brackets, and with a final dot. */
+    user = ph_without_brackets(ph_bytes_trim(user));
+    user.len -= user.len > 0 && user.ptr[user.len - 1] == '.' ? 1 : 0;
+    const bool is_wider = ph_user_canonical(admin->accounts, user, &arena, &user, NULL) == PH_OK &&
+                          ph_role_get(admin->accounts, user, &arena, &role) &&
+                          !includes(request->grant, &role.grant);
+    ph_arena_fini(&arena);
+    return is_wider ? ph_fail(err, PH_EDENIED, "%s: the user is an administrator with rights that you lack",
+                              request->operation)
+                    : PH_OK;
+}
+
+/* ---- The check ---- */
 
 int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *request, struct ph_error *err)
 {
-    (void)admin;
     if (request->grant == NULL) {
         return PH_OK;
     }
+    struct ph_admin_request checked = *request;
     const char *submitted = strcmp(request->operation, "task submit") == 0
                                 ? json_string_value(json_object_get(request->arguments, "operation"))
                                 : NULL;
     const bool is_task = submitted != NULL && ph_op_has_flag(submitted, PH_OP_TASK);
-    const char *operation = is_task ? submitted : request->operation;
-    const int result = ph_admin_check_scopes(request->grant, operation, err);
-    if (result != PH_OK || !ph_grant_is_limited(request->grant)) {
-        return result;
+    if (is_task) {
+        checked.operation = submitted;
+        checked.arguments = json_object_get(request->arguments, "arguments");
     }
-    /* A task runs without its submitter's grant, so its arguments alone must confine it. */
-    return check_domains(request->grant, ph_op_declaration(operation),
-                         is_task ? json_object_get(request->arguments, "arguments") : request->arguments,
-                         !is_task, err);
+    int result = ph_admin_check_scopes(request->grant, checked.operation, err);
+    if (result == PH_OK && ph_grant_is_limited(request->grant)) {
+        /* A server of an earlier release may take a task over and ignore its domains, so its arguments must confine it too. */
+        result = check_domains(admin, &checked, !is_task, err);
+    }
+    return result == PH_OK ? check_role(admin, &checked, err) : result;
 }
 
 bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name)
@@ -103,8 +216,10 @@ int ph_op_granted_domains(struct ph_operation *op, struct ph_bytes *out_domains)
         struct ph_bytes domain = {0};
         result = ph_domain_canonical(ph_bytes_trim(ph_bytes_first(rest, end)), &op->arena, &domain, op->err);
         result = result == PH_OK ? ph_domain_check(op->admin->accounts, domain, op->err) : result;
-        list = ph_arena_printf(&op->arena, "%s%s%s", list, list[0] == '\0' ? "" : " ",
-                               ph_arena_strdup(&op->arena, domain));
+        if (result == PH_OK && !ph_bytes_has_word(ph_bytes_str(list), domain)) {
+            list = ph_arena_printf(&op->arena, "%s%s%s", list, list[0] == '\0' ? "" : " ",
+                                   ph_arena_strdup(&op->arena, domain));
+        }
         has_more = end < rest.len;
         rest = ph_bytes_from(rest, end + 1);
     }
@@ -122,9 +237,8 @@ int ph_op_session_show(struct ph_operation *op)
     }
     for (unsigned number = 1; ph_admin_name(number) != NULL; number++) {
         const struct ph_op_declaration *one = ph_op_declaration(ph_admin_name(number));
-        const bool suits_domains = (one->flags & PH_OP_NARROWS) != 0 || strchr(one->arguments, '@') != NULL;
         if ((grant == NULL || (one->scopes & grant->scopes) != 0) &&
-            (suits_domains || !ph_grant_is_limited(grant))) {
+            (ph_op_suits_domains(one) || !ph_grant_is_limited(grant))) {
             json_array_append_new(operations, json_string(one->name));
         }
     }

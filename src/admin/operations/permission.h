@@ -2,7 +2,8 @@
 /*
  * The one check of who may run what. It serves the API, the console and tasks; the admin socket has no grant and passes.
  *
- * It reads nothing from the store, so a refusal does not tell whether a name exists. Threads: any.
+ * A name of another domain is refused without a lookup, so the refusal does not tell whether it exists.
+ * Threads: any. Blocking: the store, for a caller with limited domains.
  */
 #ifndef PH_ADMIN_OPERATIONS_PERMISSION_H
 #define PH_ADMIN_OPERATIONS_PERMISSION_H
@@ -10,15 +11,28 @@
 #include "admin/operations/operations.h"
 #include "auth/grant.h"
 
+struct ph_op_declaration;
+
 /* Checks only the scopes, for a request whose arguments are not known yet. Returns PH_OK or PH_EDENIED. */
 int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation,
                           struct ph_error *err) PH_MUST_USE;
-/* Checks scopes and domains. `task submit` is checked as the operation that it submits. Returns PH_OK or PH_EDENIED. */
+/* Reports whether a caller with limited domains can use the operation at all. */
+bool ph_op_suits_domains(const struct ph_op_declaration *declaration);
+/* Checks the domains of the names among ARGUMENTS, which may be incomplete. Call it before anything is read for OPERATION. */
+int ph_admin_check_names(const struct ph_grant *grant, const char *operation, const json_t *arguments,
+                         struct ph_error *err) PH_MUST_USE;
+/* Checks everything. `task submit` is checked as the operation that it submits. Returns PH_OK, PH_EDENIED or an error of the store. */
 int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *request,
                    struct ph_error *err) PH_MUST_USE;
 
 /* For an operation with PH_OP_NARROWS: reports whether the caller may see NAME, a canonical address or domain. */
 bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name);
+/* Like ph_grant_covers, for an address or a domain in any spelling. */
+bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text);
+/* Reports whether TEXT is an address or a domain of this site that GRANT does not cover. A failed lookup counts as one. */
+bool ph_grant_is_foreign(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text);
+/* Reports whether GRANT covers all of DOMAINS, which have the form of a grant's. */
+bool ph_grant_covers_all(const struct ph_grant *grant, struct ph_bytes domains);
 
 /* Reads the argument "domain", a list of local domains with commas, for a new grant. Empty if it is absent. Blocking: the store. */
 struct ph_operation;

@@ -161,6 +161,22 @@ static const struct {
     {PH_CLI_CLIENT, "client"},
 };
 
+/* A token gets the domains of every --domain. */
+static int put_all_domains(const struct ph_cli_call *call, json_t *object, struct ph_error *err)
+{
+    struct ph_buf list = PH_BUF(SIZE_MAX);
+    const char *separator = "";
+    for (size_t i = 0; i < call->name_count; i++) {
+        if (call->names[i].option == PH_CLI_DOMAIN) {
+            ph_buf_printf(&list, "%s%s", separator, call->names[i].value);
+            separator = ",";
+        }
+    }
+    const int result = put_text(object, "domain", ph_buf_cstr(&list), err);
+    ph_buf_fini(&list);
+    return result;
+}
+
 int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config *config, json_t *object,
                          struct ph_error *err)
 {
@@ -169,6 +185,9 @@ int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config 
         if (call->values[texts[i].option] != NULL) {
             result = put_text(object, texts[i].key, call->values[texts[i].option], err);
         }
+    }
+    if (result == PH_OK && call->is_repeated[PH_CLI_DOMAIN] && strcmp(call->command->name, "token create") == 0) {
+        result = put_all_domains(call, object, err);
     }
     put_flag(call, PH_CLI_ALL, object, "all");
     put_flag(call, PH_CLI_DRY_RUN, object, "dry-run");

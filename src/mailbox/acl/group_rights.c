@@ -3,6 +3,7 @@
 
 #include "auth/account_state.h"
 #include "auth/groups.h"
+#include "base/array.h"
 #include "mailbox/mailbox-private.h"
 #include "store/mailbox/acl.h"
 
@@ -92,19 +93,66 @@ static int find_entry(struct ph_mailboxes *mailboxes, struct ph_bytes group, boo
     return result != PH_OK || finding.is_found ? result : PH_ENOTFOUND;
 }
 
-int ph_granted_group_find(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_arena *arena,
-                          struct ph_mailbox_row *out_row, struct ph_error *err)
+static int read_mailbox(struct ph_mailboxes *mailboxes, struct ph_arena *arena, struct ph_mailbox_row *row,
+                        struct ph_error *err)
 {
     struct ph_value params[1];
     struct ph_rows *rows = NULL;
-    int result =
-        is_recorded(mailboxes, group) ? find_entry(mailboxes, group, false, &out_row->id, err) : PH_ENOTFOUND;
-    if (result == PH_OK) {
-        const struct ph_db_read read = ph_store_mailbox_by_id_read(&out_row->id, params);
-        result = ph_db_query_values(mailboxes->db, read.stmt, params, 1, &rows, err);
-    }
-    result = result == PH_OK ? ph_store_mailbox_by_id_take(rows, arena, out_row, err) : result;
+    const struct ph_db_read read = ph_store_mailbox_by_id_read(&row->id, params);
+    int result = ph_db_query_values(mailboxes->db, read.stmt, params, 1, &rows, err);
+    result = result == PH_OK ? ph_store_mailbox_by_id_take(rows, arena, row, err) : result;
     ph_rows_end(&rows);
+    return result;
+}
+
+int ph_granted_group_find(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_arena *arena,
+                          struct ph_mailbox_row *out_row, struct ph_error *err)
+{
+    const int result =
+        is_recorded(mailboxes, group) ? find_entry(mailboxes, group, false, &out_row->id, err) : PH_ENOTFOUND;
+    return result == PH_OK ? read_mailbox(mailboxes, arena, out_row, err) : result;
+}
+
+struct ids {
+    PH_ARRAY(struct ph_uuid) list;
+};
+
+static int take_id(const struct ph_uuid *mailbox, void *ctx)
+{
+    struct ids *ids = ctx;
+    ph_array_push(&ids->list, *mailbox);
+    return PH_OK;
+}
+
+static int take_ids(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    (void)index;
+    return ph_store_acl_mailboxes_take(rows, take_id, ctx, err);
+}
+
+int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_bytes group,
+                            void (*each)(struct ph_bytes user, void *ctx), void *ctx, struct ph_error *err)
+{
+    if (!is_recorded(mailboxes, group)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_value params[1];
+    struct ids ids = {0};
+    ph_arena_init(&arena, 0);
+    const struct ph_db_read read = ph_store_acl_mailboxes_read(
+        ph_bytes_str(ph_arena_printf(&arena, PH_ACL_GROUP "%s", ph_arena_strdup(&arena, group))), params);
+    int result = ph_db_query_each(mailboxes->db, &read, 1, NULL, take_ids, &ids, err);
+    for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
+        struct ph_mailbox_row row = {.id = ids.list.items[i]};
+        result = read_mailbox(mailboxes, &arena, &row, err);
+        if (result == PH_OK) {
+            each(row.user, ctx);
+        }
+        result = result == PH_ENOTFOUND ? PH_OK : result;
+    }
+    ph_array_fini(&ids.list);
+    ph_arena_fini(&arena);
     return result;
 }
 

@@ -24,6 +24,10 @@ int ph_granted_group_add(struct ph_mailboxes *mailboxes, struct ph_bytes group,
 /* Finds one of the mailboxes that grant rights to GROUP. Returns PH_ENOTFOUND if there is none. */
 int ph_granted_group_find(struct ph_mailboxes *mailboxes, struct ph_bytes group, struct ph_arena *arena,
                           struct ph_mailbox_row *out_row, struct ph_error *err) PH_MUST_USE;
+/* Calls EACH with the owner of every mailbox that grants rights to GROUP. */
+int ph_granted_group_owners(struct ph_mailboxes *mailboxes, struct ph_bytes group,
+                            void (*each)(struct ph_bytes user, void *ctx), void *ctx,
+                            struct ph_error *err) PH_MUST_USE;
 /* Removes the records of groups that have no entries left. */
 int ph_granted_groups_prune(struct ph_mailboxes *mailboxes, struct ph_error *err) PH_MUST_USE;
 

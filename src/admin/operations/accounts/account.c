@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains, users and aliases. */
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/narrowing.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/rules.h"
@@ -8,6 +9,7 @@
 #include "auth/address.h"
 #include "auth/holds.h"
 #include "auth/listing.h"
+#include "auth/tokens.h"
 #include "base/mem.h"
 
 enum { PASSWORD_MAX = 4096 };
@@ -29,6 +31,7 @@ int ph_op_domain_remove(struct ph_operation *op)
     result = result == PH_OK ? ph_domain_canonical(domain, &op->arena, &canonical, op->err) : result;
     result = result == PH_OK ? ph_holds_check_free(op->admin->accounts, canonical, op->err) : result;
     result = result == PH_OK ? ph_domain_remove(op->admin->accounts, canonical, op->err) : result;
+    result = result == PH_OK ? ph_token_forget_domain(op->admin->db, canonical, op->err) : result;
     if (result == PH_OK) {
         ph_op_dkim_forget_domain(op, canonical);
         result = ph_op_forget_rules(op, ph_rules_forget_domain, canonical);
@@ -38,15 +41,12 @@ int ph_op_domain_remove(struct ph_operation *op)
 
 static int each_domain(struct ph_bytes domain, void *ctx)
 {
-    struct ph_operation *op = ctx;
-    return ph_op_covers(op->request, domain)
-               ? ph_op_item(op, json_pack("{s:o}", "domain", ph_op_string(domain)))
-               : PH_OK;
+    return ph_op_item(ctx, json_pack("{s:o}", "domain", ph_op_string(domain)));
 }
 
 int ph_op_domain_list(struct ph_operation *op)
 {
-    return ph_domain_list(op->admin->accounts, each_domain, op, op->err);
+    return ph_op_each_domain(op, each_domain);
 }
 
 /* ---- Users ---- */
@@ -160,7 +160,7 @@ int ph_op_user_list(struct ph_operation *op)
     if (result == PH_OK && domain.len > 0) {
         result = ph_domain_check(op->admin->accounts, domain, op->err);
     }
-    return result == PH_OK ? ph_user_list_after(op->admin->accounts, domain, after, each_user, op, op->err)
+    return result == PH_OK ? ph_op_each_user(op, domain, after, each_user)
                            : result;
 }
 
@@ -226,7 +226,11 @@ int ph_op_alias_remove(struct ph_operation *op)
 
 static int each_mapping(const struct ph_mapping *mapping, void *ctx)
 {
-    return ph_op_item(ctx, json_pack("{s:o, s:o, s:s}", "address", ph_op_string(mapping->source), "target",
+    struct ph_operation *op = ctx;
+    if (!ph_op_covers(op->request, mapping->source)) {
+        return PH_OK;
+    }
+    return ph_op_item(op, json_pack("{s:o, s:o, s:s}", "address", ph_op_string(mapping->source), "target",
                                      ph_op_string(mapping->target), "type", type_names[mapping->type]));
 }
 

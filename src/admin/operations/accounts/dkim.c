@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* DKIM keys, and what else `posthouse dns` and `doctor` need to know about a domain. No output has a private key. */
+#include "admin/operations/narrowing.h"
 #include "admin/operations/operations-private.h"
 #include "auth/address.h"
 #include "base/mem.h"
@@ -66,7 +67,7 @@ int ph_op_domain(struct ph_operation *op, struct ph_bytes *out_domain)
 static int for_domains(struct ph_operation *op, int (*each)(struct ph_bytes domain, void *ctx))
 {
     if (json_object_get(op->request->arguments, "domain") == NULL) {
-        return ph_domain_list(op->admin->accounts, each, op, op->err);
+        return ph_op_each_domain(op, each);
     }
     struct ph_bytes domain = {0};
     const int result = ph_op_domain(op, &domain);

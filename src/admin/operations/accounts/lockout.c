@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "admin/operations/operations-private.h"
+#include "admin/operations/permission.h"
 #include "auth/throttle.h"
 #include "auth/user_name.h"
 
@@ -35,7 +36,9 @@ int ph_op_lockout_list(struct ph_operation *op)
     size_t count = 0;
     struct ph_lockout *lockouts = ph_throttle_lockouts(ph_auth_throttle(op->admin->auth), &count);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
-        result = ph_op_item(op, item_of(op, &lockouts[i]));
+        if (ph_grant_covers_text(op->request->grant, ph_bytes_str(lockouts[i].user))) {
+            result = ph_op_item(op, item_of(op, &lockouts[i]));
+        }
     }
     free(lockouts);
     return result;

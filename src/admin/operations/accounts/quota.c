@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How much mail accounts may have, and have. */
-#include "mailbox/user/quota.h"
-#include "admin/operations/operations-private.h"
+#include "admin/operations/accounts/quota.h"
+
+#include "admin/operations/narrowing.h"
+#include "admin/operations/permission.h"
 #include "auth/address.h"
 #include "mailbox/counts/counts.h"
+#include "mailbox/user/quota.h"
 
 static const struct ph_access administrator = {.is_administrator = true};
 
@@ -48,6 +51,12 @@ static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amo
     return true;
 }
 
+bool ph_op_quota_parse(struct ph_bytes text, enum ph_quota_type type, uint64_t *out_max)
+{
+    *out_max = PH_QUOTA_UNLIMITED;
+    return ph_bytes_eq(text, PH_BYTES("none")) || parse_amount(text, type == PH_QUOTA_OCTETS, out_max);
+}
+
 static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enum ph_quota_type type,
                    const char *key, bool *is_said)
 {
@@ -62,7 +71,7 @@ static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enu
         return ph_quota_set(op->admin->mailboxes, &administrator, whose->scope, whose->name, type, NULL,
                             op->err);
     }
-    if (!ph_bytes_eq(text, PH_BYTES("none")) && !parse_amount(text, type == PH_QUOTA_OCTETS, &max)) {
+    if (!ph_op_quota_parse(text, type, &max)) {
         return ph_fail(op->err, PH_EINVALID, "--%s: expected a number%s, none or default, found \"%.*s\"",
                        type == PH_QUOTA_OCTETS ? "bytes" : key,
                        type == PH_QUOTA_OCTETS ? " such as 500M or 10G" : "",
@@ -125,6 +134,9 @@ static int put_item(struct listing *listing)
 static int each_limit(const struct ph_quota_limit_row *row, void *ctx)
 {
     struct listing *listing = ctx;
+    if (row->scope != PH_QUOTA_GLOBAL && !ph_op_covers(listing->op->request, row->name)) {
+        return PH_OK;
+    }
     json_t *name = row->scope == PH_QUOTA_GLOBAL ? json_string("all") : ph_op_string(row->name);
     int result = PH_OK;
     if (listing->item != NULL && !json_equal(json_object_get(listing->item, "name"), name)) {
@@ -221,5 +233,5 @@ int ph_op_quota_show(struct ph_operation *op)
     }
     return whose.scope == PH_QUOTA_USER
                ? show_user(whose.name, op)
-               : ph_user_list(op->admin->accounts, whose.name, show_user, op, op->err);
+               : ph_op_each_user(op, whose.name, PH_BYTES(""), show_user);
 }

@@ -61,10 +61,13 @@ int ph_op_token_revoke(struct ph_operation *op)
 
 static int each_token(const struct ph_admin_token_row *row, void *ctx)
 {
+    struct ph_bytes scopes = row->scopes;
+    const struct ph_bytes domains = ph_token_split_domains(&scopes);
     return ph_op_item(ctx,
-                      json_pack("{s:o, s:o, s:o, s:o}", "name", ph_op_string(row->name), "scopes",
-                                ph_op_string(row->scopes), "created", ph_op_date(row->created_ms), "expires",
-                                row->expires_ms == 0 ? json_string("never") : ph_op_date(row->expires_ms)));
+                      json_pack("{s:o, s:o, s:o, s:o, s:o}", "name", ph_op_string(row->name), "scopes",
+                                ph_op_string(scopes), "created", ph_op_date(row->created_ms), "expires",
+                                row->expires_ms == 0 ? json_string("never") : ph_op_date(row->expires_ms),
+                                "domains", ph_op_string(domains)));
 }
 
 int ph_op_token_list(struct ph_operation *op)

@@ -7,6 +7,8 @@
  */
 #include "admin/operations/mail/history_collect.h"
 #include "admin/operations/mail/history_links.h"
+#include "admin/operations/mail/history_visible.h"
+#include "admin/operations/permission.h"
 #include "admin/operations/subject.h"
 #include "auth/account_state.h"
 #include "http/uri.h"
@@ -80,7 +82,9 @@ static int hold(void *ctx, json_t *event)
 static int take_local(void *ctx, json_t *event)
 {
     struct search *search = ctx;
-    if (!is_direct(search, event) && find_link(search, event) == NULL) {
+    const bool is_hidden =
+        ph_history_text(event, "user").len > 0 && !ph_history_is_visible(search->op->request->grant, event);
+    if (is_hidden || (!is_direct(search, event) && find_link(search, event) == NULL)) {
         return PH_OK;
     }
     ph_history_links_add(&search->links, event);
@@ -153,6 +157,7 @@ static int list_cluster(struct search *search)
     ph_history_peers_init(&peers, search->op);
     ask_peers(search, &peers);
     int result = follow_across_servers(search, &peers);
+    ph_history_keep_visible(search->op->request->grant, search->held);
     ph_history_sort(search->held);
     hold_unanswered(search, &peers);
     for (size_t i = 0; result == PH_OK && i < json_array_size(search->held); i++) {
@@ -271,7 +276,8 @@ int ph_op_history(struct ph_operation *op)
 {
     struct search search = {.op = op};
     int result = read_arguments(op, &search);
-    if (result != PH_OK) {
+    /* An account that has moved to another domain has taken its history with it. */
+    if (result != PH_OK || !ph_op_covers(op->request, search.user)) {
         return result;
     }
     const bool is_local = ph_op_flag(op, "here");

@@ -10,6 +10,7 @@
  * Lines of earlier releases have no trace id, so each of their copies is a message of its own.
  */
 #include "admin/operations/mail/history_collect.h"
+#include "admin/operations/mail/history_visible.h"
 #include "admin/operations/mail/trace_filter.h"
 
 /* ---- Selecting ---- */
@@ -35,7 +36,7 @@ static int take_match(void *ctx, json_t *event)
     /* The line may have had the id in text that a sender chose. */
     const bool has_id =
         id.len == 0 || ph_bytes_eq(key, id) || ph_bytes_eq(ph_history_text(event, "message"), id);
-    if (has_id && ph_history_lookup(selection->seen, key) == NULL) {
+    if (has_id && ph_history_lookup(selection->seen, key) == NULL && ph_history_is_visible(&selection->filter->grant, event)) {
         json_object_setn_new(selection->seen, (const char *)key.ptr, key.len, json_true());
         json_array_append_new(selection->matches, json_copy(event));
     }
@@ -184,6 +185,7 @@ static int report(struct ph_operation *op, const struct ph_trace_filter *filter,
     }
     const int result = collect(op, peers, keys, events, traces);
     const bool is_truncated = json_array_size(events) > PH_HISTORY_EVENTS_MAX;
+    ph_history_keep_visible(&filter->grant, events);
     json_object_set_new(op->result, "messages", group(events, traces));
     json_object_set_new(op->result, "more", json_boolean(has_more));
     json_object_set_new(op->result, "truncated", json_boolean(is_truncated));

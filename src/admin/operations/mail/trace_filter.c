@@ -75,7 +75,7 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
     static const char *const names[][2] = {{"id", "message"},  {"message-id", "messageId"},
                                            {"from", "sender"}, {"to", "recipient"},
                                            {"since", "since"}, {"until", "until"}};
-    struct ph_buf query = PH_BUF(32 * (size_t)VALUE_BYTES_MAX);
+    struct ph_buf query = PH_BUF((32 * (size_t)VALUE_BYTES_MAX) + (3 * filter->grant.domains.len));
     ph_buf_printf(&query, "limit=%u", filter->limit);
     unsigned count = 0;
     int result = PH_OK;
@@ -92,6 +92,10 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
         ph_buf_printf(&query, "&%s=", names[i][1]);
         ph_uri_encode(value, &query);
         count++;
+    }
+    if (ph_grant_is_limited(&filter->grant)) {
+        ph_buf_str(&query, "&domain=");
+        ph_uri_encode(filter->grant.domains, &query);
     }
     filter->query = ph_arena_strdup(&op->arena, ph_buf_view(&query));
     filter->has_only_id = count == 1 && filter->id.len > 0;
@@ -110,7 +114,9 @@ int ph_trace_filter_read(struct ph_operation *op, struct ph_trace_filter *out_fi
         out_filter->limit == 0) {
         return ph_fail(op->err, PH_EINVALID, "limit: expected a number from 1 to %d", LIMIT_MAX);
     }
-    int result = ph_history_id_argument(op, &out_filter->id);
+    const struct ph_grant *grant = op->request->grant;
+    int result = ph_op_text_or(op, "domains", grant == NULL ? PH_BYTES("") : grant->domains, &out_filter->grant.domains);
+    result = result == PH_OK ? ph_history_id_argument(op, &out_filter->id) : result;
     if (result == PH_OK) {
         result = read_query(op, out_filter);
     }

@@ -4,6 +4,7 @@
 #define PH_ADMIN_OPERATIONS_TRACE_FILTER_H
 
 #include "admin/operations/mail/history_read.h"
+#include "auth/grant.h"
 
 /* Texts live as long as the operation. An empty one matches everything. */
 struct ph_trace_filter {
@@ -12,6 +13,7 @@ struct ph_trace_filter {
     struct ph_bytes from;       /* an address, a domain or "<>" */
     struct ph_bytes to;         /* an address or a domain */
     struct ph_time_range range;
+    struct ph_grant grant; /* has the domains of the caller, also if another server asks for it */
     unsigned limit;    /* of messages */
     bool has_only_id;  /* no other filter was given */
     const char *query; /* the same filters as parameters of the admin API */

@@ -5,6 +5,7 @@
 #include "admin/account_data.h"
 #include "admin/audit.h"
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/permission.h"
 #include "auth/address.h"
 #include "base/clock.h"
 
@@ -134,6 +135,12 @@ static int find_hold(struct ph_operation *op, struct ph_bytes *out_name,
         }
         const struct ph_bytes name =
             ph_hold_name(ph_accounts_states(accounts), (*out_hold)->subject, &op->arena);
+        if (!ph_op_covers(op->request, name)) {
+            continue;
+        }
+        if ((*out_hold)->origin.len > 0 && !ph_op_covers(op->request, (*out_hold)->origin)) {
+            return ph_fail(op->err, PH_EDENIED, "that hold came from another domain, and needs rights there");
+        }
         if (ph_bytes_eq(name, *out_name)) {
             return PH_OK;
         }
@@ -170,7 +177,10 @@ int ph_op_hold_list(struct ph_operation *op)
     }
     json_t *items = result == PH_OK ? ph_hold_items(op->admin->accounts, name, &op->arena) : NULL;
     for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
-        result = ph_op_item(op, json_incref(json_array_get(items, i)));
+        json_t *item = json_array_get(items, i);
+        if (ph_op_covers(op->request, ph_bytes_str(json_string_value(json_object_get(item, "name"))))) {
+            result = ph_op_item(op, json_incref(item));
+        }
     }
     json_decref(items);
     return result;

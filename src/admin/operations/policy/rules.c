@@ -9,6 +9,7 @@
 
 #include "admin/account_data.h"
 #include "admin/operations/accounts/account_list-private.h"
+#include "admin/operations/permission.h"
 #include "delivery/policy/retention.h"
 
 enum { SUBJECTS_MAX = 4096 };
@@ -156,6 +157,14 @@ static int select_new(struct request *request)
     return result;
 }
 
+/* A rule belongs to its subject, except that a sender rule belongs to its scope. */
+static bool is_visible(const struct request *request, const struct ph_rule *rule)
+{
+    const struct ph_bytes owner = request->type->kind == PH_RULE_SENDER ? rule->key : rule->subject;
+    return !ph_grant_is_limited(request->op->request->grant) ||
+           ph_op_covers(request->op->request, ph_rule_name_of(&request->job, owner));
+}
+
 static int select_stored(struct request *request)
 {
     const struct ph_rule_job *job = &request->job;
@@ -171,7 +180,7 @@ static int select_stored(struct request *request)
     for (const struct ph_rule *rule =
              ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
          result == PH_OK && rule != NULL; rule = rule->next) {
-        bool is_match = true;
+        bool is_match = is_visible(request, rule);
         for (unsigned part = 0; is_match && part < PH_RULE_VALUE; part++) {
             is_match = !request->is_given[part] ||
                        ph_bytes_eq(ph_rule_name_of(job, ph_rule_term(rule, part)), names[part].text);

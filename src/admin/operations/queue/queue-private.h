@@ -19,6 +19,8 @@ struct ph_op_queue_filter {
     struct ph_bytes state;
     bool has_conditions;
     uint64_t now_us;
+    const struct ph_grant *grant; /* of the caller, who sees only the mail of its domains */
+    struct ph_accounts *accounts;
 };
 
 /* Fails if the store has no queue. */
@@ -26,6 +28,11 @@ int ph_op_queue_check(struct ph_operation *op) PH_MUST_USE;
 /* Reads the filter from the arguments. An empty value is an error, so that an unset shell variable selects nothing. */
 int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_filter) PH_MUST_USE;
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
+/* Reports whether the caller may see MESSAGE: one of its users submitted it, or nobody did and one of its addresses is a recipient. */
+bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
+/* Returns why the caller may not apply ACTION to the visible MESSAGE, or NULL. */
+const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message,
+                                enum ph_queue_action action);
 /* Returns "held", "scheduled", "deferred" or "new". */
 const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t now_us);
 

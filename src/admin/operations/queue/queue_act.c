@@ -60,7 +60,17 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
     struct run *run = ctx;
     (void)owner;
     (void)err;
+    if (run->has_ids && !ph_op_queue_is_visible(&run->filter, message)) {
+        return PH_ENOTFOUND;
+    }
     if (!ph_op_queue_matches(&run->filter, message)) {
+        return PH_OK;
+    }
+    const char *refusal = ph_op_queue_refusal(&run->filter, message, run->action);
+    if (refusal != NULL) {
+        if (has_effect(run, message)) {
+            refuse(run, &message->id, PH_EDENIED, refusal);
+        }
         return PH_OK;
     }
     const bool ends_quarantine = run->action == PH_QUEUE_RELEASE && message->hold == PH_HOLD_QUARANTINE;

@@ -2,6 +2,9 @@
 /* Selects messages of the outbound queue, one page at a time. */
 #include "admin/operations/queue/queue-private.h"
 
+#include "admin/operations/permission.h"
+#include "delivery/expand/queued_names.h"
+
 int ph_op_queue_check(struct ph_operation *op)
 {
     if (op->admin->queue == NULL) {
@@ -46,7 +49,7 @@ static struct ph_bytes without_brackets(struct ph_bytes address)
 
 int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_filter)
 {
-    struct ph_op_queue_filter filter = {.now_us = ph_real_us(op->admin->clock)};
+    struct ph_op_queue_filter filter = {.now_us = ph_real_us(op->admin->clock), .grant = op->request->grant, .accounts = op->admin->accounts};
     int result = read_condition(op, "user", &filter, &filter.user);
     result = result == PH_OK ? read_condition(op, "sender", &filter, &filter.sender) : result;
     result = result == PH_OK ? read_condition(op, "recipient", &filter, &filter.recipient) : result;
@@ -69,6 +72,50 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
     return result;
 }
 
+static unsigned count_own_recipients(const struct ph_op_queue_filter *filter,
+                                     const struct ph_queue_message *message)
+{
+    unsigned count = 0;
+    for (unsigned i = 0; i < message->recipient_count; i++) {
+        count += ph_grant_covers_text(filter->grant, ph_bytes_str(message->recipients[i].address)) ? 1 : 0;
+    }
+    return count;
+}
+
+/* The sender does not count: anyone can claim to be one. A journal copy belongs to the site. */
+bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message)
+{
+    if (!ph_grant_is_limited(filter->grant)) {
+        return true;
+    }
+    if (message->user[0] == '\0') {
+        return message->origin.entry != PH_ENTRY_JOURNAL && count_own_recipients(filter, message) > 0;
+    }
+    struct ph_arena arena;
+    struct ph_bytes user = {0};
+    ph_arena_init(&arena, 0);
+    (void)ph_queued_user(filter->accounts, message, &arena, &user);
+    const bool is_covered = ph_grant_covers(filter->grant, user);
+    ph_arena_fini(&arena);
+    return is_covered;
+}
+
+const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message,
+                                enum ph_queue_action action)
+{
+    if (!ph_grant_is_limited(filter->grant)) {
+        return NULL;
+    }
+    if (message->user[0] == '\0') {
+        return count_own_recipients(filter, message) == message->recipient_count
+                   ? NULL
+                   : "the message has other recipients, so this needs rights for all domains";
+    }
+    return action == PH_QUEUE_RELEASE && message->is_held && message->hold != PH_HOLD_NONE
+               ? "a sending limit or a filter holds the message, so this needs rights for all domains"
+               : NULL;
+}
+
 static bool meets(struct ph_bytes condition, const char *value)
 {
     return condition.len == 0 || ph_bytes_ieq(condition, ph_bytes_str(value));
@@ -79,7 +126,8 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
     for (unsigned i = 0; i < message->recipient_count; i++) {
         const struct ph_queue_recipient *recipient = &message->recipients[i];
         const char *at = strrchr(recipient->address, '@');
-        if (recipient->result.state == PH_QUEUE_PENDING && meets(filter->recipient, recipient->address) &&
+        const bool is_shown = message->user[0] != '\0' || ph_grant_covers_text(filter->grant, ph_bytes_str(recipient->address));
+        if (is_shown && recipient->result.state == PH_QUEUE_PENDING && meets(filter->recipient, recipient->address) &&
             meets(filter->domain, at == NULL ? "" : at + 1)) {
             return true;
         }
@@ -94,7 +142,7 @@ bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct p
            meets(filter->sender, message->sender[0] == '\0' ? "<>" : message->sender) &&
            (meets(filter->state, ph_op_queue_state(message, filter->now_us)) ||
             (message->hold == PH_HOLD_QUARANTINE && meets(filter->state, "quarantined"))) &&
-           has_recipient(filter, message);
+           has_recipient(filter, message) && ph_op_queue_is_visible(filter, message);
 }
 
 struct page {

@@ -2,6 +2,7 @@
 /* `queue list` and `queue show`. A page is collected before it is written, so a slow reader does not hold up the queue. */
 #include <limits.h>
 
+#include "admin/operations/permission.h"
 #include "admin/operations/queue/queue-private.h"
 #include "delivery/expand/queued_names.h"
 #include "mime/header.h"
@@ -55,9 +56,11 @@ static void describe_hold(struct ph_accounts *accounts, const struct ph_queue_me
     json_object_set_new(item, "hold_reason", text_of(reason));
 }
 
-static json_t *message_item(struct ph_accounts *accounts, const struct ph_queue_message *message,
-                            const char *owner, uint64_t now_us)
+static json_t *message_item(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message,
+                            const char *owner)
 {
+    struct ph_accounts *accounts = filter->accounts;
+    const uint64_t now_us = filter->now_us;
     struct ph_arena arena;
     struct ph_bytes user;
     ph_arena_init(&arena, 0);
@@ -66,7 +69,9 @@ static json_t *message_item(struct ph_accounts *accounts, const struct ph_queue_
     ph_uuid_format(&message->id, id);
     json_t *recipients = json_array();
     for (unsigned i = 0; i < message->recipient_count; i++) {
-        json_array_append_new(recipients, recipient_item(&message->recipients[i]));
+        if (message->user[0] != '\0' || ph_grant_covers_text(filter->grant, ph_bytes_str(message->recipients[i].address))) {
+            json_array_append_new(recipients, recipient_item(&message->recipients[i]));
+        }
     }
     uint64_t next_us =
         message->next_attempt_us > message->not_before_us ? message->next_attempt_us : message->not_before_us;
@@ -93,9 +98,8 @@ static json_t *message_item(struct ph_accounts *accounts, const struct ph_queue_
 /* ---- queue list ---- */
 
 struct listing {
-    struct ph_accounts *accounts;
+    const struct ph_op_queue_filter *filter;
     json_t *page; /* NULL: only count */
-    uint64_t now_us;
     uint64_t limit;
     uint64_t messages;
     uint64_t bytes;
@@ -110,7 +114,7 @@ static int collect(const struct ph_queue_message *message, const char *owner, vo
         listing->bytes += message->size;
         if (listing->page != NULL) {
             json_array_append_new(listing->page,
-                                  message_item(listing->accounts, message, owner, listing->now_us));
+                                  message_item(listing->filter, message, owner));
         }
     }
     return PH_OK;
@@ -139,9 +143,8 @@ int ph_op_queue_list(struct ph_operation *op)
         result = ph_op_id(op, after, &cursor.after);
     }
     bool only_counts = json_is_true(json_object_get(op->request->arguments, "count"));
-    struct listing listing = {.accounts = op->admin->accounts,
+    struct listing listing = {.filter = &filter,
                               .page = only_counts ? NULL : json_array(),
-                              .now_us = filter.now_us,
                               .limit = limit};
     while (result == PH_OK && !cursor.is_at_end && listing.messages < listing.limit) {
         result = ph_op_queue_next_page(op, &filter, &cursor, collect, &listing);
@@ -159,9 +162,13 @@ static int describe(const struct ph_queue_message *message, const char *owner, v
                     struct ph_error *err)
 {
     struct ph_operation *op = ctx;
+    const struct ph_op_queue_filter filter = {
+        .now_us = ph_real_us(op->admin->clock), .grant = op->request->grant, .accounts = op->admin->accounts};
     (void)err;
-    json_object_update_new(op->result,
-                           message_item(op->admin->accounts, message, owner, ph_real_us(op->admin->clock)));
+    if (!ph_op_queue_is_visible(&filter, message)) {
+        return PH_ENOTFOUND;
+    }
+    json_object_update_new(op->result, message_item(&filter, message, owner));
     return PH_OK;
 }
 

@@ -4,7 +4,9 @@
 #include <stdio.h>
 
 #include "admin/audit.h"
+#include "admin/operations/declaration.h"
 #include "admin/operations/operations-private.h"
+#include "admin/operations/permission.h"
 #include "admin/operations/subject.h"
 #include "admin/operations/time_range.h"
 #include "store/audit_record.h"
@@ -28,6 +30,47 @@ static struct ph_bytes bytes_of(const json_t *value)
                                  : PH_BYTES("");
 }
 
+static bool gives_access(const json_t *record)
+{
+    return json_is_true(json_object_get(record, "access"));
+}
+
+/* Reports whether RECORD sets a journal for all users, or for the domain of USER. */
+static bool is_wider_journal(const json_t *record, struct ph_bytes user)
+{
+    struct ph_bytes target = bytes_of(json_object_get(record, "target"));
+    target = ph_bytes_from(target, ph_bytes_starts(target, PH_BYTES("@")) ? 1 : 0);
+    return gives_access(record) &&
+           ph_bytes_eq(bytes_of(json_object_get(record, "operation")), PH_BYTES("policy set")) &&
+           (ph_bytes_ieq(target, PH_BYTES("all")) || ph_bytes_ieq(target, ph_grant_domain_of(user)));
+}
+
+/* A caller with limited domains sees what was done to a name of those domains, and who opened the mail of one of their users. */
+static bool is_visible(const struct ph_grant *grant, const json_t *record)
+{
+    if (!ph_grant_is_limited(grant)) {
+        return true;
+    }
+    const char *operation = json_string_value(json_object_get(record, "operation"));
+    const struct ph_op_declaration *declaration = operation == NULL ? NULL : ph_op_declaration(operation);
+    const struct ph_bytes target = bytes_of(json_object_get(record, "target"));
+    const json_t *users = json_object_get(record, "users");
+    const bool opens_mail = gives_access(record) ||
+                            ph_bytes_eq(bytes_of(json_object_get(record, "type")), PH_BYTES("read"));
+    bool is_own = opens_mail && ph_bytes_find(target, '@') < target.len && ph_grant_covers_text(grant, target);
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach(json_object_get(record, "arguments"), key, value)
+    {
+        is_own = is_own || (declaration != NULL && ph_op_argument(declaration, key) == PH_OP_ARGUMENT_NAME &&
+                            ph_grant_covers_text(grant, bytes_of(value)));
+    }
+    for (size_t i = 0; !is_own && i < json_array_size(users); i++) {
+        is_own = ph_grant_covers_text(grant, bytes_of(json_array_get(users, i)));
+    }
+    return is_own;
+}
+
 static bool is_about(const json_t *record, const struct ph_op_subject *subject)
 {
     const bool is_addition =
@@ -44,7 +87,14 @@ static bool is_about(const json_t *record, const struct ph_op_subject *subject)
             return true;
         }
     }
-    return ph_op_subject_had(subject, bytes_of(json_object_get(record, "target")), at_us, is_addition);
+    const json_t *users = json_object_get(record, "users");
+    for (size_t i = 0; i < json_array_size(users); i++) {
+        if (ph_op_subject_had(subject, bytes_of(json_array_get(users, i)), at_us, false)) {
+            return true;
+        }
+    }
+    return ph_op_subject_had(subject, bytes_of(json_object_get(record, "target")), at_us, is_addition) ||
+           is_wider_journal(record, subject->name);
 }
 
 /* Accepts "token:deploy" as well as "deploy". */
@@ -70,7 +120,9 @@ static bool matches(const struct query *query, const json_t *record)
     return (query->user.len == 0 || is_about(record, &query->subject)) &&
            (query->actor.len == 0 || is_by(record, query->actor)) &&
            (query->operation.len == 0 || is_operation(record, query->operation)) &&
-           (query->type.len == 0 || ph_bytes_eq(bytes_of(json_object_get(record, "type")), query->type));
+           (query->type.len == 0 || ph_bytes_eq(bytes_of(json_object_get(record, "type")), query->type) ||
+            (ph_bytes_eq(query->type, PH_BYTES("access")) && gives_access(record))) &&
+           is_visible(query->op->request->grant, record);
 }
 
 static int take_record(struct ph_bytes text, void *ctx)
@@ -131,9 +183,8 @@ static int read_filters(struct ph_operation *op, struct query *query)
     if (result == PH_OK) {
         result = ph_op_text_or(op, "type", PH_BYTES(""), &query->type);
     }
-    if (result == PH_OK && query->type.len > 0 && !ph_bytes_eq(query->type, PH_BYTES("change")) &&
-        !ph_bytes_eq(query->type, PH_BYTES("read"))) {
-        result = ph_fail(op->err, PH_EINVALID, "type: expected change or read");
+    if (result == PH_OK && query->type.len > 0 && !ph_bytes_has_word(PH_BYTES("change read access"), query->type)) {
+        result = ph_fail(op->err, PH_EINVALID, "type: expected change, read or access");
     }
     return result == PH_OK ? ph_op_number_or(op, "limit", UINT_MAX, UINT_MAX, &query->left) : result;
 }

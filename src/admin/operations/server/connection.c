@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "admin/operations/operations-private.h"
+#include "admin/operations/permission.h"
 #include "base/mem.h"
 
 enum { PAGE = 200 };
@@ -64,7 +65,7 @@ int ph_op_connection_list(struct ph_operation *op)
         count = ph_pool_connections(op->admin->pool, before, page, PAGE);
         for (unsigned i = 0; result == PH_OK && i < count; i++) {
             before = page[i].id;
-            if (user.len == 0 || ph_bytes_eq(user, ph_bytes_str(page[i].user))) {
+            if ((user.len == 0 || ph_bytes_eq(user, ph_bytes_str(page[i].user))) && ph_op_covers(op->request, ph_bytes_str(page[i].user))) {
                 result = ph_op_item(op, item_of(&page[i], now_s));
             }
         }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "admin/operations/operations-private.h"
+#include "admin/operations/permission.h"
 #include "admin/task_item.h"
 #include "admin/tasks.h"
 
@@ -27,16 +28,35 @@ static json_t *item_of(struct ph_operation *op, const struct ph_task_row *row)
     return item;
 }
 
+/* A caller with limited domains sees the tasks that were submitted with rights in no other domain. */
+static bool is_visible(const struct ph_operation *op, const struct ph_task_row *row)
+{
+    if (!ph_grant_is_limited(op->request->grant)) {
+        return true;
+    }
+    json_t *arguments = json_loadb((const char *)row->arguments.ptr, row->arguments.len, 0, NULL);
+    const char *domains = json_string_value(json_object_get(arguments, PH_TASK_DOMAINS));
+    const bool is_covered = domains != NULL && ph_grant_covers_all(op->request->grant, ph_bytes_str(domains));
+    json_decref(arguments);
+    return is_covered;
+}
+
 static int read_row(struct ph_operation *op, struct ph_task_row *out_row)
 {
     struct ph_bytes text;
     struct ph_uuid id;
     int result = ph_op_text(op, "task", &text);
-    if (result == PH_OK && ph_uuid_parse(text, &id) != PH_OK) {
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_uuid_parse(text, &id) == PH_OK
+                 ? ph_store_task_get(op->admin->db, &id, &op->arena, out_row, op->err)
+                 : PH_ENOTFOUND;
+    if (result == PH_ENOTFOUND || (result == PH_OK && !is_visible(op, out_row))) {
         result = ph_fail(op->err, PH_ENOTFOUND, "no such task: %.*s", (int)(text.len < 60 ? text.len : 60),
                          (const char *)text.ptr);
     }
-    return result == PH_OK ? ph_store_task_get(op->admin->db, &id, &op->arena, out_row, op->err) : result;
+    return result;
 }
 
 static int show(struct ph_operation *op)
@@ -63,10 +83,12 @@ int ph_op_task_submit(struct ph_operation *op)
         result = ph_fail(op->err, PH_EINVALID, "task submit: expected an object as \"arguments\"");
     }
     if (result == PH_OK) {
-        json_t *none = json_object();
-        result = ph_tasks_submit(op->admin->tasks, ph_arena_strdup(&op->arena, operation),
-                                 arguments == NULL ? none : arguments, &id, op->err);
-        json_decref(none);
+        json_t *stored = arguments == NULL ? json_object() : json_deep_copy(arguments);
+        if (ph_grant_is_limited(op->request->grant)) {
+            json_object_set_new(stored, PH_TASK_DOMAINS, ph_op_string(op->request->grant->domains));
+        }
+        result = ph_tasks_submit(op->admin->tasks, ph_arena_strdup(&op->arena, operation), stored, &id, op->err);
+        json_decref(stored);
     }
     if (result == PH_OK) {
         result = ph_store_task_get(op->admin->db, &id, &op->arena, &row, op->err);
@@ -98,7 +120,7 @@ int ph_op_task_list(struct ph_operation *op)
         result = ph_store_task_list(op->admin->db, &op->arena, &row, op->err);
     }
     for (row = reversed(row); result == PH_OK && row != NULL; row = row->next) {
-        if (status.len == 0 || ph_bytes_eq(status, ph_bytes_str(ph_task_status(row)))) {
+        if ((status.len == 0 || ph_bytes_eq(status, ph_bytes_str(ph_task_status(row)))) && is_visible(op, row)) {
             result = ph_op_item(op, item_of(op, row));
         }
     }

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/narrowing.h"
+
+#include "auth/grant.h"
+#include "auth/listing.h"
+
+int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domain, void *ctx))
+{
+    if (!ph_grant_is_limited(op->request->grant)) {
+        return ph_domain_list(op->admin->accounts, each, op, op->err);
+    }
+    int result = PH_OK;
+    for (struct ph_bytes rest = op->request->grant->domains; result == PH_OK && rest.len > 0;) {
+        const struct ph_bytes domain = ph_bytes_next_word(&rest);
+        struct ph_error failure = {0};
+        const int found = ph_domain_check(op->admin->accounts, domain, &failure);
+        if (found == PH_OK) {
+            result = each(domain, op);
+        } else if (found != PH_ENOTFOUND) {
+            result = ph_fail(op->err, found, "%s", failure.text);
+        }
+    }
+    return result;
+}
+
+int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes after,
+                    int (*each)(struct ph_bytes user, void *ctx))
+{
+    if (domain.len > 0 || !ph_grant_is_limited(op->request->grant)) {
+        return ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
+    }
+    int result = PH_OK;
+    for (struct ph_bytes rest = op->request->grant->domains; result == PH_OK && rest.len > 0;) {
+        domain = ph_bytes_next_word(&rest);
+        if (after.len == 0 || ph_bytes_eq(ph_grant_domain_of(after), domain)) {
+            result = ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
+            after = PH_BYTES("");
+        }
+    }
+    return result;
+}

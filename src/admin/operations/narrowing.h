@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Lists for operations with PH_OP_NARROWS. For a caller with limited domains, they read only those domains. Blocking: the store. */
+#ifndef PH_ADMIN_OPERATIONS_NARROWING_H
+#define PH_ADMIN_OPERATIONS_NARROWING_H
+
+#include "admin/operations/operations-private.h"
+
+/* EACH gets OP as its context. A result other than PH_OK ends the list and is returned. */
+int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domain, void *ctx)) PH_MUST_USE;
+/* Lists the users of DOMAIN, or if that is empty, all that the caller may see. AFTER is as in auth/listing.h. */
+int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes after,
+                    int (*each)(struct ph_bytes user, void *ctx)) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/permission_limits.h"
+
+#include "admin/group_reach.h"
+#include "admin/operations/accounts/account_list-private.h"
+#include "admin/operations/accounts/quota.h"
+#include "admin/operations/permission.h"
+#include "auth/address.h"
+#include "delivery/policy/policy.h"
+
+struct check {
+    const struct ph_admin *admin;
+    const struct ph_admin_request *request;
+    struct ph_arena arena;
+    struct ph_error *err;
+};
+
+static struct ph_bytes argument(const struct check *check, const char *key)
+{
+    return ph_op_bytes_of(json_object_get(check->request->arguments, key));
+}
+
+static int refuse(const struct check *check, const char *what)
+{
+    return ph_fail(check->err, PH_EDENIED, "%s: %s needs rights for all domains", check->request->operation,
+                   what);
+}
+
+/* ---- Quotas ---- */
+
+static uint64_t ceiling_of(const struct ph_quota_limits *limits, enum ph_quota_type type)
+{
+    for (unsigned scope = PH_QUOTA_DOMAIN; scope < PH_QUOTA_SCOPE_COUNT; scope++) {
+        if (limits[scope].is_set[type]) {
+            return limits[scope].max[type];
+        }
+    }
+    return PH_QUOTA_UNLIMITED;
+}
+
+static int check_quota(struct check *check, const char *key)
+{
+    static const char *const keys[] = {[PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "octets"};
+    struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
+    struct ph_bytes user = argument(check, key);
+    if (ph_bytes_find(user, '@') == user.len) {
+        return refuse(check, "the quota of a domain");
+    }
+    int result = ph_address_canonical(user, &check->arena, &user, check->err);
+    result = result == PH_OK ? ph_store_quota_limits_get(check->admin->db, user, limits, check->err) : result;
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        uint64_t max = 0;
+        if (ph_op_quota_parse(argument(check, keys[type]), type, &max) && max > ceiling_of(limits, type)) {
+            result = refuse(check, "a quota above that of the domain");
+        }
+    }
+    return result;
+}
+
+/* ---- Policy settings ---- */
+
+/* A setting for a user or a domain replaces the wider one, so it could end a journal that the site keeps. */
+static int check_journal(struct check *check, const char *key, bool is_removal)
+{
+    struct ph_accounts *accounts = check->admin->accounts;
+    const struct ph_grant *grant = check->request->grant;
+    const struct ph_bytes name = argument(check, key);
+    const struct ph_bytes value = argument(check, "value");
+    struct ph_bytes user = {0};
+    struct ph_bytes domain = {0};
+    const int result = ph_domain_canonical(ph_grant_domain_of(name), &check->arena, &domain, check->err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (ph_address_canonical(name, &check->arena, &user, NULL) != PH_OK) {
+        user = PH_BYTES("");
+    }
+    const struct ph_bytes present =
+        ph_policy_get(accounts, PH_SETTING_JOURNAL, user,
+                      ph_address_join(PH_BYTES("x"), domain, &check->arena), &check->arena);
+    /* Rules accept other spellings of a user, whose journal was then not looked up. */
+    const bool is_plain = user.len > 0 || ph_bytes_find(name, '@') == name.len;
+    const bool is_own = present.len == 0 || ph_bytes_eq(present, PH_BYTES("none")) ||
+                        ph_grant_covers_text(grant, ph_term_name(accounts, present, &check->arena));
+    const bool stays_inside =
+        is_removal || ph_bytes_ieq(value, PH_BYTES("none")) || ph_grant_covers_text(grant, value);
+    return is_plain && is_own && stays_inside ? PH_OK : refuse(check, "a journal outside your domains");
+}
+
+/* Any other setting belongs to the site. */
+static const struct {
+    enum ph_setting setting;
+    const char *only_value; /* the strictest, which then only the site can lift; NULL: any, or none */
+} own_settings[] = {
+    {PH_SETTING_SPAM, NULL},
+    {PH_SETTING_HOLD_NOTICE, NULL},
+    {PH_SETTING_SPAM_FORWARDING, "never"},
+    {PH_SETTING_OUTSIDE_FORWARDING, "deny"},
+};
+
+static bool names_setting(const struct check *check, enum ph_setting setting)
+{
+    return ph_bytes_ieq(argument(check, "key"), ph_bytes_str(ph_settings[setting].name));
+}
+
+static int check_setting(struct check *check, const char *key)
+{
+    if (names_setting(check, PH_SETTING_JOURNAL)) {
+        return check_journal(check, key, strcmp(check->request->operation, "policy unset") == 0);
+    }
+    for (size_t i = 0; i < sizeof own_settings / sizeof own_settings[0]; i++) {
+        const char *only_value = own_settings[i].only_value;
+        if (names_setting(check, own_settings[i].setting) &&
+            (only_value == NULL || ph_bytes_ieq(argument(check, "value"), ph_bytes_str(only_value)))) {
+            return PH_OK;
+        }
+    }
+    return refuse(check, "this setting");
+}
+
+/* ---- Addresses that another domain trusts ---- */
+
+static bool covers_keys(const struct check *check, json_t *names)
+{
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach(names, name, value)
+    {
+        if (!ph_op_covers(check->request, ph_bytes_str(name))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Whoever gets the address, or joins it, gets what other domains have given to it. */
+static int check_reach(struct check *check, const char *key)
+{
+    if (ph_bytes_eq(argument(check, "type"), PH_BYTES("forward"))) {
+        return PH_OK;
+    }
+    json_t *addresses = json_object();
+    json_t *owners = json_object();
+    int result = ph_group_reach(check->admin, argument(check, key), addresses, owners, check->err);
+    if (result == PH_OK && (!covers_keys(check, addresses) || !covers_keys(check, owners))) {
+        result = refuse(check, "an address that has rights in another domain, or gets its mail,");
+    }
+    json_decref(addresses);
+    json_decref(owners);
+    return result;
+}
+
+int ph_admin_check_limits(const struct ph_admin *admin, const struct ph_admin_request *request,
+                          struct ph_error *err)
+{
+    static const struct {
+        const char *operation;
+        int (*run)(struct check *check, const char *key);
+        const char *key; /* of the name that it is about */
+    } checks[] = {
+        {"quota set", check_quota, "name"},
+        {"policy set", check_setting, "name"},
+        {"policy unset", check_setting, "name"},
+        {"alias add", check_reach, "address"},
+        {"user add", check_reach, "user"},
+        {"user rename", check_reach, "address"},
+        {"shared-mailbox create", check_reach, "address"},
+    };
+    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
+        if (strcmp(checks[i].operation, request->operation) == 0) {
+            struct check check = {.admin = admin, .request = request, .err = err};
+            ph_arena_init(&check.arena, 0);
+            /* The checks of a list would see none of its names. */
+            const int result = json_is_string(json_object_get(request->arguments, checks[i].key))
+                                   ? checks[i].run(&check, checks[i].key)
+                                   : refuse(&check, "a list of names");
+            ph_arena_fini(&check.arena);
+            return result;
+        }
+    }
+    return PH_OK;
+}

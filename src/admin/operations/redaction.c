@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/operations/redaction.h"
+
+#include <stdio.h>
+
+#include "admin/operations/accounts/account_list-private.h"
+
+static const char HIDDEN[] = "(another domain)";
+/* What the domain's own users have written or received. */
+static const char KEPT[] = "from header html mailbox message_id name pattern script sender subject text to_mailbox";
+/* The site's own routing and files. */
+static const char EMPTIED[] = "directory hop next_hop path route";
+
+/* If the first member names another domain, the others describe that domain too. */
+static const struct {
+    const char *key;
+    const char *dependents;
+} owners[] = {
+    {"owner", "mailbox"},     {"user", "mailbox reason recipient"}, {"to_user", "to_mailbox"},
+    {"recipient", "reason"}, {"origin", "origin author reason"},
+};
+
+struct redaction {
+    const struct ph_grant *grant;
+    struct ph_accounts *accounts;
+};
+
+static bool is_in_local_part(uint8_t byte)
+{
+    return byte > ' ' && strchr("<>(),:;@", byte) == NULL;
+}
+
+static bool is_in_domain(uint8_t byte)
+{
+    const char lower = ph_ascii_lower((char)byte);
+    return byte >= 0x80 || (lower >= 'a' && lower <= 'z') || (byte >= '0' && byte <= '9') || byte == '-' ||
+           byte == '.';
+}
+
+static void redact_text(const struct redaction *redaction, struct ph_bytes text, struct ph_buf *out)
+{
+    for (size_t at = ph_bytes_find(text, '@'); at < text.len; at = ph_bytes_find(text, '@')) {
+        size_t start = at;
+        size_t end = at + 1;
+        while (start > 0 && is_in_local_part(text.ptr[start - 1])) {
+            start--;
+        }
+        while (end < text.len && is_in_domain(text.ptr[end])) {
+            end++;
+        }
+        while (text.ptr[end - 1] == '.') {
+            end--;
+        }
+        const bool is_foreign =
+            start < at && ph_grant_is_foreign(redaction->grant, redaction->accounts,
+                                              ph_bytes_of(text.ptr + at, end - at));
+        ph_buf_bytes(out, ph_bytes_first(text, is_foreign ? start : end));
+        ph_buf_str(out, is_foreign ? HIDDEN : "");
+        text = ph_bytes_from(text, end);
+    }
+    ph_buf_bytes(out, text);
+}
+
+static void hide_dependents(const struct redaction *redaction, const json_t *object, json_t *copy)
+{
+    for (size_t i = 0; i < sizeof owners / sizeof owners[0]; i++) {
+        const struct ph_bytes name = ph_op_bytes_of(json_object_get(object, owners[i].key));
+        if (ph_bytes_find(name, '.') == name.len ||
+            !ph_grant_is_foreign(redaction->grant, redaction->accounts, name)) {
+            continue;
+        }
+        for (struct ph_bytes rest = ph_bytes_str(owners[i].dependents); rest.len > 0;) {
+            const struct ph_bytes key = ph_bytes_next_word(&rest);
+            if (json_string_length(json_object_getn(object, (const char *)key.ptr, key.len)) > 0) {
+                json_object_setn_new(copy, (const char *)key.ptr, key.len, json_string(HIDDEN));
+            }
+        }
+    }
+}
+
+/* NOLINTBEGIN(misc-no-recursion): the depth is that of an operation's answer */
+
+static json_t *redact(const struct redaction *redaction, const json_t *value);
+
+static json_t *redact_object(const struct redaction *redaction, const json_t *object)
+{
+    json_t *copy = json_object();
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach((json_t *)object, key, value)
+    {
+        if (ph_bytes_has_word(ph_bytes_str(EMPTIED), ph_bytes_str(key))) {
+            json_object_set_new(copy, key, json_is_array(value) ? json_array() : json_string(""));
+        } else if (json_is_string(value) && ph_bytes_has_word(ph_bytes_str(KEPT), ph_bytes_str(key))) {
+            json_object_set(copy, key, value);
+        } else {
+            json_object_set_new(copy, key, redact(redaction, value));
+        }
+    }
+    hide_dependents(redaction, object, copy);
+    return copy;
+}
+
+static json_t *redact(const struct redaction *redaction, const json_t *value)
+{
+    if (json_is_object(value)) {
+        return redact_object(redaction, value);
+    }
+    if (json_is_array(value)) {
+        json_t *copy = json_array();
+        for (size_t i = 0; i < json_array_size(value); i++) {
+            json_array_append_new(copy, redact(redaction, json_array_get(value, i)));
+        }
+        return copy;
+    }
+    if (!json_is_string(value)) {
+        return json_deep_copy(value);
+    }
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    redact_text(redaction, ph_op_bytes_of(value), &text);
+    json_t *copy = ph_op_string(ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return copy;
+}
+
+/* NOLINTEND(misc-no-recursion) */
+
+json_t *ph_redact_value(const struct ph_grant *grant, struct ph_accounts *accounts, const json_t *value)
+{
+    return redact(&(struct redaction){grant, accounts}, value);
+}
+
+void ph_redact_error(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_error *err)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    redact_text(&(struct redaction){grant, accounts}, ph_bytes_str(err->text), &text);
+    (void)snprintf(err->text, sizeof err->text, "%s", ph_buf_cstr(&text));
+    ph_buf_fini(&text);
+}
