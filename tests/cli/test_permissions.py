@@ -6,7 +6,7 @@ import pathlib
 import pytest
 
 from conftest import SETTINGS, Store
-from support import delegation
+from support import delegation, logins
 from support.delegation import client
 
 LISTENERS = [{"protocol": "admin", "address": "127.0.0.1:0", "tls": "none"}]
@@ -34,6 +34,20 @@ def test_a_token_is_limited_to_its_domains(server):
     assert api.get("/healthcheck").keys() == {"status"}
     session = api.get("/session")
     assert session["domains"] == ["one.example"] and "user show" in session["operations"] and "reload" not in session["operations"]
+
+
+def test_lockouts_of_other_domains_are_hidden():
+    settings = {"auth": {**SETTINGS["auth"], "failures": 3, "failure_delay_ms": 0, "plaintext_networks": ["127.0.0.0/8"]}}
+    with Store(settings=settings, listeners=logins.listeners("admin")) as server:
+        for domain in ("one.example", "two.example"):
+            server.domain_add(domain)
+            server.user_add(f"ann@{domain}", PASSWORD["password"])
+            for _ in range(3):
+                logins.with_password(server, "imap", f"ann@{domain}", "wrong")
+        api = client(server, "one", domains=["one.example"])
+        assert {one["user"] for one in api.get("/servers/lockouts")} == {ANN}
+        assert api.status("DELETE", f"/servers/lockouts/{ANN}") == 204
+        assert {one["user"] for one in server.json("lockout", "list")} - {""} == {"ann@two.example"}
 
 
 def test_a_token_loses_a_removed_domain(server):

@@ -12,6 +12,7 @@ import urllib.parse
 import uuid
 
 from support import logins
+from support.dns import NameServer
 from support.posthouse import ROOT
 from support.process import until
 from support.site import PASSWORD, SLOW, Site, is_open, letter
@@ -20,7 +21,7 @@ MARKER = "zebra"
 OWN, OTHER = "example.org", f"{MARKER}.example"
 SECOND = "second.example"  # the caller's too
 SETTINGS = {"vault": {"days": 7}}
-NAMES = ("user", "domain", "address", "target", "group", "who", "source")
+NAMES = ("user", "domain", "address", "target", "group", "who", "source", "identifier")
 
 
 @dataclasses.dataclass
@@ -109,7 +110,7 @@ VALUES = [
     ("/mappings/address", {"address": "{user}"}), ("/domainMappings", {"domain": "{source}"}),
     ("/shared-mailboxes", {"address": "{shared}"}), ("/rename", {"address": "{free}"}),
     ("/policy/send-as", {"address": "{target}"}), ("/quota/domains", {"name": "{domain}"}),
-    ("/app-passwords", {"name": "phone"}), ("/sieve", {"name": "spare"}), ("/mailQueues", {"id": "{queued}"}),
+    ("/rights", {"name": "Work"}), ("/app-passwords", {"name": "phone"}), ("/sieve", {"name": "spare"}), ("/mailQueues", {"id": "{queued}"}),
     ("/holds", {"name": "{target}", "id": "{hold}"}), ("DELETE /deletedMessages", {"id": "{deleted}"}),
     ("POST /domains/{domain}/dkim/{selector}", {"selector": "imported"}), ("DELETE /policy/forwarding", {"target": "example.net"}),
 ]  # fmt: skip
@@ -196,7 +197,8 @@ class Hosting:
     """The caller administers OWN and SECOND. The site has linked them with OTHER in every way that it can."""
 
     def __init__(self, stack, settings=None):
-        self.site = site = Site(stack, {**SETTINGS, **(settings or {})}, protocols=("smtp", "admin"))
+        resolver = "{}:{}".format(*stack.enter_context(NameServer({}, "127.0.0.1", 0)).socket.getsockname())
+        self.site = site = Site(stack, {**SETTINGS, "dns": {"resolvers": [resolver], "dnssec": "off"}, **(settings or {})}, protocols=("smtp", "admin"))
         for domain in (OTHER, SECOND):
             site.server.domain_add(domain)
         self.host = client(site.server, "host")
@@ -268,7 +270,7 @@ def check_another_domain_is_closed(hosting):
 # Their operation suits a domain, but the route is about the whole site, or about the domain's own quota.
 OF_THE_SITE = re.compile(r"(GET|PUT|DELETE) /quota(/\{part\})?|(PUT|DELETE) /quota/domains/.*|DELETE /(deletedMessages|servers/lockouts)")
 # These get a user of their own.
-ENDS_A_USER = re.compile(r"DELETE /users/\{user\}(/mailboxes|/tokens)?|.*/(leave|lockdown|suspended|rename/\{address\})")
+ENDS_A_USER = re.compile(r"DELETE /users/\{user\}(/mailboxes|/tokens)?|.*/(leave|lockdown|suspended|second-factor/oidc|rename/\{address\})")
 
 
 def in_working_order(route):
@@ -293,7 +295,7 @@ def check_the_own_domain_is_open(hosting):
             answer = 201 if task["status"] == "completed" else 500, json.dumps(task)
         if route.operation not in usable or OF_THE_SITE.fullmatch(str(route)):
             is_expected = answer[0] == 403
-        elif route.schema not in (None, *BODIES) or not set(route.names) <= set(values):
+        elif route.schema not in (None, *BODIES) or not set(route.names) <= set(values) or route.operation == "support revoke":
             is_expected = answer[0] < 300 or answer[0] in (400, 404, 409)  # the walk has no values for it
         else:
             is_expected = answer[0] < 300

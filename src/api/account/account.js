@@ -1,13 +1,20 @@
 // The self-service page: signing in, and showing the view that the URL's fragment names.
 
-import { field, form, paragraph, report, request, session } from "./client.js";
+import { paragraph, report, request, session } from "./client.js";
 import { button, element } from "./page.js";
 import { appPasswords, mailProgram, overview, password } from "./access.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
+import { passwordForm } from "./password_form.js";
+import { secondFactorSection } from "./second_factor.js";
+
+const secondFactor = async () => [await secondFactorSection({
+  request: (method, suffix, body) => request(method, `second-factor${suffix}`, body), setToken: session.set,
+})];
 
 const VIEWS = [
   ["#/", "Overview", overview],
   ["#/password", "Password", password],
+  ["#/second-factor", "Second factor", secondFactor],
   ["#/app-passwords", "App passwords", appPasswords],
   ["#/out-of-office", "Out of office", outOfOffice],
   ["#/forwarding", "Forwarding", forwarding],
@@ -31,12 +38,9 @@ function showSignIn(reason) {
   document.querySelector("dialog")?.close();
   sections.hidden = signOut.hidden = true;
   user.replaceChildren();
-  display("Sign in", [reason && paragraph(reason), form([
-    field("user", "Email address", { required: true, autocomplete: "username", inputmode: "email", autocapitalize: "none", spellcheck: "false" }),
-    field("password", "Password", { required: true, type: "password", autocomplete: "current-password" }),
-  ], "Sign in", async (data) => {
-    session.set((await request("POST", "session", { user: data.get("user").trim(), password: data.get("password") })).token);
-    await show();
+  display("Sign in", [reason && paragraph(reason), passwordForm("api/session", ({ token }) => {
+    session.set(token);
+    return show();
   })]);
   main.querySelector("input").focus();
 }
