@@ -19,8 +19,8 @@ static int visit(const struct ph_rule_job *job, const char *address, json_t *add
         add_name(ph_rule_name_of(job, rule->subject), owners);
     }
     struct ph_reference *reference = NULL;
-    const int result =
-        ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena, &reference, job->err);
+    const int result = ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena,
+                                                &reference, job->err);
     for (; result == PH_OK && reference != NULL; reference = reference->next) {
         if (reference->mapping.type != PH_MAPPING_FORWARD) {
             add_name(reference->mapping.source, addresses);

@@ -104,7 +104,7 @@ static int run(struct ph_api_call *call, const char *operation, struct ph_spool 
     const struct ph_by by = {.protocol = "api", .peer = &call->request->peer};
     /* The scopes of the route's operation cover the lookups that lead to it. The domains still apply. */
     const char *of_route = call->route->operation;
-    const struct ph_grant for_lookup = {PH_TOKEN_ALL, of_route == NULL ? PH_BYTES("") : call->grant.doof_routes};
+    const struct ph_grant for_lookup = {PH_TOKEN_ALL, of_route == NULL ? PH_BYTES("") : call->grant.domains};
     const struct ph_grant *grant = leads_to(operation, of_route) ? &for_lookup : &call->grant;
     const struct ph_admin_request request = {.operation = operation,
                                              .arguments = call->arguments,

@@ -208,7 +208,8 @@ static int drop_domain(const struct ph_admin_token_row *row, void *ctx)
         ph_store_admin_token_remove(search->plan, hash);
     } else {
         ph_store_admin_token_set_scopes(
-            search->plan, hash, ph_bytes_str(ph_arena_printf(arena, "%s%s", ph_arena_strdup(arena, scopes), kept)));
+            search->plan, hash,
+            ph_bytes_str(ph_arena_printf(arena, "%s%s", ph_arena_strdup(arena, scopes), kept)));
     }
     search->is_found = true;
     return 0;

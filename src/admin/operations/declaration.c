@@ -83,7 +83,8 @@ enum ph_op_argument ph_op_argument(const struct ph_op_declaration *declaration, 
         const bool is_name = ph_bytes_starts(word, PH_BYTES("@"));
         const bool is_destination = ph_bytes_starts(word, PH_BYTES(">"));
         if (ph_bytes_eq(ph_bytes_from(word, is_name || is_destination ? 1 : 0), ph_bytes_str(key))) {
-            const enum ph_op_argument other = is_destination ? PH_OP_ARGUMENT_DESTINATION : PH_OP_ARGUMENT_PLAIN;
+            const enum ph_op_argument other =
+                is_destination ? PH_OP_ARGUMENT_DESTINATION : PH_OP_ARGUMENT_PLAIN;
             return is_name ? PH_OP_ARGUMENT_NAME : other;
         }
     }

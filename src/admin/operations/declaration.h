@@ -54,7 +54,12 @@ bool ph_op_has_flag(const char *name, enum ph_op_flag flag);
 /* Numbers the operations from 1, for metrics. */
 unsigned ph_op_number(const struct ph_op_declaration *declaration);
 
-enum ph_op_argument { PH_OP_ARGUMENT_UNDECLARED, PH_OP_ARGUMENT_PLAIN, PH_OP_ARGUMENT_NAME, PH_OP_ARGUMENT_DESTINATION };
+enum ph_op_argument {
+    PH_OP_ARGUMENT_UNDECLARED,
+    PH_OP_ARGUMENT_PLAIN,
+    PH_OP_ARGUMENT_NAME,
+    PH_OP_ARGUMENT_DESTINATION
+};
 enum ph_op_argument ph_op_argument(const struct ph_op_declaration *declaration, const char *key);
 /* Returns the value in ARGUMENTS of the first argument that is declared with "@", or NULL. */
 const json_t *ph_op_first_name(const struct ph_op_declaration *declaration, const json_t *arguments);

@@ -79,9 +79,10 @@ static int check_destination(const struct ph_admin *admin, const struct ph_admin
     struct ph_arena arena;
     struct ph_bytes canonical = {0};
     ph_arena_init(&arena, 0);
-    const bool is_plain = json_is_string(value) && ph_bytes_find(text, 0) == text.len &&
-                          (domain.len == text.len || (ph_domain_canonical(domain, &arena, &canonical, NULL) == PH_OK &&
-                                                      domain.ptr[domain.len - 1] != '.'));
+    const bool is_plain =
+        json_is_string(value) && ph_bytes_find(text, 0) == text.len &&
+        (domain.len == text.len || (ph_domain_canonical(domain, &arena, &canonical, NULL) == PH_OK &&
+                                    domain.ptr[domain.len - 1] != '.'));
     ph_arena_fini(&arena);
     return is_plain && !ph_grant_is_foreign(request->grant, admin->accounts, text)
                ? PH_OK
@@ -106,7 +107,8 @@ int ph_admin_check_names(const struct ph_grant *grant, const char *operation, co
         return PH_OK;
     }
     const struct ph_op_declaration *declaration = ph_op_declaration(operation);
-    int result = declaration != NULL && ph_op_suits_domains(declaration) ? PH_OK : refuse_site(operation, err);
+    int result =
+        declaration != NULL && ph_op_suits_domains(declaration) ? PH_OK : refuse_site(operation, err);
     const char *key = NULL;
     json_t *value = NULL;
     json_object_foreach((json_t *)arguments, key, value)
@@ -130,8 +132,8 @@ static int check_domains(const struct ph_admin *admin, const struct ph_admin_req
     {
         const enum ph_op_argument kind = ph_op_argument(declaration, key);
         if (result == PH_OK && kind == PH_OP_ARGUMENT_UNDECLARED) {
-            result =
-                ph_fail(err, PH_EDENIED, "%s: \"%.60s\" needs rights for all domains", declaration->name, key);
+            result = ph_fail(err, PH_EDENIED, "%s: \"%.60s\" needs rights for all domains", declaration->name,
+                             key);
         } else if (result == PH_OK && kind == PH_OP_ARGUMENT_DESTINATION) {
             result = check_destination(admin, request, key, value, err);
         }

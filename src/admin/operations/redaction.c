@@ -7,7 +7,8 @@
 
 static const char HIDDEN[] = "(another domain)";
 /* What the domain's own users have written or received. */
-static const char KEPT[] = "from header html mailbox message_id name pattern script sender subject text to_mailbox";
+static const char KEPT[] =
+    "from header html mailbox message_id name pattern script sender subject text to_mailbox";
 /* The site's own routing and files. */
 static const char EMPTIED[] = "directory hop next_hop path route";
 
@@ -16,7 +17,7 @@ static const struct {
     const char *key;
     const char *dependents;
 } owners[] = {
-    {"owner", "mailbox"},     {"user", "mailbox reason recipient"}, {"to_user", "to_mailbox"},
+    {"owner", "mailbox"},    {"user", "mailbox reason recipient"}, {"to_user", "to_mailbox"},
     {"recipient", "reason"}, {"origin", "origin author reason"},
 };
 
@@ -51,9 +52,8 @@ static void redact_text(const struct redaction *redaction, struct ph_bytes text,
         while (text.ptr[end - 1] == '.') {
             end--;
         }
-        const bool is_foreign =
-            start < at && ph_grant_is_foreign(redaction->grant, redaction->accounts,
-                                              ph_bytes_of(text.ptr + at, end - at));
+        const bool is_foreign = start < at && ph_grant_is_foreign(redaction->grant, redaction->accounts,
+                                                                  ph_bytes_of(text.ptr + at, end - at));
         ph_buf_bytes(out, ph_bytes_first(text, is_foreign ? start : end));
         ph_buf_str(out, is_foreign ? HIDDEN : "");
         text = ph_bytes_from(text, end);

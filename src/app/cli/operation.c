@@ -187,7 +187,8 @@ int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config 
             result = put_text(object, texts[i].key, call->values[texts[i].option], err);
         }
     }
-    if (result == PH_OK && call->is_repeated[PH_CLI_DOMAIN] && strcmp(call->command->name, "token create") == 0) {
+    if (result == PH_OK && call->is_repeated[PH_CLI_DOMAIN] &&
+        strcmp(call->command->name, "token create") == 0) {
         result = put_all_domains(call, object, err);
     }
     put_flag(call, PH_CLI_ALL, object, "all");

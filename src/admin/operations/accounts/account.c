@@ -160,8 +160,7 @@ int ph_op_user_list(struct ph_operation *op)
     if (result == PH_OK && domain.len > 0) {
         result = ph_domain_check(op->admin->accounts, domain, op->err);
     }
-    return result == PH_OK ? ph_op_each_user(op, domain, after, each_user)
-                           : result;
+    return result == PH_OK ? ph_op_each_user(op, domain, after, each_user) : result;
 }
 
 /* ---- Aliases ---- */
@@ -231,7 +230,7 @@ static int each_mapping(const struct ph_mapping *mapping, void *ctx)
         return PH_OK;
     }
     return ph_op_item(op, json_pack("{s:o, s:o, s:s}", "address", ph_op_string(mapping->source), "target",
-                                     ph_op_string(mapping->target), "type", type_names[mapping->type]));
+                                    ph_op_string(mapping->target), "type", type_names[mapping->type]));
 }
 
 int ph_op_alias_list(struct ph_operation *op)

@@ -231,7 +231,6 @@ int ph_op_quota_show(struct ph_operation *op)
     if (result != PH_OK) {
         return result;
     }
-    return whose.scope == PH_QUOTA_USER
-               ? show_user(whose.name, op)
-               : ph_op_each_user(op, whose.name, PH_BYTES(""), show_user);
+    return whose.scope == PH_QUOTA_USER ? show_user(whose.name, op)
+                                        : ph_op_each_user(op, whose.name, PH_BYTES(""), show_user);
 }

@@ -36,7 +36,8 @@ static int take_match(void *ctx, json_t *event)
     /* The line may have had the id in text that a sender chose. */
     const bool has_id =
         id.len == 0 || ph_bytes_eq(key, id) || ph_bytes_eq(ph_history_text(event, "message"), id);
-    if (has_id && ph_history_lookup(selection->seen, key) == NULL && ph_history_is_visible(&selection->filter->grant, event)) {
+    if (has_id && ph_history_lookup(selection->seen, key) == NULL &&
+        ph_history_is_visible(&selection->filter->grant, event)) {
         json_object_setn_new(selection->seen, (const char *)key.ptr, key.len, json_true());
         json_array_append_new(selection->matches, json_copy(event));
     }

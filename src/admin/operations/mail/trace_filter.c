@@ -115,7 +115,8 @@ int ph_trace_filter_read(struct ph_operation *op, struct ph_trace_filter *out_fi
         return ph_fail(op->err, PH_EINVALID, "limit: expected a number from 1 to %d", LIMIT_MAX);
     }
     const struct ph_grant *grant = op->request->grant;
-    int result = ph_op_text_or(op, "domains", grant == NULL ? PH_BYTES("") : grant->domains, &out_filter->grant.domains);
+    int result = ph_op_text_or(op, "domains", grant == NULL ? PH_BYTES("") : grant->domains,
+                               &out_filter->grant.domains);
     result = result == PH_OK ? ph_history_id_argument(op, &out_filter->id) : result;
     if (result == PH_OK) {
         result = read_query(op, out_filter);

@@ -14,9 +14,9 @@ struct ph_trace_filter {
     struct ph_bytes to;         /* an address or a domain */
     struct ph_time_range range;
     struct ph_grant grant; /* has the domains of the caller, also if another server asks for it */
-    unsigned limit;    /* of messages */
-    bool has_only_id;  /* no other filter was given */
-    const char *query; /* the same filters as parameters of the admin API */
+    unsigned limit;        /* of messages */
+    bool has_only_id;      /* no other filter was given */
+    const char *query;     /* the same filters as parameters of the admin API */
 };
 
 /* PH_EINVALID: a wrong value, or no filter at all. */

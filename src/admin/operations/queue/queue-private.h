@@ -31,8 +31,8 @@ bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct p
 /* Reports whether the caller may see MESSAGE: one of its users submitted it, or nobody did and one of its addresses is a recipient. */
 bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
 /* Returns why the caller may not apply ACTION to the visible MESSAGE, or NULL. */
-const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message,
-                                enum ph_queue_action action);
+const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
+                                const struct ph_queue_message *message, enum ph_queue_action action);
 /* Returns "held", "scheduled", "deferred" or "new". */
 const char *ph_op_queue_state(const struct ph_queue_message *message, uint64_t now_us);
 

@@ -49,7 +49,8 @@ static struct ph_bytes without_brackets(struct ph_bytes address)
 
 int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_filter)
 {
-    struct ph_op_queue_filter filter = {.now_us = ph_real_us(op->admin->clock), .grant = op->request->grant, .accounts = op->admin->accounts};
+    struct ph_op_queue_filter filter = {
+        .now_us = ph_real_us(op->admin->clock), .grant = op->request->grant, .accounts = op->admin->accounts};
     int result = read_condition(op, "user", &filter, &filter.user);
     result = result == PH_OK ? read_condition(op, "sender", &filter, &filter.sender) : result;
     result = result == PH_OK ? read_condition(op, "recipient", &filter, &filter.recipient) : result;
@@ -100,8 +101,8 @@ bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struc
     return is_covered;
 }
 
-const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message,
-                                enum ph_queue_action action)
+const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
+                                const struct ph_queue_message *message, enum ph_queue_action action)
 {
     if (!ph_grant_is_limited(filter->grant)) {
         return NULL;
@@ -126,9 +127,10 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
     for (unsigned i = 0; i < message->recipient_count; i++) {
         const struct ph_queue_recipient *recipient = &message->recipients[i];
         const char *at = strrchr(recipient->address, '@');
-        const bool is_shown = message->user[0] != '\0' || ph_grant_covers_text(filter->grant, ph_bytes_str(recipient->address));
-        if (is_shown && recipient->result.state == PH_QUEUE_PENDING && meets(filter->recipient, recipient->address) &&
-            meets(filter->domain, at == NULL ? "" : at + 1)) {
+        const bool is_shown =
+            message->user[0] != '\0' || ph_grant_covers_text(filter->grant, ph_bytes_str(recipient->address));
+        if (is_shown && recipient->result.state == PH_QUEUE_PENDING &&
+            meets(filter->recipient, recipient->address) && meets(filter->domain, at == NULL ? "" : at + 1)) {
             return true;
         }
     }

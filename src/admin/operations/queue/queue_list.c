@@ -69,7 +69,8 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
     ph_uuid_format(&message->id, id);
     json_t *recipients = json_array();
     for (unsigned i = 0; i < message->recipient_count; i++) {
-        if (message->user[0] != '\0' || ph_grant_covers_text(filter->grant, ph_bytes_str(message->recipients[i].address))) {
+        if (message->user[0] != '\0' ||
+            ph_grant_covers_text(filter->grant, ph_bytes_str(message->recipients[i].address))) {
             json_array_append_new(recipients, recipient_item(&message->recipients[i]));
         }
     }
@@ -113,8 +114,7 @@ static int collect(const struct ph_queue_message *message, const char *owner, vo
         listing->messages++;
         listing->bytes += message->size;
         if (listing->page != NULL) {
-            json_array_append_new(listing->page,
-                                  message_item(listing->filter, message, owner));
+            json_array_append_new(listing->page, message_item(listing->filter, message, owner));
         }
     }
     return PH_OK;
@@ -143,9 +143,7 @@ int ph_op_queue_list(struct ph_operation *op)
         result = ph_op_id(op, after, &cursor.after);
     }
     bool only_counts = json_is_true(json_object_get(op->request->arguments, "count"));
-    struct listing listing = {.filter = &filter,
-                              .page = only_counts ? NULL : json_array(),
-                              .limit = limit};
+    struct listing listing = {.filter = &filter, .page = only_counts ? NULL : json_array(), .limit = limit};
     while (result == PH_OK && !cursor.is_at_end && listing.messages < listing.limit) {
         result = ph_op_queue_next_page(op, &filter, &cursor, collect, &listing);
         result = result == PH_OK ? write_page(op, listing.page) : result;

@@ -55,9 +55,10 @@ static bool is_visible(const struct ph_grant *grant, const json_t *record)
     const struct ph_op_declaration *declaration = operation == NULL ? NULL : ph_op_declaration(operation);
     const struct ph_bytes target = bytes_of(json_object_get(record, "target"));
     const json_t *users = json_object_get(record, "users");
-    const bool opens_mail = gives_access(record) ||
-                            ph_bytes_eq(bytes_of(json_object_get(record, "type")), PH_BYTES("read"));
-    bool is_own = opens_mail && ph_bytes_find(target, '@') < target.len && ph_grant_covers_text(grant, target);
+    const bool opens_mail =
+        gives_access(record) || ph_bytes_eq(bytes_of(json_object_get(record, "type")), PH_BYTES("read"));
+    bool is_own =
+        opens_mail && ph_bytes_find(target, '@') < target.len && ph_grant_covers_text(grant, target);
     const char *key = NULL;
     json_t *value = NULL;
     json_object_foreach(json_object_get(record, "arguments"), key, value)
@@ -183,7 +184,8 @@ static int read_filters(struct ph_operation *op, struct query *query)
     if (result == PH_OK) {
         result = ph_op_text_or(op, "type", PH_BYTES(""), &query->type);
     }
-    if (result == PH_OK && query->type.len > 0 && !ph_bytes_has_word(PH_BYTES("change read access"), query->type)) {
+    if (result == PH_OK && query->type.len > 0 &&
+        !ph_bytes_has_word(PH_BYTES("change read access"), query->type)) {
         result = ph_fail(op->err, PH_EINVALID, "type: expected change, read or access");
     }
     return result == PH_OK ? ph_op_number_or(op, "limit", UINT_MAX, UINT_MAX, &query->left) : result;

@@ -87,7 +87,8 @@ int ph_op_task_submit(struct ph_operation *op)
         if (ph_grant_is_limited(op->request->grant)) {
             json_object_set_new(stored, PH_TASK_DOMAINS, ph_op_string(op->request->grant->domains));
         }
-        result = ph_tasks_submit(op->admin->tasks, ph_arena_strdup(&op->arena, operation), stored, &id, op->err);
+        result =
+            ph_tasks_submit(op->admin->tasks, ph_arena_strdup(&op->arena, operation), stored, &id, op->err);
         json_decref(stored);
     }
     if (result == PH_OK) {
@@ -120,7 +121,8 @@ int ph_op_task_list(struct ph_operation *op)
         result = ph_store_task_list(op->admin->db, &op->arena, &row, op->err);
     }
     for (row = reversed(row); result == PH_OK && row != NULL; row = row->next) {
-        if ((status.len == 0 || ph_bytes_eq(status, ph_bytes_str(ph_task_status(row)))) && is_visible(op, row)) {
+        if ((status.len == 0 || ph_bytes_eq(status, ph_bytes_str(ph_task_status(row)))) &&
+            is_visible(op, row)) {
             result = ph_op_item(op, item_of(op, row));
         }
     }
