@@ -15,6 +15,7 @@ from network import new_address
 from scripted_milter import CLOSE, SILENT, Milter, packet, texts
 from sending import PASSWORD, USER, inbox, submit
 
+from support import delegation, logins
 from support.process import until
 from support.queue_admin import queued
 
@@ -249,6 +250,24 @@ def test_a_failed_milter_holds_local_copies_from_level_2(make_milter, filtered, 
     server = filtered(make_milter({"C": CLOSE}), default_action="quarantine", settings={"compatibility_level": level}, **keys)
     assert refusal(server) is None
     assert (len(queued(server, "--state", "quarantined")), len(messages_in(server, "Junk"))) == (is_held, not is_held)
+
+
+def test_the_administrator_of_a_domain_sees_its_part_of_quarantined_mail(make_milter, make_server):
+    milters = [{"address": make_milter({"E": packet("q", "a virus") + ACCEPT}).address, "quarantine_holds": True}]
+    server = make_server(settings={"milters": milters}, listeners=logins.listeners("smtp", "admin"))
+    other = f"ann@{delegation.OTHER}"
+    server.domain_add(delegation.OTHER)
+    for user in (USER, other):
+        server.user_add(user, PASSWORD)
+    for sender, recipients in ((STRANGER, [USER, other]), (STRANGER, [USER]), (USER, [other])):
+        with smtplib.SMTP(*server.address("smtp", "none"), "mx.example.com", timeout=60) as client:
+            client.sendmail(sender, recipients, MESSAGE)
+    api, path = delegation.client(server, "customer", domains=[delegation.OWN]), "/mailQueues/outgoing/mails"
+    both, own = api.get(path)
+    assert both["recipients"] == own["recipients"] == [USER] and api.get(f"{path}?recipient={other}") == []
+    assert delegation.MARKER not in str(api.get("/trace?since=1h"))
+    assert [api.status("POST", f"{path}/{one['name']}?action=release") for one in (both, own)] == [403, 204]
+    assert len(until(lambda: inbox(server))) == 1
 
 
 @pytest.mark.asan

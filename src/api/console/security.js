@@ -55,7 +55,7 @@ export async function tokens(context) {
     load: (page) => get("/tokens", page),
     columns: [
       ["Name", (one) => one.name, "title"],
-      ["Scopes", (one) => brief(one.scopes, 200)],
+      ["Scopes", (one) => [brief(one.scopes, 200), detail(one.domains !== "all" && brief(one.domains))]],
       ["Created", (one) => time(one.created), "time"],
       ["Expires", (one) => (Date.parse(one.expires) < Date.now() ? badge("Expired", "error") : time(one.expires, "Never")), "time"],
       ["", revoke, "control"],
