@@ -25,12 +25,10 @@ static int remove_role(struct ph_kind_run *run)
                : result;
 }
 
-const struct ph_account_kind ph_kind_role = {
-    "administrator",
-    "annotation",
-    PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
-    .list = list_role,
-    .remove = remove_role};
+const struct ph_account_kind ph_kind_role = {"administrator", "annotation",
+                                             PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE |
+                                                 PH_ACCOUNT_LOCKDOWN,
+                                             .list = list_role, .remove = remove_role};
 
 /* ---- Second factor ---- */
 

@@ -96,7 +96,8 @@ int ph_api_page(struct ph_api_call *call, json_t *all) PH_MUST_USE;
 /* A problem (RFC 9457) with James's members beside it. */
 void ph_api_problem(struct ph_http_response *response, unsigned status, const char *detail);
 /* The same with the members of the object MORE. */
-void ph_api_problem_with(struct ph_http_response *response, unsigned status, const char *detail, json_t *more);
+void ph_api_problem_with(struct ph_http_response *response, unsigned status, const char *detail,
+                         json_t *more);
 
 /* ---- Handlers ---- */
 

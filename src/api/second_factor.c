@@ -18,7 +18,8 @@ static void put_escaped(struct ph_buf *out, struct ph_bytes text)
 {
     for (size_t i = 0; i < text.len; i++) {
         const char lower = ph_ascii_lower((char)text.ptr[i]);
-        const bool is_plain = (lower >= 'a' && lower <= 'z') || (lower >= '0' && lower <= '9') || lower == '.';
+        const bool is_plain =
+            (lower >= 'a' && lower <= 'z') || (lower >= '0' && lower <= '9') || lower == '.';
         ph_buf_printf(out, is_plain ? "%c" : "%%%02X", text.ptr[i]);
     }
 }
@@ -126,8 +127,8 @@ static int turn_on(const struct ph_page_call *call, struct ph_recovery_codes *ou
     struct ph_bytes code = {0};
     int result = ph_page_text(call, "secret", &secret);
     result = result == PH_OK ? ph_page_text(call, "code", &code) : result;
-    result = result == PH_OK ? ph_second_factor_enrol(call->admin->accounts, call->session->user, secret, code,
-                                                      out_codes, call->err)
+    result = result == PH_OK ? ph_second_factor_enrol(call->admin->accounts, call->session->user, secret,
+                                                      code, out_codes, call->err)
                              : result;
     return result == PH_OK ? restart_session(call, PH_BYTES(PH_WEB_VIA_CODE)) : result;
 }

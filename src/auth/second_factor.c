@@ -65,8 +65,9 @@ const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_byt
     if (factor == PH_SECOND_FACTOR_OIDC) {
         return "the account signs in by OIDC, so its password is off";
     }
-    return ph_is_web_protocol(protocol) ? NULL
-                                        : "the account has a second factor, so it needs an app password or OAuth";
+    return ph_is_web_protocol(protocol)
+               ? NULL
+               : "the account has a second factor, so it needs an app password or OAuth";
 }
 
 /* ---- Changes ---- */
@@ -111,7 +112,8 @@ static int plan_removal(const struct ph_annotation *row, void *ctx)
 static int list_notes(struct job *job, const char *prefix)
 {
     const struct ph_uuid id = ph_identity_id(job->key);
-    return ph_store_annotation_list(job->accounts->db, &id, ph_bytes_str(prefix), plan_removal, job, job->err);
+    return ph_store_annotation_list(job->accounts->db, &id, ph_bytes_str(prefix), plan_removal, job,
+                                    job->err);
 }
 
 static int set_state(struct job *job, enum ph_second_factor factor)
@@ -124,8 +126,9 @@ static int replace(struct job *job, enum ph_second_factor factor)
 {
     int result = list_notes(job, NOTES);
     /* The notes show a factor that this server has not heard of yet. */
-    if (result == PH_OK && (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
-                            ph_account_state_get(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL))) {
+    if (result == PH_OK &&
+        (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
+         ph_account_state_get(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL))) {
         result = set_state(job, factor);
     }
     return result == PH_OK ? apply(job) : result;
@@ -186,8 +189,8 @@ static int plan_recovery_codes(struct job *job, struct ph_recovery_codes *out_co
     char raw[RECOVERY_CHARS + 1];
     for (size_t i = 0; i < PH_RECOVERY_CODES; i++) {
         ph_totp_random(raw, RECOVERY_CHARS);
-        (void)snprintf(out_codes->text[i], PH_RECOVERY_CODE_BYTES, "%.4s-%.4s-%.4s-%.4s", raw, raw + 4, raw + 8,
-                       raw + 12);
+        (void)snprintf(out_codes->text[i], PH_RECOVERY_CODE_BYTES, "%.4s-%.4s-%.4s-%.4s", raw, raw + 4,
+                       raw + 8, raw + 12);
         ph_account_note_plan(&job->plan, job->key, recovery_note(job, ph_bytes_str(raw)), PH_BYTES("1"));
     }
     ph_wipe(raw, sizeof raw);
@@ -266,7 +269,8 @@ static int judge_recovery_code(struct job *job, struct ph_bytes code, struct use
     struct ph_bytes value = {0};
     const int result = get_note(job, note, &value);
     if (result != PH_OK || value.len == 0) {
-        return result != PH_OK ? result : ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
+        return result != PH_OK ? result
+                               : ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
     }
     ph_account_note_plan(&job->plan, job->key, note, PH_BYTES(""));
     plan_use(job, (struct use){.step = use.step});
@@ -278,7 +282,8 @@ static int judge_app_code(struct job *job, struct ph_bytes code, struct use use)
     const uint64_t now = now_s(job);
     struct ph_bytes secret = {0};
     if (now < use.until_s) {
-        return ph_fail(job->err, PH_ELIMIT, "too many codes were wrong; wait %llu seconds, or use a recovery code",
+        return ph_fail(job->err, PH_ELIMIT,
+                       "too many codes were wrong; wait %llu seconds, or use a recovery code",
                        (unsigned long long)(use.until_s - now));
     }
     const int result = get_note(job, SECRET_NOTE, &secret);
@@ -292,7 +297,8 @@ static int judge_app_code(struct job *job, struct ph_bytes code, struct use use)
     }
     if (++use.failures >= FREE_FAILURES) {
         const uint64_t doublings = use.failures - FREE_FAILURES;
-        use.until_s = now + ((uint64_t)PH_TOTP_STEP_SECONDS << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX));
+        use.until_s =
+            now + ((uint64_t)PH_TOTP_STEP_SECONDS << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX));
     }
     plan_use(job, use);
     return ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");

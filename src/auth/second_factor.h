@@ -24,15 +24,18 @@ enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct p
 /* Returns "none", "totp" or "oidc". */
 const char *ph_second_factor_name(enum ph_second_factor factor);
 /* Returns why the password of USER does not work for PROTOCOL, or NULL if it does. */
-const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol);
+const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_bytes user,
+                                     const char *protocol);
 
 /* Sets FACTOR, and deletes the secret and the recovery codes. With TOTP, no code then works. It ends no session. */
 int ph_second_factor_set(struct ph_accounts *accounts, struct ph_bytes user, enum ph_second_factor factor,
                          struct ph_error *err) PH_MUST_USE;
 /* Deletes the second factor of the last holder of NAME, if that account was removed. */
-int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err) PH_MUST_USE;
+int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name,
+                           struct ph_error *err) PH_MUST_USE;
 /* Ends the sessions of both pages, and the mail sessions that have logged in with the password. */
-int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_bytes user,
+                                  struct ph_error *err) PH_MUST_USE;
 
 enum { PH_RECOVERY_CODES = 10, PH_RECOVERY_CODE_BYTES = 20 };
 /* The store keeps only their hashes. */

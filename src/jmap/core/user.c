@@ -215,7 +215,8 @@ int ph_jmap_mark_check(const struct ph_jmap *jmap, struct ph_bytes user, const c
                    : ph_fail(err, PH_EDENIED, "no credentials");
     }
     const char *refusal = ph_second_factor_refusal(jmap->accounts, user, "jmap");
-    int result = refusal != NULL ? ph_fail(err, PH_EDENIED, "%s", refusal) : mark_password(jmap, user, now, err);
+    int result =
+        refusal != NULL ? ph_fail(err, PH_EDENIED, "%s", refusal) : mark_password(jmap, user, now, err);
     return result == PH_OK && strcmp(now, mark) != 0 ? ph_fail(err, PH_EDENIED, "the password was changed")
                                                      : result;
 }

@@ -18,7 +18,8 @@ static int take_user(struct ph_operation *op, struct ph_bytes *out_user)
 
 json_t *ph_role_item(const struct ph_role *role, struct ph_arena *arena)
 {
-    char *domains = ph_arena_strdup(arena, role->grant.domains.len > 0 ? role->grant.domains : PH_BYTES("all"));
+    char *domains =
+        ph_arena_strdup(arena, role->grant.domains.len > 0 ? role->grant.domains : PH_BYTES("all"));
     for (char *at = strchr(domains, ' '); at != NULL; at = strchr(at, ' ')) {
         *at = ',';
     }
@@ -51,7 +52,8 @@ int ph_op_admin_add(struct ph_operation *op)
     result = result == PH_OK ? ph_role_set(accounts, user, &role, op->err) : result;
     if (result == PH_OK) {
         json_object_update_new(op->result, item_of(op, user, &role));
-        ph_op_warn(op, ph_user_is_suspended(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
+        ph_op_warn(op,
+                   ph_user_is_suspended(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
     }
     return result;
 }

@@ -161,7 +161,8 @@ static void report_omissions(struct account *a, const json_t *skipped)
     if (json_is_object(json_object_get(a->settings, "administrator"))) {
         ph_restore_report_skipped(a->r, a->user, "administrator's role", "grant it again with `admin add`");
     }
-    if (ph_bytes_eq(ph_bytes_str(json_string_value(json_object_get(a->settings, "second_factor"))), PH_BYTES("totp"))) {
+    if (ph_bytes_eq(ph_bytes_str(json_string_value(json_object_get(a->settings, "second_factor"))),
+                    PH_BYTES("totp"))) {
         ph_restore_report_skipped(a->r, a->user, "secret of the second factor",
                                   "the user cannot sign in before `second-factor reset`");
     }
