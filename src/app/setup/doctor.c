@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "app/server/sandbox.h"
+#include "app/setup/zone.h"
 #include "base/mem.h"
 
 enum { TEXT_MAX = 1024 };
@@ -42,21 +43,15 @@ static const struct {
 
 /* ---- What is said ---- */
 
-/* Texts may quote what others wrote, in the DNS or in a certificate. */
-static json_t *text_of(const char *text)
-{
-    json_t *value = json_string(text);
-    return value == NULL ? json_string("(text is not valid UTF-8)") : value;
-}
-
 static void say(struct ph_doctor *doctor, const char *state, const char *what, const char *why,
                 const char *remedy)
 {
     doctor->said++;
     if (doctor->list != NULL) {
         json_array_append_new(doctor->list,
-                              json_pack("{s:s, s:s, s:o, s:o, s:o}", "check", doctor->check, "state", state,
-                                        "what", text_of(what), "why", text_of(why), "do", text_of(remedy)));
+                              json_pack("{s:s, s:s, s:o, s:o, s:o, s:s*}", "check", doctor->check, "state", state,
+                                        "what", ph_zone_string(what), "why", ph_zone_string(why), "do", ph_zone_string(remedy),
+                                        "domain", doctor->domain));
         return;
     }
     printf("%s: %s\n", doctor->check, what);
@@ -159,17 +154,50 @@ static bool load(struct ph_doctor *doctor, struct ph_config **out_config)
     return result == PH_OK;
 }
 
-static void run_all(struct ph_doctor *doctor)
+static void end_check(struct ph_doctor *doctor)
 {
+    if (doctor->said == 0 && !doctor->is_irrelevant) {
+        json_array_append_new(doctor->passed, json_string(doctor->check));
+        if (doctor->list == NULL) {
+            printf("%s: ok\n", doctor->check);
+        }
+    }
+    fflush(stdout);
+}
+
+static int run_checks(struct ph_doctor *doctor, struct ph_error *err)
+{
+    if (doctor->call->word_count > 0) {
+        doctor->check = "dns";
+        const int result = ph_doctor_domain(doctor, doctor->call->words[0], err);
+        doctor->is_irrelevant = result != PH_OK;
+        end_check(doctor);
+        return result;
+    }
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
         doctor->check = checks[i].name;
         doctor->said = 0;
         doctor->is_irrelevant = false;
         checks[i].run(doctor);
-        if (doctor->said == 0 && !doctor->is_irrelevant && doctor->list == NULL) {
-            printf("%s: ok\n", doctor->check);
-        }
-        fflush(stdout);
+        end_check(doctor);
+    }
+    return PH_OK;
+}
+
+static void print_end(const struct ph_doctor *doctor)
+{
+    if (ph_cli_has(doctor->call, PH_CLI_JSON)) {
+        json_dumpf(doctor->list, stdout, JSON_INDENT(2));
+        fputc('\n', stdout);
+        return;
+    }
+    if (doctor->list != NULL) {
+        ph_doctor_print_summary(doctor, stdout);
+    }
+    if (doctor->wrong == 0) {
+        printf("\nNo problems found.\n");
+    } else {
+        printf("\nProblems found: %u.\n", doctor->wrong);
     }
 }
 
@@ -178,24 +206,26 @@ int ph_cli_doctor(const struct ph_cli_call *call)
     struct ph_doctor doctor = {
         .call = call,
         .check = checks[0].name,
-        .list = ph_cli_has(call, PH_CLI_JSON) ? json_array() : NULL,
+        .list = ph_cli_has(call, PH_CLI_JSON) || isatty(STDOUT_FILENO) != 0 ? json_array() : NULL,
+        .passed = json_array(),
     };
     struct ph_config *config = NULL;
+    struct ph_error err = {0};
+    int result = PH_OK;
     (void)signal(SIGPIPE, SIG_IGN); /* a server that ends a connection is a finding */
     if (load(&doctor, &config)) {
         ph_config_read_keys(config, NULL);
         doctor.config = config;
-        run_all(&doctor);
+        result = run_checks(&doctor, &err);
     }
-    if (doctor.list != NULL) {
-        json_dumpf(doctor.list, stdout, JSON_INDENT(2));
-        fputc('\n', stdout);
-        json_decref(doctor.list);
-    } else if (doctor.wrong == 0) {
-        printf("\nNo problems found.\n");
-    } else {
-        printf("\nProblems found: %u.\n", doctor.wrong);
+    if (result == PH_OK) {
+        print_end(&doctor);
     }
+    json_decref(doctor.list);
+    json_decref(doctor.passed);
     ph_config_free(&config);
+    if (result != PH_OK) {
+        return ph_cli_report(call, &err);
+    }
     return doctor.wrong == 0 ? EX_OK : EX_DATAERR;
 }

@@ -22,7 +22,9 @@ struct ph_doctor {
     const char *check;  /* the one that runs */
     unsigned said;      /* by it */
     unsigned wrong;     /* by all */
-    json_t *list;       /* with --json */
+    const char *domain; /* that the findings are about; NULL: none */
+    json_t *list;       /* with --json or on a terminal; otherwise findings are printed as they come */
+    json_t *passed;     /* the names of the checks without findings */
     bool is_served;     /* a server answers */
     bool is_irrelevant; /* set by a check that does not apply: no "ok" is printed */
 };
@@ -57,5 +59,11 @@ ph_doctor_check ph_doctor_residency;                                   /* doctor
 ph_doctor_check ph_doctor_james;                                       /* doctor_james.c */
 ph_doctor_check ph_doctor_ldap;                                        /* doctor_ldap.c */
 ph_doctor_check ph_doctor_dns;                                         /* doctor_dns.c */
+
+/* Checks only the DNS records of the domain NAME and of the host. PH_ENOTFOUND: it is not a local domain. */
+int ph_doctor_domain(struct ph_doctor *doctor, const char *name, struct ph_error *err) PH_MUST_USE;
+
+/* Prints the findings for a terminal: problems first, and a finding that many domains share only once (doctor_summary.c). */
+void ph_doctor_print_summary(const struct ph_doctor *doctor, FILE *out);
 
 #endif

@@ -1,191 +1,138 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Whether the world finds this server, and its domains' mail this server. What to set, `posthouse init` would print too. */
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <strings.h>
-
+/* Runs the DNS checks (app/setup/dns_check.h) for `doctor`, with a resolver like the server's. */
 #include "app/config/sender_auth.h"
 #include "app/server/router.h"
-#include "app/setup/doctor_domain.h"
-#include "app/setup/init.h"
+#include "app/setup/dns_check.h"
+#include "app/setup/doctor_resolver.h"
 #include "app/setup/zone.h"
 #include "app/storage/layers.h"
 
 enum { DOMAINS_MAX = 100 };
 
-bool ph_doctor_find(struct ph_doctor_lookups *look, const char *name, enum ph_dns_type type,
-                    struct ph_dns_records *out)
+/* Moves the findings of CHECK to the doctor. */
+static void report(struct ph_doctor *doctor, struct ph_dns_check *check)
 {
-    struct ph_error err = {0};
-    if (look->is_over) {
-        return false;
-    }
-    const int result = ph_dns_find(look->dns, name, type, out, &err);
-    if (result == PH_ECORRUPT && look->doctor->config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF) {
-        ph_doctor_wrong(
-            look->doctor, "Validating resolvers cannot read this record.",
-            "sign the zone again; for an internal view of a signed zone, set dns.insecure_domains", "%s",
-            err.text);
-    } else if (result != PH_OK) {
-        ph_doctor_note(look->doctor, "%s", err.text);
-        look->is_over = result == PH_EUNAVAILABLE;
-    }
-    return result == PH_OK;
-}
-
-bool ph_doctor_has_name(const struct ph_dns_records *records, const char *name)
-{
-    for (int i = 0; i < records->count; i++) {
-        if (strcasecmp(records->list[i], name) == 0) {
-            return true;
+    for (size_t i = 0; i < json_array_size(check->findings); i++) {
+        const json_t *finding = json_array_get(check->findings, i);
+        const char *impact = ph_zone_text(finding, "impact");
+        const char *remedy = ph_zone_text(finding, "remedy");
+        if (json_is_true(json_object_get(finding, "required"))) {
+            ph_doctor_wrong(doctor, impact, remedy, "%s", ph_zone_text(finding, "problem"));
+        } else {
+            ph_doctor_advise(doctor, impact, remedy, ph_zone_text(finding, "problem"));
         }
     }
-    return false;
+    json_array_clear(check->findings);
+    json_array_clear(check->records);
 }
 
-/* ---- The host ---- */
-
-static void check_names(struct ph_doctor_lookups *look, const char *address)
+static void check_domain(struct ph_doctor *doctor, struct ph_dns_check *check, const json_t *domain)
 {
-    struct ph_dns_records names;
-    struct ph_error err = {0};
-    if (look->is_over || ph_dns_find_names(look->dns, address, &names, &err) != PH_OK) {
-        return;
-    }
-    if (!ph_doctor_has_name(&names, look->hostname)) {
-        ph_doctor_wrong(look->doctor, "Servers that receive mail from that address may reject it.",
-                        "ask your provider to set the PTR record of the address to the hostname",
-                        "%s has %s%s, not %s", address,
-                        names.count == 0 ? "no PTR record" : "the PTR record ",
-                        names.count == 0 ? "" : names.list[0], look->hostname);
-    }
+    doctor->domain = ph_zone_text(domain, "domain");
+    ph_dns_check_domain(check, domain);
+    report(doctor, check);
+    doctor->domain = NULL;
 }
 
-static void check_host(struct ph_doctor_lookups *look)
+static void check_domains(struct ph_doctor *doctor, struct ph_dns_check *check)
 {
-    static const enum ph_dns_type types[] = {PH_DNS_A, PH_DNS_AAAA};
-    int count = 0;
-    for (size_t i = 0; i < 2; i++) {
-        struct ph_dns_records addresses;
-        if (!ph_doctor_find(look, look->hostname, types[i], &addresses)) {
-            return;
-        }
-        for (int k = 0; k < addresses.count; k++) {
-            check_names(look, addresses.list[k]);
-            json_array_append_new(look->addresses, json_string(addresses.list[k]));
-        }
-        count += addresses.count;
-    }
-    if (count == 0) {
-        char remedy[PH_DNS_TEXT_MAX];
-        json_t *zone = ph_zone_new(look->doctor->config, NULL, "");
-        const json_t *record = ph_zone_find(zone, "address");
-        snprintf(remedy, sizeof remedy, "set %s%s",
-                 record == NULL ? look->hostname : ph_zone_text(record, "record"),
-                 record == NULL ? ". IN A and AAAA: the public addresses of this host" : "");
-        json_decref(zone);
-        ph_doctor_wrong(look->doctor, "Other servers and mail clients cannot find this host.", remedy,
-                        "%s has no A or AAAA record", look->hostname);
-    }
-}
-
-/* A key that is not the published one is worse than none published: who checks it delivers nothing (RFC 7672). */
-static void check_key(struct ph_doctor_lookups *look)
-{
-    struct ph_dns_records records;
-    char name[300];
-    char digest[PH_INIT_DIGEST_TEXT];
-    bool is_ours = false;
-    unsigned of_keys = 0;
-    snprintf(name, sizeof name, "_25._tcp.%s", look->hostname);
-    if (!ph_zone_key_digest(look->doctor->config, digest) ||
-        !ph_doctor_find(look, name, PH_DNS_TLSA, &records)) {
-        return;
-    }
-    for (int i = 0; i < records.count; i++) {
-        bool is_of_key = strncmp(records.list[i], "030101", 6) == 0; /* 3 1 1, as init prints it */
-        of_keys += is_of_key;
-        is_ours = is_ours || (is_of_key && strcmp(records.list[i] + 6, digest) == 0);
-    }
-    if (of_keys > 0 && !is_ours) {
-        char remedy[PH_DNS_TEXT_MAX];
-        snprintf(remedy, sizeof remedy,
-                 "set %s. IN TLSA 3 1 1 %s; and configure your ACME client to reuse the key", name, digest);
-        ph_doctor_wrong(look->doctor, "Servers that verify DANE will not deliver mail here.", remedy,
-                        "the TLSA record of %s does not match the certificate's key", name);
-    }
-}
-
-/* ---- Domains ---- */
-
-static void check_domains(struct ph_doctor_lookups *look)
-{
-    const struct ph_config *config = look->doctor->config;
+    const struct ph_config *config = doctor->config;
     const bool has_domains = config->root->store.engine == PH_CONFIG_ENGINE_CASSANDRA
                                  ? config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF
                                  : ph_layers_require_store(config, &(struct ph_error){0}) == PH_OK;
-    if (!look->doctor->is_served && !has_domains) {
+    if (!doctor->is_served && !has_domains) {
         return; /* the check of the store reports a missing one */
     }
     json_t *domains = NULL;
     struct ph_error err = {0};
     if (ph_zone_read_domains(config, NULL, &domains, &err) != PH_OK) {
-        ph_doctor_note(look->doctor, "cannot list the domains: %s", err.text);
+        ph_doctor_note(doctor, "cannot list the domains: %s", err.text);
     }
     const size_t count = json_array_size(domains);
     for (size_t i = 0; i < count && i < DOMAINS_MAX; i++) {
-        ph_doctor_domain(look, json_array_get(domains, i));
+        check_domain(doctor, check, json_array_get(domains, i));
     }
     if (count > DOMAINS_MAX) {
-        ph_doctor_note(look->doctor, "only %d of %zu domains were checked", (int)DOMAINS_MAX, count);
+        ph_doctor_note(doctor, "only %d of %zu domains were checked", (int)DOMAINS_MAX, count);
     }
     json_decref(domains);
 }
 
-/* ---- The resolver ---- */
-
-/* Uses the resolver of a server that sends or checks senders. Any other has none, so the C library's is the default. */
-static void open_dns(struct ph_doctor_lookups *look, const struct ph_log *log)
+/* Uses the resolver of a server that sends or checks senders. Any other has none, so the C library's is the default.
+ * Returns the resolver, which the check's `dns` owns, or NULL. */
+static struct ph_resolver *open_dns(struct ph_doctor *doctor, struct ph_dns_check *check, const struct ph_log *log)
 {
-    const struct ph_config *config = look->doctor->config;
+    const struct ph_config *config = doctor->config;
     const bool sends = config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF;
-    struct ph_resolver *resolver = NULL;
-    struct ph_error err = {0};
     const bool checks = ph_config_checks_senders(config->root);
+    struct ph_resolver *resolver = NULL;
+    struct ph_error *err = &check->failure;
     int result = sends || checks || config->root->dns.resolvers_count > 0
-                     ? ph_app_resolver_new(config, log, &resolver, &err)
+                     ? ph_app_resolver_new(config, log, &resolver, err)
                      : PH_OK;
-    if (result == PH_OK) {
-        result = ph_dns_open(resolver, &look->dns, &err);
-    }
-    look->resolver = result == PH_OK ? resolver : NULL;
-    look->is_over = result != PH_OK;
+    result = result == PH_OK ? ph_dns_open(resolver, &check->dns, err) : result;
+    err->code = result;
     if (result != PH_OK && (sends || checks)) {
-        ph_doctor_wrong(look->doctor,
-                        sends ? "The server cannot look up where to send mail."
-                              : "The server cannot check senders.",
-                        "correct the dns section of the configuration", "%s", err.text);
+        ph_doctor_wrong(doctor,
+                        sends ? "The server cannot look up where to send mail." : "The server cannot check senders.",
+                        "correct the dns section of the configuration", "%s", err->text);
     } else if (result != PH_OK) {
-        ph_doctor_note(look->doctor, "%s", err.text);
+        ph_doctor_note(doctor, "%s", err->text);
+    }
+    return result == PH_OK ? resolver : NULL;
+}
+
+static void check_all(struct ph_doctor *doctor, const char *key_digest, const json_t *only_domain)
+{
+    struct ph_dns_check check;
+    struct ph_log log;
+    ph_layers_log(doctor->config, &log);
+    log.level = PH_LOG_ERROR; /* ph_doctor_name_servers reports what the resolver would warn about */
+    ph_dns_check_init(&check, doctor->config, only_domain == NULL ? PH_DNS_ADVISED : PH_DNS_ALL);
+    struct ph_resolver *resolver = open_dns(doctor, &check, &log);
+    const bool checks_services = resolver != NULL && only_domain == NULL;
+    if (checks_services) {
+        ph_doctor_name_servers(doctor, &log);
+    }
+    ph_dns_check_host(&check, key_digest);
+    report(doctor, &check);
+    if (checks_services && check.failure.code == PH_OK) {
+        ph_doctor_blocklists(doctor, resolver);
+    }
+    if (only_domain == NULL) {
+        check_domains(doctor, &check);
+    } else {
+        check_domain(doctor, &check, only_domain);
+    }
+    ph_dns_close(&check.dns);
+    ph_dns_check_fini(&check);
+}
+
+static void read_key_digest(const struct ph_doctor *doctor, char out_digest[PH_X509_DIGEST_TEXT])
+{
+    out_digest[0] = '\0';
+    if (ph_zone_has_smtp_listener(doctor->config)) {
+        (void)ph_zone_key_digest(doctor->config, out_digest);
     }
 }
 
 void ph_doctor_dns(struct ph_doctor *doctor)
 {
-    struct ph_doctor_lookups look = {
-        .doctor = doctor, .hostname = doctor->config->root->hostname, .addresses = json_array()};
-    struct ph_log log;
-    ph_layers_log(doctor->config, &log);
-    log.level = PH_LOG_ERROR; /* ph_doctor_name_servers reports what the resolver would warn about */
-    open_dns(&look, &log);
-    ph_doctor_name_servers(&look, &log);
-    check_host(&look);
-    ph_doctor_blocklists(&look);
-    if (ph_zone_has_smtp_listener(doctor->config)) {
-        check_key(&look);
+    char digest[PH_X509_DIGEST_TEXT];
+    read_key_digest(doctor, digest);
+    check_all(doctor, digest, NULL);
+}
+
+int ph_doctor_domain(struct ph_doctor *doctor, const char *name, struct ph_error *err)
+{
+    /* Read the certificate first: root gives up its privileges to open the store. */
+    char digest[PH_X509_DIGEST_TEXT];
+    read_key_digest(doctor, digest);
+    json_t *domains = NULL;
+    const int result = ph_zone_read_domains(doctor->config, name, &domains, err);
+    if (result == PH_OK) {
+        check_all(doctor, digest, json_array_get(domains, 0));
     }
-    check_domains(&look);
-    ph_dns_close(&look.dns);
-    json_decref(look.addresses);
+    json_decref(domains);
+    return result;
 }

@@ -4,8 +4,9 @@
 #include <stdlib.h>
 
 #include "app/server/router.h"
-#include "app/setup/doctor_domain.h"
+#include "app/setup/doctor_resolver.h"
 #include "base/wait.h"
+#include "dns/dns.h"
 #include "dns/endpoint.h"
 #include "dns/name_servers.h"
 #include "mailauth/dnsbl.h"
@@ -55,41 +56,38 @@ static void report_server(struct ph_doctor *doctor, const struct ph_name_server 
     }
 }
 
-static void check_server(struct ph_doctor_lookups *look, const struct ph_name_server *server,
+static void check_server(struct ph_doctor *doctor, const struct ph_name_server *server,
                          struct ph_resolver_options *options)
 {
     struct ph_name_server_report report;
     struct ph_error err = {0};
-    int result = ph_name_server_check(server, options, look->hostname, &report, &err);
+    int result = ph_name_server_check(server, options, doctor->config->root->hostname, &report, &err);
     if (result == PH_ENOTFOUND) {
         char what[PH_DNS_TEXT_MAX];
         snprintf(what, sizeof what, "DNSSEC does not work: %s", err.text);
-        report_no_dnssec(look->doctor, "install the package dns-root-data", what);
+        report_no_dnssec(doctor, "install the package dns-root-data", what);
         options->dnssec = PH_DNSSEC_OFF;
-        result = ph_name_server_check(server, options, look->hostname, &report, &err);
+        result = ph_name_server_check(server, options, doctor->config->root->hostname, &report, &err);
     }
     if (result == PH_OK) {
-        report_server(look->doctor, server, &report);
+        report_server(doctor, server, &report);
     } else {
-        ph_doctor_note(look->doctor, "cannot test the name server %s: %s", server->name, err.text);
+        ph_doctor_note(doctor, "cannot test the name server %s: %s", server->name, err.text);
     }
 }
 
-void ph_doctor_name_servers(struct ph_doctor_lookups *look, const struct ph_log *log)
+void ph_doctor_name_servers(struct ph_doctor *doctor, const struct ph_log *log)
 {
-    const struct ph_config_root *root = look->doctor->config->root;
-    if (look->resolver == NULL) {
-        return;
-    }
+    const struct ph_config_root *root = doctor->config->root;
     struct ph_resolver_options options = ph_app_resolver_options(&root->dns, log);
     options.dnssec = root->outbound.mode == PH_CONFIG_OUTBOUND_DIRECT ? options.dnssec : PH_DNSSEC_OFF;
     struct ph_name_servers servers;
     struct ph_error err = {0};
     if (ph_name_servers_read(&options, &servers, &err) != PH_OK) {
-        ph_doctor_note(look->doctor, "%s", err.text);
+        ph_doctor_note(doctor, "%s", err.text);
     }
     for (unsigned i = 0; i < servers.count; i++) {
-        check_server(look, &servers.list[i], &options);
+        check_server(doctor, &servers.list[i], &options);
     }
     free(servers.list);
 }
@@ -119,16 +117,16 @@ static void report_blocklists(void *ctx, const struct ph_dnsbl_answer *answers, 
     ph_wait_done(&check->wait, PH_OK);
 }
 
-void ph_doctor_blocklists(struct ph_doctor_lookups *look)
+void ph_doctor_blocklists(struct ph_doctor *doctor, struct ph_resolver *resolver)
 {
-    const struct ph_config_sender_auth *config = &look->doctor->config->root->sender_auth;
+    const struct ph_config_sender_auth *config = &doctor->config->root->sender_auth;
     struct ph_address client;
-    if (look->is_over || look->resolver == NULL || !ph_ip_parse(PH_BYTES("127.0.0.2"), &client)) {
+    if (!ph_ip_parse(PH_BYTES("127.0.0.2"), &client)) {
         return;
     }
-    struct blocklist_check check = {.doctor = look->doctor};
+    struct blocklist_check check = {.doctor = doctor};
     ph_wait_init(&check.wait);
-    ph_dnsbl_check(look->resolver, &client, (const char *const *)config->blocklists, config->blocklists_count,
+    ph_dnsbl_check(resolver, &client, (const char *const *)config->blocklists, config->blocklists_count,
                    report_blocklists, &check);
     (void)ph_wait_end(&check.wait);
 }

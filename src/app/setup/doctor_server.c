@@ -322,20 +322,14 @@ void ph_doctor_ports(struct ph_doctor *doctor)
 /* A site that has never made a backup may use another method, so that is no finding. */
 void ph_doctor_backup(struct ph_doctor *doctor)
 {
-    enum { OLD_HOURS = 48, HOUR_MS = 3600000 };
-    static const char why[] = "A restore would lose the mail since the last successful backup.";
-    static const char remedy[] = "see journalctl -u posthouse-backup, and run posthouse backup again";
     json_t *state = ask_server(doctor, "backup state", "the backups", ignore_item);
-    const char *time = NULL;
-    const char *error = NULL;
-    int64_t then_ms = 0;
-    const int64_t now_ms = (int64_t)(ph_real_us(&ph_clock_system) / 1000U);
-    if (json_unpack(state, "{s:{s:s, s:s}}", "lastFailure", "time", &time, "error", &error) == 0) {
-        ph_doctor_wrong(doctor, why, remedy, "the backup of %s failed: %s", time, error);
-    } else if (json_unpack(state, "{s:{s:s}}", "lastSuccess", "time", &time) != 0) {
+    struct ph_error problem = {0};
+    const int result = ph_backup_state_check(state, (int64_t)(ph_real_us(&ph_clock_system) / 1000U), &problem);
+    if (result == PH_ENOTFOUND) {
         doctor->is_irrelevant = state != NULL || !doctor->is_served;
-    } else if (ph_rfc3339_parse(time, &then_ms, NULL) && (now_ms - then_ms) / HOUR_MS >= OLD_HOURS) {
-        ph_doctor_wrong(doctor, why, remedy, "the last successful backup ended at %s", time);
+    } else if (result != PH_OK) {
+        ph_doctor_wrong(doctor, "A restore would lose the mail since the last successful backup.",
+                        "see journalctl -u posthouse-backup, and run posthouse backup again", "%s", problem.text);
     }
     json_decref(state);
 }

@@ -97,7 +97,9 @@ int ph_init_make_certificate(const struct ph_init_plan *plan, bool *out_is_new,
 int ph_init_key_digest(const char *certificate_path, char out_hex[PH_INIT_DIGEST_TEXT],
                        struct ph_error *err) PH_MUST_USE;
 
-/* Calls EACH with "A" or "AAAA" for every public address of this machine (init_dns.c). */
-void ph_init_public_addresses(void (*each)(void *ctx, const char *type, const char *address), void *ctx);
+/* Calls EACH with "A" or "AAAA" for every public address on which a listener serves mail or its users (init_dns.c). */
+struct ph_config_root;
+void ph_init_public_addresses(const struct ph_config_root *root,
+                              void (*each)(void *ctx, const char *type, const char *address), void *ctx);
 
 #endif

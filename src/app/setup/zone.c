@@ -248,7 +248,7 @@ static void add_address(void *ctx, const char *type, const char *address)
         "The host's addresses. Ask their provider for PTR records with the same name.");
 }
 
-json_t *ph_zone_new(const struct ph_config *config, const json_t *domain, const char *key_digest)
+static json_t *build(const struct ph_config *config, const json_t *domain, const char *key_digest, bool has_addresses)
 {
     const struct ph_config_root *root = config->root;
     struct builder b = {root, domain == NULL ? NULL : ph_zone_text(domain, "ascii"), json_array()};
@@ -256,7 +256,9 @@ json_t *ph_zone_new(const struct ph_config *config, const json_t *domain, const 
     const int tls_port = find_port(root, PH_CONFIG_PROTOCOL_SMTP, PH_CONFIG_TLS_STARTTLS);
     json_t *zone = json_pack("{s:s*, s:o}", "domain", b.domain, "records", b.records);
     ph_arena_init(&b.arena, 0);
-    ph_init_public_addresses(add_address, &b);
+    if (has_addresses) {
+        ph_init_public_addresses(root, add_address, &b);
+    }
     if (domain != NULL) {
         add(&b, "mx", b.domain, "MX", ph_arena_printf(&b.arena, "10 %s.", root->hostname),
             has_smtp ? "The server that receives the domain's mail."
@@ -280,6 +282,16 @@ json_t *ph_zone_new(const struct ph_config *config, const json_t *domain, const 
     }
     ph_arena_fini(&b.arena);
     return zone;
+}
+
+json_t *ph_zone_new(const struct ph_config *config, const json_t *domain, const char *key_digest)
+{
+    return build(config, domain, key_digest, true);
+}
+
+json_t *ph_zone_new_of_domain(const struct ph_config *config, const json_t *domain)
+{
+    return build(config, domain, "", false);
 }
 
 const json_t *ph_zone_find(const json_t *zone, const char *purpose)

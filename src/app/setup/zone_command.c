@@ -15,25 +15,39 @@ static int keep_item(void *ctx, json_t *item, struct ph_error *err)
     return PH_OK;
 }
 
-int ph_zone_read_domains(const struct ph_config *config, const char *name, json_t **out_domains,
-                         struct ph_error *err)
+/* Runs OPERATION with the argument KEY, unless VALUE is NULL. */
+static int read_items(const struct ph_config *config, struct ph_admin *admin, const char *operation, const char *key,
+                      const char *value, json_t **out_items, struct ph_error *err)
 {
-    *out_domains = json_array();
-    json_t *arguments = json_pack("{s:s*}", "domain", name);
-    if (name != NULL && json_object_get(arguments, "domain") == NULL) {
+    *out_items = json_array();
+    json_t *arguments = json_pack("{s:s*}", key, value);
+    if (value != NULL && json_object_get(arguments, key) == NULL) {
         json_decref(arguments);
-        return ph_fail(err, PH_EINVALID, "domain: expected UTF-8, found invalid bytes");
+        return ph_fail(err, PH_EINVALID, "%s: expected UTF-8, found invalid bytes", key);
     }
     json_t *answer = NULL;
-    const struct ph_admin_request request = {.operation = "domain describe", .arguments = arguments};
-    const struct ph_admin_sink sink = {.ctx = *out_domains, .item = keep_item};
-    const int result = ph_ask(config, &request, &sink, PH_ASK_EXISTING_STORE, &answer, err);
+    const struct ph_admin_request request = {.operation = operation, .arguments = arguments};
+    const struct ph_admin_sink sink = {.ctx = *out_items, .item = keep_item};
+    const int result = admin != NULL ? ph_admin_run(admin, &request, &sink, &answer, err)
+                                     : ph_ask(config, &request, &sink, PH_ASK_EXISTING_STORE, &answer, err);
     json_decref(answer);
     json_decref(arguments);
     return result;
 }
 
-bool ph_zone_key_digest(const struct ph_config *config, char out_hex[PH_X509_DIGEST_TEXT])
+int ph_zone_read_domains_of(const struct ph_config *config, struct ph_admin *admin, const char *name,
+                            json_t **out_domains, struct ph_error *err)
+{
+    return read_items(config, admin, "domain describe", "domain", name, out_domains, err);
+}
+
+int ph_zone_read_domains(const struct ph_config *config, const char *name, json_t **out_domains,
+                         struct ph_error *err)
+{
+    return ph_zone_read_domains_of(config, NULL, name, out_domains, err);
+}
+
+bool ph_zone_key_digest_of(const struct ph_config *config, struct ph_admin *admin, char out_hex[PH_X509_DIGEST_TEXT])
 {
     const struct ph_config_root *root = config->root;
     out_hex[0] = '\0';
@@ -41,19 +55,18 @@ bool ph_zone_key_digest(const struct ph_config *config, char out_hex[PH_X509_DIG
         return root->tls.certificates_count > 0 &&
                ph_init_key_digest(root->tls.certificates[0].certificate, out_hex, NULL) == PH_OK;
     }
-    json_t *items = json_array();
-    json_t *arguments = json_pack("{s:s}", "name", root->hostname);
-    json_t *answer = NULL;
+    json_t *items = NULL;
     struct ph_error err = {0};
-    const struct ph_admin_request request = {.operation = "certificate list", .arguments = arguments};
-    const struct ph_admin_sink sink = {.ctx = items, .item = keep_item};
-    if (ph_ask(config, &request, &sink, PH_ASK_EXISTING_STORE, &answer, &err) == PH_OK) {
+    if (read_items(config, admin, "certificate list", "name", root->hostname, &items, &err) == PH_OK) {
         snprintf(out_hex, PH_X509_DIGEST_TEXT, "%s", ph_zone_text(json_array_get(items, 0), "key_digest"));
     }
-    json_decref(answer);
-    json_decref(arguments);
     json_decref(items);
     return out_hex[0] != '\0';
+}
+
+bool ph_zone_key_digest(const struct ph_config *config, char out_hex[PH_X509_DIGEST_TEXT])
+{
+    return ph_zone_key_digest_of(config, NULL, out_hex);
 }
 
 static void print_policy(const json_t *mta_sts, FILE *out)

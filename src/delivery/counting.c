@@ -1,0 +1,91 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "delivery/counting.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "auth/address.h"
+#include "base/hash.h"
+#include "delivery/delivery-private.h"
+
+/* The servers of a cluster may share `hostname`, and one machine may run several of them. */
+struct ph_statistics *ph_counting_open(const struct ph_deliveries_options *options)
+{
+    struct ph_db *db = ph_mailboxes_db(options->mailboxes);
+    char server[16] = "local";
+    if (!ph_mailboxes_caps(options->mailboxes)->sees_all_changes) {
+        char machine[HOST_NAME_MAX + 1] = "";
+        (void)gethostname(machine, sizeof machine - 1);
+        const struct ph_bytes directory = ph_bytes_str(options->spool_directory);
+        (void)snprintf(server, sizeof server, "%08x", ph_hash_pair(ph_bytes_str(machine), directory));
+    }
+    return ph_statistics_new(db, options->clock, options->log, server);
+}
+
+struct ph_statistics *ph_deliveries_statistics(const struct ph_deliveries *deliveries)
+{
+    return deliveries->statistics;
+}
+
+/* Returns an empty domain for a name that is no address, such as a local program's. */
+static struct ph_bytes domain_of(struct ph_bytes name)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    return ph_address_split(name, &local, &domain) ? domain : PH_BYTES("");
+}
+
+static bool is_received(const struct ph_delivery *delivery, const struct ph_delivery_recipient *recipient)
+{
+    if (recipient->local.len == 0 || recipient->is_loop || recipient->rejection != NULL) {
+        return false;
+    }
+    bool is_taken = recipient->remote_count > 0;
+    for (unsigned i = 0; !is_taken && i < recipient->target_count; i++) {
+        is_taken = !ph_delivery_target_is_out(&delivery->targets.list[recipient->targets[i]]);
+    }
+    return is_taken;
+}
+
+void ph_counting_stored(const struct ph_delivery *delivery)
+{
+    struct ph_statistics *statistics = delivery->shared->statistics;
+    if (ph_delivery_is_postponed(delivery)) {
+        return; /* it is counted when it comes back from the queue */
+    }
+    for (unsigned i = 0; i < delivery->recipient_count; i++) {
+        if (is_received(delivery, &delivery->recipients[i])) {
+            const struct ph_bytes domain = domain_of(delivery->recipients[i].local);
+            ph_statistics_count(statistics, domain, PH_STAT_RECEIVED, 1);
+            if (delivery->verdict.spam.is_spam) {
+                ph_statistics_count(statistics, domain, PH_STAT_SPAM, 1);
+            }
+        }
+    }
+    for (const struct ph_outcome *outcome = delivery->outcomes.first; outcome != NULL; outcome = outcome->next) {
+        if (outcome->route_sender != NULL) {
+            ph_statistics_count(statistics, domain_of(outcome->user), PH_STAT_SENT, 1);
+        }
+    }
+    if (!delivery->outgoing.is_admitted && delivery->outgoing.left_in_queue > 0) {
+        ph_statistics_count(statistics, domain_of(delivery->origin.account), PH_STAT_SENT,
+                            delivery->outgoing.left_in_queue);
+    }
+}
+
+void ph_counting_refused(struct ph_delivery *delivery, struct ph_bytes local)
+{
+    if (delivery->is_dry_run || delivery->is_resumed) {
+        return; /* the queue would repeat the refusal at every attempt */
+    }
+    struct ph_arena arena;
+    struct ph_error invalid = {0};
+    struct ph_bytes domain = domain_of(local.len > 0 ? local : delivery->origin.account);
+    ph_arena_init(&arena, 0);
+    if (domain.len > 0 && ph_domain_canonical(domain, &arena, &domain, &invalid) != PH_OK) {
+        domain = PH_BYTES("");
+    }
+    ph_statistics_count(delivery->shared->statistics, domain, PH_STAT_REFUSED, 1);
+    ph_arena_fini(&arena);
+}
