@@ -97,6 +97,25 @@ int ph_backup_state_read(const struct ph_admin *admin, json_t **out_state, struc
     return result;
 }
 
+int ph_backup_state_check(const json_t *state, int64_t now_ms, struct ph_error *err)
+{
+    enum { OLD_HOURS = 48, HOUR_MS = 3600000 };
+    const json_t *failure = json_object_get(state, "lastFailure");
+    const char *failed = json_string_value(json_object_get(failure, "time"));
+    const char *error = json_string_value(json_object_get(failure, "error"));
+    const char *succeeded = json_string_value(json_object_get(json_object_get(state, "lastSuccess"), "time"));
+    int64_t then_ms = 0;
+    if (failed != NULL && error != NULL) {
+        return ph_fail(err, PH_EUNAVAILABLE, "the backup of %s failed: %s", failed, error);
+    }
+    if (succeeded == NULL) {
+        return ph_fail(err, PH_ENOTFOUND, "no backup is recorded");
+    }
+    return ph_rfc3339_parse(succeeded, &then_ms, NULL) && (now_ms - then_ms) / HOUR_MS >= OLD_HOURS
+               ? ph_fail(err, PH_EUNAVAILABLE, "the last successful backup ended at %s", succeeded)
+               : PH_OK;
+}
+
 uint64_t ph_backup_state_time_us(const struct ph_admin *admin, bool is_of_failure)
 {
     json_t *state = json_object();

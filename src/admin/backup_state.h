@@ -26,6 +26,9 @@ json_t *ph_backup_state_result(const struct ph_backup_counts *counts, const json
 /* Returns a new object with the members supported, lastSuccess and lastFailure. */
 int ph_backup_state_read(const struct ph_admin *admin, json_t **out_state, struct ph_error *err) PH_MUST_USE;
 
+/* Evaluates such a STATE. PH_ENOTFOUND: no backup is recorded. PH_EUNAVAILABLE: the last one failed, or is two days old. */
+int ph_backup_state_check(const json_t *state, int64_t now_ms, struct ph_error *err) PH_MUST_USE;
+
 /* Returns the Unix time of the last success or failure; 0 if there is none or the store cannot be read. */
 uint64_t ph_backup_state_time_us(const struct ph_admin *admin, bool is_of_failure);
 

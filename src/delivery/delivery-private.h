@@ -42,6 +42,7 @@ struct ph_jobs;
 struct ph_milters;
 struct ph_notice;
 struct ph_compiled_scripts;
+struct ph_statistics;
 struct ph_vacation_answer;
 
 struct ph_deliveries {
@@ -54,6 +55,7 @@ struct ph_deliveries {
     struct ph_sending *sending;             /* NULL: sending is off */
     atomic_uint_least64_t hold_notices_us[PH_HOLD_NOTICE_SLOTS]; /* notice/held.c */
     struct ph_compiled_scripts *scripts;
+    struct ph_statistics *statistics;
     struct ph_milters *_Atomic milters; /* filter/milters.h; replaced under `lock` */
     pthread_mutex_t create_lock;        /* held while a delivery creates a mailbox */
 };

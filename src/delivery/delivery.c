@@ -43,6 +43,7 @@ int ph_deliveries_new(const struct ph_deliveries_options *options, struct ph_del
     }
     *out_deliveries = deliveries;
     pthread_mutex_init(&deliveries->create_lock, NULL);
+    deliveries->statistics = ph_counting_open(options);
     rc = ph_compiled_scripts_new(options, &deliveries->scripts, err);
     if (rc == PH_OK) {
         rc = ph_sending_start(deliveries, err);
@@ -77,6 +78,7 @@ void ph_deliveries_free(struct ph_deliveries **deliveries)
     ph_quota_warnings_stop(*deliveries);
     ph_letters_stop(*deliveries);
     ph_sending_stop(*deliveries);
+    ph_statistics_free(&(*deliveries)->statistics);
     struct ph_delivery *next = (*deliveries)->idle;
     while (next != NULL) {
         struct ph_delivery *one = next;
@@ -296,7 +298,9 @@ int ph_delivery_add_address(struct ph_delivery *delivery, struct ph_bytes addres
         rc = ph_delivery_look_for_room(delivery, address, resolved.targets, &reason);
     }
     rc = rc == PH_OK ? keep_recipient(delivery, address, &resolved, out_index, &reason) : rc;
-    if (rc != PH_OK && rc != PH_EOVERQUOTA) {
+    if (rc == PH_ENOTFOUND && resolved.targets.owner.len == 0) {
+        ph_outcome_refuse_unknown(delivery, address, reason.text);
+    } else if (rc != PH_OK && rc != PH_EOVERQUOTA) {
         ph_outcome_refuse(delivery, address, resolved.targets.owner, reason.text);
     }
     ph_arena_reset(&delivery->lookup);

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
+  'counting.c',
   'delivery.c',
   'expand/queued_names.c',
   'expand/recipient.c',
@@ -49,9 +50,10 @@ sources = files(
   'policy/retention.c',
   'policy/rules.c',
   'resume.c',
+  'statistics.c',
   'trace.c',
 )
-needs = [idn2, openssl]
+needs = [idn2, jansson, openssl]
 unit_tests = files(
   'expand/recipient_test.c',
   'expand/targets_test.c',
@@ -61,6 +63,6 @@ unit_tests = files(
   'outgoing/srs_test.c',
   'trace_test.c',
 )
-contract_tests = files('delivery_contract_test.c', 'refusal_contract_test.c')
+contract_tests = files('delivery_contract_test.c', 'refusal_contract_test.c', 'statistics_contract_test.c')
 test_support = files('test_delivery.c')
 fuzzers = files('filter/fuzz_filter_headers.c', 'intake/fuzz_from.c', 'fuzz_header_text.c', 'notice/fuzz_original.c', 'outgoing/fuzz_srs.c')

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "delivery/counting.h"
 #include "delivery/intake/intake.h"
 #include "mailbox/history.h"
 
@@ -52,9 +53,13 @@ void ph_outcome_add(struct ph_delivery *delivery, struct ph_outcome outcome)
     outcomes->count++;
 }
 
+/* LOCAL is an address in the local domain that the outcome concerns, or empty. */
 static void add_final(struct ph_delivery *delivery, const char *event, struct ph_bytes to,
-                      struct ph_bytes user, const char *reason)
+                      struct ph_bytes user, struct ph_bytes local, const char *reason)
 {
+    if (strcmp(event, "refused") == 0) {
+        ph_counting_refused(delivery, local);
+    }
     struct ph_arena *arena = &delivery->arena;
     struct ph_outcome outcome = {
         event, to, user, user.len > 0 ? PH_BYTES("INBOX") : user, .reason = reason, .is_final = true};
@@ -72,7 +77,13 @@ void ph_outcome_refuse(struct ph_delivery *delivery, struct ph_bytes to, struct 
                        const char *reason)
 {
     delivery->outcomes.has_refusal = delivery->plan != NULL;
-    add_final(delivery, "refused", to, user, reason);
+    add_final(delivery, "refused", to, user, user, reason);
+}
+
+void ph_outcome_refuse_unknown(struct ph_delivery *delivery, struct ph_bytes to, const char *reason)
+{
+    delivery->outcomes.has_refusal = delivery->plan != NULL;
+    add_final(delivery, "refused", to, PH_BYTES(""), to, reason);
 }
 
 void ph_delivery_note(struct ph_delivery *delivery, const char *event, struct ph_bytes to, const char *reason)
@@ -82,14 +93,14 @@ void ph_delivery_note(struct ph_delivery *delivery, const char *event, struct ph
         for (unsigned i = 0; i < delivery->recipient_count && owner.len == 0; i++) {
             owner = ph_bytes_eq(delivery->recipients[i].address, to) ? delivery->recipients[i].owner : owner;
         }
-        add_final(delivery, event, to, owner, reason);
+        add_final(delivery, event, to, owner, owner, reason);
         return;
     }
     ph_intake_read_message_id(delivery);
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
         const struct ph_delivery_recipient *recipient = &delivery->recipients[i];
         if (!recipient->is_removed) {
-            add_final(delivery, event, recipient->address, recipient->owner, reason);
+            add_final(delivery, event, recipient->address, recipient->owner, recipient->local, reason);
         }
     }
 }

@@ -41,6 +41,8 @@ void ph_outcome_add(struct ph_delivery *delivery, struct ph_outcome outcome);
 /* Notes that TO or USER did not get the message. The texts are copied. */
 void ph_outcome_refuse(struct ph_delivery *delivery, struct ph_bytes to, struct ph_bytes user,
                        const char *reason);
+/* The same for an address of a local domain that does not exist. */
+void ph_outcome_refuse_unknown(struct ph_delivery *delivery, struct ph_bytes to, const char *reason);
 /* Writes what was noted to the history. Unless IS_STORED, only the final outcomes count. */
 void ph_outcomes_write(struct ph_delivery *delivery, bool is_stored);
 

@@ -10,6 +10,7 @@
  * A delayed or quarantined message is only queued, with its recipients as they were named. It passes here again later (resume.h).
  */
 #include "base/wait.h"
+#include "delivery/counting.h"
 #include "delivery/filing/filing.h"
 #include "delivery/filter/run.h"
 #include "delivery/intake/intake.h"
@@ -91,6 +92,9 @@ static void end(struct ph_delivery *delivery, int result)
     const bool is_stored = result == PH_OK && !delivery->is_dry_run;
     if (result != PH_OK && !delivery->outcomes.has_refusal) {
         ph_delivery_note(delivery, "refused", PH_BYTES(""), delivery->error.text);
+    }
+    if (is_stored) {
+        ph_counting_stored(delivery);
     }
     ph_outcomes_write(delivery, is_stored);
     for (struct ph_delivery *copy = delivery->journal_copies; copy != NULL; copy = copy->next) {

@@ -21,6 +21,7 @@ enum { PATIENCE_SECONDS = 2, TRIES = 2, DEADLINE_SECONDS = 10, STRING_MAX = 255 
 struct ph_dns {
     struct ph_resolver *resolver; /* NULL: `state` is used */
     bool has_answered;
+    const atomic_bool *is_canceled; /* may be NULL */
     struct __res_state state;
     uint8_t answer[PH_DNS_ANSWER_MAX];
 };
@@ -48,6 +49,11 @@ void ph_dns_close(struct ph_dns **dns)
     }
     free(*dns);
     *dns = NULL;
+}
+
+void ph_dns_set_cancel(struct ph_dns *dns, const atomic_bool *is_canceled)
+{
+    dns->is_canceled = is_canceled;
 }
 
 /* Character strings, each behind its length, as one text. */
@@ -149,13 +155,15 @@ static int ask_resolver(struct ph_dns *dns, const char *name, int type, struct p
     struct lookup lookup = {.arena = arena};
     struct timespec deadline;
     clock_gettime(CLOCK_REALTIME, &deadline);
-    deadline.tv_sec += DEADLINE_SECONDS;
     sem_init(&lookup.done, 0, 0);
     ph_resolver_find(dns->resolver, name, (enum ph_rr_type)type, on_answer, &lookup);
-    int waited;
-    do {
-        waited = sem_timedwait(&lookup.done, &deadline);
-    } while (waited != 0 && errno == EINTR);
+    int waited = -1;
+    for (int i = 0; waited != 0 && i < DEADLINE_SECONDS && (dns->is_canceled == NULL || !*dns->is_canceled); i++) {
+        deadline.tv_sec++;
+        do {
+            waited = sem_timedwait(&lookup.done, &deadline);
+        } while (waited != 0 && errno == EINTR);
+    }
     if (waited != 0) {
         ph_resolver_stop(dns->resolver);
         dns->has_answered = false;

@@ -7,6 +7,7 @@
 #ifndef PH_APP_DNS_H
 #define PH_APP_DNS_H
 
+#include <stdatomic.h>
 #include <stdint.h>
 
 #include "base/buf.h"
@@ -22,6 +23,7 @@ struct ph_dns_records {
 
 enum ph_dns_type {
     PH_DNS_A = 1,
+    PH_DNS_CNAME = 5,
     PH_DNS_PTR = 12,
     PH_DNS_MX = 15,
     PH_DNS_TXT = 16,
@@ -33,6 +35,8 @@ enum ph_dns_type {
 /* Takes ownership of RESOLVER. With NULL, lookups use the C library's resolver. */
 int ph_dns_open(struct ph_resolver *resolver, struct ph_dns **out_dns, struct ph_error *err) PH_MUST_USE;
 void ph_dns_close(struct ph_dns **dns);
+/* Once another thread sets *IS_CANCELED, a lookup with a resolver stops waiting within a second, as if it had timed out. */
+void ph_dns_set_cancel(struct ph_dns *dns, const atomic_bool *is_canceled);
 
 /* The records of TYPE in a resolver's answer. PH_EUNAVAILABLE: it makes no sense. A pure function. */
 int ph_dns_read(const uint8_t *answer, size_t len, enum ph_dns_type type, struct ph_dns_records *out_records,

@@ -107,6 +107,8 @@ ph_operation_run ph_op_denormalize;
 ph_operation_run ph_op_expire, ph_op_mailbox_clear;
 /* operations_health.c */
 ph_operation_run ph_op_health;
+/* attention.c, domain_check.c, statistics.c */
+ph_operation_run ph_op_attention, ph_op_domain_check, ph_op_statistics;
 /* operations_transfer.c */
 ph_operation_run ph_op_account_export, ph_op_account_import;
 /* operations_vault.c */

@@ -184,6 +184,8 @@ enum ph_cli_output {
     PH_CLI_OUTPUT_QUEUED,   /* one of them */
     PH_CLI_OUTPUT_EVENTS,   /* messages, each with its events */
     PH_CLI_OUTPUT_REPORTS,  /* the summary of DMARC and TLS reports */
+    PH_CLI_OUTPUT_REMEDIES, /* what needs attention, each item with its remedy */
+    PH_CLI_OUTPUT_PERIODS,  /* counts by day and by hour */
     PH_CLI_OUTPUT_SCRIPT,   /* the text of a script; with --json, an object that contains it */
     PH_CLI_OUTPUT_TRACE,    /* a script's trace and actions; exit code 65 after a runtime error */
     PH_CLI_OUTPUT_FILTERED, /* a list of changes and its totals; exit code 65 if any failed */

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "app/cli/output_account.h"
+#include "app/cli/output_overview.h"
 #include "app/cli/output_queue.h"
 #include "app/cli/output_reports.h"
 #include "app/cli/output_sieve.h"
@@ -403,6 +404,10 @@ void ph_output_end(struct ph_output *output, const json_t *result)
         ph_output_trace(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_REPORTS) {
         ph_output_reports(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_REMEDIES) {
+        ph_output_attention(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_PERIODS) {
+        ph_output_statistics(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_DKIM_KEY) {
         print_dkim_key(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_TRACE) {

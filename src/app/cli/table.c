@@ -48,6 +48,7 @@ const struct ph_cli_command ph_cli_commands[] = {
 #include "app/cli/table_mirror.def"
 #include "app/cli/table_migrate.def"
 #include "app/cli/table_server.def"
+#include "app/cli/table_overview.def"
     /* clang-format on */
 };
 

@@ -146,6 +146,7 @@ void ph_server_fill_contexts(struct ph_server *server)
     server->admin.mirrors = server->standby.mirrors;
     server->admin.is_handing_over = server->standby.mode == PH_MODE_HANDOVER;
     server->admin.server = server;
+    server->admin.has_no_network = ph_sandbox_blocks_network(server->config);
     server->admin_context = (struct ph_admin_context){
         .admin = &server->admin,
         .spool_directory = server->layers.spool_directory,

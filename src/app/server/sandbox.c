@@ -264,7 +264,14 @@ bool ph_sandbox_may_connect(const struct ph_config *config)
     return is_cassandra(config) || ph_config_has_acme(config->root) || config->root->ldap.urls_count > 0 ||
            ph_server_milters_connect(config->root) || sends_mail(config) ||
            config->root->oidc.issuer[0] != '\0' || ph_config_checks_senders(config->root) ||
-           config->root->jmap.push != PH_CONFIG_PUSH_OFF || config->root->mirror.primary[0] != '\0';
+           config->root->jmap.push != PH_CONFIG_PUSH_OFF || config->root->mirror.primary[0] != '\0' ||
+           config->root->dns.resolvers_count > 0;
+}
+
+bool ph_sandbox_blocks_network(const struct ph_config *config)
+{
+    const struct ph_config_sandbox *sandbox = &config->root->sandbox;
+    return !ph_sandbox_may_connect(config) && (sandbox->landlock || sandbox->seccomp != PH_CONFIG_SECCOMP_OFF);
 }
 
 /* Allows a file that the configuration names; an empty PATH means none. */

@@ -75,6 +75,8 @@ int ph_sandbox_check_reload(const struct ph_config *running, int landlock_versio
                             const struct ph_config *config, struct ph_error *err) PH_MUST_USE;
 /* Reports whether a server with CONFIG connects to other hosts, which the sandbox then allows. */
 bool ph_sandbox_may_connect(const struct ph_config *config);
+/* Reports whether the configuration asks for a sandbox without outgoing connections. */
+bool ph_sandbox_blocks_network(const struct ph_config *config);
 /* event=sandbox: what holds now; a warning where the kernel lacks something. */
 void ph_sandbox_log(const struct ph_config *config, int landlock_version, const struct ph_log *log);
 

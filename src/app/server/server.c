@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "admin/client.h"
+#include "admin/dns_watch.h"
 #include "app/config/check_config.h"
 #include "app/config/route_warnings.h"
 #include "app/server/notify.h"
@@ -19,6 +20,7 @@
 #include "base/mem.h"
 #include "base/path_error.h"
 #include "db/optional.h"
+#include "delivery/statistics.h"
 #include "mailbox/view/view.h"
 
 /* Descriptors besides those of connections: listeners, the store, spools, the standard ones. */
@@ -464,6 +466,10 @@ int ph_server_begin_work(struct ph_server *server, struct ph_error *err)
     if (result == PH_OK) {
         result = open_tasks(server, err);
     }
+    if (result == PH_OK) {
+        server->admin.dns_watch = ph_dns_watch_new(&server->admin);
+        result = ph_statistics_start(ph_deliveries_statistics(server->layers.deliveries), err);
+    }
     return result == PH_OK ? ph_http_services_start(&server->http, server->config, err) : result;
 }
 
@@ -473,6 +479,7 @@ void ph_server_end_work(struct ph_server *server)
     ph_http_services_hold(&server->http);
     ph_pickup_free(&server->sendmail_spool.pickup);
     ph_health_free(&server->health); /* it looks at all that follows */
+    ph_dns_watch_free(&server->admin.dns_watch);
     ph_schedule_free(&server->schedule);
     ph_tasks_free(&server->tasks);
     ph_session_watch_free(&server->session_watch);

@@ -15,6 +15,7 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
+#include "admin/backup_state.h"
 #include "app/cli/ask.h"
 #include "app/setup/doctor.h"
 #include "base/rfc3339.h"

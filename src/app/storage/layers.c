@@ -11,6 +11,7 @@
 #include "admin/audit.h"
 #include "app/config/sender_auth.h"
 #include "app/server/router.h"
+#include "app/setup/dns_check.h"
 #include "app/storage/cassandra.h"
 #include "app/storage/encryption.h"
 #include "app/storage/ldap.h"
@@ -640,6 +641,7 @@ struct ph_admin ph_layers_admin(const struct ph_layers *layers)
         .audit = layers->audit,
         .dns_servers = (const char *const *)layers->config->root->dns.resolvers,
         .dns_server_count = layers->config->root->dns.resolvers_count,
+        .check_dns = ph_dns_check_for_admin,
         .load_routes = ph_app_routes_new,
         .config = layers->config,
         .collect_site = ph_site_files_collect,
