@@ -14,6 +14,7 @@
 #include "auth/account_state.h"
 #include "base/mem.h"
 #include "blob/spool_pool.h"
+#include "delivery/counting.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/intake/intake.h"
 #include "delivery/notice/letter.h"
