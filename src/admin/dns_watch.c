@@ -41,10 +41,12 @@ static void open_dns(const struct ph_admin *admin, struct ph_dns_query *query)
         .log = admin->log,
     };
     struct ph_resolver *resolver = NULL;
-    int result = admin->has_no_network
-                     ? ph_fail(&query->failure, PH_EDENIED,
-                               "the server's sandbox allows no DNS queries: set dns.resolvers, or run posthouse doctor")
-                     : ph_resolver_new(&options, &resolver, &query->failure);
+    int result =
+        admin->has_no_network
+            ? ph_fail(
+                  &query->failure, PH_EDENIED,
+                  "the server's sandbox allows no DNS queries: set dns.resolvers, or run posthouse doctor")
+            : ph_resolver_new(&options, &resolver, &query->failure);
     result = result == PH_OK ? ph_dns_open(resolver, &query->dns, &query->failure) : result;
     if (result == PH_OK && admin->dns_watch != NULL) {
         ph_dns_set_cancel(query->dns, &admin->dns_watch->is_ending);
@@ -75,15 +77,15 @@ static void keep(struct ph_dns_watch *watch, const char *name, const json_t *fin
             json_array_append_new(problems, json_deep_copy(json_object_get(finding, "problem")));
         }
     }
-    json_t *state = json_pack("{s:I, s:o, s:o}", "time_ms", (json_int_t)now_ms(watch->admin), "problems", problems,
-                              "failure", failure);
+    json_t *state = json_pack("{s:I, s:o, s:o}", "time_ms", (json_int_t)now_ms(watch->admin), "problems",
+                              problems, "failure", failure);
     pthread_mutex_lock(&watch->lock);
     json_object_set_new(watch->states, name, state);
     pthread_mutex_unlock(&watch->lock);
 }
 
-int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_detail detail, const char *failure,
-                       json_t **out_result, struct ph_error *err)
+int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_detail detail,
+                       const char *failure, json_t **out_result, struct ph_error *err)
 {
     struct ph_dns_query query = {.domain = domain[0] == '\0' ? NULL : domain, .detail = detail};
     *out_result = NULL;
@@ -96,7 +98,8 @@ int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_d
     ph_dns_close(&query.dns);
     if (admin->dns_watch != NULL) {
         keep(admin->dns_watch, domain, json_object_get(*out_result, "findings"),
-             result == PH_OK ? failure_of(*out_result) : json_string("the domain could not be read from the store"));
+             result == PH_OK ? failure_of(*out_result)
+                             : json_string("the domain could not be read from the store"));
     }
     return result;
 }
@@ -126,7 +129,8 @@ static void *run(void *ctx)
     for (char *name = next_name(watch, NULL); name != NULL;) {
         json_t *result = NULL;
         struct ph_error err = {0};
-        if (ph_dns_watch_check(watch->admin, name, PH_DNS_REQUIRED, failure, &result, &err) == PH_OK && name[0] == '\0') {
+        if (ph_dns_watch_check(watch->admin, name, PH_DNS_REQUIRED, failure, &result, &err) == PH_OK &&
+            name[0] == '\0') {
             free(failure);
             failure = ph_strdup(json_string_value(json_object_get(result, "failure")));
         }

@@ -37,8 +37,8 @@ void ph_dns_watch_free(struct ph_dns_watch **watch);
 
 /* Checks DOMAIN, or the host for "", and updates the cache if ADMIN has one. Unless FAILURE is "", it is the reason for looking
  * nothing up. The caller releases *OUT_RESULT. */
-int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_detail detail, const char *failure,
-                       json_t **out_result, struct ph_error *err) PH_MUST_USE;
+int ph_dns_watch_check(struct ph_admin *admin, const char *domain, enum ph_dns_detail detail,
+                       const char *failure, json_t **out_result, struct ph_error *err) PH_MUST_USE;
 
 /* Returns the cached state of DOMAIN or of the host (""): time_ms, problems (the texts of the required findings) and failure.
  * NULL if there is none. A missing or old state is refreshed in the background, and *OUT_IS_PENDING is set while that lasts. */

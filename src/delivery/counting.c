@@ -63,7 +63,8 @@ void ph_counting_stored(const struct ph_delivery *delivery)
             }
         }
     }
-    for (const struct ph_outcome *outcome = delivery->outcomes.first; outcome != NULL; outcome = outcome->next) {
+    for (const struct ph_outcome *outcome = delivery->outcomes.first; outcome != NULL;
+         outcome = outcome->next) {
         if (outcome->route_sender != NULL) {
             ph_statistics_count(statistics, domain_of(outcome->user), PH_STAT_SENT, 1);
         }

@@ -91,8 +91,8 @@ static struct counter *counter_locked(struct ph_statistics *statistics, struct k
     return counter;
 }
 
-void ph_statistics_count(struct ph_statistics *statistics, struct ph_bytes domain, enum ph_statistic statistic,
-                         unsigned count)
+void ph_statistics_count(struct ph_statistics *statistics, struct ph_bytes domain,
+                         enum ph_statistic statistic, unsigned count)
 {
     const struct key key = {current_hour(statistics), domain};
     pthread_mutex_lock(&statistics->lock);
@@ -110,7 +110,8 @@ static const char *row_name(struct ph_arena *arena, const char *server, const st
 }
 
 /* Returns a reference to the row, which is an empty object if it is missing or damaged. NULL after a failure. */
-static int read_row(struct ph_statistics *statistics, const char *name, json_t **out_row, struct ph_error *err)
+static int read_row(struct ph_statistics *statistics, const char *name, json_t **out_row,
+                    struct ph_error *err)
 {
     *out_row = json_incref(json_object_get(statistics->unwritten, name));
     if (*out_row != NULL) {
@@ -120,8 +121,10 @@ static int read_row(struct ph_statistics *statistics, const char *name, json_t *
     struct ph_task_progress stored = {0};
     struct ph_error reason = {0};
     ph_arena_init(&arena, 0);
-    const int result = ph_store_task_progress_get(statistics->db, ph_bytes_str(name), &arena, &stored, &reason);
-    json_t *row = result == PH_OK ? json_loadb((const char *)stored.state.ptr, stored.state.len, 0, NULL) : NULL;
+    const int result =
+        ph_store_task_progress_get(statistics->db, ph_bytes_str(name), &arena, &stored, &reason);
+    json_t *row =
+        result == PH_OK ? json_loadb((const char *)stored.state.ptr, stored.state.len, 0, NULL) : NULL;
     ph_arena_fini(&arena);
     if (result != PH_OK && result != PH_ENOTFOUND) {
         return ph_fail(err, result, "%s", reason.text);
@@ -147,7 +150,8 @@ static int open_counts(struct ph_statistics *statistics, const struct scale *sca
     if (result != PH_OK) {
         return result;
     }
-    const bool is_replaced = period_of(row) > period && period_of(row) <= current_hour(statistics) / scale->hours;
+    const bool is_replaced =
+        period_of(row) > period && period_of(row) <= current_hour(statistics) / scale->hours;
     if (period_of(row) != period && !is_replaced) {
         json_object_update_new(row, json_pack("{s:I, s:{}}", "period", (json_int_t)period, "counts"));
     }
@@ -173,7 +177,8 @@ static int add_to_rows(struct ph_statistics *statistics, const struct counter *c
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     int result = open_counts(statistics, &HOURS, counter->key.hour, &arena, &counts[0], err);
-    result = result == PH_OK ? open_counts(statistics, &DAYS, counter->key.hour, &arena, &counts[1], err) : result;
+    result =
+        result == PH_OK ? open_counts(statistics, &DAYS, counter->key.hour, &arena, &counts[1], err) : result;
     for (size_t i = 0; result == PH_OK && i < 2; i++) {
         add_counts(counts[i], "", counter);
         if (counter->domain[0] != '\0') {
@@ -192,7 +197,8 @@ static int collect(struct ph_statistics *statistics, struct ph_error *err)
     statistics->counters = (struct ph_map){0};
     pthread_mutex_unlock(&statistics->lock);
     int result = PH_OK;
-    for (const struct counter *one = ph_map_first(&taken); one != NULL; one = ph_map_next(&taken, &one->node)) {
+    for (const struct counter *one = ph_map_first(&taken); one != NULL;
+         one = ph_map_next(&taken, &one->node)) {
         result = result == PH_OK ? add_to_rows(statistics, one, err) : result;
         if (result != PH_OK) {
             pthread_mutex_lock(&statistics->lock);
@@ -291,7 +297,8 @@ static void write_or_log(struct ph_statistics *statistics)
 
 static void add_domain(struct ph_statistics_period *period, const json_t *row, struct ph_bytes domain)
 {
-    const json_t *counts = json_object_getn(json_object_get(row, "counts"), (const char *)domain.ptr, domain.len);
+    const json_t *counts =
+        json_object_getn(json_object_get(row, "counts"), (const char *)domain.ptr, domain.len);
     for (size_t i = 0; i < PH_STAT_COUNT; i++) {
         period->counts[i] += (uint64_t)json_integer_value(json_array_get(counts, i));
     }
@@ -305,8 +312,8 @@ struct reading {
     struct ph_arena arena;
 };
 
-static int add_periods(struct reading *reading, const struct scale *scale, struct ph_statistics_period *periods,
-                       struct ph_error *err)
+static int add_periods(struct reading *reading, const struct scale *scale,
+                       struct ph_statistics_period *periods, struct ph_error *err)
 {
     int result = PH_OK;
     for (int64_t i = 0; result == PH_OK && i < scale->periods; i++) {
@@ -316,7 +323,8 @@ static int add_periods(struct reading *reading, const struct scale *scale, struc
             break;
         }
         json_t *row = NULL;
-        result = read_row(reading->statistics, row_name(&reading->arena, reading->server, scale, period), &row, err);
+        result = read_row(reading->statistics, row_name(&reading->arena, reading->server, scale, period),
+                          &row, err);
         if (period_of(row) == period && reading->domains.len == 0) {
             add_domain(&periods[i], row, PH_BYTES(""));
         }
@@ -409,8 +417,9 @@ int ph_statistics_start(struct ph_statistics *statistics, struct ph_error *err)
 {
     const int failure = pthread_create(&statistics->thread, NULL, run, statistics);
     statistics->has_thread = failure == 0;
-    return failure == 0 ? PH_OK
-                        : ph_fail_errno(err, PH_EUNAVAILABLE, failure, "cannot start the thread for statistics");
+    return failure == 0
+               ? PH_OK
+               : ph_fail_errno(err, PH_EUNAVAILABLE, failure, "cannot start the thread for statistics");
 }
 
 void ph_statistics_free(struct ph_statistics **statistics_ptr)

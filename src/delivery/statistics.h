@@ -32,8 +32,8 @@ int ph_statistics_start(struct ph_statistics *statistics, struct ph_error *err) 
 int ph_statistics_write(struct ph_statistics *statistics, struct ph_error *err) PH_MUST_USE;
 
 /* Adds COUNT for the site, and for DOMAIN unless it is empty. DOMAIN is canonical and local: a client must not be able to invent it. */
-void ph_statistics_count(struct ph_statistics *statistics, struct ph_bytes domain, enum ph_statistic statistic,
-                         unsigned count);
+void ph_statistics_count(struct ph_statistics *statistics, struct ph_bytes domain,
+                         enum ph_statistic statistic, unsigned count);
 
 struct ph_statistics_period {
     int64_t start_ms; /* Unix time */

@@ -158,7 +158,8 @@ static int ask_resolver(struct ph_dns *dns, const char *name, int type, struct p
     sem_init(&lookup.done, 0, 0);
     ph_resolver_find(dns->resolver, name, (enum ph_rr_type)type, on_answer, &lookup);
     int waited = -1;
-    for (int i = 0; waited != 0 && i < DEADLINE_SECONDS && (dns->is_canceled == NULL || !*dns->is_canceled); i++) {
+    for (int i = 0; waited != 0 && i < DEADLINE_SECONDS && (dns->is_canceled == NULL || !*dns->is_canceled);
+         i++) {
         deadline.tv_sec++;
         do {
             waited = sem_timedwait(&lookup.done, &deadline);

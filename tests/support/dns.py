@@ -7,7 +7,7 @@ import struct
 import tempfile
 import threading
 
-TYPES = {"A": 1, "PTR": 12, "MX": 15, "TXT": 16, "AAAA": 28, "TLSA": 52}
+TYPES = {"A": 1, "CNAME": 5, "PTR": 12, "MX": 15, "TXT": 16, "AAAA": 28, "TLSA": 52}
 ADDRESS = "127.77.0.53"
 
 
@@ -22,7 +22,7 @@ def data_octets(kind, value):
         return socket.inet_pton(socket.AF_INET6, value)
     if kind == "MX":
         return struct.pack(">H", 10) + name_octets(value)
-    if kind == "PTR":
+    if kind in ("PTR", "CNAME"):
         return name_octets(value)
     if kind == "TXT":
         return bytes([len(value)]) + value.encode()
@@ -35,13 +35,15 @@ def asking(resolv_conf):
 
 
 class NameServer:
-    """`records` is {(name, type): [value, ...]}, and may be changed at any time."""
+    """`records` is {(name, type): [value, ...]}, and may be changed at any time. `endpoint` is for dns.resolvers."""
 
-    def __init__(self, records, address=ADDRESS):
+    def __init__(self, records, address=ADDRESS, port=53):
         self.records = records
         self.address = address
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.socket.bind((address, 53))
+        self.socket.bind((address, port))
+        self.endpoint = "{}:{}".format(*self.socket.getsockname())
+        self.asked = []
         self.directory = tempfile.TemporaryDirectory(prefix="posthouse-")
         self.configuration = pathlib.Path(self.directory.name) / "resolv.conf"
         self.configuration.write_text(f"nameserver {address}\n")
@@ -62,6 +64,7 @@ class NameServer:
             at += 1 + question[at]
         asked = struct.unpack(">H", question[at + 1:at + 3])[0]
         kind = next((name for name, number in TYPES.items() if number == asked), "")
+        self.asked.append((".".join(labels).lower(), kind))
         values = self.records.get((".".join(labels).lower(), kind), [])
         answers = b""
         for value in values:
@@ -79,7 +82,7 @@ class NameServer:
 
     def __exit__(self, *_):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as one:
-            one.sendto(b"end", (self.address, 53))
+            one.sendto(b"end", self.socket.getsockname())
         self.thread.join()
         self.socket.close()
         self.directory.cleanup()

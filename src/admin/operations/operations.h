@@ -74,10 +74,11 @@ struct ph_admin {
     const char *const *dns_servers;              /* dns.resolvers */
     unsigned dns_server_count;
     /* See admin/dns_watch.h. */
-    int (*check_dns)(struct ph_admin *admin, const struct ph_dns_query *query, json_t **out_result, struct ph_error *err);
+    int (*check_dns)(struct ph_admin *admin, const struct ph_dns_query *query, json_t **out_result,
+                     struct ph_error *err);
     struct ph_dns_watch *dns_watch; /* NULL: no server, or a mirror */
     bool has_no_network;            /* the sandbox forbids outgoing connections */
-    struct ph_route_table *routes; /* NULL: no server, or sending is off */
+    struct ph_route_table *routes;  /* NULL: no server, or sending is off */
     /* Reads the routes of `config`. The table is NULL if sending is off. */
     int (*load_routes)(const struct ph_config *config, struct ph_route_table **out_table,
                        struct ph_error *err);

@@ -28,9 +28,11 @@ void ph_output_attention(FILE *out, const json_t *result)
     const char *oldest = json_string_value(json_object_get(dns, "oldest"));
     (void)fprintf(out, "Domains with a DNS check: %lld of %lld%s%s.%s\n",
                   (long long)json_integer_value(json_object_get(dns, "checked")),
-                  (long long)json_integer_value(json_object_get(dns, "domains")), oldest == NULL ? "" : ", the oldest at ",
-                  oldest == NULL ? "" : oldest,
-                  json_is_true(json_object_get(dns, "running")) ? " A check is running: ask again for its results." : "");
+                  (long long)json_integer_value(json_object_get(dns, "domains")),
+                  oldest == NULL ? "" : ", the oldest at ", oldest == NULL ? "" : oldest,
+                  json_is_true(json_object_get(dns, "running"))
+                      ? " A check is running: ask again for its results."
+                      : "");
 }
 
 void ph_output_statistics(FILE *out, const json_t *result)

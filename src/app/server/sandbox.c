@@ -271,7 +271,8 @@ bool ph_sandbox_may_connect(const struct ph_config *config)
 bool ph_sandbox_blocks_network(const struct ph_config *config)
 {
     const struct ph_config_sandbox *sandbox = &config->root->sandbox;
-    return !ph_sandbox_may_connect(config) && (sandbox->landlock || sandbox->seccomp != PH_CONFIG_SECCOMP_OFF);
+    return !ph_sandbox_may_connect(config) &&
+           (sandbox->landlock || sandbox->seccomp != PH_CONFIG_SECCOMP_OFF);
 }
 
 /* Allows a file that the configuration names; an empty PATH means none. */

@@ -28,11 +28,11 @@ static void set_text(json_t *object, const char *key, const char *text)
 
 json_t *ph_dns_check_add(struct ph_dns_check *check, const json_t *expected, bool is_required)
 {
-    json_t *record =
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:[], s:s, s:b, s:s, s:s, s:s}", "name", ph_zone_text(expected, "name"),
-                  "type", ph_zone_text(expected, "type"), "purpose", ph_zone_text(expected, "purpose"), "expected",
-                  ph_zone_text(expected, "value"), "record", ph_zone_text(expected, "record"), "found", "status",
-                  "ok", "required", is_required, "problem", "", "impact", "", "remedy", "");
+    json_t *record = json_pack(
+        "{s:s, s:s, s:s, s:s, s:s, s:[], s:s, s:b, s:s, s:s, s:s}", "name", ph_zone_text(expected, "name"),
+        "type", ph_zone_text(expected, "type"), "purpose", ph_zone_text(expected, "purpose"), "expected",
+        ph_zone_text(expected, "value"), "record", ph_zone_text(expected, "record"), "found", "status", "ok",
+        "required", is_required, "problem", "", "impact", "", "remedy", "");
     json_array_append_new(check->records, record);
     return record;
 }
@@ -70,7 +70,8 @@ void ph_dns_check_mark(json_t *record, const char *impact, const char *remedy, c
     set_text(record, "problem", problem);
     set_text(record, "impact", impact);
     json_object_set_new(record, "remedy",
-                        remedy == NULL ? json_sprintf("set %s", ph_zone_text(record, "record")) : ph_zone_string(remedy));
+                        remedy == NULL ? json_sprintf("set %s", ph_zone_text(record, "record"))
+                                       : ph_zone_string(remedy));
 }
 
 void ph_dns_check_note(struct ph_dns_check *check, bool is_required, const char *impact, const char *remedy,
@@ -81,16 +82,17 @@ void ph_dns_check_note(struct ph_dns_check *check, bool is_required, const char 
     va_start(args, fmt);
     (void)vsnprintf(problem, sizeof problem, fmt, args);
     va_end(args);
-    json_array_append_new(check->findings,
-                          json_pack("{s:b, s:o, s:s, s:o}", "required", is_required, "problem", ph_zone_string(problem),
-                                    "impact", impact, "remedy", ph_zone_string(remedy)));
+    json_array_append_new(check->findings, json_pack("{s:b, s:o, s:s, s:o}", "required", is_required,
+                                                     "problem", ph_zone_string(problem), "impact", impact,
+                                                     "remedy", ph_zone_string(remedy)));
 }
 
 void ph_dns_check_report(struct ph_dns_check *check, const json_t *record)
 {
     if (ph_zone_text(record, "impact")[0] != '\0') {
-        ph_dns_check_note(check, json_is_true(json_object_get(record, "required")), ph_zone_text(record, "impact"),
-                          ph_zone_text(record, "remedy"), "%s", ph_zone_text(record, "problem"));
+        ph_dns_check_note(check, json_is_true(json_object_get(record, "required")),
+                          ph_zone_text(record, "impact"), ph_zone_text(record, "remedy"), "%s",
+                          ph_zone_text(record, "problem"));
     }
 }
 
@@ -112,9 +114,10 @@ bool ph_dns_check_find(struct ph_dns_check *check, json_t *record, const char *n
     struct ph_error err = {0};
     const int result = ph_dns_find(check->dns, name, type, out, &err);
     if (result == PH_ECORRUPT && check->config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF) {
-        ph_dns_check_note(check, true, "Validating resolvers cannot read this record.",
-                          "sign the zone again; for an internal view of a signed zone, set dns.insecure_domains", "%s",
-                          err.text);
+        ph_dns_check_note(
+            check, true, "Validating resolvers cannot read this record.",
+            "sign the zone again; for an internal view of a signed zone, set dns.insecure_domains", "%s",
+            err.text);
     } else if (result != PH_OK) {
         ph_dns_check_note(check, false, "", "", "%s", err.text);
     }
@@ -156,8 +159,8 @@ static void check_pointer(struct ph_dns_check *check, const char *address)
     static const char remedy[] = "ask your provider to set the PTR record of the address to the hostname";
     const char *hostname = check->config->root->hostname;
     json_t *record = add_own(check,
-                             json_pack("{s:s, s:s, s:s, s:s+}", "purpose", "ptr", "name", address, "type", "PTR", "value",
-                                       hostname, "."),
+                             json_pack("{s:s, s:s, s:s, s:s+}", "purpose", "ptr", "name", address, "type",
+                                       "PTR", "value", hostname, "."),
                              true);
     struct ph_dns_records names;
     struct ph_error err = check->failure;
@@ -169,7 +172,8 @@ static void check_pointer(struct ph_dns_check *check, const char *address)
     if (names.count == 0) {
         ph_dns_check_mark(record, impact, remedy, "%s has no PTR record; it should be %s", address, hostname);
     } else if (!ph_dns_check_has(json_object_get(record, "found"), hostname)) {
-        ph_dns_check_mark(record, impact, remedy, "%s has the PTR record %s, not %s", address, names.list[0], hostname);
+        ph_dns_check_mark(record, impact, remedy, "%s has the PTR record %s, not %s", address, names.list[0],
+                          hostname);
     }
     ph_dns_check_report(check, record);
 }
@@ -180,16 +184,19 @@ static void check_addresses(struct ph_dns_check *check)
     const char *hostname = check->config->root->hostname;
     json_t *zone = check->has_no_network ? NULL : ph_zone_new(check->config, NULL, "");
     const json_t *expected = ph_zone_find(zone, "address");
-    json_t *record = expected != NULL ? ph_dns_check_add(check, expected, true)
-                                      : add_own(check,
-                                                json_pack("{s:s, s:s, s:s}", "purpose", "address", "name", hostname, "type", "A"),
-                                                true);
+    json_t *record =
+        expected != NULL
+            ? ph_dns_check_add(check, expected, true)
+            : add_own(check,
+                      json_pack("{s:s, s:s, s:s}", "purpose", "address", "name", hostname, "type", "A"),
+                      true);
     json_decref(check->addresses);
     check->addresses = ph_dns_check_find_addresses(check, record, hostname);
     json_array_extend(json_object_get(record, "found"), check->addresses);
     if (check->addresses != NULL && json_array_size(check->addresses) == 0) {
         char remedy[TEXT_MAX];
-        (void)snprintf(remedy, sizeof remedy, "set %s. IN A and AAAA: the public addresses of this host", hostname);
+        (void)snprintf(remedy, sizeof remedy, "set %s. IN A and AAAA: the public addresses of this host",
+                       hostname);
         ph_dns_check_mark(record, "Other servers and mail clients cannot find this host.",
                           expected == NULL ? remedy : NULL, "%s has no A or AAAA record", hostname);
         ph_dns_check_report(check, record);
@@ -205,10 +212,11 @@ static void check_key(struct ph_dns_check *check, const char *digest)
 {
     char name[TEXT_MAX];
     (void)snprintf(name, sizeof name, "_25._tcp.%s", check->config->root->hostname);
-    json_t *record = add_own(check,
-                             json_pack("{s:s, s:s, s:s, s:s+, s:s++}", "purpose", "tlsa", "name", name, "type", "TLSA", "value",
-                                       "3 1 1 ", digest, "record", name, ". IN TLSA 3 1 1 ", digest),
-                             false);
+    json_t *record =
+        add_own(check,
+                json_pack("{s:s, s:s, s:s, s:s+, s:s++}", "purpose", "tlsa", "name", name, "type", "TLSA",
+                          "value", "3 1 1 ", digest, "record", name, ". IN TLSA 3 1 1 ", digest),
+                false);
     struct ph_dns_records found;
     if (!ph_dns_check_find(check, record, name, PH_DNS_TLSA, &found)) {
         return;
@@ -218,7 +226,8 @@ static void check_key(struct ph_dns_check *check, const char *digest)
     for (int i = 0; i < found.count; i++) {
         const bool is_of_key = strncmp(found.list[i], "030101", 6) == 0;
         char text[PH_DNS_TEXT_MAX];
-        (void)snprintf(text, sizeof text, "%s%s", is_of_key ? "3 1 1 " : "", found.list[i] + (is_of_key ? 6 : 0));
+        (void)snprintf(text, sizeof text, "%s%s", is_of_key ? "3 1 1 " : "",
+                       found.list[i] + (is_of_key ? 6 : 0));
         ph_dns_check_found(record, text);
         has_key = has_key || is_of_key;
         is_ours = is_ours || (is_of_key && strcmp(found.list[i] + 6, digest) == 0);
@@ -251,8 +260,9 @@ int ph_dns_check_for_admin(struct ph_admin *admin, const struct ph_dns_query *qu
                            struct ph_error *err)
 {
     json_t *domains = NULL;
-    const int result =
-        query->domain == NULL ? PH_OK : ph_zone_read_domains_of(admin->config, admin, query->domain, &domains, err);
+    const int result = query->domain == NULL
+                           ? PH_OK
+                           : ph_zone_read_domains_of(admin->config, admin, query->domain, &domains, err);
     if (result == PH_OK) {
         struct ph_dns_check check;
         ph_dns_check_init(&check, admin->config, query->detail);
@@ -266,8 +276,8 @@ int ph_dns_check_for_admin(struct ph_admin *admin, const struct ph_dns_query *qu
         } else {
             ph_dns_check_domain(&check, json_array_get(domains, 0));
         }
-        *out_result = json_pack("{s:O, s:O, s:o}", "records", check.records, "findings", check.findings, "failure",
-                                ph_zone_string(check.failure.text));
+        *out_result = json_pack("{s:O, s:O, s:o}", "records", check.records, "findings", check.findings,
+                                "failure", ph_zone_string(check.failure.text));
         ph_dns_check_fini(&check);
     }
     json_decref(domains);

@@ -50,7 +50,8 @@ json_t *ph_dns_check_find_addresses(struct ph_dns_check *check, json_t *record, 
 bool ph_dns_check_has(const json_t *list, const char *name);
 
 /* Marks RECORD as missing if nothing was found for it, and as wrong otherwise. A NULL REMEDY means to publish it. */
-void ph_dns_check_mark(json_t *record, const char *impact, const char *remedy, const char *fmt, ...) PH_PRINTF(4, 5);
+void ph_dns_check_mark(json_t *record, const char *impact, const char *remedy, const char *fmt, ...)
+    PH_PRINTF(4, 5);
 /* Adds a finding for the problem of RECORD, if it is marked. */
 void ph_dns_check_report(struct ph_dns_check *check, const json_t *record);
 /* Adds a finding that belongs to no single record. */

@@ -58,8 +58,11 @@ static void check_postmaster(struct check *check, const char *refusal)
 {
     if (refusal[0] != '\0') {
         ph_dns_check_note(
-            check->dns, check->sends, "RFC 5321 requires this address. Other operators report problems to it.",
-            ph_arena_printf(&check->arena, "run posthouse alias add postmaster@%s USER, or set smtp.postmaster", check->name),
+            check->dns, check->sends,
+            "RFC 5321 requires this address. Other operators report problems to it.",
+            ph_arena_printf(&check->arena,
+                            "run posthouse alias add postmaster@%s USER, or set smtp.postmaster",
+                            check->name),
             "mail to postmaster@%s is refused: %s", check->name, refusal);
     }
 }
@@ -126,8 +129,8 @@ static void check_spf(struct check *check)
     json_t *record = add(check, "spf", true);
     const int count = find_versioned(check, record, check->name, "v=spf1");
     if (count == 0) {
-        ph_dns_check_mark(record, "Anyone can forge mail from the domain, and its real mail may be rejected.", NULL,
-                          "%s has no SPF record", check->name);
+        ph_dns_check_mark(record, "Anyone can forge mail from the domain, and its real mail may be rejected.",
+                          NULL, "%s has no SPF record", check->name);
     } else if (count > 1) {
         json_object_set_new(record, "required", json_boolean(check->sends));
         ph_dns_check_mark(record, "Receivers treat several SPF records as an error.", "merge them into one",
@@ -168,7 +171,8 @@ static void check_key(struct check *check, const json_t *key)
         ph_dns_check_mark(record,
                           is_active ? "Receivers cannot verify the signatures of this key."
                                     : "The key cannot be activated until it is published.",
-                          NULL, "the DKIM record %s %s", name, texts.count > 1 ? "exists more than once" : fault);
+                          NULL, "the DKIM record %s %s", name,
+                          texts.count > 1 ? "exists more than once" : fault);
         ph_dns_check_report(check->dns, record);
     } else if (!is_active) {
         ph_dns_check_note(check->dns, false, "",
@@ -210,10 +214,11 @@ static void check_dmarc(struct check *check)
         count = find_versioned(check, record, name, "v=DMARC1");
     }
     if (count == 0) {
-        ph_dns_check_mark(record, "Large receivers require a DMARC policy.", NULL, "%s has no DMARC record", check->name);
+        ph_dns_check_mark(record, "Large receivers require a DMARC policy.", NULL, "%s has no DMARC record",
+                          check->name);
     } else if (count > 1) {
-        ph_dns_check_mark(record, "Receivers ignore all of them.", "remove all but one", "%s has %d DMARC records", name,
-                          count);
+        ph_dns_check_mark(record, "Receivers ignore all of them.", "remove all but one",
+                          "%s has %d DMARC records", name, count);
     }
     ph_dns_check_report(check->dns, record);
 }
@@ -262,14 +267,15 @@ static void check_mta_sts(struct check *check)
         json_object_set_new(record, "remedy", json_string(remedy));
         ph_dns_check_report(check->dns, record);
     }
-    if (ph_zone_find(check->zone, "mta_sts_host") == NULL || (!has_policy && check->dns->detail != PH_DNS_ALL)) {
+    if (ph_zone_find(check->zone, "mta_sts_host") == NULL ||
+        (!has_policy && check->dns->detail != PH_DNS_ALL)) {
         return;
     }
     record = add(check, "mta_sts_host", false);
     json_t *addresses = find_alias(check, record);
     if (addresses != NULL && json_array_size(addresses) == 0) {
-        ph_dns_check_mark(record, "Senders cannot fetch the MTA-STS policy.", remedy, "%s has no A or AAAA record",
-                          ph_zone_text(record, "name"));
+        ph_dns_check_mark(record, "Senders cannot fetch the MTA-STS policy.", remedy,
+                          "%s has no A or AAAA record", ph_zone_text(record, "name"));
     }
     ph_dns_check_report(check->dns, record);
     json_decref(addresses);
@@ -297,7 +303,8 @@ static json_t *check_service(struct check *check, const json_t *expected)
     if (ph_dns_check_find(check->dns, record, name, PH_DNS_SRV, &found)) {
         ph_dns_check_found_all(record, &found);
         if (!is_published(check, record, 2)) {
-            ph_dns_check_mark(record, CLIENT_IMPACT, NULL, "%s has no SRV record that names this server", name);
+            ph_dns_check_mark(record, CLIENT_IMPACT, NULL, "%s has no SRV record that names this server",
+                              name);
         }
     }
     return record;
@@ -318,9 +325,10 @@ static void check_services(struct check *check)
         }
     }
     if (missing[0] != '\0') {
-        ph_dns_check_note(check->dns, false, CLIENT_IMPACT,
-                          ph_arena_printf(&check->arena, "set the SRV records in posthouse dns %s", check->name),
-                          "%s has no SRV record that names this server for %s", check->name, missing);
+        ph_dns_check_note(
+            check->dns, false, CLIENT_IMPACT,
+            ph_arena_printf(&check->arena, "set the SRV records in posthouse dns %s", check->name),
+            "%s has no SRV record that names this server for %s", check->name, missing);
     }
 }
 
@@ -335,7 +343,8 @@ static json_t *check_alias(struct check *check, const json_t *expected)
         is_ours = ph_dns_check_has(check->dns->addresses, json_string_value(json_array_get(addresses, i)));
     }
     if (!is_ours) {
-        ph_dns_check_mark(record, CLIENT_IMPACT, NULL, "%s does not lead to this server", ph_zone_text(record, "name"));
+        ph_dns_check_mark(record, CLIENT_IMPACT, NULL, "%s does not lead to this server",
+                          ph_zone_text(record, "name"));
     }
     json_decref(addresses);
     return record;

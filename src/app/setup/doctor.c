@@ -49,9 +49,9 @@ static void say(struct ph_doctor *doctor, const char *state, const char *what, c
     doctor->said++;
     if (doctor->list != NULL) {
         json_array_append_new(doctor->list,
-                              json_pack("{s:s, s:s, s:o, s:o, s:o, s:s*}", "check", doctor->check, "state", state,
-                                        "what", ph_zone_string(what), "why", ph_zone_string(why), "do", ph_zone_string(remedy),
-                                        "domain", doctor->domain));
+                              json_pack("{s:s, s:s, s:o, s:o, s:o, s:s*}", "check", doctor->check, "state",
+                                        state, "what", ph_zone_string(what), "why", ph_zone_string(why), "do",
+                                        ph_zone_string(remedy), "domain", doctor->domain));
         return;
     }
     printf("%s: %s\n", doctor->check, what);

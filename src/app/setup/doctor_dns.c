@@ -60,7 +60,8 @@ static void check_domains(struct ph_doctor *doctor, struct ph_dns_check *check)
 
 /* Uses the resolver of a server that sends or checks senders. Any other has none, so the C library's is the default.
  * Returns the resolver, which the check's `dns` owns, or NULL. */
-static struct ph_resolver *open_dns(struct ph_doctor *doctor, struct ph_dns_check *check, const struct ph_log *log)
+static struct ph_resolver *open_dns(struct ph_doctor *doctor, struct ph_dns_check *check,
+                                    const struct ph_log *log)
 {
     const struct ph_config *config = doctor->config;
     const bool sends = config->root->outbound.mode != PH_CONFIG_OUTBOUND_OFF;
@@ -74,7 +75,8 @@ static struct ph_resolver *open_dns(struct ph_doctor *doctor, struct ph_dns_chec
     err->code = result;
     if (result != PH_OK && (sends || checks)) {
         ph_doctor_wrong(doctor,
-                        sends ? "The server cannot look up where to send mail." : "The server cannot check senders.",
+                        sends ? "The server cannot look up where to send mail."
+                              : "The server cannot check senders.",
                         "correct the dns section of the configuration", "%s", err->text);
     } else if (result != PH_OK) {
         ph_doctor_note(doctor, "%s", err->text);

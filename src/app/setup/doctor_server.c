@@ -325,12 +325,14 @@ void ph_doctor_backup(struct ph_doctor *doctor)
 {
     json_t *state = ask_server(doctor, "backup state", "the backups", ignore_item);
     struct ph_error problem = {0};
-    const int result = ph_backup_state_check(state, (int64_t)(ph_real_us(&ph_clock_system) / 1000U), &problem);
+    const int result =
+        ph_backup_state_check(state, (int64_t)(ph_real_us(&ph_clock_system) / 1000U), &problem);
     if (result == PH_ENOTFOUND) {
         doctor->is_irrelevant = state != NULL || !doctor->is_served;
     } else if (result != PH_OK) {
         ph_doctor_wrong(doctor, "A restore would lose the mail since the last successful backup.",
-                        "see journalctl -u posthouse-backup, and run posthouse backup again", "%s", problem.text);
+                        "see journalctl -u posthouse-backup, and run posthouse backup again", "%s",
+                        problem.text);
     }
     json_decref(state);
 }

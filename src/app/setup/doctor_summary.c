@@ -81,7 +81,7 @@ void ph_doctor_print_summary(const struct ph_doctor *doctor, FILE *out)
     print_findings(out, doctor->list, "note", "note");
     const size_t count = json_array_size(doctor->passed);
     for (size_t i = 0; i < count; i++) {
-        (void)fprintf(out, "%s%s%s", i == 0 ? "ok       " : ", ", json_string_value(json_array_get(doctor->passed, i)),
-                      i + 1 == count ? "\n" : "");
+        (void)fprintf(out, "%s%s%s", i == 0 ? "ok       " : ", ",
+                      json_string_value(json_array_get(doctor->passed, i)), i + 1 == count ? "\n" : "");
     }
 }

@@ -30,8 +30,9 @@ static void add_interfaces(json_t *addresses, int family)
         const void *address = one->ifa_addr;
         if (address != NULL && one->ifa_addr->sa_family == family) {
             add_if_public(addresses, family,
-                          family == AF_INET ? (const void *)&((const struct sockaddr_in *)address)->sin_addr
-                                            : (const void *)&((const struct sockaddr_in6 *)address)->sin6_addr);
+                          family == AF_INET
+                              ? (const void *)&((const struct sockaddr_in *)address)->sin_addr
+                              : (const void *)&((const struct sockaddr_in6 *)address)->sin6_addr);
         }
     }
     freeifaddrs(list);

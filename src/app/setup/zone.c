@@ -248,7 +248,8 @@ static void add_address(void *ctx, const char *type, const char *address)
         "The host's addresses. Ask their provider for PTR records with the same name.");
 }
 
-static json_t *build(const struct ph_config *config, const json_t *domain, const char *key_digest, bool has_addresses)
+static json_t *build(const struct ph_config *config, const json_t *domain, const char *key_digest,
+                     bool has_addresses)
 {
     const struct ph_config_root *root = config->root;
     struct builder b = {root, domain == NULL ? NULL : ph_zone_text(domain, "ascii"), json_array()};

@@ -29,7 +29,8 @@ bool ph_zone_key_digest(const struct ph_config *config, char out_hex[PH_X509_DIG
 struct ph_admin;
 int ph_zone_read_domains_of(const struct ph_config *config, struct ph_admin *admin, const char *name,
                             json_t **out_domains, struct ph_error *err) PH_MUST_USE;
-bool ph_zone_key_digest_of(const struct ph_config *config, struct ph_admin *admin, char out_hex[PH_X509_DIGEST_TEXT]);
+bool ph_zone_key_digest_of(const struct ph_config *config, struct ph_admin *admin,
+                           char out_hex[PH_X509_DIGEST_TEXT]);
 
 /* DOMAIN is one of those items, or NULL for the host's records only. KEY_DIGEST is the TLSA digest, or "". */
 json_t *ph_zone_new(const struct ph_config *config, const json_t *domain, const char *key_digest);

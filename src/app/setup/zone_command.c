@@ -16,8 +16,8 @@ static int keep_item(void *ctx, json_t *item, struct ph_error *err)
 }
 
 /* Runs OPERATION with the argument KEY, unless VALUE is NULL. */
-static int read_items(const struct ph_config *config, struct ph_admin *admin, const char *operation, const char *key,
-                      const char *value, json_t **out_items, struct ph_error *err)
+static int read_items(const struct ph_config *config, struct ph_admin *admin, const char *operation,
+                      const char *key, const char *value, json_t **out_items, struct ph_error *err)
 {
     *out_items = json_array();
     json_t *arguments = json_pack("{s:s*}", key, value);
@@ -47,7 +47,8 @@ int ph_zone_read_domains(const struct ph_config *config, const char *name, json_
     return ph_zone_read_domains_of(config, NULL, name, out_domains, err);
 }
 
-bool ph_zone_key_digest_of(const struct ph_config *config, struct ph_admin *admin, char out_hex[PH_X509_DIGEST_TEXT])
+bool ph_zone_key_digest_of(const struct ph_config *config, struct ph_admin *admin,
+                           char out_hex[PH_X509_DIGEST_TEXT])
 {
     const struct ph_config_root *root = config->root;
     out_hex[0] = '\0';

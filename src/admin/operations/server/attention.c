@@ -9,21 +9,23 @@
 
 void ph_attention_add(struct ph_attention *attention, struct ph_attention_item item)
 {
-    static const char *const names[] = {
-        [PH_SEVERITY_CRITICAL] = "critical", [PH_SEVERITY_WARNING] = "warning", [PH_SEVERITY_NOTICE] = "notice"};
+    static const char *const names[] = {[PH_SEVERITY_CRITICAL] = "critical",
+                                        [PH_SEVERITY_WARNING] = "warning",
+                                        [PH_SEVERITY_NOTICE] = "notice"};
     json_array_append_new(attention->items[item.severity],
-                          json_pack("{s:s, s:s, s:o, s:s, s:s, s:s?}", "kind", item.kind, "severity", names[item.severity],
-                                    "text", ph_op_string(ph_bytes_str(item.text)), "command", item.command, "page",
-                                    item.page, "domain", item.domain));
+                          json_pack("{s:s, s:s, s:o, s:s, s:s, s:s?}", "kind", item.kind, "severity",
+                                    names[item.severity], "text", ph_op_string(ph_bytes_str(item.text)),
+                                    "command", item.command, "page", item.page, "domain", item.domain));
 }
 
 void ph_attention_add_failure(struct ph_attention *attention, const char *kind, const char *what,
                               const struct ph_error *reason)
 {
     const bool is_limited = ph_grant_is_limited(attention->op->request->grant);
-    const char *text = ph_arena_printf(&attention->op->arena, "cannot read %s%s%s", what, is_limited ? "" : ": ",
-                                       is_limited ? "" : reason->text);
-    ph_attention_add(attention, (struct ph_attention_item){kind, PH_SEVERITY_WARNING, text, "posthouse health", ""});
+    const char *text = ph_arena_printf(&attention->op->arena, "cannot read %s%s%s", what,
+                                       is_limited ? "" : ": ", is_limited ? "" : reason->text);
+    ph_attention_add(attention,
+                     (struct ph_attention_item){kind, PH_SEVERITY_WARNING, text, "posthouse health", ""});
 }
 
 /* ---- The server ---- */
@@ -42,7 +44,7 @@ static void add_finding(struct ph_attention *attention, const struct ph_health_f
         {"mirror", "posthouse mirror status", "#/store"},
         {"erasure", "posthouse erase", "#/tasks"},
         {"queue", "posthouse queue list", "#/queue"},
-        {"passwords", "posthouse lockout list", "#/connections"},
+        {"passwords", "posthouse lockout list", "#/lockouts"},
         {"connections", "posthouse connection list", "#/connections"},
     };
     struct ph_attention_item item = {
@@ -60,6 +62,7 @@ static void add_finding(struct ph_attention *attention, const struct ph_health_f
     }
     if (strcmp(finding->component, "certificates") == 0 && attention->op->admin->acme != NULL) {
         item.command = "posthouse certificate list";
+        item.page = "#/certificates";
     }
     ph_attention_add(attention, item);
 }
@@ -86,9 +89,10 @@ static void add_backup(struct ph_attention *attention)
     }
     const int result = ph_backup_state_check(state, (int64_t)(ph_real_us(admin->clock) / 1000U), &problem);
     if (result != PH_OK) {
-        ph_attention_add(attention, (struct ph_attention_item){
-                                        "backup", result == PH_ENOTFOUND ? PH_SEVERITY_NOTICE : PH_SEVERITY_WARNING,
-                                        problem.text, "posthouse backup DIRECTORY --keep 14", "#/store"});
+        ph_attention_add(attention,
+                         (struct ph_attention_item){
+                             "backup", result == PH_ENOTFOUND ? PH_SEVERITY_NOTICE : PH_SEVERITY_WARNING,
+                             problem.text, "posthouse backup DIRECTORY --keep 14", ""});
     }
     json_decref(state);
 }
@@ -110,22 +114,26 @@ static void add_name(struct ph_attention *attention, const char *name, struct su
     const json_t *problems = json_object_get(state, "problems");
     const char *text = "";
     for (size_t i = 0; i < json_array_size(problems); i++) {
-        text = ph_arena_printf(arena, "%s%s%s", text, i == 0 ? "" : "; ", json_string_value(json_array_get(problems, i)));
+        text = ph_arena_printf(arena, "%s%s%s", text, i == 0 ? "" : "; ",
+                               json_string_value(json_array_get(problems, i)));
     }
     if (text[0] != '\0' && name[0] == '\0') {
-        ph_attention_add(attention, (struct ph_attention_item){"dns", PH_SEVERITY_WARNING, text, "posthouse doctor", ""});
+        ph_attention_add(
+            attention, (struct ph_attention_item){"dns", PH_SEVERITY_WARNING, text, "posthouse doctor", ""});
     } else if (text[0] != '\0') {
-        ph_attention_add(attention, (struct ph_attention_item){"dns", PH_SEVERITY_WARNING, text,
-                                                               ph_arena_printf(arena, "posthouse doctor %s", name),
-                                                               ph_arena_printf(arena, "#/domains/%s", name), name});
+        ph_attention_add(attention,
+                         (struct ph_attention_item){"dns", PH_SEVERITY_WARNING, text,
+                                                    ph_arena_printf(arena, "posthouse doctor %s", name),
+                                                    ph_arena_printf(arena, "#/domains/%s/dns", name), name});
     }
     const json_t *failure = json_object_get(state, "failure");
     const int64_t time_ms = json_integer_value(json_object_get(state, "time_ms"));
     if (json_string_length(failure) > 0) {
-        survey->failure =
-            survey->failure == NULL ? ph_arena_printf(arena, "%s", json_string_value(failure)) : survey->failure;
+        survey->failure = survey->failure == NULL ? ph_arena_printf(arena, "%s", json_string_value(failure))
+                                                  : survey->failure;
     } else if (state != NULL && name[0] != '\0') {
-        survey->oldest_ms = survey->checked++ == 0 || time_ms < survey->oldest_ms ? time_ms : survey->oldest_ms;
+        survey->oldest_ms =
+            survey->checked++ == 0 || time_ms < survey->oldest_ms ? time_ms : survey->oldest_ms;
     }
     json_decref(state);
 }
@@ -145,8 +153,10 @@ static json_t *add_dns(struct ph_attention *attention)
         }
     }
     if (survey.failure != NULL) {
-        const char *text = ph_arena_printf(&attention->op->arena, "the DNS check is incomplete: %s", survey.failure);
-        ph_attention_add(attention, (struct ph_attention_item){"dns", PH_SEVERITY_NOTICE, text, "posthouse doctor", ""});
+        const char *text =
+            ph_arena_printf(&attention->op->arena, "the DNS check is incomplete: %s", survey.failure);
+        ph_attention_add(attention,
+                         (struct ph_attention_item){"dns", PH_SEVERITY_NOTICE, text, "posthouse doctor", ""});
     }
     return json_pack("{s:I, s:I, s:b, s:o}", "domains", (json_int_t)json_object_size(domains), "checked",
                      (json_int_t)survey.checked, "running", survey.is_running, "oldest",
@@ -172,8 +182,9 @@ static void add_all(struct ph_attention *attention, struct ph_bytes only_domain)
         add_health(attention);
         add_backup(attention);
     }
-    const int result = only_domain.len > 0 ? keep_domain(only_domain, attention)
-                                           : ph_domain_list(op->admin->accounts, keep_domain, attention, &err);
+    const int result = only_domain.len > 0
+                           ? keep_domain(only_domain, attention)
+                           : ph_domain_list(op->admin->accounts, keep_domain, attention, &err);
     if (result != PH_OK) {
         ph_attention_add_failure(attention, "store", "the domains", &err);
     }
@@ -187,7 +198,8 @@ int ph_op_attention(struct ph_operation *op)
         return ph_fail(op->err, PH_EUNAVAILABLE, "the server is not running");
     }
     struct ph_bytes domain = {0};
-    const int result = json_object_get(op->request->arguments, "domain") == NULL ? PH_OK : ph_op_domain(op, &domain);
+    const int result =
+        json_object_get(op->request->arguments, "domain") == NULL ? PH_OK : ph_op_domain(op, &domain);
     if (result != PH_OK) {
         return result;
     }

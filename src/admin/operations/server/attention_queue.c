@@ -10,11 +10,12 @@ enum fault { HELD, QUARANTINED, DEFERRED, FAULT_COUNT };
 static const struct {
     const char *state;
     enum ph_severity severity;
+    const char *page;
     const char *description;
 } faults[] = {
-    [HELD] = {"held", PH_SEVERITY_WARNING, "held until someone releases or deletes"},
-    [QUARANTINED] = {"quarantined", PH_SEVERITY_NOTICE, "in quarantine until someone releases or deletes"},
-    [DEFERRED] = {"deferred", PH_SEVERITY_WARNING, "still not delivered, 4 hours after the server accepted"},
+    [HELD] = {"held", PH_SEVERITY_WARNING, "#/queue?state=held", "held"},
+    [QUARANTINED] = {"quarantined", PH_SEVERITY_NOTICE, "#/quarantine", "in quarantine"},
+    [DEFERRED] = {"deferred", PH_SEVERITY_WARNING, "#/queue?state=deferred", "not delivered after 4 hours"},
 };
 
 struct survey {
@@ -29,7 +30,8 @@ static enum fault fault_of(const struct ph_queue_message *message, uint64_t now_
     if (message->is_held) {
         return message->hold == PH_HOLD_QUARANTINE ? QUARANTINED : HELD;
     }
-    const uint64_t due_us = message->not_before_us > message->queued_us ? message->not_before_us : message->queued_us;
+    const uint64_t due_us =
+        message->not_before_us > message->queued_us ? message->not_before_us : message->queued_us;
     const bool is_late = message->attempts > 0 && due_us + (UINT64_C(3600000000) * DEFERRED_HOURS) <= now_us;
     return is_late ? DEFERRED : FAULT_COUNT;
 }
@@ -42,7 +44,8 @@ static const char *reported_domain(const struct survey *survey, const char *addr
 }
 
 /* A message belongs to the domain of its account. One without an account belongs to that of its first local recipient. */
-static int count_message(const struct ph_queue_message *message, const char *owner, void *ctx, struct ph_error *err)
+static int count_message(const struct ph_queue_message *message, const char *owner, void *ctx,
+                         struct ph_error *err)
 {
     (void)owner;
     (void)err;
@@ -70,28 +73,32 @@ static void add_fault(struct ph_attention *attention, const struct survey *surve
         const char *domain = json_object_iter_key(at);
         const bool has_domain = domain[0] != '\0';
         const long long count = json_integer_value(json_object_iter_value(at));
-        const char *text = ph_arena_printf(arena, "%s%lld %s%s%s %s %s %s", survey->read < MESSAGES_MAX ? "" : "at least ", count,
-                                           count == 1 ? "message" : "messages", has_domain ? " of " : "", domain,
-                                           count == 1 ? "is" : "are", faults[fault].description, count == 1 ? "it" : "them");
-        ph_attention_add(attention, (struct ph_attention_item){state, faults[fault].severity, text,
-                                                               ph_arena_printf(arena, "posthouse queue list --state %s", state),
-                                                               ph_arena_printf(arena, "#/queue/%s", state),
-                                                               has_domain ? domain : NULL});
+        const char *text =
+            ph_arena_printf(arena, "%s%lld %s%s%s %s %s", survey->read < MESSAGES_MAX ? "" : "at least ",
+                            count, count == 1 ? "message" : "messages", has_domain ? " of " : "", domain,
+                            count == 1 ? "is" : "are", faults[fault].description);
+        ph_attention_add(attention, (struct ph_attention_item){
+                                        state, faults[fault].severity, text,
+                                        ph_arena_printf(arena, "posthouse queue list --state %s", state),
+                                        faults[fault].page, has_domain ? domain : NULL});
     }
 }
 
 void ph_attention_of_queue(struct ph_attention *attention)
 {
     const struct ph_admin *admin = attention->op->admin;
-    struct survey survey = {attention, ph_real_us(admin->clock), .counts = {json_object(), json_object(), json_object()}};
+    struct survey survey = {attention, ph_real_us(admin->clock),
+                            .counts = {json_object(), json_object(), json_object()}};
     struct ph_error err = {0};
-    if (admin->queue != NULL && ph_queue_list(admin->queue, NULL, MESSAGES_MAX, count_message, &survey, &err) != PH_OK) {
+    if (admin->queue != NULL &&
+        ph_queue_list(admin->queue, NULL, MESSAGES_MAX, count_message, &survey, &err) != PH_OK) {
         ph_attention_add_failure(attention, "queue", "the queue", &err);
     }
     if (survey.read >= MESSAGES_MAX) {
-        ph_attention_add(attention, (struct ph_attention_item){"queue", PH_SEVERITY_NOTICE,
-                                                               "the queue is long, and only its oldest messages were examined",
-                                                               "posthouse queue list", "#/queue"});
+        ph_attention_add(attention, (struct ph_attention_item){
+                                        "queue", PH_SEVERITY_NOTICE,
+                                        "the queue is long, and only its oldest messages were examined",
+                                        "posthouse queue list", "#/queue"});
     }
     for (enum fault fault = 0; fault < FAULT_COUNT; fault++) {
         add_fault(attention, &survey, fault);

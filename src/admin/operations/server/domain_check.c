@@ -23,8 +23,9 @@ int ph_op_domain_check(struct ph_operation *op)
         result = ph_dns_watch_check(op->admin, "", PH_DNS_ALL, "", &of_host, op->err);
     }
     if (result == PH_OK) {
-        result = ph_dns_watch_check(op->admin, ph_arena_strdup(&op->arena, domain), PH_DNS_ALL,
-                                    json_string_value(json_object_get(of_host, "failure")), &of_domain, op->err);
+        result =
+            ph_dns_watch_check(op->admin, ph_arena_strdup(&op->arena, domain), PH_DNS_ALL,
+                               json_string_value(json_object_get(of_host, "failure")), &of_domain, op->err);
     }
     result = result == PH_OK ? list_records(op, of_domain) : result;
     result = result == PH_OK ? list_records(op, of_host) : result;

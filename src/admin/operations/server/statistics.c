@@ -10,10 +10,11 @@ static json_t *describe(const struct ph_statistics_period *periods, size_t count
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
         const uint64_t *counts = periods[i].counts;
-        json_array_append_new(list, json_pack("{s:o, s:I, s:I, s:I, s:I}", "time", ph_op_date(periods[i].start_ms),
-                                              "received", (json_int_t)counts[PH_STAT_RECEIVED], "sent",
-                                              (json_int_t)counts[PH_STAT_SENT], "refused", (json_int_t)counts[PH_STAT_REFUSED],
-                                              "spam", (json_int_t)counts[PH_STAT_SPAM]));
+        json_array_append_new(
+            list, json_pack("{s:o, s:I, s:I, s:I, s:I}", "time", ph_op_date(periods[i].start_ms), "received",
+                            (json_int_t)counts[PH_STAT_RECEIVED], "sent", (json_int_t)counts[PH_STAT_SENT],
+                            "refused", (json_int_t)counts[PH_STAT_REFUSED], "spam",
+                            (json_int_t)counts[PH_STAT_SPAM]));
     }
     return list;
 }
@@ -26,12 +27,14 @@ int ph_op_statistics(struct ph_operation *op)
     struct ph_statistics_report report;
     int result = has_domain ? ph_op_domain(op, &domains) : PH_OK;
     if (result == PH_OK) {
-        result = ph_statistics_read(ph_deliveries_statistics(op->admin->deliveries), domains, &report, op->err);
+        result =
+            ph_statistics_read(ph_deliveries_statistics(op->admin->deliveries), domains, &report, op->err);
     }
     if (result == PH_OK) {
-        json_object_update_new(op->result, json_pack("{s:o, s:o, s:o}", "domain", has_domain ? ph_op_string(domains) : json_null(),
-                                                     "hours", describe(report.hours, PH_STATISTICS_HOURS), "days",
-                                                     describe(report.days, PH_STATISTICS_DAYS)));
+        json_object_update_new(op->result, json_pack("{s:o, s:o, s:o}", "domain",
+                                                     has_domain ? ph_op_string(domains) : json_null(),
+                                                     "hours", describe(report.hours, PH_STATISTICS_HOURS),
+                                                     "days", describe(report.days, PH_STATISTICS_DAYS)));
     }
     return result;
 }
