@@ -29,9 +29,9 @@ HARMLESS = {"Search", "Filter", "Preview", "Next page", "Copy", "DNS record", "S
 @pytest.fixture(params=[(150, 25), pytest.param((10000, 500), marks=pytest.mark.long)], ids=["small", "large"])
 def site(request, tmp_path):
     with contextlib.ExitStack() as stack:
-        names = stack.enter_context(NameServer(RECORDS, f"127.77.48.{request.param[1] % 256}"))
+        names = stack.enter_context(NameServer(RECORDS, "127.0.0.1", 0))
         sink = stack.enter_context(contextlib.closing(Sink("-r", "RCPT", "-b", f"450 4.2.0 {MARKUP} {'W' * 200}")))
-        settings = {**SETTINGS, "vault": {"days": 30}, "dns": {"resolvers": [names.address], "dnssec": "off"},
+        settings = {**SETTINGS, "vault": {"days": 30}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"},
                     "outbound": {"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}}  # fmt: skip
         server = Store(settings=settings, listeners=LISTENERS)
         server.config["milters"] = [{"address": f"unix:{server.directory}/none", "protocols": ["smtp"], "default_action": "quarantine",
