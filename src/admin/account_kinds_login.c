@@ -168,8 +168,9 @@ static int remove_last_login(struct ph_kind_run *run)
     return ph_last_login_remove(run->admin->accounts, run->user, run->err);
 }
 
+/* This includes the recent logins, which a server may store while the user is being removed. */
 const struct ph_account_kind ph_kind_last_login = {"last_login", "annotation",
-                                                   PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE,
+                                                   PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_PURGE,
                                                    .list = list_last_login, .remove = remove_last_login};
 
 /* ---- Credentials ---- */

@@ -75,6 +75,7 @@ sources = files(
   'operations/accounts/ldap.c',
   'operations/accounts/lifecycle.c',
   'operations/accounts/lockout.c',
+  'operations/accounts/logins.c',
   'operations/mail/mailbox.c',
   'operations/server/metrics.c',
   'operations/server/metrics_cluster.c',

@@ -252,7 +252,7 @@ static int parse_word(const struct ph_rule_job *job, const char *name, const cha
 
 static int parse_action(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
 {
-    return parse_word(job, "action", "block allow", text, rule);
+    return parse_word(job, "action", "block allow " PH_SENDER_NOT_SPAM, text, rule);
 }
 
 static int parse_journal(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)

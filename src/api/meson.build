@@ -3,9 +3,11 @@
 sources = files(
   'account/call.c',
   'account/forwarding.c',
+  'account/junk.c',
   'account/out_of_office.c',
   'account/programs.c',
   'account/self_service.c',
+  'account/senders.c',
   'account/sign_in.c',
   'account/storage.c',
   'accounts.c',
@@ -70,7 +72,7 @@ sources += custom_target(
 )
 sources += custom_target(
   'account_files.c',
-  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/page.js'),
+  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/junk.js', 'account/logins.js', 'account/mail.js', 'console/page.js'),
   output: 'account_files.c',
   command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
 )

@@ -6,25 +6,28 @@
 #include "auth/account_notes.h"
 #include "auth/accounts-private.h"
 #include "auth/identity.h"
-#include "base/array.h"
 #include "base/map.h"
 #include "base/mem.h"
+#include "store/mailbox/annotation.h"
 
-enum { WRITE_INTERVAL_MS = 3600 * 1000, NOTES_PER_PLAN = 250 };
-static const char NOTE[] = "/last-login"; /* "MILLISECONDS PROTOCOL" */
+enum { WRITE_INTERVAL_MS = 3600 * 1000, DAY_SECONDS = 86400, ACCOUNTS_PER_PLAN = 125 };
+static const char LAST_NOTE[] = "/last-login"; /* "MILLISECONDS PROTOCOL" */
+static const char LIST_NOTES[] = "/logins/";   /* and a server's id; auth/login_list.h */
 
 struct entry {
     struct ph_map_node node;
     const char *protocol;
     uint64_t login_ms;
-    uint64_t written_ms; /* when it was last written; 0: never */
-    bool is_new;         /* since then */
+    struct ph_login_list list;
+    uint64_t due_ms; /* when it is written if it has changed, and otherwise forgotten */
+    bool has_changed;
     char key[];
 };
 
 struct ph_last_logins {
     pthread_mutex_t lock;
     struct ph_map entries;
+    uint64_t expiry_due_ms; /* belongs to the thread that flushes */
 };
 
 struct ph_last_logins *ph_last_logins_new(void)
@@ -34,9 +37,15 @@ struct ph_last_logins *ph_last_logins_new(void)
     return logins;
 }
 
+static void free_entry(void *item)
+{
+    ph_login_list_fini(&((struct entry *)item)->list);
+    free(item);
+}
+
 void ph_last_logins_free(struct ph_last_logins **logins)
 {
-    ph_map_fini(&(*logins)->entries, free);
+    ph_map_fini(&(*logins)->entries, free_entry);
     pthread_mutex_destroy(&(*logins)->lock);
     free(*logins);
     *logins = NULL;
@@ -52,13 +61,29 @@ static struct entry *find(const struct ph_last_logins *logins, struct ph_bytes k
     return ph_map_find(&logins->entries, ph_hash_bytes(key), has_key, &key);
 }
 
-void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol)
+static uint64_t now_ms_of(const struct ph_accounts *accounts)
+{
+    return ph_account_states_now_us(accounts->states) / 1000;
+}
+
+/* Returns the time before which a login has expired. */
+static uint64_t oldest_ms_of(const struct ph_accounts *accounts)
+{
+    const uint64_t kept_ms = (uint64_t)PH_RECENT_LOGINS_DAYS * DAY_SECONDS * 1000;
+    const uint64_t now_ms = now_ms_of(accounts);
+    return now_ms > kept_ms ? now_ms - kept_ms : 0;
+}
+
+void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
+                        const struct ph_address *peer, const char *credential)
 {
     struct ph_last_logins *logins = accounts->last_logins;
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     const struct ph_bytes key = ph_identity_key(accounts->states, user, &arena);
-    const uint64_t now_ms = ph_account_states_now_us(accounts->states) / 1000;
+    const uint64_t now_ms = now_ms_of(accounts);
+    const struct ph_login_entry login = {now_ms, now_ms, *peer, ph_bytes_str(protocol),
+                                         ph_bytes_of(credential, strcspn(credential, "\n"))};
     pthread_mutex_lock(&logins->lock);
     struct entry *entry = find(logins, key);
     if (entry == NULL) {
@@ -68,72 +93,251 @@ void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, cons
     }
     entry->protocol = protocol;
     entry->login_ms = now_ms;
-    entry->is_new = true;
+    entry->has_changed = true;
+    if (ph_login_list_add(&entry->list, &login)) {
+        entry->due_ms = 0;
+    }
     pthread_mutex_unlock(&logins->lock);
     ph_arena_fini(&arena);
 }
 
+/* ---- Writing ---- */
+
 struct due {
     struct ph_bytes key;
-    struct ph_bytes value;
+    struct ph_bytes last;
+    struct ph_bytes list;
 };
 typedef PH_ARRAY(struct due) due_list;
 
 static void take_due(struct ph_accounts *accounts, bool is_final, struct ph_arena *arena, due_list *out_list)
 {
     struct ph_last_logins *logins = accounts->last_logins;
-    const uint64_t now_ms = ph_account_states_now_us(accounts->states) / 1000;
+    const uint64_t now_ms = now_ms_of(accounts);
     pthread_mutex_lock(&logins->lock);
     for (struct entry *next = ph_map_first(&logins->entries); next != NULL;) {
         struct entry *entry = next;
         next = ph_map_next(&logins->entries, &entry->node);
-        if (!is_final && now_ms < entry->written_ms + WRITE_INTERVAL_MS) {
+        if (!is_final && now_ms < entry->due_ms) {
             continue;
         }
-        if (entry->is_new) {
-            const char *value =
+        if (entry->has_changed) {
+            const char *last =
                 ph_arena_printf(arena, "%llu %s", (unsigned long long)entry->login_ms, entry->protocol);
             ph_array_push(out_list,
-                          (struct due){ph_arena_bytes(arena, ph_bytes_str(entry->key)), ph_bytes_str(value)});
-            entry->written_ms = now_ms;
-            entry->is_new = false;
+                          (struct due){ph_arena_bytes(arena, ph_bytes_str(entry->key)), ph_bytes_str(last),
+                                       ph_login_list_format(&entry->list, arena)});
+            entry->due_ms = now_ms + WRITE_INTERVAL_MS;
+            entry->has_changed = false;
         } else {
             ph_map_remove(&logins->entries, &entry->node);
-            free(entry);
+            free_entry(entry);
         }
     }
     pthread_mutex_unlock(&logins->lock);
 }
 
-int ph_last_logins_flush(struct ph_accounts *accounts, bool is_final, struct ph_error *err)
+static void put_back(struct ph_last_logins *logins, const struct due *dues, size_t count)
+{
+    pthread_mutex_lock(&logins->lock);
+    for (size_t i = 0; i < count; i++) {
+        struct entry *entry = find(logins, dues[i].key);
+        if (entry != NULL) {
+            entry->has_changed = true;
+            entry->due_ms = 0;
+        }
+    }
+    pthread_mutex_unlock(&logins->lock);
+}
+
+/* Returns the stored form of the entries of two lists that have not expired. */
+static struct ph_bytes merge(const struct ph_accounts *accounts, struct ph_bytes one, struct ph_bytes other,
+                             struct ph_arena *arena)
+{
+    struct ph_login_list list = {0};
+    ph_login_list_parse(&list, one, oldest_ms_of(accounts));
+    ph_login_list_parse(&list, other, oldest_ms_of(accounts));
+    const struct ph_bytes text = ph_login_list_format(&list, arena);
+    ph_login_list_fini(&list);
+    return text;
+}
+
+static int write_some(struct ph_accounts *accounts, const char *note, const struct due *dues, size_t count,
+                      struct ph_error *err)
+{
+    struct ph_bytes keys[ACCOUNTS_PER_PLAN];
+    struct ph_bytes stored[ACCOUNTS_PER_PLAN];
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = dues[i].key;
+    }
+    int result = ph_account_notes_get(accounts->db, keys, count, note, &arena, stored, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        struct ph_bytes name;
+        if (ph_identity_find(accounts->states, keys[i], &arena, &name)) {
+            const struct ph_uuid id = ph_identity_id(keys[i]);
+            const struct ph_annotation list = {ph_bytes_str(note),
+                                               merge(accounts, stored[i], dues[i].list, &arena)};
+            ph_account_note_plan(&plan, keys[i], LAST_NOTE, dues[i].last);
+            ph_store_annotation_put_expiring(accounts->db, &plan, &id, &list,
+                                             PH_RECENT_LOGINS_DAYS * DAY_SECONDS);
+        }
+    }
+    result = result == PH_OK && plan.count > 0 ? ph_db_apply(accounts->db, &plan, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_last_logins_flush(struct ph_accounts *accounts, const struct ph_uuid *server, bool is_final,
+                         struct ph_error *err)
 {
     struct ph_arena arena;
+    char id[PH_UUID_TEXT_LEN + 1];
     due_list list = {0};
     int result = PH_OK;
     ph_arena_init(&arena, 0);
+    ph_uuid_format(server, id);
+    const char *note = ph_arena_printf(&arena, "%s%s", LIST_NOTES, id);
     take_due(accounts, is_final, &arena, &list);
-    for (size_t i = 0; result == PH_OK && i < list.count;) {
-        struct ph_plan plan;
-        struct ph_bytes name;
-        ph_plan_init(&plan, &arena);
-        for (; i < list.count && plan.count < NOTES_PER_PLAN; i++) {
-            if (ph_identity_find(accounts->states, list.items[i].key, &arena, &name)) {
-                ph_account_note_plan(&plan, list.items[i].key, NOTE, list.items[i].value);
-            }
+    for (size_t at = 0; result == PH_OK && at < list.count; at += ACCOUNTS_PER_PLAN) {
+        const size_t left = list.count - at;
+        result = write_some(accounts, note, list.items + at,
+                            left < ACCOUNTS_PER_PLAN ? left : ACCOUNTS_PER_PLAN, err);
+        if (result != PH_OK) {
+            put_back(accounts->last_logins, list.items + at, left);
         }
-        result = plan.count == 0 ? PH_OK : ph_db_apply(accounts->db, &plan, err);
     }
     ph_array_fini(&list);
     ph_arena_fini(&arena);
     return result;
 }
 
+/* ---- The rows of all servers ---- */
+
+struct visit {
+    struct ph_accounts *accounts;
+    struct ph_error *err;
+    struct ph_bytes key;
+    struct ph_login_list *list; /* of a reader */
+    struct ph_plan *plan;       /* of a writer */
+};
+
+static int each_row(struct visit *visit, int (*each)(const struct ph_annotation *row, void *ctx))
+{
+    const struct ph_uuid id = ph_identity_id(visit->key);
+    return ph_store_annotation_list(visit->accounts->db, &id, ph_bytes_str(LIST_NOTES), each, visit,
+                                    visit->err);
+}
+
+/* An empty VALUE deletes the row. */
+static void plan_row(const struct visit *visit, const struct ph_annotation *row, struct ph_bytes value)
+{
+    struct ph_arena *arena = visit->plan->arena;
+    ph_account_note_plan(visit->plan, visit->key, ph_arena_strdup(arena, row->key),
+                         ph_arena_bytes(arena, value));
+}
+
+static int expire_row(const struct ph_annotation *row, void *ctx)
+{
+    const struct visit *visit = ctx;
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes kept = merge(visit->accounts, row->value, PH_BYTES(""), &arena);
+    if (kept.len != row->value.len) {
+        plan_row(visit, row, kept);
+    }
+    ph_arena_fini(&arena);
+    return PH_OK;
+}
+
+static int delete_row(const struct ph_annotation *row, void *ctx)
+{
+    plan_row(ctx, row, PH_BYTES(""));
+    return PH_OK;
+}
+
+/* Applies the plan of VISIT, if it has at least MIN statements, and empties it. */
+static int apply(const struct visit *visit, size_t min)
+{
+    if (visit->plan->count < min) {
+        return PH_OK;
+    }
+    struct ph_arena *arena = visit->plan->arena;
+    const int result = ph_db_apply(visit->accounts->db, visit->plan, visit->err);
+    ph_arena_reset(arena);
+    ph_plan_init(visit->plan, arena);
+    return result;
+}
+
+static int expire_user(struct ph_bytes user, void *ctx)
+{
+    struct visit *visit = ctx;
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    visit->key = ph_identity_key(visit->accounts->states, user, &arena);
+    const int result = each_row(visit, expire_row);
+    ph_arena_fini(&arena);
+    return result == PH_OK ? apply(visit, ACCOUNTS_PER_PLAN) : result;
+}
+
+int ph_last_logins_expire(struct ph_accounts *accounts, struct ph_error *err)
+{
+    if (!ph_db_traits(accounts->db)->is_local || now_ms_of(accounts) < accounts->last_logins->expiry_due_ms) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct visit visit = {accounts, err, .plan = &plan};
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    accounts->last_logins->expiry_due_ms = now_ms_of(accounts) + ((uint64_t)DAY_SECONDS * 1000);
+    int result = ph_user_list(accounts, PH_BYTES(""), expire_user, &visit, err);
+    result = result == PH_OK ? apply(&visit, 1) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static int plan_removal(struct visit *visit, struct ph_bytes key)
+{
+    struct ph_last_logins *logins = visit->accounts->last_logins;
+    pthread_mutex_lock(&logins->lock);
+    struct entry *entry = find(logins, key);
+    if (entry != NULL) {
+        ph_map_remove(&logins->entries, &entry->node);
+        free_entry(entry);
+    }
+    pthread_mutex_unlock(&logins->lock);
+    visit->key = key;
+    ph_account_note_plan(visit->plan, key, LAST_NOTE, PH_BYTES(""));
+    return each_row(visit, delete_row);
+}
+
+int ph_last_login_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct visit visit = {accounts, err, .plan = &plan};
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    const struct ph_bytes latest = ph_identity_latest(accounts->states, user, &arena);
+    const bool is_removed = ph_identity_was_removed(accounts->states, latest, &arena);
+    int result = plan_removal(&visit, is_removed ? latest : ph_identity_key(accounts->states, user, &arena));
+    result = result == PH_OK ? apply(&visit, 1) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- Reading ---- */
+
 int ph_last_login_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                       struct ph_last_login *out_login, struct ph_error *err)
 {
     const struct ph_bytes key = ph_identity_key(accounts->states, user, arena);
     *out_login = (struct ph_last_login){0};
-    const int result = ph_account_note_get(accounts->db, key, NOTE, arena, &out_login->protocol, err);
+    const int result = ph_account_note_get(accounts->db, key, LAST_NOTE, arena, &out_login->protocol, err);
     (void)ph_bytes_to_u64(ph_bytes_next_word(&out_login->protocol), &out_login->unix_ms);
     out_login->protocol = ph_bytes_trim(out_login->protocol);
     pthread_mutex_lock(&accounts->last_logins->lock);
@@ -145,12 +349,25 @@ int ph_last_login_get(struct ph_accounts *accounts, struct ph_bytes user, struct
     return result;
 }
 
-int ph_last_login_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+static int read_row(const struct ph_annotation *row, void *ctx)
+{
+    const struct visit *visit = ctx;
+    ph_login_list_parse(visit->list, row->value, oldest_ms_of(visit->accounts));
+    return PH_OK;
+}
+
+int ph_last_login_list(struct ph_accounts *accounts, struct ph_bytes user, struct ph_login_list *list,
+                       struct ph_error *err)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    const int result = ph_account_note_set(accounts->db, ph_identity_key(accounts->states, user, &arena),
-                                           NOTE, PH_BYTES(""), err);
+    struct visit visit = {accounts, err, ph_identity_key(accounts->states, user, &arena), .list = list};
+    pthread_mutex_lock(&accounts->last_logins->lock);
+    const struct entry *entry = find(accounts->last_logins, visit.key);
+    const struct ph_bytes noted = entry == NULL ? PH_BYTES("") : ph_login_list_format(&entry->list, &arena);
+    pthread_mutex_unlock(&accounts->last_logins->lock);
+    ph_login_list_parse(list, noted, oldest_ms_of(accounts));
+    const int result = each_row(&visit, read_row);
     ph_arena_fini(&arena);
     return result;
 }

@@ -159,7 +159,7 @@ static void complete(struct ph_login *login)
         login->state = PH_LOGIN_FAILED;
     }
     if (login->state == PH_LOGIN_OK && strcmp(login->protocol, "admin") != 0) {
-        ph_last_login_note(accounts, login->user, login->protocol);
+        ph_last_login_note(accounts, login->user, login->protocol, &login->peer, ph_login_credential(login));
     }
     login->is_pending = false;
     done(ctx);

@@ -32,6 +32,7 @@ sources = files(
   'james_regex.c',
   'last_login.c',
   'login.c',
+  'login_list.c',
   'mappings.c',
   'name_cache.c',
   'password.c',
@@ -65,6 +66,7 @@ unit_tests = files(
 )
 contract_tests = files(
   'accounts_test.c',
+  'last_login_test.c',
   'login_limits_test.c',
   'login_test.c',
 )
@@ -74,6 +76,7 @@ fuzzers = files(
   'fuzz_foreign_hash.c',
   'fuzz_james_password.c',
   'fuzz_james_regex.c',
+  'fuzz_login_list.c',
   'fuzz_sasl.c',
   'fuzz_sasl_bearer.c',
 )

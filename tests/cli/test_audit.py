@@ -23,7 +23,7 @@ UNRECORDED = {
     "hold list",
     "history", "import look", "index status", "lockout list", "mailbox list", "mailbox rights", "mailbox status", "metrics",
     "queue lanes", "queue list", "quota limits", "quota list", "quota show", "sieve list", "sieve test", "status", "task await",
-    "task list", "task show", "token list", "user list", "user show", "user verify", "vacation show",
+    "task list", "task show", "token list", "user list", "user logins", "user show", "user verify", "vacation show",
     "key list", "route check", "trace", "trace events", "trace matches",
 }  # fmt: skip
 READS = {"account export", "backup", "deleted list", "export mailboxes", "export messages", "message list", "message show",

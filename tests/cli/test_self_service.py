@@ -3,14 +3,16 @@
 
 import base64
 import contextlib
+import json
 import poplib
 
 import pytest
 from conftest import Store
 
-from support import self_service
+from support import encryption, markers, self_service
 from support.certificates import Authority
 from support.damage import change
+from support.metrics import metrics_of
 from support.process import until
 from support.self_service import LISTENERS, PASSWORD, SETTINGS, Page, new_user, sign_in_status
 from support.slapd import BASE, Slapd
@@ -18,7 +20,8 @@ from support.smtp_sink import Sink
 
 ROUTES = ["DELETE session", "GET account", "POST password", "GET app-passwords", "POST app-passwords", "POST app-passwords/revoke",
           "GET out-of-office", "PUT out-of-office", "GET forwarding", "PUT forwarding", "GET quota", "POST deleted/search",
-          "POST deleted/restore", "GET mail-program"]  # fmt: skip
+          "POST deleted/restore", "GET mail-program", "GET junk", "POST junk/move", "GET senders", "POST senders", "POST senders/remove",
+          "GET logins"]  # fmt: skip
 
 
 @contextlib.contextmanager
@@ -80,7 +83,8 @@ def test_forms_of_other_sites_and_malformed_bodies_are_refused(server):
     assert page.http("POST", path, headers=json_type | {"Content-Length": "1000000"})[0].status == 413
     for body in (b"", b"[]", b"{", b'{"user": 1}', b'{"user": "\\u0000"}', b'{"user": "\xff"}'):
         assert page.http("POST", path, body, json_type)[0].status == 400, body
-    for route in ("POST password", "POST app-passwords", "PUT out-of-office", "PUT forwarding", "POST deleted/restore"):
+    for route in ("POST password", "POST app-passwords", "PUT out-of-office", "PUT forwarding", "POST deleted/restore",
+                  "POST junk/move", "POST senders", "POST senders/remove"):  # fmt: skip
         assert page.refusal(*route.split(), {}).startswith("400 "), route
     assert page.refusal("POST", "session", {}) == page.refusal("POST", "session", {"user": "bodies@example.org", "password": "x"})
 
@@ -120,6 +124,68 @@ def test_a_large_vault_lists_the_latest_deletions(server):
     assert (found["total"], len(found["messages"]), found["messages"][0]["id"]) == (205, 200, ids[0])
     assert page.call("POST", "deleted/restore", {"messages": found["messages"]}) == {"restored": 200}
     assert page.call("POST", "deleted/search", {})["total"] == 5
+
+
+def test_a_user_has_a_limited_number_of_sender_rules(server):
+    user, page = new_user(server, "many-rules")
+    with server.admin() as admin:
+        assert admin.ask("sender block", {"user": user, "pattern": [f"d{number}.example" for number in range(198)] + ["192.0.2.0/24"]})["ok"]
+    page.call("POST", "senders", {"pattern": "last.example", "block": True})
+    assert page.refusal("POST", "senders", {"pattern": "more.example", "block": False}).startswith("409 you can block and allow at most 200")
+    page.call("POST", "senders", {"pattern": "LAST.example", "block": False})
+    page.call("POST", "senders/remove", {"pattern": "192.0.2.0/24"})
+    page.call("POST", "senders", {"pattern": "more.example", "block": True})
+    records = [one["operation"] for one in server.json("audit") if one["actor"] == f"user:{user}"]
+    assert sorted(records) == ["sender allow", "sender block", "sender block", "sender remove"]
+
+
+def test_the_cost_of_junk_does_not_grow_with_the_folder(server):
+    user, page = new_user(server, "much-junk")
+    costs = []
+    for numbers in (range(60), range(60, 400)):
+        with server.admin() as admin:
+            for number in numbers:
+                request = b'{"operation": "deliver", "arguments": {"rcpt": ["%s"]}, "octets": 34}\n' % user.encode()
+                assert admin.raw(request + b"X-Spam-Flag: YES\r\nSubject: %03d\r\n\r\n" % number)["ok"]
+        page.call("GET", "junk")  # builds the index once
+        before = metrics_of(server).by("posthouse_statements_total", "statement")
+        found = page.call("GET", "junk")
+        page.call("POST", "junk/move", {"id": found["messages"][0]["id"]})
+        after = metrics_of(server).by("posthouse_statements_total", "statement")
+        costs.append({name: count - before.get(name, 0) for name, count in after.items() if count > before.get(name, 0)})
+        assert [message["subject"] for message in found["messages"]] == [f"{number:03}" for number in numbers[:-51:-1]]
+        assert found["has_more"]
+    print(costs)
+
+
+def test_the_admin_api_lists_logins_by_token(server):
+    user, page = new_user(server, "api-logins")
+    token = server.json("token", "create", "api-logins-mail", "--user", user)["token"]
+    assert Page(server, tls="implicit").http("GET", "/jmap/session", headers={"Authorization": f"Bearer {token}"})[0].status == 200
+    page.address = server.address("admin", "none")
+    reader = {"Authorization": "Bearer " + server.json("token", "create", "reader", "--scopes", "read")["token"]}
+    [login] = json.loads(page.http("GET", f"/users/{user}/logins?limit=1", headers=reader)[1])
+    assert (login["protocol"], login["address"], login["credential"]) == ("jmap", "127.0.0.1", "token:api-logins-mail")
+    assert page.http("GET", "/users/nobody@example.org/logins", headers=reader)[0].status == 404
+
+
+@pytest.mark.parametrize("is_encrypted", [False, True])
+def test_client_addresses_are_encrypted_and_erased(tmp_path, is_encrypted):
+    source = "127.213.197.183"
+    with started(**encryption.with_key(encryption.Key(tmp_path / "key") if is_encrypted else None)) as server:
+
+        def is_readable():
+            return any(source.encode() in content for _, content in markers.files_below(server.data_dir))
+
+        user, _ = new_user(server, "erased")
+        for address in (source, "127.0.0.2"):
+            assert self_service.pop3_login(server, address, user)
+            server.restart()
+        assert [one["address"] for one in server.json("user", "logins", user)] == ["127.0.0.2", source, ""]
+        assert is_readable() != is_encrypted
+        server.user_remove(user)
+        server.cli("erase")
+        assert not is_readable()
 
 
 def test_failures_are_throttled_like_other_logins():

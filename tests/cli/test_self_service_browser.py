@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The self-service page in Chromium. Every view is saved as a screenshot at desktop and at phone width."""
+"""The self-service page in Chromium. Every view is saved as a screenshot at desktop and at phone width, light and dark."""
 
 import json
 import subprocess
@@ -9,7 +9,7 @@ from conftest import PASSWORD, USER, Store
 from test_console import PLAYWRIGHT
 
 from support.packages import environment
-from support.self_service import LISTENERS, SETTINGS, pop3_count
+from support.self_service import LISTENERS, SETTINGS, deliver_junk, pop3_count, pop3_login
 
 MARKUP = "<img src=x onerror=alert(1)>"
 
@@ -29,9 +29,10 @@ with sync_playwright() as playwright:
     page.on("pageerror", lambda error: problems.append(str(error)))
 
     def photograph(name):
-        for width in (1000, 360):
+        for width, scheme in ((1280, "dark"), (390, "dark"), (1280, "light"), (390, "light"), (360, "light")):
             page.set_viewport_size({"width": width, "height": 700})
-            page.screenshot(path=f"{directory}/{name}-{width}.png", full_page=True)
+            page.emulate_media(color_scheme=scheme)
+            page.screenshot(path=f"{directory}/{name}-{width}-{scheme}.png", full_page=True)
             if page.locator("html").evaluate("html => html.scrollWidth") > width:
                 problems.append(f"{name} is wider than {width}")
 
@@ -58,7 +59,7 @@ with sync_playwright() as playwright:
     photograph("sign-in")
     page.get_by_label("Password").fill(password)
     page.keyboard.press("Enter")
-    expect(page.get_by_text("Space: 0 B of 1.0 GiB")).to_be_visible()
+    expect(page.get_by_text(" of 1.0 GiB")).to_be_visible()
 
     visit("Password")
     tab_and_type(password, "short", "short")
@@ -106,6 +107,35 @@ with sync_playwright() as playwright:
     submit("Restore selected", "Restored 1 message.")
     expect(page.get_by_role("listitem")).to_have_count(1)
 
+    visit("Junk")
+    rows = page.get_by_role("listitem")
+    expect(rows).to_have_count(3)
+    expect(rows.first).to_contain_text(f"{markup}{markup}pat@example.net")
+    expect(rows.last.get_by_role("button")).to_have_text(["Move to inbox"])
+    photograph("junk")
+    for key in ("Tab", "Tab", "Enter"):
+        page.keyboard.press(key)
+    expect(page.get_by_role("status")).to_have_text("Moved to your inbox. pat@example.net is now allowed.")
+    expect(rows.first.get_by_role("button").first).to_be_focused()
+    page.keyboard.press("Enter")
+    expect(rows).to_have_count(1)
+
+    visit("Senders")
+    tab_and_type("192.0.2.1")
+    expect(page.get_by_role("alert")).to_contain_text("Expected an email address or a domain")
+    for pattern in ("Pest <PEST@example.com>", f"{'long' * 15}.{'name' * 15}.example"):
+        page.get_by_label("Address or domain").fill(pattern)
+        submit("Add", "Blocked")
+    expect(rows).to_have_text([f"{pattern}Remove", "pest@example.comRemove", "pat@example.netRemove"])
+    photograph("senders")
+    submit(f"Remove {pattern}", "Removed")
+    expect(page.get_by_role("button", name="Remove pest@example.com")).to_be_focused()
+
+    visit("Recent logins")
+    expect(rows).to_contain_text(["This page from 127.0.0.1With your password", "(POP3) from 127.0.0.2With the app password “<b>x”"])
+    expect(page.locator("main img, main b")).to_have_count(0)
+    photograph("logins")
+
     visit("Mail program")
     expect(page.get_by_role("heading", name="Outgoing mail (SMTP)")).to_be_visible()
     photograph("mail-program")
@@ -135,12 +165,17 @@ def test_a_user_visits_every_view(tmp_path):
         for subject in (MARKUP, "Minutes" * 20):
             server.deliver(f"From: Bob <bob@example.net>\r\nSubject: {subject}\r\n\r\n".encode(), USER)
         server.cli("message", "delete", USER, *(message["id"] for message in server.json("message", "list", USER)))
+        deliver_junk(server, USER, "", "nobody")
+        deliver_junk(server, USER, "\u202egpj.exe " + "Z\u0351\u036b\u0343" * 9 + "Winner" * 60, f"{'N' * 200} <{'a' * 60}@example.com>")
+        deliver_junk(server, USER, MARKUP, f'"{MARKUP}" <pat@example.net>')
+        assert pop3_login(server, "127.0.0.2", USER, server.json("app-password", "create", USER, "<b>x")["password"])
+        server.cli("app-password", "revoke", USER, "<b>x")
         address = "https://{}:{}/".format(*server.address("jmap", "implicit"))
         result = subprocess.run([python, "-c", SCRIPT, address, USER, PASSWORD, MARKUP, tmp_path],
                                 stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)  # fmt: skip
         assert result.returncode == 0, result.stderr[-6000:]
         secret, problems = json.loads(result.stdout)
         assert problems == []
-        assert [pop3_count(server, USER, password) for password in (secret, "a new password")] == [1, 1]
+        assert [pop3_count(server, USER, password) for password in (secret, "a new password")] == [3, 3]
         [reply] = server.json("vacation", "show", USER)
         assert (reply["from"], reply["until"], reply["subject"]) == ("2090-01-01T23:00:00Z", "2090-01-09T23:00:00Z", MARKUP)

@@ -16,6 +16,7 @@ from sending import PASSWORD, USER, inbox, letter, submit
 
 from support.jmap import Jmap
 from support.process import WITH_US, end, program, run, until
+from support.self_service import Page
 from support.zones import signatures
 
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
@@ -135,7 +136,7 @@ def controller():
 def test_moves_into_and_out_of_junk_train(controller, make_server, tmp_path):
     (tmp_path / "password").write_text("secret\n")
     keys = {"controller_url": f"http://127.0.0.1:{controller.server_port}/", "password_file": str(tmp_path / "password")}
-    server = make_server(settings={"rspamd": keys, "listeners": LISTENERS})
+    server = make_server(settings={"rspamd": keys, "listeners": LISTENERS, "self_service": {"serve_page": True}})
     server.user_add(USER, PASSWORD)
     bad, one, two = letter("unlearnable"), letter("one", body="long line\r\n" * 30_000), letter("two")
     with imap(server) as client:
@@ -161,6 +162,15 @@ def test_moves_into_and_out_of_junk_train(controller, make_server, tmp_path):
         for target, path in (("UNWANTED", "/learnspam"), ("INBOX", "/learnham")):
             jmap.call("Email/set", update={email: {"mailboxIds": {ids[target]: True}}})
             expect((path, two))
+    with imap(server) as client:
+        client.select("Unwanted")
+        client.store("1:*", "+FLAGS", "(\\Flagged $Work)")
+        page = Page(server).sign_in(USER, PASSWORD)
+        [message] = page.call("GET", "junk")["messages"]
+        page.call("POST", "junk/move", {"id": message["id"]})
+        expect(("/learnham", one))
+        client.select("INBOX")
+        assert client.search(None, "FLAGGED KEYWORD $Work SUBJECT one")[1] == [b"2"]
     assert ["replied 500" in event["reason"] for event in server.events("training-failed")] == [True]
 
 

@@ -19,6 +19,7 @@ from support import queue_admin
 from support.jmap import Jmap
 from support.metrics import metrics_of
 from support.process import run
+from support.self_service import Page
 
 GOOD, BAD, LISTED, TRUSTED, RELAY = (f"198.51.100.{host}" for host in (1, 2, 3, 4, 5))
 RECORDS = f"""
@@ -291,3 +292,24 @@ def test_an_allow_entry_counts_only_for_a_verified_sender(make_mx, zone):
     assert mailbox_of(BAD, "carol@example.com", b"X-Spam-Flag: YES\r\n" + letter(sender="carol@unknown.example")) == "Junk"
     server.cli("sender", "allow", LISTED)
     assert mailbox_of(LISTED, "carol@example.com") == "INBOX"
+
+
+def test_what_a_user_allows_only_stays_out_of_junk(make_mx, make_sink, zone):
+    settings = {"spam": {"header": "X-Spam-Flag: YES"}, "self_service": {"serve_page": True},
+                "outbound": {"mode": "relay", "relay_host": make_sink().address, "relay_tls": "none"}}  # fmt: skip
+    listeners = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}
+                 for protocol, tls in (("smtp", "starttls"), ("imap", "starttls"), ("jmap", "none"))]  # fmt: skip
+    server = make_mx(settings, listeners, dmarc=True, dmarc_reject="reject", blocklists=["bl.example"])
+    spam = b"X-Spam-Flag: YES\r\n" + letter(sender="carol@example.com")
+    page = Page(server).sign_in(USER, PASSWORD)
+    page.call("POST", "senders", {"pattern": "carol@example.com", "block": False})
+    page.call("PUT", "forwarding", {"targets": ["home@example.net"], "keep_copy": False})
+    assert send(server, GOOD, message=spam).startswith("250")
+    assert take(server)[0] == "INBOX"  # it was not forwarded
+    assert send(server, LISTED, message=signed(spam, zone[1])).startswith("550")
+    assert send(server, BAD, message=spam).startswith("550")
+
+    page.call("PUT", "forwarding", {"targets": [], "keep_copy": True})
+    script = b'require ["spamtest", "reject"]; if not anyof (spamtest "0", spamtest "1") { reject "spam"; }'
+    server.cli("sieve", "put", USER, "rules", "--activate", stdin=script)
+    assert send(server, GOOD, message=spam).startswith("550")

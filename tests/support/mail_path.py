@@ -6,7 +6,8 @@ import re
 
 from support import logins
 from support.process import until
-from support.site import DOMAIN, SLOW, STRANGER, letter
+from support.self_service import Page
+from support.site import DOMAIN, PASSWORD, SLOW, STRANGER, letter
 
 ANN, BOB, CY, BOSS, ARCHIVE, STAFF, SALES, POSTMASTER = (
     f"{name}@{DOMAIN}" for name in ("ann", "bob", "cy", "boss", "archive", "staff", "sales", "postmaster"))
@@ -245,6 +246,23 @@ def check_the_most_specific_access_rule_decides(site):
     assert outside(site) == []
     site.run("sender", "remove", "example.net", "--user", ANN)
     assert receive(site, ANN, "direct") == OK
+
+
+def check_what_users_allow_overrides_only_their_own_blocks(site):
+    site.add(ANN, BOB)
+    page = Page(site.server).sign_in(ANN, PASSWORD)
+    page.call("POST", "senders", {"pattern": DOMAIN, "block": True})
+    assert submit(site, BOB, [ANN], "blocked") == "550 5.7.1"
+    page.call("POST", "senders", {"pattern": BOB, "block": False})
+    assert submit(site, BOB, [ANN], "allowed") == OK
+    for scope in ("", f"--domain {DOMAIN}"):
+        run(site, f"sender block {DOMAIN} {scope}")
+        assert submit(site, BOB, [ANN], "blocked") == "550 5.7.1"
+        assert page.refusal("POST", "senders/remove", {"pattern": "all"}).startswith("404 ")
+        run(site, f"sender remove {DOMAIN} {scope}")
+    run(site, f"sender block {BOB}\nsender allow {DOMAIN} --user {ANN}")
+    assert submit(site, BOB, [ANN], "allowed by the administrator") == OK
+    assert site.inbox(ANN) == ["allowed", "allowed by the administrator"]
 
 
 def check_a_block_holds_on_every_way_to_the_user(site):

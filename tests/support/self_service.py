@@ -7,6 +7,7 @@ Each check takes two servers of one store, which stand for the nodes behind a lo
 import http.client
 import json
 import poplib
+import socket
 import ssl
 
 import pytest
@@ -25,6 +26,7 @@ SETTINGS = {
     "compatibility_level": 1,
     "auth": {"argon2_memory_kib": 64, "argon2_passes": 1, "failures_before_delay": 10000, "failures": 10000},
     "vault": {"days": 30},
+    "spam": {"header": "X-Spam-Flag: YES"},
     "quota": {"warnings": []},
 }
 
@@ -100,6 +102,17 @@ def pop3_count(server, user, password=PASSWORD):
         return count
     finally:
         client.close()
+
+
+def pop3_login(server, source, user, password=PASSWORD):
+    """Logs in from the loopback address SOURCE, and returns whether that worked."""
+    with socket.create_connection(server.address("pop3"), 120, (source, 0)) as client:
+        client.sendall(f"USER {user}\r\nPASS {password}\r\nQUIT\r\n".encode())
+        return client.makefile("rb").readlines()[2].startswith(b"+OK")
+
+
+def deliver_junk(server, user, subject, author="Pat <pat@example.net>"):
+    server.deliver(f"X-Spam-Flag: YES\r\nFrom: {author}\r\nSubject: {subject}\r\n\r\nText\r\n".encode(), user)
 
 
 def check_sessions(first, second):
@@ -216,4 +229,74 @@ def check_deleted_mail(first, second):
     assert (quota["messages"], quota["messages_max"], quota["octets"], quota["octets_max"]) == (1, 1, apples["octets"], "none")
 
 
-CHECKS = [check_sessions, check_password, check_app_passwords, check_out_of_office, check_forwarding, check_deleted_mail]
+def check_senders(first, second):
+    user, page = new_user(first, "blocker")
+    other, neighbour = new_user(first, "blocker-neighbour")
+
+    def rules(one=page):
+        return [(rule["pattern"], rule["action"]) for rule in one.call("GET", "senders")["rules"]]
+
+    assert page.call("POST", "senders", {"pattern": " *@Example.NET ", "block": True, "user": other}) == {"pattern": "example.net"}
+    page.call("POST", "senders", {"pattern": "Pat@example.net", "block": False, "not-spam": False, "domain": "example.org"})
+    until(lambda: rules(Page(second, page.token)) == [("example.net", "block"), ("pat@example.net", "not-spam")])
+    assert rules(neighbour) == cli(first, "sender", "list") == cli(first, "sender", "list", "--domain", "example.org") == []
+    assert first.cli("deliver", "-f", "zed@example.net", user, stdin=b"Subject: tea\r\n\r\n", check=False).returncode != 0
+
+    for wrong in ("", "192.0.2.0/24", "::/0", "a b", "a@b@", "a\tb@example.net", "x" * 5000, ["example.com"]):
+        assert page.refusal("POST", "senders", {"pattern": wrong, "block": False}).startswith("400 "), wrong
+    assert neighbour.refusal("POST", "senders/remove", {"pattern": "example.net", "user": user}) == "404 this sender is not on your lists"
+    page.call("POST", "senders/remove", {"pattern": "example.net"})
+    assert rules() == [("pat@example.net", "not-spam")]
+    first.deliver(b"Subject: tea\r\n\r\n", user, sender="zed@example.net")
+
+
+def check_junk(first, second):
+    user, page = new_user(first, "junk")
+    _, neighbour = new_user(first, "junk-neighbour")
+    assert page.call("GET", "junk") == {"messages": [], "has_more": False}
+    deliver_junk(first, user, "=?utf-8?q?=C3=84pfel?=", "=?utf-8?q?Zo=C3=AB?= <Zoe@Example.NET>")
+    deliver_junk(first, user, "x" + "é" * 400, "undisclosed:;")
+    deliver_junk(first, neighbour.call("GET", "account")["user"], "theirs")
+    long, apples = Page(second, page.token).call("GET", "junk")["messages"]
+    assert (apples["subject"], apples["name"], apples["address"]) == ("Äpfel", "Zoë", "zoe@example.net")
+    assert (long["subject"], long["name"], long["address"]) == ("x" + "é" * 149, "undisclosed:;", "")
+
+    gone = "404 this message is no longer in Junk"
+    assert neighbour.refusal("POST", "junk/move", {"id": apples["id"], "user": user}) == gone
+    first.cli("quota", "set", user, "--messages", "2")
+    before = page.call("GET", "quota")
+    page.call("POST", "junk/move", {"id": apples["id"]})
+    assert page.refusal("POST", "junk/move", {"id": apples["id"]}) == gone
+    assert page.call("GET", "quota") == before
+    assert page.call("GET", "junk")["messages"] == [long]
+    assert page.call("POST", "deleted/search", {})["total"] == 0
+    assert pop3_count(second, user) == 1
+    [moved] = until(lambda: [event for event in cli(first, "history", user) if event["event"] == "moved"])
+    assert (moved["protocol"], moved["mailbox"]) == ("account", "Junk")
+
+
+def check_logins(first, second):
+    user, page = new_user(first, "logins")
+    password = page.call("POST", "app-passwords", {"name": "Zoë's phone", "protocols": "pop3"})["password"]
+
+    def listed(items):
+        return [(item["protocol"], item["address"], item["credential"]) for item in items]
+
+    assert not pop3_login(first, "127.0.0.4", user, "wrong")
+    assert pop3_login(second, "127.0.0.2", user, password)
+    assert all(pop3_login(first, "127.0.0.3", user) for _ in range(3))
+    here, there = [("pop3", "127.0.0.3", "password"), ("account", "", "password")], ("pop3", "127.0.0.2", "app-password:Zoë's phone")
+    assert [one for one in listed(page.call("GET", "logins")["logins"]) if one != there] == here
+    second.restart()
+    assert listed(cli(first, "user", "logins", user)) == [here[0], there, here[1]]
+
+    renamed = "logins-renamed@example.org"
+    first.cli("user", "rename", user, renamed)
+    first.user_add(user, PASSWORD)
+    assert [len(cli(first, "user", "logins", name)) for name in (user, renamed)] == [0, 3]
+    first.user_remove(renamed)
+    assert first.cli("user", "logins", renamed, check=False).returncode != 0
+
+
+CHECKS = [check_sessions, check_password, check_app_passwords, check_out_of_office, check_forwarding, check_deleted_mail,
+          check_senders, check_junk, check_logins]  # fmt: skip

@@ -136,6 +136,8 @@ ph_operation_run ph_op_status;
 uint64_t ph_op_tree_bytes(const char *path);
 /* app_password.c */
 ph_operation_run ph_op_app_password_create, ph_op_app_password_list, ph_op_app_password_revoke;
+/* logins.c */
+ph_operation_run ph_op_user_logins;
 /* operations_token.c */
 ph_operation_run ph_op_token_create, ph_op_token_list, ph_op_token_revoke;
 

@@ -3,14 +3,19 @@
 import { field, form, paragraph, report, request, session } from "./client.js";
 import { button, element } from "./page.js";
 import { appPasswords, mailProgram, overview, password } from "./access.js";
+import { junk, senders } from "./junk.js";
+import { logins } from "./logins.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
 
 const VIEWS = [
   ["#/", "Overview", overview],
   ["#/password", "Password", password],
   ["#/app-passwords", "App passwords", appPasswords],
+  ["#/logins", "Recent logins", logins],
   ["#/out-of-office", "Out of office", outOfOffice],
   ["#/forwarding", "Forwarding", forwarding],
+  ["#/junk", "Junk", junk],
+  ["#/senders", "Senders", senders],
   ["#/deleted", "Deleted mail", deleted],
   ["#/mail-program", "Mail program", mailProgram],
 ];

@@ -44,11 +44,15 @@ typedef int ph_account_handler(struct ph_account_call *call);
 ph_account_handler ph_account_sign_in, ph_account_sign_out, ph_account_get, ph_account_change_password;
 /* programs.c */
 ph_account_handler ph_account_app_passwords, ph_account_app_password_create, ph_account_app_password_revoke,
-    ph_account_mail_program;
+    ph_account_mail_program, ph_account_logins;
 /* out_of_office.c */
 ph_account_handler ph_account_out_of_office_get, ph_account_out_of_office_put;
 /* forwarding.c */
 ph_account_handler ph_account_forwarding_get, ph_account_forwarding_put;
+/* junk.c */
+ph_account_handler ph_account_junk, ph_account_junk_move;
+/* senders.c */
+ph_account_handler ph_account_senders, ph_account_sender_add, ph_account_sender_remove;
 /* storage.c */
 ph_account_handler ph_account_quota, ph_account_deleted_search, ph_account_deleted_restore;
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What a mail program needs: the server settings and an app password. */
+/* The user's mail programs: the server settings, app passwords and recent logins. */
 #include "api/account/call-private.h"
+#include "auth/last_login.h"
 
 int ph_account_mail_program(struct ph_account_call *call)
 {
@@ -49,4 +50,12 @@ int ph_account_app_password_revoke(struct ph_account_call *call)
     json_t *arguments = json_pack("{s:o}", "name", ph_account_string(name));
     return ph_account_run(
         call, &(struct ph_account_operation){.name = "app-password revoke", .arguments = arguments});
+}
+
+int ph_account_logins(struct ph_account_call *call)
+{
+    json_t *items = json_array();
+    json_object_set_new(call->answer, "logins", items);
+    json_object_set_new(call->answer, "days", json_integer(PH_RECENT_LOGINS_DAYS));
+    return ph_account_run(call, &(struct ph_account_operation){.name = "user logins", .items = items});
 }

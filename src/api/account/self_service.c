@@ -41,6 +41,12 @@ static const struct route {
     {"GET", "api/quota", ph_account_quota},
     {"POST", "api/deleted/search", ph_account_deleted_search},
     {"POST", "api/deleted/restore", ph_account_deleted_restore},
+    {"GET", "api/junk", ph_account_junk},
+    {"POST", "api/junk/move", ph_account_junk_move},
+    {"GET", "api/senders", ph_account_senders},
+    {"POST", "api/senders", ph_account_sender_add},
+    {"POST", "api/senders/remove", ph_account_sender_remove},
+    {"GET", "api/logins", ph_account_logins},
     {"GET", "api/mail-program", ph_account_mail_program},
 };
 

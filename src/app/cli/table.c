@@ -33,6 +33,7 @@ const struct ph_cli_command ph_cli_commands[] = {
 #include "app/cli/table_domains.def"
 #include "app/cli/table_certificates.def"
 #include "app/cli/table_users.def"
+#include "app/cli/table_logins.def"
 #include "app/cli/table_user_lists.def"
 #include "app/cli/table_app_password.def"
 #include "app/cli/table_policy.def"

@@ -2,11 +2,13 @@
 #include "app/server/session_watch.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "auth/delegated.h"
 #include "auth/directory.h"
@@ -55,7 +57,15 @@ static void check_sessions(struct ph_session_watch *watch)
 static void store_last_logins(const struct ph_admin *admin, bool is_final)
 {
     struct ph_error err = {0};
-    if (ph_last_logins_flush(admin->accounts, is_final, &err) != PH_OK) {
+    char machine[HOST_NAME_MAX + 1] = "";
+    (void)gethostname(machine, sizeof machine - 1);
+    const struct ph_uuid server =
+        ph_uuid_from_name(PH_BYTES("#logins"), ph_bytes_str(machine), ph_bytes_str(admin->data_dir));
+    int result = ph_last_logins_flush(admin->accounts, &server, is_final, &err);
+    if (result == PH_OK && !is_final && !admin->is_mirror && !admin->is_handing_over) {
+        result = ph_last_logins_expire(admin->accounts, &err);
+    }
+    if (result != PH_OK) {
         ph_log_event(admin->log, PH_LOG_INFO, "last-logins-dropped", "%s", err.text);
     }
 }

@@ -331,6 +331,7 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
 {
     struct ph_delivery *delivery = d->delivery;
     const struct ph_spam_verdict allowed = {.is_tested = true};
+    const bool is_waived = delivery->verdict.spam.is_spam && !ph_access_is_spam(delivery, d->user, d->user);
     const struct ph_filter_message message = {
         .spool = &delivery->spool,
         .header_bytes = ph_delivery_header_bytes(delivery),
@@ -340,7 +341,7 @@ static int run_scripts(struct decision *d, const struct ph_active_script *active
         .auth = ph_delivery_has(delivery, PH_ORIGIN_LOGGED_IN) ? delivery->origin.account : PH_BYTES(""),
         .helo = d->input->trace->helo,
         .peer = delivery->origin.by.peer,
-        .spam = delivery->verdict.spam.is_spam && !d->is_spam ? &allowed : &delivery->verdict.spam,
+        .spam = is_waived ? &allowed : &delivery->verdict.spam,
         .is_dry_run = delivery->is_dry_run,
     };
     struct ph_filter_result outcome;
@@ -368,7 +369,7 @@ static int decide_target(struct ph_delivery *delivery, unsigned index, const str
         return result;
     }
     const bool has_scripts = active.exists || ph_compiled_scripts_has_admin(scripts);
-    d.is_spam = ph_access_is_spam(delivery, d.user, d.user);
+    d.is_spam = ph_access_is_junk(delivery, d.user);
     d.is_tagged = d.is_spam && tags_spam(delivery, d.user);
     if (!has_scripts && !d.is_spam && !input->is_redirected &&
         subaddress_folder(delivery, d.user, input).len == 0) {

@@ -5,6 +5,9 @@
  * The rules of a user take precedence over those of the domain, and these over the site's. Within one scope an address beats a
  * domain, a domain beats a network, and the longer one wins. An allow entry for an address or a domain counts only if that
  * identity was verified, so a forged sender gains nothing from it.
+ *
+ * An entry that users make themselves (PH_SENDER_NOT_SPAM) is an exception to their own blocks, and keeps mail out of their Junk.
+ * Everything else is decided as if it did not exist: the blocks of the domain and the site, sender checks, and spam forwarding.
  */
 #include "auth/address.h"
 #include "delivery/intake/from.h"
@@ -23,6 +26,7 @@ struct ph_access_match {
     enum identity identity;
     size_t rank;
     bool blocks;
+    bool is_limited; /* PH_SENDER_NOT_SPAM */
     struct ph_access_match *next;
 };
 
@@ -34,7 +38,8 @@ static void add_matches(struct ph_delivery *delivery, struct ph_bytes subject, e
              ph_rules_of(delivery->shared->options.accounts, PH_RULE_SENDER, subject, arena);
          rule != NULL; rule = rule->next) {
         const struct ph_access_match match = {rule, identity, rank,
-                                              ph_bytes_eq(rule->value, PH_BYTES("block")), delivery->matches};
+                                              ph_bytes_eq(rule->value, PH_BYTES("block")),
+                                              ph_bytes_eq(rule->value, PH_BYTES(PH_SENDER_NOT_SPAM)), delivery->matches};
         delivery->matches = ph_arena_copy(arena, &match, sizeof match);
     }
 }
@@ -114,14 +119,30 @@ static void match_authors(struct ph_delivery *delivery, struct ph_bytes header)
     delivery->verdict.is_author_verified = delivery->verdict.is_author_verified && count == 1;
 }
 
-/* Returns the rule that decides for USER or ADDRESS, or NULL. IS_EARLY: the sender may yet be verified. */
-static const struct ph_access_match *decide(struct ph_delivery *delivery, struct ph_bytes user,
-                                            struct ph_bytes address, bool is_early)
+/* Returns the most specific rule of SCOPE that counts, or NULL. With ONLY_ALLOW, only full allow entries count. */
+static const struct ph_access_match *best_of(const struct ph_delivery *delivery, struct ph_bytes scope,
+                                             bool is_early, bool only_allow)
 {
     const struct ph_access_match *best = NULL;
     const bool is_verified[] = {[CLIENT] = true,
                                 [SENDER] = is_early || delivery->verdict.is_sender_verified,
                                 [AUTHOR] = delivery->verdict.is_author_verified};
+    for (const struct ph_access_match *match = delivery->matches; match != NULL; match = match->next) {
+        if (ph_bytes_eq(match->rule->key, scope) && (match->blocks || is_verified[match->identity]) &&
+            !(only_allow && (match->blocks || match->is_limited)) &&
+            (best == NULL || match->rank > best->rank || (match->rank == best->rank && match->blocks))) {
+            best = match;
+        }
+    }
+    return best;
+}
+
+/* Returns the rule that decides for USER or ADDRESS, or NULL. IS_EARLY: the sender may yet be verified. */
+static const struct ph_access_match *decide(struct ph_delivery *delivery, struct ph_bytes user,
+                                            struct ph_bytes address, bool is_early)
+{
+    const struct ph_access_match *best = NULL;
+    const struct ph_access_match *limited = NULL;
     if (delivery->matches == NULL) {
         return NULL;
     }
@@ -133,15 +154,13 @@ static const struct ph_access_match *decide(struct ph_delivery *delivery, struct
     const struct ph_bytes terms[] = {scope.terms[PH_SCOPE_USER], ph_term_domain(address),
                                      scope.terms[PH_SCOPE_DOMAIN], scope.terms[PH_SCOPE_SITE]};
     for (size_t level = 0; level < sizeof terms / sizeof terms[0] && best == NULL; level++) {
-        for (const struct ph_access_match *match = delivery->matches; match != NULL; match = match->next) {
-            if (ph_bytes_eq(match->rule->key, terms[level]) &&
-                (match->blocks || is_verified[match->identity]) &&
-                (best == NULL || match->rank > best->rank || (match->rank == best->rank && match->blocks))) {
-                best = match;
-            }
+        best = best_of(delivery, terms[level], is_early, false);
+        if (best != NULL && best->is_limited) {
+            limited = best;
+            best = best_of(delivery, terms[level], is_early, true);
         }
     }
-    return best;
+    return best != NULL ? best : limited;
 }
 
 /* Returns the description of the rule that blocks the message for USER or ADDRESS, in the lookup arena, or NULL. */
@@ -230,12 +249,21 @@ int ph_access_apply(struct ph_delivery *delivery)
 static bool is_allowed(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
 {
     const struct ph_access_match *match = decide(delivery, user, address, false);
-    return match != NULL && !match->blocks;
+    return match != NULL && !match->blocks && !match->is_limited;
 }
 
 bool ph_access_is_spam(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
 {
     return delivery->verdict.spam.is_spam && !is_allowed(delivery, user, address);
+}
+
+bool ph_access_is_junk(struct ph_delivery *delivery, struct ph_bytes user)
+{
+    if (!delivery->verdict.spam.is_spam) {
+        return false;
+    }
+    const struct ph_access_match *match = decide(delivery, user, user, false);
+    return match == NULL || match->blocks;
 }
 
 bool ph_delivery_is_allowed(struct ph_delivery *delivery, unsigned first)

@@ -38,6 +38,8 @@ int ph_access_apply(struct ph_delivery *delivery) PH_MUST_USE;
 bool ph_access_is_blocked(void *ctx, struct ph_bytes user);
 /* After that: reports whether it is spam for USER, or if that is empty, for the domain of ADDRESS. */
 bool ph_access_is_spam(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address);
+/* Reports whether USER's copy is filed or tagged as spam. Unlike ph_access_is_spam, this heeds the entries that users make themselves. */
+bool ph_access_is_junk(struct ph_delivery *delivery, struct ph_bytes user);
 /* Checks that the origin of the delivery CTX may post to the canonical ADDRESS: PH_OK, PH_EDENIED, or an error of the store. */
 int ph_access_check_poster(void *ctx, struct ph_bytes address, struct ph_error *err) PH_MUST_USE;
 

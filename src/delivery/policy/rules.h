@@ -10,7 +10,7 @@
  *
  *     kind                subject                     key                                value
  *     PH_RULE_SEND_AS     ADDRESS or ACCOUNT          ACCOUNT or GROUP                   PH_RULE_YES
- *     PH_RULE_SENDER      ADDRESS, DOMAIN or NETWORK  SCOPE                              "block" or "allow"
+ *     PH_RULE_SENDER      ADDRESS, DOMAIN or NETWORK  SCOPE                              "block", "allow" or PH_SENDER_NOT_SPAM
  *     PH_RULE_POSTER      ADDRESS of a group          ACCOUNT, GROUP, DOMAIN or NETWORK  PH_RULE_YES
  *     PH_RULE_SETTING     SCOPE                       the name in ph_settings            its value
  *     PH_RULE_FORWARD_TO  SCOPE                       ADDRESS or DOMAIN, outside         PH_RULE_YES
@@ -29,6 +29,8 @@
 
 #define PH_RULE_SITE "*"
 #define PH_RULE_YES "1"
+/* The allow entry that users make themselves. It only keeps mail out of Junk. */
+#define PH_SENDER_NOT_SPAM "not-spam"
 
 struct ph_rule {
     struct ph_bytes subject;

@@ -96,7 +96,7 @@ static int find_owner(const struct ph_jmap *jmap, const struct ph_jmap_credentia
     if (result == PH_OK) {
         *out_credential =
             ph_arena_printf(arena, PH_CREDENTIAL_TOKEN "%.*s", (int)name.len, (const char *)name.ptr);
-        ph_last_login_note(jmap->accounts, *out_user, "jmap");
+        ph_last_login_note(jmap->accounts, *out_user, "jmap", peer, *out_credential);
     }
     if (result == PH_EDENIED || result == PH_ENOTFOUND) {
         err->code = PH_EDENIED;

@@ -53,6 +53,17 @@ void ph_store_annotation_put(struct ph_plan *plan, const struct ph_uuid *id,
                 is_text ? ph_null() : ph_blob(annotation->value));
 }
 
+void ph_store_annotation_put_expiring(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id,
+                                      const struct ph_annotation *annotation, unsigned seconds)
+{
+    if (ph_db_traits(db)->is_local) {
+        ph_store_annotation_put(plan, id, annotation);
+    } else {
+        ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_ANNOTATION_PUT_EXPIRING, ph_uuid_value(id),
+                    ph_text(annotation->key), ph_text(annotation->value), ph_i64(seconds));
+    }
+}
+
 void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key)
 {
     ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_ANNOTATION_DELETE, ph_uuid_value(id), ph_text(key));

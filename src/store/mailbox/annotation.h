@@ -27,6 +27,9 @@ int ph_store_annotation_take(struct ph_rows *rows, struct ph_bytes prefix,
 /* In the place of the one that is there. */
 void ph_store_annotation_put(struct ph_plan *plan, const struct ph_uuid *id,
                              const struct ph_annotation *annotation);
+/* The same for a value in UTF-8, which a store that is not local deletes after SECONDS. */
+void ph_store_annotation_put_expiring(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id,
+                                      const struct ph_annotation *annotation, unsigned seconds);
 void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key);
 void ph_store_annotation_remove_all(struct ph_plan *plan, const struct ph_uuid *id);
 
