@@ -27,7 +27,8 @@ int ph_account_notes_get(struct ph_db *db, const struct ph_bytes *keys, size_t c
     for (size_t i = 0; i < count; i++) {
         const struct ph_uuid id = ph_identity_id(keys[i]);
         const struct ph_value params[] = {ph_uuid_value(&id), ph_text_str(name)};
-        reads[i] = (struct ph_db_read){PH_STMT_ANNOTATION_GET, 2, ph_arena_copy(arena, params, sizeof params)};
+        reads[i] =
+            (struct ph_db_read){PH_STMT_ANNOTATION_GET, 2, ph_arena_copy(arena, params, sizeof params)};
         out_values[i] = PH_BYTES("");
     }
     return ph_db_query_each(db, reads, count, NULL, take_value, &(struct reading){arena, out_values}, err);

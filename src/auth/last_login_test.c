@@ -207,7 +207,8 @@ static void old_logins_expire(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_polling_client_is_one_entry_that_is_written_hourly, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_polling_client_is_one_entry_that_is_written_hourly, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(one_client_cannot_push_out_the_others, set_up, tear_down),
         cmocka_unit_test_setup_teardown(servers_and_restarts_add_to_the_list, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_logins_expire, set_up, tear_down),

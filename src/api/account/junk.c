@@ -74,10 +74,10 @@ static json_t *describe(const struct ph_message_row *row, struct ph_bytes fields
     struct ph_bytes address = {0};
     char id[PH_UUID_TEXT_LEN + 1];
     char date[PH_RFC3339_BYTES];
-    const bool has_address = ph_mime_address_next(&reader, arena, &author) &&
-                             author.kind == PH_MIME_ADDRESS_MAILBOX && author.host.len > 0 &&
-                             ph_address_canonical(ph_mime_address_text(&author, arena), arena, &address,
-                                                  NULL) == PH_OK;
+    const bool has_address =
+        ph_mime_address_next(&reader, arena, &author) && author.kind == PH_MIME_ADDRESS_MAILBOX &&
+        author.host.len > 0 &&
+        ph_address_canonical(ph_mime_address_text(&author, arena), arena, &address, NULL) == PH_OK;
     ph_uuid_format(&row->message_id, id);
     ph_rfc3339_format(row->internal_date_ms, 0, date);
     return json_pack("{s:s, s:s, s:o, s:o, s:o}", "id", id, "date", date, "subject",

@@ -5,6 +5,7 @@ import { element } from "./page.js";
 
 const PROTOCOLS = new Map([
   ["account", "This page"],
+  ["console", "The administration console"],
   ["imap", "Reading mail (IMAP)"],
   ["pop3", "Downloading mail (POP3)"],
   ["submission", "Sending mail (SMTP)"],

@@ -47,8 +47,8 @@ static int check_room(struct ph_account_call *call, struct ph_bytes pattern)
     json_decref(rules);
     return result != PH_OK || has_room
                ? result
-               : ph_fail(call->err, PH_ECONFLICT, "you can block and allow at most %d senders; remove one first",
-                         RULES_MAX);
+               : ph_fail(call->err, PH_ECONFLICT,
+                         "you can block and allow at most %d senders; remove one first", RULES_MAX);
 }
 
 int ph_account_sender_add(struct ph_account_call *call)
@@ -64,8 +64,9 @@ int ph_account_sender_add(struct ph_account_call *call)
     json_object_set_new(call->answer, "pattern", ph_account_string(pattern));
     json_t *arguments = json_pack("{s:o, s:o*}", "pattern", ph_account_string(pattern), PH_SENDER_NOT_SPAM,
                                   blocks ? NULL : json_true());
-    return ph_account_run(call, &(struct ph_account_operation){.name = blocks ? "sender block" : "sender allow",
-                                                               .arguments = arguments});
+    return ph_account_run(call,
+                          &(struct ph_account_operation){.name = blocks ? "sender block" : "sender allow",
+                                                         .arguments = arguments});
 }
 
 int ph_account_sender_remove(struct ph_account_call *call)

@@ -37,9 +37,12 @@ static void add_matches(struct ph_delivery *delivery, struct ph_bytes subject, e
     for (const struct ph_rule *rule =
              ph_rules_of(delivery->shared->options.accounts, PH_RULE_SENDER, subject, arena);
          rule != NULL; rule = rule->next) {
-        const struct ph_access_match match = {rule, identity, rank,
+        const struct ph_access_match match = {rule,
+                                              identity,
+                                              rank,
                                               ph_bytes_eq(rule->value, PH_BYTES("block")),
-                                              ph_bytes_eq(rule->value, PH_BYTES(PH_SENDER_NOT_SPAM)), delivery->matches};
+                                              ph_bytes_eq(rule->value, PH_BYTES(PH_SENDER_NOT_SPAM)),
+                                              delivery->matches};
         delivery->matches = ph_arena_copy(arena, &match, sizeof match);
     }
 }
