@@ -3,9 +3,11 @@
 sources = files(
   'account/call.c',
   'account/forwarding.c',
+  'account/junk.c',
   'account/out_of_office.c',
   'account/programs.c',
   'account/self_service.c',
+  'account/senders.c',
   'account/sign_in.c',
   'account/sso.c',
   'account/storage.c',
@@ -100,7 +102,7 @@ sources += custom_target(
 )
 sources += custom_target(
   'account_files.c',
-  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/password_form.js', 'console/second_factor.js', 'console/sso.js'),
+  input: files('account/index.html', 'account/account.css', 'account/account.js', 'account/access.js', 'account/client.js', 'account/junk.js', 'account/logins.js', 'account/mail.js', 'console/base.css', 'console/page.js', 'console/password_form.js', 'console/second_factor.js', 'console/sso.js'),
   output: 'account_files.c',
   command: [files('console/embed'), '@OUTPUT@', '@INPUT@'],
 )

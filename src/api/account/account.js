@@ -3,6 +3,8 @@
 import { paragraph, report, request, session } from "./client.js";
 import { button, element } from "./page.js";
 import { appPasswords, mailProgram, overview, password } from "./access.js";
+import { junk, senders } from "./junk.js";
+import { logins } from "./logins.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
 import { passwordForm, ssoSlot } from "./password_form.js";
 import { secondFactorSection } from "./second_factor.js";
@@ -17,8 +19,11 @@ const VIEWS = [
   ["#/password", "Password", password],
   ["#/second-factor", "Second factor", secondFactor],
   ["#/app-passwords", "App passwords", appPasswords],
+  ["#/logins", "Recent logins", logins],
   ["#/out-of-office", "Out of office", outOfOffice],
   ["#/forwarding", "Forwarding", forwarding],
+  ["#/junk", "Junk", junk],
+  ["#/senders", "Senders", senders],
   ["#/deleted", "Deleted mail", deleted],
   ["#/mail-program", "Mail program", mailProgram],
 ];
