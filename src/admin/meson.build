@@ -53,6 +53,8 @@ sources = files(
   'operations/store/denormalize.c',
   'operations/accounts/departure.c',
   'operations/accounts/dkim.c',
+  'operations/accounts/domain.c',
+  'operations/accounts/domain_remove.c',
   'operations/server/drain.c',
   'operations/store/erase.c',
   'operations/store/erase_cluster.c',

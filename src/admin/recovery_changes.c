@@ -162,6 +162,11 @@ static int describe_state(struct describing *d, enum ph_account_state state, str
 {
     struct ph_recovery_run *run = d->run;
     struct ph_recovery_account account;
+    if (state == PH_DOMAIN_SUSPENDED) {
+        report(d, "domain", text_of(run, ph_bytes_from(name, 1)),
+               strcmp(verb, "added") == 0 ? "SUSPENDED; repeat `domain suspend` now" : "resumed");
+        return PH_OK;
+    }
     const bool is_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_CLOSED;
     if (!is_access && state != PH_ACCOUNT_LIMITS && state != PH_ACCOUNT_SHARED) {
         return PH_OK;

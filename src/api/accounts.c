@@ -39,12 +39,7 @@ int ph_api_domain_put(struct ph_api_call *call)
 
 int ph_api_domain_delete(struct ph_api_call *call)
 {
-    int result = ph_api_run(call, "domain remove", NULL, NULL, NULL);
-    if (result == PH_EBUSY) {
-        ph_api_problem(call->response, PH_HTTP_CONFLICT, call->err->text);
-        return PH_OK;
-    }
-    return repeated(call, result, PH_ENOTFOUND);
+    return repeated(call, ph_api_run(call, "domain remove", NULL, NULL, NULL), PH_ENOTFOUND);
 }
 
 /* ---- Users ---- */

@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "auth/account_state_rows.h"
+#include "auth/accounts-private.h"
 #include "base/array.h"
 #include "base/map.h"
 #include "base/mem.h"
@@ -44,9 +45,10 @@ struct ph_account_states {
     struct ph_map items;
     atomic_size_t counts[UINT8_MAX + 1]; /* by state */
     atomic_uint_fast64_t mark;
-    atomic_uint_fast64_t fresh_until_us; /* monotonic */
-    uint64_t started_us;                 /* Unix time */
-    pthread_mutex_t update_lock;         /* of the rest; orders each statement with its effect on `items` */
+    atomic_uint_fast64_t marks[UINT8_MAX + 1]; /* by state */
+    atomic_uint_fast64_t fresh_until_us;       /* monotonic */
+    uint64_t started_us;                       /* Unix time */
+    pthread_mutex_t update_lock; /* of the rest; orders each statement with its effect on `items` */
     struct ph_map applied;
     uint64_t epoch;
     uint64_t loaded_us; /* monotonic */
@@ -140,6 +142,9 @@ static bool remember(struct ph_account_states *states, struct key key, struct ph
     }
     atomic_fetch_add(&states->counts[(uint8_t)key.state],
                      states->items.count - before); /* wraps to subtract */
+    if (is_changed) {
+        atomic_store(&states->marks[(uint8_t)key.state], mark);
+    }
     pthread_mutex_unlock(&states->lock);
     return is_changed;
 }
@@ -194,6 +199,11 @@ void ph_account_state_each(struct ph_account_states *states, enum ph_account_sta
 uint64_t ph_account_states_mark(struct ph_account_states *states)
 {
     return atomic_load(&states->mark);
+}
+
+uint64_t ph_account_state_mark_of(struct ph_account_states *states, int state)
+{
+    return atomic_load(&states->marks[(uint8_t)state]);
 }
 
 bool ph_account_state_is_newer(struct ph_account_states *states, enum ph_account_state state,

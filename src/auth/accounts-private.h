@@ -6,6 +6,7 @@
 #define PH_AUTH_ACCOUNTS_PRIVATE_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "auth/accounts.h"
 #include "auth/james_password.h"
@@ -26,7 +27,12 @@ struct ph_accounts {
     struct ph_account_states *states;
     struct ph_last_logins *last_logins;
     pthread_mutex_t rename_lock;
+    pthread_mutex_t user_limit_lock;          /* held from counting a domain's users until one is added */
+    atomic_uint_fast64_t domain_setting_uses; /* a cache of auth/domain_settings.c */
 };
+
+/* account_state.c. Returns the value of ph_account_states_mark at the last change of STATE, or 0. */
+uint64_t ph_account_state_mark_of(struct ph_account_states *states, int state);
 
 /* Of canonical names: PH_OK or PH_ENOTFOUND, from the cache or the store. */
 int ph_accounts_check_domain(struct ph_accounts *accounts, struct ph_bytes domain,

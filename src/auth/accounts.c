@@ -63,6 +63,7 @@ int ph_accounts_new(const struct ph_accounts_options *options, struct ph_account
     accounts->states = ph_account_states_new(options->db, options->clock);
     accounts->last_logins = ph_last_logins_new();
     pthread_mutex_init(&accounts->rename_lock, NULL);
+    pthread_mutex_init(&accounts->user_limit_lock, NULL);
     *out_accounts = accounts;
     return PH_OK;
 }
@@ -79,6 +80,7 @@ void ph_accounts_free(struct ph_accounts **accounts)
         ph_account_states_free(&(*accounts)->states);
         ph_last_logins_free(&(*accounts)->last_logins);
         pthread_mutex_destroy(&(*accounts)->rename_lock);
+        pthread_mutex_destroy(&(*accounts)->user_limit_lock);
         free((*accounts)->default_domain);
         free(*accounts);
         *accounts = NULL;

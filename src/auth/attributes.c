@@ -5,6 +5,7 @@
  */
 #include "auth/account_state.h"
 #include "auth/accounts-private.h"
+#include "auth/domain_settings.h"
 #include "auth/web_sessions.h"
 #include "base/utf8.h"
 #include "store/mailbox/annotation.h"
@@ -30,6 +31,9 @@ int ph_user_check_active(struct ph_accounts *accounts, struct ph_bytes user, str
 {
     if (ph_user_is_suspended(accounts, user)) {
         return ph_fail(err, PH_EDENIED, "the account is suspended");
+    }
+    if (ph_domain_is_suspended(accounts, ph_domain_of(user))) {
+        return ph_fail(err, PH_EDENIED, "the domain is suspended");
     }
     if (ph_account_check_not_moving(accounts->states, user, NULL) != PH_OK) {
         return ph_fail(err, PH_EUNAVAILABLE, "the account is being renamed");

@@ -24,6 +24,7 @@ sources = files(
   'directory_search.c',
   'grant.c',
   'groups.c',
+  'domain_settings.c',
   'holds.c',
   'identity.c',
   'james_catch_all.c',

@@ -5,6 +5,7 @@
 #include "auth/account_state.h"
 #include "auth/accounts-private.h"
 #include "auth/address.h"
+#include "auth/domain_settings.h"
 #include "auth/james_password.h"
 #include "base/array.h"
 #include "store/account/mapping.h"
@@ -151,6 +152,9 @@ int ph_user_move_check(struct ph_accounts *accounts, struct ph_bytes from, struc
                     "or run `posthouse user passwd`, before the rename");
     }
     result = result == PH_OK ? check_is_free(accounts, from, to, &arena, err) : result;
+    if (result == PH_OK && !ph_bytes_eq(ph_domain_of(from), ph_domain_of(to))) {
+        result = ph_domain_check_free_place(accounts, to, err);
+    }
     ph_arena_fini(&arena);
     return result;
 }

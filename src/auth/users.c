@@ -12,6 +12,7 @@
 #include "auth/account_state.h"
 #include "auth/address.h"
 #include "auth/directory-private.h"
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "auth/james_password.h"
 #include "auth/listing.h"
@@ -19,6 +20,7 @@
 #include "auth/user_import.h"
 #include "auth/user_name.h"
 #include "base/mem.h"
+#include "net/pool.h"
 #include "store/account/mapping.h"
 
 enum { PREPARED_NAME_MAX = 4 * PH_ADDRESS_MAX };
@@ -203,7 +205,7 @@ void ph_user_added(struct ph_accounts *accounts, struct ph_bytes user)
     ph_name_cache_drop(accounts->names, PH_NAME_USER, user);
 }
 
-static int store_user(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err)
+static int insert_user(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err)
 {
     struct ph_arena arena;
     struct ph_plan plan;
@@ -215,6 +217,20 @@ static int store_user(struct ph_accounts *accounts, const struct ph_user_row *ro
     }
     ph_user_added(accounts, row->name);
     ph_arena_fini(&arena);
+    return result;
+}
+
+static int store_user(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err)
+{
+    if (ph_domain_setting_get(accounts, ph_domain_of(row->name), PH_DOMAIN_USER_LIMIT) == PH_DOMAIN_UNSET) {
+        return insert_user(accounts, row, err);
+    }
+    ph_pool_blocking_begin();
+    pthread_mutex_lock(&accounts->user_limit_lock);
+    int result = ph_domain_check_free_place(accounts, row->name, err);
+    result = result == PH_OK ? insert_user(accounts, row, err) : result;
+    pthread_mutex_unlock(&accounts->user_limit_lock);
+    ph_pool_blocking_end();
     return result;
 }
 

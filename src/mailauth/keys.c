@@ -212,7 +212,8 @@ int ph_dkim_keys_add(struct ph_db *db, struct ph_dkim_keys *keys, struct ph_byte
     const struct ph_dkim_entry fresh = {
         .selector = ph_arena_strdup(&keys->arena, selector),
         .algorithm = algorithm,
-        .state = ph_dkim_keys_active(keys, algorithm) == NULL ? PH_DKIM_ACTIVE : PH_DKIM_PENDING,
+        .state = !keys->adds_pending && ph_dkim_keys_active(keys, algorithm) == NULL ? PH_DKIM_ACTIVE
+                                                                                     : PH_DKIM_PENDING,
         .created_ms = now_ms,
         .private_key = PH_BUF(PH_DKIM_KEY_BYTES_MAX),
     };

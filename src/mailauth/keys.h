@@ -35,6 +35,7 @@ struct ph_dkim_keys {
     const char *ascii_domain;
     struct ph_dkim_entry *first;
     unsigned count;
+    bool adds_pending; /* set by the caller: even a first key is pending */
 };
 
 /* Call ph_dkim_keys_fini afterwards, also after a failure. It wipes the private keys. */

@@ -167,6 +167,7 @@ sources = files(
   'user/move_shares.c',
   'user/quota.c',
   'user/quota_account.c',
+  'user/quota_total.c',
   'user/script_cache.c',
   'user/script_list.c',
   'user/scripts.c',

@@ -133,6 +133,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
 {
     if (*mailboxes != NULL) {
         ph_retries_stop((*mailboxes)->node.retries);
+        ph_quota_totals_stop((*mailboxes)->quotas);
         ph_index_builder_free(&(*mailboxes)->index_builder);
         ph_counts_free(&(*mailboxes)->counts);
         ph_text_index_free(&(*mailboxes)->texts);

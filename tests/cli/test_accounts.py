@@ -29,7 +29,7 @@ def test_domains(store):
 
 def test_a_domain_with_users_stays(store):
     store.add_alice()
-    assert store.error("domain", "remove", "example.org") == (75, "busy")
+    assert store.error("domain", "remove", "example.org") == (73, "conflict")
     store.user_remove(USER)
     store.cli("domain", "remove", "example.org")
 

@@ -7,7 +7,7 @@ import pytest
 
 from support.certificates import Authority
 from support.imap import Plain
-from support.logins import DENIED, OK
+from support.logins import DENIED, OK, TEMPORARY
 from support.organisation import LOCKED, Organisation
 from support.process import until
 from support.site import PASSWORD, Site, is_closed, is_open
@@ -53,6 +53,15 @@ def test_mappings_find_a_renamed_entry(site, slapd):
         slapd.replace(ann, mail=address)
         assert site.receive(source, source) == 250
     assert site.inbox("ann3@example.org") == [BOARD, PAYROLL]
+
+
+def test_an_entry_waits_while_its_domain_is_full(site, slapd):
+    person(slapd, "ann", ANN)
+    site.add(BOB)
+    site.run("domain", "set", "example.org", "--user-limit", "1")
+    assert (site.receive(ANN), site.login(ANN)) == (451, TEMPORARY)
+    site.run("domain", "set", "example.org", "--user-limit", "2")
+    assert (site.receive(ANN), site.login(ANN)) == (250, OK)
 
 
 def test_a_reused_address_is_settled_first(site, slapd):

@@ -37,6 +37,7 @@ enum {
 
 static const struct ph_op_declaration operations[] = {
 #define OP(name, run, scopes, flags, arguments) {name, run, scopes, flags, arguments},
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/operations.def"
 #undef OP
 };

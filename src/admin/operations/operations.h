@@ -62,6 +62,7 @@ struct ph_admin {
     uint64_t message_max_bytes;
     const char *postmaster; /* smtp.postmaster; may be NULL or empty */
     unsigned password_min_length;
+    unsigned compatibility_level;
     char subaddress_separator;
     unsigned vault_days;                         /* 0: no vault is kept */
     unsigned history_days;                       /* 0: no message history is kept */

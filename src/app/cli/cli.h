@@ -126,6 +126,12 @@
     X(ORIGIN, "--origin", 0, "NAME", "smtp, lmtp, deliver, network, submission, jmap or sendmail")            \
     X(CLIENT, "--client", 0, "IP", "IP address of the client")                                                \
     X(SPAM, "--spam", 0, NULL, "assume that a filter has called the message spam")                            \
+    X(ISOLATION, "--isolation", 0, "WORD", "on, off, or default to follow the setting for all domains")       \
+    X(USER_LIMIT, "--user-limit", 0, "NUMBER", "maximum number of users and shared mailboxes, or none")       \
+    X(TOTAL_BYTES, "--total-bytes", 0, "SIZE", "size limit for all users together, such as 50G; or none")     \
+    X(TOTAL_MESSAGES, "--total-messages", 0, "NUMBER", "message limit for all users together, or none")       \
+    X(TOTALS, "--totals", 0, NULL, "also show each domain's state, users, usage and limits")                  \
+    X(WITH_USERS, "--with-users", 0, NULL, "also delete the domain's users and their mail")                   \
     X(INTO, "--into", 0, "USER", "restore into this account")                                                 \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
       "add users who have no password; they receive mail but cannot log in yet")                              \
@@ -216,6 +222,8 @@ enum ph_cli_kind {
     PH_CLI_KIND_TASK,
     PH_CLI_KIND_DOCTOR,
     PH_CLI_KIND_DNS,
+    PH_CLI_KIND_DOMAIN_ADD,
+    PH_CLI_KIND_DOMAIN_LIST,
     PH_CLI_KIND_SENDMAIL,
     PH_CLI_KIND_COUNT
 };
@@ -328,6 +336,8 @@ int ph_cli_store_migrate(const struct ph_cli_call *call);
 int ph_cli_schema(const struct ph_cli_call *call);
 int ph_cli_task(const struct ph_cli_call *call);
 int ph_cli_dns(const struct ph_cli_call *call);
+int ph_cli_domain_add(const struct ph_cli_call *call);
+int ph_cli_domain_list(const struct ph_cli_call *call);
 int ph_cli_doctor(const struct ph_cli_call *call);
 int ph_cli_sendmail(const struct ph_cli_call *call);
 

@@ -145,6 +145,10 @@ static const struct {
     {PH_CLI_SENDER, "sender"},
     {PH_CLI_RECIPIENT, "recipient"},
     {PH_CLI_DOMAIN, "domain"},
+    {PH_CLI_ISOLATION, "isolation"},
+    {PH_CLI_USER_LIMIT, "user_limit"},
+    {PH_CLI_TOTAL_BYTES, "bytes_limit"},
+    {PH_CLI_TOTAL_MESSAGES, "messages_limit"},
     {PH_CLI_STATE, "state"},
     {PH_CLI_LIMIT, "limit"},
     {PH_CLI_AFTER, "after"},
@@ -180,6 +184,7 @@ int ph_cli_put_arguments(const struct ph_cli_call *call, const struct ph_config 
     put_flag(call, PH_CLI_ACTIVATE, object, "activate");
     put_flag(call, PH_CLI_NO_ALIAS, object, "no-alias");
     put_flag(call, PH_CLI_REVOKE_TOKENS, object, "revoke-tokens");
+    put_flag(call, PH_CLI_WITH_USERS, object, "with-users");
     put_flag(call, PH_CLI_DISCARD, object, "discard");
     put_flag(call, PH_CLI_SPAM, object, "spam");
     if (call->command->output == PH_CLI_OUTPUT_SCRIPT) {

@@ -10,6 +10,7 @@
 #include <time.h>
 
 #include "auth/access.h"
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "auth/listing.h"
 #include "auth/user_move.h"
@@ -20,7 +21,7 @@
 enum { FIRST_RECHECK_TICKS = 2, LAST_RECHECK_TICKS = 30 };
 
 struct recheck {
-    char *user;
+    char *user; /* or "@domain" */
     unsigned ticks;
 };
 
@@ -54,6 +55,35 @@ static void end_sessions(const struct ph_admin *admin, struct ph_bytes text)
     free(name);
 }
 
+struct domain_users {
+    struct ph_bytes domain;
+    json_t *names; /* an object, as a set */
+};
+
+static void note_user(const char *user, void *ctx)
+{
+    const struct domain_users *users = ctx;
+    if (ph_bytes_eq(ph_domain_of(ph_bytes_str(user)), users->domain)) {
+        json_object_set_new_nocheck(users->names, user, json_null());
+    }
+}
+
+/* NAME is a user or "@domain". */
+static void close_connections(const struct ph_admin *admin, const char *name)
+{
+    if (name[0] != '@') {
+        (void)ph_pool_close_connections(admin->pool, 0, name);
+        return;
+    }
+    struct domain_users users = {ph_bytes_str(name + 1), json_object()};
+    ph_pool_users(admin->pool, note_user, &users);
+    for (void *at = json_object_iter(users.names); at != NULL; at = json_object_iter_next(users.names, at)) {
+        ph_auth_forget(admin->auth, ph_bytes_str(json_object_iter_key(at)));
+        (void)ph_pool_close_connections(admin->pool, 0, json_object_iter_key(at));
+    }
+    json_decref(users.names);
+}
+
 static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user, bool is_set)
 {
     struct ph_account_watch *watch = ctx;
@@ -69,22 +99,23 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
     if (ph_account_state_is_rule(state) || state == PH_ACCOUNT_GRANTED_GROUP) {
         return;
     }
-    if (state != PH_ACCOUNT_SUSPENDED) {
+    const bool is_suspension = state == PH_ACCOUNT_SUSPENDED || state == PH_DOMAIN_SUSPENDED;
+    if (!is_suspension) {
         ph_accounts_clear_cache(admin->accounts);
         ph_mailboxes_forget_user(admin->mailboxes, user);
     } else if (!is_set) {
         /* Refused logins cache a correct password too, and another node may have changed it or removed the user since. */
         ph_auth_forget(admin->auth, user);
     }
-    const bool ends_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_MOVING_TO ||
-                             state == PH_ACCOUNT_RENAMED || state == PH_ACCOUNT_REMOVED ||
+    const bool ends_access = is_suspension || state == PH_ACCOUNT_MOVING_TO || state == PH_ACCOUNT_RENAMED ||
+                             state == PH_ACCOUNT_REMOVED ||
                              (state == PH_ACCOUNT_HOLDERS && ph_identity_is_vacant(watch->states, user));
     if (!is_set || !ends_access) {
         return;
     }
     char *name = ph_bytes_dup(user);
     ph_auth_forget(admin->auth, user);
-    (void)ph_pool_close_connections(admin->pool, 0, name);
+    close_connections(admin, name);
     pthread_mutex_lock(&watch->lock);
     ph_array_push(&watch->rechecks, (struct recheck){name, 0});
     pthread_cond_signal(&watch->changed);
@@ -101,7 +132,7 @@ static void recheck(struct ph_account_watch *watch)
         if ((item.ticks == FIRST_RECHECK_TICKS || item.ticks == LAST_RECHECK_TICKS) &&
             (ph_user_check_active(watch->admin->accounts, ph_bytes_str(item.user), NULL) != PH_OK ||
              ph_identity_is_vacant(watch->states, ph_bytes_str(item.user)))) {
-            (void)ph_pool_close_connections(watch->admin->pool, 0, item.user);
+            close_connections(watch->admin, item.user);
         }
         if (item.ticks < LAST_RECHECK_TICKS) {
             watch->rechecks.items[kept++] = item;

@@ -3,6 +3,7 @@
 
 #include "auth/address.h"
 #include "auth/directory.h"
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "delivery/delivery-private.h"
 #include "delivery/expand/recipient.h"
@@ -32,9 +33,7 @@ int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_mes
     struct ph_bytes renamed;
     ph_arena_init(&arena, 0);
     const bool exists = ph_queued_user(accounts, message, &arena, &user);
-    const char *reason = !exists                                ? "was removed"
-                         : ph_user_is_suspended(accounts, user) ? "is suspended"
-                                                                : NULL;
+    const char *reason = !exists ? "was removed" : ph_user_is_blocked(accounts, user) ? "is suspended" : NULL;
     /* The lookup itself renames an account whose entry has a new address. */
     if (reason == NULL && user.len > 0 && is_refused_by_directory(accounts, user, &arena, err) &&
         (!ph_queued_user(accounts, message, &arena, &renamed) ||

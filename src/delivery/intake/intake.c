@@ -2,6 +2,7 @@
 /* Loops are known by the number of Received fields (RFC 5321 section 6.3) and, mailbox by mailbox, by our own Delivered-To. */
 #include "delivery/intake/intake.h"
 
+#include "auth/domain_settings.h"
 #include "delivery/filter/spam_header.h"
 #include "delivery/intake/sender.h"
 #include "delivery/trace.h"
@@ -118,15 +119,21 @@ static int check_author(struct ph_delivery *delivery)
     if (is_authored && !ph_header_find(delivery->header, PH_BYTES("From"), &from)) {
         return ph_fail(&delivery->error, PH_EDENIED, "the message has no From header field");
     }
-    if (options->allows_any_sender || (!options->checks_from_header && !is_authored)) {
+    const bool is_free = options->allows_any_sender || (!options->checks_from_header && !is_authored);
+    if (is_free &&
+        (delivery->is_all_body || !ph_domain_setting_is_used(options->accounts, PH_DOMAIN_ISOLATION))) {
         return PH_OK;
     }
     if (delivery->is_all_body) {
         return ph_fail(&delivery->error, PH_EDENIED,
                        "the message has no header in which From can be checked");
     }
-    const struct ph_author author = {delivery->shared, delivery->origin.account, &delivery->lookup,
-                                     &delivery->error, .ignores_names = !options->checks_from_header};
+    const struct ph_author author = {delivery->shared,
+                                     delivery->origin.account,
+                                     &delivery->lookup,
+                                     &delivery->error,
+                                     .ignores_names = is_free || !options->checks_from_header,
+                                     .checks_only_isolation = is_free};
     const int result = ph_sender_check_header(&author, delivery->header);
     ph_arena_reset(&delivery->lookup);
     return result == PH_OK || result == PH_EDENIED ? result : (delivery->error.code = PH_EUNAVAILABLE);

@@ -3,6 +3,7 @@
 
 #include "auth/address.h"
 #include "auth/directory.h"
+#include "auth/domain_settings.h"
 #include "delivery/delivery-private.h"
 #include "delivery/intake/from.h"
 #include "delivery/policy/policy.h"
@@ -17,6 +18,32 @@ static bool is_name_in_local_domain(struct ph_accounts *accounts, struct ph_byte
            ph_domain_check(accounts, domain, NULL) == PH_OK;
 }
 
+/* Refuses an ADDRESS in a local domain that is isolated from USER's, or in a subdomain of one, which its DKIM key would sign. */
+static int check_isolation(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
+                           struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_bytes domain = ph_domain_of(address);
+    if (!ph_domain_setting_is_used(accounts, PH_DOMAIN_ISOLATION) || domain.len == 0 ||
+        domain.ptr[0] == '[') {
+        return PH_OK;
+    }
+    /* A domain that only a mail program can make sense of might be shown as the isolated one. */
+    if (ph_domain_canonical(domain, arena, &domain, NULL) != PH_OK) {
+        return ph_fail(err, PH_EDENIED, "the sender address is invalid");
+    }
+    for (; domain.len > 0; domain = ph_bytes_from(domain, ph_bytes_find(domain, '.') + 1)) {
+        const int result = ph_domain_check(accounts, domain, err);
+        if (result == PH_OK &&
+            ph_domains_are_apart(accounts, user, ph_address_join(PH_BYTES("*"), domain, arena))) {
+            return ph_fail(err, PH_EDENIED, "the sender address does not belong to this user");
+        }
+        if (result != PH_ENOTFOUND) {
+            return result;
+        }
+    }
+    return PH_OK;
+}
+
 int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes user,
                     struct ph_bytes sender, struct ph_arena *arena, struct ph_error *err)
 {
@@ -29,7 +56,11 @@ int ph_sender_check(struct ph_accounts *accounts, char subaddress_separator, str
     if (ph_bytes_eq(canonical, user) || ph_bytes_eq(base, user)) {
         return PH_OK;
     }
-    int rc = ph_policy_check_send_as(accounts, user, canonical, arena, err);
+    int rc = check_isolation(accounts, user, canonical, arena, err);
+    if (rc != PH_OK) {
+        return rc;
+    }
+    rc = ph_policy_check_send_as(accounts, user, canonical, arena, err);
     if (rc == PH_ENOTFOUND && !ph_bytes_eq(base, canonical) &&
         ph_recipient_is_missing(accounts, '\0', canonical)) {
         rc = ph_policy_check_send_as(accounts, user, base, arena, err);
@@ -63,7 +94,7 @@ int ph_deliveries_check_sender(struct ph_deliveries *deliveries, struct ph_bytes
 {
     const struct ph_deliveries_options *options = &deliveries->options;
     return options->allows_any_sender
-               ? PH_OK
+               ? check_isolation(options->accounts, user, sender, arena, err)
                : ph_sender_check(options->accounts, options->subaddress_separator, user, sender, arena, err);
 }
 
@@ -112,10 +143,19 @@ static int check_resent(struct ph_bytes address, void *ctx)
     return result;
 }
 
+static int check_author_isolation(struct ph_bytes address, void *ctx)
+{
+    const struct ph_author *author = ctx;
+    return check_isolation(author->deliveries->options.accounts, author->user, address, author->arena,
+                           author->err);
+}
+
 int ph_sender_check_header(const struct ph_author *author, struct ph_bytes header)
 {
     struct ph_author context = *author;
-    const struct ph_from_rules rules = {check_address, check_mention, &context, check_resent};
+    const struct ph_from_rules rules = {
+        author->checks_only_isolation ? check_author_isolation : check_address, check_mention, &context,
+        author->checks_only_isolation ? check_author_isolation : check_resent};
     const int result = ph_from_check(header, &rules, author->arena);
     return result == PH_EDENIED ? ph_fail(author->err, result,
                                           "the From or Sender header field is not an address of this user")

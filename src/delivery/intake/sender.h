@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Who may use a sender address: the user whose name it is, with or without a subaddress; the only user to whom it leads as an alias
- * or a catch-all; and users who were granted it. Forwards change nothing, and a group is nobody's.
+ * or a catch-all; and users who were granted it. Forwards change nothing, and a group is nobody's. No setting opens an address of a
+ * domain that is isolated from the user's (auth/domain_settings.h).
  */
 #ifndef PH_DELIVERY_SENDER_H
 #define PH_DELIVERY_SENDER_H
@@ -21,6 +22,8 @@ struct ph_author {
     struct ph_arena *arena;
     struct ph_error *err;
     bool ignores_names; /* addresses in display names and comments are not checked */
+    bool
+        checks_only_isolation; /* any author passes who is not in a domain that is isolated from the user's */
 };
 /* Applies that check to the From and Sender fields of HEADER, as ph_from_check describes. */
 int ph_sender_check_header(const struct ph_author *author, struct ph_bytes header) PH_MUST_USE;

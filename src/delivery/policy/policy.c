@@ -2,6 +2,7 @@
 #include "delivery/policy/policy.h"
 
 #include "auth/address.h"
+#include "auth/domain_settings.h"
 #include "auth/user_name.h"
 
 const struct ph_setting_info ph_settings[PH_SETTING_COUNT] = {
@@ -62,6 +63,19 @@ bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, s
             most_specific(accounts, PH_RULE_FORWARD_TO, &scope, ph_term_domain(address), arena).len > 0);
 }
 
+int ph_policy_check_grant(struct ph_accounts *accounts, const struct ph_rule *grant, struct ph_bytes user,
+                          struct ph_arena *arena, struct ph_error *err)
+{
+    if (ph_domain_setting_is_used(accounts, PH_DOMAIN_ISOLATION)) {
+        const struct ph_bytes address = ph_term_name(accounts, grant->subject, arena);
+        if (ph_domains_are_apart(accounts, address, user) ||
+            ph_domains_are_apart(accounts, address, ph_term_name(accounts, grant->key, arena))) {
+            return PH_ENOTFOUND;
+        }
+    }
+    return ph_term_has_user(accounts, grant->key, user, arena, err);
+}
+
 int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
                             struct ph_arena *arena, struct ph_error *err)
 {
@@ -73,7 +87,7 @@ int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_bytes user, 
     for (size_t i = 0; i < sizeof subjects / sizeof subjects[0]; i++) {
         for (const struct ph_rule *rule = ph_rules_of(accounts, PH_RULE_SEND_AS, subjects[i], arena);
              rule != NULL && result == PH_ENOTFOUND; rule = rule->next) {
-            result = ph_term_has_user(accounts, rule->key, user, arena, err);
+            result = ph_policy_check_grant(accounts, rule, user, arena, err);
         }
     }
     return result;

@@ -55,6 +55,10 @@ bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, s
 int ph_policy_check_send_as(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
                             struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 
+/* The same for one PH_RULE_SEND_AS. A grant across isolated domains does not apply. */
+int ph_policy_check_grant(struct ph_accounts *accounts, const struct ph_rule *grant, struct ph_bytes user,
+                          struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
+
 /* Returns ADDRESS without its subaddress. SEPARATOR may be 0. */
 struct ph_bytes ph_policy_base_address(struct ph_bytes address, char separator, struct ph_arena *arena);
 

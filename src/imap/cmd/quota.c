@@ -5,11 +5,13 @@
  */
 #include "mailbox/user/quota.h"
 
+#include "auth/domain_settings.h"
 #include "imap/format.h"
 #include "imap/parse/parse.h"
 #include "imap/place.h"
+#include "mailbox/user/quota_total.h"
 
-enum { STORAGE_UNIT = 1024 };
+enum { STORAGE_UNIT = 1024, ROOTS = 2 /* the user and their domain */ };
 
 const char *ph_imap_parse_getquota(struct ph_imap_reader *reader, struct ph_imap_command *out_command)
 {
@@ -44,6 +46,11 @@ static bool is_limited(const struct ph_quota *quota, enum ph_quota_type type)
     return quota->max[type] != PH_QUOTA_UNLIMITED;
 }
 
+static bool has_limit(const struct ph_quota *quota)
+{
+    return is_limited(quota, PH_QUOTA_MESSAGES) || is_limited(quota, PH_QUOTA_OCTETS);
+}
+
 static void put_quota(struct ph_buf *out, struct ph_bytes root, const struct ph_quota *quota)
 {
     bool has_storage = is_limited(quota, PH_QUOTA_OCTETS);
@@ -69,9 +76,11 @@ enum ph_step ph_imap_getquota(struct ph_conn *conn, struct ph_imap_session *sess
     struct ph_access access = ph_imap_access(session);
     struct ph_quota quota;
     struct ph_error err = {0};
-    int result =
-        ph_quota_get(ph_imap_context_of(conn)->mailboxes, &access, command->mailbox.mailbox, &quota, &err);
-    if (result == PH_EDENIED) {
+    struct ph_mailboxes *mailboxes = ph_imap_context_of(conn)->mailboxes;
+    const bool is_domain = ph_bytes_eq(command->mailbox.mailbox, ph_domain_of(access.user));
+    int result = is_domain ? ph_quota_get_total(mailboxes, access.user, &quota, &err)
+                           : ph_quota_get(mailboxes, &access, command->mailbox.mailbox, &quota, &err);
+    if (result == PH_EDENIED || (result == PH_OK && is_domain && !has_limit(&quota))) {
         /* Who has an account here is nobody's business. */
         return ph_imap_no(conn, session, "[NONEXISTENT] No such quota root");
     }
@@ -87,7 +96,7 @@ enum ph_step ph_imap_getquotaroot(struct ph_conn *conn, struct ph_imap_session *
                                   const struct ph_imap_command *command)
 {
     struct ph_access access = ph_imap_access(session);
-    struct ph_quota quota;
+    struct ph_quota quotas[ROOTS];
     struct ph_error err = {0};
     if (!ph_bytes_eq(ph_imap_place_of(session, command->mailbox.mailbox).user, access.user)) {
         /* How full somebody else's account is does not follow from what he shares. */
@@ -96,19 +105,26 @@ enum ph_step ph_imap_getquotaroot(struct ph_conn *conn, struct ph_imap_session *
         ph_buf_str(ph_conn_out(conn), "\r\n");
         return ph_imap_ok(conn, session, "Done");
     }
-    if (ph_quota_get(ph_imap_context_of(conn)->mailboxes, &access, access.user, &quota, &err) != PH_OK) {
+    struct ph_mailboxes *mailboxes = ph_imap_context_of(conn)->mailboxes;
+    const struct ph_bytes roots[ROOTS] = {access.user, ph_domain_of(access.user)};
+    if (ph_quota_get(mailboxes, &access, access.user, &quotas[0], &err) != PH_OK ||
+        ph_quota_get_total(mailboxes, access.user, &quotas[1], &err) != PH_OK) {
         return ph_imap_fail(conn, session, &err);
     }
     struct ph_buf *out = ph_conn_out(conn);
     ph_buf_str(out, "* QUOTAROOT ");
     ph_imap_put_mailbox(out, session, command->mailbox.mailbox);
-    if (is_limited(&quota, PH_QUOTA_MESSAGES) || is_limited(&quota, PH_QUOTA_OCTETS)) {
-        ph_buf_str(out, " ");
-        ph_imap_put_astring(out, access.user);
-        ph_buf_str(out, "\r\n");
-        put_quota(out, access.user, &quota);
-    } else {
-        ph_buf_str(out, "\r\n");
+    for (size_t i = 0; i < ROOTS; i++) {
+        if (has_limit(&quotas[i])) {
+            ph_buf_str(out, " ");
+            ph_imap_put_astring(out, roots[i]);
+        }
+    }
+    ph_buf_str(out, "\r\n");
+    for (size_t i = 0; i < ROOTS; i++) {
+        if (has_limit(&quotas[i])) {
+            put_quota(out, roots[i], &quotas[i]);
+        }
     }
     return ph_imap_ok(conn, session, "Done");
 }

@@ -8,7 +8,7 @@
 #include "auth/user_name.h"
 #include "base/array.h"
 #include "delivery/intake/sender.h"
-#include "delivery/policy/rules.h"
+#include "delivery/policy/policy.h"
 #include "jmap/core/refusal.h"
 #include "jmap/methods.h"
 #include "mailbox/tree/metadata.h"
@@ -154,7 +154,7 @@ static void add_granted(struct ph_jmap_call *call, json_t *all)
     for (const struct ph_rule *rule = ph_rules_of(accounts, PH_RULE_SEND_AS, PH_BYTES(""), &call->arena);
          rule != NULL; rule = rule->next) {
         struct ph_error ignored = {0};
-        if (ph_term_has_user(accounts, rule->key, call->request->access.user, &call->arena, &ignored) ==
+        if (ph_policy_check_grant(accounts, rule, call->request->access.user, &call->arena, &ignored) ==
             PH_OK) {
             ph_array_push(&subjects, ph_arena_strdup(&call->arena, rule->subject));
         }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "base/array.h"
 #include "base/jobs.h"
@@ -483,7 +484,7 @@ static void follow_account(struct device *device)
     struct ph_accounts *accounts = device->pusher->jmap->accounts;
     struct ph_account_states *states = ph_accounts_states(accounts);
     struct ph_bytes user = ph_bytes_str(device->user);
-    const bool is_suspended = ph_user_is_suspended(accounts, user);
+    const bool is_suspended = ph_user_is_blocked(accounts, user);
     const bool is_resumed = device->was_suspended && !is_suspended;
     device->was_suspended |= is_suspended;
     if ((!is_resumed && !ph_identity_has_changed(states, user, device->account_mark)) ||

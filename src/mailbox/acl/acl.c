@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "auth/account_state.h"
+#include "auth/domain_settings.h"
 #include "auth/groups.h"
 #include "base/mem.h"
 #include "mailbox/acl/group_rights.h"
@@ -254,10 +255,12 @@ static int check_identifier(struct ph_mailboxes *mailboxes, const struct ph_acce
                    : ph_fail(err, PH_EDENIED,
                              "sharing with \"anyone\" is disabled: see imap.share_with_anyone");
     }
-    if (ph_acl_is_group(identifier, &who)) {
+    int result =
+        mailboxes->accounts == NULL ? PH_OK : ph_domains_check_together(mailboxes->accounts, owner, who, err);
+    if (result == PH_OK && ph_acl_is_group(identifier, &who)) {
         return check_group(mailboxes, who, err);
     }
-    int result = ph_store_user_check(mailboxes->db, who, err);
+    result = result == PH_OK ? ph_store_user_check(mailboxes->db, who, err) : result;
     return result == PH_ENOTFOUND
                ? ph_fail(err, PH_EINVALID, "user %.*s does not exist", (int)who.len, (const char *)who.ptr)
                : result;

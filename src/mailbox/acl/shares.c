@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "auth/domain_settings.h"
 #include "auth/groups.h"
 #include "base/array.h"
 #include "base/cache.h"
@@ -22,6 +23,7 @@ struct ph_shares {
     char *user;
     uint64_t generation;
     uint64_t read_us;
+    uint64_t settings_mark;   /* of the domains' isolation */
     uint64_t groups_mark;     /* 0: no group has rights */
     uint64_t groups_until_us; /* monotonic */
     bool lacks_groups;        /* a membership could not be read */
@@ -99,6 +101,11 @@ static bool has_user(const void *item, const void *key)
     return ph_bytes_eq(ph_bytes_str(slot->shares->user), *(const struct ph_bytes *)key);
 }
 
+static uint64_t settings_mark_of(const struct ph_mailboxes *mailboxes)
+{
+    return mailboxes->accounts == NULL ? 0 : ph_domain_settings_mark(mailboxes->accounts);
+}
+
 static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                  uint64_t *out_generation)
 {
@@ -109,7 +116,7 @@ static struct ph_shares *look_up(struct ph_mailboxes *mailboxes, struct ph_bytes
     const struct slot *slot = ph_cache_get(&cache->slots, ph_hash_bytes(user), has_user, &user, now_us);
     struct ph_shares *found = slot == NULL ? NULL : slot->shares;
     bool is_good = found != NULL && found->generation == cache->generation &&
-                   found->groups_mark == groups_mark &&
+                   found->groups_mark == groups_mark && found->settings_mark == settings_mark_of(mailboxes) &&
                    (groups_mark == 0 || ph_mono_us(mailboxes->clock) < found->groups_until_us);
     if (is_good) {
         atomic_fetch_add(&found->users, 1);
@@ -223,6 +230,14 @@ static void sort_ids(struct ph_shares_reading *reading)
     reading->ids.count = count;
 }
 
+/* Reports whether isolation keeps the user or group NAME from the mailbox that is being read. */
+static bool is_kept_out(const struct ph_shares_reading *reading, struct ph_bytes name)
+{
+    struct ph_accounts *accounts = reading->mailboxes->accounts;
+    return reading->is_for_cache && accounts != NULL &&
+           ph_domains_are_apart(accounts, reading->row.user, name);
+}
+
 /* Returns an identifier that applies to the user in the same way as IDENTIFIER, but names no group. */
 static struct ph_bytes without_group(const struct ph_shares_reading *reading, struct ph_bytes identifier)
 {
@@ -232,7 +247,8 @@ static struct ph_bytes without_group(const struct ph_shares_reading *reading, st
     }
     const bool is_negative = identifier.ptr[0] == '-';
     for (const struct ph_membership *item = reading->groups; item != NULL; item = item->next) {
-        if (ph_bytes_eq(item->group, group) && (is_negative ? item->takes : item->gives)) {
+        if (ph_bytes_eq(item->group, group) &&
+            (is_negative ? item->takes : item->gives && !is_kept_out(reading, group))) {
             return ph_bytes_str(is_negative ? "-anyone" : "anyone");
         }
     }
@@ -266,7 +282,8 @@ static int take_one(struct ph_rows *rows, size_t index, void *ctx, struct ph_err
     unsigned rights = ph_rights_by_acl(reading->entries.items, reading->entries.count, user);
     const struct ph_mailbox_row *row = &reading->row;
     rights &= (rights & PH_RIGHTS_TO_KNOW) != 0 ? (unsigned)PH_RIGHTS_ALL : (unsigned)PH_RIGHT_POST;
-    if (result == PH_OK && row->name.len > 0 && rights != 0 && !ph_bytes_eq(row->user, user)) {
+    if (result == PH_OK && row->name.len > 0 && rights != 0 && !ph_bytes_eq(row->user, user) &&
+        !is_kept_out(reading, user)) {
         shares->list[shares->count++] =
             (struct ph_share){{row->id, row->user, row->name, row->uid_validity}, rights};
     }
@@ -378,6 +395,7 @@ static struct ph_shares_reading *new_member_reading(struct ph_mailboxes *mailbox
     struct ph_shares_reading *reading = new_reading(mailboxes, user, generation, out_reads);
     struct ph_shares *shares = reading->shares;
     reading->is_for_cache = true;
+    shares->settings_mark = settings_mark_of(mailboxes);
     shares->groups_mark = ph_memberships_mark(mailboxes);
     if (shares->groups_mark != 0 && user.len > 0) {
         reading->groups = ph_memberships_read(mailboxes, user, &reading->groups_arena);

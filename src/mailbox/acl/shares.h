@@ -56,7 +56,7 @@ const struct ph_share *ph_shares_find_name(const struct ph_shares *shares, struc
 /* Returns PH_EUNAVAILABLE if a share may be missing because the members of a group could not be read. */
 int ph_shares_check_complete(const struct ph_shares *shares, struct ph_error *err) PH_MUST_USE;
 
-/* Like ph_mailbox_list_shared, as if USER were in every group. It does not use the directory, which may be renaming the user. */
+/* Like ph_mailbox_list_shared, as if USER were in every group and no domain were isolated. It does not use the directory, which may be renaming the user. */
 int ph_mailbox_list_maybe_shared(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                  int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
                                  struct ph_error *err) PH_MUST_USE;

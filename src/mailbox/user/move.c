@@ -83,6 +83,7 @@ void ph_mailboxes_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes us
         account->has_usage = false;
         account->is_stale = true;
     }
+    ph_quota_total_forget_user(quotas, user);
     quotas->generation++;
     pthread_mutex_unlock(&quotas->lock);
 }

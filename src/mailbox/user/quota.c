@@ -19,13 +19,13 @@ enum { LOOK_MS = 300 * 1000, JAMES_LOOK_MS = 5 * 1000 };
 
 /* ---- Numbers ---- */
 
-static void add(struct ph_usage *usage, const struct ph_usage *more)
+void ph_usage_add(struct ph_usage *usage, const struct ph_usage *more)
 {
     usage->messages += more->messages;
     usage->octets += more->octets;
 }
 
-static void subtract(struct ph_usage *usage, const struct ph_usage *less)
+void ph_usage_subtract(struct ph_usage *usage, const struct ph_usage *less)
 {
     usage->messages -= less->messages < usage->messages ? less->messages : usage->messages;
     usage->octets -= less->octets < usage->octets ? less->octets : usage->octets;
@@ -65,7 +65,7 @@ bool ph_quota_has_warnings(const struct ph_mailboxes *mailboxes)
     return mailboxes->quotas->options.warning_count > 0;
 }
 
-static bool fits(const struct ph_quota *quota, const struct ph_usage *more, enum ph_quota_how how)
+bool ph_quota_fits(const struct ph_quota *quota, const struct ph_usage *more, enum ph_quota_how how)
 {
     const uint64_t used[PH_QUOTA_TYPE_COUNT] = {quota->usage.messages, quota->usage.octets};
     const uint64_t added[PH_QUOTA_TYPE_COUNT] = {more->messages, more->octets};
@@ -80,7 +80,7 @@ static bool fits(const struct ph_quota *quota, const struct ph_usage *more, enum
     return true;
 }
 
-static bool is_unlimited(const struct ph_quota *quota)
+bool ph_quota_is_unlimited(const struct ph_quota *quota)
 {
     return quota->max[PH_QUOTA_MESSAGES] == PH_QUOTA_UNLIMITED &&
            quota->max[PH_QUOTA_OCTETS] == PH_QUOTA_UNLIMITED;
@@ -88,7 +88,7 @@ static bool is_unlimited(const struct ph_quota *quota)
 
 /* ---- Is there room ---- */
 
-bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
+static bool has_user_limits(struct ph_mailboxes *mailboxes)
 {
     struct ph_quotas *quotas = mailboxes->quotas;
     if (quotas->options.messages_max != 0 || quotas->options.octets_max != 0) {
@@ -115,6 +115,11 @@ bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
     return has_rows;
 }
 
+bool ph_quota_is_in_use(struct ph_mailboxes *mailboxes)
+{
+    return has_user_limits(mailboxes) || ph_quota_totals_are_in_use(mailboxes->quotas);
+}
+
 enum { USAGE_TEXT_BYTES = 64 };
 
 static void describe_usage(uint64_t used, uint64_t max, const char *unit, char out_text[USAGE_TEXT_BYTES])
@@ -127,14 +132,13 @@ static void describe_usage(uint64_t used, uint64_t max, const char *unit, char o
     }
 }
 
-static int refuse(const struct ph_quota_account *account, struct ph_error *err)
+int ph_quota_refuse(const char *name, const struct ph_quota *quota, struct ph_error *err)
 {
-    const struct ph_quota *quota = &account->quota;
     char messages[USAGE_TEXT_BYTES];
     char bytes[USAGE_TEXT_BYTES];
     describe_usage(quota->usage.messages, quota->max[PH_QUOTA_MESSAGES], "messages", messages);
     describe_usage(quota->usage.octets, quota->max[PH_QUOTA_OCTETS], "bytes", bytes);
-    return ph_fail(err, PH_EOVERQUOTA, "%s is over quota: %s, %s", account->user, messages, bytes);
+    return ph_fail(err, PH_EOVERQUOTA, "%s is over quota: %s, %s", name, messages, bytes);
 }
 
 static void pause_without_lock(struct ph_quotas *quotas, unsigned tries)
@@ -145,24 +149,24 @@ static void pause_without_lock(struct ph_quotas *quotas, unsigned tries)
 }
 
 /* With the lock. Nobody is refused on account of a number that may be too high. */
-static int check(struct ph_quotas *quotas, struct ph_quota_account *account, const struct ph_usage *more,
-                 enum ph_quota_how how, struct ph_error *err)
+static int check_own(struct ph_quotas *quotas, struct ph_quota_account *account, const struct ph_usage *more,
+                     enum ph_quota_how how, struct ph_error *err)
 {
     int result = ph_quota_account_limits(quotas, account, err);
-    if (result != PH_OK || is_unlimited(&account->quota)) {
+    if (result != PH_OK || ph_quota_is_unlimited(&account->quota)) {
         return result;
     }
     for (unsigned tries = 0; result == PH_OK; tries++) {
         bool is_old = ph_quota_account_is_old(quotas, account);
-        if (!is_old && fits(&account->quota, more, how)) {
+        if (!is_old && ph_quota_fits(&account->quota, more, how)) {
             return PH_OK;
         }
         if (!is_old && ph_quota_account_is_true(quotas, account)) {
-            return refuse(account, err);
+            return ph_quota_refuse(account->user, &account->quota, err);
         }
         if (tries == TRIES_MAX) {
             ph_quota_account_doubt(quotas, account);
-            return refuse(account, err);
+            return ph_quota_refuse(account->user, &account->quota, err);
         }
         if (tries > 0) {
             pause_without_lock(quotas, tries);
@@ -172,16 +176,34 @@ static int check(struct ph_quotas *quotas, struct ph_quota_account *account, con
     return result;
 }
 
+/* With the lock. Each check may give it up, so the other one is repeated if mail was added for the user in the meantime. */
+static int check(struct ph_quotas *quotas, struct ph_quota_account *account,
+                 const struct ph_quota_request *request, bool has_own, struct ph_error *err)
+{
+    int result = PH_OK;
+    for (unsigned tries = 0; result == PH_OK && tries < TRIES_MAX; tries++) {
+        result = has_own ? check_own(quotas, account, request->more, request->how, err) : PH_OK;
+        const uint64_t added = account->added.messages;
+        result = result == PH_OK ? ph_quota_total_check(quotas, account, request, err) : result;
+        if (account->added.messages == added) {
+            break;
+        }
+    }
+    return result;
+}
+
 int ph_quota_look(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *more,
                   struct ph_error *err)
 {
-    if (!ph_quota_is_in_use(mailboxes) || ph_hidden_is(user)) {
+    struct ph_quotas *quotas = mailboxes->quotas;
+    const bool has_own = has_user_limits(mailboxes);
+    if ((!has_own && !ph_quota_totals_are_in_use(quotas)) || ph_hidden_is(user)) {
         return PH_OK;
     }
-    struct ph_quotas *quotas = mailboxes->quotas;
     pthread_mutex_lock(&quotas->lock);
     struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
-    int result = check(quotas, account, more, PH_QUOTA_KEEP, err);
+    const struct ph_quota_request request = {.more = more, .how = PH_QUOTA_KEEP};
+    int result = check(quotas, account, &request, has_own, err);
     ph_quota_account_release(account);
     pthread_mutex_unlock(&quotas->lock);
     return result;
@@ -218,10 +240,11 @@ static void settle(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     taking->quotas = NULL;
     unsigned crossed = 0;
     pthread_mutex_lock(&quotas->lock);
-    subtract(&account->pending, &taking->usage);
+    ph_usage_subtract(&account->pending, &taking->usage);
     account->doubted_us = account->pending.messages == 0 ? 0 : account->doubted_us;
     if (result != PH_OK && result != PH_EUNKNOWN_OUTCOME) {
-        subtract(&account->quota.usage, &taking->usage);
+        ph_usage_subtract(&account->quota.usage, &taking->usage);
+        ph_quota_total_change(account, &(struct ph_usage){0}, &taking->usage);
     } else if (account->has_usage && account->has_limits) {
         unsigned warning = ph_quota_warning(quotas->mailboxes, &account->quota);
         crossed = warning > account->warned ? warning : 0;
@@ -236,21 +259,38 @@ static void settle(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     pthread_mutex_unlock(&quotas->lock);
 }
 
+/* Sums what PLAN has taken in the domain of ACCOUNT. */
+static struct ph_usage taken_in_domain(const struct ph_plan *plan, const struct ph_quota_account *account)
+{
+    struct ph_usage sum = {0};
+    for (const struct ph_plan_hook *hook = plan->hooks; hook != NULL; hook = hook->next) {
+        const struct taking *taking = hook->done == settle ? (const struct taking *)hook : NULL;
+        if (taking != NULL && taking->quotas != NULL && taking->account->total == account->total) {
+            ph_usage_add(&sum, &taking->usage);
+        }
+    }
+    return sum;
+}
+
 int ph_quota_take(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_usage *more,
                   enum ph_quota_how how, struct ph_plan *plan, struct ph_error *err)
 {
-    if (how == PH_QUOTA_TAKEN || !ph_quota_is_in_use(mailboxes) || ph_hidden_is(user)) {
+    struct ph_quotas *quotas = mailboxes->quotas;
+    const bool has_own = how != PH_QUOTA_TAKEN && has_user_limits(mailboxes);
+    if (how == PH_QUOTA_TAKEN || (!has_own && !ph_quota_totals_are_in_use(quotas)) || ph_hidden_is(user)) {
         return PH_OK;
     }
-    struct ph_quotas *quotas = mailboxes->quotas;
     struct taking *taking = ph_arena_zalloc(plan->arena, sizeof *taking);
     pthread_mutex_lock(&quotas->lock);
     struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
-    int result = how == PH_QUOTA_PASS ? PH_OK : check(quotas, account, more, how, err);
+    const struct ph_quota_request request = {
+        more, how, how == PH_QUOTA_LAST ? taken_in_domain(plan, account) : (struct ph_usage){0}};
+    int result = how == PH_QUOTA_PASS ? PH_OK : check(quotas, account, &request, has_own, err);
     if (result == PH_OK) {
-        add(&account->pending, more);
-        add(&account->added, more);
-        add(&account->quota.usage, more);
+        ph_usage_add(&account->pending, more);
+        ph_usage_add(&account->added, more);
+        ph_usage_add(&account->quota.usage, more);
+        ph_quota_total_change(account, more, &(struct ph_usage){0});
         *taking = (struct taking){{.done = settle}, quotas, account, *more};
         ph_plan_hook_add(plan, &taking->hook);
     } else {
@@ -286,6 +326,7 @@ static void freed(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
     struct ph_quota_account *account = ph_quota_account_find(freeing->quotas, freeing->user);
     if (account != NULL) {
         account->is_stale = true;
+        ph_quota_total_suspect(account);
     }
     pthread_mutex_unlock(&freeing->quotas->lock);
 }
@@ -315,7 +356,7 @@ int ph_quota_get(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
     result = ph_quota_account_limits(quotas, account, err);
     /* Mail programs ask at every SELECT, and are told nothing of what has no limit. */
-    bool is_wanted = access->is_administrator || !is_unlimited(&account->quota);
+    bool is_wanted = access->is_administrator || !ph_quota_is_unlimited(&account->quota);
     for (unsigned tries = 0; is_wanted && result == PH_OK; tries++) {
         if (!account->is_unknown && !ph_quota_account_is_old(quotas, account) &&
             ph_quota_account_is_true(quotas, account)) {

@@ -35,7 +35,7 @@ static void drop_unused(struct ph_quotas *quotas)
              node = next) {
             struct ph_quota_account *account = (struct ph_quota_account *)node;
             next = node->next;
-            if (account->users == 0) {
+            if (account->users == 0 && account->total == NULL) {
                 ph_map_remove(&quotas->accounts, node);
                 free(account);
             }
@@ -52,7 +52,7 @@ struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct 
 {
     struct ph_quota_account *account = ph_quota_account_find(quotas, user);
     if (account == NULL) {
-        if (quotas->accounts.count >= PH_QUOTA_ACCOUNTS_MAX) {
+        if (quotas->accounts.count - quotas->member_count >= PH_QUOTA_ACCOUNTS_MAX) {
             drop_unused(quotas);
         }
         account = ph_zalloc(sizeof *account + user.len + 1);
@@ -60,6 +60,7 @@ struct ph_quota_account *ph_quota_account_hold(struct ph_quotas *quotas, struct 
         account->user_len = user.len;
         ph_map_add(&quotas->accounts, &account->node, ph_hash_bytes(user));
     }
+    ph_quota_total_join(quotas, account);
     account->users++;
     return account;
 }
@@ -122,6 +123,7 @@ int ph_quota_account_usage(struct ph_quotas *quotas, struct ph_quota_account *ac
     pthread_mutex_lock(&quotas->lock);
     if (result != PH_OK) {
         account->is_stale = true;
+        ph_quota_total_suspect(account);
         return result;
     }
     account->quota.usage = found;
@@ -136,13 +138,24 @@ int ph_quota_account_usage(struct ph_quotas *quotas, struct ph_quota_account *ac
     account->is_unknown = is_unknown;
     account->is_exact = more == 0;
     account->usage_us = now_us(quotas);
+    if (!is_unknown) {
+        const struct ph_usage counted = account->counted;
+        ph_quota_total_change(account, &account->quota.usage, &counted);
+    }
+    if (!account->is_exact) {
+        ph_quota_total_suspect(account);
+    }
     return PH_OK;
+}
+
+uint64_t ph_quota_usage_max_age_ms(const struct ph_quotas *quotas)
+{
+    return quotas->mailboxes->caps.sees_all_changes ? LOCAL_MS : PH_QUOTA_KNOWN_MS;
 }
 
 bool ph_quota_account_is_old(const struct ph_quotas *quotas, const struct ph_quota_account *account)
 {
-    uint64_t max_ms = quotas->mailboxes->caps.sees_all_changes ? LOCAL_MS : PH_QUOTA_KNOWN_MS;
-    max_ms = account->is_unknown ? UNKNOWN_MS : max_ms;
+    const uint64_t max_ms = account->is_unknown ? UNKNOWN_MS : ph_quota_usage_max_age_ms(quotas);
     return !account->has_usage || now_us(quotas) - account->usage_us >= max_ms * 1000 ||
            (account->is_stale && account->warned > 0);
 }
@@ -181,6 +194,7 @@ void ph_quotas_free(struct ph_quotas **quotas)
         return;
     }
     ph_map_fini(&(*quotas)->accounts, free);
+    ph_map_fini(&(*quotas)->totals, free);
     pthread_mutex_destroy(&(*quotas)->watch_lock);
     pthread_mutex_destroy(&(*quotas)->lock);
     free(*quotas);

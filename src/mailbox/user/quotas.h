@@ -9,12 +9,16 @@
 #define PH_MAILBOX_QUOTAS_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "base/map.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/quota.h"
 
 enum { PH_QUOTA_BUCKETS = 4096, PH_QUOTA_ACCOUNTS_MAX = 65536 };
+
+struct ph_jobs;
+struct ph_quota_total;
 
 struct ph_quota_account {
     struct ph_map_node node;
@@ -30,8 +34,12 @@ struct ph_quota_account {
     uint64_t generation; /* of the limits */
     uint64_t limits_us;  /* when they were read */
     uint64_t usage_us;
-    uint64_t doubted_us; /* until then nobody waits for plans under way */
-    unsigned warned;     /* the percentage that was passed last, and not left since */
+    uint64_t doubted_us;          /* until then nobody waits for plans under way */
+    unsigned warned;              /* the percentage that was passed last, and not left since */
+    struct ph_quota_total *total; /* of its domain, or NULL; an entry that has one is never dropped */
+    struct ph_usage counted;      /* its part of that total */
+    bool is_suspect;              /* that part may be wrong */
+    struct ph_quota_account *next_suspect;
     size_t user_len;
     char user[];
 };
@@ -46,6 +54,11 @@ struct ph_quotas {
     uint64_t generation; /* one more with every limit that is set here */
     uint32_t hand;       /* where room for new entries is looked for next */
     struct ph_map accounts;
+    struct ph_map totals;    /* by domain */
+    size_t member_count;     /* of the accounts that have a total */
+    struct ph_jobs *counter; /* NULL until the first total is counted */
+    atomic_bool has_totals;
+    atomic_bool is_stopping;
     /* Held while it is called. */
     pthread_mutex_t watch_lock;
     void (*crossed)(void *ctx, struct ph_bytes user, unsigned percent);
@@ -76,5 +89,39 @@ bool ph_quota_account_is_old(const struct ph_quotas *quotas, const struct ph_quo
 bool ph_quota_account_is_true(const struct ph_quotas *quotas, const struct ph_quota_account *account);
 /* It was read again and again, and plans were under way each time: for a moment what is known counts as true. */
 void ph_quota_account_doubt(const struct ph_quotas *quotas, struct ph_quota_account *account);
+/* Returns how long a usage that was read is trusted. */
+uint64_t ph_quota_usage_max_age_ms(const struct ph_quotas *quotas);
+
+/* quota.c */
+void ph_usage_add(struct ph_usage *usage, const struct ph_usage *more);
+void ph_usage_subtract(struct ph_usage *usage, const struct ph_usage *less);
+bool ph_quota_is_unlimited(const struct ph_quota *quota);
+bool ph_quota_fits(const struct ph_quota *quota, const struct ph_usage *more, enum ph_quota_how how);
+/* Returns PH_EOVERQUOTA for the user or domain NAME. */
+int ph_quota_refuse(const char *name, const struct ph_quota *quota, struct ph_error *err);
+
+/* quota_total.c. These two are called without the lock. */
+bool ph_quota_totals_are_in_use(struct ph_quotas *quotas);
+/* Ends the background counts. QUOTAS may be NULL. */
+void ph_quota_totals_stop(struct ph_quotas *quotas);
+
+struct ph_quota_request {
+    const struct ph_usage *more;
+    enum ph_quota_how how;
+    struct ph_usage
+        taken_in_domain; /* for other recipients of the same message; PH_QUOTA_LAST disregards it */
+};
+
+/* The rest needs the lock, which the check may give up in the meantime. If it passes, the room is there now. */
+int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *account,
+                         const struct ph_quota_request *request, struct ph_error *err) PH_MUST_USE;
+/* Links ACCOUNT to the total of its domain, if one is kept. */
+void ph_quota_total_join(struct ph_quotas *quotas, struct ph_quota_account *account);
+void ph_quota_total_change(struct ph_quota_account *account, const struct ph_usage *more,
+                           const struct ph_usage *less);
+/* Notes that ACCOUNT may have less mail than was counted. */
+void ph_quota_total_suspect(struct ph_quota_account *account);
+/* Notes that USER may have any amount of mail, after a rename or a removal. */
+void ph_quota_total_forget_user(struct ph_quotas *quotas, struct ph_bytes user);
 
 #endif

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains, users and aliases. */
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/access.h"
 #include "auth/address.h"
-#include "auth/holds.h"
+#include "auth/domain_settings.h"
 #include "auth/listing.h"
 #include "base/mem.h"
 
@@ -14,26 +15,14 @@ enum { PASSWORD_MAX = 4096 };
 
 /* ---- Domains ---- */
 
+/* "no-key" is for a restore, which brings the domain's own keys. */
 int ph_op_domain_add(struct ph_operation *op)
 {
     struct ph_bytes domain;
     int result = ph_op_text(op, "domain", &domain);
-    return result == PH_OK ? ph_domain_add(op->admin->accounts, domain, op->err) : result;
-}
-
-int ph_op_domain_remove(struct ph_operation *op)
-{
-    struct ph_bytes domain;
-    struct ph_bytes canonical;
-    int result = ph_op_text(op, "domain", &domain);
-    result = result == PH_OK ? ph_domain_canonical(domain, &op->arena, &canonical, op->err) : result;
-    result = result == PH_OK ? ph_holds_check_free(op->admin->accounts, canonical, op->err) : result;
-    result = result == PH_OK ? ph_domain_remove(op->admin->accounts, canonical, op->err) : result;
-    if (result == PH_OK) {
-        ph_op_dkim_forget_domain(op, canonical);
-        result = ph_op_forget_rules(op, ph_rules_forget_domain, canonical);
-    }
-    return result == PH_OK ? ph_op_quota_remove(op, PH_QUOTA_DOMAIN, canonical) : result;
+    result = result == PH_OK ? ph_domain_add(op->admin->accounts, domain, op->err) : result;
+    const bool has_key = op->admin->compatibility_level >= 2 && !ph_op_flag(op, "no-key");
+    return has_key && (result == PH_OK || result == PH_ECONFLICT) ? ph_op_dkim_provide(op) : result;
 }
 
 static int each_domain(struct ph_bytes domain, void *ctx)
@@ -133,7 +122,7 @@ static int verify(struct ph_operation *op, struct ph_bytes password)
     (void)ph_wait_end(&wait);
     if (ph_login_state(login) != PH_LOGIN_OK) {
         const struct ph_error *err = ph_login_error(login);
-        result = err->code == PH_EDENIED && !ph_user_is_suspended(op->admin->accounts, user)
+        result = err->code == PH_EDENIED && !ph_user_is_blocked(op->admin->accounts, user)
                      ? ph_fail(op->err, PH_EDENIED, "the password is wrong")
                      : ph_fail(op->err, err->code, "%s", err->text);
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* DKIM keys, and what else `posthouse dns` and `doctor` need to know about a domain. No output has a private key. */
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/operations-private.h"
 #include "auth/address.h"
 #include "base/mem.h"
@@ -145,6 +146,47 @@ int ph_op_dkim_generate(struct ph_operation *op)
         result = change_keys(op, add_key, key);
     }
     ph_dkim_key_free(&key);
+    return result;
+}
+
+/*
+ * A signature whose key is not published counts as none (RFC 6376 section 6.1), so the first key can sign immediately. But if a parent
+ * domain signs this one's mail, the key would replace a valid signature, and so is pending.
+ */
+static int add_first_key(struct ph_operation *op, struct ph_dkim_keys *keys, const struct ph_dkim_key *key)
+{
+    if (keys->count > 0) {
+        return PH_OK;
+    }
+    struct ph_dkim_keys parent;
+    struct ph_dkim_entry *entry = NULL;
+    const int result = ph_dkim_keys_read_signing(op->admin->db, keys->domain, &parent, op->err);
+    keys->adds_pending = ph_dkim_keys_can_sign(&parent);
+    ph_dkim_keys_fini(&parent);
+    const int64_t now_ms = (int64_t)(ph_real_us(op->admin->clock) / 1000);
+    return result == PH_OK ? ph_dkim_keys_add(op->admin->db, keys, PH_BYTES(""), key, now_ms, &entry, op->err)
+                           : result;
+}
+
+int ph_op_dkim_provide(struct ph_operation *op)
+{
+    struct ph_bytes domain = {0};
+    struct ph_dkim_keys keys;
+    struct ph_dkim_key *key = NULL;
+    int result = ph_op_domain(op, &domain);
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_dkim_keys_read(op->admin->db, domain, &keys, op->err);
+    if (result == PH_EINVALID && !ph_db_has_sending_tables(op->admin->db)) {
+        ph_op_warn(op, "the domain has no DKIM key: run `posthouse schema upgrade`, then repeat the command");
+        result = PH_OK;
+    } else if (result == PH_OK && keys.count == 0) {
+        result = ph_dkim_key_generate(PH_DKIM_RSA, &key, op->err);
+        result = result == PH_OK ? change_keys(op, add_first_key, key) : result;
+    }
+    ph_dkim_key_free(&key);
+    ph_dkim_keys_fini(&keys);
     return result;
 }
 

@@ -10,6 +10,7 @@
 #include "auth/address.h"
 #include "auth/delegated.h"
 #include "auth/directory.h"
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "auth/subject.h"
 #include "store/account/user.h"
@@ -236,6 +237,11 @@ int ph_op_user_rename(struct ph_operation *op)
     struct ph_bytes to = {0};
     int result = take_name(op, "user", &from);
     result = result == PH_OK ? take_name(op, "address", &to) : result;
+    /* An interrupted rename must be completed in any case. */
+    if (result == PH_OK &&
+        ph_account_check_not_moving(ph_accounts_states(op->admin->accounts), from, NULL) == PH_OK) {
+        result = ph_domains_check_together(op->admin->accounts, from, to, op->err);
+    }
     bool is_in_directory = false;
     if (result == PH_OK && ph_directory_client(op->admin->accounts) != NULL) {
         result = ph_user_is_in_directory(op->admin->accounts, from, &is_in_directory, op->err);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How much mail accounts may have, and have. */
 #include "mailbox/user/quota.h"
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/operations-private.h"
 #include "auth/address.h"
 #include "mailbox/counts/counts.h"
@@ -28,8 +29,7 @@ int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op
 
 /* ---- quota set ---- */
 
-/* "10G", "5000": decimal digits, and of octets K, M, G or T for powers of 1024. */
-static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
+bool ph_op_parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
 {
     static const char units[] = "KMGT";
     unsigned shift = 0;
@@ -62,7 +62,7 @@ static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enu
         return ph_quota_set(op->admin->mailboxes, &administrator, whose->scope, whose->name, type, NULL,
                             op->err);
     }
-    if (!ph_bytes_eq(text, PH_BYTES("none")) && !parse_amount(text, type == PH_QUOTA_OCTETS, &max)) {
+    if (!ph_bytes_eq(text, PH_BYTES("none")) && !ph_op_parse_amount(text, type == PH_QUOTA_OCTETS, &max)) {
         return ph_fail(op->err, PH_EINVALID, "--%s: expected a number%s, none or default, found \"%.*s\"",
                        type == PH_QUOTA_OCTETS ? "bytes" : key,
                        type == PH_QUOTA_OCTETS ? " such as 500M or 10G" : "",

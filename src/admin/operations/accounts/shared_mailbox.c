@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `shared-mailbox create`: an account without a password, in which a group works. A repeated command adds what is missing. */
 #include "admin/operations/accounts/lifecycle.h"
+#include "auth/domain_settings.h"
 #include "auth/foreign_hash.h"
 #include "auth/groups.h"
 #include "auth/user_import.h"
@@ -23,6 +24,7 @@ static int find_grantee(struct ph_operation *op, struct ph_bytes address, struct
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes name = {0};
     int result = ph_op_user_name(op, "group", &name);
+    result = result == PH_OK ? ph_domains_check_together(accounts, address, name, op->err) : result;
     if (result != PH_OK) {
         return result;
     }

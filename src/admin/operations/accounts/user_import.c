@@ -11,6 +11,7 @@
 #include "auth/access.h"
 #include "auth/account_state.h"
 #include "auth/address.h"
+#include "auth/domain_settings.h"
 #include "auth/foreign_hash.h"
 #include "base/crew.h"
 #include "delivery/expand/recipient.h"
@@ -45,6 +46,7 @@ struct batch {
     bool is_update;
     struct user *users;
     size_t count;
+    json_t *free_places; /* by domain, of those with a user limit */
 };
 
 static struct ph_bytes text_of(const struct user *user, const char *key)
@@ -362,11 +364,31 @@ static int report(struct ph_operation *op, struct user *user)
                       ph_op_outcome(user->entry, user->is_changed ? outcome : "unchanged", user->warning));
 }
 
+/* Gives the new USER a place within the limit of their domain. A domain's users are counted once for each batch. */
+static int take_place(const struct batch *batch, struct user *user)
+{
+    struct ph_accounts *accounts = batch->op->admin->accounts;
+    const struct ph_bytes domain = ph_domain_of(user->row.name);
+    const char *key = ph_arena_strdup(&user->arena, domain);
+    const json_t *known = json_object_get(batch->free_places, key);
+    uint64_t count = (uint64_t)json_integer_value(known);
+    const int result =
+        known == NULL ? ph_domain_count_free_places(accounts, domain, &count, &user->error) : PH_OK;
+    if (result != PH_OK || count == PH_DOMAIN_UNSET) {
+        return result;
+    }
+    json_object_set_new(batch->free_places, key, json_integer(count == 0 ? 0 : (json_int_t)count - 1));
+    return count == 0 ? ph_domain_refuse_user(accounts, domain, &user->error) : PH_OK;
+}
+
 static int run_batch(struct batch *batch)
 {
     for (size_t i = 0; i < batch->count; i++) {
         struct user *user = &batch->users[i];
         user->error.code = check_user(batch->op->admin, user);
+        if (user->error.code == PH_OK && !user->exists) {
+            user->error.code = take_place(batch, user);
+        }
         if (has_store_failed(user)) {
             return ph_fail(batch->op->err, user->error.code, "%s", user->error.text);
         }
@@ -389,6 +411,7 @@ int ph_op_user_import(struct ph_operation *op)
         .is_dry_run = json_is_true(json_object_get(op->request->arguments, "dry-run")),
         .is_update = json_is_true(json_object_get(op->request->arguments, "update")),
         .count = result == PH_OK ? json_array_size(entries) : 0,
+        .free_places = json_object(),
     };
     batch.users = ph_arena_zalloc(&op->arena, (batch.count + 1) * sizeof *batch.users);
     for (size_t i = 0; i < batch.count; i++) {
@@ -404,6 +427,7 @@ int ph_op_user_import(struct ph_operation *op)
     for (size_t i = 0; i < batch.count; i++) {
         ph_arena_fini(&batch.users[i].arena);
     }
+    json_decref(batch.free_places);
     json_decref(entries);
     return result;
 }

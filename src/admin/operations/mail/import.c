@@ -17,6 +17,7 @@
 #include "admin/operations/operations-private.h"
 #include "admin/user_record.h"
 #include "auth/address.h"
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "auth/user_import.h"
 #include "mailbox/separator.h"
@@ -275,6 +276,7 @@ int ph_op_import_user(struct ph_operation *op)
     json_t *skipped = json_array();
     json_object_set_new(op->result, "skipped", skipped);
     result = ph_user_check_new(accounts, row.name, op->err);
+    result = result == PH_OK ? ph_domain_check_free_place(accounts, row.name, op->err) : result;
     result = result == PH_OK ? ph_account_prepare_name(&job) : result;
     result = result == PH_OK ? ph_account_claim_name(accounts, row.name, op->err) : result;
     if (result == PH_OK && key.len > 0) {

@@ -9,6 +9,7 @@
 
 #include "admin/account_data.h"
 #include "admin/operations/accounts/account_list-private.h"
+#include "auth/domain_settings.h"
 #include "delivery/policy/retention.h"
 
 enum { SUBJECTS_MAX = 4096 };
@@ -145,10 +146,25 @@ static int parse_given(struct request *request, struct ph_rule *out_rule)
     return result;
 }
 
+/* It runs before any lookup, so that the error does not reveal who exists in the other domain. */
+static int check_isolation(const struct request *request)
+{
+    struct ph_rule_name names[PH_RULE_VALUE] = {0};
+    int result = PH_OK;
+    for (unsigned part = 0; result == PH_OK && part < PH_RULE_VALUE; part++) {
+        result = ph_rule_spell(&request->job, &request->fields[part], request->texts[part], &names[part]);
+    }
+    return result == PH_OK
+               ? ph_domains_check_together(request->job.admin->accounts, names[PH_RULE_SUBJECT].text,
+                                           names[PH_RULE_KEY].text, request->job.err)
+               : result;
+}
+
 static int select_new(struct request *request)
 {
-    struct ph_rule rule;
-    int result = parse_given(request, &rule);
+    struct ph_rule rule = {0};
+    int result = request->type->kind == PH_RULE_SEND_AS ? check_isolation(request) : PH_OK;
+    result = result == PH_OK ? parse_given(request, &rule) : result;
     if (result == PH_OK && request->type->parse_value != NULL) {
         result = request->type->parse_value(&request->job, request->texts[PH_RULE_VALUE], &rule);
     }
@@ -171,7 +187,7 @@ static int select_stored(struct request *request)
     for (const struct ph_rule *rule =
              ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
          result == PH_OK && rule != NULL; rule = rule->next) {
-        bool is_match = true;
+        bool is_match = request->type->kind != PH_RULE_SETTING || !ph_domain_setting_is_key(rule->key);
         for (unsigned part = 0; is_match && part < PH_RULE_VALUE; part++) {
             is_match = !request->is_given[part] ||
                        ph_bytes_eq(ph_rule_name_of(job, ph_rule_term(rule, part)), names[part].text);

@@ -3,6 +3,7 @@
 #include <limits.h>
 
 #include "admin/operations/queue/queue-private.h"
+#include "auth/domain_settings.h"
 #include "delivery/expand/queued_names.h"
 #include "mime/header.h"
 
@@ -45,7 +46,7 @@ static void describe_hold(struct ph_accounts *accounts, const struct ph_queue_me
     const char *reason = holds[message->hold][1];
     struct ph_bytes user;
     const bool exists = ph_queued_user(accounts, message, arena, &user);
-    if (message->hold == PH_HOLD_NONE && (!exists || ph_user_is_suspended(accounts, user))) {
+    if (message->hold == PH_HOLD_NONE && (!exists || ph_user_is_blocked(accounts, user))) {
         hold = "account";
         reason = exists ? "the user is suspended" : "the user was removed";
     } else if (message->hold != PH_HOLD_NONE && message->origin.hold_text != NULL) {

@@ -5,6 +5,7 @@
  */
 #include "app/cli/restore/restore-private.h"
 #include "auth/address.h"
+#include "auth/domain_settings.h"
 #include "mailauth/keys.h"
 #include "store/account/quota_limit.h"
 
@@ -25,12 +26,20 @@ static int restore_name(struct ph_restore *r)
     r->is_domain_missing = json_object_get(r->local_domains, r->domain) == NULL;
     if (result == PH_OK && r->is_domain_missing && !r->is_dry) {
         json_t *answer = NULL;
-        result = ph_channel_ask(r->live, "domain add", json_pack("{s:s}", "domain", r->domain), NULL, NULL,
+        result = ph_channel_ask(r->live, "domain add",
+                                json_pack("{s:s, s:b}", "domain", r->domain, "no-key", true), NULL, NULL,
                                 &answer, r->err);
         json_decref(answer);
     }
     if (result == PH_OK && r->is_domain_missing) {
         ph_restore_report_added(r, r->domain, "domain");
+    }
+    /* A domain that still exists may have been resumed since. */
+    if (result == PH_OK && r->is_domain_missing &&
+        ph_domain_is_suspended(r->backup->accounts, ph_bytes_str(r->domain))) {
+        const struct ph_restore_change change = {
+            r->domain, "suspension", json_pack("{s:s}", "domain", r->domain), {0}};
+        (void)ph_restore_apply(r, "domain suspend", &change);
     }
     return result;
 }

@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Operations on a domain as a whole (docs/hosting.md). */
+#ifndef PH_ADMIN_OPERATIONS_DOMAIN_H
+#define PH_ADMIN_OPERATIONS_DOMAIN_H
+
+#include "admin/operations/operations-private.h"
+
+ph_operation_run ph_op_domain_show, ph_op_domain_totals, ph_op_domain_set, ph_op_domain_suspend,
+    ph_op_domain_resume;
+
+/* dkim.c. Generates a key for the argument "domain", unless it has one. */
+int ph_op_dkim_provide(struct ph_operation *op) PH_MUST_USE;
+/* quota.c. Parses decimal digits; with HAS_UNITS also K, M, G or T for powers of 1024. */
+bool ph_op_parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount);
+
+#endif

@@ -1,0 +1,248 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `domain remove`. With its users, everything is checked before anything is deleted. The domain is then suspended, each user is
+ * removed by `user remove`, and the domain's row goes last. So a repeated command completes an interrupted one.
+ */
+#include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/policy/rules.h"
+#include "auth/address.h"
+#include "auth/domain_settings.h"
+#include "auth/holds.h"
+#include "base/array.h"
+#include "delivery/expand/recipient.h"
+#include "mailbox/counts/counts.h"
+#include "store/account/domain.h"
+
+struct removal {
+    struct ph_operation *op;
+    struct ph_bytes domain;
+    PH_ARRAY(struct ph_bytes) users;
+    size_t mappings;         /* of its own addresses */
+    size_t foreign_mappings; /* that lead into it from another domain */
+    json_int_t held_messages;
+};
+
+static const char *text_of(const struct removal *r, struct ph_bytes text)
+{
+    return ph_arena_strdup(&r->op->arena, text);
+}
+
+static bool is_inside(const struct removal *r, struct ph_bytes name)
+{
+    return ph_bytes_eq(ph_domain_of(name), r->domain);
+}
+
+static int add_user(struct ph_bytes user, void *ctx)
+{
+    struct removal *r = ctx;
+    ph_array_push(&r->users, ph_arena_bytes(&r->op->arena, user));
+    return PH_OK;
+}
+
+static int count_mapping(const struct ph_mapping *mapping, void *ctx)
+{
+    struct removal *r = ctx;
+    r->mappings += is_inside(r, mapping->source) ? 1 : 0;
+    r->foreign_mappings += !is_inside(r, mapping->source) && is_inside(r, mapping->target) ? 1 : 0;
+    return PH_OK;
+}
+
+static int count_mappings(struct removal *r)
+{
+    r->mappings = r->foreign_mappings = 0;
+    return ph_mapping_list(r->op->admin->accounts, PH_BYTES(""), count_mapping, r, r->op->err);
+}
+
+/* ---- Checks ---- */
+
+/* Reports whether ADDRESS is in the domain, or its mail goes only there. */
+static bool depends_on_domain(const struct removal *r, struct ph_bytes address)
+{
+    struct ph_operation *op = r->op;
+    struct ph_targets targets;
+    struct ph_error ignored = {0};
+    if (ph_address_canonical(address, &op->arena, &address, &ignored) != PH_OK) {
+        return false;
+    }
+    bool is_only = ph_recipient_expand(op->admin->accounts, op->admin->subaddress_separator, address,
+                                       &op->arena, &targets, &ignored) == PH_OK &&
+                   targets.outside_count == 0 && targets.count > 0;
+    for (unsigned i = 0; is_only && i < targets.count; i++) {
+        is_only = is_inside(r, targets.list[i].user);
+    }
+    return is_only || is_inside(r, address);
+}
+
+static int check_duties(const struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    struct ph_accounts *accounts = op->admin->accounts;
+    const struct ph_rule_job job = ph_op_rule_job(op);
+    if (op->admin->postmaster != NULL && depends_on_domain(r, ph_bytes_str(op->admin->postmaster))) {
+        return ph_fail(op->err, PH_EDENIED,
+                       "%.120s gets the mail for postmaster: change smtp.postmaster first, or use --force",
+                       text_of(r, r->domain));
+    }
+    for (const struct ph_rule *rule = ph_rules_of(accounts, PH_RULE_SETTING, PH_BYTES(""), &op->arena);
+         rule != NULL; rule = rule->next) {
+        if (ph_bytes_eq(rule->key, ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name)) &&
+            !is_inside(r, ph_term_name(accounts, rule->subject, &op->arena)) &&
+            depends_on_domain(r, ph_term_name(accounts, rule->value, &op->arena))) {
+            return ph_fail(
+                op->err, PH_EDENIED,
+                "the domain gets the journal of %.120s: change that with `policy set` first, or use --force",
+                text_of(r, ph_rule_name_of(&job, rule->subject)));
+        }
+    }
+    return PH_OK;
+}
+
+static int check_users(const struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    struct ph_accounts *accounts = op->admin->accounts;
+    int result = ph_holds_check_free_everywhere(accounts, r->domain, op->err);
+    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
+        result = ph_account_check_not_moving(ph_accounts_states(accounts), r->users.items[i], op->err);
+        result = result == PH_OK ? ph_holds_check_free(accounts, r->users.items[i], op->err) : result;
+    }
+    return result == PH_OK && !ph_op_flag(op, "force") ? check_duties(r) : result;
+}
+
+static int refuse_users(const struct removal *r)
+{
+    return ph_fail(r->op->err, PH_ECONFLICT,
+                   "domain %.120s still has users: remove them first, or use --with-users",
+                   text_of(r, r->domain));
+}
+
+static int check(struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    struct ph_accounts *accounts = op->admin->accounts;
+    int result = ph_op_text(op, "domain", &r->domain);
+    result = result == PH_OK ? ph_domain_canonical(r->domain, &op->arena, &r->domain, op->err) : result;
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    result = result == PH_OK ? ph_holds_check_free(accounts, r->domain, op->err) : result;
+    result = result == PH_OK ? ph_store_domain_check(op->admin->db, r->domain, op->err) : result;
+    result = result == PH_OK ? ph_user_list(accounts, r->domain, add_user, r, op->err) : result;
+    if (result == PH_OK && ph_op_flag(op, "with-users")) {
+        return check_users(r);
+    }
+    return result == PH_OK && r->users.count > 0 ? refuse_users(r) : result;
+}
+
+/* ---- The dry run ---- */
+
+static int preview(struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    struct ph_usage sum = {0};
+    int result = count_mappings(r);
+    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
+        struct ph_usage usage = {0};
+        result = ph_counts_usage(op->admin->mailboxes, r->users.items[i], &usage, NULL, op->err);
+        sum.messages += usage.messages;
+        sum.octets += usage.octets;
+    }
+    json_object_update_new(
+        op->result,
+        json_pack("{s:o, s:I, s:I, s:I, s:I}", "notice",
+                  json_sprintf("The domain's DKIM keys and rules would be deleted, with users: %zu, "
+                               "messages: %llu, aliases and group members: %zu.",
+                               r->users.count, (unsigned long long)sum.messages, r->mappings),
+                  "users", (json_int_t)r->users.count, "messages", (json_int_t)sum.messages, "bytes",
+                  (json_int_t)sum.octets, "mappings", (json_int_t)r->mappings));
+    return result;
+}
+
+/* ---- Removing ---- */
+
+/* Each removal gets its own audit record. The duties were checked for the whole domain. */
+static int remove_user(struct removal *r, struct ph_bytes user)
+{
+    struct ph_operation *op = r->op;
+    json_t *answer = NULL;
+    json_t *arguments = json_pack("{s:o, s:b}", "user", ph_op_string(user), "force", true);
+    struct ph_admin_request request = *op->request;
+    request.operation = "user remove";
+    request.arguments = arguments;
+    const int result = ph_admin_run(op->admin, &request, op->sink, &answer, op->err);
+    r->held_messages += json_integer_value(json_object_get(answer, "held_messages"));
+    json_decref(answer);
+    json_decref(arguments);
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+static int remove_users(struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    int result = ph_domain_set_suspended(op->admin->accounts, r->domain, true, op->err);
+    for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
+        result = remove_user(r, r->users.items[i]);
+        if (result == PH_OK && ph_op_is_time_to_tell(op)) {
+            const struct ph_op_progress progress = {.done = i + 1,
+                                                    .of = r->users.count,
+                                                    .figures =
+                                                        json_pack("{s:I}", "users", (json_int_t)i + 1)};
+            result = ph_op_went_on(op, &progress);
+        }
+    }
+    return result;
+}
+
+static int remove_settings(const struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    int result = ph_op_forget_rules(op, ph_rules_forget_domain, r->domain);
+    result = result == PH_OK ? ph_op_quota_remove(op, PH_QUOTA_DOMAIN, r->domain) : result;
+    return result == PH_OK && ph_domain_is_suspended(op->admin->accounts, r->domain)
+               ? ph_domain_set_suspended(op->admin->accounts, r->domain, false, op->err)
+               : result;
+}
+
+/* The settings go after the row, which fails if a user was added in the meantime. */
+static int remove_domain(struct removal *r)
+{
+    const int result = ph_domain_remove(r->op->admin->accounts, r->domain, r->op->err);
+    if (result != PH_OK) {
+        return result == PH_EBUSY ? refuse_users(r) : result;
+    }
+    ph_op_dkim_forget_domain(r->op, r->domain);
+    return remove_settings(r);
+}
+
+static int remove_all(struct removal *r)
+{
+    struct ph_operation *op = r->op;
+    int result = remove_users(r);
+    result = result == PH_OK ? count_mappings(r) : result;
+    /* There may be many, and the command cannot be repeated once the row is gone. */
+    result = result == PH_OK ? ph_op_forget_rules(op, ph_rules_forget_domain, r->domain) : result;
+    result = result == PH_OK ? remove_domain(r) : result;
+    if (result != PH_OK) {
+        const struct ph_error cause = *op->err;
+        return ph_fail(op->err, result, "the removal is incomplete, so repeat the command: %.180s",
+                       cause.text);
+    }
+    json_object_set_new(op->result, "removed_users", json_integer((json_int_t)r->users.count));
+    if (r->held_messages > 0) {
+        json_object_set_new(op->result, "held_messages", json_integer(r->held_messages));
+    }
+    if (r->foreign_mappings > 0) {
+        ph_op_warn(op, "aliases, groups or forwards of other domains still lead to it: see `alias list`");
+    }
+    return PH_OK;
+}
+
+int ph_op_domain_remove(struct ph_operation *op)
+{
+    struct removal r = {.op = op};
+    int result = check(&r);
+    if (result == PH_OK && !op->is_rehearsal) {
+        int (*const change)(struct removal *) = ph_op_flag(op, "with-users") ? remove_all : remove_domain;
+        result = ph_op_flag(op, "dry-run") ? preview(&r) : change(&r);
+    }
+    ph_array_fini(&r.users);
+    return result;
+}

@@ -1,0 +1,89 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* `domain add` and `domain list`, whose output depends on the compatibility level or on an option. */
+#include <stdlib.h>
+#include <sysexits.h>
+
+#include "app/cli/ask.h"
+#include "app/cli/cli.h"
+#include "app/config/check_config.h"
+#include "app/config/client_setup.h"
+#include "app/setup/zone.h"
+#include "base/mem.h"
+
+int ph_cli_domain_list(const struct ph_cli_call *call)
+{
+    struct ph_cli_command command = *call->command;
+    struct ph_cli_call *inner = ph_alloc(sizeof *inner);
+    *inner = *call;
+    inner->command = &command;
+    if (ph_cli_has(call, PH_CLI_TOTALS)) {
+        command.name = "domain totals";
+        command.columns =
+            "domain suspended isolated users user_limit messages messages_limit bytes bytes_limit";
+    }
+    const int code = ph_cli_operation(inner);
+    free(inner);
+    return code;
+}
+
+static void print_records(const struct ph_cli_call *call, const struct ph_config *config,
+                          const json_t *domain, const char *digest, json_t *answer)
+{
+    json_t *zone = ph_zone_new(config, domain, digest);
+    if (ph_cli_has(call, PH_CLI_JSON)) {
+        json_object_update(zone, answer);
+        json_dumpf(zone, stdout, JSON_INDENT(2));
+        fputc('\n', stdout);
+    } else {
+        ph_zone_print(zone, config->root->hostname, stdout);
+        if (json_object_get(answer, "warning") != NULL) {
+            fprintf(stderr, "posthouse: warning: %s\n", ph_zone_text(answer, "warning"));
+        }
+    }
+    json_decref(zone);
+}
+
+static int add_and_print(const struct ph_cli_call *call, const struct ph_config *config, struct ph_error *err)
+{
+    /* Root gives up its privileges to open the store: a certificate file is read before that, one from ACME after. */
+    const bool has_acme = ph_config_has_acme(config->root);
+    char digest[PH_X509_DIGEST_TEXT] = "";
+    if (!has_acme) {
+        (void)ph_zone_key_digest(config, digest);
+    }
+    json_t *arguments = json_object();
+    json_t *answer = NULL;
+    json_t *domains = NULL;
+    const struct ph_admin_request request = {.operation = call->command->name, .arguments = arguments};
+    const struct ph_admin_sink sink = {0};
+    int result = ph_cli_put_arguments(call, config, arguments, err);
+    result = result == PH_OK ? ph_ask(config, &request, &sink, PH_ASK_ANY_STORE, &answer, err) : result;
+    result = result == PH_OK ? ph_zone_read_domains(config, call->words[0], &domains, err) : result;
+    if (result == PH_OK && has_acme) {
+        (void)ph_zone_key_digest(config, digest);
+    }
+    if (result == PH_OK) {
+        print_records(call, config, json_array_get(domains, 0), digest, answer);
+    }
+    json_decref(domains);
+    json_decref(answer);
+    json_decref(arguments);
+    return result;
+}
+
+int ph_cli_domain_add(const struct ph_cli_call *call)
+{
+    struct ph_config *config = NULL;
+    struct ph_error err = {0};
+    int code = ph_cli_load_config(call, &config);
+    if (code != EX_OK) {
+        return code;
+    }
+    if (config->root->compatibility_level < 2) {
+        code = ph_cli_operation(call);
+    } else if (add_and_print(call, config, &err) != PH_OK) {
+        code = ph_cli_report(call, &err);
+    }
+    ph_config_free(&config);
+    return code;
+}

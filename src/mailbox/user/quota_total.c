@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * A domain's usage is the sum of its accounts' entries, and follows each change of them. So a delivery reads nothing. Before a refusal,
+ * only the accounts that have deleted mail are read again. A background count of all accounts gives the first sum, and later finds
+ * what other servers did. It runs only while the domain gets mail.
+ */
+#include "mailbox/user/quota_total.h"
+
+#include <stdlib.h>
+
+#include "auth/domain_settings.h"
+#include "base/jobs.h"
+#include "base/mem.h"
+#include "mailbox/user/quotas.h"
+#include "net/pool.h"
+
+enum {
+    WAIT_US = 3000 * 1000, /* for a count, from its start */
+    PAUSE_US = 2000,
+    RETRY_US = 5000 * 1000,
+    REST_FACTOR = 10,    /* the next count waits this many times as long as the last one took */
+    SHOWN_READS_MAX = 16 /* for an answer that refuses nothing */
+};
+
+struct ph_quota_total {
+    struct ph_map_node node;
+    struct ph_job job;
+    struct ph_quotas *quotas;
+    struct ph_usage usage;
+    struct ph_quota_account *first_suspect; /* the accounts whose part may be wrong, oldest first */
+    struct ph_quota_account *last_suspect;
+    size_t suspect_count;
+    bool may_be_low; /* a suspect has gained mail, by a rename */
+    bool has_count;
+    bool is_counting;
+    uint64_t started_us; /* of the last count */
+    uint64_t due_us;     /* of the next one */
+    char domain[];
+};
+
+static uint64_t now_us(const struct ph_quotas *quotas)
+{
+    return ph_mono_us(quotas->mailboxes->clock);
+}
+
+static bool has_domain(const void *item, const void *key)
+{
+    return ph_bytes_eq(ph_bytes_str(((const struct ph_quota_total *)item)->domain),
+                       *(const struct ph_bytes *)key);
+}
+
+static struct ph_quota_total *find(struct ph_quotas *quotas, struct ph_bytes domain)
+{
+    return ph_map_find(&quotas->totals, ph_hash_bytes(domain), has_domain, &domain);
+}
+
+static struct ph_bytes domain_of(const struct ph_quota_account *account)
+{
+    return ph_domain_of(ph_bytes_of(account->user, account->user_len));
+}
+
+/* Once a total is kept, it is kept up to date even if its limit is removed. */
+bool ph_quota_totals_are_in_use(struct ph_quotas *quotas)
+{
+    struct ph_accounts *accounts = quotas->mailboxes->accounts;
+    return atomic_load(&quotas->has_totals) ||
+           (accounts != NULL && (ph_domain_setting_is_used(accounts, PH_DOMAIN_BYTES_LIMIT) ||
+                                 ph_domain_setting_is_used(accounts, PH_DOMAIN_MESSAGES_LIMIT)));
+}
+
+/* Returns whether DOMAIN has a limit. */
+static bool read_limits(struct ph_quotas *quotas, struct ph_bytes domain, struct ph_quota *out_quota)
+{
+    static const enum ph_domain_setting settings[PH_QUOTA_TYPE_COUNT] = {
+        [PH_QUOTA_MESSAGES] = PH_DOMAIN_MESSAGES_LIMIT, [PH_QUOTA_OCTETS] = PH_DOMAIN_BYTES_LIMIT};
+    const bool is_in_use = ph_quota_totals_are_in_use(quotas);
+    *out_quota = (struct ph_quota){0};
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
+        const uint64_t max = is_in_use
+                                 ? ph_domain_setting_get(quotas->mailboxes->accounts, domain, settings[type])
+                                 : PH_DOMAIN_UNSET;
+        out_quota->max[type] = max == PH_DOMAIN_UNSET ? PH_QUOTA_UNLIMITED : max;
+    }
+    return !ph_quota_is_unlimited(out_quota);
+}
+
+/* ---- Following the accounts ---- */
+
+void ph_quota_total_join(struct ph_quotas *quotas, struct ph_quota_account *account)
+{
+    if (account->total == NULL && quotas->totals.count > 0) {
+        account->total = find(quotas, domain_of(account));
+        quotas->member_count += account->total != NULL ? 1 : 0;
+    }
+}
+
+void ph_quota_total_change(struct ph_quota_account *account, const struct ph_usage *more,
+                           const struct ph_usage *less)
+{
+    if (account->total != NULL) {
+        ph_usage_subtract(&account->total->usage, &account->counted);
+        ph_usage_subtract(&account->counted, less);
+        ph_usage_add(&account->counted, more);
+        ph_usage_add(&account->total->usage, &account->counted);
+    }
+}
+
+void ph_quota_total_suspect(struct ph_quota_account *account)
+{
+    struct ph_quota_total *total = account->total;
+    if (total == NULL || account->is_suspect) {
+        return;
+    }
+    account->is_suspect = true;
+    account->next_suspect = NULL;
+    *(total->suspect_count++ == 0 ? &total->first_suspect : &total->last_suspect->next_suspect) = account;
+    total->last_suspect = account;
+}
+
+void ph_quota_total_forget_user(struct ph_quotas *quotas, struct ph_bytes user)
+{
+    struct ph_quota_total *total = quotas->totals.count == 0 ? NULL : find(quotas, ph_domain_of(user));
+    if (total != NULL) {
+        struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+        ph_quota_total_suspect(account);
+        ph_quota_account_release(account);
+        total->may_be_low = true;
+    }
+}
+
+static int read_account(struct ph_quotas *quotas, struct ph_quota_account *account, struct ph_error *err)
+{
+    const int result = ph_quota_account_usage(quotas, account, true, err);
+    /* Without its limits, the account's own warnings cannot be derived from this usage. */
+    account->has_usage = account->has_usage && account->has_limits;
+    return result;
+}
+
+static int read_suspect(struct ph_quota_total *total, struct ph_error *err)
+{
+    struct ph_quota_account *account = total->first_suspect;
+    total->first_suspect = account->next_suspect;
+    total->suspect_count--;
+    account->is_suspect = false;
+    return read_account(total->quotas, account, err);
+}
+
+/* ---- Counting ---- */
+
+static int count_user(struct ph_bytes user, void *ctx)
+{
+    struct ph_quotas *quotas = ctx;
+    struct ph_error ignored = {0};
+    pthread_mutex_lock(&quotas->lock);
+    struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+    const int result = quotas->is_stopping ? PH_EUNAVAILABLE : read_account(quotas, account, &ignored);
+    ph_quota_account_release(account);
+    pthread_mutex_unlock(&quotas->lock);
+    return result;
+}
+
+static void count(struct ph_job *job)
+{
+    struct ph_quota_total *total = (void *)((char *)job - offsetof(struct ph_quota_total, job));
+    struct ph_quotas *quotas = total->quotas;
+    struct ph_error ignored = {0};
+    const bool was_bulk = ph_db_set_bulk(true);
+    const int result = atomic_load(&quotas->is_stopping)
+                           ? PH_EUNAVAILABLE
+                           : ph_user_list(quotas->mailboxes->accounts, ph_bytes_str(total->domain),
+                                          count_user, quotas, &ignored);
+    (void)ph_db_set_bulk(was_bulk);
+    pthread_mutex_lock(&quotas->lock);
+    const uint64_t rest_us = (now_us(quotas) - total->started_us) * REST_FACTOR;
+    const uint64_t least_us = result == PH_OK ? ph_quota_usage_max_age_ms(quotas) * 1000 : RETRY_US;
+    total->due_us = now_us(quotas) + (rest_us > least_us ? rest_us : least_us);
+    total->has_count = total->has_count || result == PH_OK;
+    total->is_counting = false;
+    pthread_mutex_unlock(&quotas->lock);
+}
+
+static int start_count_if_due(struct ph_quota_total *total, struct ph_error *err)
+{
+    struct ph_quotas *quotas = total->quotas;
+    if (total->is_counting || quotas->is_stopping || now_us(quotas) < total->due_us) {
+        return PH_OK;
+    }
+    const int result =
+        quotas->counter != NULL ? PH_OK : ph_jobs_new(1, UINT16_MAX, "ph-quota", &quotas->counter, err);
+    total->started_us = now_us(quotas);
+    total->is_counting = result == PH_OK && ph_jobs_submit(quotas->counter, &total->job) == PH_OK;
+    return result;
+}
+
+static void await_count(struct ph_quota_total *total)
+{
+    struct ph_quotas *quotas = total->quotas;
+    while (total->is_counting && now_us(quotas) - total->started_us < WAIT_US) {
+        pthread_mutex_unlock(&quotas->lock);
+        ph_pool_pause(PAUSE_US);
+        pthread_mutex_lock(&quotas->lock);
+    }
+}
+
+/* Gives ACCOUNT, whose domain has a limit, a total that is good enough to accept mail by. */
+static int prepare(struct ph_quotas *quotas, struct ph_quota_account *account, struct ph_error *err)
+{
+    ph_quota_total_join(quotas, account);
+    if (account->total == NULL) {
+        const struct ph_bytes domain = domain_of(account);
+        struct ph_quota_total *fresh = ph_zalloc(sizeof *fresh + domain.len + 1);
+        memcpy(fresh->domain, domain.ptr, domain.len);
+        fresh->job.run = count;
+        fresh->quotas = quotas;
+        ph_map_add(&quotas->totals, &fresh->node, ph_hash_bytes(domain));
+        atomic_store(&quotas->has_totals, true);
+        ph_quota_total_join(quotas, account);
+    }
+    struct ph_quota_total *total = account->total;
+    int result = start_count_if_due(total, err);
+    if (!total->has_count) {
+        await_count(total);
+    }
+    size_t left = total->may_be_low ? total->suspect_count : 0;
+    total->may_be_low = false;
+    for (; result == PH_OK && left > 0 && total->suspect_count > 0; left--) {
+        result = read_suspect(total, err);
+    }
+    return result;
+}
+
+/* ---- Checking ---- */
+
+static bool fits(const struct ph_quota_total *total, const struct ph_quota_request *request,
+                 struct ph_quota *quota)
+{
+    quota->usage = total->usage;
+    if (request->how == PH_QUOTA_LAST) {
+        ph_usage_subtract(&quota->usage, &request->taken_in_domain);
+    }
+    return ph_quota_fits(quota, request->more, request->how);
+}
+
+int ph_quota_total_check(struct ph_quotas *quotas, struct ph_quota_account *account,
+                         const struct ph_quota_request *request, struct ph_error *err)
+{
+    struct ph_quota quota;
+    if (!read_limits(quotas, domain_of(account), &quota)) {
+        return PH_OK;
+    }
+    int result = prepare(quotas, account, err);
+    struct ph_quota_total *total = account->total;
+    if (result != PH_OK || fits(total, request, &quota)) {
+        return result;
+    }
+    await_count(total);
+    if (!ph_quota_account_is_true(quotas, account)) {
+        ph_quota_total_suspect(account); /* the user may have deleted mail on another server */
+    }
+    for (size_t left = total->suspect_count;
+         result == PH_OK && left > 0 && total->suspect_count > 0 && !fits(total, request, &quota); left--) {
+        result = read_suspect(total, err);
+    }
+    return result != PH_OK || fits(total, request, &quota) ? result
+                                                           : ph_quota_refuse(total->domain, &quota, err);
+}
+
+int ph_quota_get_total(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_quota *out_quota,
+                       struct ph_error *err)
+{
+    struct ph_quotas *quotas = mailboxes->quotas;
+    if (!read_limits(quotas, ph_domain_of(user), out_quota)) {
+        return PH_OK;
+    }
+    pthread_mutex_lock(&quotas->lock);
+    struct ph_quota_account *account = ph_quota_account_hold(quotas, user);
+    int result = prepare(quotas, account, err);
+    struct ph_quota_total *total = account->total;
+    for (size_t left = total->suspect_count < SHOWN_READS_MAX ? total->suspect_count : SHOWN_READS_MAX;
+         result == PH_OK && left > 0 && total->suspect_count > 0; left--) {
+        result = read_suspect(total, err);
+    }
+    out_quota->usage = total->usage;
+    ph_quota_account_release(account);
+    pthread_mutex_unlock(&quotas->lock);
+    return result;
+}
+
+void ph_quota_totals_stop(struct ph_quotas *quotas)
+{
+    if (quotas != NULL) {
+        pthread_mutex_lock(&quotas->lock);
+        atomic_store(&quotas->is_stopping, true);
+        pthread_mutex_unlock(&quotas->lock);
+        ph_jobs_free(&quotas->counter);
+    }
+}
