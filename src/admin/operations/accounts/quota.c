@@ -2,6 +2,7 @@
 /* How much mail accounts may have, and have. */
 #include "admin/operations/accounts/quota.h"
 
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/narrowing.h"
 #include "admin/operations/permission.h"
 #include "auth/address.h"
@@ -31,8 +32,7 @@ int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op
 
 /* ---- quota set ---- */
 
-/* "10G", "5000": decimal digits, and of octets K, M, G or T for powers of 1024. */
-static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
+bool ph_op_parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
 {
     static const char units[] = "KMGT";
     unsigned shift = 0;
@@ -54,7 +54,7 @@ static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amo
 bool ph_op_quota_parse(struct ph_bytes text, enum ph_quota_type type, uint64_t *out_max)
 {
     *out_max = PH_QUOTA_UNLIMITED;
-    return ph_bytes_eq(text, PH_BYTES("none")) || parse_amount(text, type == PH_QUOTA_OCTETS, out_max);
+    return ph_bytes_eq(text, PH_BYTES("none")) || ph_op_parse_amount(text, type == PH_QUOTA_OCTETS, out_max);
 }
 
 static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enum ph_quota_type type,
