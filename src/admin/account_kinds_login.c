@@ -258,8 +258,9 @@ static int remove_support_grants(struct ph_kind_run *run)
 }
 
 const struct ph_account_kind ph_kind_support_grants = {
-    "support_grants", "annotation", PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
-    .list = list_support_grants, .remove = remove_support_grants};
+    "support_grants", "annotation",
+    PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN, .list = list_support_grants,
+    .remove = remove_support_grants};
 
 static int move_directory_link(struct ph_kind_run *run)
 {

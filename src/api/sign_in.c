@@ -73,8 +73,9 @@ int ph_page_authenticate(const struct ph_page_call *call, struct ph_bytes token)
     int result = ph_web_token_page(token) == call->page
                      ? ph_web_session_find(admin->db, admin->clock, token, call->arena, session, call->err)
                      : ph_fail(call->err, PH_EDENIED, "the session is of another page");
-    result = result == PH_OK ? ph_user_for_login(admin->accounts, session->user, call->arena, &user, call->err)
-                             : result;
+    result = result == PH_OK
+                 ? ph_user_for_login(admin->accounts, session->user, call->arena, &user, call->err)
+                 : result;
     result = result == PH_OK ? check_access(call, user) : result;
     if (result == PH_ENOTFOUND || (result == PH_OK && !ph_bytes_eq(user, session->user))) {
         return ph_fail(call->err, PH_EDENIED, "the user was removed or renamed");
@@ -139,7 +140,8 @@ static int explain(const struct ph_page_call *call, const struct ph_login *login
     switch (failure->code) {
     case PH_EDENIED:
     case PH_EINVALID: return ph_fail(call->err, PH_EDENIED, "%s", wrong);
-    case PH_ELIMIT: return ph_fail(call->err, PH_ELIMIT, "there were too many failed logins; try again later");
+    case PH_ELIMIT:
+        return ph_fail(call->err, PH_ELIMIT, "there were too many failed logins; try again later");
     default: return ph_fail(call->err, PH_EUNAVAILABLE, "%s", failure->text);
     }
 }
@@ -147,7 +149,8 @@ static int explain(const struct ph_page_call *call, const struct ph_login *login
 static int check(const struct ph_page_call *call, struct attempt *attempt)
 {
     /* The JMAP listeners, which serve the self-service page, have their own rule for this. */
-    if (call->page == PH_WEB_CONSOLE && !call->request->has_tls && !ph_address_is_here(&call->request->peer)) {
+    if (call->page == PH_WEB_CONSOLE && !call->request->has_tls &&
+        !ph_address_is_here(&call->request->peer)) {
         return ph_fail(call->err, PH_EDENIED, "a password from another machine needs HTTPS");
     }
     int result = check_writable(call);
@@ -207,8 +210,9 @@ int ph_page_sign_in(const struct ph_page_call *call)
     result = check(call, &attempt);
     const struct ph_bytes via = attempt.has_used_code ? PH_BYTES(PH_WEB_VIA_CODE) : PH_BYTES("");
     session->user = attempt.user;
-    result = result == PH_OK ? ph_password_stamp_get(call->admin->db, session->user, &session->stamp, call->err)
-                             : result;
+    result = result == PH_OK
+                 ? ph_password_stamp_get(call->admin->db, session->user, &session->stamp, call->err)
+                 : result;
     /* The login may have upgraded the hash. But if the password was changed meanwhile, the old one must not get a
      * session with the new stamp. */
     if (result == PH_OK && memcmp(&before, &session->stamp, sizeof before) != 0) {

@@ -13,7 +13,8 @@ static enum ph_oidc_page page_of(const struct ph_page_call *call)
 
 static bool is_enabled(const struct ph_page_call *call)
 {
-    return !call->admin->is_mirror && ph_oidc_page_url(ph_auth_oidc(call->admin->auth), page_of(call)) != NULL;
+    return !call->admin->is_mirror &&
+           ph_oidc_page_url(ph_auth_oidc(call->admin->auth), page_of(call)) != NULL;
 }
 
 static int check_enabled(const struct ph_page_call *call)

@@ -74,7 +74,7 @@ int ph_auth_verify_app_password(struct ph_auth *auth, const char *protocol, stru
 }
 
 int ph_auth_find_account(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
-                        struct ph_bytes *out_user, struct ph_error *err)
+                         struct ph_bytes *out_user, struct ph_error *err)
 {
     const bool has_domain = ph_bytes_find(name, '@') < name.len;
     struct ph_bytes canonical = {0};

@@ -56,7 +56,8 @@ int ph_auth_verify_app_password(struct ph_auth *auth, const char *protocol, stru
 
 struct ph_token_login {
     struct ph_bytes token;
-    const struct ph_oidc_callback *callback; /* NULL: the token is an access token; otherwise it is this one's code */
+    const struct ph_oidc_callback
+        *callback;           /* NULL: the token is an access token; otherwise it is this one's code */
     struct ph_bytes claimed; /* the name that the client sent with the token, or empty */
     struct ph_bytes user; /* out: the account, or after a failure the token's user if known; in the arena */
     bool has_expired;     /* out */

@@ -428,8 +428,8 @@ static void hash(struct ph_job *job)
     }
     if (result == PH_ENOTFOUND) {
         result = is_bind ? bind_as_user(login)
-                         : ph_auth_verify(auth, login->protocol, is_usable ? login->user : nobody,
-                                          &password, &login->error);
+                         : ph_auth_verify(auth, login->protocol, is_usable ? login->user : nobody, &password,
+                                          &login->error);
     }
     if (result == PH_OK) {
         ph_credential_cache_put(auth->credentials, mark, &login->credential);
@@ -464,7 +464,8 @@ static void submit(struct ph_login *login)
 static void check_password(struct ph_login *login, struct ph_bytes user, struct ph_bytes password)
 {
     struct ph_bytes other = login->sasl.other_user;
-    if (other.len > 0 || (ph_support_is_offered(login->protocol) && ph_support_split_name(user, &other, &user))) {
+    if (other.len > 0 ||
+        (ph_support_is_offered(login->protocol) && ph_support_split_name(user, &other, &user))) {
         login->other_user = ph_arena_bytes(&login->arena, other);
     }
     if (take_name(login, user) != PH_OK) {

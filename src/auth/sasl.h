@@ -43,7 +43,7 @@ struct ph_sasl {
     struct ph_arena arena;
     struct ph_buf secret; /* what holds a password: wiped */
     struct ph_scram scram;
-    struct ph_bytes user; /* as the peer wrote it */
+    struct ph_bytes user;       /* as the peer wrote it */
     struct ph_bytes other_user; /* whom `user` asks to act as, or empty */
     struct ph_bytes password;
     struct ph_bytes challenge;

@@ -41,8 +41,8 @@ static void add_row(struct ph_bytes name, struct ph_bytes value, void *ctx)
 static struct row *rows_of(struct ph_account_states *states, struct ph_bytes user, struct ph_arena *arena)
 {
     struct reading reading = {arena, NULL};
-    ph_account_state_each(states, PH_RULE_SUPPORT, user.len == 0 ? user : ph_identity_key(states, user, arena),
-                          add_row, &reading);
+    ph_account_state_each(states, PH_RULE_SUPPORT,
+                          user.len == 0 ? user : ph_identity_key(states, user, arena), add_row, &reading);
     return reading.first;
 }
 
@@ -133,9 +133,9 @@ int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *
         result = has_expired(states, row) ? drop(states, row, err) : PH_OK;
     }
     if (result == PH_OK) {
-        const char *name =
-            ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, ph_identity_key(states, grant->user, &arena)),
-                            ph_arena_strdup(&arena, ph_identity_key(states, grant->administrator, &arena)));
+        const char *name = ph_arena_printf(
+            &arena, "%s\t%s", ph_arena_strdup(&arena, ph_identity_key(states, grant->user, &arena)),
+            ph_arena_strdup(&arena, ph_identity_key(states, grant->administrator, &arena)));
         const char *value = ph_arena_printf(&arena, "%llu %s", (unsigned long long)grant->until_ms,
                                             ph_arena_strdup(&arena, grant->reason));
         result = ph_account_state_set(states, PH_RULE_SUPPORT, ph_bytes_str(name), ph_bytes_str(value), err);

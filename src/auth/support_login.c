@@ -21,7 +21,8 @@ bool ph_support_is_offered(const char *protocol)
 }
 
 /* A local part may contain "*", but a domain cannot. Only a quoted local part can contain "@". */
-bool ph_support_split_name(struct ph_bytes name, struct ph_bytes *out_user, struct ph_bytes *out_administrator)
+bool ph_support_split_name(struct ph_bytes name, struct ph_bytes *out_user,
+                           struct ph_bytes *out_administrator)
 {
     const size_t at = ph_bytes_find(name, '@');
     const size_t star = at + ph_bytes_find(ph_bytes_from(name, at), '*');
@@ -46,7 +47,8 @@ int ph_auth_admit_support(struct ph_auth *auth, struct ph_support_login *login, 
                           struct ph_error *err)
 {
     struct ph_accounts *accounts = auth->options.accounts;
-    if (auth->support_observer == NULL || !ph_account_state_is_used(ph_accounts_states(accounts), PH_RULE_SUPPORT)) {
+    if (auth->support_observer == NULL ||
+        !ph_account_state_is_used(ph_accounts_states(accounts), PH_RULE_SUPPORT)) {
         return ph_fail(err, PH_EDENIED, "there is no support grant to log in as another user");
     }
     int result = ph_auth_find_account(accounts, login->user, arena, &login->user, err);

@@ -233,8 +233,9 @@ int64_t ph_claims_expiry(const json_t *claims)
 
 static int check_issuer(const char *issuer, const json_t *claims, struct ph_error *err)
 {
-    return has_text(claims, "iss", issuer) ? PH_OK
-                                           : ph_fail(err, PH_EDENIED, "the token's issuer is not oidc.issuer");
+    return has_text(claims, "iss", issuer)
+               ? PH_OK
+               : ph_fail(err, PH_EDENIED, "the token's issuer is not oidc.issuer");
 }
 
 static int check_times(const json_t *claims, bool needs_expiry, int64_t now_seconds, struct ph_error *err)

@@ -28,9 +28,11 @@ static void copy_options(struct ph_oidc *oidc, const struct ph_oidc_options *opt
 {
     struct ph_oidc_options *own = &oidc->options;
     *own = *options;
-    const char **texts[] = {&own->issuer,   &own->user_claim, &own->scope,         &own->client_id,
-                            &own->jwks_url, &own->ca_file,    &own->client_secret, &own->introspection_url,
-    &own->sign_in_client_id, &own->sign_in_secret, &own->sign_in_scope, &own->console_url, &own->self_service_url};
+    const char **texts[] = {&own->issuer,          &own->user_claim,        &own->scope,
+                            &own->client_id,       &own->jwks_url,          &own->ca_file,
+                            &own->client_secret,   &own->introspection_url, &own->sign_in_client_id,
+                            &own->sign_in_secret,  &own->sign_in_scope,     &own->console_url,
+                            &own->self_service_url};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         *texts[i] = ph_arena_strdup(&oidc->arena, ph_bytes_str(*texts[i]));
     }
@@ -152,9 +154,10 @@ int ph_oidc_read_user(const struct ph_oidc *oidc, const json_t *claims, struct p
                       struct ph_error *err)
 {
     const double issued = json_number_value(json_object_get(claims, "iat"));
-    *out_verdict = (struct ph_oidc_verdict){.issuer = ph_bytes_str(oidc->options.issuer),
-                                            .subject = ph_claim_text(claims, "sub"),
-                                            .issued_seconds = issued > 0 && issued < 1e15 ? (int64_t)issued : 0};
+    *out_verdict =
+        (struct ph_oidc_verdict){.issuer = ph_bytes_str(oidc->options.issuer),
+                                 .subject = ph_claim_text(claims, "sub"),
+                                 .issued_seconds = issued > 0 && issued < 1e15 ? (int64_t)issued : 0};
     const int result = ph_claims_user(&oidc->rules, claims, &out_verdict->name, err);
     if (result != PH_OK) {
         return result;

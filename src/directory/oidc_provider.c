@@ -440,12 +440,12 @@ int ph_oidc_provider_redeem(struct ph_oidc_provider *provider, const char *form,
                             struct ph_error *err)
 {
     const struct ph_oidc_options *options = provider->options;
-    const struct query query = {
-        .form = form,
-        .client_id = options->sign_in_secret[0] != '\0' ? options->sign_in_client_id : NULL,
-        .client_secret = options->sign_in_secret,
-        .client_keys = "oidc.sign_in_client_id and oidc.sign_in_secret_file",
-        .may_be_refused = true};
+    const struct query query = {.form = form,
+                                .client_id =
+                                    options->sign_in_secret[0] != '\0' ? options->sign_in_client_id : NULL,
+                                .client_secret = options->sign_in_secret,
+                                .client_keys = "oidc.sign_in_client_id and oidc.sign_in_secret_file",
+                                .may_be_refused = true};
     return ask(provider, "", "token_endpoint", &query, out_response, err);
 }
 

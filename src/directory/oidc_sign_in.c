@@ -67,8 +67,8 @@ int ph_oidc_sign_in_begin(struct ph_oidc *oidc, enum ph_oidc_page page, struct p
         uint8_t random[SECRET_BYTES];
         struct ph_buf url = PH_BUF(SIZE_MAX);
         randombytes_buf(random, sizeof random);
-        out_start->flow = ph_arena_printf(arena, "%lld.%s", (long long)ph_oidc_now_seconds(oidc) + FLOW_SECONDS,
-                                          encode(random, arena));
+        out_start->flow = ph_arena_printf(
+            arena, "%lld.%s", (long long)ph_oidc_now_seconds(oidc) + FLOW_SECONDS, encode(random, arena));
         const struct flow flow = derive(ph_oidc_page_url(oidc, page), out_start->flow, arena);
         const char *scope = ph_arena_printf(arena, "openid%s%s", options->sign_in_scope[0] == '\0' ? "" : " ",
                                             options->sign_in_scope);
@@ -173,7 +173,8 @@ int ph_oidc_sign_in_finish(struct ph_oidc *oidc, const struct ph_oidc_callback *
     json_t *tokens = NULL;
     *out_verdict = user;
     int result = check_callback(oidc, callback, arena, &flow, err);
-    result = result == PH_OK ? redeem(oidc, &flow, ph_arena_strdup(arena, callback->code), &tokens, err) : result;
+    result =
+        result == PH_OK ? redeem(oidc, &flow, ph_arena_strdup(arena, callback->code), &tokens, err) : result;
     result = result == PH_OK ? verify(oidc, &flow, tokens, &jwt, err) : result;
     result = result == PH_OK ? ph_oidc_read_user(oidc, jwt.claims, &user, err) : result;
     if (result == PH_OK) {

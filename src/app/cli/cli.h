@@ -121,7 +121,7 @@
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
     X(NETWORKS, "--networks", 0, "LIST",                                                                      \
       "networks from which the user may log in, such as 192.0.2.0/24; or all")                                \
-    X(FOR, "--for", 0, "DURATION", "how long the grant lasts, such as 30m; default 1h, at most 24h") \
+    X(FOR, "--for", 0, "DURATION", "how long the grant lasts, such as 30m; default 1h, at most 24h")          \
     X(OIDC_SUBJECT, "--oidc-subject", 0, "SUB",                                                               \
       "the user's OIDC subject; empty to let the next token bind the account")                                \
     X(FORWARD, "--forward", 0, "ADDRESS", "send new mail to this address instead of refusing it")             \

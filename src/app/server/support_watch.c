@@ -108,7 +108,8 @@ static void add_pair(struct ph_support_watch *watch, const struct ph_support_log
             return;
         }
     }
-    ph_array_push(&watch->pairs, (struct pair){ph_bytes_dup(login->user), ph_bytes_dup(login->administrator), 0});
+    ph_array_push(&watch->pairs,
+                  (struct pair){ph_bytes_dup(login->user), ph_bytes_dup(login->administrator), 0});
     sem_post(&watch->wake);
 }
 
@@ -184,10 +185,11 @@ static void audit(const struct ph_admin *admin, const struct ph_support_login *l
     json_t *arguments = json_pack("{s:o}", "user", ph_op_string(login->user));
     ph_buf_str(&actor, "admin:");
     ph_buf_bytes(&actor, login->administrator);
-    const struct ph_admin_request request = {.operation = "support login",
-                                             .arguments = arguments,
-                                             .by = &(struct ph_by){.protocol = login->protocol, .peer = login->peer},
-                                             .actor = ph_buf_cstr(&actor)};
+    const struct ph_admin_request request = {
+        .operation = "support login",
+        .arguments = arguments,
+        .by = &(struct ph_by){.protocol = login->protocol, .peer = login->peer},
+        .actor = ph_buf_cstr(&actor)};
     ph_audit_record(admin, &request, PH_AUDIT_READ, PH_OK);
     json_decref(arguments);
     ph_buf_fini(&actor);

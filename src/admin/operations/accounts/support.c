@@ -11,8 +11,8 @@ enum { HOURS_MAX = 24 };
 json_t *ph_support_item(const struct ph_support_grant *grant)
 {
     return json_pack("{s:o, s:o, s:o, s:o}", "user", ph_op_string(grant->user), "to",
-                     ph_op_string(grant->administrator), "until", ph_op_date((int64_t)grant->until_ms), "reason",
-                     ph_op_string(grant->reason));
+                     ph_op_string(grant->administrator), "until", ph_op_date((int64_t)grant->until_ms),
+                     "reason", ph_op_string(grant->reason));
 }
 
 static int read_expiry(struct ph_operation *op, uint64_t *out_until_ms)
@@ -26,8 +26,8 @@ static int read_expiry(struct ph_operation *op, uint64_t *out_until_ms)
     const char *given = ph_arena_strdup(&op->arena, text);
     if (!ph_duration_parse(given, "", &seconds) || seconds > HOURS_MAX * UINT64_C(3600)) {
         return ph_fail(op->err, PH_EINVALID,
-                       "--for: expected a duration such as 30m or 2h, of up to %dh, found \"%.60s\"", HOURS_MAX,
-                       given);
+                       "--for: expected a duration such as 30m or 2h, of up to %dh, found \"%.60s\"",
+                       HOURS_MAX, given);
     }
     *out_until_ms = (ph_real_us(op->admin->clock) / 1000) + (seconds * 1000);
     return PH_OK;
@@ -44,7 +44,8 @@ int ph_op_support_grant(struct ph_operation *op)
     result = result == PH_OK ? read_expiry(op, &grant.until_ms) : result;
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
     result = result == PH_OK ? ph_op_settled_user(op, &grant.user) : result;
-    result = result == PH_OK ? ph_support_check_role(accounts, grant.user, grant.administrator, op->err) : result;
+    result =
+        result == PH_OK ? ph_support_check_role(accounts, grant.user, grant.administrator, op->err) : result;
     result = result == PH_OK ? ph_support_put(accounts, &grant, op->err) : result;
     if (result == PH_OK) {
         json_object_update_new(op->result, ph_support_item(&grant));

@@ -40,8 +40,8 @@ static json_t *item_of(const struct ph_connection *connection, const json_t *sup
         connection->protocol, "address", address, "user", ph_op_string(ph_bytes_str(connection->user)), "tls",
         (int)connection->has_tls, "since", since, "idle_seconds",
         number_or_null(connection->idle_ms < 0 ? -1 : connection->idle_ms / 1000), "octets_in",
-        number_or_null(connection->octets_in), "octets_out", number_or_null(connection->octets_out), "support",
-        json_object_getn(support, (const char *)&connection->id, sizeof connection->id));
+        number_or_null(connection->octets_in), "octets_out", number_or_null(connection->octets_out),
+        "support", json_object_getn(support, (const char *)&connection->id, sizeof connection->id));
 }
 
 /* The canonical address, or "" where KEY is not given. Of a user that was removed there may still be sessions. */
