@@ -27,7 +27,7 @@ def others(server, user):
     """Returns the owners whose mailboxes `user` sees; IMAP and JMAP must agree."""
     with imap(server, user) as client, Jmap(server.address("jmap", "none"), user, PASSWORD) as jmap:
         lines = client.command(b'LIST "" "Other Users.%"').decode().splitlines()[:-1]
-        accounts = sorted(one["name"] for one in jmap.session["accounts"].values() if one["name"] != user)
+        accounts = sorted(one["name"] for one in jmap.session()["accounts"].values() if one["name"] != user)
     listed = sorted(line.split("Other Users.")[1].rstrip('"').replace("_", ".") for line in lines)
     return listed if listed == accounts else (listed, accounts)
 
@@ -177,8 +177,8 @@ def check_suspension(site):
     assert is_closed(session) and is_open(other) and not page.is_signed_in()
     assert {site.login(ann, protocol=protocol) for protocol in logins.PROTOCOLS} == {logins.DENIED}
     assert site.receive(ann) == 250 and site.json("domain", "show", domain)["suspended"]
-    site.run("queue", "retry", "--user", ann)
-    until(lambda: [one["state"] for one in site.queue("--user", ann)] == ["held"])
+    site.run("queue", "hold", "--user", ann)
+    assert [one["hold"] for one in site.queue("--user", ann)] == ["account"]
     site.run("domain", "resume", domain)
     assert (site.login(ann), site.login(amy), page.is_signed_in()) == (logins.OK, logins.DENIED, False)
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/declaration.h"
 
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/mail/import_setting.h"
@@ -37,7 +38,6 @@ enum {
 
 static const struct ph_op_declaration operations[] = {
 #define OP(name, run, scopes, flags, arguments) {name, run, scopes, flags, arguments},
-#include "admin/operations/accounts/domain.h"
 #include "admin/operations/operations.def"
 #undef OP
 };
