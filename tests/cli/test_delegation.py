@@ -82,7 +82,7 @@ def test_a_group_is_no_way_into_another_domain(hosting):
     for name in ("readers", "senders", "inner"):
         assert caller.status("PUT", f"/address/groups/{name}@{OWN}/{hosting.own['target']}") == 204
     assert caller.status("PUT", f"/address/groups/readers@{OWN}/inner@{OWN}") == 204
-    site.run("mailbox", "grant", other, "Work", f"group=readers@{OWN}")
+    site.run("mailbox", "grant", other, "Work", f"group=readers@{OWN}", "lr")
     site.run("send-as", "grant", other, f"senders@{OWN}")
     site.server.alias_add(f"info@{OTHER}", f"vacant@{OWN}")
     for name in ("readers", "senders", "inner", "vacant"):
@@ -117,7 +117,7 @@ def test_access_and_reads_are_in_the_audit_of_the_user(hosting):
     site.run("token", "create", "of a user", "--user", user)
     site.server.alias_add(user, other["target"], "forward")
     site.put_script(user, "keep;")
-    site.run("mailbox", "grant", user, "INBOX", f"group={group}")
+    site.run("mailbox", "grant", user, "INBOX", f"group={group}", "lr")
     site.server.alias_add(group, other["user"], "group")
     site.run("send-as", "grant", user, other["user"])
     site.run("policy", "set", user, "journal", other["target"])

@@ -100,7 +100,7 @@ BODIES = {
     "Password": {"password": PASSWORD}, "DkimOptions": {"algorithm": "ed25519"}, "LoginSettings": {"protocols": "all"},
     "AppPasswordOptions": {"name": "tablet"}, "SenderAction": {"action": "block"}, "PolicyValue": {"value": "tag"},
     "RetentionDays": {"days": "400"}, "NextHop": {"hop": "default"}, "SearchCriteria": {"text": "Text"}, "Vacation": {"textBody": "Away"},
-    "SieveScript": b"keep;", "Message": letter("test"), "DeletedQuery": {}, "HoldReason": {"reason": "a lawsuit"}, "Quota": {"count": 50},
+    "SieveScript": b"keep;", "Message": letter("test"), "DeletedQuery": {"criteria": []}, "HoldReason": {"reason": "a lawsuit"}, "Quota": {"count": 50},
     "Limit": 50, "QueueFlush": {"delayed": False}, "Names": ["{user}"], "DomainName": b"{domain}",
     "RouteTest": {"from": "zed@example.net", "to": "{user}"}, "DkimImport": {"privateKey": "{private_key}"},
 }  # fmt: skip
@@ -214,8 +214,8 @@ class Hosting:
         site, user, friend = self.site, self.own["user"], f"{MARKER}-friend@{OTHER}"
         site.add(friend, f"mover@{OWN}", f"{MARKER}-former@{OTHER}")
         site.run("mailbox", "create", friend, MARKER)
-        site.run("mailbox", "grant", friend, MARKER, user)
-        site.run("mailbox", "grant", user, "Work", friend)
+        site.run("mailbox", "grant", friend, MARKER, user, "lr")
+        site.run("mailbox", "grant", user, "Work", friend, "lr")
         site.run("send-as", "grant", friend, user)
         site.run("send-as", "grant", user, friend)
         site.server.alias_add(self.own["group"], friend, "group")
@@ -256,7 +256,8 @@ def check_another_domain_is_closed(hosting):
         assert answer[0] < 500 and MARKER not in answer[1].lower(), (request, answer)
         if request != request_of(route, missing):
             assert anonymous(answer, hosting.other) == anonymous(hosting.caller.send(*request_of(route, missing)), missing), request
-            assert answer[0] in (403, 404), (request, answer)
+            # That route removes only the caller's own mappings to the target.
+            assert answer[0] in (403, 404) or str(route) == "DELETE /mappings/sources/{target}", (request, answer)
         # One end in each domain. Removing a link from one's own end is allowed, and there is none to remove.
         ends = [name for name in route.names if name in NAMES]
         for name in ends if len(ends) > 1 else []:

@@ -17,7 +17,7 @@ static const struct {
     const char *key;
     const char *dependents;
 } owners[] = {
-    {"owner", "mailbox"},    {"user", "mailbox reason recipient"}, {"to_user", "to_mailbox"},
+    {"owner", "mailbox"},    {"user", "mailbox name reason recipient"}, {"to_user", "to_mailbox"},
     {"recipient", "reason"}, {"origin", "origin author reason"},
 };
 

@@ -123,6 +123,7 @@ static const struct {
     {PH_CLI_TYPE, "type"},
     {PH_CLI_MAILBOX, "mailbox"},
     {PH_CLI_DISPLAY_NAME, "display-name"},
+    {PH_CLI_ROLE, "role"},
     {PH_CLI_MESSAGES, "messages"},
     {PH_CLI_OCTETS, "octets"},
     {PH_CLI_RATE, "rate"},
