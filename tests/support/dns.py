@@ -37,11 +37,11 @@ def asking(resolv_conf):
 class NameServer:
     """`records` is {(name, type): [value, ...]}, and may be changed at any time."""
 
-    def __init__(self, records, address=ADDRESS):
+    def __init__(self, records, address=ADDRESS, port=53):
         self.records = records
         self.address = address
         self.socket = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
-        self.socket.bind((address, 53))
+        self.socket.bind((address, port))
         self.directory = tempfile.TemporaryDirectory(prefix="posthouse-")
         self.configuration = pathlib.Path(self.directory.name) / "resolv.conf"
         self.configuration.write_text(f"nameserver {address}\n")
@@ -79,7 +79,7 @@ class NameServer:
 
     def __exit__(self, *_):
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as one:
-            one.sendto(b"end", (self.address, 53))
+            one.sendto(b"end", self.socket.getsockname())
         self.thread.join()
         self.socket.close()
         self.directory.cleanup()

@@ -2,6 +2,7 @@
 /* Domains, users and aliases. */
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/narrowing.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/rules.h"
@@ -27,15 +28,12 @@ int ph_op_domain_add(struct ph_operation *op)
 
 static int each_domain(struct ph_bytes domain, void *ctx)
 {
-    struct ph_operation *op = ctx;
-    return ph_op_covers(op->request, domain)
-               ? ph_op_item(op, json_pack("{s:o}", "domain", ph_op_string(domain)))
-               : PH_OK;
+    return ph_op_item(ctx, json_pack("{s:o}", "domain", ph_op_string(domain)));
 }
 
 int ph_op_domain_list(struct ph_operation *op)
 {
-    return ph_domain_list(op->admin->accounts, each_domain, op, op->err);
+    return ph_op_each_domain(op, each_domain);
 }
 
 /* ---- Users ---- */
@@ -149,8 +147,7 @@ int ph_op_user_list(struct ph_operation *op)
     if (result == PH_OK && domain.len > 0) {
         result = ph_domain_check(op->admin->accounts, domain, op->err);
     }
-    return result == PH_OK ? ph_user_list_after(op->admin->accounts, domain, after, each_user, op, op->err)
-                           : result;
+    return result == PH_OK ? ph_op_each_user(op, domain, after, each_user) : result;
 }
 
 /* ---- Aliases ---- */
@@ -215,8 +212,12 @@ int ph_op_alias_remove(struct ph_operation *op)
 
 static int each_mapping(const struct ph_mapping *mapping, void *ctx)
 {
-    return ph_op_item(ctx, json_pack("{s:o, s:o, s:s}", "address", ph_op_string(mapping->source), "target",
-                                     ph_op_string(mapping->target), "type", type_names[mapping->type]));
+    struct ph_operation *op = ctx;
+    if (!ph_op_covers(op->request, mapping->source)) {
+        return PH_OK;
+    }
+    return ph_op_item(op, json_pack("{s:o, s:o, s:s}", "address", ph_op_string(mapping->source), "target",
+                                    ph_op_string(mapping->target), "type", type_names[mapping->type]));
 }
 
 int ph_op_alias_list(struct ph_operation *op)

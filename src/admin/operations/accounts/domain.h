@@ -10,7 +10,5 @@ ph_operation_run ph_op_domain_show, ph_op_domain_totals, ph_op_domain_set, ph_op
 
 /* dkim.c. Generates a key for the argument "domain", unless it has one. */
 int ph_op_dkim_provide(struct ph_operation *op) PH_MUST_USE;
-/* quota.c. Parses decimal digits; with HAS_UNITS also K, M, G or T for powers of 1024. */
-bool ph_op_parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount);
 
 #endif

@@ -5,6 +5,7 @@
 #include "admin/account_data.h"
 #include "admin/audit.h"
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/permission.h"
 #include "auth/address.h"
 #include "base/clock.h"
 
@@ -36,10 +37,10 @@ static bool is_control(uint8_t byte)
     return byte < ' ' || byte == 0x7F;
 }
 
-static int read_reason(struct ph_operation *op, struct ph_bytes *out_reason)
+int ph_op_reason(struct ph_operation *op, const char *why, struct ph_bytes *out_reason)
 {
     if (json_object_get(op->request->arguments, "reason") == NULL) {
-        return ph_fail(op->err, PH_EINVALID, "--reason is required: say why the hold is placed");
+        return ph_fail(op->err, PH_EINVALID, "--reason is required: say why %s", why);
     }
     const int result = ph_op_text_or(op, "reason", PH_BYTES(""), out_reason);
     *out_reason = ph_bytes_trim(*out_reason);
@@ -91,7 +92,7 @@ int ph_op_hold_add(struct ph_operation *op)
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_legal_hold hold = {.author = author_of(op), .origin = PH_BYTES("")};
     struct ph_bytes name = {0};
-    int result = read_reason(op, &hold.reason);
+    int result = ph_op_reason(op, "the hold is placed", &hold.reason);
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
     result = result == PH_OK ? read_name(op, &name) : result;
     result =
@@ -134,6 +135,12 @@ static int find_hold(struct ph_operation *op, struct ph_bytes *out_name,
         }
         const struct ph_bytes name =
             ph_hold_name(ph_accounts_states(accounts), (*out_hold)->subject, &op->arena);
+        if (!ph_op_covers(op->request, name)) {
+            continue;
+        }
+        if ((*out_hold)->origin.len > 0 && !ph_op_covers(op->request, (*out_hold)->origin)) {
+            return ph_fail(op->err, PH_EDENIED, "that hold came from another domain, and needs rights there");
+        }
         if (ph_bytes_eq(name, *out_name)) {
             return PH_OK;
         }
@@ -170,7 +177,10 @@ int ph_op_hold_list(struct ph_operation *op)
     }
     json_t *items = result == PH_OK ? ph_hold_items(op->admin->accounts, name, &op->arena) : NULL;
     for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
-        result = ph_op_item(op, json_incref(json_array_get(items, i)));
+        json_t *item = json_array_get(items, i);
+        if (ph_op_covers(op->request, ph_bytes_str(json_string_value(json_object_get(item, "name"))))) {
+            result = ph_op_item(op, json_incref(item));
+        }
     }
     json_decref(items);
     return result;

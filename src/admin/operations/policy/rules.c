@@ -9,6 +9,7 @@
 
 #include "admin/account_data.h"
 #include "admin/operations/accounts/account_list-private.h"
+#include "admin/operations/permission.h"
 #include "auth/domain_settings.h"
 #include "delivery/policy/retention.h"
 
@@ -172,6 +173,17 @@ static int select_new(struct request *request)
     return result;
 }
 
+/* A rule belongs to its subject, except that a sender rule belongs to its scope. */
+static bool is_visible(const struct request *request, const struct ph_rule *rule)
+{
+    if (request->type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key)) {
+        return false;
+    }
+    const struct ph_bytes owner = request->type->kind == PH_RULE_SENDER ? rule->key : rule->subject;
+    return !ph_grant_is_limited(request->op->request->grant) ||
+           ph_op_covers(request->op->request, ph_rule_name_of(&request->job, owner));
+}
+
 static int select_stored(struct request *request)
 {
     const struct ph_rule_job *job = &request->job;
@@ -187,7 +199,7 @@ static int select_stored(struct request *request)
     for (const struct ph_rule *rule =
              ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
          result == PH_OK && rule != NULL; rule = rule->next) {
-        bool is_match = request->type->kind != PH_RULE_SETTING || !ph_domain_setting_is_key(rule->key);
+        bool is_match = is_visible(request, rule);
         for (unsigned part = 0; is_match && part < PH_RULE_VALUE; part++) {
             is_match = !request->is_given[part] ||
                        ph_bytes_eq(ph_rule_name_of(job, ph_rule_term(rule, part)), names[part].text);
