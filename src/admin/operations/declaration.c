@@ -2,6 +2,7 @@
 #include "admin/operations/declaration.h"
 
 #include "admin/operations/accounts/administrators.h"
+#include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/support.h"
 #include "admin/operations/mail/expire.h"
@@ -43,7 +44,6 @@ enum {
 
 static const struct ph_op_declaration operations[] = {
 #define OP(name, run, scopes, flags, arguments) {name, run, scopes, flags, arguments},
-#include "admin/operations/accounts/domain.h"
 #include "admin/operations/operations.def"
 #undef OP
 };

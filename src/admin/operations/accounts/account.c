@@ -10,7 +10,6 @@
 #include "auth/address.h"
 #include "auth/domain_settings.h"
 #include "auth/listing.h"
-#include "auth/tokens.h"
 #include "base/mem.h"
 
 enum { PASSWORD_MAX = 4096 };

@@ -53,7 +53,7 @@ int ph_op_admin_add(struct ph_operation *op)
     if (result == PH_OK) {
         json_object_update_new(op->result, item_of(op, user, &role));
         ph_op_warn(op,
-                   ph_user_is_suspended(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
+                   ph_user_is_blocked(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
     }
     return result;
 }

@@ -3,6 +3,7 @@
 #include "admin/operations/accounts/domain.h"
 
 #include "admin/account_data.h"
+#include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
 #include "auth/domain_settings.h"
 #include "mailbox/counts/counts.h"
@@ -128,8 +129,9 @@ static bool parse_value(enum ph_domain_setting setting, struct ph_bytes text, ui
         *out_value = ph_bytes_eq(text, PH_BYTES("on")) ? 1 : 0;
         return *out_value == 1 || ph_bytes_eq(text, PH_BYTES("off"));
     }
-    return ph_bytes_eq(text, PH_BYTES("none")) ||
-           ph_op_parse_amount(text, setting == PH_DOMAIN_BYTES_LIMIT, out_value);
+    _Static_assert(PH_QUOTA_UNLIMITED == PH_DOMAIN_UNSET, "none removes the setting");
+    return ph_op_quota_parse(text, setting == PH_DOMAIN_BYTES_LIMIT ? PH_QUOTA_OCTETS : PH_QUOTA_MESSAGES,
+                             out_value);
 }
 
 static int read_value(struct ph_operation *op, enum ph_domain_setting setting, bool is_site,

@@ -192,11 +192,16 @@ static int remove_users(struct removal *r)
     return result;
 }
 
+static int remove_rights_and_rules(const struct removal *r)
+{
+    const int result = ph_token_forget_domain(r->op->admin->db, r->domain, r->op->err);
+    return result == PH_OK ? ph_op_forget_rules(r->op, ph_rules_forget_domain, r->domain) : result;
+}
+
 static int remove_settings(const struct removal *r)
 {
     struct ph_operation *op = r->op;
-    int result = ph_op_forget_rules(op, ph_rules_forget_domain, r->domain);
-    result = result == PH_OK ? ph_token_forget_domain(op->admin->db, r->domain, op->err) : result;
+    int result = remove_rights_and_rules(r);
     result = result == PH_OK ? ph_op_quota_remove(op, PH_QUOTA_DOMAIN, r->domain) : result;
     return result == PH_OK && ph_domain_is_suspended(op->admin->accounts, r->domain)
                ? ph_domain_set_suspended(op->admin->accounts, r->domain, false, op->err)
@@ -220,7 +225,7 @@ static int remove_all(struct removal *r)
     int result = remove_users(r);
     result = result == PH_OK ? count_mappings(r) : result;
     /* There may be many, and the command cannot be repeated once the row is gone. */
-    result = result == PH_OK ? ph_op_forget_rules(op, ph_rules_forget_domain, r->domain) : result;
+    result = result == PH_OK ? remove_rights_and_rules(r) : result;
     result = result == PH_OK ? remove_domain(r) : result;
     if (result != PH_OK) {
         const struct ph_error cause = *op->err;

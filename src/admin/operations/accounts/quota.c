@@ -32,7 +32,8 @@ int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op
 
 /* ---- quota set ---- */
 
-bool ph_op_parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
+/* "10G", "5000": decimal digits, and of octets K, M, G or T for powers of 1024. */
+static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
 {
     static const char units[] = "KMGT";
     unsigned shift = 0;

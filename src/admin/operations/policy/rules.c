@@ -80,9 +80,7 @@ static int read_part(struct request *request, enum ph_rule_part part, bool is_re
         return read_scope(request, part);
     }
     if (strcmp(name, "action") == 0) {
-        const bool is_limited =
-            ph_bytes_eq(request->verb, PH_BYTES("allow")) && ph_op_flag(request->op, PH_SENDER_NOT_SPAM);
-        request->texts[part] = is_limited ? PH_BYTES(PH_SENDER_NOT_SPAM) : request->verb;
+        request->texts[part] = request->verb;
         return PH_OK;
     }
     const json_t *value = argument(request, name);
@@ -178,6 +176,9 @@ static int select_new(struct request *request)
 /* A rule belongs to its subject, except that a sender rule belongs to its scope. */
 static bool is_visible(const struct request *request, const struct ph_rule *rule)
 {
+    if (request->type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key)) {
+        return false;
+    }
     const struct ph_bytes owner = request->type->kind == PH_RULE_SENDER ? rule->key : rule->subject;
     return !ph_grant_is_limited(request->op->request->grant) ||
            ph_op_covers(request->op->request, ph_rule_name_of(&request->job, owner));
@@ -198,8 +199,7 @@ static int select_stored(struct request *request)
     for (const struct ph_rule *rule =
              ph_rules_of(job->admin->accounts, request->type->kind, subject, job->arena);
          result == PH_OK && rule != NULL; rule = rule->next) {
-        bool is_match = is_visible(request, rule) &&
-                        (request->type->kind != PH_RULE_SETTING || !ph_domain_setting_is_key(rule->key));
+        bool is_match = is_visible(request, rule);
         for (unsigned part = 0; is_match && part < PH_RULE_VALUE; part++) {
             is_match = !request->is_given[part] ||
                        ph_bytes_eq(ph_rule_name_of(job, ph_rule_term(rule, part)), names[part].text);
