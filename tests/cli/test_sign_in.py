@@ -70,6 +70,19 @@ def test_only_an_administrator_of_all_domains_changes_roles(server):
     assert user not in [one["user"] for one in cli(server, "admin", "list")]
 
 
+def test_nobody_takes_over_an_administrator_with_wider_rights(server):
+    chief, user = new_user(server, "administrator"), new_user(server)
+    enrol(Page(server).sign_in(user))
+    token = Console(server, cli(server, "token", "create", "released", "--scope", "all")["token"])
+    helpdesk = Console(server).sign_in(new_user(server, "helpdesk", "example.org"))
+    for caller in (token, helpdesk):
+        assert caller.status("PUT", f"/users/{chief}?force", {"password": "another password"}) == 403
+        assert caller.status("DELETE", f"/users/{chief}/second-factor") == 403
+    helpdesk.call("DELETE", f"/users/{user}/second-factor")
+    assert logins.with_password(server, "imap", user, PASSWORD) == logins.OK
+    assert len(cli(server, "audit", "--user", user, "--operation", "second-factor reset")) == 1
+
+
 def test_removing_a_domain_never_widens_a_role(server):
     server.domain_add("gone.example")
     only, both = new_user(server, "administrator", "gone.example"), new_user(server, "helpdesk", "gone.example,example.org")
@@ -168,7 +181,7 @@ def test_a_second_factor_can_be_required_of_administrators():
     with started(console={"require_second_factor": True}) as server:
         console = Console(server).sign_in(new_user(server, "administrator"))
         session = console.call("GET", "/session")
-        assert (session["secondFactorRequired"], sorted(session["operations"])) == (True, ["session change", "session show"])
+        assert (session["secondFactorRequired"], session["operations"]) == (True, ["session show"])
         assert console.send("GET", "/domains")[1]["detail"] == "set up a second factor first"
         assert "checks" not in console.send("GET", "/healthcheck")[1]
         enrol(console, OWN)

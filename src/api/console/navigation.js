@@ -14,7 +14,7 @@ import { holds, retention } from "./retention.js";
 import { routing } from "./routing.js";
 import { certificates, lockouts, tokens } from "./security.js";
 import { may } from "./session.js";
-import { secondFactor } from "./sign_in.js";
+import { isSignedIn, secondFactor } from "./sign_in.js";
 import { store } from "./store.js";
 import { tasks } from "./tasks.js";
 import { trace } from "./trace.js";
@@ -48,7 +48,7 @@ const GROUPS = [
     ["lockouts", "Lockouts", "lockout list", lockouts],
     ["audit", "Audit log", "audit", audit],
     ["administrators", "Administrators", "admin list", administrators],
-    ["second-factor", "Your second factor", "session change", secondFactor],
+    ["second-factor", "Your second factor", isSignedIn, secondFactor],
   ]],
   ["Server", [
     ["connections", "Connections", "connection list", connections],

@@ -30,9 +30,12 @@ export async function resumeSignIn() {
   if (given) token.set(given);
 }
 
+// Reports whether the caller is a named administrator, and not an API token.
+export const isSignedIn = () => Boolean(session.get()?.role);
+
 // Ends the session on the server. An API token stays valid.
 export async function signOut() {
-  if (session.get()?.role) await ask("DELETE", "/session").catch(() => null);
+  if (isSignedIn()) await ask("DELETE", "/session").catch(() => null);
 }
 
 export async function secondFactor(context) {
