@@ -12,6 +12,7 @@ from conftest import Store
 from support import encryption, markers, self_service
 from support.certificates import Authority
 from support.damage import change
+from support.jmap import Jmap
 from support.metrics import metrics_of
 from support.process import until
 from support.self_service import LISTENERS, PASSWORD, SETTINGS, Page, new_user, sign_in_status
@@ -148,14 +149,30 @@ def test_the_cost_of_junk_does_not_grow_with_the_folder(server):
                 request = b'{"operation": "deliver", "arguments": {"rcpt": ["%s"]}, "octets": 34}\n' % user.encode()
                 assert admin.raw(request + b"X-Spam-Flag: YES\r\nSubject: %03d\r\n\r\n" % number)["ok"]
         page.call("GET", "junk")  # builds the index once
+        page = Page(server.restart(), page.token)  # without a cached list of messages
         before = metrics_of(server).by("posthouse_statements_total", "statement")
         found = page.call("GET", "junk")
         page.call("POST", "junk/move", {"id": found["messages"][0]["id"]})
         after = metrics_of(server).by("posthouse_statements_total", "statement")
-        costs.append({name: count - before.get(name, 0) for name, count in after.items() if count > before.get(name, 0)})
+        costs.append({name: count - before.get(name, 0) for name, count in after.items() if name.startswith(("IMAP_UID", "EMAIL_INDEX"))})
+        assert not [name for name in after if name.startswith("MESSAGE_ID") and not name.endswith(("INSERT_KEPT", "REQUIRE", "DELETE"))]
         assert [message["subject"] for message in found["messages"]] == [f"{number:03}" for number in numbers[:-51:-1]]
         assert found["has_more"]
-    print(costs)
+    assert costs[0] == costs[1]
+
+
+def test_a_move_creates_an_inbox_that_has_never_had_mail(server):
+    by_jmap, by_sieve = users = [new_user(server, name)[0] for name in ("first-jmap", "first-sieve")]
+    for user in users:
+        self_service.deliver_junk(server, user, "tea")
+    with Jmap(server.address("jmap", "none"), by_jmap, PASSWORD) as jmap:
+        [inbox] = [mailbox["id"] for mailbox in jmap.call("Mailbox/get")["list"] if mailbox["role"] == "inbox"]
+        jmap.call("Email/set", update={jmap.call("Email/query")["ids"][0]: {"mailboxIds": {inbox: True}}})
+    server.cli("sieve", "put", by_sieve, "rules", "--activate", stdin=b'require "fileinto"; fileinto "INBOX";')
+    server.cli("sieve", "apply", by_sieve, "--mailbox", "Junk")
+    for user in users:
+        assert (len(server.json("message", "list", user)), server.json("quota", "show", user)[0]["messages"]) == (1, 1)
+    assert server.json("check") == []
 
 
 def test_the_admin_api_lists_logins_by_token(server):
@@ -163,7 +180,7 @@ def test_the_admin_api_lists_logins_by_token(server):
     token = server.json("token", "create", "api-logins-mail", "--user", user)["token"]
     assert Page(server, tls="implicit").http("GET", "/jmap/session", headers={"Authorization": f"Bearer {token}"})[0].status == 200
     page.address = server.address("admin", "none")
-    reader = {"Authorization": "Bearer " + server.json("token", "create", "reader", "--scopes", "read")["token"]}
+    reader = {"Authorization": "Bearer " + server.json("token", "create", "reader", "--scope", "read")["token"]}
     [login] = json.loads(page.http("GET", f"/users/{user}/logins?limit=1", headers=reader)[1])
     assert (login["protocol"], login["address"], login["credential"]) == ("jmap", "127.0.0.1", "token:api-logins-mail")
     assert page.http("GET", "/users/nobody@example.org/logins", headers=reader)[0].status == 404

@@ -292,6 +292,7 @@ def check_logins(first, second):
 
     renamed = "logins-renamed@example.org"
     first.cli("user", "rename", user, renamed)
+    first.cli("alias", "remove", user, renamed)
     first.user_add(user, PASSWORD)
     assert [len(cli(first, "user", "logins", name)) for name in (user, renamed)] == [0, 3]
     first.user_remove(renamed)

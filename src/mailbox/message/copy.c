@@ -8,6 +8,8 @@
 #include "mailbox/message/copy-private.h"
 #include "mailbox/message/observer.h"
 #include "mailbox/message/removal.h"
+#include "mailbox/name.h"
+#include "mailbox/tree/manage.h"
 #include "mailbox/user/james_usage.h"
 #include "mailbox/user/quota.h"
 #include "store/message/state.h"
@@ -308,12 +310,29 @@ void ph_transfer_notify(struct ph_mailboxes *mailboxes, const struct ph_access *
     }
 }
 
+/* An INBOX can be opened before it is stored. Messages in it would then belong to no account. */
+static int create_if_inbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox *to, struct ph_error *err)
+{
+    static const struct ph_access administrator = {.is_administrator = true};
+    if (!ph_mailbox_name_is_inbox(to->name)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_mailbox made;
+    ph_arena_init(&arena, 0);
+    const int result =
+        ph_mailbox_open_made(mailboxes, &administrator, to->user, to->name, &arena, &made, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
 static int transfer_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                         const struct ph_mailbox *from, const struct ph_uuid *ids, size_t count,
                         const struct ph_mailbox *to, bool is_move, size_t *out_count, struct ph_error *err)
 {
     unsigned to_rights = 0;
     int result = ph_message_check_transfer(mailboxes, access, from, to, is_move, &to_rights, err);
+    result = result == PH_OK ? create_if_inbox(mailboxes, to, err) : result;
     if (result != PH_OK) {
         return result;
     }
