@@ -7,10 +7,12 @@ from typing import Any
 
 from playwright.sync_api import expect, sync_playwright
 
+TIMEOUT_MS = 15000
+
 
 @contextlib.contextmanager
 def chromium() -> Iterator[Any]:
-    expect.set_options(timeout=60000)
+    expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path="/usr/bin/chromium", args=["--no-sandbox"])
 
@@ -22,7 +24,7 @@ def signed_in(browser: Any, address: str, token: str) -> Iterator[Any]:
     context = browser.new_context(viewport={"width": 1280, "height": 800}, timezone_id="Europe/Berlin", locale="en-US",
                                   permissions=["clipboard-read", "clipboard-write"])  # fmt: skip
     page = context.new_page()
-    page.set_default_timeout(60000)
+    page.set_default_timeout(TIMEOUT_MS)
     page.on("pageerror", lambda error: trouble.append(str(error)))
     page.on("dialog", lambda dialog: trouble.append(dialog.message))
     page.on("console", lambda message: "Content Security Policy" in message.text and trouble.append(message.text))

@@ -2,7 +2,6 @@
 /* How much mail accounts may have, and have. */
 #include "admin/operations/accounts/quota.h"
 
-#include "admin/operations/accounts/domain.h"
 #include "admin/operations/narrowing.h"
 #include "admin/operations/permission.h"
 #include "auth/address.h"
@@ -55,7 +54,7 @@ static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amo
 bool ph_op_quota_parse(struct ph_bytes text, enum ph_quota_type type, uint64_t *out_max)
 {
     *out_max = PH_QUOTA_UNLIMITED;
-    return ph_bytes_eq(text, PH_BYTES("none")) || ph_op_parse_amount(text, type == PH_QUOTA_OCTETS, out_max);
+    return ph_bytes_eq(text, PH_BYTES("none")) || parse_amount(text, type == PH_QUOTA_OCTETS, out_max);
 }
 
 static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enum ph_quota_type type,
