@@ -77,8 +77,9 @@ void ph_counting_stored(const struct ph_delivery *delivery)
 
 void ph_counting_refused(struct ph_delivery *delivery, struct ph_bytes local)
 {
-    if (delivery->is_dry_run || delivery->is_resumed) {
-        return; /* the queue would repeat the refusal at every attempt */
+    /* The queue would repeat a refusal at every attempt. */
+    if (delivery->is_dry_run || delivery->is_resumed || ph_delivery_has(delivery, PH_ORIGIN_AUTOMATIC)) {
+        return;
     }
     struct ph_arena arena;
     struct ph_error invalid = {0};

@@ -10,7 +10,7 @@ struct ph_statistics *ph_counting_open(const struct ph_deliveries_options *optio
 
 /* Counts a message that was stored. Call it before its outcomes are written. */
 void ph_counting_stored(const struct ph_delivery *delivery);
-/* Counts a refusal. LOCAL is the recipient as an address in a local domain, or empty. */
+/* Counts a refusal, unless the server wrote the message. LOCAL is the recipient as an address in a local domain, or empty. */
 void ph_counting_refused(struct ph_delivery *delivery, struct ph_bytes local);
 
 #endif

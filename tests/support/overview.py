@@ -33,7 +33,7 @@ def make_traffic(site: Any) -> None:
         assert site.receive(recipient) == 550
     for recipients in ([ANN, HOME], [HOME]):
         assert site.send(ANN, recipients, letter("mine", ANN), ANN).startswith(OK)
-    site.run("route", "test", STRANGER, ANN)
+    site.run("route", "test", "--from", STRANGER, "--to", ANN)
 
 
 def check_counts_and_held_mail(site: Any) -> None:
@@ -42,8 +42,8 @@ def check_counts_and_held_mail(site: Any) -> None:
     assert (held["domain"], held["text"].split(" is ")[0]) == (DOMAIN, f"1 message of {DOMAIN}")
     assert len(site.json(*held["command"].split()[1:])) == 1
     for _ in range(2):
-        assert [totals(site.json("statistics", *name)) for name in ((), (DOMAIN,), (OTHER,))] == [
-            (5, 3, 2, 1), (4, 3, 1, 1), (1, 0, 0, 0)]
+        found = [totals(site.json("statistics", *name)) for name in ((), (DOMAIN,), (OTHER,))]
+        assert found == [(5, 3, 2, 1), (4, 3, 1, 1), (1, 0, 0, 0)], found
         site.server.restart()
 
 
