@@ -34,7 +34,7 @@ with sync_playwright() as playwright:
     page.get_by_label("Token").fill(token)
     page.keyboard.press("Enter")
     expect(page.get_by_role("heading", name="Overview")).to_be_visible()
-    expect(page.get_by_text("Deliveries per second")).to_be_visible()
+    expect(page.get_by_role("heading", name="Needs attention")).to_be_visible()
     page.wait_for_timeout(2500)
     page.screenshot(path=picture)
 

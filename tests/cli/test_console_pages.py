@@ -60,6 +60,11 @@ def test_every_page_for_every_role(site, tmp_path):
     assert {"Users", "Store", "API tokens"} & set(seen["customer"]["sections"]) == {"Users"}
 
 
+def test_the_overview(site, tmp_path):
+    api = Lists(site)
+    drive("overview.py", api.url + "/", api.token, str(len(site.json("domain", "list"))), tmp_path)
+
+
 def test_an_operators_chores(site):
     api = Lists(site)
     site.cli("admin", "add", USER, "--role", "helpdesk")

@@ -2,6 +2,7 @@
 
 import { action, finished } from "./actions.js";
 import { addressList } from "./addresses.js";
+import { trafficCharts } from "./chart.js";
 import { dkim, dns } from "./dns.js";
 import { domainState } from "./domains.js";
 import { back } from "./links.js";
@@ -87,6 +88,7 @@ export async function domain(context) {
         may("alias list") && await aliasDomains(context)]],
       may("user list") && ["users", "Users", () => userList(context, name)],
       may("alias list") && ["aliases", "Aliases", () => addressList(context, "alias", name)],
+      may("statistics") && ["traffic", "Traffic", async () => trafficCharts(await get("/statistics", { domain: name }))],
       may("domain check") && ["dns", "DNS", dns],
       may("dkim list") && ["dkim", "DKIM", dkim],
       may("reports") && ["reports", "Reports", reports],

@@ -24,7 +24,7 @@ import { users } from "./users.js";
 // A section is [key, title, the operation that it needs or a function that decides, the view of #/KEY, the view of
 // #/KEY/NAME[/TAB]]. A view gets a context (console.js), and resolves to the elements of its page.
 const GROUPS = [
-  ["", [["", "Overview", "status", overview]]],
+  ["", [["", "Overview", "attention", overview]]],
   ["Accounts", [
     ["domains", "Domains", "domain list", domains, domain],
     ["users", "Users", "user list", users, user],

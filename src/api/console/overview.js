@@ -1,51 +1,82 @@
-// The overview: live rates, health and the state of backups.
+// The overview: what needs attention, the traffic of the last day and month, and the state of the server.
 
 import { backup } from "./backup.js";
-import { repeat } from "./list.js";
-import { element, number, table } from "./page.js";
-import { figures, get, healthReport } from "./server.js";
+import { trafficCharts } from "./chart.js";
+import { failure, repeat, section } from "./list.js";
+import { badge, card, code, columns, counted, element, facts, heading, link, note, number, present, time } from "./page.js";
+import { get } from "./server.js";
+import { may, mayAll } from "./session.js";
 
-const SAMPLES = 60;
-const RATES = [
-  ["Deliveries per second", "posthouse_deliveries_total"],
-  ["Commands per second", "posthouse_commands_total"],
-  ["Logins per second", "posthouse_logins_total"],
-];
+const SEVERITIES = { critical: ["Critical", "error"], warning: ["Warning", "warning"], notice: ["Notice", "note"] };
+const SHOWN_OF_A_KIND = 3;
 
-function live(container, stopped) {
-  const past = RATES.map(() => []);
-  let last = null;
-  async function sample() {
-    const now = { at: performance.now(), values: await figures() };
-    if (last !== null) {
-      const seconds = (now.at - last.at) / 1000;
-      RATES.forEach(([, name], at) => {
-        past[at].push(((now.values[name] ?? 0) - (last.values[name] ?? 0)) / seconds);
-        past[at].splice(0, past[at].length - SAMPLES);
-      });
-    }
-    last = now;
-    container.replaceChildren(
-      element("div", {}, element("dt", {}, "Connections"), element("dd", {}, number(now.values.posthouse_connections ?? 0))),
-      ...RATES.map(([title], at) => element("div", {}, element("dt", {}, title),
-        element("dd", {}, (past[at].at(-1) ?? 0).toFixed(1)))));
-  }
-  return sample().finally(() => repeat(sample, stopped));
+function item({ severity, text, command, page }, at) {
+  const id = `attention-${at}`;
+  const open = page !== "" && link(page, "Open");
+  if (open) open.setAttribute("aria-describedby", id);
+  return element("li", {}, badge(...SEVERITIES[severity]), element("div", {}, element("span", { id }, text), code(command)), open);
 }
 
-export async function overview({ stopped }) {
-  const [health, status, backupState] = await Promise.all([healthReport(), get("/status"), backup()]);
-  const rates = element("dl", { class: "figures" });
-  await live(rates, stopped);
-  return [
-    element("h1", {}, "Overview"), rates,
-    element("h2", {}, "Health: ", element("span", { class: health.status }, health.status)),
-    table("Checks", [
-      ["Check", (check) => check.componentName],
-      ["State", (check) => element("span", { class: check.status }, check.status)],
-      ["Cause", (check) => check.cause ?? ""],
-    ], health.checks ?? []),
-    backupState,
-    element("p", { class: "note" }, `Version ${status.version}, ${status.engine}, running for ${Math.round((status.server?.uptime_seconds ?? 0) / 60)} minutes.`),
-  ];
+// With many domains, most items are alike. The first few of each kind are shown, and the others are folded.
+function itemList(items, openKinds) {
+  const groups = Map.groupBy(items.entries(), ([, one]) => `${one.severity} ${one.kind}`);
+  const list = (entries) => element("ul", { class: "attention" }, entries.map(([at, one]) => item(one, at)));
+  return [...groups].map(([kind, entries]) => [
+    list(entries.slice(0, SHOWN_OF_A_KIND)),
+    entries.length > SHOWN_OF_A_KIND && element("details", {
+      class: "alike", open: openKinds.has(kind), ontoggle: ({ target }) => (target.open ? openKinds.add(kind) : openKinds.delete(kind)),
+    }, element("summary", {}, `${number(entries.length - SHOWN_OF_A_KIND)} more of this kind`), list(entries.slice(SHOWN_OF_A_KIND))),
+  ]);
+}
+
+function dnsState({ domains, checked, running, oldest }) {
+  if (domains === 0) return [];
+  return [`DNS records were checked for ${number(checked)} of ${counted(domains, "domain")}`,
+    oldest && ["; the oldest result is from ", time(oldest)], ".", running && " The check continues."];
+}
+
+// Polls while the server checks the DNS. The list is left alone while the focus is in it.
+async function attention({ stopped }) {
+  const list = element("div");
+  const state = note();
+  const openKinds = new Set();
+  let isFinal = false;
+  async function refresh() {
+    if (list.contains(document.activeElement)) return;
+    const { items, dns } = await get("/attention");
+    const whenEmpty = dns.running ? note("Nothing so far.") : element("p", { class: "good" }, "Nothing needs attention.");
+    list.replaceChildren(...present([items.length === 0 ? whenEmpty : itemList(items, openKinds)]));
+    state.replaceChildren(...present(dnsState(dns)));
+    isFinal = !dns.running;
+  }
+  await refresh();
+  repeat(refresh, () => isFinal || stopped());
+  return [list, state];
+}
+
+function uptime(seconds) {
+  const [size, unit] = [[86400, "day"], [3600, "hour"]].find(([length]) => seconds >= 2 * length) ?? [60, "minute"];
+  return counted(Math.floor(seconds / size), unit);
+}
+
+async function server() {
+  const status = await get("/status");
+  return facts([
+    ["Version", status.version],
+    ["Store", status.engine === "sqlite" ? "SQLite" : "Cassandra"],
+    ["Running for", uptime(status.server?.uptime_seconds ?? 0)],
+    ["Connections", number(status.server?.connections ?? 0)],
+  ]);
+}
+
+const traffic = () => get("/statistics").then(trafficCharts, (problem) => card("Traffic", failure("Not available", problem)));
+
+export async function overview(context) {
+  const [items, charts, ...cards] = await Promise.all([
+    section("Needs attention", () => attention(context)),
+    may("statistics") && traffic(),
+    mayAll("status") && section("Server", server),
+    mayAll("backup state") && backup(),
+  ]);
+  return [heading("Overview"), items, charts, columns(cards)];
 }
