@@ -10,7 +10,8 @@ export const backup = () => section("Backup", async () => {
     facts([
       failed && ["Last failure", [time(failed.time), `: ${failed.error}`]],
       last && ["Last success", time(last.time)],
-      last && ["Stored in", `${last.directory}, generation ${last.generation}`],
+      last && ["Stored in", last.directory],
+      last && ["Generation", last.generation],
       last && ["Size", `${octets(last.size)} in ${counted(last.files, "file")}`],
     ]),
     !last && paragraph("No successful backup is recorded. To make one, run: ", code("posthouse backup /var/backups/posthouse --keep 14")),

@@ -7,7 +7,12 @@ const HEIGHT = 100;
 const BAR_MIN = 2; // so that one message is visible next to thousands
 const SERIES = [["received", "Received"], ["sent", "Sent"], ["refused", "Refused"], ["spam", "Spam"]];
 
-const hourName = (text) => new Date(text).toLocaleString(undefined, { weekday: "short", hour: "numeric", minute: "2-digit" });
+// In some time zones the hours begin at half past.
+function hourName(text) {
+  const date = new Date(text);
+  return date.toLocaleString(undefined, { weekday: "short", hour: "numeric", minute: date.getMinutes() === 0 ? undefined : "2-digit" });
+}
+
 const dayName = (text) => new Date(text).toLocaleDateString(undefined, { month: "short", day: "numeric", timeZone: "UTC" });
 
 function shape(name, attributes, ...children) {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The queued mail that needs attention, counted by domain. Only the oldest messages are read, so that the cost is bounded. */
 #include "admin/operations/server/attention-private.h"
+#include "auth/address.h"
 #include "queue/queue.h"
 
 enum { MESSAGES_MAX = 2000, DEFERRED_HOURS = 4 };
@@ -39,8 +40,15 @@ static enum fault fault_of(const struct ph_queue_message *message, uint64_t now_
 /* Returns the domain of ADDRESS as a key of the domains to report on, or NULL. */
 static const char *reported_domain(const struct survey *survey, const char *address)
 {
+    struct ph_arena *arena = &survey->attention->op->arena;
+    struct ph_error invalid = {0};
+    struct ph_bytes domain = {0};
     const char *at = strrchr(address, '@');
-    return at == NULL ? NULL : json_object_iter_key(json_object_iter_at(survey->attention->domains, at + 1));
+    if (at == NULL || ph_domain_canonical(ph_bytes_str(at + 1), arena, &domain, &invalid) != PH_OK) {
+        return NULL;
+    }
+    return json_object_iter_key(
+        json_object_iter_at(survey->attention->domains, ph_arena_strdup(arena, domain)));
 }
 
 /* A message belongs to the domain of its account. One without an account belongs to that of its first local recipient. */
@@ -52,7 +60,9 @@ static int count_message(const struct ph_queue_message *message, const char *own
     struct survey *survey = ctx;
     const enum fault fault = fault_of(message, survey->now_us);
     const char *domain = reported_domain(survey, message->user);
-    for (unsigned i = 0; domain == NULL && message->user[0] == '\0' && i < message->recipient_count; i++) {
+    for (unsigned i = 0;
+         fault != FAULT_COUNT && domain == NULL && message->user[0] == '\0' && i < message->recipient_count;
+         i++) {
         domain = reported_domain(survey, message->recipients[i].address);
     }
     survey->read++;
