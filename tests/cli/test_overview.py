@@ -13,11 +13,12 @@ import pytest
 from conftest import SETTINGS, Store
 from test_api import Api, token
 
-from support import overview
+from support import overview, preload
 from support.dns import NameServer
+from support.mail_path import ANN
 from support.posthouse import BINARY
 from support.process import until
-from support.site import DOMAIN, Site
+from support.site import DOMAIN, SLOW, Site
 
 HOST = "mx.example.org"
 ADMIN = {"protocol": "admin", "address": "127.0.0.1:0", "tls": "none"}
@@ -166,3 +167,15 @@ def test_statistics_and_held_mail(names: Any) -> None:
         assert overview.totals(own.ask("GET", "/statistics")[1]) == (1, 0, 0, 0)
         assert {(item["kind"], item["domain"]) for item in settled(own)["items"]} == {("dns", overview.OTHER)}
         assert site.run("statistics").splitlines()[1].split() == ["TIME", "RECEIVED", "SENT", "REFUSED", "SPAM"]
+
+
+def test_deferred_mail_needs_attention_after_some_hours(names: Any) -> None:
+    with contextlib.ExitStack() as stack:
+        site: Any = Site(stack, overview.settings(names.endpoint))
+        site.add(ANN)
+        assert site.submit(ANN, SLOW, "late") == 250
+        site.settle("deferred")
+        assert "deferred" not in {item["kind"] for item in site.json("attention")["items"]}
+        site.server.prefix = preload.prefix(preload.CLOCK_OFFSET, site.server.directory, CLOCK_OFFSET_SECONDS=5 * 3600)
+        site.server.restart()
+        assert f"warning   1 message of {DOMAIN} is not delivered after 4 hours" in site.run("attention").splitlines()
