@@ -39,12 +39,7 @@ int ph_api_domain_put(struct ph_api_call *call)
 
 int ph_api_domain_delete(struct ph_api_call *call)
 {
-    int result = ph_api_run(call, "domain remove", NULL, NULL, NULL);
-    if (result == PH_EBUSY) {
-        ph_api_problem(call->response, PH_HTTP_CONFLICT, call->err->text);
-        return PH_OK;
-    }
-    return repeated(call, result, PH_ENOTFOUND);
+    return repeated(call, ph_api_run(call, "domain remove", NULL, NULL, NULL), PH_ENOTFOUND);
 }
 
 /* ---- Users ---- */
@@ -108,7 +103,10 @@ int ph_api_user_put(struct ph_api_call *call)
     struct ph_bytes password;
     int result = find_password(call, &password);
     if (result == PH_OK) {
-        result = ph_api_run_with(call, "user add", password);
+        /* The help desk may set a password, but not add a user. */
+        result = ph_api_flag(call, PH_API_FORCE) && check_user(call) == PH_OK
+                     ? PH_ECONFLICT
+                     : ph_api_run_with(call, "user add", password);
     }
     if (result == PH_ECONFLICT && ph_api_flag(call, PH_API_FORCE)) {
         *call->err = (struct ph_error){0};

@@ -85,6 +85,17 @@ static bool is_lookup(const char *operation)
            strcmp(operation, "sieve test") != 0;
 }
 
+/* Reports whether OPERATION is only a step towards OF_ROUTE, which is NULL for a public route. */
+static bool leads_to(const char *operation, const char *of_route)
+{
+    if (of_route == NULL) {
+        return is_lookup(operation);
+    }
+    /* A restore selects messages from the vault, and shows none. */
+    return (is_lookup(operation) && strcmp(operation, of_route) != 0) ||
+           (strcmp(operation, "deleted list") == 0 && strcmp(of_route, "deleted restore") == 0);
+}
+
 static int run(struct ph_api_call *call, const char *operation, struct ph_spool *content, ph_api_each *each,
                void *ctx, json_t **out_result)
 {
@@ -92,9 +103,9 @@ static int run(struct ph_api_call *call, const char *operation, struct ph_spool 
     const struct ph_admin_sink sink = {&items, sink_item, sink_octets};
     const struct ph_by by = {.protocol = "api", .peer = &call->request->peer};
     /* The scopes of the route's operation cover the lookups that lead to it. The domains still apply. */
-    const struct ph_grant for_lookup = {PH_TOKEN_ALL, call->grant.domains};
-    const bool is_main = call->route->operation != NULL && strcmp(call->route->operation, operation) == 0;
-    const struct ph_grant *grant = !is_main && is_lookup(operation) ? &for_lookup : &call->grant;
+    const char *of_route = call->route->operation;
+    const struct ph_grant for_lookup = {PH_TOKEN_ALL, of_route == NULL ? PH_BYTES("") : call->grant.domains};
+    const struct ph_grant *grant = leads_to(operation, of_route) ? &for_lookup : &call->grant;
     const struct ph_admin_request request = {.operation = operation,
                                              .arguments = call->arguments,
                                              .content = content,
@@ -303,12 +314,18 @@ static const struct {
     {PH_HTTP_TIMEOUT, "Timeout", "Request Timeout"},
     {PH_HTTP_CONFLICT, "WrongState", "Conflict"},
     {PH_HTTP_TOO_LARGE, "TooLarge", "Content Too Large"},
+    {PH_HTTP_TOO_MANY_REQUESTS, "TooManyRequests", "Too Many Requests"},
     {PH_HTTP_UNAVAILABLE, "Unavailable", "Service Unavailable"},
     {PH_HTTP_NO_ROOM, "OverQuota", "Insufficient Storage"},
     {PH_HTTP_INTERNAL_ERROR, "ServerError", "Internal Server Error"},
 };
 
 void ph_api_problem(struct ph_http_response *response, unsigned status, const char *detail)
+{
+    ph_api_problem_with(response, status, detail, NULL);
+}
+
+void ph_api_problem_with(struct ph_http_response *response, unsigned status, const char *detail, json_t *more)
 {
     size_t at = 0;
     while (problems[at].status != status && problems[at].status != PH_HTTP_INTERNAL_ERROR) {
@@ -321,6 +338,7 @@ void ph_api_problem(struct ph_http_response *response, unsigned status, const ch
                                 "message", text == NULL ? json_null() : text, "cause");
     /* James reports the underlying cause in "details". */
     json_object_set(problem, "details", json_object_get(problem, "detail"));
+    json_object_update(problem, more);
     /* Whatever was begun is not the answer. */
     ph_spool_clear(&response->content);
     response->status = problems[at].status;

@@ -116,10 +116,10 @@ int ph_api_metrics(struct ph_api_call *call)
 static json_t *channel(struct ph_api_call *call, const json_t *item)
 {
     (void)call;
-    return json_pack("{s:O, s:O, s:O, s:O, s:O}", "protocol", json_object_get(item, "protocol"),
+    return json_pack("{s:O, s:O, s:O, s:O, s:O, s:O*}", "protocol", json_object_get(item, "protocol"),
                      "remoteAddress", json_object_get(item, "address"), "connectionDate",
                      json_object_get(item, "since"), "isEncrypted", json_object_get(item, "tls"), "username",
-                     json_object_get(item, "user"));
+                     json_object_get(item, "user"), "support", json_object_get(item, "support"));
 }
 
 int ph_api_channels(struct ph_api_call *call)
@@ -178,7 +178,7 @@ int ph_api_channels_close(struct ph_api_call *call)
         result = connected_users(call, &names);
     }
     json_object_set_new(call->arguments, "id", names);
-    if (result == PH_OK) {
+    if (result == PH_OK && (!json_is_array(names) || json_array_size(names) > 0)) {
         result = ph_api_run(call, "connection close", NULL, NULL, NULL);
     }
     return result == PH_OK ? ph_api_no_content(call) : result;

@@ -30,6 +30,9 @@ enum ph_token_scope {
 #define PH_TOKEN_SCOPE_BIT(name, text, doc) PH_TOKEN_##name = 1 << PH_TOKEN_SCOPE_INDEX_##name,
     PH_TOKEN_SCOPES(PH_TOKEN_SCOPE_BIT)
 #undef PH_TOKEN_SCOPE_BIT
+    /* No token can have these. */
+    PH_TOKEN_ROLES = 1 << PH_TOKEN_SCOPE_COUNT,           /* change roles: the role "administrator" has it */
+    PH_TOKEN_SIGNED_IN = 1 << (PH_TOKEN_SCOPE_COUNT + 1), /* every session of the console has it */
 };
 /* These include all that helpdesk and compliance allow. */
 #define PH_TOKEN_ALL \
@@ -66,6 +69,10 @@ void ph_token_hash(struct ph_bytes text, uint8_t out_hash[PH_TOKEN_HASH]);
 /* Whether the token with HASH still is USER's. PH_EDENIED. */
 int ph_token_check_hash(struct ph_db *db, const struct ph_clock *clock, const uint8_t hash[PH_TOKEN_HASH],
                         struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+/* Cuts the domains off the stored SCOPES of a token, and returns them. They are empty for a token of all domains. */
+struct ph_bytes ph_token_split_domains(struct ph_bytes *scopes);
+/* Takes the canonical DOMAIN out of every token. A token that has no other domain is revoked. */
+int ph_token_forget_domain(struct ph_db *db, struct ph_bytes domain, struct ph_error *err) PH_MUST_USE;
 /* Adds to PLAN that the tokens of USER, who goes, go with him. */
 int ph_token_forget_user(struct ph_db *db, struct ph_bytes user, struct ph_plan *plan,
                          struct ph_error *err) PH_MUST_USE;

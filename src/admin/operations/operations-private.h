@@ -107,6 +107,8 @@ ph_operation_run ph_op_denormalize;
 ph_operation_run ph_op_expire, ph_op_mailbox_clear;
 /* operations_health.c */
 ph_operation_run ph_op_health;
+/* attention.c, domain_check.c, statistics.c */
+ph_operation_run ph_op_attention, ph_op_domain_check, ph_op_statistics;
 /* operations_transfer.c */
 ph_operation_run ph_op_account_export, ph_op_account_import;
 /* operations_vault.c */
@@ -136,6 +138,8 @@ ph_operation_run ph_op_status;
 uint64_t ph_op_tree_bytes(const char *path);
 /* app_password.c */
 ph_operation_run ph_op_app_password_create, ph_op_app_password_list, ph_op_app_password_revoke;
+/* logins.c */
+ph_operation_run ph_op_user_logins;
 /* operations_token.c */
 ph_operation_run ph_op_token_create, ph_op_token_list, ph_op_token_revoke;
 

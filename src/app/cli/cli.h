@@ -116,16 +116,24 @@
     X(SIEVE_PORT, "--sieve-port", 0, "PORT",                                                                  \
       "also copy Sieve scripts from this ManageSieve port, usually 4190")                                     \
     X(DISPLAY_NAME, "--display-name", 0, "NAME", "the user's full name; empty to remove it")                  \
+    X(ROLE, "--role", 0, "ROLE", "administrator, helpdesk, auditor or compliance")                            \
     X(NO_ALIAS, "--no-alias", 0, NULL, "do not keep the old address as an alias")                             \
     X(REVOKE_TOKENS, "--revoke-tokens", 0, NULL, "also revoke the user's tokens and app passwords")           \
     X(NETWORKS, "--networks", 0, "LIST",                                                                      \
       "networks from which the user may log in, such as 192.0.2.0/24; or all")                                \
+    X(FOR, "--for", 0, "DURATION", "how long the grant lasts, such as 30m; default 1h, at most 24h")          \
     X(OIDC_SUBJECT, "--oidc-subject", 0, "SUB",                                                               \
       "the user's OIDC subject; empty to let the next token bind the account")                                \
     X(FORWARD, "--forward", 0, "ADDRESS", "send new mail to this address instead of refusing it")             \
     X(ORIGIN, "--origin", 0, "NAME", "smtp, lmtp, deliver, network, submission, jmap or sendmail")            \
     X(CLIENT, "--client", 0, "IP", "IP address of the client")                                                \
     X(SPAM, "--spam", 0, NULL, "assume that a filter has called the message spam")                            \
+    X(ISOLATION, "--isolation", 0, "WORD", "on, off, or default to follow the setting for all domains")       \
+    X(USER_LIMIT, "--user-limit", 0, "NUMBER", "maximum number of users and shared mailboxes, or none")       \
+    X(TOTAL_BYTES, "--total-bytes", 0, "SIZE", "size limit for all users together, such as 50G; or none")     \
+    X(TOTAL_MESSAGES, "--total-messages", 0, "NUMBER", "message limit for all users together, or none")       \
+    X(TOTALS, "--totals", 0, NULL, "also show each domain's state, users, usage and limits")                  \
+    X(WITH_USERS, "--with-users", 0, NULL, "also delete the domain's users and their mail")                   \
     X(INTO, "--into", 0, "USER", "restore into this account")                                                 \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
       "add users who have no password; they receive mail but cannot log in yet")                              \
@@ -184,6 +192,8 @@ enum ph_cli_output {
     PH_CLI_OUTPUT_QUEUED,   /* one of them */
     PH_CLI_OUTPUT_EVENTS,   /* messages, each with its events */
     PH_CLI_OUTPUT_REPORTS,  /* the summary of DMARC and TLS reports */
+    PH_CLI_OUTPUT_REMEDIES, /* what needs attention, each item with its remedy */
+    PH_CLI_OUTPUT_PERIODS,  /* counts by day and by hour */
     PH_CLI_OUTPUT_SCRIPT,   /* the text of a script; with --json, an object that contains it */
     PH_CLI_OUTPUT_TRACE,    /* a script's trace and actions; exit code 65 after a runtime error */
     PH_CLI_OUTPUT_FILTERED, /* a list of changes and its totals; exit code 65 if any failed */
@@ -216,6 +226,8 @@ enum ph_cli_kind {
     PH_CLI_KIND_TASK,
     PH_CLI_KIND_DOCTOR,
     PH_CLI_KIND_DNS,
+    PH_CLI_KIND_DOMAIN_ADD,
+    PH_CLI_KIND_DOMAIN_LIST,
     PH_CLI_KIND_SENDMAIL,
     PH_CLI_KIND_COUNT
 };
@@ -328,6 +340,8 @@ int ph_cli_store_migrate(const struct ph_cli_call *call);
 int ph_cli_schema(const struct ph_cli_call *call);
 int ph_cli_task(const struct ph_cli_call *call);
 int ph_cli_dns(const struct ph_cli_call *call);
+int ph_cli_domain_add(const struct ph_cli_call *call);
+int ph_cli_domain_list(const struct ph_cli_call *call);
 int ph_cli_doctor(const struct ph_cli_call *call);
 int ph_cli_sendmail(const struct ph_cli_call *call);
 

@@ -33,8 +33,11 @@ const struct ph_cli_command ph_cli_commands[] = {
 #include "app/cli/table_domains.def"
 #include "app/cli/table_certificates.def"
 #include "app/cli/table_users.def"
+#include "app/cli/table_logins.def"
 #include "app/cli/table_user_lists.def"
 #include "app/cli/table_app_password.def"
+#include "app/cli/table_administrators.def"
+#include "app/cli/table_support.def"
 #include "app/cli/table_policy.def"
 #include "app/cli/table_sieve.def"
 #include "app/cli/table_mail.def"
@@ -48,6 +51,7 @@ const struct ph_cli_command ph_cli_commands[] = {
 #include "app/cli/table_mirror.def"
 #include "app/cli/table_migrate.def"
 #include "app/cli/table_server.def"
+#include "app/cli/table_overview.def"
     /* clang-format on */
 };
 

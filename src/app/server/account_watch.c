@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "app/server/support_watch.h"
 #include "auth/access.h"
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "auth/listing.h"
 #include "auth/user_move.h"
@@ -20,13 +22,14 @@
 enum { FIRST_RECHECK_TICKS = 2, LAST_RECHECK_TICKS = 30 };
 
 struct recheck {
-    char *user;
+    char *user; /* or "@domain" */
     unsigned ticks;
 };
 
 struct ph_account_watch {
     const struct ph_admin *admin;
     struct ph_account_states *states;
+    struct ph_support_watch *support;
     bool polls;
     bool is_failing;
     pthread_t thread;
@@ -36,8 +39,9 @@ struct ph_account_watch {
     PH_ARRAY(struct recheck) rechecks;
 };
 
-static void end_sessions(const struct ph_admin *admin, struct ph_bytes text)
+static void end_sessions(const struct ph_account_watch *watch, struct ph_bytes text)
 {
+    const struct ph_admin *admin = watch->admin;
     struct ph_bytes user;
     struct ph_bytes selection;
     ph_access_parse_ending(text, &user, &selection);
@@ -50,8 +54,38 @@ static void end_sessions(const struct ph_admin *admin, struct ph_bytes text)
     } else {
         (void)ph_pool_close_sessions(admin->pool, 0, name, selection.len == 0 ? NULL : credential);
     }
+    ph_support_watch_end(watch->support, user);
     free(credential);
     free(name);
+}
+
+struct domain_users {
+    struct ph_bytes domain;
+    json_t *names; /* an object, as a set */
+};
+
+static void note_user(const char *user, void *ctx)
+{
+    const struct domain_users *users = ctx;
+    if (ph_bytes_eq(ph_domain_of(ph_bytes_str(user)), users->domain)) {
+        json_object_set_new_nocheck(users->names, user, json_null());
+    }
+}
+
+/* NAME is a user or "@domain". */
+static void close_connections(const struct ph_admin *admin, const char *name)
+{
+    if (name[0] != '@') {
+        (void)ph_pool_close_connections(admin->pool, 0, name);
+        return;
+    }
+    struct domain_users users = {ph_bytes_str(name + 1), json_object()};
+    ph_pool_users(admin->pool, note_user, &users);
+    for (void *at = json_object_iter(users.names); at != NULL; at = json_object_iter_next(users.names, at)) {
+        ph_auth_forget(admin->auth, ph_bytes_str(json_object_iter_key(at)));
+        (void)ph_pool_close_connections(admin->pool, 0, json_object_iter_key(at));
+    }
+    json_decref(users.names);
 }
 
 static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user, bool is_set)
@@ -59,32 +93,35 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
     struct ph_account_watch *watch = ctx;
     const struct ph_admin *admin = watch->admin;
     if (state == PH_ACCOUNT_END_SESSIONS) {
-        end_sessions(admin, user);
+        end_sessions(watch, user);
         return;
     }
+    ph_support_watch_check(watch->support);
     if (state == PH_ACCOUNT_MAPPINGS_CHANGED) {
         ph_mapping_uncache(admin->accounts, user);
         return;
     }
-    if (ph_account_state_is_rule(state) || state == PH_ACCOUNT_GRANTED_GROUP) {
+    if (ph_account_state_is_rule(state) || state == PH_ACCOUNT_GRANTED_GROUP ||
+        state == PH_ACCOUNT_SECOND_FACTOR) {
         return;
     }
-    if (state != PH_ACCOUNT_SUSPENDED) {
+    const bool is_suspension = state == PH_ACCOUNT_SUSPENDED || state == PH_DOMAIN_SUSPENDED;
+    if (!is_suspension) {
         ph_accounts_clear_cache(admin->accounts);
         ph_mailboxes_forget_user(admin->mailboxes, user);
     } else if (!is_set) {
         /* Refused logins cache a correct password too, and another node may have changed it or removed the user since. */
         ph_auth_forget(admin->auth, user);
     }
-    const bool ends_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_MOVING_TO ||
-                             state == PH_ACCOUNT_RENAMED || state == PH_ACCOUNT_REMOVED ||
+    const bool ends_access = is_suspension || state == PH_ACCOUNT_MOVING_TO || state == PH_ACCOUNT_RENAMED ||
+                             state == PH_ACCOUNT_REMOVED ||
                              (state == PH_ACCOUNT_HOLDERS && ph_identity_is_vacant(watch->states, user));
     if (!is_set || !ends_access) {
         return;
     }
     char *name = ph_bytes_dup(user);
     ph_auth_forget(admin->auth, user);
-    (void)ph_pool_close_connections(admin->pool, 0, name);
+    close_connections(admin, name);
     pthread_mutex_lock(&watch->lock);
     ph_array_push(&watch->rechecks, (struct recheck){name, 0});
     pthread_cond_signal(&watch->changed);
@@ -101,7 +138,7 @@ static void recheck(struct ph_account_watch *watch)
         if ((item.ticks == FIRST_RECHECK_TICKS || item.ticks == LAST_RECHECK_TICKS) &&
             (ph_user_check_active(watch->admin->accounts, ph_bytes_str(item.user), NULL) != PH_OK ||
              ph_identity_is_vacant(watch->states, ph_bytes_str(item.user)))) {
-            (void)ph_pool_close_connections(watch->admin->pool, 0, item.user);
+            close_connections(watch->admin, item.user);
         }
         if (item.ticks < LAST_RECHECK_TICKS) {
             watch->rechecks.items[kept++] = item;
@@ -160,6 +197,7 @@ static void *run(void *ctx)
 static void release(struct ph_account_watch *watch)
 {
     ph_account_states_observe(watch->states, NULL, NULL);
+    ph_support_watch_free(&watch->support);
     for (size_t i = 0; i < watch->rechecks.count; i++) {
         free(watch->rechecks.items[i].user);
     }
@@ -176,6 +214,7 @@ int ph_account_watch_new(const struct ph_admin *admin, struct ph_account_watch *
     pthread_condattr_t attributes;
     watch->admin = admin;
     watch->states = ph_accounts_states(admin->accounts);
+    watch->support = ph_support_watch_new(admin);
     watch->polls = !ph_mailboxes_caps(admin->mailboxes)->sees_all_changes;
     pthread_mutex_init(&watch->lock, NULL);
     pthread_condattr_init(&attributes);

@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Operations on a domain as a whole (docs/hosting.md). */
+#ifndef PH_ADMIN_OPERATIONS_DOMAIN_H
+#define PH_ADMIN_OPERATIONS_DOMAIN_H
+
+#include "admin/operations/operations-private.h"
+
+ph_operation_run ph_op_domain_show, ph_op_domain_totals, ph_op_domain_set, ph_op_domain_suspend,
+    ph_op_domain_resume;
+
+/* dkim.c. Generates a key for the argument "domain", unless it has one. */
+int ph_op_dkim_provide(struct ph_operation *op) PH_MUST_USE;
+
+#endif
