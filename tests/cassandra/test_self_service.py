@@ -19,3 +19,13 @@ def two(make_keyspace):
 @pytest.mark.parametrize("check", self_service.CHECKS)
 def test_on_two_servers(two, check):
     check(*two)
+
+
+def test_stored_logins_expire(two, session):
+    server = two[1]
+    self_service.new_user(server, "expiring")
+    server.restart()
+    rows = session.execute(f"SELECT key, ttl(value) FROM {server.config['cassandra']['keyspace']}.annotation")
+    lifetimes = [seconds for key, seconds in rows if key.startswith("/logins/")]
+    assert lifetimes
+    assert all(29 * 86400 < seconds <= 30 * 86400 for seconds in lifetimes)

@@ -60,7 +60,7 @@ static void store_last_logins(const struct ph_admin *admin, bool is_final)
     char machine[HOST_NAME_MAX + 1] = "";
     (void)gethostname(machine, sizeof machine - 1);
     const struct ph_uuid server =
-        ph_uuid_from_name(PH_BYTES("#logins"), ph_bytes_str(machine), ph_bytes_str(admin->data_dir));
+        ph_uuid_from_name(PH_BYTES("server"), ph_bytes_str(machine), ph_bytes_str(admin->data_dir));
     int result = ph_last_logins_flush(admin->accounts, &server, is_final, &err);
     if (result == PH_OK && !is_final && !admin->is_mirror && !admin->is_handing_over) {
         result = ph_last_logins_expire(admin->accounts, &err);
