@@ -10,7 +10,7 @@ LONG = [sign_in.check_both_follow_the_account]
 
 @pytest.fixture(scope="module")
 def two(make_keyspace):
-    settings = make_keyspace() | {"auth": sign_in.AUTH}
+    settings = make_keyspace(profile="deferred") | {"auth": sign_in.AUTH}
     with sign_in.server_with(**settings) as first, sign_in.server_with(**settings) as second:
         first.domain_add("example.org")
         yield first, second

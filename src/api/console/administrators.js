@@ -10,7 +10,7 @@ const ROLES = [
   ["compliance", "Compliance", "Reads like an auditor, searches and exports mail, and manages holds and retention."],
   ["administrator", "Administrator", "Does everything. With all domains, also names administrators."],
 ];
-const FACTORS = { none: ["None", "warning"], totp: ["Authenticator app", "good"], oidc: ["Single sign-on", "good"] };
+const FACTORS = { none: ["None", "warning"], totp: ["App", "good"], oidc: ["Single sign-on", "good"] };
 
 function roleFields({ role = "auditor", domains = "all" } = {}) {
   return [
@@ -25,7 +25,8 @@ function rowActions(context, one) {
   const { user } = one;
   return actions(
     action(context, "admin add", "Change", { title: `Change the role of ${user}`, verb: "Save", fields: roleFields(one), run: (values) => save(user, values) }),
-    one.second_factor !== "none" && action(context, "second-factor reset", "Reset second factor", {
+    one.second_factor !== "none" && action(context, "second-factor reset", "Reset factor", {
+      title: "Reset the second factor", verb: "Reset",
       text: `The password of ${user} alone will work again. Make sure that the request comes from them.`,
       run: () => ask("DELETE", path("users", user, "second-factor")),
     }),
