@@ -34,10 +34,21 @@ static void refuse_stranger(struct ph_http_response *response, const char *why)
     ph_http_response_add(response, "WWW-Authenticate", "Bearer");
 }
 
+static int authenticate_token(struct ph_api_call *call, struct ph_bytes token)
+{
+    const struct ph_admin *admin = call->api->admin;
+    struct ph_bytes name = {0};
+    const int result =
+        ph_token_check(admin->db, admin->clock, token, &call->arena, &call->grant, &name, call->err);
+    if (result == PH_OK) {
+        call->actor = ph_arena_printf(&call->arena, "token:%.*s", (int)name.len, (const char *)name.ptr);
+    }
+    return result;
+}
+
 /* False with a response. */
 static bool authorize(struct ph_api_call *call)
 {
-    const struct ph_admin *admin = call->api->admin;
     struct ph_bytes token = find_token(call->request);
     const char *operation = call->route->operation;
     if (token.len == 0) {
@@ -47,8 +58,8 @@ static bool authorize(struct ph_api_call *call)
         }
         return operation == NULL;
     }
-    struct ph_bytes name = {0};
-    int result = ph_token_check(admin->db, admin->clock, token, &call->arena, &call->grant, &name, call->err);
+    const int result = ph_web_token_page(token) == PH_WEB_CONSOLE ? ph_api_authenticate_session(call, token)
+                                                                  : authenticate_token(call, token);
     if (result == PH_EDENIED) {
         refuse_stranger(call->response, call->err->text);
         return false;
@@ -57,14 +68,15 @@ static bool authorize(struct ph_api_call *call)
         ph_api_problem(call->response, PH_HTTP_UNAVAILABLE, call->err->text);
         return false;
     }
-    call->actor = ph_arena_printf(&call->arena, "token:%.*s", (int)name.len, (const char *)name.ptr);
     if (operation != NULL && ph_admin_check_scopes(&call->grant, operation, call->err) != PH_OK) {
         ph_api_audit_request(call, PH_EDENIED);
-        ph_api_problem(call->response, PH_HTTP_FORBIDDEN, call->err->text);
+        ph_api_problem(call->response, PH_HTTP_FORBIDDEN,
+                       call->grant.scopes == PH_TOKEN_SIGNED_IN ? "set up a second factor first"
+                       : call->role != NULL                     ? "your role does not allow this request"
+                                                                : call->err->text);
         return false;
     }
-    (void)snprintf(call->response->by, sizeof call->response->by, "%.*s", (int)name.len,
-                   (const char *)name.ptr);
+    (void)snprintf(call->response->by, sizeof call->response->by, "%s", strchr(call->actor, ':') + 1);
     return true;
 }
 
@@ -203,6 +215,14 @@ static int parse_content(struct ph_api_call *call)
     return result;
 }
 
+/* A handler may read the store before its operation runs, or instead of one. */
+static int check_path(struct ph_api_call *call)
+{
+    return call->route->operation == NULL
+               ? PH_OK
+               : ph_admin_check_names(&call->grant, call->route->operation, call->arguments, call->err);
+}
+
 /* ---- Failures ---- */
 
 static unsigned status_of(int class)
@@ -229,19 +249,24 @@ void ph_api_answer(void *ctx, const struct ph_http_request *request, struct ph_h
     begin_call(&call, ctx, request, response, &err);
     /* Once more: the token may have been revoked while the content came in. */
     if (find_route(&call) && authorize(&call)) {
-        ph_http_parameters(request, take_parameter, &call);
+        /* The query of the console's page is for its script: the identity provider sends the browser there. */
+        if (call.route->run != ph_api_console) {
+            ph_http_parameters(request, take_parameter, &call);
+        }
         int result = err.code;
         for (size_t i = 0; i < call.path.count; i++) {
             char *name = ph_arena_strdup(&call.arena, call.path.values[i].name);
             ph_api_put_bytes(&call, name, call.path.values[i].value);
         }
+        const int admitted = result == PH_OK ? check_path(&call) : PH_OK;
+        result = result == PH_OK ? admitted : result;
         if (result == PH_OK) {
             result = parse_content(&call);
         }
         if (result == PH_OK) {
             result = call.route->run(&call);
         }
-        if (!call.is_audited && strcmp(call.route->method, "GET") != 0) {
+        if (!call.is_audited && (admitted != PH_OK || strcmp(call.route->method, "GET") != 0)) {
             ph_api_audit_request(&call, result);
         }
         if (result != PH_OK) {

@@ -37,12 +37,17 @@ sources = files(
   'name_cache.c',
   'password.c',
   'references.c',
+  'roles.c',
   'sasl.c',
   'sasl_bearer.c',
   'scram.c',
+  'second_factor.c',
   'subject.c',
+  'support.c',
+  'support_login.c',
   'throttle.c',
   'tokens.c',
+  'totp.c',
   'unicode.c',
   'user_move.c',
   'user_import.c',
@@ -63,6 +68,7 @@ unit_tests = files(
   'sasl_test.c',
   'scram_test.c',
   'throttle_test.c',
+  'totp_test.c',
 )
 contract_tests = files(
   'accounts_test.c',
@@ -79,4 +85,5 @@ fuzzers = files(
   'fuzz_login_list.c',
   'fuzz_sasl.c',
   'fuzz_sasl_bearer.c',
+  'fuzz_totp.c',
 )

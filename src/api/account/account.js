@@ -1,15 +1,23 @@
 // The self-service page: signing in, and showing the view that the URL's fragment names.
 
-import { field, form, paragraph, report, request, session } from "./client.js";
+import { paragraph, report, request, session } from "./client.js";
 import { button, element } from "./page.js";
 import { appPasswords, mailProgram, overview, password } from "./access.js";
 import { junk, senders } from "./junk.js";
 import { logins } from "./logins.js";
 import { deleted, forwarding, outOfOffice } from "./mail.js";
+import { passwordForm, ssoSlot } from "./password_form.js";
+import { secondFactorSection } from "./second_factor.js";
+import { finishSso } from "./sso.js";
+
+const secondFactor = async () => [await secondFactorSection({
+  request: (method, suffix, body) => request(method, `second-factor${suffix}`, body), setToken: session.set,
+})];
 
 const VIEWS = [
   ["#/", "Overview", overview],
   ["#/password", "Password", password],
+  ["#/second-factor", "Second factor", secondFactor],
   ["#/app-passwords", "App passwords", appPasswords],
   ["#/logins", "Recent logins", logins],
   ["#/out-of-office", "Out of office", outOfOffice],
@@ -36,12 +44,9 @@ function showSignIn(reason) {
   document.querySelector("dialog")?.close();
   sections.hidden = signOut.hidden = true;
   user.replaceChildren();
-  display("Sign in", [reason && paragraph(reason), form([
-    field("user", "Email address", { required: true, autocomplete: "username", inputmode: "email", autocapitalize: "none", spellcheck: "false" }),
-    field("password", "Password", { required: true, type: "password", autocomplete: "current-password" }),
-  ], "Sign in", async (data) => {
-    session.set((await request("POST", "session", { user: data.get("user").trim(), password: data.get("password") })).token);
-    await show();
+  display("Sign in", [reason && paragraph(reason), ssoSlot("api/"), passwordForm("api/session", ({ token }) => {
+    session.set(token);
+    return show();
   })]);
   main.querySelector("input").focus();
 }
@@ -76,4 +81,7 @@ addEventListener("hashchange", () => {
   report("");
   show();
 });
-show();
+finishSso("api/").then((token) => {
+  if (token) session.set(token);
+  show();
+});

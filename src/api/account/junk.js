@@ -44,7 +44,7 @@ function junkRow({ id, subject, name, address, date }, change) {
     element("div", {}, element("bdi", {}, title),
       name ? element("small", {}, element("bdi", {}, name)) : null, element("small", {}, address || "No valid sender address"),
       element("small", {}, dateTime(date))),
-    element("div", { class: "row-actions" },
+    element("div", { class: "actions" },
       named(button("Move to inbox", () => change(() => move(false))), `Move to inbox: ${title}`),
       address ? named(button("Move and allow", () => change(() => move(true))), `Move and allow ${address}: ${title}`) : null));
 }
