@@ -189,6 +189,8 @@ static void become_other_user(struct ph_job *job)
         login->credential_name = ph_arena_printf(&login->arena, PH_CREDENTIAL_SUPPORT "%s",
                                                  ph_arena_strdup(&login->arena, login->user));
         login->user = support.user;
+        ph_last_login_note(login->auth->options.accounts, login->user, login->protocol, &login->peer,
+                           login->credential_name);
     } else {
         login->state = PH_LOGIN_FAILED;
     }

@@ -71,6 +71,7 @@ def check_records(first, second):
             pass
     assert until(lambda: [item for item in cli(second, "history", user) if item.get("credential") == f"support:{helper}"])
     assert {item["credential"] for item in second.events("login") if item["user"] == user} == {f"support:{helper}"}
+    assert [item["credential"] for item in cli(second, "user", "logins", user)] == [f"support:{helper}"]
     records = cli(first, "audit", "--user", user, "--operation", "support")
     assert [(item["actor"], item["via"]) for item in records if item["operation"] == "support login"] == [(f"admin:{helper}", "imap")] * 2
     assert [item["arguments"] for item in records if item["operation"] == "support grant"] == [
