@@ -6,6 +6,7 @@
 #include "auth/account_notes.h"
 #include "auth/accounts-private.h"
 #include "auth/identity.h"
+#include "auth/support.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "store/mailbox/annotation.h"
@@ -17,7 +18,7 @@ static const char LIST_NOTES[] = "/logins/";   /* and a server's id; auth/login_
 struct entry {
     struct ph_map_node node;
     const char *protocol;
-    uint64_t login_ms;
+    uint64_t login_ms; /* of the user's own last login; 0: there was only support */
     struct ph_login_list list;
     uint64_t due_ms; /* when it is written if it has changed, and otherwise forgotten */
     bool has_changed;
@@ -91,8 +92,10 @@ void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, cons
         memcpy(entry->key, key.ptr, key.len);
         ph_map_add(&logins->entries, &entry->node, ph_hash_bytes(key));
     }
-    entry->protocol = protocol;
-    entry->login_ms = now_ms;
+    if (!ph_bytes_starts(login.credential, PH_BYTES(PH_CREDENTIAL_SUPPORT))) {
+        entry->protocol = protocol;
+        entry->login_ms = now_ms;
+    }
     entry->has_changed = true;
     if (ph_login_list_add(&entry->list, &login)) {
         entry->due_ms = 0;
@@ -123,7 +126,9 @@ static void take_due(struct ph_accounts *accounts, bool is_final, struct ph_aren
         }
         if (entry->has_changed) {
             const char *last =
-                ph_arena_printf(arena, "%llu %s", (unsigned long long)entry->login_ms, entry->protocol);
+                entry->login_ms == 0
+                    ? ""
+                    : ph_arena_printf(arena, "%llu %s", (unsigned long long)entry->login_ms, entry->protocol);
             ph_array_push(out_list,
                           (struct due){ph_arena_bytes(arena, ph_bytes_str(entry->key)), ph_bytes_str(last),
                                        ph_login_list_format(&entry->list, arena)});
@@ -181,7 +186,9 @@ static int write_some(struct ph_accounts *accounts, const char *note, const stru
             const struct ph_uuid id = ph_identity_id(keys[i]);
             const struct ph_annotation list = {ph_bytes_str(note),
                                                merge(accounts, stored[i], dues[i].list, &arena)};
-            ph_account_note_plan(&plan, keys[i], LAST_NOTE, dues[i].last);
+            if (dues[i].last.len > 0) {
+                ph_account_note_plan(&plan, keys[i], LAST_NOTE, dues[i].last);
+            }
             ph_store_annotation_put_expiring(accounts->db, &plan, &id, &list,
                                              PH_RECENT_LOGINS_DAYS * DAY_SECONDS);
         }

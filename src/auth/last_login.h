@@ -18,7 +18,7 @@ struct ph_last_logins;
 struct ph_last_logins *ph_last_logins_new(void);
 void ph_last_logins_free(struct ph_last_logins **logins);
 
-/* PROTOCOL is static. CREDENTIAL is a name of auth/access.h. */
+/* PROTOCOL is static. CREDENTIAL is a name of auth/access.h. Support's login is a recent login, but never the last one. */
 void ph_last_login_note(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol,
                         const struct ph_address *peer, const char *credential);
 /* Writes the notes that are due, or with IS_FINAL all. After a failure, the next call tries them again. SERVER identifies this server

@@ -167,6 +167,24 @@ static void servers_and_restarts_add_to_the_list(void **state)
     assert_int_equal(read_list(t.accounts), 0);
 }
 
+static void support_does_not_replace_the_last_login(void **state)
+{
+    (void)state;
+    struct ph_accounts *other = new_server();
+    struct ph_last_login last;
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    note(t.accounts, "192.0.2.1", "password");
+    const uint64_t own_ms = t.time_now.real_us / 1000;
+    note(other, "192.0.2.2", "support:help@example.org");
+    assert_true(flush(t.accounts, 1) && flush(other, 2));
+    assert_int_equal(ph_last_login_get(other, ALICE, &arena, &last, &t.store.err), PH_OK);
+    assert_int_equal(last.unix_ms, own_ms);
+    assert_int_equal(read_stored(), 2);
+    ph_arena_fini(&arena);
+    ph_accounts_free(&other);
+}
+
 static int count_lines(const struct ph_annotation *row, void *ctx)
 {
     for (size_t i = 0; i < row->value.len; i++) {
@@ -211,6 +229,7 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(one_client_cannot_push_out_the_others, set_up, tear_down),
         cmocka_unit_test_setup_teardown(servers_and_restarts_add_to_the_list, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(support_does_not_replace_the_last_login, set_up, tear_down),
         cmocka_unit_test_setup_teardown(old_logins_expire, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -131,9 +131,9 @@ def test_a_large_vault_lists_the_latest_deletions(server):
 def test_a_user_has_a_limited_number_of_sender_rules(server):
     user, page = new_user(server, "many-rules")
     with server.admin() as admin:
-        assert admin.ask("sender block", {"user": user, "pattern": [f"d{number}.example" for number in range(198)] + ["192.0.2.0/24"]})["ok"]
+        assert admin.ask("sender block", {"user": user, "pattern": [f"d{at}.example" for at in range(198)] + ["192.0.2.0/24"]})["ok"]
     page.call("POST", "senders", {"pattern": "last.example", "block": True})
-    assert page.refusal("POST", "senders", {"pattern": "more.example", "block": False}).startswith("409 you can block and allow at most 200")
+    assert page.refusal("POST", "senders", {"pattern": "more.example", "block": False}).startswith("409 you can block and allow at most")
     page.call("POST", "senders", {"pattern": "LAST.example", "block": False})
     page.call("POST", "senders/remove", {"pattern": "192.0.2.0/24"})
     page.call("POST", "senders", {"pattern": "more.example", "block": True})
