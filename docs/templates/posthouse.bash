@@ -32,11 +32,16 @@ _posthouse() {
         fi
     done
 
+    if [ "${words[0]:-}" = help ]; then
+        words=("${words[@]:1}")
+    fi
     local command=${words[0]:-}
     if [ -n "$command" ] && [ -n "${actions[$command]:-}" ] && [ -n "${words[1]:-}" ]; then
         command="$command ${words[1]}"
     fi
-    if [[ $current == -* ]]; then
+    if [[ $current == -* && -z $command ]]; then
+        mapfile -t COMPREPLY < <(compgen -W "$common --version" -- "$current")
+    elif [[ $current == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "$common ${options[$command]:-}" -- "$current")
     elif [ ${#words[@]} -eq 0 ]; then
         mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$current")

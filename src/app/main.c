@@ -3,8 +3,11 @@
  * The entry of the binary: reads the command line and hands over to the command's function.
  */
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "app/cli/cli.h"
+#include "app/cli/help.h"
+#include "app/cli/terminal.h"
 
 static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) = {
     [PH_CLI_KIND_IMPORT] = ph_cli_import,
@@ -37,13 +40,14 @@ int main(int argc, char **argv)
 {
     struct ph_cli_call call;
     struct ph_error err = {0};
-    if (ph_cli_parse(argc, argv, &call, &err) != PH_OK) {
-        fprintf(stderr, "posthouse: %s\n", err.text);
-        fprintf(stderr, "`posthouse --help` lists the commands.\n");
+    const int result = ph_cli_parse(argc, argv, &call, &err);
+    ph_terminal_guard(ph_cli_has(&call, PH_CLI_JSON));
+    if (result != PH_OK) {
+        ph_help_print_mistake(stderr, ph_help_width(STDERR_FILENO), &call, &err);
         return EX_USAGE;
     }
     if (ph_cli_has(&call, PH_CLI_HELP)) {
-        ph_cli_help(stdout, call.command, call.word_count > 0 ? call.words[0] : NULL);
+        ph_help_print(stdout, ph_help_width(STDOUT_FILENO), &call);
         return EX_OK;
     }
     int code = runners[call.command->kind](&call);

@@ -317,7 +317,7 @@ def test_nobody_may_have_it_open_meanwhile(moving, session):
     said = json.loads(one.server.cli("--json", "schema", "upgrade", "--profile", "lwt", "--dry-run").stdout)
     texts = [finding["text"] for finding in said]
     assert "profile deferred changes to lwt" in texts and "no table expunged" in texts
-    assert "1 mailboxes have 4 messages" in texts
+    assert "1 mailbox has 4 messages" in texts
     assert "4 of them will be rekeyed by UID while the servers run" in texts
     assert any(re.fullmatch(rf"reload with the new profile, or stop, these servers first \(1\): .* \({one.server.process.pid}\)", text) for text in texts), texts
     refused = one.server.cli("schema", "upgrade", "--profile", "lwt", check=False)

@@ -54,7 +54,7 @@ def test_mailboxes_count_on_above_what_they_gave_since(make_keyspace, session):
                 assert session.execute(f"UPDATE {keyspace}.{name} SET {column} = %s WHERE mailboxid = %s IF EXISTS",
                                        (row.number, row.mailboxid)).was_applied  # fmt: skip
         said = server.cli("schema", "restored").stdout.decode()
-        assert re.search(r"^raised the UID and MODSEQ counters of 1 mailboxes", said, re.M), said
+        assert re.search(r"^raised the UID and MODSEQ counters of 1 mailbox$", said, re.M), said
         server.start()
         deliver(server, 1)
         now, highest = numbers(server)

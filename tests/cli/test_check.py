@@ -42,7 +42,7 @@ def test_a_store_that_is_right(filled):
     assert check(filled, "--full", code=0) == []
     result = filled.cli("check")
     assert result.stdout == b""
-    assert result.stderr == b"1 mailboxes, 4 messages, 4 blobs: 0 findings, 0 repaired\n"
+    assert result.stderr == b"1 mailbox, 4 messages, 4 blobs: 0 findings, 0 repaired\n"
 
 
 FIRST = "(SELECT min(messageId) FROM (SELECT messageId FROM imapUidTable UNION SELECT messageId FROM messageIdTable " \

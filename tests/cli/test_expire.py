@@ -36,7 +36,8 @@ def listed(items):
 def test_old_mail_goes(aged):
     everything = [(USER, "INBOX", 1), (USER, "Archive", 1), (BOB, "INBOX", 1)]
     assert listed(aged.json("expire", "all", "--age", "30", "--dry-run")) == everything
-    assert aged.json("expire", "all", "--age", "50") == []
+    assert aged.json("expire", "all", "--age", "50") == aged.json("expire", "all", "--age", "8w") == []
+    assert listed(aged.json("expire", "all", "--age", "720h", "--dry-run")) == everything
     assert listed(aged.json("expire", USER, "--age", "30", "--mailbox", "inbox")) == everything[:1]
     assert counts(aged) == {"INBOX": 1, "Archive": 1}
     assert listed(aged.json("expire", "example.org", "--age", "30")) == everything[1:]
@@ -51,8 +52,9 @@ def test_a_mailbox_is_cleared(aged):
 
 
 def test_what_is_no_age_deletes_nothing(aged):
-    assert aged.error("expire", USER) == (65, "invalid")
-    assert aged.error("expire", USER, "--age", "0") == (65, "invalid")
+    assert aged.code("expire", USER) == 64
+    for age in ("0", "0d", "36h", "6m", "5G"):
+        assert aged.error("expire", USER, "--age", age) == (65, "invalid")
     assert aged.error("expire", "nobody@example.org", "--age", "30") == (67, "not found")
     assert counts(aged) == {"INBOX": 2, "Archive": 1}
 

@@ -8,6 +8,7 @@ import shutil
 import pytest
 
 from conftest import PASSWORD, SETTINGS, USER, Store
+from support.command_help import listed_commands
 from support.dns import NameServer
 
 # With the arguments that a new site accepts. `serve`, `init` and `restore` have their own tests.
@@ -20,12 +21,13 @@ SETS_UP = {
 }  # fmt: skip
 NOT_WALKED = {"serve", "init", "restore", "key generate"}
 # `sendmail` leaves the mail in its spool, and `schema upgrade` has nothing to do.
-NEEDS_NO_STORE = {"version", "check-config", "schema statements", "schema upgrade", "sendmail"}
+NEEDS_NO_STORE = {"version", "help", "check-config", "schema statements", "schema upgrade", "sendmail"}
 # For commands that would refuse the name of each argument as its value.
 ARGUMENTS = {
     "backup": ["{files}/backup"], "export": [USER, "{files}/maildir", "--format", "maildir"], "task submit": ["check"],
     "store migrate": ["--to", "{files}/target.yaml"], "dkim import": ["example.org", "one", "{files}/passwd"],
-    "sendmail": [USER], "key rotate": ["{files}/passwd"],
+    "sendmail": [USER], "key rotate": ["{files}/passwd"], "expire": [USER, "--age", "30d"],
+    "hold add": [USER, "--reason", "a case"],
 }  # fmt: skip
 READERS = [
     ["backup", "{files}/backup"], ["check"], ["check", "--repair"], ["recompute-quotas"], ["user", "list"], ["user", "export"],
@@ -62,8 +64,7 @@ class Site(Store):
 
     def commands(self):
         """Yields the name and the words of each command in --help."""
-        listing = self.cli("--help").stdout.decode().split("Commands:\n")[1].split("\n\n")[0]
-        for name, arguments in re.findall(r"(?m)^  ([a-z][a-z0-9-]*(?: [a-z][a-z0-9-]*)?)((?: \[?[A-Z_]{2,}[.\]]*(?= ))*)", listing):
+        for name, arguments in listed_commands(self.cli("--help").stdout.decode()).items():
             text = self.cli(*name.split(), "--help").stdout.decode()
             options = [option for option in ("--yes", "--password-stdin") if option in text.split("Options:")[1]]
             required = [USER if word == "USER" else word.lower() for word in arguments.replace(".", "").split() if word[0] != "["]

@@ -127,7 +127,6 @@ def test_a_task_that_fails_says_why(busy):
 
 
 @pytest.mark.parametrize("words,why", [
-    (["expire", USER, "--yes"], "--age"),
     (["expire", USER, "--age", "old", "--yes"], "--age"),
     (["expire", "nobody@example.org", "--age", "3", "--yes"], "nobody@example.org"),
     (["denormalize-metadata", "--rate", "fast"], "--rate"),
@@ -157,7 +156,7 @@ def test_what_is_no_task(store):
     is_online = store.process is not None
     assert store.error("task", "submit", "status") == ((65, "invalid") if is_online else (69, "unavailable"))
     assert store.error("task", "submit", "nothing") == (65, "invalid")
-    assert store.error("task", "submit", "denormalize-metadata", "--age", "3") == (65, "invalid")
+    assert store.code("task", "submit", "denormalize-metadata", "--age", "3") == 64
 
 
 def test_exports_of_one_user_do_not_meet(busy):

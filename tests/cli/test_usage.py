@@ -6,10 +6,12 @@ import os
 import pty
 import re
 import subprocess
+import termios
 import time
 
 import pytest
 
+from support.command_help import listed_commands
 from support.posthouse import BINARY, ROOT
 
 from conftest import PASSWORD, USER
@@ -21,6 +23,7 @@ def posthouse(*words, stdin=b"", env=None):
 
 def test_version():
     assert re.fullmatch(rb"posthouse \d+\.\d+\.\d+\n", posthouse("version").stdout)
+    assert posthouse("--version").stdout == posthouse("-V").stdout == posthouse("version").stdout
     assert list(json.loads(posthouse("--json", "version").stdout)) == ["version"]
 
 
@@ -33,18 +36,34 @@ def test_wrong_usage_is_64(words):
 
 
 def commands():
-    lines = posthouse("--help").stdout.decode().split("Commands:\n")[1].split("\n\n")[0].splitlines()
-    return [re.match(r"  ([a-z0-9-]+(?: [a-z-]+)?)", line).group(1) for line in lines]
+    return list(listed_commands(posthouse("--help").stdout.decode()))
 
 
 def test_help_of_every_command():
     assert {"serve", "check", "backup", "restore", "check-config", "user add", "deliver", "status", "version"} <= set(commands())
     for command in commands():
-        for words in ([*command.split(), "--help"], ["--help", *command.split()]):
+        for words in ([*command.split(), "--help"], ["help", *command.split()]):
             result = posthouse(*words)
             assert result.returncode == 0, words
             assert f"posthouse [OPTION]... {command}" in result.stdout.decode()
-            assert "--config FILE" in result.stdout.decode()
+            assert "--config FILE" in result.stdout.decode() and "\nExample:\n  posthouse " in result.stdout.decode()
+            assert max(map(len, result.stdout.splitlines())) <= 80, words
+
+
+def test_help_has_headings_and_fits_the_terminal():
+    text = posthouse("help").stdout.decode()
+    assert text == posthouse("--help").stdout.decode() and max(map(len, text.splitlines())) <= 80
+    assert "\nOutbound queue:\n  queue list " in text
+    for columns in (50, 100):
+        shown = on_terminal(["help", "check"], [], columns)[1]
+        assert columns - 10 < max(map(len, shown.splitlines())) <= columns
+
+
+def test_a_usage_error_points_to_the_nearest_help():
+    listed = listed_commands(posthouse("user").stderr.decode())
+    assert list(listed) == [command for command in commands() if command.startswith("user ")]
+    for words, place in ((["user", "add"], "user add "), (["--frob", "user", "add"], "user add "), (["user", "fly"], "user "), (["fly"], "")):
+        assert f"\n`posthouse {place}--help` " in posthouse(*words).stderr.decode()
 
 
 # ---- Configuration ----
@@ -81,6 +100,36 @@ def test_check_config(offline):
     assert offline.code("check-config", "--set", "log.level=loud") == 78
 
 
+def test_sizes_and_times_take_units(tmp_path):
+    config = tmp_path / "posthouse.yaml"
+    config.write_text("listeners: [{protocol: smtp, address: '127.0.0.1:0', tls: none}]\nlimits: {message_bytes: 25M}\n"
+                      "quota: {bytes: 5G}\noutbound: {lifetime_seconds: &week 1w}\nvault: {days: *week}\n")
+    settings = json.loads(posthouse("--config", config, "--json", "check-config", "--set", "mirror.interval_ms=2s").stdout)
+    keys = ("limits.message_bytes", "quota.bytes", "outbound.lifetime_seconds", "vault.days", "mirror.interval_ms")
+    assert [int(settings[key]) for key in keys] == [25 << 20, 5 << 30, 7 * 86400, 7, 2000]
+
+
+@pytest.mark.parametrize(("setting", "complaint"), [
+    ("limits.message_bytes=5d", "that is a time"), ("vault.days=5G", "that is a size"), ("limits.hops=1K", "takes no unit"),
+    ("vault.days=36h", 'days from 0 to 3650, found "36h": that is not a whole number'), ("quota.bytes=1.5G", "write a whole number"),
+    ("quota.bytes=99999999999T", "too large"), ("vault.days=11y", 'from 0 to 3650, found "11y"'),
+    ("vault.day=7", "did you mean `vault.days`?"), ("valut.days=7", "did you mean `vault.days`?"),
+    ("listeners.0.adress=x", "did you mean `address`?"), ("message_bytes=1M", "did you mean `limits.message_bytes`?"),
+    ("smtp.message_size_limit=1M", "did you mean `limits.message_bytes`?"), ("relayhost=x", "did you mean `outbound.relay_host`?"),
+])  # fmt: skip
+def test_a_wrong_setting_is_explained(tmp_path, setting, complaint):
+    config = tmp_path / "posthouse.yaml"
+    config.write_text("listeners: [{protocol: smtp, address: '127.0.0.1:0', tls: none}]\n")
+    result = posthouse("--config", config, "check-config", "--set", setting)
+    assert result.returncode == 78 and complaint in result.stderr.decode()
+
+
+def test_a_dotted_key_in_the_file_is_explained(tmp_path):
+    config = tmp_path / "posthouse.yaml"
+    config.write_text("vault.days: 7\n")
+    assert b"on its own line, indented" in posthouse("--config", config, "check-config").stderr
+
+
 def test_check_config_reads_certificates(offline):
     wrong = ["--set", "tls.certificates.0.certificate=/nonexistent.pem"]
     result = offline.cli("check-config", *wrong, check=False)
@@ -103,10 +152,11 @@ def test_the_example_configuration_is_good(offline):
 # ---- Terminals and secrets ----
 
 
-def on_terminal(words, dialogue):
+def on_terminal(words, dialogue, columns=0):
     """Runs a command on a terminal: each (wait for, type) of DIALOGUE in turn. (exit code, all that was shown)."""
     pid, fd = pty.fork()
     if pid == 0:
+        termios.tcsetwinsize(1, (24, columns))
         os.execv(BINARY, [str(BINARY), *map(str, words)])
     seen = b""
     for expected, answer in dialogue:

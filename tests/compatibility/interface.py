@@ -22,16 +22,15 @@ C_STRING = r'"(?:[^"\\]|\\.)*"'
 
 
 def command_names(server):
-    listing = server.cli("--help").stdout.decode().split("Commands:\n")[1].split("\n\n")[0]
-    return sorted(re.findall(r"(?m)^  ([a-z][a-z0-9-]*(?: [a-z][a-z0-9-]*)?)\s", listing))
+    return sorted(listed_commands(server.cli("--help").stdout.decode()))
 
 
 def flags(server):
     """Lists "COMMAND FLAG", followed by "=" if the flag takes a value."""
     found = []
     for command in command_names(server):
-        options = server.cli(*command.split(), "--help").stdout.decode().split("\nOptions:\n")[1]
-        for names, value in re.findall(r"(?m)^ +((?:--?[\w-]+, )*--[\w-]+)( [A-Z][A-Z_=]+\b)?", options):
+        options = server.cli(*command.split(), "--help").stdout.decode().split("\nOptions:\n")[1].split("\n\n")[0]
+        for names, value in re.findall(r"(?m)^ {2,6}((?:--?[\w-]+, )*--[\w-]+)( [A-Z][A-Z_=]+\b)?", options):
             found += [f"{command} {name}{'=' if value else ''}" for name in names.split(", ")]
     return sorted(found)
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/duration.h"
+#include "base/quantity.h"
 #include "base/rfc3339.h"
 
 static const uint64_t SECOND_US = 1000000;
@@ -51,4 +52,23 @@ int ph_op_time_range(struct ph_operation *op, struct ph_time_range *out_range)
     *out_range = (struct ph_time_range){0, UINT64_MAX};
     const int result = read_time(op, "since", false, &out_range->since_us);
     return result == PH_OK ? read_time(op, "until", true, &out_range->until_us) : result;
+}
+
+int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max, unsigned *out_number)
+{
+    struct ph_bytes text = {0};
+    uint64_t number = 0;
+    const int result = ph_op_text_or(op, "age", PH_BYTES(""), &text);
+    *out_number = fallback;
+    if (result != PH_OK || text.len == 0) {
+        return result;
+    }
+    const enum ph_quantity_result parsed = ph_quantity_parse(text, unit, &number);
+    if (parsed != PH_QUANTITY_OK || number > max) {
+        const char *problem = ph_quantity_problem(parsed, unit);
+        return ph_fail(op->err, PH_EINVALID, "--age: expected up to %u %s, such as 30d or 2w, found \"%.40s\"%s%s", max, unit,
+                       ph_arena_strdup(&op->arena, text), problem[0] == '\0' ? "" : ": ", problem);
+    }
+    *out_number = (unsigned)number;
+    return PH_OK;
 }

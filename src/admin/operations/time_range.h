@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The arguments "since" and "until". */
+/* The arguments "since", "until" and "age". */
 #ifndef PH_ADMIN_OPERATIONS_TIME_RANGE_H
 #define PH_ADMIN_OPERATIONS_TIME_RANGE_H
 
@@ -17,5 +17,8 @@ int ph_time_parse(const char *key, const char *text, const struct ph_clock *cloc
 
 /* Reads both arguments. Each is a time, a day in UTC, or an age. "until" includes the whole of its second or day. */
 int ph_op_time_range(struct ph_operation *op, struct ph_time_range *out_range) PH_MUST_USE;
+
+/* Reads "age" as a number of UNIT ("days" or "hours"), up to MAX. It may have another unit, as in "2w". */
+int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max, unsigned *out_number) PH_MUST_USE;
 
 #endif

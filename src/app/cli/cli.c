@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Words to a call, and help from the same table.
+ * Parses the words of a command line into a call, and reports its errors.
  */
 #include "app/cli/cli.h"
 
@@ -9,6 +9,8 @@
 
 #include <jansson.h>
 
+#include "app/cli/mistake.h"
+#include "app/cli/terminal.h"
 #include "base/arena.h"
 
 static const char SENDMAIL[] = "sendmail";
@@ -47,8 +49,7 @@ static int check_words(const struct ph_cli_call *call, struct ph_error *err)
         most = is_repeated ? PH_CLI_WORDS_MAX : most + 1;
     }
     if (call->word_count > most) {
-        return ph_fail(err, PH_EINVALID, "%s: unexpected argument \"%s\"", call->command->name,
-                       call->words[most]);
+        return ph_mistake_argument(call, most, err);
     }
     return PH_OK;
 }
@@ -67,8 +68,7 @@ static int check_options(const struct ph_cli_call *call, struct ph_error *err)
 {
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
         if (call->options[i] && !call->command->options[i] && !ph_cli_is_common(i)) {
-            return ph_fail(err, PH_EINVALID, "%s: does not accept %s", call->command->name,
-                           ph_cli_option_infos[i].name);
+            return ph_mistake_foreign_option(call->command, i, err);
         }
         if (is_destructive(call) && call->values[i] != NULL && call->values[i][0] == '\0') {
             return ph_fail(err, PH_EINVALID, "%s: %s: expected a value, found an empty text",
@@ -79,7 +79,18 @@ static int check_options(const struct ph_cli_call *call, struct ph_error *err)
                            ph_cli_option_infos[i].name);
         }
     }
+    for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
+        if (call->command->required[i] && !call->options[i]) {
+            return ph_fail(err, PH_EINVALID, "%s: %s is required", call->command->name, ph_cli_option_infos[i].name);
+        }
+    }
     return PH_OK;
+}
+
+static int check_call(const struct ph_cli_call *call, struct ph_error *err)
+{
+    const int result = check_words(call, err);
+    return result == PH_OK ? check_options(call, err) : result;
 }
 
 /* ---- Options ---- */
@@ -140,7 +151,7 @@ static bool has_long_name(enum ph_cli_option option, struct ph_bytes name)
 }
 
 /* TEXT is "--name", "--name=value", "-n" or "-nvalue"; NEXT the word behind it, or NULL. *OUT_TAKES_NEXT: it was the
- * value. */
+ * value. PH_ENOTFOUND: no command has such an option; ERR is not set. */
 static int parse_option(struct ph_cli_call *call, const char *text, const char *next, bool *out_takes_next,
                         struct ph_error *err)
 {
@@ -167,10 +178,26 @@ static int parse_option(struct ph_cli_call *call, const char *text, const char *
         *out_takes_next = attached == NULL;
         return take_option(call, i, attached == NULL ? next : attached, err);
     }
-    return ph_fail(err, PH_EINVALID, "no such option: %s", text);
+    return PH_ENOTFOUND;
 }
 
 /* ---- The command ---- */
+
+bool ph_cli_is_in_group(const struct ph_cli_command *command, struct ph_bytes group)
+{
+    struct ph_bytes rest = ph_bytes_str(command->name);
+    return ph_bytes_eq(ph_bytes_next_word(&rest), group) && rest.len > 0;
+}
+
+bool ph_cli_is_group(const char *word)
+{
+    for (size_t i = 0; i < ph_cli_command_count; i++) {
+        if (ph_cli_is_in_group(&ph_cli_commands[i], ph_bytes_str(word))) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* Finds the command that the first words name and takes them off. A group alone ("user") leaves it NULL. */
 static int find_command(struct ph_cli_call *call, struct ph_error *err)
@@ -179,14 +206,12 @@ static int find_command(struct ph_cli_call *call, struct ph_error *err)
         return ph_cli_has(call, PH_CLI_HELP) ? PH_OK : ph_fail(err, PH_EINVALID, "expected a command");
     }
     struct ph_bytes first = ph_bytes_str(call->words[0]);
-    bool is_group = false;
     size_t words = 0; /* of the longest name that matches: `mirror promote` before `mirror` */
     for (size_t i = 0; i < ph_cli_command_count && words < 2; i++) {
         struct ph_bytes rest = ph_bytes_str(ph_cli_commands[i].name);
         if (!ph_bytes_eq(ph_bytes_next_word(&rest), first)) {
             continue;
         }
-        is_group = is_group || rest.len > 0;
         if (rest.len == 0 || (call->word_count > 1 && ph_bytes_eq(rest, ph_bytes_str(call->words[1])))) {
             call->command = &ph_cli_commands[i];
             words = rest.len == 0 ? 1 : 2;
@@ -197,15 +222,27 @@ static int find_command(struct ph_cli_call *call, struct ph_error *err)
         memmove(call->words, call->words + words, call->word_count * sizeof call->words[0]);
         return PH_OK;
     }
-    if (!is_group) {
-        return ph_fail(err, PH_EINVALID, "no such command: %s", call->words[0]);
-    }
-    if (call->word_count > 1) {
-        return ph_fail(err, PH_EINVALID, "no such command: %s %s", call->words[0], call->words[1]);
+    if (call->word_count > 1 || !ph_cli_is_group(call->words[0])) {
+        return ph_mistake_command(call, err);
     }
     return ph_cli_has(call, PH_CLI_HELP)
                ? PH_OK
                : ph_fail(err, PH_EINVALID, "%s: expected a subcommand", call->words[0]);
+}
+
+/* Also turns `--version` into `version`, and `help WORDS` into `WORDS --help`. */
+static int resolve_command(struct ph_cli_call *call, struct ph_error *err)
+{
+    if (call->word_count == 0 && ph_cli_has(call, PH_CLI_VERSION) && !ph_cli_has(call, PH_CLI_HELP)) {
+        call->words[call->word_count++] = "version";
+    }
+    const int result = find_command(call, err);
+    if (call->command == NULL || call->command->kind != PH_CLI_KIND_HELP || ph_cli_has(call, PH_CLI_HELP)) {
+        return result;
+    }
+    call->command = NULL;
+    call->options[PH_CLI_HELP] = true;
+    return find_command(call, err);
 }
 
 /* Tests whether the program was called through a link named sendmail. */
@@ -224,115 +261,72 @@ static bool is_option(const struct ph_cli_call *call, const char *text)
     return text[0] == '-' && text[1] != '\0';
 }
 
-int ph_cli_parse(int argc, char **argv, struct ph_cli_call *out_call, struct ph_error *err)
+/* Sorts ARGV into options and words. It continues after a wrong option, so that the error can refer to the command. *OUT_UNKNOWN
+ * is set if the first mistake is an unknown option. */
+static int read_words(int argc, char **argv, struct ph_cli_call *call, const char **out_unknown, struct ph_error *err)
 {
-    *out_call = (struct ph_cli_call){0};
+    int result = PH_OK;
     bool has_ended = false; /* after "--" */
-    if (argc > 0 && is_named_sendmail(argv[0])) {
-        out_call->words[out_call->word_count++] = SENDMAIL;
-    }
     for (int i = 1; i < argc; i++) {
         const char *text = argv[i];
-        const bool is_ours = !has_ended && is_option(out_call, text);
+        const bool is_ours = !has_ended && is_option(call, text);
         has_ended = has_ended || strcmp(text, "--") == 0;
         if (is_ours && has_ended) {
             continue;
         }
         if (is_ours) {
             bool takes_next = false;
-            int result = parse_option(out_call, text, i + 1 < argc ? argv[i + 1] : NULL, &takes_next, err);
-            if (result != PH_OK) {
-                return result;
+            const int parsed = parse_option(call, text, i + 1 < argc ? argv[i + 1] : NULL, &takes_next,
+                                            result == PH_OK ? err : NULL);
+            if (result == PH_OK) {
+                *out_unknown = parsed == PH_ENOTFOUND ? text : NULL;
+                result = parsed;
             }
             i += takes_next ? 1 : 0;
-        } else if (out_call->word_count == PH_CLI_WORDS_MAX) {
+        } else if (call->word_count == PH_CLI_WORDS_MAX) {
             return ph_fail(err, PH_EINVALID, "too many arguments: the limit is %d", PH_CLI_WORDS_MAX);
         } else {
-            out_call->words[out_call->word_count++] = text;
+            call->words[call->word_count++] = text;
         }
     }
-    int result = find_command(out_call, err);
+    return result;
+}
+
+int ph_cli_parse(int argc, char **argv, struct ph_cli_call *out_call, struct ph_error *err)
+{
+    *out_call = (struct ph_cli_call){0};
+    if (argc > 0 && is_named_sendmail(argv[0])) {
+        out_call->words[out_call->word_count++] = SENDMAIL;
+    }
+    const char *unknown = NULL;
+    if (read_words(argc, argv, out_call, &unknown, err) != PH_OK) {
+        struct ph_error ignored = {0};
+        (void)resolve_command(out_call, &ignored);
+        return unknown == NULL ? PH_EINVALID : ph_mistake_option(out_call->command, unknown, err);
+    }
+    int result = resolve_command(out_call, err);
     if (result != PH_OK || ph_cli_has(out_call, PH_CLI_HELP)) {
         return result;
     }
-    result = check_words(out_call, err);
-    return result == PH_OK ? check_options(out_call, err) : result;
+    result = check_call(out_call, err);
+    if (result == PH_OK && strcmp(out_call->command->name, "task submit") == 0) {
+        struct ph_cli_call inner;
+        result = ph_cli_inner(out_call, &inner, err);
+    }
+    return result;
 }
 
 int ph_cli_inner(const struct ph_cli_call *call, struct ph_cli_call *out_inner, struct ph_error *err)
 {
     *out_inner = *call;
     out_inner->command = NULL;
-    int result = find_command(out_inner, err);
-    if (result == PH_OK) {
-        result = check_words(out_inner, err);
-    }
-    return result == PH_OK ? check_options(out_inner, err) : result;
+    const int result = find_command(out_inner, err);
+    return result == PH_OK ? check_call(out_inner, err) : result;
 }
 
 const char *ph_cli_config_path(const struct ph_cli_call *call)
 {
     return call->values[PH_CLI_CONFIG] == NULL ? PH_CLI_DEFAULT_CONFIG : call->values[PH_CLI_CONFIG];
-}
-
-/* ---- Help ---- */
-
-static const char *option_doc(const struct ph_cli_command *command, enum ph_cli_option option)
-{
-    for (size_t i = 0; command != NULL && i < sizeof command->own_help / sizeof command->own_help[0]; i++) {
-        if (command->own_help[i].doc != NULL && command->own_help[i].option == option) {
-            return command->own_help[i].doc;
-        }
-    }
-    return ph_cli_option_infos[option].doc;
-}
-
-/* Without COMMAND, only the common options. */
-static void print_options(FILE *out, const struct ph_cli_command *command)
-{
-    fprintf(out, "\nOptions:\n");
-    for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
-        const struct ph_cli_option_info *info = &ph_cli_option_infos[i];
-        if (ph_cli_is_common(i) || (command != NULL && command->options[i])) {
-            int width = info->letter == 0 ? fprintf(out, "      %s", info->name)
-                                          : fprintf(out, "  -%c, %s", info->letter, info->name);
-            if (ph_cli_option_old_names[i] != NULL) {
-                width += fprintf(out, ", %s", ph_cli_option_old_names[i]);
-            }
-            width += info->value == NULL ? 0 : fprintf(out, " %s", info->value);
-            fprintf(out, "%*s%s\n", width < 26 ? 26 - width : 1, "", option_doc(command, i));
-        }
-    }
-}
-
-static void print_line(FILE *out, const struct ph_cli_command *command)
-{
-    int width =
-        fprintf(out, "  %s%s%s", command->name, command->arguments[0] == '\0' ? "" : " ", command->arguments);
-    fprintf(out, "%*s%s\n", width < 30 ? 30 - width : 1, "", command->summary);
-}
-
-void ph_cli_help(FILE *out, const struct ph_cli_command *command, const char *group)
-{
-    if (command != NULL) {
-        fprintf(out, "posthouse [OPTION]... %s%s%s\n\n%s\n", command->name,
-                command->arguments[0] == '\0' ? "" : " ", command->arguments, command->summary);
-        if (command->text != NULL) {
-            fprintf(out, "%s\n", command->text);
-        }
-        print_options(out, command);
-        return;
-    }
-    fprintf(out, "posthouse [OPTION]... COMMAND [ARGUMENT]...\n\nCommands:\n");
-    for (size_t i = 0; i < ph_cli_command_count; i++) {
-        struct ph_bytes rest = ph_bytes_str(ph_cli_commands[i].name);
-        struct ph_bytes first = ph_bytes_next_word(&rest);
-        if (group == NULL || ph_bytes_eq(first, ph_bytes_str(group))) {
-            print_line(out, &ph_cli_commands[i]);
-        }
-    }
-    print_options(out, NULL);
-    fprintf(out, "\nRun `posthouse COMMAND --help` for details, or see posthouse(1).\n");
 }
 
 /* ---- Ends ---- */
@@ -368,7 +362,7 @@ int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err)
         free(line);
         json_decref(error);
     } else {
-        fprintf(stderr, "posthouse: %s\n", err->text[0] == '\0' ? ph_error_name(err->code) : err->text);
+        ph_terminal_printf(stderr, "posthouse: %s\n", err->text[0] == '\0' ? ph_error_name(err->code) : err->text);
     }
     return ph_cli_exit_code(err->code);
 }

@@ -16,24 +16,24 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
-/* X(NAME, "--long", 'short', "VALUE" or NULL, "what it does") */
+/* X(NAME, "--long", 'short', "VALUE" or NULL, "what it does"). The text names no command; see own_help. */
 #define PH_CLI_OPTIONS(X)                                                                                     \
     X(CONFIG, "--config", 'c', "FILE", "configuration file; default /etc/posthouse/posthouse.yaml")           \
     X(SET, "--set", 's', "KEY=VALUE", "override a key of the configuration file")                             \
     X(JSON, "--json", 'j', NULL, "print JSON on standard output")                                             \
     X(HELP, "--help", 'h', NULL, "show this help")                                                            \
+    X(VERSION, "--version", 'V', NULL, "print the version")                                                   \
     X(PASSWORD_STDIN, "--password-stdin", 0, NULL,                                                            \
       "read the password from the first line of standard input")                                              \
-    X(TYPE, "--type", 't', "TYPE", "alias (default), group or forward; for audit: change or read")            \
-    X(MAILBOX, "--mailbox", 'm', "NAME", "mailbox name; default INBOX, unless the command says otherwise")    \
-    X(SENDER, "--sender", 'f', "SENDER",                                                                      \
-      "envelope sender, or <> for none; for deliver, default: your login at this host")                       \
+    X(TYPE, "--type", 't', "TYPE", "type to select")                                                          \
+    X(MAILBOX, "--mailbox", 'm', "NAME", "mailbox name")                                                      \
+    X(SENDER, "--sender", 'f', "SENDER", "envelope sender, or <> for none")                                   \
     X(MESSAGES, "--messages", 0, "NUMBER",                                                                    \
       "message limit; none for unlimited, default to inherit the limit")                                      \
     X(OCTETS, "--bytes", 0, "SIZE",                                                                           \
       "size limit, such as 500M or 10G; none for unlimited, default to inherit")                              \
     X(YES, "--yes", 'y', NULL, "do not ask for confirmation")                                                 \
-    X(FORMAT, "--format", 0, "FORMAT", "mbox, maildir, or eml (import only); for users, csv or passwd")       \
+    X(FORMAT, "--format", 0, "FORMAT", "file format")                                                         \
     X(UIDL_FORMAT, "--uidl-format", 0, "TEXT",                                                                \
       "UIDL format of the source, as in Dovecot's pop3_uidl_format; or none")                                 \
     X(MAP, "--map", 0, "FILE", "process many accounts; each line of FILE has a user and a path")              \
@@ -43,16 +43,13 @@
     X(DRY_RUN, "--dry-run", 'n', NULL, "report what would be done, but change nothing")                       \
     X(RATE, "--rate", 0, "ROWS", "maximum rows per second; default 500, 0 for no limit")                      \
     X(WAIT, "--wait", 0, "SECONDS", "seconds to wait before rechecking an inconsistency; default 10")         \
-    X(AGE, "--age", 0, "TIME", "minimum age: days for expire, otherwise hours (default 24)")                  \
+    X(AGE, "--age", 0, "TIME", "minimum age, such as 12h or 30d")                                             \
     X(ANEW, "--restart", 0, NULL, "start from the beginning instead of resuming")                             \
-    X(FULL, "--full", 0, NULL,                                                                                \
-      "read all message content, not only its start; backup: compare every mailbox")                          \
+    X(FULL, "--full", 0, NULL, "leave nothing out")                                                           \
     X(REPAIR, "--repair", 0, NULL, "repair what can be derived from intact data")                             \
     X(INCREMENTAL, "--incremental", 0, NULL, "add a generation to an existing backup")                        \
-    X(GENERATION, "--generation", 0, "NAME",                                                                  \
-      "backup generation; default: the newest (restore) or all (verify)")                                     \
-    X(TO, "--to", 0, "TARGET",                                                                                \
-      "recipient; restore: data directory, default data_dir; store migrate: configuration file")              \
+    X(GENERATION, "--generation", 0, "NAME", "backup generation")                                             \
+    X(TO, "--to", 0, "TARGET", "recipient")                                                                   \
     X(KEEP, "--keep", 0, "NUMBER", "add a generation, then remove all but the newest NUMBER")                 \
     X(LIST, "--list", 0, NULL, "list the generations")                                                        \
     X(PRUNE, "--prune", 0, NULL, "with --keep: only remove generations")                                      \
@@ -60,43 +57,38 @@
     X(PLANNED, "--planned", 0, NULL, "take over from a primary that runs `posthouse mirror handover`")        \
     X(ACCEPT_INCOMPLETE, "--accept-incomplete", 0, NULL, "finish although some data could not be copied")     \
     X(HOSTNAME, "--hostname", 0, "NAME", "DNS name of this host")                                             \
-    X(DOMAIN, "--domain", 0, "DOMAIN", "mail domain, scope of a rule, or recipient domain (queue)")           \
-    X(USER, "--user", 0, "USER",                                                                              \
-      "first user (init), token owner, sender (queue), scope of a rule, or user to restore, audit or read")   \
+    X(DOMAIN, "--domain", 0, "DOMAIN", "only this domain")                                                    \
+    X(USER, "--user", 0, "USER", "only this user")                                                            \
     X(PORTS, "--ports", 0, "PORTS",                                                                           \
       "NAME=PORT,... for smtp, submission, submissions, pop3, pop3s, imap, imaps, managesieve, https, http; " \
       "PORT may be none")                                                                                     \
     X(ADDRESS, "--address", 0, "IPS", "IP addresses to listen on; default all")                               \
     X(CERTIFICATE, "--certificate", 0, "FILE", "existing certificate (PEM)")                                  \
     X(KEY, "--key", 0, "FILE", "private key of the certificate (PEM)")                                        \
-    X(ENCRYPTION_KEY, "--encryption-key", 0, "FILE",                                                          \
-      "master key of the new store (init), the backup, or the old store")                                     \
+    X(ENCRYPTION_KEY, "--encryption-key", 0, "FILE", "file with the master key")                              \
     X(ACME, "--acme", 0, "CA", "get certificates from letsencrypt or a directory URL, accepting its terms")   \
     X(ACME_CA, "--acme-ca-file", 0, "FILE", "CA certificates for the ACME directory's HTTPS server (PEM)")    \
     X(DATA_DIR, "--data-dir", 0, "DIRECTORY", "data directory; default /var/lib/posthouse")                   \
     X(REPLICATION, "--replication", 0, "DCS", "replication factor of each datacenter, such as dc1=3,dc2=3")   \
     X(PROFILE, "--profile", 0, "PROFILE", "lwt, lwt-free or deferred; overrides the configuration")           \
-    X(DELETE, "--delete", 0, NULL,                                                                            \
-      "delete imported messages that are no longer at the source; search: delete the matches")                \
+    X(DELETE, "--delete", 0, NULL, "delete the selected messages")                                            \
     X(PASSWORD_FILE, "--password-file", 0, "FILE", "read the password from the first line of FILE")           \
     X(TOKEN_FILE, "--token-file", 0, "FILE", "log in with the OAuth access token in FILE (text or JSON)")     \
     X(MASTER, "--master", 0, "NAME", "master user that logs in as the user on the remote server")             \
     X(CA, "--ca", 0, "FILE", "trusted CA certificates (PEM); default: the system's")                          \
     X(NO_TLS, "--no-tls", 0, NULL, "connect without TLS and send the password or token unencrypted")          \
-    X(TIMEOUT, "--timeout", 0, "SECONDS",                                                                     \
-      "timeout for a remote server (default 120) or for drain (default 60)")                                  \
+    X(TIMEOUT, "--timeout", 0, "SECONDS", "seconds to wait")                                                  \
     X(DELAY, "--delay", 0, "SECONDS", "seconds to keep accepting new sessions; default 0")                    \
     X(PROTOCOLS, "--protocols", 0, "LIST", "imap, pop3, submission, managesieve, jmap; default all")          \
-    X(SCOPE, "--scope", 0, "SCOPES", "metrics, read, accounts, mail, server, all or mirror; default read")    \
-    X(DAYS, "--days", 0, "DAYS", "token lifetime (default 365, 0 for no expiry), or age to purge")            \
-    X(SUBJECT, "--subject", 0, "TEXT", "subject of the auto-reply, or text in the subject (search)")          \
+    X(SCOPE, "--scope", 0, "SCOPES",                                                                          \
+      "metrics, read, accounts, mail, server, helpdesk, compliance, all or mirror; default read")             \
+    X(DAYS, "--days", 0, "DAYS", "number of days")                                                            \
+    X(SUBJECT, "--subject", 0, "TEXT", "subject of the message")                                              \
     X(REASON, "--reason", 0, "TEXT", "why the hold is placed, such as a case number")                         \
-    X(FROM, "--from", 0, "VALUE",                                                                             \
-      "sender (trace, search), or start date, such as 2026-12-24 or 2026-12-24T12:00:00Z; default now")       \
-    X(UNTIL, "--until", 0, "DATE", "end date; default: none")                                                 \
-    X(ALL, "--all", 0, NULL, "select all queued messages, all lockouts, or rules of all scopes")              \
-    X(RECIPIENT, "--recipient", 0, "ADDRESS",                                                                 \
-      "pending recipient (queue), or envelope recipient (sieve test)")                                        \
+    X(FROM, "--from", 0, "VALUE", "sender")                                                                   \
+    X(UNTIL, "--until", 0, "DATE", "end date")                                                                \
+    X(ALL, "--all", 0, NULL, "select all")                                                                    \
+    X(RECIPIENT, "--recipient", 0, "ADDRESS", "envelope recipient")                                           \
     X(STATE, "--state", 0, "STATE",                                                                           \
       "select messages that are new, deferred, scheduled, held or quarantined")                               \
     X(LIMIT, "--limit", 0, "NUMBER", "list at most this many items")                                          \
@@ -129,9 +121,7 @@
     X(INTO, "--into", 0, "USER", "restore into this account")                                                 \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
       "add users who have no password; they receive mail but cannot log in yet")                              \
-    X(FORCE, "--force", 0, NULL,                                                                              \
-      "replace existing files (init, restore), promote an incomplete copy (mirror), or skip the check of "    \
-      "DNS (dkim), of postmaster and journal (user) or of empty tables (schema restored); erase more (erase)")
+    X(FORCE, "--force", 0, NULL, "skip the safety checks")
 
 enum ph_cli_option {
 #define PH_CLI_OPTION_ENUM(name, text, letter, value, doc) PH_CLI_##name,
@@ -208,6 +198,7 @@ enum ph_cli_kind {
     PH_CLI_KIND_INIT,
     PH_CLI_KIND_KEY_GENERATE,
     PH_CLI_KIND_VERSION,
+    PH_CLI_KIND_HELP, /* the parser turns it into --help */
     PH_CLI_KIND_MIRROR_RECOVER,
     PH_CLI_KIND_BACKUP,
     PH_CLI_KIND_RESTORE,
@@ -221,9 +212,11 @@ enum ph_cli_kind {
 };
 
 struct ph_cli_command {
+    const char *heading;               /* in help, for this command and those after it; NULL: as before */
     const char *name;                  /* "user add" */
     const char *arguments;             /* "USER", "USER [NAME]", "USER ID..." */
     bool options[PH_CLI_OPTION_COUNT]; /* accepted, besides the common ones */
+    bool required[PH_CLI_OPTION_COUNT]; /* of those */
     enum ph_cli_content content;
     enum ph_cli_output output;
     enum ph_cli_kind kind;
@@ -231,12 +224,13 @@ struct ph_cli_command {
     bool is_of_server;   /* an operation on what runs: where no server answers, no store is opened either */
     bool creates_store;  /* it sets up a site; other commands fail where data_dir holds no SQLite store */
     const char *columns; /* of a list: keys of its items, separated by blanks */
+    bool ends_with_text; /* in a pipe, the last column keeps its line breaks */
     const char *warning; /* asked before it is done, unless --yes; NULL: nothing is lost by it */
     bool shows_preview;  /* before that question (app/cli/preview.h) */
     struct {
         enum ph_cli_option option;
         const char *doc;
-    } own_help[12]; /* replaces the general text of an option in --help */
+    } own_help[16]; /* replaces the general text of an option in --help */
     const char *summary;
     const char *example; /* a whole command line, without the program's name */
     const char *text;    /* more for the man page; NULL: nothing */
@@ -281,18 +275,21 @@ int ph_cli_names(const struct ph_cli_call *call, enum ph_cli_option option, stru
 /* The next of a command's argument words, off *REST: "USER", "[NAME]", "ID...". Empty at the end. */
 struct ph_bytes ph_cli_next_argument(struct ph_bytes *rest, bool *out_is_optional, bool *out_is_repeated);
 
-/* Fills OUT_CALL, which borrows from ARGV. PH_EINVALID: wrong usage, which ERR explains. With --help, and where only
- * the first word of a command is given with it, command may be NULL. */
+/* Reports whether COMMAND has two words, and the first is GROUP. */
+bool ph_cli_is_in_group(const struct ph_cli_command *command, struct ph_bytes group);
+/* Reports whether WORD is the group of any command. */
+bool ph_cli_is_group(const char *word);
+
+/* Fills OUT_CALL, which borrows from ARGV. PH_EINVALID: wrong usage, which ERR explains. Its command is NULL if the words
+ * name none, which is valid only with --help. */
 int ph_cli_parse(int argc, char **argv, struct ph_cli_call *out_call, struct ph_error *err) PH_MUST_USE;
 /* The call that the arguments of CALL are: of `task submit check --full`, `check --full`. PH_EINVALID as above. */
 int ph_cli_inner(const struct ph_cli_call *call, struct ph_cli_call *out_inner,
                  struct ph_error *err) PH_MUST_USE;
-/* Help for COMMAND, for the commands that begin with GROUP, or for all. */
-void ph_cli_help(FILE *out, const struct ph_cli_command *command, const char *group);
 
 /* The exit code for an error class. */
 int ph_cli_exit_code(int class);
-/* Says on standard error what failed (as JSON where that was asked for) and returns the exit code. */
+/* Prints on standard error what failed (as JSON where that was asked for) and returns the exit code. */
 int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err);
 
 #define PH_CLI_DEFAULT_CONFIG "/etc/posthouse/posthouse.yaml"

@@ -11,11 +11,12 @@
 
 #include <cmocka.h>
 
+#include "app/cli/help.h"
 #include "base/arena.h"
 
 enum { WORDS_MAX = 16 };
 
-/* Splits TEXT at blanks; '' is an empty word. */
+/* Splits TEXT as a shell does: at spaces outside single quotes, and up to a redirection. */
 static int parse(const char *text, struct ph_cli_call *call, struct ph_error *err)
 {
     static char space[512];
@@ -23,11 +24,11 @@ static int parse(const char *text, struct ph_cli_call *call, struct ph_error *er
     int argc = 1;
     size_t used = 0;
     struct ph_bytes rest = ph_bytes_str(text);
-    while (rest.len > 0) {
-        struct ph_bytes word = ph_bytes_next_word(&rest);
-        if (ph_bytes_eq(word, PH_BYTES("''"))) {
-            word.len = 0;
-        }
+    while (rest.len > 0 && rest.ptr[0] != '<') {
+        const bool is_quoted = rest.ptr[0] == '\'';
+        rest = ph_bytes_from(rest, is_quoted ? 1 : 0);
+        const struct ph_bytes word = ph_bytes_first(rest, ph_bytes_find(rest, is_quoted ? '\'' : ' '));
+        rest = ph_bytes_from(rest, word.len + (is_quoted ? 2 : 1));
         assert_true(argc < WORDS_MAX && used + word.len < sizeof space);
         memcpy(space + used, word.ptr, word.len);
         space[used + word.len] = '\0';
@@ -129,7 +130,7 @@ static void test_wrong_usage(void **state)
     expect_usage("message delete a@b", "message delete: expected ID");
     expect_usage("--config", "--config: expected FILE");
     expect_usage("status --frob", "no such option: --frob");
-    expect_usage("status --js", "no such option: --js");
+    expect_usage("status --js", "no such option: --js; did you mean `--json`?");
     expect_usage("status -x", "no such option: -x");
     expect_usage("status --json=yes", "--json: does not take a value");
     expect_usage("status -jx", "--json: does not take a value");
@@ -141,7 +142,7 @@ static void test_a_password_is_no_argument(void **state)
 {
     (void)state;
     expect_usage("user add a@b secret", "user add: unexpected argument \"secret\"");
-    expect_usage("user add a@b --password secret", "no such option: --password");
+    expect_usage("user add a@b --password secret", "no such option: --password; did you mean `--password-stdin`?");
     expect_usage("user add a@b --password-stdin=secret", "--password-stdin: does not take a value");
 }
 
@@ -155,7 +156,7 @@ static char *help_text(const char *command)
     size_t len = 0;
     FILE *out = open_memstream(&text, &len);
     assert_non_null(out);
-    ph_cli_help(out, call.command, call.word_count > 0 ? call.words[0] : NULL);
+    ph_help_print(out, 1000, &call);
     fclose(out);
     return text;
 }
@@ -178,6 +179,81 @@ static void test_help(void **state)
     assert_non_null(strstr(one, "--password-stdin"));
     assert_null(strstr(one, "--type"));
     free(one);
+}
+
+static void test_help_and_version_have_the_usual_spellings(void **state)
+{
+    (void)state;
+    struct ph_cli_call call;
+    expect_call("--version", &call, "version");
+    expect_call("-V --json", &call, "version");
+    expect_usage("user list -V", "user list: does not accept --version");
+    expect_call("help user add", &call, "user add");
+    assert_true(ph_cli_has(&call, PH_CLI_HELP));
+    expect_call("help help", &call, "help");
+    expect_usage("help fly", "no such command: fly");
+    char *mirror = help_text("help mirror");
+    assert_non_null(strstr(mirror, "  mirror promote"));
+    free(mirror);
+}
+
+static void test_every_command_has_an_example_that_parses(void **state)
+{
+    (void)state;
+    assert_non_null(ph_cli_commands[0].heading);
+    for (size_t i = 0; i < ph_cli_command_count; i++) {
+        const struct ph_cli_command *command = &ph_cli_commands[i];
+        struct ph_cli_call call;
+        struct ph_error err = {0};
+        if (command->example == NULL || parse(command->example, &call, &err) != PH_OK ||
+            (call.command != command && command->kind != PH_CLI_KIND_HELP)) {
+            fail_msg("%s: the example is missing, wrong, or of another command. %s", command->name, err.text);
+        }
+        for (size_t k = 0; k < sizeof command->own_help / sizeof command->own_help[0]; k++) {
+            if (command->own_help[k].doc != NULL && !command->options[command->own_help[k].option]) {
+                fail_msg("%s: no option for the text \"%s\"", command->name, command->own_help[k].doc);
+            }
+        }
+    }
+}
+
+static void test_mistakes_get_a_suggestion(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"stauts", "status"},
+        {"histroy a@b", "history"},
+        {"usr", "user"},
+        {"usr add a@b", "user add"},
+        {"add user a@b", "user add"},
+        {"user lsit", "user list"},
+        {"user delete a@b", "user remove"},
+        {"user password a@b", "user passwd"},
+        {"passwd a@b", "user passwd"},
+        {"queue flush", "queue retry"},
+        {"queue remove", "queue delete"},
+        {"quota get", "quota show"},
+        {"quota recalc", "recompute-quotas"},
+        {"mailq", "queue list"},
+        {"mirror statsu", "mirror status"},
+        {"task submit chek", "check"},
+        {"help usr", "user"},
+        {"--dryrun user remove a@b", "--dry-run"},
+        {"message list a@b --folder Sent", "--mailbox"},
+        {"mailbox delete a@b c --force", "--yes"},
+        {"--verison", "--version"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct ph_cli_call call;
+        struct ph_error err;
+        char expected[64];
+        (void)snprintf(expected, sizeof expected, "; did you mean `%s`?", cases[i][1]);
+        if (parse(cases[i][0], &call, &err) != PH_EINVALID || strstr(err.text, expected) == NULL) {
+            fail_msg("%s: %s", cases[i][0], err.text);
+        }
+    }
+    expect_usage("expire all", "expire: --age is required");
+    expect_usage("task submit expire all", "expire: --age is required");
 }
 
 static void test_exit_codes(void **state)
@@ -240,6 +316,9 @@ int main(void)
         cmocka_unit_test(test_wrong_usage),
         cmocka_unit_test(test_a_password_is_no_argument),
         cmocka_unit_test(test_help),
+        cmocka_unit_test(test_help_and_version_have_the_usual_spellings),
+        cmocka_unit_test(test_every_command_has_an_example_that_parses),
+        cmocka_unit_test(test_mistakes_get_a_suggestion),
         cmocka_unit_test(test_exit_codes),
         cmocka_unit_test(test_renamed_options_accept_both_names),
     };

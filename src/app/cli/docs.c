@@ -11,6 +11,7 @@
 
 #include "app/cli/cli.h"
 #include "app/cli/docs.h"
+#include "app/cli/help.h"
 #include "app/config/table.h"
 #include "base/metrics.h"
 #include "delivery/origin.h"
@@ -180,7 +181,13 @@ static void section_man(const struct ph_config_section *section, const char *pat
 
 /* ---- Commands ---- */
 
-static void option_man(enum ph_cli_option option)
+/* Reports whether OPTION is listed for COMMAND, or with NULL, for the program. */
+static bool is_listed(const struct ph_cli_command *command, enum ph_cli_option option)
+{
+    return command == NULL ? ph_cli_is_common(option) || option == PH_CLI_VERSION : command->options[option];
+}
+
+static void option_man(const struct ph_cli_command *command, enum ph_cli_option option)
 {
     const struct ph_cli_option_info *info = &ph_cli_option_infos[option];
     printf(".TP\n");
@@ -200,24 +207,32 @@ static void option_man(enum ph_cli_option option)
         printf("\\fR");
     }
     printf("\n");
-    /* The tables say it in words that begin small. */
     char text[256];
-    snprintf(text, sizeof text, "%s.", info->doc);
-    text[0] = (char)(text[0] >= 'a' && text[0] <= 'z' ? text[0] - ('a' - 'A') : text[0]);
+    snprintf(text, sizeof text, "%s%s.", ph_help_option_text(command, option), command != NULL && command->required[option] ? "; required" : "");
     roff_line(text);
+}
+
+static void options_man_of(const struct ph_cli_command *command)
+{
+    for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
+        if (is_listed(command, i)) {
+            option_man(command, i);
+        }
+    }
 }
 
 static void options_man(void)
 {
-    for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
-        option_man(i);
-    }
+    options_man_of(NULL);
 }
 
 static void commands_man(void)
 {
     for (size_t i = 0; i < ph_cli_command_count; i++) {
         const struct ph_cli_command *command = &ph_cli_commands[i];
+        if (command->heading != NULL) {
+            printf(".SS %s\n", command->heading);
+        }
         printf(".TP\n\\fB");
         roff(command->name);
         printf("\\fR");
@@ -226,63 +241,67 @@ static void commands_man(void)
             roff(command->arguments);
             printf("\\fR");
         }
-        for (unsigned option = 0; option < PH_CLI_OPTION_COUNT; option++) {
-            if (command->options[option]) {
-                const struct ph_cli_option_info *info = &ph_cli_option_infos[option];
-                printf(" [\\fB");
-                roff(info->name);
-                printf("\\fR");
-                if (info->value != NULL) {
-                    printf(" \\fI");
-                    roff(info->value);
-                    printf("\\fR");
-                }
-                printf("]");
-            }
-        }
         printf("\n");
         roff_line(command->summary);
         if (command->text != NULL) {
             roff_line(command->text);
         }
+        printf(".RS\n");
+        options_man_of(command);
+        if (command->example != NULL) {
+            printf(".PP\nExample: \\fBposthouse ");
+            roff(command->example);
+            printf("\\fR\n");
+        }
+        printf(".RE\n");
     }
 }
 
-static void options_markdown(void)
+static void options_markdown_of(const struct ph_cli_command *command)
 {
     printf("| option | description |\n|---|---|\n");
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
         const struct ph_cli_option_info *info = &ph_cli_option_infos[i];
+        if (!is_listed(command, i)) {
+            continue;
+        }
         printf("| ");
         if (info->letter != 0) {
             printf("`-%c`, ", info->letter);
         }
         printf("`%s%s%s` | ", info->name, info->value == NULL ? "" : " ",
                info->value == NULL ? "" : info->value);
-        cell(info->doc);
+        cell(ph_help_option_text(command, i));
         if (ph_cli_option_old_names[i] != NULL) {
             printf("; also accepted as `%s`", ph_cli_option_old_names[i]);
         }
-        printf(" |\n");
+        printf("%s |\n", command != NULL && command->required[i] ? "; required" : "");
     }
+}
+
+static void options_markdown(void)
+{
+    options_markdown_of(NULL);
 }
 
 static void commands_markdown(void)
 {
     for (size_t i = 0; i < ph_cli_command_count; i++) {
         const struct ph_cli_command *command = &ph_cli_commands[i];
-        printf("%s### %s\n\n```\nposthouse %s%s%s", i == 0 ? "" : "\n", command->name, command->name,
-               command->arguments[0] == '\0' ? "" : " ", command->arguments);
-        for (unsigned option = 0; option < PH_CLI_OPTION_COUNT; option++) {
-            const struct ph_cli_option_info *info = &ph_cli_option_infos[option];
-            if (command->options[option]) {
-                printf(" [%s%s%s]", info->name, info->value == NULL ? "" : " ",
-                       info->value == NULL ? "" : info->value);
-            }
+        if (command->heading != NULL) {
+            printf("## %s\n\n", command->heading);
         }
-        printf("\n```\n\n%s\n", command->summary);
+        printf("### %s\n\n```\nposthouse %s%s%s\n```\n\n%s\n\n", command->name, command->name,
+               command->arguments[0] == '\0' ? "" : " ", command->arguments, command->summary);
         if (command->text != NULL) {
-            printf("\n%s\n", command->text);
+            printf("%s\n\n", command->text);
+        }
+        if (ph_docs_has_options(command)) {
+            options_markdown_of(command);
+            putchar('\n');
+        }
+        if (command->example != NULL) {
+            printf("Example: `posthouse %s`\n\n", command->example);
         }
     }
 }

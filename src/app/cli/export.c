@@ -14,6 +14,8 @@
 #include "app/cli/progress.h"
 #include "app/cli/remote.h"
 #include "app/config/check_config.h"
+#include "app/cli/terminal.h"
+#include "base/plural.h"
 
 struct export
 {
@@ -29,7 +31,7 @@ static void say_problem(void *ctx, const char *where, const char *text)
 {
     struct export *export = ctx;
     ph_progress_clear(&export->progress);
-    fprintf(stderr, "posthouse: %s: %s: %s\n", export->user, where, text);
+    ph_terminal_printf(stderr, "posthouse: %s: %s: %s\n", export->user, where, text);
     json_array_append_new(export->problems, json_pack("{s:s, s:s}", "where", where, "text", text));
 }
 
@@ -51,7 +53,7 @@ static void mailbox_done(void *ctx, const char *name, uint64_t messages, uint64_
                                                     (json_int_t)messages, "octets", (json_int_t)octets));
     if (!ph_cli_has(export->call, PH_CLI_JSON)) {
         ph_progress_clear(&export->progress);
-        printf("%s %s: %" PRIu64 " messages, %" PRIu64 " bytes\n", export->user, name, messages, octets);
+        ph_terminal_printf(stdout, "%s %s: %s, %" PRIu64 " bytes\n", export->user, name, PH_PLURAL(messages, "message"), octets);
     }
 }
 

@@ -16,6 +16,7 @@
 #include "app/config/check_config.h"
 #include "base/mem.h"
 #include "migrate/export_remote.h"
+#include "app/cli/terminal.h"
 
 enum { PASSWORD_MAX = 4096, ONLY_MAX = 256 };
 
@@ -61,11 +62,7 @@ static void say_problem(void *ctx, const char *where, const char *text)
 {
     struct export *export = ctx;
     ph_progress_clear(&export->progress);
-    fprintf(stderr, "posthouse: %s: %s: ", export->user, export->mailbox);
-    ph_cli_print_plain(stderr, where);
-    fputs(": ", stderr);
-    ph_cli_print_plain(stderr, text);
-    fputc('\n', stderr);
+    ph_terminal_printf(stderr, "posthouse: %s: %s: %s: %s\n", export->user, export->mailbox, where, text);
     json_array_append_new(export->problems, json_pack("{s:s, s:o, s:o}", "mailbox", export->mailbox, "where",
                                                       ph_cli_text(where), "text", ph_cli_text(text)));
 }
@@ -231,7 +228,7 @@ static void say_counts(struct export *export, const struct ph_remote_export_coun
                                     (json_int_t)counts->flagged, "failed", (json_int_t)counts->failed));
     if (!ph_cli_has(export->run->call, PH_CLI_JSON)) {
         ph_progress_clear(&export->progress);
-        printf("%s %s: %" PRIu64 " %s, %" PRIu64 " already present", export->user, export->mailbox, brought,
+        ph_terminal_printf(stdout, "%s %s: %" PRIu64 " %s, %" PRIu64 " already present", export->user, export->mailbox, brought,
                is_dry(export) ? "to export" : "exported", counts->present);
         if (counts->flagged > 0) {
             printf(", %" PRIu64 " of them with updated flags", counts->flagged);
@@ -343,9 +340,7 @@ static int export_account(void *ctx, const struct ph_cli_account *whose)
         json_pack("{s:o, s:o, s:o, s:o}", "user", ph_cli_text(whose->user), "path", ph_cli_text(whose->path),
                   "mailboxes", export.result, "problems", export.problems);
     if (result != PH_OK) {
-        fprintf(stderr, "posthouse: %s: ", whose->user);
-        ph_cli_print_plain(stderr, err.text);
-        fputc('\n', stderr);
+        ph_terminal_printf(stderr, "posthouse: %s: %s\n", whose->user, err.text);
         json_object_set_new(
             account, "error",
             json_pack("{s:s, s:o}", "class", ph_error_name(result), "text", ph_cli_text(err.text)));

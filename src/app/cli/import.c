@@ -18,6 +18,7 @@
 #include "base/mem.h"
 #include "mailbox/name.h"
 #include "migrate/script_mailboxes.h"
+#include "app/cli/terminal.h"
 
 enum { PASSWORD_MAX = 4096 };
 
@@ -63,11 +64,7 @@ static void on_problem(void *ctx, const char *where, const char *text)
     if (account->has_progress) {
         ph_progress_clear(&account->progress);
     }
-    fprintf(stderr, "posthouse: %s: ", account->user);
-    ph_cli_print_plain(stderr, where);
-    fputs(": ", stderr);
-    ph_cli_print_plain(stderr, text);
-    fputc('\n', stderr);
+    ph_terminal_printf(stderr, "posthouse: %s: %s: %s\n", account->user, where, text);
 }
 
 static void on_progress(void *ctx, const struct ph_import_counts *so_far)
@@ -105,7 +102,7 @@ static void on_folder(void *ctx, const struct ph_import_folder *folder, bool kee
     json_array_append_new(account->mailboxes, entry);
     if (!ph_cli_has(run->call, PH_CLI_JSON)) {
         ph_progress_clear(&account->progress);
-        printf("%s %s: %" PRIu64 " found, %" PRIu64 " %s", account->user, name, counts->found,
+        ph_terminal_printf(stdout, "%s %s: %" PRIu64 " found, %" PRIu64 " %s", account->user, name, counts->found,
                counts->imported, is_dry(run) ? "to import" : "imported");
         print_count("already imported", counts->present);
         print_count("of them since deleted", counts->gone);
@@ -126,7 +123,7 @@ static void on_sweep(void *ctx, const struct ph_import_folder *folder, uint64_t 
     if (removed > 0 && !ph_cli_has(account->run->call, PH_CLI_JSON)) {
         ph_progress_clear(&account->progress);
         char *name = shown_name(account, folder);
-        printf("%s %s: %" PRIu64 " %s\n", account->user, name, removed,
+        ph_terminal_printf(stdout, "%s %s: %" PRIu64 " %s\n", account->user, name, removed,
                is_dry(account->run) ? "to delete (deleted at the source)"
                                     : "deleted (deleted at the source)");
         free(name);
@@ -185,8 +182,7 @@ static int import_source(struct account *account, struct ph_source *source, stru
 static void print_script(const struct account *account, const json_t *script)
 {
     const char *state = json_string_value(json_object_get(script, "state"));
-    printf("%s Sieve script ", account->user);
-    ph_cli_print_plain(stdout, json_string_value(json_object_get(script, "name")));
+    ph_terminal_printf(stdout, "%s Sieve script %s", account->user, json_string_value(json_object_get(script, "name")));
     printf(": %s%s\n",
            strcmp(state, "present") == 0 ? "already imported"
            : strcmp(state, "kept") == 0  ? "not imported; the different script of that name is kept"
@@ -280,9 +276,7 @@ static int import_account(struct run *run, const struct ph_cli_account *whose)
     }
     json_object_set_new(account.result, "total", ph_account_import_counts(&counts));
     if (result != PH_OK) {
-        fprintf(stderr, "posthouse: %s: ", user);
-        ph_cli_print_plain(stderr, err.text);
-        fputc('\n', stderr);
+        ph_terminal_printf(stderr, "posthouse: %s: %s\n", user, err.text);
         json_object_set_new(
             account.result, "error",
             json_pack("{s:s, s:o}", "class", ph_error_name(result), "text", ph_cli_text(err.text)));

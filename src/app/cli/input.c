@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "mailauth/key.h"
+#include "app/cli/terminal.h"
 
 enum { PASSWORD_MAX = 4096, PIECE_BYTES = 65536 };
 
@@ -205,7 +206,7 @@ int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err)
     }
     fprintf(stderr, "%s", call->command->warning);
     for (size_t i = 0; i < call->word_count; i++) {
-        fprintf(stderr, " %s", call->words[i]);
+        ph_terminal_printf(stderr, " %s", call->words[i]);
     }
     return ph_input_continue(err);
 }

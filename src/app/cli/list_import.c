@@ -10,6 +10,7 @@
 #include "auth/address.h"
 #include "base/mem.h"
 #include "migrate/format/account_text.h"
+#include "app/cli/terminal.h"
 
 /* A batch of users stays below the size at which the server would spool it, with its passwords, to disk. */
 enum { BATCH_LINES = 250, BATCH_BYTES = 100 * 1024, CONTENT_BYTES_MAX = 16 * 1024 * 1024 };
@@ -145,15 +146,8 @@ static void print_report(struct ph_list_import *import, json_t *report)
     }
     const char *address = text_of(report, "address");
     const char *level = strcmp(outcome, "failed") == 0 ? "error" : "warning";
-    json_t *line = json_sprintf("%s: %s%s%s", strcmp(outcome, "skipped") == 0 ? outcome : level, address,
-                                address[0] == '\0' ? "" : ": ", text_of(report, "message"));
-    char *text = ph_strdup(json_is_string(line) ? json_string_value(line) : "");
-    for (char *at = text; *at != '\0'; at++) {
-        *at = (char)((unsigned char)*at < 0x20 || *at == 0x7F ? '?' : *at);
-    }
-    fprintf(stderr, "%s:%lld: %s\n", import->file, (long long)number_of(report, "line"), text);
-    free(text);
-    json_decref(line);
+    ph_terminal_printf(stderr, "%s:%lld: %s: %s%s%s\n", import->file, (long long)number_of(report, "line"),
+            strcmp(outcome, "skipped") == 0 ? outcome : level, address, address[0] == '\0' ? "" : ": ", text_of(report, "message"));
 }
 
 static int flush(struct ph_list_import *import)
@@ -251,7 +245,7 @@ static int run(struct ph_list_import *import,
     }
     const json_int_t failed = number_of(import->totals, "failed");
     if (import->channel == NULL && failed == 0 && import->problems == NULL) {
-        fprintf(stderr, "posthouse: warning: %s has nothing to import\n", import->file);
+        ph_terminal_printf(stderr, "posthouse: warning: %s has nothing to import\n", import->file);
     }
     return failed > 0 ? EX_DATAERR : EX_OK;
 }

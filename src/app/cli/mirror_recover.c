@@ -7,6 +7,8 @@
 #include "app/cli/old_store.h"
 #include "app/cli/remote.h"
 #include "app/config/check_config.h"
+#include "app/cli/terminal.h"
+#include "base/plural.h"
 
 struct run {
     const struct ph_cli_call *call;
@@ -26,8 +28,7 @@ struct run {
 static void print_line(const struct run *run, struct ph_buf *line)
 {
     if (!run->is_json) {
-        ph_cli_print_plain(stdout, ph_buf_cstr(line));
-        fputc('\n', stdout);
+        ph_terminal_printf(stdout, "%s\n", ph_buf_cstr(line));
     }
     ph_buf_fini(line);
 }
@@ -87,18 +88,13 @@ static void on_problem(void *ctx, const char *where, const char *text)
     const struct run *run = ctx;
     json_array_append_new(run->problems,
                           json_pack("{s:o, s:o}", "where", ph_cli_text(where), "text", ph_cli_text(text)));
-    fputs("posthouse: ", stderr);
-    ph_cli_print_plain(stderr, where);
-    fputs(": ", stderr);
-    ph_cli_print_plain(stderr, text);
-    fputc('\n', stderr);
+    ph_terminal_printf(stderr, "posthouse: %s: %s\n", where, text);
 }
 
 static void print_result(const struct run *run)
 {
     if (!run->is_json) {
-        printf("%s: %" PRIu64 " messages, %zu queued messages\n", outcome(run), run->messages,
-               json_array_size(run->queued));
+        printf("%s: %s, %s\n", outcome(run), PH_PLURAL(run->messages, "message"), PH_PLURAL(json_array_size(run->queued), "queued message"));
         puts("Changes to older mail (flags, moves, deletions), to mailbox names and to sharing are neither "
              "recovered nor listed.");
         return;

@@ -24,6 +24,7 @@
 #include "app/config/check_config.h"
 #include "app/storage/layers.h"
 #include "base/mem.h"
+#include "app/cli/terminal.h"
 
 enum { MEMORY_BYTES = 1 << 20, LOCK_PATIENCE_MS = 10000, LOCK_PAUSE_MS = 50, END_PATIENCE_MS = 60000 };
 
@@ -341,7 +342,7 @@ static void print_warning(const struct ph_cli_call *call, const json_t *answer)
 {
     const char *warning = json_string_value(json_object_get(answer, "warning"));
     if (warning != NULL && !ph_cli_has(call, PH_CLI_JSON)) {
-        fprintf(stderr, "posthouse: warning: %s\n", warning);
+        ph_terminal_printf(stderr, "posthouse: warning: %s\n", warning);
     }
 }
 

@@ -9,8 +9,10 @@
 #include "app/cli/output_queue.h"
 #include "app/cli/output_reports.h"
 #include "app/cli/output_sieve.h"
+#include "app/cli/output_status.h"
 #include "app/cli/output_trace.h"
-#include "base/bytes.h"
+#include "app/cli/terminal.h"
+#include "base/plural.h"
 
 static bool is_list_of(const struct ph_cli_command *command)
 {
@@ -26,6 +28,7 @@ void ph_output_begin(struct ph_output *output, const struct ph_cli_call *call, F
     *output = (struct ph_output){
         .call = call,
         .out = out,
+        .is_terminal = is_terminal,
         .is_table = is_for_people && !is_queue,
         .is_mailq = is_for_people && is_queue,
     };
@@ -45,6 +48,34 @@ static size_t json_flags(const struct ph_output *output)
                    kind == PH_CLI_OUTPUT_EVENTS || kind == PH_CLI_OUTPUT_REPORTS
                ? JSON_ENSURE_ASCII
                : 0;
+}
+
+/* ---- Released names and values that a terminal shows in plainer words ---- */
+
+const char *ph_output_label(const char *name, char space[PH_OUTPUT_LABEL_BYTES])
+{
+    const char *octets = strstr(name, "octets");
+    if (octets == NULL) {
+        return strcmp(name, "made") == 0 ? "indexed" : name;
+    }
+    (void)snprintf(space, PH_OUTPUT_LABEL_BYTES, "%.*sbytes%s", (int)(octets - name), name, octets + strlen("octets"));
+    return space;
+}
+
+static void reword_event(json_t *row)
+{
+    static const char *const events[][2] = {
+        {"is there", "present"},
+        {"is there, but POP3 does not show it", "present, but not listed in POP3"},
+        {"is there, but IMAP does not show it", "present, but not listed in IMAP"},
+        {"is not there", "not found"},
+        {"server does not say", "no answer from server"},
+    };
+    for (size_t i = 0; i < sizeof events / sizeof events[0]; i++) {
+        if (ph_bytes_eq(ph_bytes_str(json_string_value(json_object_get(row, "event"))), ph_bytes_str(events[i][0]))) {
+            json_object_set_new(row, "event", json_string(events[i][1]));
+        }
+    }
 }
 
 /* ---- Lists ---- */
@@ -70,7 +101,13 @@ static void print_line(const struct ph_output *output, const json_t *item)
     const char *before = "";
     while (rest.len > 0) {
         char number[24];
-        fprintf(output->out, "%s%s", before, cell(item, ph_bytes_next_word(&rest), number));
+        const struct ph_bytes text = ph_bytes_str(cell(item, ph_bytes_next_word(&rest), number));
+        fputs(before, output->out);
+        if (rest.len == 0 && output->call->command->ends_with_text) {
+            ph_terminal_put_lines(output->out, text);
+        } else {
+            ph_terminal_put(output->out, text);
+        }
         before = "\t";
     }
     fputc('\n', output->out);
@@ -80,7 +117,7 @@ static void print_line(const struct ph_output *output, const json_t *item)
 static void clear_progress(struct ph_output *output)
 {
     if (output->has_progress) {
-        fputs("\r\033[K", stderr);
+        ph_terminal_clear_line();
     }
     output->has_progress = false;
 }
@@ -96,7 +133,8 @@ static int print_progress(struct ph_output *output, const json_t *progress)
     output->has_progress = true;
     json_object_foreach((json_t *)progress, name, value)
     {
-        fprintf(stderr, "%s %lld  ", name, (long long)json_integer_value(value));
+        char label[PH_OUTPUT_LABEL_BYTES];
+        fprintf(stderr, "%s %lld  ", ph_output_label(name, label), (long long)json_integer_value(value));
     }
     return PH_OK;
 }
@@ -110,7 +148,9 @@ static int print_item(void *ctx, json_t *item, struct ph_error *err)
     }
     clear_progress(output);
     if (output->is_table) {
-        json_array_append(output->rows, item);
+        json_t *row = json_copy(item);
+        reword_event(row);
+        json_array_append_new(output->rows, row);
         return PH_OK;
     }
     if (is_json(output)) {
@@ -141,9 +181,20 @@ static int width_of(const char *text)
 
 static void print_padded(FILE *out, const char *text, int width, bool is_last)
 {
-    ph_output_safely(out, ph_bytes_str(text), false);
+    ph_terminal_put(out, ph_bytes_str(text));
     if (!is_last) {
         fprintf(out, "%*s", width - width_of(text) + 2, "");
+    }
+}
+
+static void write_title(struct ph_bytes key, char out[PH_OUTPUT_LABEL_BYTES])
+{
+    char name[PH_OUTPUT_LABEL_BYTES];
+    char label[PH_OUTPUT_LABEL_BYTES];
+    (void)snprintf(name, sizeof name, "%.*s", (int)key.len, (const char *)key.ptr);
+    (void)snprintf(out, PH_OUTPUT_LABEL_BYTES, "%s", ph_output_label(name, label));
+    for (char *at = out; *at != '\0'; at++) {
+        *at = (char)(*at >= 'a' && *at <= 'z' ? *at - ('a' - 'A') : *at);
     }
 }
 
@@ -151,12 +202,14 @@ void ph_output_table(FILE *out, const char *keys, const json_t *rows)
 {
     enum { COLUMNS_MAX = 12 };
     struct ph_bytes names[COLUMNS_MAX];
+    char titles[COLUMNS_MAX][PH_OUTPUT_LABEL_BYTES];
     int widths[COLUMNS_MAX];
     size_t columns = 0;
     struct ph_bytes rest = ph_bytes_str(keys);
     while (rest.len > 0 && columns < COLUMNS_MAX) {
         names[columns] = ph_bytes_next_word(&rest);
-        widths[columns] = (int)names[columns].len;
+        write_title(names[columns], titles[columns]);
+        widths[columns] = width_of(titles[columns]);
         columns++;
     }
     size_t index = 0;
@@ -170,12 +223,7 @@ void ph_output_table(FILE *out, const char *keys, const json_t *rows)
         }
     }
     for (size_t i = 0; i < columns; i++) {
-        char title[32];
-        snprintf(title, sizeof title, "%.*s", (int)names[i].len, (const char *)names[i].ptr);
-        for (char *at = title; *at != '\0'; at++) {
-            *at = (char)(*at >= 'a' && *at <= 'z' ? *at - ('a' - 'A') : *at);
-        }
-        print_padded(out, title, widths[i], i + 1 == columns);
+        print_padded(out, titles[i], widths[i], i + 1 == columns);
     }
     fputc('\n', out);
     json_array_foreach(rows, index, item)
@@ -198,148 +246,44 @@ static int print_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
     return PH_OK;
 }
 
-/* ---- Status ---- */
+/* ---- Findings ---- */
 
 static json_int_t number_of(const json_t *object, const char *key)
 {
     return json_integer_value(json_object_get(object, key));
 }
 
-static void print_content(FILE *out, const json_t *content)
+static void print_counts(const json_t *result, const char *key, const char *noun, const char *next_key, const char *next_noun)
 {
-    json_int_t away = number_of(content, "away_segments");
-    fprintf(out, "content       %lld segments, %lld bytes, %lld of them live%s\n",
-            (long long)number_of(content, "segments"), (long long)number_of(content, "octets"),
-            (long long)number_of(content, "live_octets"),
-            json_is_true(json_object_get(content, "is_broken")) ? "; WRITES ARE REFUSED because a sync failed"
-                                                                : "");
-    if (away > 0) {
-        fprintf(out,
-                "missing       %lld segments: their content cannot be read until the files are restored\n",
-                (long long)away);
-    }
+    fprintf(stderr, "%s, %s", PH_PLURAL(number_of(result, key), noun), PH_PLURAL(number_of(result, next_key), next_noun));
 }
 
-static void print_cassandra(FILE *out, const json_t *cassandra)
-{
-    fprintf(out, "keyspace      %s, profile %s%s\n",
-            json_string_value(json_object_get(cassandra, "keyspace")),
-            json_string_value(json_object_get(cassandra, "profile")),
-            json_is_true(json_object_get(cassandra, "shared_with_james")) ? ", shared with James" : "");
-    fprintf(out,
-            "requests      %lld, %lld in flight, %lld waiting, %lld refused, %lld timeouts, "
-            "%lld LWT timeouts\n",
-            (long long)number_of(cassandra, "requests"), (long long)number_of(cassandra, "under_way"),
-            (long long)number_of(cassandra, "queued"), (long long)number_of(cassandra, "refused"),
-            (long long)number_of(cassandra, "timeouts"), (long long)number_of(cassandra, "serial_timeouts"));
-    size_t index = 0;
-    json_t *node = NULL;
-    json_array_foreach(json_object_get(cassandra, "nodes"), index, node)
-    {
-        const json_t *is_up = json_object_get(node, "up");
-        if (json_is_null(is_up)) {
-            continue; /* of another datacenter: nobody here asks it */
-        }
-        fprintf(out, "node          %s in %s, %s: %lld requests, %lld errors, mean %lld us",
-                json_string_value(json_object_get(node, "address")),
-                json_string_value(json_object_get(node, "datacenter")), json_is_true(is_up) ? "up" : "DOWN",
-                (long long)number_of(node, "requests"), (long long)number_of(node, "errors"),
-                (long long)number_of(node, "mean_us"));
-        if (json_object_get(node, "disk_octets") != NULL) {
-            fprintf(out, ", %lld MiB on disk", (long long)(number_of(node, "disk_octets") >> 20));
-        }
-        fputc('\n', out);
-    }
-}
-
-static void print_status(const struct ph_output *output, const json_t *status)
-{
-    FILE *out = output->out;
-    const json_t *server = json_object_get(status, "server");
-    fprintf(out, "version       %s\n", json_string_value(json_object_get(status, "version")));
-    fprintf(out, "engine        %s\n", json_string_value(json_object_get(status, "engine")));
-    fprintf(out, "data_dir      %s\n", json_string_value(json_object_get(status, "data_dir")));
-    if (json_object_get(status, "cassandra") == NULL) {
-        fprintf(out, "store         %lld bytes\n", (long long)number_of(status, "store_octets"));
-    }
-    const char *key = json_string_value(json_object_get(status, "encryption_key"));
-    if (key != NULL) {
-        fprintf(out, "encryption    on, with the key %s\n", key);
-    }
-    if (server == NULL) {
-        fprintf(out, "server        not running\n");
-        return;
-    }
-    fprintf(out, "server        running, process %lld, for %lld s\n", (long long)number_of(server, "pid"),
-            (long long)number_of(server, "uptime_seconds"));
-    fprintf(out, "connections   %lld now, %lld accepted, %lld refused\n",
-            (long long)number_of(server, "connections"), (long long)number_of(server, "accepted"),
-            (long long)number_of(server, "refused"));
-    fprintf(out, "threads       %lld\n", (long long)number_of(server, "threads"));
-    const json_t *waiting = json_object_get(status, "waiting");
-    fprintf(out, "waiting       %lld writes, %lld password checks\n", (long long)number_of(waiting, "plans"),
-            (long long)number_of(waiting, "hashes"));
-    const json_t *cassandra = json_object_get(status, "cassandra");
-    if (cassandra != NULL) {
-        print_cassandra(out, cassandra);
-    } else {
-        print_content(out, json_object_get(status, "content"));
-    }
-    fprintf(out, "\n%-40s %12s %10s %12s\n", "STATEMENT", "COUNT", "FAILURES", "MEAN US");
-    const char *name = NULL;
-    json_t *stats = NULL;
-    json_object_foreach(json_object_get(status, "statements"), name, stats)
-    {
-        json_int_t count = number_of(stats, "count");
-        fprintf(out, "%-40s %12lld %10lld %12lld\n", name, (long long)count,
-                (long long)number_of(stats, "failures"),
-                (long long)(count == 0 ? 0 : number_of(stats, "total_us") / count));
-    }
-}
-
-/* ---- Findings ---- */
-
-/* Beside the list, for people; the list alone is for programs. */
+/* Prints the totals of a check on standard error, so that the list alone goes to a pipe. */
 static void print_sum(const json_t *result)
 {
     if (json_is_string(json_object_get(result, "summary"))) {
         fprintf(stderr, "%s\n", json_string_value(json_object_get(result, "summary")));
         return;
     }
+    const char *resumed = json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "";
+    const long long repaired = number_of(result, "repaired");
     if (json_object_get(result, "maildrop_rows") != NULL) {
-        fprintf(stderr, "%lld maildrop rows, %lld messages%s: %lld findings, %lld repaired\n",
-                (long long)number_of(result, "maildrop_rows"), (long long)number_of(result, "message_rows"),
-                json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "",
-                (long long)number_of(result, "found"), (long long)number_of(result, "repaired"));
+        print_counts(result, "maildrop_rows", "maildrop row", "message_rows", "message");
+    } else if (json_object_get(result, "names") != NULL) {
+        print_counts(result, "names", "name", "mailboxes", "mailbox");
+    } else if (json_object_get(result, "listed") != NULL) {
+        print_counts(result, "listed", "list row", "messages", "message");
+    } else if (json_object_get(result, "blobs") != NULL) {
+        print_counts(result, "message_rows", "message row", "blobs", "blob");
+        fprintf(stderr, "%s: %lld orphaned, %lld removed\n", resumed, (long long)number_of(result, "found"), repaired);
         return;
+    } else {
+        print_counts(result, "mailboxes", "mailbox", "messages", "message");
+        if (json_object_get(result, "contents") != NULL) {
+            fprintf(stderr, ", %s", PH_PLURAL(number_of(result, "contents"), "blob"));
+        }
     }
-    if (json_object_get(result, "names") != NULL) {
-        fprintf(stderr, "%lld names, %lld mailboxes: %lld findings, %lld repaired\n",
-                (long long)number_of(result, "names"), (long long)number_of(result, "mailboxes"),
-                (long long)number_of(result, "found"), (long long)number_of(result, "repaired"));
-        return;
-    }
-    if (json_object_get(result, "listed") != NULL) {
-        fprintf(stderr, "%lld list rows, %lld messages%s: %lld findings, %lld repaired\n",
-                (long long)number_of(result, "listed"), (long long)number_of(result, "messages"),
-                json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "",
-                (long long)number_of(result, "found"), (long long)number_of(result, "repaired"));
-        return;
-    }
-    if (json_object_get(result, "blobs") != NULL) {
-        fprintf(stderr, "%lld message rows, %lld blobs%s: %lld orphaned, %lld removed\n",
-                (long long)number_of(result, "message_rows"), (long long)number_of(result, "blobs"),
-                json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "",
-                (long long)number_of(result, "found"), (long long)number_of(result, "repaired"));
-        return;
-    }
-    fprintf(stderr, "%lld mailboxes, %lld messages", (long long)number_of(result, "mailboxes"),
-            (long long)number_of(result, "messages"));
-    if (json_object_get(result, "contents") != NULL) {
-        fprintf(stderr, ", %lld blobs", (long long)number_of(result, "contents"));
-    }
-    fprintf(stderr, ": %lld findings, %lld repaired\n", (long long)number_of(result, "found"),
-            (long long)number_of(result, "repaired"));
+    fprintf(stderr, "%s: %s, %lld repaired\n", resumed, PH_PLURAL(number_of(result, "found"), "finding"), repaired);
 }
 
 /* ---- What was done ---- */
@@ -352,13 +296,24 @@ static void print_result(const struct ph_output *output, const json_t *result)
     json_object_foreach((json_t *)result, name, value)
     {
         char number[24];
+        char label[PH_OUTPUT_LABEL_BYTES];
         if (is_named) {
-            fprintf(output->out, "%-13s ", name);
+            fprintf(output->out, "%-13s ", output->is_terminal ? ph_output_label(name, label) : name);
         }
         for (size_t i = 0; json_is_string(json_array_get(value, i)); i++) {
-            fprintf(output->out, "%s%s", i == 0 ? "" : " ", json_string_value(json_array_get(value, i)));
+            ph_terminal_printf(output->out, "%s%s", i == 0 ? "" : " ", json_string_value(json_array_get(value, i)));
         }
-        fprintf(output->out, "%s\n", cell(result, ph_bytes_str(name), number));
+        ph_terminal_printf(output->out, "%s\n", cell(result, ph_bytes_str(name), number));
+    }
+}
+
+static void print_status(const struct ph_output *output, const json_t *status)
+{
+    const bool is_full = ph_cli_has(output->call, PH_CLI_FULL);
+    if (output->is_terminal && !is_full) {
+        ph_output_status_summary(output->out, status);
+    } else {
+        ph_output_status_details(output->out, status, is_full);
     }
 }
 
@@ -414,7 +369,8 @@ void ph_output_end(struct ph_output *output, const json_t *result)
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {
         print_result(output, result);
     } else if (json_is_string(json_object_get(result, "notice"))) {
-        fprintf(output->out, "%s\n", json_string_value(json_object_get(result, "notice")));
+        ph_terminal_put_lines(output->out, ph_bytes_str(json_string_value(json_object_get(result, "notice"))));
+        fputc('\n', output->out);
     }
     if (result != NULL && kind == PH_CLI_OUTPUT_FINDINGS && !is_json(output)) {
         print_sum(result);

@@ -12,6 +12,7 @@
 struct ph_output {
     const struct ph_cli_call *call;
     FILE *out;
+    bool is_terminal;
     bool is_table; /* a list for people: held until the widths are known */
     bool is_mailq; /* the queue, on a terminal */
     json_t *rows;
@@ -26,5 +27,9 @@ void ph_output_end(struct ph_output *output, const json_t *result);
 
 /* Prints the members KEYS (separated by spaces) of each object in ROWS, in aligned columns under a heading. */
 void ph_output_table(FILE *out, const char *keys, const json_t *rows);
+
+/* Returns the member NAME as a terminal shows it, with "bytes" for "octets". The result may be in SPACE. */
+enum { PH_OUTPUT_LABEL_BYTES = 48 };
+const char *ph_output_label(const char *name, char space[PH_OUTPUT_LABEL_BYTES]);
 
 #endif

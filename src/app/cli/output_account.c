@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 
 static void print_scalar(FILE *out, const json_t *value)
 {
@@ -12,7 +12,7 @@ static void print_scalar(FILE *out, const json_t *value)
     } else if (json_is_boolean(value)) {
         fputs(json_is_true(value) ? "yes" : "no", out);
     } else {
-        ph_output_safely(out, ph_bytes_of(json_string_value(value), json_string_length(value)), false);
+        ph_terminal_put(out, ph_bytes_of(json_string_value(value), json_string_length(value)));
     }
 }
 
@@ -22,7 +22,7 @@ static void print_line(FILE *out, const char *name, json_t *value)
     fprintf(out, "%-13s ", name);
     print_scalar(out, value);
     for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at)) {
-        fprintf(out, "%s%s: ", before, json_object_iter_key(at));
+        ph_terminal_printf(out, "%s%s: ", before, json_object_iter_key(at));
         print_scalar(out, json_object_iter_value(at));
         before = ", ";
     }
@@ -36,7 +36,8 @@ void ph_output_account(FILE *out, const json_t *result)
     const char *name;
     json_t *value;
     if (notice != NULL) {
-        fprintf(out, "%s\n", notice);
+        ph_terminal_put_lines(out, ph_bytes_str(notice));
+        fputc('\n', out);
     }
     json_object_foreach((json_t *)result, name, value)
     {

@@ -1,29 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/cli/output_queue.h"
 
-#include "base/utf8.h"
-
-/* Returns true for control characters, and for those that reorder text or break lines. */
-static bool is_unsafe(uint32_t code)
-{
-    return code < 0x20 || (code >= 0x7F && code <= 0x9F) || (code >= 0x2028 && code <= 0x202E) ||
-           (code >= 0x2066 && code <= 0x2069);
-}
-
-void ph_output_safely(FILE *out, struct ph_bytes text, bool keeps_tabs)
-{
-    while (text.len > 0) {
-        struct ph_bytes rest = text;
-        uint32_t code = 0;
-        size_t len = ph_utf8_next(&rest, &code) ? text.len - rest.len : 1;
-        if (is_unsafe(code) && !(keeps_tabs && code == '\t')) {
-            fputc('?', out);
-        } else {
-            (void)fwrite(text.ptr, 1, len, out);
-        }
-        text = ph_bytes_from(text, len);
-    }
-}
+#include "app/cli/terminal.h"
+#include "base/plural.h"
 
 static struct ph_bytes text_of(const json_t *object, const char *key)
 {
@@ -37,7 +16,7 @@ static void print_member(FILE *out, const char *prefix, const json_t *object, co
 {
     struct ph_bytes text = text_of(object, key);
     fputs(prefix, out);
-    ph_output_safely(out, text.len == 0 ? ph_bytes_str(fallback) : text, false);
+    ph_terminal_put(out, text.len == 0 ? ph_bytes_str(fallback) : text);
 }
 
 static void print_optional(FILE *out, const char *prefix, const json_t *object, const char *key)
@@ -101,7 +80,7 @@ void ph_output_queue_total(FILE *out, const json_t *result)
         fputs("No queued messages.\n", out);
         return;
     }
-    fprintf(out, "%lld message%s, %lld KiB.\n", messages, messages == 1 ? "" : "s",
+    fprintf(out, "%s, %lld KiB.\n", PH_PLURAL(messages, "message"),
             (number_of(result, "bytes") + 1023) / 1024);
 }
 
@@ -152,7 +131,7 @@ void ph_output_queue_message(FILE *out, const json_t *message)
     fputs("\n\n", out);
     for (struct ph_bytes rest = text_of(message, "header"); rest.len > 0;) {
         size_t end = ph_bytes_find_crlf(rest);
-        ph_output_safely(out, ph_bytes_first(rest, end), true);
+        ph_terminal_put_lines(out, ph_bytes_first(rest, end));
         fputc('\n', out);
         rest = ph_bytes_from(rest, end + 2);
     }

@@ -10,9 +10,6 @@
 
 #include "base/bytes.h"
 
-/* Prints TEXT with "?" for each character that could control a terminal. */
-void ph_output_safely(FILE *out, struct ph_bytes text, bool keeps_tabs);
-
 /* Prints a message as Postfix's mailq does: one line, then each pending recipient with its last reply. */
 void ph_output_queue_entry(FILE *out, const json_t *message, bool is_first);
 /* Prints the line that ends such a list. */

@@ -2,7 +2,7 @@
 #include "app/cli/output_reports.h"
 
 #include "app/cli/output.h"
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 
 static long long number_of(const json_t *object, const char *key)
 {
@@ -29,7 +29,7 @@ static void print_member(FILE *out, const char *prefix, const json_t *object, co
     if (!json_is_null(value)) {
         json_t *text = joined(value);
         fputs(prefix, out);
-        ph_output_safely(out, ph_bytes_str(json_string_value(text)), false);
+        ph_terminal_put(out, ph_bytes_str(json_string_value(text)));
         json_decref(text);
     }
 }

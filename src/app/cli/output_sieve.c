@@ -3,20 +3,17 @@
 
 #include <stdbool.h>
 
+#include "app/cli/terminal.h"
+#include "base/plural.h"
+
 static long long number_of(const json_t *object, const char *key)
 {
     return (long long)json_integer_value(json_object_get(object, key));
 }
 
-/* Prints a member without its C0 and C1 controls, because it may quote a stranger's message. */
 static void print_text(FILE *out, const json_t *object, const char *key)
 {
-    const unsigned char *at = (const unsigned char *)json_string_value(json_object_get(object, key));
-    for (; at != NULL && *at != '\0'; at++) {
-        const bool is_c1 = at[0] == 0xC2 && at[1] >= 0x80 && at[1] < 0xA0;
-        at += is_c1 ? 1 : 0;
-        fputc(is_c1 || *at < ' ' || *at == 0x7F ? '?' : *at, out);
-    }
+    ph_terminal_put(out, ph_bytes_str(json_string_value(json_object_get(object, key))));
 }
 
 void ph_output_sieve_trace(FILE *out, const json_t *result)
@@ -54,8 +51,8 @@ void ph_output_sieve_trace(FILE *out, const json_t *result)
 
 void ph_output_sieve_totals(FILE *out, const json_t *result)
 {
-    fprintf(out, "%lld messages: %lld moved, %lld copied, %lld flagged, %lld discarded, %lld failed%s\n",
-            number_of(result, "messages"), number_of(result, "moved"), number_of(result, "copied"),
+    fprintf(out, "%s: %lld moved, %lld copied, %lld flagged, %lld discarded, %lld failed%s\n",
+            PH_PLURAL(number_of(result, "messages"), "message"), number_of(result, "moved"), number_of(result, "copied"),
             number_of(result, "flagged"), number_of(result, "discarded"), number_of(result, "failed"),
             json_is_true(json_object_get(result, "dry_run")) ? " (dry run: nothing was changed)" : "");
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/cli/output_trace.h"
 
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 
 enum { EVENT_WIDTH = 10 };
 
@@ -15,7 +15,7 @@ static void print_text(FILE *out, const char *prefix, struct ph_bytes text)
 {
     if (text.len > 0) {
         fputs(prefix, out);
-        ph_output_safely(out, text, false);
+        ph_terminal_put(out, text);
     }
 }
 

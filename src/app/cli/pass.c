@@ -9,6 +9,8 @@
 
 #include "admin/operations/store/store_read.h"
 #include "app/cli/remote.h"
+#include "app/cli/terminal.h"
+#include "base/plural.h"
 
 enum { PROGRESS_MS = 5000 };
 
@@ -41,9 +43,7 @@ void ph_cli_pass_report(struct ph_cli_pass *pass, const char *where, const char 
     json_object_set_new_nocheck(pass->reported, line, json_true());
     json_array_append_new(pass->problems,
                           json_pack("{s:o, s:o}", "where", ph_cli_text(where), "text", ph_cli_text(text)));
-    fputs("posthouse: ", stderr);
-    ph_cli_print_plain(stderr, line);
-    fputc('\n', stderr);
+    ph_terminal_printf(stderr, "posthouse: %s\n", line);
 }
 
 /* ---- Callbacks of the pass ---- */
@@ -88,9 +88,7 @@ static void on_problem(void *ctx, const char *where, const char *text)
 static void on_warning(void *ctx, const char *text)
 {
     (void)ctx;
-    fputs("posthouse: warning: ", stderr);
-    ph_cli_print_plain(stderr, text);
-    fputc('\n', stderr);
+    ph_terminal_printf(stderr, "posthouse: warning: %s\n", text);
 }
 
 static void on_progress(void *ctx, const struct ph_migration_counts *counts)
@@ -100,8 +98,7 @@ static void on_progress(void *ctx, const struct ph_migration_counts *counts)
     if (!ph_cli_has(pass->call, PH_CLI_JSON) && now_ms - pass->shown_ms >= PROGRESS_MS) {
         pass->shown_ms = now_ms;
         fprintf(stderr,
-                "%" PRIu64 " of %" PRIu64 " mailboxes, %" PRIu64 " messages copied, %" PRIu64 " verified\n",
-                counts->mailboxes, counts->mailboxes_total, counts->copied, counts->verified);
+                "%" PRIu64 " of %s, %s copied, %" PRIu64 " verified\n", counts->mailboxes, PH_PLURAL(counts->mailboxes_total, "mailbox"), PH_PLURAL(counts->copied, "message"), counts->verified);
     }
 }
 

@@ -5,6 +5,8 @@
 #include "app/cli/input.h"
 #include "app/cli/output.h"
 #include "app/cli/remote.h"
+#include "app/cli/terminal.h"
+#include "base/plural.h"
 
 enum { ROWS_SHOWN = 20 };
 
@@ -29,9 +31,8 @@ static void print_totals(const struct preview *preview, const json_t *result)
     if (preview->mailboxes > ROWS_SHOWN) {
         fputs("... (--dry-run lists all)\n", stderr);
     }
-    fprintf(stderr, "%lld message%s (%lld bytes) in %zu mailbox%s would be deleted.\n", count,
-            count == 1 ? "" : "s", (long long)json_integer_value(json_object_get(result, "octets")),
-            preview->mailboxes, preview->mailboxes == 1 ? "" : "es");
+    fprintf(stderr, "%s (%lld bytes) in %s would be deleted.\n", PH_PLURAL(count, "message"),
+            (long long)json_integer_value(json_object_get(result, "octets")), PH_PLURAL(preview->mailboxes, "mailbox"));
 }
 
 static void print_preview(const struct ph_cli_call *call, const struct preview *preview, const json_t *result)
@@ -44,10 +45,11 @@ static void print_preview(const struct ph_cli_call *call, const struct preview *
     if (notice == NULL) {
         print_totals(preview, result);
     } else {
-        fprintf(stderr, "%s\n", notice);
+        ph_terminal_put_lines(stderr, ph_bytes_str(notice));
+        fputc('\n', stderr);
     }
     if (warning != NULL) {
-        fprintf(stderr, "posthouse: warning: %s\n", warning);
+        ph_terminal_printf(stderr, "posthouse: warning: %s\n", warning);
     }
 }
 
@@ -101,10 +103,10 @@ void ph_preview_warn_of_retention(struct ph_channel *channel, const char *name)
                        &sink, &answer, &ignored);
     const json_int_t count = result == PH_OK ? json_integer_value(json_object_get(answer, "waiting")) : 0;
     if (count > 0) {
-        fprintf(stderr,
-                "posthouse: warning: %s: retention rules will delete %lld recently stored message%s after "
+        ph_terminal_printf(stderr,
+                "posthouse: warning: %s: retention rules will delete %s after "
                 "a grace period; see `posthouse retention preview`\n",
-                name, (long long)count, count == 1 ? "" : "s");
+                name, PH_PLURAL(count, "recently stored message"));
     }
     json_decref(answer);
 }

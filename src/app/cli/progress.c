@@ -4,6 +4,9 @@
 #include <inttypes.h>
 #include <stdbool.h>
 
+#include "app/cli/terminal.h"
+#include "base/plural.h"
+
 enum { BAR_WIDTH = 24 };
 
 static const uint64_t TERMINAL_US = 100000;
@@ -56,7 +59,8 @@ static void show_bar(struct ph_progress *progress, uint64_t done, const struct f
         bar[i] = i < filled ? '#' : '.';
     }
     bar[BAR_WIDTH] = '\0';
-    fprintf(progress->out, "\r%.30s [%s] %3u %%  %" PRIu64 "/%" PRIu64 "  %s  %" PRIu64 "/s  %s left\033[K",
+    ph_terminal_clear_line();
+    ph_terminal_printf(progress->out, "%.30s [%s] %3u %%  %" PRIu64 "/%" PRIu64 "  %s  %" PRIu64 "/s  %s left",
             progress->label, bar, figures->percent, done, progress->total, figures->amount, figures->rate,
             figures->left);
     fflush(progress->out);
@@ -65,8 +69,8 @@ static void show_bar(struct ph_progress *progress, uint64_t done, const struct f
 
 static void show_line(struct ph_progress *progress, uint64_t done, const struct figures *figures)
 {
-    fprintf(progress->out, "%s: %" PRIu64 " of %" PRIu64 " messages, %s, %" PRIu64 "/s, %s left\n",
-            progress->label, done, progress->total, figures->amount, figures->rate, figures->left);
+    ph_terminal_printf(progress->out, "%s: %" PRIu64 " of %s, %s, %" PRIu64 "/s, %s left\n",
+            progress->label, done, PH_PLURAL(progress->total, "message"), figures->amount, figures->rate, figures->left);
 }
 
 void ph_progress_update(struct ph_progress *progress, uint64_t done, uint64_t octets)
@@ -88,8 +92,7 @@ void ph_progress_update(struct ph_progress *progress, uint64_t done, uint64_t oc
 void ph_progress_clear(struct ph_progress *progress)
 {
     if (progress->is_shown) {
-        fputs("\r\033[K", progress->out);
-        fflush(progress->out);
+        ph_terminal_clear_line();
         progress->is_shown = false;
     }
 }
@@ -102,6 +105,6 @@ void ph_progress_end(struct ph_progress *progress, uint64_t done, uint64_t octet
     find_figures(progress, now_us, done, octets, &figures);
     char spent[32];
     ph_progress_duration((now_us - progress->began_us) / 1000000, spent, sizeof spent);
-    fprintf(progress->out, "%s: %" PRIu64 " messages, %s, in %s, %" PRIu64 "/s\n", progress->label, done,
+    ph_terminal_printf(progress->out, "%s: %s, %s, in %s, %" PRIu64 "/s\n", progress->label, PH_PLURAL(done, "message"),
             figures.amount, spent, figures.rate);
 }

@@ -9,6 +9,7 @@
 
 #include "app/cli/input.h"
 #include "base/mem.h"
+#include "app/cli/terminal.h"
 
 enum { TIMEOUT_S = 120, TIMEOUT_MAX_S = 86400 };
 
@@ -86,9 +87,8 @@ static int find_token_file(const struct ph_cli_call *call, const struct ph_cli_a
 static void print_notice(void *ctx, const char *text)
 {
     const struct ph_cli_remote *remote = ctx;
-    fprintf(stderr, "%sposthouse: %s: ", isatty(STDERR_FILENO) != 0 ? "\r\033[K" : "", remote->url.host);
-    ph_cli_print_plain(stderr, text);
-    fputc('\n', stderr);
+    ph_terminal_clear_line();
+    ph_terminal_printf(stderr, "posthouse: %s: %s\n", remote->url.host, text);
 }
 
 int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_account *account,
@@ -137,14 +137,6 @@ json_t *ph_cli_text(const char *text)
     value = json_string(plain);
     free(plain);
     return value;
-}
-
-void ph_cli_print_plain(FILE *out, const char *text)
-{
-    for (; *text != '\0'; text++) {
-        unsigned char c = (unsigned char)*text;
-        fputc(c < 0x20 || c == 0x7F ? '?' : c, out);
-    }
 }
 
 /* ---- Many accounts ---- */
@@ -209,7 +201,7 @@ int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli
             }
         }
         if (trouble != NULL) {
-            fprintf(stderr, "posthouse: %s: line %zu: %s\n", file, number, trouble);
+            ph_terminal_printf(stderr, "posthouse: %s: line %zu: %s\n", file, number, trouble);
             worst = worst == PH_OK ? PH_EINVALID : worst;
         }
         free(memory[0]);

@@ -38,8 +38,7 @@ int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_accou
                        struct ph_buf *password, struct ph_cli_remote *out_remote,
                        struct ph_error *err) PH_MUST_USE;
 
-/* What another server, or its files, say: as JSON, and for a terminal, without control characters. */
+/* Returns text from another server or its files as a JSON string, even if it is not UTF-8. */
 json_t *ph_cli_text(const char *text);
-void ph_cli_print_plain(FILE *out, const char *text);
 
 #endif

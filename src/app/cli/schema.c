@@ -13,6 +13,7 @@
 #include "app/storage/encryption.h"
 #include "app/storage/schema.h"
 #include "db/cassandra/cql.h"
+#include "app/cli/terminal.h"
 
 /* ---- What was found ---- */
 
@@ -39,7 +40,7 @@ static void print_finding(const char *text, const char *statement, void *ctx)
 static void print_advice(const char *text, void *ctx)
 {
     (void)ctx;
-    fprintf(stderr, "note: %s\n", text);
+    ph_terminal_printf(stderr, "note: %s\n", text);
 }
 
 /* ---- --replication dc1=3,dc2=3 ---- */

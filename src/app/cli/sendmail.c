@@ -12,6 +12,7 @@
 #include "app/config/sendmail_paths.h"
 #include "base/spool_encryption.h"
 #include "smtp/pickup/directory.h"
+#include "app/cli/terminal.h"
 
 enum { MEMORY_BYTES = 8 << 20 };
 
@@ -311,7 +312,7 @@ int ph_cli_sendmail(const struct ph_cli_call *call)
     ph_local_submission_init(&command.submission, temporary == NULL ? "/tmp" : temporary, MEMORY_BYTES,
                              INPUT_BYTES_MAX);
     const int code = run(&command, call);
-    fputs(ph_buf_cstr(&command.link.errors), stderr);
+    ph_terminal_put_lines(stderr, ph_buf_view(&command.link.errors));
     ph_sendmail_close(&command.link);
     ph_buf_fini(&command.link.errors);
     ph_local_submission_fini(&command.submission);

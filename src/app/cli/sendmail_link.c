@@ -11,6 +11,7 @@
 
 #include "app/cli/sendmail.h"
 #include "delivery/newline.h"
+#include "app/cli/terminal.h"
 
 enum { TIMEOUT_SECONDS = 600, PIECE_BYTES = 16384 };
 
@@ -115,9 +116,7 @@ bool ph_sendmail_ask(struct ph_sendmail_link *link, const char *command)
 int ph_sendmail_report(struct ph_sendmail_link *link, const char *what, int permanent_code)
 {
     ph_buf_str(&link->errors, "sendmail: ");
-    for (const char *at = what; *at != '\0'; at++) {
-        ph_buf_byte(&link->errors, (uint8_t)*at < ' ' ? '?' : (uint8_t)*at);
-    }
+    ph_terminal_escape(ph_bytes_str(what), &link->errors);
     ph_buf_printf(&link->errors, ": %s\n", link->reply);
     return link->code / 100 == 5 ? permanent_code : EX_TEMPFAIL;
 }

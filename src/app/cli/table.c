@@ -21,13 +21,22 @@ const char *const ph_cli_option_old_names[PH_CLI_OPTION_COUNT] = {
 #define QUEUE_FILTERS \
     OPTION(ALL), OPTION(USER), OPTION(SENDER), OPTION(RECIPIENT), OPTION(DOMAIN), OPTION(STATE)
 
+/* clang-format off */
+#define QUEUE_FILTERS_HELP                                       \
+    {PH_CLI_ALL, "select all queued messages"},                  \
+    {PH_CLI_USER, "select messages that this user sent"},        \
+    {PH_CLI_SENDER, "select by envelope sender; <> for none"},   \
+    {PH_CLI_RECIPIENT, "select by pending recipient"},           \
+    {PH_CLI_DOMAIN, "select by the domain of a pending recipient"}
+/* clang-format on */
+
 /* Those of the commands that may be tasks. */
 #define TASK_OPTIONS                                                                                       \
     OPTION(DRY_RUN), OPTION(RATE), OPTION(WAIT), OPTION(AGE), OPTION(ANEW), OPTION(MAILBOX), OPTION(FULL), \
         OPTION(REPAIR), OPTION(DAYS), OPTION(DISCARD), OPTION(YES)
 
 const struct ph_cli_command ph_cli_commands[] = {
-/* The order is that of --help and the man page. */
+/* The order is that of --help and the man page. A command is listed under the last .heading before it. */
 /* clang-format off */
 #include "app/cli/table_setup.def"
 #include "app/cli/table_domains.def"

@@ -14,6 +14,8 @@
 #include "app/cli/preview.h"
 #include "app/cli/progress.h"
 #include "app/config/check_config.h"
+#include "app/cli/output.h"
+#include "app/cli/terminal.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -59,7 +61,7 @@ static void print_progress(FILE *out, const json_t *progress)
 static void print_text(const json_t *object, const char *key)
 {
     if (text_of(object, key)[0] != '\0') {
-        printf("%-16s%s\n", key, text_of(object, key));
+        ph_terminal_printf(stdout, "%-16s%s\n", key, text_of(object, key));
     }
 }
 
@@ -72,7 +74,7 @@ static void print_findings(const json_t *information)
     json_array_foreach(findings, index, finding)
     {
         char *text = json_dumps(finding, JSON_COMPACT);
-        printf("%-16s%s\n", "finding", text);
+        ph_terminal_printf(stdout, "%-16s%s\n", "finding", text);
         free(text);
     }
     if ((size_t)count > json_array_size(findings)) {
@@ -101,7 +103,8 @@ static void print_task(const json_t *task)
     json_object_foreach(json_object_get(information, "result"), name, value)
     {
         char *text = json_dumps(value, JSON_ENCODE_ANY);
-        printf("%-16s%s\n", name, text);
+        char label[PH_OUTPUT_LABEL_BYTES];
+        ph_terminal_printf(stdout, "%-16s%s\n", isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name, text);
         free(text);
     }
     print_findings(information);
@@ -155,7 +158,8 @@ static void show_progress(const json_t *task)
     if (isatty(STDERR_FILENO) == 0) {
         return;
     }
-    fprintf(stderr, "\r\033[K%s: ", text_of(task, "type"));
+    ph_terminal_clear_line();
+    fprintf(stderr, "%s: ", text_of(task, "type"));
     if (progress == NULL) {
         fputs(text_of(task, "status"), stderr);
     } else {

@@ -6,6 +6,8 @@
 
 #include "app/config/config.h"
 #include "app/config/kind.h"
+#include "app/config/unknown_key.h"
+#include "base/quantity.h"
 
 enum { KEY_PATH_MAX = 256, FOUND_MAX = 80 };
 
@@ -73,13 +75,16 @@ static void check_number(struct ph_config_document *document, const struct ph_co
     uint64_t value = 0;
     bool is_scalar = ph_config_node(document, node)->type == YAML_SCALAR_NODE;
     struct ph_bytes text = is_scalar ? ph_config_node_text(document, node) : PH_BYTES("");
-    /* A leading zero means octal to some readers of YAML: nobody has to guess. */
-    bool is_number = ph_bytes_to_u64(text, &value) && (text.len == 1 || text.ptr[0] != '0');
-    if (!is_number || value < key->min || value > key->max) {
-        char what[FOUND_MAX];
-        snprintf(what, sizeof what, "a number%s%s from %llu to %llu", key->unit[0] == '\0' ? "" : " of ",
-                 key->unit, (unsigned long long)key->min, (unsigned long long)key->max);
-        expected(document, node, path, what);
+    const enum ph_quantity_result result = ph_quantity_parse(text, key->unit, &value);
+    /* Some readers of YAML take a leading zero for octal. */
+    const bool has_leading_zero = text.len > 1 && text.ptr[0] == '0' && text.ptr[1] >= '0' && text.ptr[1] <= '9';
+    if (result != PH_QUANTITY_OK || has_leading_zero || value < key->min || value > key->max) {
+        char found[FOUND_MAX];
+        const char *problem = ph_quantity_problem(result, key->unit);
+        ph_config_document_problem(document, node, path, "expected a number%s%s from %llu to %llu, found %s%s%s",
+                                   key->unit[0] == '\0' ? "" : " of ", key->unit, (unsigned long long)key->min,
+                                   (unsigned long long)key->max, describe(document, node, found),
+                                   problem[0] == '\0' ? "" : ": ", problem);
     }
 }
 
@@ -156,18 +161,6 @@ static void check_value(struct ph_config_document *document, const struct ph_con
     }
 }
 
-static void unknown_key(struct ph_config_document *document, const struct ph_config_section *section,
-                        int node, const char *path)
-{
-    struct ph_buf known = PH_BUF(1024);
-    for (size_t i = 0; i < section->key_count; i++) {
-        ph_buf_printf(&known, "%s%s", i == 0 ? "" : ", ",
-                      ph_config_key_preferred_name(section, &section->keys[i]));
-    }
-    ph_config_document_problem(document, node, path, "no such key; expected one of %s", ph_buf_cstr(&known));
-    ph_buf_fini(&known);
-}
-
 /* Checks the pair at index AT of a mapping. */
 static void check_pair(struct ph_config_document *document, const struct ph_config_section *section,
                        const yaml_node_pair_t *pairs, size_t at, const char *path)
@@ -183,7 +176,7 @@ static void check_pair(struct ph_config_document *document, const struct ph_conf
              (int)(name.len > 64 ? 64 : name.len), (const char *)name.ptr);
     const struct ph_config_key *key = ph_config_key_find(section, name);
     if (key == NULL) {
-        unknown_key(document, section, name_node, key_path);
+        ph_config_unknown_key(document, section, name_node, key_path, name);
         return;
     }
     for (size_t i = 0; i < at; i++) {
@@ -318,6 +311,16 @@ static int default_of(struct ph_config_document *document, const struct ph_confi
     return ph_config_node_add_text(document, ph_bytes_str(fallback_at_level(document, key)));
 }
 
+/* Adds a node with the number in NODE, converted to the unit of KEY. An anchor may share NODE with a key of another unit. */
+static int plain_number(struct ph_config_document *document, const struct ph_config_key *key, int node)
+{
+    uint64_t value = 0;
+    char text[24];
+    (void)ph_quantity_parse(ph_config_node_text(document, node), key->unit, &value);
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)value);
+    return ph_config_node_add_text(document, ph_bytes_str(text));
+}
+
 static void complete_section(struct ph_config_document *document, const struct ph_config_section *section,
                              int node)
 {
@@ -329,6 +332,8 @@ static void complete_section(struct ph_config_document *document, const struct p
             if (value == 0) {
                 value = default_of(document, key);
                 ph_config_node_put(document, node, key->name, value);
+            } else if (key->type == PH_CONFIG_TYPE_NUMBER) {
+                ph_config_node_put(document, node, key->name, plain_number(document, key, value));
             }
             continue;
         }

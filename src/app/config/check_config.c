@@ -16,11 +16,12 @@
 #include "base/mem.h"
 #include "base/spool_encryption.h"
 #include "store/key/master_key.h"
+#include "app/cli/terminal.h"
 
 static void print_problems(const struct ph_cli_call *call, const struct ph_buf *problems)
 {
     if (!ph_cli_has(call, PH_CLI_JSON)) {
-        fwrite(problems->ptr, 1, problems->len, stderr);
+        ph_terminal_put_lines(stderr, ph_buf_view(problems));
         return;
     }
     json_t *list = json_array();
@@ -117,7 +118,7 @@ static void print_settings(const struct ph_config *config)
 static void print_warning(void *ctx, const char *problem, const char *remedy)
 {
     (void)ctx;
-    fprintf(stderr, "posthouse: warning: %s; %s\n", problem, remedy);
+    ph_terminal_printf(stderr, "posthouse: warning: %s; %s\n", problem, remedy);
 }
 
 int ph_cli_check_config(const struct ph_cli_call *call)

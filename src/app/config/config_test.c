@@ -172,7 +172,7 @@ static void test_unknown_key(void **state)
     expect_problems("hostname: a.example\n"
                     "log:\n"
                     "  levle: info\n",
-                    NULL, "FILE:3: log.levle: no such key; expected one of format, level, trace_one_in\n");
+                    NULL, "FILE:3: log.levle: no such key; did you mean `log.level`?\n");
     expect_problems("tls:\n"
                     "  certificates:\n"
                     "    - {certificate: /a, key: /b}\n"
@@ -377,9 +377,9 @@ static void test_bad_overrides(void **state)
     (void)state;
     static const char *const unknown[] = {"hostnam=x", "log.level.x=1", "log.color=red", NULL};
     expect_problems("", unknown,
-                    "--set: hostnam: no such key\n"
+                    "--set: hostnam: no such key; did you mean `hostname`?\n"
                     "--set: log.level.x: no such key\n"
-                    "--set: log.color: no such key\n");
+                    "--set: log.color: no such key; expected one of format, level, trace_one_in\n");
     static const char *const form[] = {
         "hostname", "=x", "listeners.3.address=127.0.0.1:0", "listeners.0=x", "limits.hops=many", NULL};
     expect_problems(

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "app/config/unknown_key.h"
 #include "base/mem.h"
 #include "base/path_error.h"
 
@@ -353,7 +354,11 @@ void ph_config_document_override(struct ph_config_document *document, const char
     while (mapping != 0) {
         struct ph_bytes name = next_part(&rest);
         const struct ph_config_key *key = ph_config_key_find(section, name);
-        if (key == NULL || (rest.len > 0 && key->inner == NULL)) {
+        if (key == NULL) {
+            ph_config_unknown_key(document, section, 0, path, name);
+            break;
+        }
+        if (rest.len > 0 && key->inner == NULL) {
             ph_config_document_problem(document, 0, path, "no such key");
             break;
         }

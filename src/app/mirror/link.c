@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "http/client.h"
+#include "app/cli/terminal.h"
 
 enum {
     CONNECT_SECONDS = 10,
@@ -165,10 +166,10 @@ static void copy_detail(const struct ph_buf *body, char *out, size_t size)
 {
     json_t *problem = body->len == 0 ? NULL : json_loadb((const char *)body->ptr, body->len, 0, NULL);
     const char *detail = json_string_value(json_object_get(problem, "detail"));
-    (void)snprintf(out, size, "%s", detail == NULL ? "not an answer of Posthouse" : detail);
-    for (char *at = out; *at != '\0'; at++) {
-        *at = (uint8_t)*at < ' ' ? '?' : *at;
-    }
+    struct ph_buf safe = PH_BUF(SIZE_MAX / 2);
+    ph_terminal_escape(ph_bytes_str(detail == NULL ? "not an answer of Posthouse" : detail), &safe);
+    (void)snprintf(out, size, "%s", ph_buf_cstr(&safe));
+    ph_buf_fini(&safe);
     json_decref(problem);
 }
 

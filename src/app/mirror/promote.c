@@ -19,7 +19,7 @@
 #include "admin/audit.h"
 #include "admin/mirrors.h"
 #include "admin/operations/store/store_read.h"
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 #include "app/cli/remote.h"
 #include "app/config/check_config.h"
 #include "app/mirror/install.h"
@@ -27,6 +27,7 @@
 #include "app/mirror/site.h"
 #include "app/storage/layers.h"
 #include "queue/queue.h"
+#include "base/plural.h"
 
 enum {
     PATIENCE_MS = 60000,
@@ -135,11 +136,7 @@ static int open_store(struct promotion *p, struct ph_error *err)
 static void print_report(void *ctx, const char *where, const char *text)
 {
     (void)ctx;
-    fputs("posthouse: ", stderr);
-    ph_output_safely(stderr, ph_bytes_str(where == NULL ? "warning" : where), false);
-    fputs(": ", stderr);
-    ph_output_safely(stderr, ph_bytes_str(text), false);
-    fputc('\n', stderr);
+    ph_terminal_printf(stderr, "posthouse: %s: %s\n", where == NULL ? "warning" : where, text);
 }
 
 /* A pass may leave removals to the next one, so the first is never the last. */
@@ -299,7 +296,7 @@ static void print_each(FILE *out, const char *label, const json_t *list)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         fputs(label, out);
-        ph_output_safely(out, ph_bytes_str(json_string_value(json_array_get(list, i))), false);
+        ph_terminal_put(out, ph_bytes_str(json_string_value(json_array_get(list, i))));
         fputc('\n', out);
     }
 }
@@ -321,8 +318,8 @@ static void print_text(const struct promotion *p)
         puts(
             "This store is now the primary. It never completed a pass, so any mail or account may be missing.");
     }
-    printf("Outbound queue: %lld messages, of which %lld on hold.\n",
-           (long long)json_integer_value(json_object_get(p->result, "queued")), held);
+    printf("Outbound queue: %s, of which %lld on hold.\n",
+           PH_PLURAL(json_integer_value(json_object_get(p->result, "queued")), "message"), held);
     if (directory != NULL) {
         printf("The old primary's configuration and files are below %s.\n", directory);
     }

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "app/cli/terminal.h"
+
 enum { EXAMPLES_MAX = 3, EXAMPLE_BYTES = 76 };
 
 static ph_doctor_james_check *const checks[] = {
@@ -58,13 +60,10 @@ void ph_doctor_james_count(struct ph_doctor_james_tally *tally, const char *name
         len--;
     }
     size_t used = strlen(tally->examples);
-    snprintf(tally->examples + used, sizeof tally->examples - used, "%s%.*s", tally->count > 1 ? ", " : "",
-             (int)len, shown);
-    for (char *at = tally->examples + used; *at != '\0'; at++) {
-        if ((unsigned char)*at < ' ' || *at == 0x7F) { /* users choose these names */
-            *at = '?';
-        }
-    }
+    struct ph_buf safe = PH_BUF(EXAMPLE_BYTES + 1);
+    ph_terminal_escape(ph_bytes_of(shown, len), &safe); /* users choose these names */
+    snprintf(tally->examples + used, sizeof tally->examples - used, "%s%s", tally->count > 1 ? ", " : "", ph_buf_cstr(&safe));
+    ph_buf_fini(&safe);
 }
 
 void ph_doctor_james_settings(struct ph_doctor_james *james)

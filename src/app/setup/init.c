@@ -16,6 +16,7 @@
 #include "app/storage/encryption.h"
 #include "base/mem.h"
 #include "db/sqlite/sqlite.h"
+#include "app/cli/terminal.h"
 
 /* ---- Doing ---- */
 
@@ -108,7 +109,7 @@ static int run_operation(const struct ph_cli_call *call, const char *command, co
     inner->words[0] = word;
     inner->word_count = 1;
     if (inner->command->content == PH_CLI_CONTENT_NEW_PASSWORD && !ph_cli_has(call, PH_CLI_PASSWORD_STDIN)) {
-        fprintf(stderr, "For %s:\n", word);
+        ph_terminal_printf(stderr, "For %s:\n", word);
     }
     int code = ph_cli_operation(inner);
     free(inner);
@@ -186,6 +187,12 @@ static void add_steps(const struct ph_init_plan *plan, struct ph_buf *steps)
                   plan->config_path);
     ph_buf_str(steps, "Check the server: posthouse status\n");
     ph_buf_str(steps, "Check the DNS records: posthouse doctor\n");
+    ph_buf_str(steps, "Turn on daily backups: systemctl enable --now posthouse-backup.timer (without systemd, run this "
+                      "daily: posthouse backup /var/backups/posthouse --keep 14)\n");
+    ph_buf_printf(steps,
+                  "For the web console, add {protocol: admin, address: \"127.0.0.1:8000\", tls: none} to listeners, "
+                  "restart, and name an administrator: posthouse admin add %s --role administrator\n",
+                  plan->user[0] == '\0' ? "alice@example.org" : plan->user);
     if (plan->acme != NULL) {
         ph_buf_str(
             steps,
@@ -254,7 +261,7 @@ static void tell(const struct ph_cli_call *call, const struct ph_init_plan *plan
     (void)fflush(stdout);
 }
 
-/* Creates the domain and its key, and prints the result. Returns an exit code. */
+/* Creates the domain, its key and the first user, and prints the result. Returns an exit code. */
 static int make_domain(const struct ph_cli_call *call, const struct ph_init_plan *plan, bool is_new)
 {
     struct ph_config *config = NULL;
@@ -277,6 +284,12 @@ static int make_domain(const struct ph_cli_call *call, const struct ph_init_plan
             code = ph_cli_report(call, &err);
         }
     }
+    if (code == EX_OK && plan->user[0] != '\0') {
+        code = run_operation(call, "user add", plan->user);
+    }
+    if (code != EX_OK && plan->user[0] != '\0') {
+        ph_buf_printf(&steps, "The first user was NOT added. Run: posthouse user add %s\n", plan->user);
+    }
     json_t *zone = ph_zone_new(config, json_array_get(domains, 0), digest);
     tell(call, plan, is_new, zone, &steps);
     json_decref(zone);
@@ -296,10 +309,7 @@ int ph_cli_init(const struct ph_cli_call *call)
     if (result == PH_OK) {
         result = make_files(call, &plan, &is_new, &err);
     }
-    int code = result == PH_OK ? make_domain(call, &plan, is_new) : ph_cli_report(call, &err);
-    if (code == EX_OK && plan.user[0] != '\0') {
-        code = run_operation(call, "user add", plan.user);
-    }
+    const int code = result == PH_OK ? make_domain(call, &plan, is_new) : ph_cli_report(call, &err);
     ph_init_plan_fini(&plan);
     return code;
 }

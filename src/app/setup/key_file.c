@@ -13,6 +13,7 @@
 
 #include "app/setup/init.h"
 #include "base/mem.h"
+#include "app/cli/terminal.h"
 
 /* Root keeps the file, so that the server cannot replace it. */
 static bool set_access(int fd)
@@ -86,7 +87,7 @@ int ph_cli_key_generate(const struct ph_cli_call *call)
         printf("{\"fingerprint\": \"%s\"}\n", key->fingerprint);
     } else if (code == EX_OK) {
         printf("%s\n", key->fingerprint);
-        fprintf(
+        ph_terminal_printf(
             stderr,
             "posthouse: note: no backup contains %s. Keep a copy on another machine: without it, the mail is lost\n",
             key->path);

@@ -14,6 +14,7 @@
 #include "db/cassandra/finalize.h"
 #include "db/cassandra/presence.h"
 #include "db/cassandra/restored_tables.h"
+#include "base/plural.h"
 
 enum { PASSWORD_MAX = 1024, NODES_MAX = 256, SCHEMA_CHANGE_MS = 120000 };
 
@@ -253,9 +254,8 @@ static int take_up(struct ph_cql_session *session, const struct ph_cassandra_key
         char text[128];
         snprintf(text, sizeof text,
                  keyspace->profile == PH_CASSANDRA_LWT_FREE
-                     ? "profile lwt-free has no counters to raise: %zu mailboxes"
-                     : "raised the UID and MODSEQ counters of %zu mailboxes",
-                 mailboxes);
+                     ? "profile lwt-free has no counters to raise: %s"
+                     : "raised the UID and MODSEQ counters of %s", PH_PLURAL(mailboxes, "mailbox"));
         each(text, NULL, ctx);
     }
     return result;

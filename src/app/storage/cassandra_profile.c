@@ -13,6 +13,7 @@
 #include "db/cassandra/profile.h"
 #include "store/cluster/allotment.h"
 #include "task/rekey.h"
+#include "base/plural.h"
 
 enum { TEXT_BYTES = 512 };
 static const uint64_t SAY_MS = 5000;
@@ -38,8 +39,7 @@ static void say_rows(const struct saying *saying, enum ph_cassandra_profile to,
 {
     char text[TEXT_BYTES];
     const char *about = outlook->is_estimated ? "about " : "";
-    snprintf(text, sizeof text, "%s%" PRIu64 " mailboxes have %s%" PRIu64 " messages", about,
-             outlook->mailboxes, about, outlook->messages);
+    snprintf(text, sizeof text, "%s%s %s %s%s", about, PH_PLURAL(outlook->mailboxes, "mailbox"), outlook->mailboxes == 1 ? "has" : "have", about, PH_PLURAL(outlook->messages, "message"));
     saying->each(text, NULL, saying->ctx);
     if (to == PH_CASSANDRA_LWT && (outlook->is_change || outlook->has_old_keys)) {
         snprintf(text, sizeof text, "%s%" PRIu64 " of them will be rekeyed by UID while the servers run",
@@ -112,8 +112,7 @@ static int rekey(const struct ph_config *config, struct ph_cql_session *session,
     }
     if (result == PH_OK) {
         snprintf(text, sizeof text,
-                 "all rows are keyed by UID: %" PRIu64 " messages in %" PRIu64 " mailboxes%s",
-                 counts.messages, counts.mailboxes, counts.was_resumed ? ", plus those of earlier runs" : "");
+                 "all rows are keyed by UID: %s in %s%s", PH_PLURAL(counts.messages, "message"), PH_PLURAL(counts.mailboxes, "mailbox"), counts.was_resumed ? ", plus those of earlier runs" : "");
         saying->each(text, NULL, saying->ctx);
     }
     return result;

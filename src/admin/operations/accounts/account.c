@@ -212,11 +212,34 @@ int ph_op_alias_add(struct ph_operation *op)
     return result;
 }
 
+static int adopt_type(const struct ph_mapping *stored, void *ctx)
+{
+    struct ph_mapping *wanted = ctx;
+    if (ph_bytes_ieq(stored->target, wanted->target)) {
+        wanted->type = stored->type;
+    }
+    return PH_OK;
+}
+
+/* Names the type of a mapping that differs from MISSING only in that. */
+static void explain_missing(struct ph_operation *op, const struct ph_mapping *missing)
+{
+    struct ph_mapping other = *missing;
+    if (ph_mapping_list(op->admin->accounts, missing->source, adopt_type, &other, NULL) == PH_OK &&
+        other.type != missing->type) {
+        (void)ph_fail(op->err, PH_ENOTFOUND, "no such mapping of type %s, but one of type %s: use --type %s",
+                      type_names[missing->type], type_names[other.type], type_names[other.type]);
+    }
+}
+
 int ph_op_alias_remove(struct ph_operation *op)
 {
     struct ph_mapping mapping = {0};
     int result = read_mapping(op, &mapping);
     result = result == PH_OK ? ph_mapping_remove(op->admin->accounts, &mapping, op->err) : result;
+    if (result == PH_ENOTFOUND) {
+        explain_missing(op, &mapping);
+    }
     if (result == PH_OK && mapping.type != PH_MAPPING_FORWARD &&
         ph_address_canonical(mapping.source, &op->arena, &mapping.source, NULL) == PH_OK) {
         result = ph_op_forget_rules(op, ph_rules_forget_group, mapping.source);

@@ -3,6 +3,7 @@
 #include "mailbox/user/quota.h"
 #include "admin/operations/operations-private.h"
 #include "auth/address.h"
+#include "base/quantity.h"
 #include "mailbox/counts/counts.h"
 
 static const struct ph_access administrator = {.is_administrator = true};
@@ -28,24 +29,9 @@ int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op
 
 /* ---- quota set ---- */
 
-/* "10G", "5000": decimal digits, and of octets K, M, G or T for powers of 1024. */
 static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
 {
-    static const char units[] = "KMGT";
-    unsigned shift = 0;
-    for (unsigned i = 0; has_units && text.len > 1 && i < sizeof units - 1; i++) {
-        if (ph_ascii_lower((char)text.ptr[text.len - 1]) == ph_ascii_lower(units[i])) {
-            shift = 10 * (i + 1);
-            text.len--;
-            break;
-        }
-    }
-    uint64_t number;
-    if (!ph_bytes_to_u64(text, &number) || number > (uint64_t)INT64_MAX >> shift) {
-        return false;
-    }
-    *out_amount = number << shift;
-    return true;
+    return ph_quantity_parse(text, has_units ? "bytes" : "", out_amount) == PH_QUANTITY_OK && *out_amount <= INT64_MAX;
 }
 
 static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enum ph_quota_type type,

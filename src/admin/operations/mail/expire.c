@@ -5,6 +5,7 @@
 #include "admin/account_data.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
+#include "admin/operations/time_range.h"
 
 enum { ROWS_PER_SECOND = 500, RATE_MAX = 10000000 };
 
@@ -65,7 +66,7 @@ static int read_arguments(struct ph_operation *op, struct ph_expire_options *opt
     if (result == PH_OK && options->mailbox.len > 0) {
         result = ph_mailbox_name_canonical(options->mailbox, &op->arena, &options->mailbox, op->err);
     }
-    result = result == PH_OK ? ph_op_number_or(op, "age", 0, PH_RETENTION_DAYS_MAX, &days) : result;
+    result = result == PH_OK ? ph_op_age_or(op, "days", 0, PH_RETENTION_DAYS_MAX, &days) : result;
     result = result == PH_OK
                  ? ph_op_number_or(op, "rate", ROWS_PER_SECOND, RATE_MAX, &options->rows_per_second)
                  : result;

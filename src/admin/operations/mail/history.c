@@ -19,6 +19,7 @@ struct search {
     struct ph_bytes id; /* of one message; empty: of all */
     struct ph_history_links links;
     json_t *held; /* events that wait to be sorted; NULL: no other server is asked */
+    bool has_events;
 };
 
 /* ---- Which events ---- */
@@ -84,6 +85,7 @@ static int take_local(void *ctx, json_t *event)
         return PH_OK;
     }
     ph_history_links_add(&search->links, event);
+    search->has_events = true;
     return search->held == NULL ? ph_op_item(search->op, json_copy(event)) : hold(search, event);
 }
 
@@ -258,6 +260,9 @@ static int read_arguments(struct ph_operation *op, struct search *search)
     struct ph_bytes text = {0};
     struct ph_uuid account;
     int result = ph_op_text(op, "user", &text);
+    if (result == PH_OK && ph_bytes_eq(text, PH_BYTES("all"))) {
+        return ph_fail(op->err, PH_EINVALID, "expected one user's address; for all users, use `posthouse trace`");
+    }
     /* A removed user has a history too, so the name need not exist. */
     if (result == PH_OK && ph_uuid_parse(text, &account) != PH_OK) {
         result = ph_address_canonical(text, &op->arena, &search->user, op->err);
@@ -265,6 +270,18 @@ static int read_arguments(struct ph_operation *op, struct search *search)
     search->subject = ph_op_subject_of(op->admin, text, &op->arena);
     search->user = search->subject.name;
     return result == PH_OK ? ph_history_id_argument(op, &search->id) : result;
+}
+
+/* A name without events and without an account is probably mistyped. */
+static int check_is_known(const struct search *search)
+{
+    struct ph_operation *op = search->op;
+    if (search->has_events || json_array_size(search->held) > 0 ||
+        ph_user_check(op->admin->accounts, search->user, NULL) != PH_ENOTFOUND) {
+        return PH_OK;
+    }
+    return ph_fail(op->err, PH_ENOTFOUND, "no such user, and no history of that name: %.160s",
+                   ph_arena_strdup(&op->arena, search->user));
 }
 
 int ph_op_history(struct ph_operation *op)
@@ -284,6 +301,9 @@ int ph_op_history(struct ph_operation *op)
     result = ph_history_read(op, &scan);
     if (result == PH_OK && search.held != NULL) {
         result = list_cluster(&search);
+    }
+    if (result == PH_OK && !is_local) {
+        result = check_is_known(&search);
     }
     if (result == PH_OK && search.id.len > 0 && !is_local) {
         result = find_places(&search);

@@ -5,6 +5,7 @@
 
 #include "admin/operations/operations-private.h"
 #include "base/mem.h"
+#include "queue/queue.h"
 #include "store/key/master_key.h"
 
 uint64_t ph_op_tree_bytes(const char *path)
@@ -68,6 +69,15 @@ static json_t *server(const struct ph_admin *admin)
                      (json_int_t)stats.threads);
 }
 
+/* Describes this server's part of the outbound queue. */
+static json_t *queue(const struct ph_admin *admin)
+{
+    struct ph_queue_stats stats;
+    ph_queue_get_stats(admin->queue, &stats);
+    return json_pack("{s:I, s:I, s:I, s:I}", "messages", (json_int_t)stats.messages, "deferred", (json_int_t)stats.deferred,
+                     "held", (json_int_t)stats.held, "bytes", (json_int_t)stats.bytes);
+}
+
 int ph_op_status(struct ph_operation *op)
 {
     const struct ph_admin *admin = op->admin;
@@ -85,6 +95,9 @@ int ph_op_status(struct ph_operation *op)
         json_object_set_new(op->result, "waiting",
                             json_pack("{s:I, s:I}", "plans", (json_int_t)ph_db_waiting(admin->db), "hashes",
                                       (json_int_t)ph_auth_waiting(admin->auth)));
+        if (admin->runner != NULL) {
+            json_object_set_new(op->result, "queue", queue(admin));
+        }
         if (admin->describe_store != NULL) {
             json_object_set_new(op->result, "cassandra", admin->describe_store(admin->db));
         } else {

@@ -16,6 +16,7 @@
 #include "mailbox/user/uploads.h"
 #include "net/stopping.h"
 #include "task/backup/backup.h"
+#include "admin/operations/time_range.h"
 
 enum { ROWS_PER_SECOND = 500, RATE_MAX = 10000000, AGE_HOURS = 24, AGE_HOURS_MAX = 24 * 366 };
 enum { KIB = 1024, STEP_BYTES_MAX = 2 << 20, STEPS_PER_SECOND = 8, USER_BYTES = 16 * KIB };
@@ -233,7 +234,7 @@ static int read_arguments(struct ph_erasure *erasure)
     erasure->source_ms = (uint64_t)json_integer_value(json_object_get(op->request->arguments, "source_ms"));
     int result = ph_op_number_or(op, "rate", ROWS_PER_SECOND, RATE_MAX, &erasure->rows_per_second);
     result =
-        result == PH_OK ? ph_op_number_or(op, "age", AGE_HOURS, AGE_HOURS_MAX, &erasure->age_hours) : result;
+        result == PH_OK ? ph_op_age_or(op, "hours", AGE_HOURS, AGE_HOURS_MAX, &erasure->age_hours) : result;
     if (result == PH_OK && erasure->age_hours == 0) {
         return ph_fail(op->err, PH_EINVALID,
                        "--age: expected at least 1 hour; newer content may belong to a delivery in progress");

@@ -9,6 +9,7 @@
 #include "task/long_walk.h"
 #include "task/repair/fix_pop3.h"
 #include "task/repair/scrub_parts.h"
+#include "admin/operations/time_range.h"
 
 enum {
     ROWS_PER_SECOND = 500,
@@ -67,7 +68,7 @@ static int parse_part(struct ph_operation *op, struct ph_repair_options *options
 static int parse_age(struct ph_operation *op, struct ph_repair_options *options)
 {
     unsigned hours = 0;
-    int result = ph_op_number_or(op, "age", AGE_HOURS, AGE_HOURS_MAX, &hours);
+    int result = ph_op_age_or(op, "hours", AGE_HOURS, AGE_HOURS_MAX, &hours);
     if (result == PH_OK && hours == 0) {
         return ph_fail(op->err, PH_EINVALID,
                        "--age: expected at least 1 hour; newer content may belong to a delivery in progress");

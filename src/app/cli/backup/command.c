@@ -15,6 +15,7 @@
 #include "app/config/check_config.h"
 #include "app/storage/site_files.h"
 #include "base/mem.h"
+#include "app/cli/terminal.h"
 
 static int refuse(const struct ph_cli_call *call, const char *text)
 {
@@ -60,7 +61,11 @@ static void wrong(const char *generation, const char *path, const char *text, vo
     json_array_append_new(report->wrong,
                           json_pack("{s:s, s:s, s:s}", "generation", generation, "path", path, "text", text));
     if (!ph_cli_has(report->call, PH_CLI_JSON)) {
-        printf("%s\t%s\t%s\n", generation, path, text);
+        ph_terminal_put(stdout, ph_bytes_str(generation));
+        putchar('\t');
+        ph_terminal_put(stdout, ph_bytes_str(path));
+        putchar('\t');
+        ph_terminal_printf(stdout, "%s\n", text);
     }
 }
 

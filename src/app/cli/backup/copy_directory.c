@@ -10,6 +10,7 @@
 
 #include "base/path_error.h"
 #include "blob/segment/store.h"
+#include "app/cli/terminal.h"
 
 static int fail_write(const char *path, struct ph_error *err)
 {
@@ -53,7 +54,7 @@ static int create(struct ph_copy_directory *copy, struct ph_error *err)
 
 int ph_copy_directory_renew(struct ph_copy_directory *copy, const char *reason, struct ph_error *err)
 {
-    fprintf(stderr, "posthouse: warning: starting a new copy in %s: %s\n", copy->path, reason);
+    ph_terminal_printf(stderr, "posthouse: warning: starting a new copy in %s: %s\n", copy->path, reason);
     ph_side_store_close(&copy->store);
     return create(copy, err);
 }

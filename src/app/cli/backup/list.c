@@ -5,6 +5,9 @@
 
 #include "app/cli/backup/backup.h"
 #include "base/rfc3339.h"
+#include "app/cli/output.h"
+#include "app/cli/terminal.h"
+#include "base/plural.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -20,10 +23,7 @@ static long long number_of(const json_t *object, const char *key)
 /* The texts of a manifest are untrusted, and must not control the terminal. */
 static void print_text(const char *before, const char *text)
 {
-    fputs(before, stdout);
-    for (; *text != '\0'; text++) {
-        putchar((unsigned char)*text < ' ' || *text == 0x7f ? '?' : *text);
-    }
+    ph_terminal_printf(stdout, "%s%s", before, text);
 }
 
 void ph_cli_backup_print_json(const json_t *value)
@@ -57,7 +57,7 @@ void ph_cli_backup_print_counts(const struct ph_cli_call *call, const struct ph_
         json_decref(all);
         return;
     }
-    printf("%s: %llu files, %llu bytes\n", counts->generation, (unsigned long long)counts->files,
+    printf("%s: %s, %llu bytes\n", counts->generation, PH_PLURAL(counts->files, "file"),
            (unsigned long long)counts->octets);
     if (counts->missing > 0) {
         printf("%llu segments or messages were missing when this backup was made: see its manifest\n",
@@ -77,7 +77,8 @@ int ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
     json_object_foreach(figures, name, value)
     {
         if (json_is_integer(value)) {
-            printf("%-13s %lld\n", name, json_integer_value(value));
+            char label[PH_OUTPUT_LABEL_BYTES];
+            printf("%-13s %lld\n", isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name, json_integer_value(value));
         } else if (strcmp(name, "generation") == 0) {
             printf("%-13s %s\n", name, text_of(figures, name));
         }
@@ -85,7 +86,7 @@ int ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
     json_decref(figures);
     ph_cli_backup_print_omitted(json_object_get(result, "omitted"), "");
     if (json_object_get(result, "not_pruned") != NULL) {
-        fprintf(stderr, "posthouse: warning: old generations were not removed: %s\n",
+        ph_terminal_printf(stderr, "posthouse: warning: old generations were not removed: %s\n",
                 text_of(result, "not_pruned"));
     }
     return EX_OK;
@@ -151,7 +152,7 @@ static int add_item(const char *generation, void *ctx)
 
 static void print_item(const json_t *item)
 {
-    printf("%s  %s  ", text_of(item, "generation"), text_of(item, "time"));
+    ph_terminal_printf(stdout, "%s  %s  ", text_of(item, "generation"), text_of(item, "time"));
     if (json_object_get(item, "error") != NULL) {
         print_text("unusable: ", text_of(item, "error"));
         putchar('\n');

@@ -9,6 +9,7 @@
 #include "auth/identity.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
+#include "app/cli/terminal.h"
 
 struct account {
     struct ph_restore *r;
@@ -213,7 +214,7 @@ static void report_script(struct account *a, const char *name, bool is_active)
                                      a->r->is_dry ? "to restore" : "restored",
                                      is_active ? active : ", inactive"));
     if (has_redirect(a, name)) {
-        fprintf(
+        ph_terminal_printf(
             stderr,
             "posthouse: warning: the script \"%s\" sends mail elsewhere: review `posthouse user show %s`\n",
             name, a->user);

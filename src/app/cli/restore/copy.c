@@ -17,6 +17,7 @@
 #include "app/cli/remote.h"
 #include "app/cli/side_store.h"
 #include "app/storage/layers.h"
+#include "app/cli/terminal.h"
 
 /* ---- Releasing a copy ---- */
 
@@ -133,7 +134,7 @@ static void move_history(struct filling *f)
     struct ph_error cause = {0};
     if (rename(from, to) != 0 && errno != ENOENT) {
         (void)ph_fail_errno(&cause, PH_EUNAVAILABLE, errno, "%.180s", to);
-        fprintf(stderr, "posthouse: warning: the message history was not restored: %s\n", cause.text);
+        ph_terminal_printf(stderr, "posthouse: warning: the message history was not restored: %s\n", cause.text);
     }
     free(to);
 }
@@ -149,7 +150,7 @@ static int fill(struct filling *f, int data_dir)
         move_history(f);
     }
     if (ph_side_store_remove(f->unpacked, &cause) != PH_OK) {
-        fprintf(stderr, "posthouse: warning: %s\n", cause.text);
+        ph_terminal_printf(stderr, "posthouse: warning: %s\n", cause.text);
     }
     return result;
 }
@@ -183,8 +184,7 @@ static void print_names(const char *kind, const json_t *names, const char **sepa
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
         const char *name = json_string_value(json_array_get(names, i));
-        fprintf(stderr, "%s%s ", *separator, kind);
-        ph_cli_print_plain(stderr, name == NULL ? "?" : name);
+        ph_terminal_printf(stderr, "%s%s %s", *separator, kind, name == NULL ? "?" : name);
         *separator = ", ";
     }
 }

@@ -10,6 +10,7 @@
 #include "auth/account_state_rows.h"
 #include "auth/holds.h"
 #include "db/sqlite/peek.h"
+#include "app/cli/terminal.h"
 
 static const char PREFIX[] = {PH_RULE_HOLD, '/', '\0'};
 
@@ -65,19 +66,17 @@ static json_t *describe_all(json_t *keys, const struct ph_config *config, const 
         json_array_append_new(holds, describe(json_object_iter_key(at), accounts, arena));
     }
     if (ph_old_store_close(&store, &err) != PH_OK) {
-        fprintf(stderr, "posthouse: warning: %s\n", err.text);
+        ph_terminal_printf(stderr, "posthouse: warning: %s\n", err.text);
     }
     return holds;
 }
 
-static void print_hold(const json_t *hold, struct ph_arena *arena)
+static void print_hold(const json_t *hold)
 {
     const char *reason = json_string_value(json_object_get(hold, "reason"));
-    ph_cli_print_plain(
-        stdout, ph_arena_printf(
-                    arena, "%-13s %s on %s: %s", "drops hold", json_string_value(json_object_get(hold, "id")),
+    ph_terminal_printf(stdout, "%-13s %s on %s: %s", "drops hold", json_string_value(json_object_get(hold, "id")),
                     json_string_value(json_object_get(hold, "name")),
-                    reason == NULL ? "reason not read; the account may have a newer name" : reason));
+                    reason == NULL ? "reason not read; the account may have a newer name" : reason);
     fputc('\n', stdout);
 }
 
@@ -92,10 +91,10 @@ void ph_restore_report_holds(const struct ph_cli_call *call, const struct ph_con
         data_dir, ph_arena_printf(&arena, "%s/generations/%s", call->words[0], generation), keys, &err);
     json_t *holds = result == PH_OK ? describe_all(keys, config, data_dir, &arena) : json_null();
     for (size_t i = 0; i < json_array_size(holds) && !ph_cli_has(call, PH_CLI_JSON); i++) {
-        print_hold(json_array_get(holds, i), &arena);
+        print_hold(json_array_get(holds, i));
     }
     if (result != PH_OK) {
-        fprintf(
+        ph_terminal_printf(
             stderr,
             "posthouse: warning: cannot tell whether the restore drops legal holds (%s): compare `posthouse hold list` "
             "with your records before you start the server\n",

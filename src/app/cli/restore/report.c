@@ -2,13 +2,11 @@
 /* The output of a restore into the live store: a line for each event, or one JSON object at the end. */
 #include "app/cli/remote.h"
 #include "app/cli/restore/restore-private.h"
+#include "app/cli/terminal.h"
 
 static void print_line(FILE *out, const char *where, const char *text)
 {
-    ph_cli_print_plain(out, where);
-    fputs(": ", out);
-    ph_cli_print_plain(out, text);
-    fputc('\n', out);
+    ph_terminal_printf(out, "%s: %s\n", where, text);
 }
 
 void ph_restore_print(const struct ph_restore *r, const char *where, const char *text)
@@ -51,9 +49,7 @@ void ph_restore_report_problem(struct ph_restore *r, const char *where, const ch
 void ph_restore_warn(const char *what, const char *text)
 {
     if (text != NULL) {
-        fputs("posthouse: warning: ", stderr);
-        ph_cli_print_plain(stderr, what);
-        fprintf(stderr, ": %s\n", text);
+        ph_terminal_printf(stderr, "posthouse: warning: %s: %s\n", what, text);
     }
 }
 

@@ -23,6 +23,7 @@
 #include "app/setup/init.h"
 #include "app/storage/site_files.h"
 #include "base/mem.h"
+#include "app/cli/terminal.h"
 
 enum { CONFIG_BYTES_MAX = 4 << 20 };
 
@@ -140,7 +141,7 @@ static void report_file(void *ctx, const char *path, enum ph_site_file_outcome o
     json_array_append_new(json_object_get(r->report, "site_files"),
                           json_pack("{s:s, s:s}", "path", path, "outcome", words[outcome][0]));
     if (!is_json(r)) {
-        printf("%-13s %s%s\n", words[outcome][r->is_dry_run ? 1 : 0], path, words[outcome][2]);
+        ph_terminal_printf(stdout, "%-13s %s%s\n", words[outcome][r->is_dry_run ? 1 : 0], path, words[outcome][2]);
     }
 }
 
@@ -317,7 +318,7 @@ static void warn_of_key(const struct restore *r)
     }
     json_object_set_new(r->report, "warning", ph_cli_text(cause.text));
     if (!is_json(r)) {
-        fprintf(stderr, "posthouse: warning: the server will not start yet: %s\n", cause.text);
+        ph_terminal_printf(stderr, "posthouse: warning: the server will not start yet: %s\n", cause.text);
     }
 }
 
@@ -336,7 +337,7 @@ static void print_result(const struct restore *r)
         ph_cli_backup_print_counts(r->call, &r->counts, r->report);
     }
     if (has_site_files(r) && r->config != NULL && !r->is_in_place && !is_json(r)) {
-        fprintf(
+        ph_terminal_printf(
             stderr,
             "posthouse: warning: %s is not the backup's configuration and was kept; the backup's files go to %s\n",
             ph_cli_config_path(r->call), r->root);

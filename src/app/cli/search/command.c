@@ -14,6 +14,7 @@
 #include "app/cli/search/search.h"
 #include "app/config/check_config.h"
 #include "base/rfc3339.h"
+#include "app/cli/terminal.h"
 
 static const enum ph_cli_option criteria_options[] = {
     PH_CLI_MESSAGE_ID, PH_CLI_FROM, PH_CLI_TO, PH_CLI_SUBJECT, PH_CLI_TEXT, PH_CLI_SINCE, PH_CLI_UNTIL};
@@ -101,7 +102,7 @@ static int read_query(struct command *command, const struct ph_config *config, s
 static void continue_without_state(struct ph_search_run *run, const struct ph_error *failure)
 {
     ph_search_clear_progress(run);
-    fprintf(stderr, "posthouse: warning: this search cannot be resumed: %s\n", failure->text);
+    ph_terminal_printf(stderr, "posthouse: warning: this search cannot be resumed: %s\n", failure->text);
     (void)ph_search_state_close(&run->state, false);
 }
 
@@ -166,9 +167,7 @@ static void take_warning(struct ph_search_run *run, json_t *answer)
         json_object_set_new(run->summary, "warning",
                             json_sprintf("%s%s%s", earlier, earlier[0] == '\0' ? "" : "; ", warning));
         if (!ph_cli_has(run->call, PH_CLI_JSON)) {
-            fputs("posthouse: warning: ", stderr);
-            ph_cli_print_plain(stderr, warning);
-            fputc('\n', stderr);
+            ph_terminal_printf(stderr, "posthouse: warning: %s\n", warning);
         }
     }
     json_object_del(answer, "warning");

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "admin/operations/mail/search.h"
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 #include "app/cli/search/search.h"
 #include "base/mem.h"
 #include "migrate/format/csv.h"
@@ -159,19 +159,13 @@ static void put_cell(FILE *out, const json_t *value, bool is_plain)
         fputs(json_string_value(value), out);
     } else if (json_string_length(value) > 0) {
         /* Control characters are replaced first, because a spreadsheet skips some of them before a formula. */
-        char *safe = NULL;
-        size_t len = 0;
-        FILE *memory = open_memstream(&safe, &len);
-        if (memory == NULL) {
-            abort(); /* out of memory, as in base/mem.c */
-        }
-        ph_output_safely(memory, ph_bytes_str(json_string_value(value)), false);
-        (void)fclose(memory);
+        struct ph_buf safe = PH_BUF(SIZE_MAX / 2);
+        ph_terminal_escape(ph_bytes_str(json_string_value(value)), &safe);
         struct ph_buf cell = PH_BUF(CELL_BYTES_MAX);
-        ph_csv_put_text(ph_bytes_of(safe, len), &cell);
+        ph_csv_put_text(ph_buf_view(&safe), &cell);
         (void)fwrite(cell.ptr, 1, cell.len, out);
         ph_buf_fini(&cell);
-        free(safe);
+        ph_buf_fini(&safe);
     }
 }
 

@@ -4,8 +4,9 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 #include "app/cli/search/search.h"
+#include "base/plural.h"
 
 enum { TERMINAL_MS = 200, LINE_MS = 5000 };
 
@@ -19,7 +20,7 @@ static bool is_json(const struct ph_search_run *run)
 
 static void print_member(FILE *out, const json_t *item, const char *key, const char *end)
 {
-    ph_output_safely(out, ph_bytes_str(ph_search_text(item, key)), false);
+    ph_terminal_put(out, ph_bytes_str(ph_search_text(item, key)));
     fputs(end, out);
 }
 
@@ -34,7 +35,7 @@ void ph_search_print_remark(const json_t *item, const char *text)
     if (json_object_get(item, "id") != NULL) {
         print_member(stderr, item, "id", ": ");
     }
-    ph_output_safely(stderr, ph_bytes_str(text), false);
+    ph_terminal_put(stderr, ph_bytes_str(text));
     fputc('\n', stderr);
 }
 
@@ -78,7 +79,7 @@ int ph_search_print_items(struct ph_search_run *run, const json_t *items, struct
 void ph_search_clear_progress(struct ph_search_run *run)
 {
     if (run->has_progress) {
-        fputs("\r\033[K", stderr);
+        ph_terminal_clear_line();
     }
     run->has_progress = false;
 }
@@ -91,8 +92,7 @@ void ph_search_print_progress(struct ph_search_run *run)
         return;
     }
     ph_search_clear_progress(run);
-    fprintf(stderr, "%" PRIu64 " of %" PRIu64 " accounts, %" PRIu64 " messages searched, %" PRIu64 " found",
-            run->accounts_done, run->accounts, run->searched, run->matches);
+    fprintf(stderr, "%" PRIu64 " of %s, %s searched, %" PRIu64 " found", run->accounts_done, PH_PLURAL(run->accounts, "account"), PH_PLURAL(run->searched, "message"), run->matches);
     if (run->deleted > 0) {
         fprintf(stderr, ", %" PRIu64 " deleted", run->deleted);
     }
