@@ -87,8 +87,9 @@ const char *ph_quantity_problem(enum ph_quantity_result result, const char *unit
         if (bytes_of(ph_bytes_str(unit)) > 0) {
             return "that is a time, and a size takes K, M, G or T";
         }
-        return milliseconds_of(ph_bytes_str(unit)) > 0 ? "that is a size, and a time takes ms, s, m, h, d, w or y"
-                                                       : "this number takes no unit";
+        return milliseconds_of(ph_bytes_str(unit)) > 0
+                   ? "that is a size, and a time takes ms, s, m, h, d, w or y"
+                   : "this number takes no unit";
     case PH_QUANTITY_DECIMAL: return "write a whole number, with a smaller unit if necessary";
     case PH_QUANTITY_FRACTION: return "that is not a whole number of them";
     case PH_QUANTITY_OVERFLOW: return "that is too large";

@@ -49,7 +49,8 @@ static void quantities_are_converted_or_refused(void **state)
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         uint64_t number = 0;
-        const enum ph_quantity_result result = ph_quantity_parse(ph_bytes_str(cases[i].text), cases[i].unit, &number);
+        const enum ph_quantity_result result =
+            ph_quantity_parse(ph_bytes_str(cases[i].text), cases[i].unit, &number);
         if (result != cases[i].result || (result == PH_QUANTITY_OK && number != cases[i].number)) {
             fail_msg("\"%s\" in %s: result %d, number %llu", cases[i].text, cases[i].unit, (int)result,
                      (unsigned long long)number);

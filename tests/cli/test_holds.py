@@ -120,7 +120,7 @@ def test_a_hold_follows_the_account_and_not_the_name(site):
 
 
 @pytest.mark.parametrize(("words", "code", "text"), [
-    ([ANN], 65, "--reason is required"), ([ANN, "--reason", " "], 65, "--reason"), ([ANN, "--reason", "a\tb"], 65, "one line"),
+    ([ANN], 64, "--reason is required"), ([ANN, "--reason", " "], 65, "--reason"), ([ANN, "--reason", "a\tb"], 65, "one line"),
     ([ANN, "--reason", "x" * 1001], 65, "1000 bytes"), (["all", "--reason", "x"], 65, "a user or a domain"),
     ([BOB, "--reason", "x"], 67, BOB), (["example.net", "--reason", "x"], 67, "example.net")])
 def test_bad_arguments_are_refused(words, code, text):

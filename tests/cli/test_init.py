@@ -248,6 +248,7 @@ def test_on_a_terminal_it_asks(setup):
         nonlocal shown
         while question not in shown:
             shown += os.read(parent, 4096)
+        assert b"Next:" not in shown
         shown = shown.split(question, 1)[1]
         os.write(parent, text + b"\n")
 
@@ -260,11 +261,12 @@ def test_on_a_terminal_it_asks(setup):
     answer(b"Password: ", PASSWORD.encode())
     answer(b"Repeat password: ", PASSWORD.encode())
     try:
-        while os.read(parent, 4096):
-            pass
+        while piece := os.read(parent, 4096):
+            shown += piece
     except OSError:
         pass  # the other side is closed
     os.close(parent)
     assert process.wait(60) == 0
+    assert b"posthouse admin add alice@example.org" in shown and b"posthouse-backup.timer" in shown
     assert setup.cli("user", "list") == "alice@example.org\n"
     assert len(yaml.safe_load(setup.config.read_text())["listeners"]) == 4

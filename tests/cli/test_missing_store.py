@@ -2,7 +2,6 @@
 """Only commands that set up a site create a store. All others fail, name the directory and leave no file."""
 
 import json
-import re
 import shutil
 
 import pytest

@@ -9,6 +9,7 @@ import http.client
 import json
 import re
 
+from support.command_help import listed_commands
 from support.metrics import metrics_of
 
 # Routes that the OpenAPI document does not describe: (listener, method, path).

@@ -54,7 +54,8 @@ int ph_op_time_range(struct ph_operation *op, struct ph_time_range *out_range)
     return result == PH_OK ? read_time(op, "until", true, &out_range->until_us) : result;
 }
 
-int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max, unsigned *out_number)
+int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max,
+                 unsigned *out_number)
 {
     struct ph_bytes text = {0};
     uint64_t number = 0;
@@ -66,7 +67,8 @@ int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, u
     const enum ph_quantity_result parsed = ph_quantity_parse(text, unit, &number);
     if (parsed != PH_QUANTITY_OK || number > max) {
         const char *problem = ph_quantity_problem(parsed, unit);
-        return ph_fail(op->err, PH_EINVALID, "--age: expected up to %u %s, such as 30d or 2w, found \"%.40s\"%s%s", max, unit,
+        return ph_fail(op->err, PH_EINVALID,
+                       "--age: expected up to %u %s, such as 30d or 2w, found \"%.40s\"%s%s", max, unit,
                        ph_arena_strdup(&op->arena, text), problem[0] == '\0' ? "" : ": ", problem);
     }
     *out_number = (unsigned)number;

@@ -19,6 +19,7 @@ int ph_time_parse(const char *key, const char *text, const struct ph_clock *cloc
 int ph_op_time_range(struct ph_operation *op, struct ph_time_range *out_range) PH_MUST_USE;
 
 /* Reads "age" as a number of UNIT ("days" or "hours"), up to MAX. It may have another unit, as in "2w". */
-int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max, unsigned *out_number) PH_MUST_USE;
+int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max,
+                 unsigned *out_number) PH_MUST_USE;
 
 #endif

@@ -81,7 +81,8 @@ static int check_options(const struct ph_cli_call *call, struct ph_error *err)
     }
     for (unsigned i = 0; i < PH_CLI_OPTION_COUNT; i++) {
         if (call->command->required[i] && !call->options[i]) {
-            return ph_fail(err, PH_EINVALID, "%s: %s is required", call->command->name, ph_cli_option_infos[i].name);
+            return ph_fail(err, PH_EINVALID, "%s: %s is required", call->command->name,
+                           ph_cli_option_infos[i].name);
         }
     }
     return PH_OK;
@@ -263,7 +264,8 @@ static bool is_option(const struct ph_cli_call *call, const char *text)
 
 /* Sorts ARGV into options and words. It continues after a wrong option, so that the error can refer to the command. *OUT_UNKNOWN
  * is set if the first mistake is an unknown option. */
-static int read_words(int argc, char **argv, struct ph_cli_call *call, const char **out_unknown, struct ph_error *err)
+static int read_words(int argc, char **argv, struct ph_cli_call *call, const char **out_unknown,
+                      struct ph_error *err)
 {
     int result = PH_OK;
     bool has_ended = false; /* after "--" */
@@ -362,7 +364,8 @@ int ph_cli_report(const struct ph_cli_call *call, const struct ph_error *err)
         free(line);
         json_decref(error);
     } else {
-        ph_terminal_printf(stderr, "posthouse: %s\n", err->text[0] == '\0' ? ph_error_name(err->code) : err->text);
+        ph_terminal_printf(stderr, "posthouse: %s\n",
+                           err->text[0] == '\0' ? ph_error_name(err->code) : err->text);
     }
     return ph_cli_exit_code(err->code);
 }

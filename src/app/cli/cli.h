@@ -212,10 +212,10 @@ enum ph_cli_kind {
 };
 
 struct ph_cli_command {
-    const char *heading;               /* in help, for this command and those after it; NULL: as before */
-    const char *name;                  /* "user add" */
-    const char *arguments;             /* "USER", "USER [NAME]", "USER ID..." */
-    bool options[PH_CLI_OPTION_COUNT]; /* accepted, besides the common ones */
+    const char *heading;                /* in help, for this command and those after it; NULL: as before */
+    const char *name;                   /* "user add" */
+    const char *arguments;              /* "USER", "USER [NAME]", "USER ID..." */
+    bool options[PH_CLI_OPTION_COUNT];  /* accepted, besides the common ones */
     bool required[PH_CLI_OPTION_COUNT]; /* of those */
     enum ph_cli_content content;
     enum ph_cli_output output;

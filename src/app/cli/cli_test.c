@@ -142,7 +142,8 @@ static void test_a_password_is_no_argument(void **state)
 {
     (void)state;
     expect_usage("user add a@b secret", "user add: unexpected argument \"secret\"");
-    expect_usage("user add a@b --password secret", "no such option: --password; did you mean `--password-stdin`?");
+    expect_usage("user add a@b --password secret",
+                 "no such option: --password; did you mean `--password-stdin`?");
     expect_usage("user add a@b --password-stdin=secret", "--password-stdin: does not take a value");
 }
 

@@ -208,7 +208,8 @@ static void option_man(const struct ph_cli_command *command, enum ph_cli_option 
     }
     printf("\n");
     char text[256];
-    snprintf(text, sizeof text, "%s%s.", ph_help_option_text(command, option), command != NULL && command->required[option] ? "; required" : "");
+    snprintf(text, sizeof text, "%s%s.", ph_help_option_text(command, option),
+             command != NULL && command->required[option] ? "; required" : "");
     roff_line(text);
 }
 

@@ -130,7 +130,10 @@ static void zsh_option(const struct ph_cli_command *command, enum ph_cli_option 
     printf("]");
     if (info->value != NULL) {
         const bool is_of_alias = option == PH_CLI_TYPE && ph_cli_is_in_group(command, PH_BYTES("alias"));
-        printf(":%s:%s", info->value, strcmp(info->value, "FILE") == 0 ? "_files" : is_of_alias ? "(alias group forward)" : "");
+        printf(":%s:%s", info->value,
+               strcmp(info->value, "FILE") == 0 ? "_files"
+               : is_of_alias                    ? "(alias group forward)"
+                                                : "");
     }
     printf("'\n");
 }

@@ -13,8 +13,8 @@
 #include "app/cli/export.h"
 #include "app/cli/progress.h"
 #include "app/cli/remote.h"
-#include "app/config/check_config.h"
 #include "app/cli/terminal.h"
+#include "app/config/check_config.h"
 #include "base/plural.h"
 
 struct export
@@ -53,7 +53,8 @@ static void mailbox_done(void *ctx, const char *name, uint64_t messages, uint64_
                                                     (json_int_t)messages, "octets", (json_int_t)octets));
     if (!ph_cli_has(export->call, PH_CLI_JSON)) {
         ph_progress_clear(&export->progress);
-        ph_terminal_printf(stdout, "%s %s: %s, %" PRIu64 " bytes\n", export->user, name, PH_PLURAL(messages, "message"), octets);
+        ph_terminal_printf(stdout, "%s %s: %s, %" PRIu64 " bytes\n", export->user, name,
+                           PH_PLURAL(messages, "message"), octets);
     }
 }
 

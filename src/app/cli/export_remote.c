@@ -13,10 +13,10 @@
 #include "app/cli/export.h"
 #include "app/cli/progress.h"
 #include "app/cli/remote.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "base/mem.h"
 #include "migrate/export_remote.h"
-#include "app/cli/terminal.h"
 
 enum { PASSWORD_MAX = 4096, ONLY_MAX = 256 };
 
@@ -228,8 +228,9 @@ static void say_counts(struct export *export, const struct ph_remote_export_coun
                                     (json_int_t)counts->flagged, "failed", (json_int_t)counts->failed));
     if (!ph_cli_has(export->run->call, PH_CLI_JSON)) {
         ph_progress_clear(&export->progress);
-        ph_terminal_printf(stdout, "%s %s: %" PRIu64 " %s, %" PRIu64 " already present", export->user, export->mailbox, brought,
-               is_dry(export) ? "to export" : "exported", counts->present);
+        ph_terminal_printf(stdout, "%s %s: %" PRIu64 " %s, %" PRIu64 " already present", export->user,
+                           export->mailbox, brought, is_dry(export) ? "to export" : "exported",
+                           counts->present);
         if (counts->flagged > 0) {
             printf(", %" PRIu64 " of them with updated flags", counts->flagged);
         }

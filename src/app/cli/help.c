@@ -82,7 +82,8 @@ static void print_beside(const struct page *page, int used, int indent, const ch
 
 /* ---- Parts ---- */
 
-static void print_option(const struct page *page, const struct ph_cli_command *command, enum ph_cli_option option)
+static void print_option(const struct page *page, const struct ph_cli_command *command,
+                         enum ph_cli_option option)
 {
     const struct ph_cli_option_info *info = &ph_cli_option_infos[option];
     int used = info->letter == 0 ? fprintf(page->out, "      %s", info->name)
@@ -185,7 +186,8 @@ void ph_help_print(FILE *out, unsigned width, const struct ph_cli_call *call)
     print_paragraph(&page, "Run `posthouse help COMMAND` for details, or see posthouse(1).");
 }
 
-void ph_help_print_mistake(FILE *out, unsigned width, const struct ph_cli_call *call, const struct ph_error *err)
+void ph_help_print_mistake(FILE *out, unsigned width, const struct ph_cli_call *call,
+                           const struct ph_error *err)
 {
     const struct page page = {out, width};
     const char *group = call->command == NULL ? group_of(call) : NULL;

@@ -11,7 +11,8 @@ unsigned ph_help_width(int fd);
 /* Prints help for the command of CALL, for the group that its first word names, or for all commands. */
 void ph_help_print(FILE *out, unsigned width, const struct ph_cli_call *call);
 /* Prints ERR, which ph_cli_parse returned with CALL, and where to find the right usage. */
-void ph_help_print_mistake(FILE *out, unsigned width, const struct ph_cli_call *call, const struct ph_error *err);
+void ph_help_print_mistake(FILE *out, unsigned width, const struct ph_cli_call *call,
+                           const struct ph_error *err);
 
 /* Returns what OPTION does in COMMAND, which may be NULL. */
 const char *ph_help_option_text(const struct ph_cli_command *command, enum ph_cli_option option);

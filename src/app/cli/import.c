@@ -14,11 +14,11 @@
 #include "app/cli/preview.h"
 #include "app/cli/progress.h"
 #include "app/cli/remote.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "base/mem.h"
 #include "mailbox/name.h"
 #include "migrate/script_mailboxes.h"
-#include "app/cli/terminal.h"
 
 enum { PASSWORD_MAX = 4096 };
 
@@ -102,8 +102,8 @@ static void on_folder(void *ctx, const struct ph_import_folder *folder, bool kee
     json_array_append_new(account->mailboxes, entry);
     if (!ph_cli_has(run->call, PH_CLI_JSON)) {
         ph_progress_clear(&account->progress);
-        ph_terminal_printf(stdout, "%s %s: %" PRIu64 " found, %" PRIu64 " %s", account->user, name, counts->found,
-               counts->imported, is_dry(run) ? "to import" : "imported");
+        ph_terminal_printf(stdout, "%s %s: %" PRIu64 " found, %" PRIu64 " %s", account->user, name,
+                           counts->found, counts->imported, is_dry(run) ? "to import" : "imported");
         print_count("already imported", counts->present);
         print_count("of them since deleted", counts->gone);
         print_count("with updated flags", counts->flagged);
@@ -124,8 +124,8 @@ static void on_sweep(void *ctx, const struct ph_import_folder *folder, uint64_t 
         ph_progress_clear(&account->progress);
         char *name = shown_name(account, folder);
         ph_terminal_printf(stdout, "%s %s: %" PRIu64 " %s\n", account->user, name, removed,
-               is_dry(account->run) ? "to delete (deleted at the source)"
-                                    : "deleted (deleted at the source)");
+                           is_dry(account->run) ? "to delete (deleted at the source)"
+                                                : "deleted (deleted at the source)");
         free(name);
     }
 }
@@ -182,7 +182,8 @@ static int import_source(struct account *account, struct ph_source *source, stru
 static void print_script(const struct account *account, const json_t *script)
 {
     const char *state = json_string_value(json_object_get(script, "state"));
-    ph_terminal_printf(stdout, "%s Sieve script %s", account->user, json_string_value(json_object_get(script, "name")));
+    ph_terminal_printf(stdout, "%s Sieve script %s", account->user,
+                       json_string_value(json_object_get(script, "name")));
     printf(": %s%s\n",
            strcmp(state, "present") == 0 ? "already imported"
            : strcmp(state, "kept") == 0  ? "not imported; the different script of that name is kept"

@@ -7,9 +7,9 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "app/cli/terminal.h"
 #include "base/mem.h"
 #include "mailauth/key.h"
-#include "app/cli/terminal.h"
 
 enum { PASSWORD_MAX = 4096, PIECE_BYTES = 65536 };
 

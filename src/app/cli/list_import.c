@@ -6,11 +6,11 @@
 #include <sysexits.h>
 
 #include "app/cli/remote.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "auth/address.h"
 #include "base/mem.h"
 #include "migrate/format/account_text.h"
-#include "app/cli/terminal.h"
 
 /* A batch of users stays below the size at which the server would spool it, with its passwords, to disk. */
 enum { BATCH_LINES = 250, BATCH_BYTES = 100 * 1024, CONTENT_BYTES_MAX = 16 * 1024 * 1024 };
@@ -147,7 +147,8 @@ static void print_report(struct ph_list_import *import, json_t *report)
     const char *address = text_of(report, "address");
     const char *level = strcmp(outcome, "failed") == 0 ? "error" : "warning";
     ph_terminal_printf(stderr, "%s:%lld: %s: %s%s%s\n", import->file, (long long)number_of(report, "line"),
-            strcmp(outcome, "skipped") == 0 ? outcome : level, address, address[0] == '\0' ? "" : ": ", text_of(report, "message"));
+                       strcmp(outcome, "skipped") == 0 ? outcome : level, address,
+                       address[0] == '\0' ? "" : ": ", text_of(report, "message"));
 }
 
 static int flush(struct ph_list_import *import)

@@ -6,8 +6,8 @@
 #include "admin/recovery.h"
 #include "app/cli/old_store.h"
 #include "app/cli/remote.h"
-#include "app/config/check_config.h"
 #include "app/cli/terminal.h"
+#include "app/config/check_config.h"
 #include "base/plural.h"
 
 struct run {
@@ -94,7 +94,8 @@ static void on_problem(void *ctx, const char *where, const char *text)
 static void print_result(const struct run *run)
 {
     if (!run->is_json) {
-        printf("%s: %s, %s\n", outcome(run), PH_PLURAL(run->messages, "message"), PH_PLURAL(json_array_size(run->queued), "queued message"));
+        printf("%s: %s, %s\n", outcome(run), PH_PLURAL(run->messages, "message"),
+               PH_PLURAL(json_array_size(run->queued), "queued message"));
         puts("Changes to older mail (flags, moves, deletions), to mailbox names and to sharing are neither "
              "recovered nor listed.");
         return;

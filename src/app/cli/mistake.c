@@ -20,7 +20,8 @@ static void find_command(const char *first, const char *second, struct ph_sugges
     if (suggestion->best[0] != '\0') {
         return;
     }
-    (void)snprintf(typed, sizeof typed, "%s%s%s", first, second == NULL ? "" : " ", second == NULL ? "" : second);
+    (void)snprintf(typed, sizeof typed, "%s%s%s", first, second == NULL ? "" : " ",
+                   second == NULL ? "" : second);
     suggestion->typed = ph_bytes_str(typed);
     for (size_t i = 0; i < ph_cli_command_count; i++) {
         struct ph_bytes name = ph_bytes_str(ph_cli_commands[i].name);
@@ -55,7 +56,8 @@ int ph_mistake_argument(const struct ph_cli_call *call, size_t at, struct ph_err
     if (at == 0 && ph_cli_is_group(call->command->name)) {
         find_command(call->command->name, call->words[0], &suggestion);
     }
-    (void)ph_fail(err, PH_EINVALID, "%s: unexpected argument \"%.100s\"", call->command->name, call->words[at]);
+    (void)ph_fail(err, PH_EINVALID, "%s: unexpected argument \"%.100s\"", call->command->name,
+                  call->words[at]);
     return suggest(&suggestion, err);
 }
 
@@ -77,7 +79,8 @@ int ph_mistake_option(const struct ph_cli_command *command, const char *text, st
     return suggest_option(command, name, err);
 }
 
-int ph_mistake_foreign_option(const struct ph_cli_command *command, enum ph_cli_option option, struct ph_error *err)
+int ph_mistake_foreign_option(const struct ph_cli_command *command, enum ph_cli_option option,
+                              struct ph_error *err)
 {
     const char *name = ph_cli_option_infos[option].name;
     (void)ph_fail(err, PH_EINVALID, "%s: does not accept %s", command->name, name);

@@ -21,10 +21,10 @@
 #include "app/cli/input.h"
 #include "app/cli/output.h"
 #include "app/cli/preview.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/storage/layers.h"
 #include "base/mem.h"
-#include "app/cli/terminal.h"
 
 enum { MEMORY_BYTES = 1 << 20, LOCK_PATIENCE_MS = 10000, LOCK_PAUSE_MS = 50, END_PATIENCE_MS = 60000 };
 

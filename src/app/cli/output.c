@@ -58,7 +58,8 @@ const char *ph_output_label(const char *name, char space[PH_OUTPUT_LABEL_BYTES])
     if (octets == NULL) {
         return strcmp(name, "made") == 0 ? "indexed" : name;
     }
-    (void)snprintf(space, PH_OUTPUT_LABEL_BYTES, "%.*sbytes%s", (int)(octets - name), name, octets + strlen("octets"));
+    (void)snprintf(space, PH_OUTPUT_LABEL_BYTES, "%.*sbytes%s", (int)(octets - name), name,
+                   octets + strlen("octets"));
     return space;
 }
 
@@ -72,7 +73,8 @@ static void reword_event(json_t *row)
         {"server does not say", "no answer from server"},
     };
     for (size_t i = 0; i < sizeof events / sizeof events[0]; i++) {
-        if (ph_bytes_eq(ph_bytes_str(json_string_value(json_object_get(row, "event"))), ph_bytes_str(events[i][0]))) {
+        if (ph_bytes_eq(ph_bytes_str(json_string_value(json_object_get(row, "event"))),
+                        ph_bytes_str(events[i][0]))) {
             json_object_set_new(row, "event", json_string(events[i][1]));
         }
     }
@@ -253,9 +255,11 @@ static json_int_t number_of(const json_t *object, const char *key)
     return json_integer_value(json_object_get(object, key));
 }
 
-static void print_counts(const json_t *result, const char *key, const char *noun, const char *next_key, const char *next_noun)
+static void print_counts(const json_t *result, const char *key, const char *noun, const char *next_key,
+                         const char *next_noun)
 {
-    fprintf(stderr, "%s, %s", PH_PLURAL(number_of(result, key), noun), PH_PLURAL(number_of(result, next_key), next_noun));
+    fprintf(stderr, "%s, %s", PH_PLURAL(number_of(result, key), noun),
+            PH_PLURAL(number_of(result, next_key), next_noun));
 }
 
 /* Prints the totals of a check on standard error, so that the list alone goes to a pipe. */
@@ -265,7 +269,8 @@ static void print_sum(const json_t *result)
         fprintf(stderr, "%s\n", json_string_value(json_object_get(result, "summary")));
         return;
     }
-    const char *resumed = json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "";
+    const char *resumed =
+        json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "";
     const long long repaired = number_of(result, "repaired");
     if (json_object_get(result, "maildrop_rows") != NULL) {
         print_counts(result, "maildrop_rows", "maildrop row", "message_rows", "message");
@@ -275,7 +280,8 @@ static void print_sum(const json_t *result)
         print_counts(result, "listed", "list row", "messages", "message");
     } else if (json_object_get(result, "blobs") != NULL) {
         print_counts(result, "message_rows", "message row", "blobs", "blob");
-        fprintf(stderr, "%s: %lld orphaned, %lld removed\n", resumed, (long long)number_of(result, "found"), repaired);
+        fprintf(stderr, "%s: %lld orphaned, %lld removed\n", resumed, (long long)number_of(result, "found"),
+                repaired);
         return;
     } else {
         print_counts(result, "mailboxes", "mailbox", "messages", "message");
@@ -283,7 +289,8 @@ static void print_sum(const json_t *result)
             fprintf(stderr, ", %s", PH_PLURAL(number_of(result, "contents"), "blob"));
         }
     }
-    fprintf(stderr, "%s: %s, %lld repaired\n", resumed, PH_PLURAL(number_of(result, "found"), "finding"), repaired);
+    fprintf(stderr, "%s: %s, %lld repaired\n", resumed, PH_PLURAL(number_of(result, "found"), "finding"),
+            repaired);
 }
 
 /* ---- What was done ---- */
@@ -301,7 +308,8 @@ static void print_result(const struct ph_output *output, const json_t *result)
             fprintf(output->out, "%-13s ", output->is_terminal ? ph_output_label(name, label) : name);
         }
         for (size_t i = 0; json_is_string(json_array_get(value, i)); i++) {
-            ph_terminal_printf(output->out, "%s%s", i == 0 ? "" : " ", json_string_value(json_array_get(value, i)));
+            ph_terminal_printf(output->out, "%s%s", i == 0 ? "" : " ",
+                               json_string_value(json_array_get(value, i)));
         }
         ph_terminal_printf(output->out, "%s\n", cell(result, ph_bytes_str(name), number));
     }
@@ -369,7 +377,8 @@ void ph_output_end(struct ph_output *output, const json_t *result)
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {
         print_result(output, result);
     } else if (json_is_string(json_object_get(result, "notice"))) {
-        ph_terminal_put_lines(output->out, ph_bytes_str(json_string_value(json_object_get(result, "notice"))));
+        ph_terminal_put_lines(output->out,
+                              ph_bytes_str(json_string_value(json_object_get(result, "notice"))));
         fputc('\n', output->out);
     }
     if (result != NULL && kind == PH_CLI_OUTPUT_FINDINGS && !is_json(output)) {

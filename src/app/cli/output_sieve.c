@@ -52,7 +52,8 @@ void ph_output_sieve_trace(FILE *out, const json_t *result)
 void ph_output_sieve_totals(FILE *out, const json_t *result)
 {
     fprintf(out, "%s: %lld moved, %lld copied, %lld flagged, %lld discarded, %lld failed%s\n",
-            PH_PLURAL(number_of(result, "messages"), "message"), number_of(result, "moved"), number_of(result, "copied"),
-            number_of(result, "flagged"), number_of(result, "discarded"), number_of(result, "failed"),
+            PH_PLURAL(number_of(result, "messages"), "message"), number_of(result, "moved"),
+            number_of(result, "copied"), number_of(result, "flagged"), number_of(result, "discarded"),
+            number_of(result, "failed"),
             json_is_true(json_object_get(result, "dry_run")) ? " (dry run: nothing was changed)" : "");
 }

@@ -22,7 +22,8 @@ static void print_queue(FILE *out, const json_t *status)
     } else if (number_of(queue, "messages") == 0) {
         fprintf(out, "queue         empty%s\n", where);
     } else {
-        fprintf(out, "queue         %s%s: %lld deferred, %lld held\n", PH_PLURAL(number_of(queue, "messages"), "message"), where,
+        fprintf(out, "queue         %s%s: %lld deferred, %lld held\n",
+                PH_PLURAL(number_of(queue, "messages"), "message"), where,
                 (long long)number_of(queue, "deferred"), (long long)number_of(queue, "held"));
     }
 }
@@ -60,7 +61,8 @@ static void print_local_store(FILE *out, const json_t *status)
 static void print_cluster_store(FILE *out, const json_t *cassandra)
 {
     const json_t *nodes = json_object_get(cassandra, "nodes");
-    fprintf(out, "store         Cassandra keyspace %s, profile %s\n", text_of(cassandra, "keyspace"), text_of(cassandra, "profile"));
+    fprintf(out, "store         Cassandra keyspace %s, profile %s\n", text_of(cassandra, "keyspace"),
+            text_of(cassandra, "profile"));
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         if (json_is_false(json_object_get(json_array_get(nodes, i), "up"))) {
             fprintf(out, "PROBLEM       node %s is DOWN\n", text_of(json_array_get(nodes, i), "address"));
@@ -78,9 +80,11 @@ void ph_output_status_summary(FILE *out, const json_t *status)
     }
     fputs("server        running for ", out);
     print_uptime(out, number_of(server, "uptime_seconds"));
-    fprintf(out, ", version %s, process %lld\n", text_of(status, "version"), (long long)number_of(server, "pid"));
-    fprintf(out, "connections   %lld now, %lld accepted, %lld refused\n", (long long)number_of(server, "connections"),
-            (long long)number_of(server, "accepted"), (long long)number_of(server, "refused"));
+    fprintf(out, ", version %s, process %lld\n", text_of(status, "version"),
+            (long long)number_of(server, "pid"));
+    fprintf(out, "connections   %lld now, %lld accepted, %lld refused\n",
+            (long long)number_of(server, "connections"), (long long)number_of(server, "accepted"),
+            (long long)number_of(server, "refused"));
     print_queue(out, status);
     if (cassandra == NULL) {
         print_local_store(out, status);

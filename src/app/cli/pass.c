@@ -97,8 +97,9 @@ static void on_progress(void *ctx, const struct ph_migration_counts *counts)
     const uint64_t now_ms = ph_mono_ms(&ph_clock_system);
     if (!ph_cli_has(pass->call, PH_CLI_JSON) && now_ms - pass->shown_ms >= PROGRESS_MS) {
         pass->shown_ms = now_ms;
-        fprintf(stderr,
-                "%" PRIu64 " of %s, %s copied, %" PRIu64 " verified\n", counts->mailboxes, PH_PLURAL(counts->mailboxes_total, "mailbox"), PH_PLURAL(counts->copied, "message"), counts->verified);
+        fprintf(stderr, "%" PRIu64 " of %s, %s copied, %" PRIu64 " verified\n", counts->mailboxes,
+                PH_PLURAL(counts->mailboxes_total, "mailbox"), PH_PLURAL(counts->copied, "message"),
+                counts->verified);
     }
 }
 

@@ -32,7 +32,8 @@ static void print_totals(const struct preview *preview, const json_t *result)
         fputs("... (--dry-run lists all)\n", stderr);
     }
     fprintf(stderr, "%s (%lld bytes) in %s would be deleted.\n", PH_PLURAL(count, "message"),
-            (long long)json_integer_value(json_object_get(result, "octets")), PH_PLURAL(preview->mailboxes, "mailbox"));
+            (long long)json_integer_value(json_object_get(result, "octets")),
+            PH_PLURAL(preview->mailboxes, "mailbox"));
 }
 
 static void print_preview(const struct ph_cli_call *call, const struct preview *preview, const json_t *result)
@@ -104,9 +105,9 @@ void ph_preview_warn_of_retention(struct ph_channel *channel, const char *name)
     const json_int_t count = result == PH_OK ? json_integer_value(json_object_get(answer, "waiting")) : 0;
     if (count > 0) {
         ph_terminal_printf(stderr,
-                "posthouse: warning: %s: retention rules will delete %s after "
-                "a grace period; see `posthouse retention preview`\n",
-                name, PH_PLURAL(count, "recently stored message"));
+                           "posthouse: warning: %s: retention rules will delete %s after "
+                           "a grace period; see `posthouse retention preview`\n",
+                           name, PH_PLURAL(count, "recently stored message"));
     }
     json_decref(answer);
 }

@@ -60,17 +60,19 @@ static void show_bar(struct ph_progress *progress, uint64_t done, const struct f
     }
     bar[BAR_WIDTH] = '\0';
     ph_terminal_clear_line();
-    ph_terminal_printf(progress->out, "%.30s [%s] %3u %%  %" PRIu64 "/%" PRIu64 "  %s  %" PRIu64 "/s  %s left",
-            progress->label, bar, figures->percent, done, progress->total, figures->amount, figures->rate,
-            figures->left);
+    ph_terminal_printf(progress->out,
+                       "%.30s [%s] %3u %%  %" PRIu64 "/%" PRIu64 "  %s  %" PRIu64 "/s  %s left",
+                       progress->label, bar, figures->percent, done, progress->total, figures->amount,
+                       figures->rate, figures->left);
     fflush(progress->out);
     progress->is_shown = true;
 }
 
 static void show_line(struct ph_progress *progress, uint64_t done, const struct figures *figures)
 {
-    ph_terminal_printf(progress->out, "%s: %" PRIu64 " of %s, %s, %" PRIu64 "/s, %s left\n",
-            progress->label, done, PH_PLURAL(progress->total, "message"), figures->amount, figures->rate, figures->left);
+    ph_terminal_printf(progress->out, "%s: %" PRIu64 " of %s, %s, %" PRIu64 "/s, %s left\n", progress->label,
+                       done, PH_PLURAL(progress->total, "message"), figures->amount, figures->rate,
+                       figures->left);
 }
 
 void ph_progress_update(struct ph_progress *progress, uint64_t done, uint64_t octets)
@@ -105,6 +107,6 @@ void ph_progress_end(struct ph_progress *progress, uint64_t done, uint64_t octet
     find_figures(progress, now_us, done, octets, &figures);
     char spent[32];
     ph_progress_duration((now_us - progress->began_us) / 1000000, spent, sizeof spent);
-    ph_terminal_printf(progress->out, "%s: %s, %s, in %s, %" PRIu64 "/s\n", progress->label, PH_PLURAL(done, "message"),
-            figures.amount, spent, figures.rate);
+    ph_terminal_printf(progress->out, "%s: %s, %s, in %s, %" PRIu64 "/s\n", progress->label,
+                       PH_PLURAL(done, "message"), figures.amount, spent, figures.rate);
 }

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "app/cli/input.h"
-#include "base/mem.h"
 #include "app/cli/terminal.h"
+#include "base/mem.h"
 
 enum { TIMEOUT_S = 120, TIMEOUT_MAX_S = 86400 };
 

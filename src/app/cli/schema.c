@@ -9,11 +9,11 @@
 #include <jansson.h>
 
 #include "app/cli/cli.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/storage/encryption.h"
 #include "app/storage/schema.h"
 #include "db/cassandra/cql.h"
-#include "app/cli/terminal.h"
 
 /* ---- What was found ---- */
 

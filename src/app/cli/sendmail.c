@@ -9,10 +9,10 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "app/cli/terminal.h"
 #include "app/config/sendmail_paths.h"
 #include "base/spool_encryption.h"
 #include "smtp/pickup/directory.h"
-#include "app/cli/terminal.h"
 
 enum { MEMORY_BYTES = 8 << 20 };
 

@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "app/cli/sendmail.h"
-#include "delivery/newline.h"
 #include "app/cli/terminal.h"
+#include "delivery/newline.h"
 
 enum { TIMEOUT_SECONDS = 600, PIECE_BYTES = 16384 };
 

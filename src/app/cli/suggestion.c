@@ -35,7 +35,8 @@ static const char *const synonyms[][2] = {
 static bool is_synonym(struct ph_bytes typed, struct ph_bytes name)
 {
     for (size_t i = 0; i < sizeof synonyms / sizeof synonyms[0]; i++) {
-        if (ph_bytes_ieq(typed, ph_bytes_str(synonyms[i][0])) && ph_bytes_eq(name, ph_bytes_str(synonyms[i][1]))) {
+        if (ph_bytes_ieq(typed, ph_bytes_str(synonyms[i][0])) &&
+            ph_bytes_eq(name, ph_bytes_str(synonyms[i][1]))) {
             return true;
         }
     }
@@ -63,7 +64,8 @@ static unsigned count_edits(struct ph_bytes a, struct ph_bytes b)
                 least = smaller(edits[i - 1][k], edits[i][k - 1]) + 1;
                 least = smaller(least, edits[i - 1][k - 1] + (is_same(a.ptr[i - 1], b.ptr[k - 1]) ? 0 : 1));
             }
-            if (i > 1 && k > 1 && is_same(a.ptr[i - 1], b.ptr[k - 2]) && is_same(a.ptr[i - 2], b.ptr[k - 1])) {
+            if (i > 1 && k > 1 && is_same(a.ptr[i - 1], b.ptr[k - 2]) &&
+                is_same(a.ptr[i - 2], b.ptr[k - 1])) {
                 least = smaller(least, edits[i - 2][k - 2] + 1);
             }
             edits[i][k] = least;
@@ -113,8 +115,10 @@ static unsigned cost_of(struct ph_bytes typed, struct ph_bytes name)
 void ph_suggestion_offer(struct ph_suggestion *suggestion, struct ph_bytes name)
 {
     const unsigned cost = cost_of(suggestion->typed, name);
-    if (cost < (suggestion->best[0] == '\0' ? TOO_FAR : suggestion->cost) && name.len < sizeof suggestion->best) {
-        (void)snprintf(suggestion->best, sizeof suggestion->best, "%.*s", (int)name.len, (const char *)name.ptr);
+    if (cost < (suggestion->best[0] == '\0' ? TOO_FAR : suggestion->cost) &&
+        name.len < sizeof suggestion->best) {
+        (void)snprintf(suggestion->best, sizeof suggestion->best, "%.*s", (int)name.len,
+                       (const char *)name.ptr);
         suggestion->cost = cost;
     }
 }

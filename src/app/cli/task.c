@@ -11,11 +11,11 @@
 
 #include "app/cli/channel.h"
 #include "app/cli/cli.h"
+#include "app/cli/output.h"
 #include "app/cli/preview.h"
 #include "app/cli/progress.h"
-#include "app/config/check_config.h"
-#include "app/cli/output.h"
 #include "app/cli/terminal.h"
+#include "app/config/check_config.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -104,7 +104,8 @@ static void print_task(const json_t *task)
     {
         char *text = json_dumps(value, JSON_ENCODE_ANY);
         char label[PH_OUTPUT_LABEL_BYTES];
-        ph_terminal_printf(stdout, "%-16s%s\n", isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name, text);
+        ph_terminal_printf(stdout, "%-16s%s\n",
+                           isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name, text);
         free(text);
     }
     print_findings(information);

@@ -9,11 +9,11 @@
 
 #include "app/cli/channel.h"
 #include "app/cli/cli.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
+#include "base/plural.h"
 #include "base/utf8.h"
 #include "migrate/format/csv.h"
-#include "app/cli/terminal.h"
-#include "base/plural.h"
 
 static const char *const columns[] = {"user",        "password",       "display_name", "suspended",
                                       "quota_bytes", "quota_messages", "scram"};
@@ -103,7 +103,8 @@ static int collect(const struct ph_cli_call *call, const struct ph_config *confi
     ph_buf_str(&export->text, export->is_json ? "\n]\n" : "");
     const json_int_t skipped = json_integer_value(json_object_get(answer, "directory_users"));
     if (skipped > 0) {
-        ph_terminal_printf(stderr, "posthouse: warning: %s of the LDAP directory %s not exported\n", PH_PLURAL(skipped, "user"), skipped == 1 ? "was" : "were");
+        ph_terminal_printf(stderr, "posthouse: warning: %s of the LDAP directory %s not exported\n",
+                           PH_PLURAL(skipped, "user"), skipped == 1 ? "was" : "were");
     }
     json_decref(answer);
     json_decref(arguments);

@@ -77,14 +77,16 @@ static void check_number(struct ph_config_document *document, const struct ph_co
     struct ph_bytes text = is_scalar ? ph_config_node_text(document, node) : PH_BYTES("");
     const enum ph_quantity_result result = ph_quantity_parse(text, key->unit, &value);
     /* Some readers of YAML take a leading zero for octal. */
-    const bool has_leading_zero = text.len > 1 && text.ptr[0] == '0' && text.ptr[1] >= '0' && text.ptr[1] <= '9';
+    const bool has_leading_zero =
+        text.len > 1 && text.ptr[0] == '0' && text.ptr[1] >= '0' && text.ptr[1] <= '9';
     if (result != PH_QUANTITY_OK || has_leading_zero || value < key->min || value > key->max) {
         char found[FOUND_MAX];
         const char *problem = ph_quantity_problem(result, key->unit);
-        ph_config_document_problem(document, node, path, "expected a number%s%s from %llu to %llu, found %s%s%s",
-                                   key->unit[0] == '\0' ? "" : " of ", key->unit, (unsigned long long)key->min,
-                                   (unsigned long long)key->max, describe(document, node, found),
-                                   problem[0] == '\0' ? "" : ": ", problem);
+        ph_config_document_problem(document, node, path,
+                                   "expected a number%s%s from %llu to %llu, found %s%s%s",
+                                   key->unit[0] == '\0' ? "" : " of ", key->unit,
+                                   (unsigned long long)key->min, (unsigned long long)key->max,
+                                   describe(document, node, found), problem[0] == '\0' ? "" : ": ", problem);
     }
 }
 

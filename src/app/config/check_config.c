@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 
+#include "app/cli/terminal.h"
 #include "app/config/client_cas.h"
 #include "app/config/route_warnings.h"
 #include "app/config/table.h"
@@ -16,7 +17,6 @@
 #include "base/mem.h"
 #include "base/spool_encryption.h"
 #include "store/key/master_key.h"
-#include "app/cli/terminal.h"
 
 static void print_problems(const struct ph_cli_call *call, const struct ph_buf *problems)
 {

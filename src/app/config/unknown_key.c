@@ -6,8 +6,8 @@
 #include "app/cli/suggestion.h"
 
 /* Offers the keys of SECTION, each after PREFIX. With IS_DEEP, also those of its sections, apart from lists. */
-static void offer_keys(struct ph_suggestion *suggestion, const struct ph_config_section *section, const char *prefix,
-                       bool is_deep)
+static void offer_keys(struct ph_suggestion *suggestion, const struct ph_config_section *section,
+                       const char *prefix, bool is_deep)
 {
     for (size_t i = 0; i < section->key_count; i++) {
         const struct ph_config_key *key = &section->keys[i];
@@ -21,8 +21,8 @@ static void offer_keys(struct ph_suggestion *suggestion, const struct ph_config_
     }
 }
 
-void ph_config_unknown_key(struct ph_config_document *document, const struct ph_config_section *section, int node,
-                           const char *path, struct ph_bytes name)
+void ph_config_unknown_key(struct ph_config_document *document, const struct ph_config_section *section,
+                           int node, const char *path, struct ph_bytes name)
 {
     /* A mistyped path, a mistyped key in an item of a list, or a key in the wrong section. */
     struct ph_suggestion tries[] = {{.typed = ph_bytes_str(path)}, {.typed = name}, {.typed = name}};
@@ -36,13 +36,15 @@ void ph_config_unknown_key(struct ph_config_document *document, const struct ph_
             return;
         }
         if (tries[i].best[0] != '\0') {
-            ph_config_document_problem(document, node, path, "no such key; did you mean `%s`?", tries[i].best);
+            ph_config_document_problem(document, node, path, "no such key; did you mean `%s`?",
+                                       tries[i].best);
             return;
         }
     }
     struct ph_buf known = PH_BUF(1024);
     for (size_t i = 0; i < section->key_count; i++) {
-        ph_buf_printf(&known, "%s%s", i == 0 ? "" : ", ", ph_config_key_preferred_name(section, &section->keys[i]));
+        ph_buf_printf(&known, "%s%s", i == 0 ? "" : ", ",
+                      ph_config_key_preferred_name(section, &section->keys[i]));
     }
     ph_config_document_problem(document, node, path, "no such key; expected one of %s", ph_buf_cstr(&known));
     ph_buf_fini(&known);

@@ -6,7 +6,7 @@
 #include "app/config/document.h"
 
 /* Reports PATH, whose part NAME is no key of SECTION, with the key that was probably meant or else with all keys of SECTION. */
-void ph_config_unknown_key(struct ph_config_document *document, const struct ph_config_section *section, int node,
-                           const char *path, struct ph_bytes name);
+void ph_config_unknown_key(struct ph_config_document *document, const struct ph_config_section *section,
+                           int node, const char *path, struct ph_bytes name);
 
 #endif

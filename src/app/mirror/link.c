@@ -5,10 +5,10 @@
 #include <stdlib.h>
 
 #include "api/api.h"
+#include "app/cli/terminal.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "http/client.h"
-#include "app/cli/terminal.h"
 
 enum {
     CONNECT_SECONDS = 10,

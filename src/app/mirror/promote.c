@@ -19,15 +19,15 @@
 #include "admin/audit.h"
 #include "admin/mirrors.h"
 #include "admin/operations/store/store_read.h"
-#include "app/cli/terminal.h"
 #include "app/cli/remote.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/mirror/install.h"
 #include "app/mirror/pass.h"
 #include "app/mirror/site.h"
 #include "app/storage/layers.h"
-#include "queue/queue.h"
 #include "base/plural.h"
+#include "queue/queue.h"
 
 enum {
     PATIENCE_MS = 60000,

@@ -62,7 +62,8 @@ void ph_doctor_james_count(struct ph_doctor_james_tally *tally, const char *name
     size_t used = strlen(tally->examples);
     struct ph_buf safe = PH_BUF(EXAMPLE_BYTES + 1);
     ph_terminal_escape(ph_bytes_of(shown, len), &safe); /* users choose these names */
-    snprintf(tally->examples + used, sizeof tally->examples - used, "%s%s", tally->count > 1 ? ", " : "", ph_buf_cstr(&safe));
+    snprintf(tally->examples + used, sizeof tally->examples - used, "%s%s", tally->count > 1 ? ", " : "",
+             ph_buf_cstr(&safe));
     ph_buf_fini(&safe);
 }
 

@@ -10,13 +10,13 @@
 #include <jansson.h>
 
 #include "app/cli/ask.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/setup/key_file.h"
 #include "app/setup/zone.h"
 #include "app/storage/encryption.h"
 #include "base/mem.h"
 #include "db/sqlite/sqlite.h"
-#include "app/cli/terminal.h"
 
 /* ---- Doing ---- */
 
@@ -187,12 +187,15 @@ static void add_steps(const struct ph_init_plan *plan, struct ph_buf *steps)
                   plan->config_path);
     ph_buf_str(steps, "Check the server: posthouse status\n");
     ph_buf_str(steps, "Check the DNS records: posthouse doctor\n");
-    ph_buf_str(steps, "Turn on daily backups: systemctl enable --now posthouse-backup.timer (without systemd, run this "
-                      "daily: posthouse backup /var/backups/posthouse --keep 14)\n");
-    ph_buf_printf(steps,
-                  "For the web console, add {protocol: admin, address: \"127.0.0.1:8000\", tls: none} to listeners, "
-                  "restart, and name an administrator: posthouse admin add %s --role administrator\n",
-                  plan->user[0] == '\0' ? "alice@example.org" : plan->user);
+    ph_buf_str(
+        steps,
+        "Turn on daily backups: systemctl enable --now posthouse-backup.timer (without systemd, run this "
+        "daily: posthouse backup /var/backups/posthouse --keep 14)\n");
+    ph_buf_printf(
+        steps,
+        "For the web console, add {protocol: admin, address: \"127.0.0.1:8000\", tls: none} to listeners, "
+        "restart, and name an administrator: posthouse admin add %s --role administrator\n",
+        plan->user[0] == '\0' ? "alice@example.org" : plan->user);
     if (plan->acme != NULL) {
         ph_buf_str(
             steps,

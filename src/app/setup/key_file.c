@@ -11,9 +11,9 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "app/cli/terminal.h"
 #include "app/setup/init.h"
 #include "base/mem.h"
-#include "app/cli/terminal.h"
 
 /* Root keeps the file, so that the server cannot replace it. */
 static bool set_access(int fd)

@@ -9,12 +9,12 @@
 #include "app/storage/residency.h"
 #include "base/mem.h"
 #include "base/path_error.h"
+#include "base/plural.h"
 #include "db/cassandra/cassandra.h"
 #include "db/cassandra/derived.h"
 #include "db/cassandra/finalize.h"
 #include "db/cassandra/presence.h"
 #include "db/cassandra/restored_tables.h"
-#include "base/plural.h"
 
 enum { PASSWORD_MAX = 1024, NODES_MAX = 256, SCHEMA_CHANGE_MS = 120000 };
 
@@ -253,9 +253,9 @@ static int take_up(struct ph_cql_session *session, const struct ph_cassandra_key
     if (result == PH_OK) {
         char text[128];
         snprintf(text, sizeof text,
-                 keyspace->profile == PH_CASSANDRA_LWT_FREE
-                     ? "profile lwt-free has no counters to raise: %s"
-                     : "raised the UID and MODSEQ counters of %s", PH_PLURAL(mailboxes, "mailbox"));
+                 keyspace->profile == PH_CASSANDRA_LWT_FREE ? "profile lwt-free has no counters to raise: %s"
+                                                            : "raised the UID and MODSEQ counters of %s",
+                 PH_PLURAL(mailboxes, "mailbox"));
         each(text, NULL, ctx);
     }
     return result;

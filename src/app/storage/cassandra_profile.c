@@ -10,10 +10,10 @@
 #include "app/storage/cassandra.h"
 #include "app/storage/encryption.h"
 #include "app/storage/layers.h"
+#include "base/plural.h"
 #include "db/cassandra/profile.h"
 #include "store/cluster/allotment.h"
 #include "task/rekey.h"
-#include "base/plural.h"
 
 enum { TEXT_BYTES = 512 };
 static const uint64_t SAY_MS = 5000;
@@ -39,7 +39,8 @@ static void say_rows(const struct saying *saying, enum ph_cassandra_profile to,
 {
     char text[TEXT_BYTES];
     const char *about = outlook->is_estimated ? "about " : "";
-    snprintf(text, sizeof text, "%s%s %s %s%s", about, PH_PLURAL(outlook->mailboxes, "mailbox"), outlook->mailboxes == 1 ? "has" : "have", about, PH_PLURAL(outlook->messages, "message"));
+    snprintf(text, sizeof text, "%s%s %s %s%s", about, PH_PLURAL(outlook->mailboxes, "mailbox"),
+             outlook->mailboxes == 1 ? "has" : "have", about, PH_PLURAL(outlook->messages, "message"));
     saying->each(text, NULL, saying->ctx);
     if (to == PH_CASSANDRA_LWT && (outlook->is_change || outlook->has_old_keys)) {
         snprintf(text, sizeof text, "%s%" PRIu64 " of them will be rekeyed by UID while the servers run",
@@ -111,8 +112,9 @@ static int rekey(const struct ph_config *config, struct ph_cql_session *session,
         result = ph_cassandra_profile_settled(session, keyspace->name, err);
     }
     if (result == PH_OK) {
-        snprintf(text, sizeof text,
-                 "all rows are keyed by UID: %s in %s%s", PH_PLURAL(counts.messages, "message"), PH_PLURAL(counts.mailboxes, "mailbox"), counts.was_resumed ? ", plus those of earlier runs" : "");
+        snprintf(text, sizeof text, "all rows are keyed by UID: %s in %s%s",
+                 PH_PLURAL(counts.messages, "message"), PH_PLURAL(counts.mailboxes, "mailbox"),
+                 counts.was_resumed ? ", plus those of earlier runs" : "");
         saying->each(text, NULL, saying->ctx);
     }
     return result;

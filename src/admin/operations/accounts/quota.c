@@ -31,7 +31,8 @@ int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op
 
 static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
 {
-    return ph_quantity_parse(text, has_units ? "bytes" : "", out_amount) == PH_QUANTITY_OK && *out_amount <= INT64_MAX;
+    return ph_quantity_parse(text, has_units ? "bytes" : "", out_amount) == PH_QUANTITY_OK &&
+           *out_amount <= INT64_MAX;
 }
 
 static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enum ph_quota_type type,

@@ -3,9 +3,9 @@
 #include "admin/operations/mail/expire.h"
 
 #include "admin/account_data.h"
+#include "admin/operations/time_range.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
-#include "admin/operations/time_range.h"
 
 enum { ROWS_PER_SECOND = 500, RATE_MAX = 10000000 };
 

@@ -261,7 +261,8 @@ static int read_arguments(struct ph_operation *op, struct search *search)
     struct ph_uuid account;
     int result = ph_op_text(op, "user", &text);
     if (result == PH_OK && ph_bytes_eq(text, PH_BYTES("all"))) {
-        return ph_fail(op->err, PH_EINVALID, "expected one user's address; for all users, use `posthouse trace`");
+        return ph_fail(op->err, PH_EINVALID,
+                       "expected one user's address; for all users, use `posthouse trace`");
     }
     /* A removed user has a history too, so the name need not exist. */
     if (result == PH_OK && ph_uuid_parse(text, &account) != PH_OK) {

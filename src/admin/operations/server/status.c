@@ -74,8 +74,9 @@ static json_t *queue(const struct ph_admin *admin)
 {
     struct ph_queue_stats stats;
     ph_queue_get_stats(admin->queue, &stats);
-    return json_pack("{s:I, s:I, s:I, s:I}", "messages", (json_int_t)stats.messages, "deferred", (json_int_t)stats.deferred,
-                     "held", (json_int_t)stats.held, "bytes", (json_int_t)stats.bytes);
+    return json_pack("{s:I, s:I, s:I, s:I}", "messages", (json_int_t)stats.messages, "deferred",
+                     (json_int_t)stats.deferred, "held", (json_int_t)stats.held, "bytes",
+                     (json_int_t)stats.bytes);
 }
 
 int ph_op_status(struct ph_operation *op)

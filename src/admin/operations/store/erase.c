@@ -12,11 +12,11 @@
 
 #include "admin/account_data.h"
 #include "admin/erasure_state.h"
+#include "admin/operations/time_range.h"
 #include "auth/holds.h"
 #include "mailbox/user/uploads.h"
 #include "net/stopping.h"
 #include "task/backup/backup.h"
-#include "admin/operations/time_range.h"
 
 enum { ROWS_PER_SECOND = 500, RATE_MAX = 10000000, AGE_HOURS = 24, AGE_HOURS_MAX = 24 * 366 };
 enum { KIB = 1024, STEP_BYTES_MAX = 2 << 20, STEPS_PER_SECOND = 8, USER_BYTES = 16 * KIB };

@@ -5,11 +5,11 @@
  */
 #include "task/repair/repair.h"
 #include "admin/operations/operations-private.h"
+#include "admin/operations/time_range.h"
 #include "mailbox/counts/counts.h"
 #include "task/long_walk.h"
 #include "task/repair/fix_pop3.h"
 #include "task/repair/scrub_parts.h"
-#include "admin/operations/time_range.h"
 
 enum {
     ROWS_PER_SECOND = 500,

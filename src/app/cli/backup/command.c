@@ -12,10 +12,10 @@
 #include "app/cli/ask.h"
 #include "app/cli/backup/copy.h"
 #include "app/cli/output.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/storage/site_files.h"
 #include "base/mem.h"
-#include "app/cli/terminal.h"
 
 static int refuse(const struct ph_cli_call *call, const char *text)
 {

@@ -11,10 +11,10 @@
 #include "app/cli/backup/backup.h"
 #include "app/cli/backup/copy_directory.h"
 #include "app/cli/pass.h"
+#include "app/cli/terminal.h"
 #include "app/storage/encryption.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files.h"
-#include "app/cli/terminal.h"
 
 enum { BUSY_CLUSTER_PASSES = 3, PASSES_MAX = 10, ATTEMPTS_MAX = 4, PAUSE_SECONDS = 2 };
 
@@ -248,10 +248,11 @@ static int erase_copy(struct run *run, uint64_t source_ms, struct ph_error *err)
                                 &no_report, &answer, err);
     }
     if (json_integer_value(json_object_get(answer, "found")) > 0) {
-        ph_terminal_printf(stderr,
-                "posthouse: warning: erased mail remains in %s, and enters this backup: free disk space, or "
-                "remove that directory\n",
-                run->copy.path);
+        ph_terminal_printf(
+            stderr,
+            "posthouse: warning: erased mail remains in %s, and enters this backup: free disk space, or "
+            "remove that directory\n",
+            run->copy.path);
     }
     json_decref(answer);
     return result;
@@ -304,7 +305,8 @@ static void record(struct run *run, const char *failure)
     json_t *answer = NULL;
     json_t *arguments = ph_backup_state_arguments(run->backup.directory, &run->counts, failure);
     if (ph_channel_ask(run->pass.source, "backup record", arguments, NULL, NULL, &answer, &reason) != PH_OK) {
-        ph_terminal_printf(stderr, "posthouse: warning: the outcome was not recorded in the store: %s\n", reason.text);
+        ph_terminal_printf(stderr, "posthouse: warning: the outcome was not recorded in the store: %s\n",
+                           reason.text);
     }
     json_decref(answer);
 }

@@ -8,9 +8,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/cli/terminal.h"
 #include "base/path_error.h"
 #include "blob/segment/store.h"
-#include "app/cli/terminal.h"
 
 static int fail_write(const char *path, struct ph_error *err)
 {

@@ -2,12 +2,13 @@
 /* `backup --list`, and the output of the other forms of `backup` and `restore`. */
 #include <stdlib.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "app/cli/backup/backup.h"
-#include "base/rfc3339.h"
 #include "app/cli/output.h"
 #include "app/cli/terminal.h"
 #include "base/plural.h"
+#include "base/rfc3339.h"
 
 static const char *text_of(const json_t *object, const char *key)
 {
@@ -78,7 +79,8 @@ int ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
     {
         if (json_is_integer(value)) {
             char label[PH_OUTPUT_LABEL_BYTES];
-            printf("%-13s %lld\n", isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name, json_integer_value(value));
+            printf("%-13s %lld\n", isatty(STDOUT_FILENO) != 0 ? ph_output_label(name, label) : name,
+                   json_integer_value(value));
         } else if (strcmp(name, "generation") == 0) {
             printf("%-13s %s\n", name, text_of(figures, name));
         }
@@ -87,7 +89,7 @@ int ph_cli_backup_print(const struct ph_cli_call *call, const json_t *result)
     ph_cli_backup_print_omitted(json_object_get(result, "omitted"), "");
     if (json_object_get(result, "not_pruned") != NULL) {
         ph_terminal_printf(stderr, "posthouse: warning: old generations were not removed: %s\n",
-                text_of(result, "not_pruned"));
+                           text_of(result, "not_pruned"));
     }
     return EX_OK;
 }

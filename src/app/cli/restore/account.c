@@ -6,10 +6,10 @@
 #include "admin/script_import.h"
 #include "app/cli/remote.h"
 #include "app/cli/restore/restore-private.h"
+#include "app/cli/terminal.h"
 #include "auth/identity.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
-#include "app/cli/terminal.h"
 
 struct account {
     struct ph_restore *r;

@@ -16,8 +16,8 @@
 #include "app/cli/pass.h"
 #include "app/cli/remote.h"
 #include "app/cli/side_store.h"
-#include "app/storage/layers.h"
 #include "app/cli/terminal.h"
+#include "app/storage/layers.h"
 
 /* ---- Releasing a copy ---- */
 
@@ -134,7 +134,8 @@ static void move_history(struct filling *f)
     struct ph_error cause = {0};
     if (rename(from, to) != 0 && errno != ENOENT) {
         (void)ph_fail_errno(&cause, PH_EUNAVAILABLE, errno, "%.180s", to);
-        ph_terminal_printf(stderr, "posthouse: warning: the message history was not restored: %s\n", cause.text);
+        ph_terminal_printf(stderr, "posthouse: warning: the message history was not restored: %s\n",
+                           cause.text);
     }
     free(to);
 }

@@ -7,10 +7,10 @@
 
 #include "app/cli/old_store.h"
 #include "app/cli/remote.h"
+#include "app/cli/terminal.h"
 #include "auth/account_state_rows.h"
 #include "auth/holds.h"
 #include "db/sqlite/peek.h"
-#include "app/cli/terminal.h"
 
 static const char PREFIX[] = {PH_RULE_HOLD, '/', '\0'};
 
@@ -74,9 +74,10 @@ static json_t *describe_all(json_t *keys, const struct ph_config *config, const 
 static void print_hold(const json_t *hold)
 {
     const char *reason = json_string_value(json_object_get(hold, "reason"));
-    ph_terminal_printf(stdout, "%-13s %s on %s: %s", "drops hold", json_string_value(json_object_get(hold, "id")),
-                    json_string_value(json_object_get(hold, "name")),
-                    reason == NULL ? "reason not read; the account may have a newer name" : reason);
+    ph_terminal_printf(stdout, "%-13s %s on %s: %s", "drops hold",
+                       json_string_value(json_object_get(hold, "id")),
+                       json_string_value(json_object_get(hold, "name")),
+                       reason == NULL ? "reason not read; the account may have a newer name" : reason);
     fputc('\n', stdout);
 }
 

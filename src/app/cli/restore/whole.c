@@ -18,12 +18,12 @@
 #include "app/cli/restore/copy.h"
 #include "app/cli/restore/holds.h"
 #include "app/cli/restore/key.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/server/sandbox.h"
 #include "app/setup/init.h"
 #include "app/storage/site_files.h"
 #include "base/mem.h"
-#include "app/cli/terminal.h"
 
 enum { CONFIG_BYTES_MAX = 4 << 20 };
 
@@ -141,7 +141,8 @@ static void report_file(void *ctx, const char *path, enum ph_site_file_outcome o
     json_array_append_new(json_object_get(r->report, "site_files"),
                           json_pack("{s:s, s:s}", "path", path, "outcome", words[outcome][0]));
     if (!is_json(r)) {
-        ph_terminal_printf(stdout, "%-13s %s%s\n", words[outcome][r->is_dry_run ? 1 : 0], path, words[outcome][2]);
+        ph_terminal_printf(stdout, "%-13s %s%s\n", words[outcome][r->is_dry_run ? 1 : 0], path,
+                           words[outcome][2]);
     }
 }
 

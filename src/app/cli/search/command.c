@@ -12,9 +12,9 @@
 #include "admin/operations/mail/search.h"
 #include "app/cli/remote.h"
 #include "app/cli/search/search.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "base/rfc3339.h"
-#include "app/cli/terminal.h"
 
 static const enum ph_cli_option criteria_options[] = {
     PH_CLI_MESSAGE_ID, PH_CLI_FROM, PH_CLI_TO, PH_CLI_SUBJECT, PH_CLI_TEXT, PH_CLI_SINCE, PH_CLI_UNTIL};

@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <unistd.h>
 
-#include "app/cli/terminal.h"
 #include "app/cli/search/search.h"
+#include "app/cli/terminal.h"
 #include "base/plural.h"
 
 enum { TERMINAL_MS = 200, LINE_MS = 5000 };
@@ -92,7 +92,8 @@ void ph_search_print_progress(struct ph_search_run *run)
         return;
     }
     ph_search_clear_progress(run);
-    fprintf(stderr, "%" PRIu64 " of %s, %s searched, %" PRIu64 " found", run->accounts_done, PH_PLURAL(run->accounts, "account"), PH_PLURAL(run->searched, "message"), run->matches);
+    fprintf(stderr, "%" PRIu64 " of %s, %s searched, %" PRIu64 " found", run->accounts_done,
+            PH_PLURAL(run->accounts, "account"), PH_PLURAL(run->searched, "message"), run->matches);
     if (run->deleted > 0) {
         fprintf(stderr, ", %" PRIu64 " deleted", run->deleted);
     }
