@@ -178,7 +178,7 @@ def test_what_clients_know_stays_on_the_way_to_lwt_and_back(moving, session):
 
     said = one.go_over("lwt")
     assert "servers configured with this profile can now start" in said
-    assert re.search(r"^all rows are keyed by UID: \d+ messages in \d+ mailboxes$", said, re.M), said
+    assert re.search(r"^all rows are keyed by UID: \d+ messages? in \d+ mailbox(es)?$", said, re.M), said
     assert old_keys(session, one.keyspace) == (0, 0)
     assert settings(session, one.keyspace).keys() == {"finalized", "identity", "profile", "shared_with_james"}
     assert (looked.uidl(), never.uidl()) == uidls

@@ -23,7 +23,7 @@ NOT_WALKED = {"serve", "init", "restore", "key generate"}
 NEEDS_NO_STORE = {"version", "help", "check-config", "schema statements", "schema upgrade", "sendmail"}
 # For commands that would refuse the name of each argument as its value.
 ARGUMENTS = {
-    "backup": ["{files}/backup"], "export": [USER, "{files}/maildir", "--format", "maildir"], "task submit": ["check"],
+    "backup": ["{files}/backup"], "export": [USER, "{files}/maildir", "--format", "maildir"], "task submit": ["retention", "apply"],
     "store migrate": ["--to", "{files}/target.yaml"], "dkim import": ["example.org", "one", "{files}/passwd"],
     "sendmail": [USER], "key rotate": ["{files}/passwd"], "expire": [USER, "--age", "30d"],
     "hold add": [USER, "--reason", "a case"],

@@ -155,7 +155,7 @@ def test_what_is_no_task(store):
     assert store.json("task", "list") == []
     is_online = store.process is not None
     assert store.error("task", "submit", "status") == ((65, "invalid") if is_online else (69, "unavailable"))
-    assert store.error("task", "submit", "nothing") == (65, "invalid")
+    assert store.code("task", "submit", "nothing") == 64
     assert store.code("task", "submit", "denormalize-metadata", "--age", "3") == 64
 
 

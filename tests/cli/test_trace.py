@@ -207,6 +207,7 @@ def test_mistakes_are_explained(offline):
     offline.config["history"] = {"days": 0}
     offline.write_config()
     assert "no message history is kept" in complaint("--since", "2h")
+    offline.user_add(USER, PASSWORD)
     assert b"no message history is kept" in offline.cli("history", USER).stderr
 
 

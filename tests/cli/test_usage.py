@@ -124,10 +124,14 @@ def test_a_wrong_setting_is_explained(tmp_path, setting, complaint):
     assert result.returncode == 78 and complaint in result.stderr.decode()
 
 
-def test_a_dotted_key_in_the_file_is_explained(tmp_path):
+@pytest.mark.parametrize(("text", "complaint"), [
+    ("vault.days: 7\n", "on its own line, indented"), ("vault:\n\tdays: 7\n", ":2: the line is indented with a tab"),
+    ("user:\u00a0mail\nvault: {}\n", ":1: the line has a no-break space"), ("```yaml\nvault: {}\n```\n", ":1: the line is a Markdown fence"),
+])  # fmt: skip
+def test_a_miswritten_file_is_explained(tmp_path, text, complaint):
     config = tmp_path / "posthouse.yaml"
-    config.write_text("vault.days: 7\n")
-    assert b"on its own line, indented" in posthouse("--config", config, "check-config").stderr
+    config.write_text(text, encoding="utf-8")
+    assert complaint in posthouse("--config", config, "check-config").stderr.decode()
 
 
 def test_check_config_reads_certificates(offline):

@@ -227,7 +227,7 @@ static void test_bad_values(void **state)
         "FILE:5: limits.recipients: expected a number of recipients from 1 to 100000, found \"0\"\n"
         "FILE:6: limits.hops: expected a number of fields from 1 to 1000, found \"010\"\n"
         "FILE:7: limits.message_bytes: expected a number of bytes from 1024 to 1099511627776, found "
-        "\"99999999999999999999\"\n"
+        "\"99999999999999999999\": that is too large\n"
         "FILE:8: limits.connections: expected a number of connections from 1 to 1000000, found \"-1\"\n"
         "FILE:9: auth.plaintext_networks.0: expected a network such as 192.0.2.0/24 or 2001:db8::/32, or one "
         "address, found \"10.0.0.1/8\"\n");

@@ -160,6 +160,37 @@ static void begin_empty(struct ph_config_document *document)
     yaml_document_get_node(&document->yaml, root)->start_mark.line = 0;
 }
 
+/* Names a character that pasted text often has, and that libyaml's message does not mention. Returns NULL if LINE has none. */
+static const char *pasting_mistake(const char *line)
+{
+    const char *space = strstr(line, "\xC2\xA0");
+    if (line[strspn(line, " ")] == '\t' && strchr("#\r\n", line[strspn(line, " \t")]) == NULL) {
+        return "the line is indented with a tab; use spaces";
+    }
+    if (strncmp(line, "```", 3) == 0) {
+        return "the line is a Markdown fence; remove it";
+    }
+    return space != NULL && space < line + strcspn(line, "#\"'")
+               ? "the line has a no-break space; use a plain space"
+               : NULL;
+}
+
+static void add_pasting_mistake(struct ph_config_document *document, FILE *file)
+{
+    char *line = NULL;
+    size_t size = 0;
+    const char *mistake = NULL;
+    const bool is_at_start = fseek(file, 0, SEEK_SET) == 0;
+    for (unsigned number = 1; is_at_start && mistake == NULL && getline(&line, &size, file) > 0; number++) {
+        mistake = pasting_mistake(line);
+        if (mistake != NULL) {
+            ph_buf_printf(document->problems, "%s:%u: %s\n", document->path, number, mistake);
+            document->problem_count++;
+        }
+    }
+    free(line);
+}
+
 static void add_syntax_problem(struct ph_config_document *document, const yaml_parser_t *parser)
 {
     ph_buf_printf(document->problems, "%s:%zu: invalid YAML: %s%s%s\n", document->path,
@@ -216,6 +247,9 @@ int ph_config_document_open(struct ph_config_document *document, const char *pat
         check_single(document, &parser);
     } else {
         begin_empty(document);
+    }
+    if (parser.error != YAML_NO_ERROR && ferror(file) == 0) {
+        add_pasting_mistake(document, file);
     }
     int result = PH_OK;
     if (ferror(file) != 0) {
