@@ -88,7 +88,8 @@ def test_the_question_follows_the_mailboxes_and_the_count(site):
 
     site.add(ANN)
     import_old(site, ANN, "INBOX", "Sent")
-    assert "default: ALL mailboxes" in site.run("expire", "--help") and "INBOX" not in site.run("expire", "--help")
+    assert "default: ALL mailboxes" in " ".join(site.run("expire", "--help").split())
+    assert "INBOX" not in site.run("expire", "--help")
     assert answer(["expire", ANN, "--age", "30"], b"Sent", b"n\n") == 77
     assert answer(["task", "submit", "expire", ANN, "--age", "30"], b"in 2 mailboxes would be deleted", b"\n") == 77
     assert answer(["retention", "set", ANN, "30"], b"2 old messages", b"n\n") == 77
