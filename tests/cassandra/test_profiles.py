@@ -178,7 +178,7 @@ def test_what_clients_know_stays_on_the_way_to_lwt_and_back(moving, session):
 
     said = one.go_over("lwt")
     assert "servers configured with this profile can now start" in said
-    assert re.search(r"^all rows are keyed by UID: \d+ messages in \d+ mailboxes$", said, re.M), said
+    assert re.search(r"^all rows are keyed by UID: \d+ messages? in \d+ mailbox(es)?$", said, re.M), said
     assert old_keys(session, one.keyspace) == (0, 0)
     assert settings(session, one.keyspace).keys() == {"finalized", "identity", "profile", "shared_with_james"}
     assert (looked.uidl(), never.uidl()) == uidls
@@ -317,7 +317,7 @@ def test_nobody_may_have_it_open_meanwhile(moving, session):
     said = json.loads(one.server.cli("--json", "schema", "upgrade", "--profile", "lwt", "--dry-run").stdout)
     texts = [finding["text"] for finding in said]
     assert "profile deferred changes to lwt" in texts and "no table expunged" in texts
-    assert "1 mailboxes have 4 messages" in texts
+    assert "1 mailbox has 4 messages" in texts
     assert "4 of them will be rekeyed by UID while the servers run" in texts
     assert any(re.fullmatch(rf"reload with the new profile, or stop, these servers first \(1\): .* \({one.server.process.pid}\)", text) for text in texts), texts
     refused = one.server.cli("schema", "upgrade", "--profile", "lwt", check=False)

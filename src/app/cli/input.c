@@ -7,6 +7,7 @@
 #include <termios.h>
 #include <unistd.h>
 
+#include "app/cli/terminal.h"
 #include "base/mem.h"
 #include "mailauth/key.h"
 
@@ -208,7 +209,7 @@ int ph_input_confirm(const struct ph_cli_call *call, struct ph_error *err)
     }
     fprintf(stderr, "%s", call->command->warning);
     for (size_t i = 0; i < call->word_count; i++) {
-        fprintf(stderr, " %s", call->words[i]);
+        ph_terminal_printf(stderr, " %s", call->words[i]);
     }
     return ph_input_continue(err);
 }

@@ -21,6 +21,7 @@
 #include "app/cli/input.h"
 #include "app/cli/output.h"
 #include "app/cli/preview.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/storage/layers.h"
 #include "base/mem.h"
@@ -368,7 +369,7 @@ static void print_warning(const struct ph_cli_call *call, const json_t *answer)
 {
     const char *warning = json_string_value(json_object_get(answer, "warning"));
     if (warning != NULL && !ph_cli_has(call, PH_CLI_JSON)) {
-        fprintf(stderr, "posthouse: warning: %s\n", warning);
+        ph_terminal_printf(stderr, "posthouse: warning: %s\n", warning);
     }
 }
 

@@ -2,12 +2,12 @@
 #include "app/cli/output_overview.h"
 
 #include "app/cli/output.h"
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 
 static void print_member(FILE *out, const json_t *item, const char *key)
 {
     const json_t *text = json_object_get(item, key);
-    ph_output_safely(out, ph_bytes_of(json_string_value(text), json_string_length(text)), false);
+    ph_terminal_put(out, ph_bytes_of(json_string_value(text), json_string_length(text)));
     (void)fputc('\n', out);
 }
 

@@ -9,6 +9,7 @@
 #include <jansson.h>
 
 #include "app/cli/cli.h"
+#include "app/cli/terminal.h"
 #include "app/config/check_config.h"
 #include "app/storage/encryption.h"
 #include "app/storage/schema.h"
@@ -39,7 +40,7 @@ static void print_finding(const char *text, const char *statement, void *ctx)
 static void print_advice(const char *text, void *ctx)
 {
     (void)ctx;
-    fprintf(stderr, "note: %s\n", text);
+    ph_terminal_printf(stderr, "note: %s\n", text);
 }
 
 /* ---- --replication dc1=3,dc2=3 ---- */

@@ -6,6 +6,7 @@
 
 #include <jansson.h>
 
+#include "app/cli/terminal.h"
 #include "app/config/client_cas.h"
 #include "app/config/route_warnings.h"
 #include "app/config/table.h"
@@ -20,7 +21,7 @@
 static void print_problems(const struct ph_cli_call *call, const struct ph_buf *problems)
 {
     if (!ph_cli_has(call, PH_CLI_JSON)) {
-        fwrite(problems->ptr, 1, problems->len, stderr);
+        ph_terminal_put_lines(stderr, ph_buf_view(problems));
         return;
     }
     json_t *list = json_array();
@@ -117,7 +118,7 @@ static void print_settings(const struct ph_config *config)
 static void print_warning(void *ctx, const char *problem, const char *remedy)
 {
     (void)ctx;
-    fprintf(stderr, "posthouse: warning: %s; %s\n", problem, remedy);
+    ph_terminal_printf(stderr, "posthouse: warning: %s; %s\n", problem, remedy);
 }
 
 int ph_cli_check_config(const struct ph_cli_call *call)

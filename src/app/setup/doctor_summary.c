@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The output of `doctor` on a terminal. Findings of several domains are alike if they have the same state and impact. */
-#include "app/cli/output_queue.h"
+#include "app/cli/terminal.h"
 #include "app/setup/doctor.h"
 #include "app/setup/zone.h"
 
@@ -10,7 +10,7 @@ static void print_line(FILE *out, const char *prefix, const char *text)
 {
     if (text[0] != '\0') {
         (void)fputs(prefix, out);
-        ph_output_safely(out, ph_bytes_str(text), false);
+        ph_terminal_put(out, ph_bytes_str(text));
         (void)fputc('\n', out);
     }
 }
@@ -44,7 +44,7 @@ static void print_alike(FILE *out, const json_t *first, json_t *rest)
     for (void *at = json_object_iter(domains); at != NULL && named < NAMED_DOMAINS_MAX;
          at = json_object_iter_next(domains, at)) {
         (void)fputs(named++ == 0 ? "         Likewise " : ", ", out);
-        ph_output_safely(out, ph_bytes_str(json_object_iter_key(at)), false);
+        ph_terminal_put(out, ph_bytes_str(json_object_iter_key(at)));
     }
     if (json_object_size(domains) > named) {
         (void)fprintf(out, " and %zu more", json_object_size(domains) - named);

@@ -11,6 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "app/cli/terminal.h"
 #include "app/setup/init.h"
 #include "base/mem.h"
 
@@ -86,7 +87,7 @@ int ph_cli_key_generate(const struct ph_cli_call *call)
         printf("{\"fingerprint\": \"%s\"}\n", key->fingerprint);
     } else if (code == EX_OK) {
         printf("%s\n", key->fingerprint);
-        fprintf(
+        ph_terminal_printf(
             stderr,
             "posthouse: note: no backup contains %s. Keep a copy on another machine: without it, the mail is lost\n",
             key->path);

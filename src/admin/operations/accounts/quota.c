@@ -5,6 +5,7 @@
 #include "admin/operations/narrowing.h"
 #include "admin/operations/permission.h"
 #include "auth/address.h"
+#include "base/quantity.h"
 #include "mailbox/counts/counts.h"
 #include "mailbox/user/quota.h"
 
@@ -31,24 +32,10 @@ int ph_op_find_whose(struct ph_operation *op, struct ph_bytes text, struct ph_op
 
 /* ---- quota set ---- */
 
-/* "10G", "5000": decimal digits, and of octets K, M, G or T for powers of 1024. */
 static bool parse_amount(struct ph_bytes text, bool has_units, uint64_t *out_amount)
 {
-    static const char units[] = "KMGT";
-    unsigned shift = 0;
-    for (unsigned i = 0; has_units && text.len > 1 && i < sizeof units - 1; i++) {
-        if (ph_ascii_lower((char)text.ptr[text.len - 1]) == ph_ascii_lower(units[i])) {
-            shift = 10 * (i + 1);
-            text.len--;
-            break;
-        }
-    }
-    uint64_t number;
-    if (!ph_bytes_to_u64(text, &number) || number > (uint64_t)INT64_MAX >> shift) {
-        return false;
-    }
-    *out_amount = number << shift;
-    return true;
+    return ph_quantity_parse(text, has_units ? "bytes" : "", out_amount) == PH_QUANTITY_OK &&
+           *out_amount <= INT64_MAX;
 }
 
 bool ph_op_quota_parse(struct ph_bytes text, enum ph_quota_type type, uint64_t *out_max)

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "app/cli/terminal.h"
 #include "base/path_error.h"
 #include "blob/segment/store.h"
 
@@ -53,7 +54,7 @@ static int create(struct ph_copy_directory *copy, struct ph_error *err)
 
 int ph_copy_directory_renew(struct ph_copy_directory *copy, const char *reason, struct ph_error *err)
 {
-    fprintf(stderr, "posthouse: warning: starting a new copy in %s: %s\n", copy->path, reason);
+    ph_terminal_printf(stderr, "posthouse: warning: starting a new copy in %s: %s\n", copy->path, reason);
     ph_side_store_close(&copy->store);
     return create(copy, err);
 }

@@ -6,6 +6,7 @@
 #include "admin/script_import.h"
 #include "app/cli/remote.h"
 #include "app/cli/restore/restore-private.h"
+#include "app/cli/terminal.h"
 #include "auth/identity.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
@@ -221,7 +222,7 @@ static void report_script(struct account *a, const char *name, bool is_active)
                                      a->r->is_dry ? "to restore" : "restored",
                                      is_active ? active : ", inactive"));
     if (has_redirect(a, name)) {
-        fprintf(
+        ph_terminal_printf(
             stderr,
             "posthouse: warning: the script \"%s\" sends mail elsewhere: review `posthouse user show %s`\n",
             name, a->user);
