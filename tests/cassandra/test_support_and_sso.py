@@ -18,7 +18,7 @@ def provider():
 
 @pytest.fixture(scope="module")
 def two(make_keyspace, provider):
-    settings = make_keyspace() | support_login.SETTINGS | sso.settings(provider)
+    settings = make_keyspace(profile="deferred") | support_login.SETTINGS | sso.settings(provider)
     with Server(settings, logins.listeners("admin")) as first, Server(settings, logins.listeners("admin")) as second:
         first.domain_add("example.org")
         yield first, second

@@ -389,7 +389,8 @@ class Organisation:
         helper = self.pick(lambda one: one is not person and not one.is_suspended)
         if not helper:
             return False
-        self.site.run("admin", "add", helper.address, "--role", "helpdesk")
+        self.site.run("admin", "add", helper.address, "--role", "auditor")
+        helper.is_auditor = True
         self.site.run("support", "grant", person.address, "--to", helper.address, "--reason", "a ticket")
         self.support.append((person, helper, (person.address, helper.address)))
         assert self.site.login(f"{person.address}*{helper.address}", helper.password) == logins.OK
