@@ -90,7 +90,8 @@ def test_removing_a_domain_never_widens_a_role(server):
     server.cli("domain", "remove", "gone.example")
     server.domain_add("gone.example")
     assert not console.is_signed_in()
-    assert [cli(server, "user", "show", one)["administrator"] for one in (only, both)] == [None, {"role": "helpdesk", "domains": "example.org"}]
+    roles = [cli(server, "user", "show", one)["administrator"] for one in (only, both)]
+    assert roles == [None, {"role": "helpdesk", "domains": "example.org"}]
 
 
 @pytest.mark.parametrize(("command", "keeps_role"), [("suspend", True), ("revoke-tokens", True), ("leave", False), ("lockdown", False)])
@@ -166,7 +167,8 @@ def test_changes_need_the_password_and_are_audited(server):
     for name in ("off", "recovery-codes"):
         assert page.send("POST", f"second-factor/{name}", {"password": "wrong"})[0] == 403
     new = page.call("POST", "second-factor/recovery-codes", {"password": PASSWORD})["recovery_codes"]
-    assert [Page(server).send("POST", "session", {"user": user, "password": PASSWORD, "code": one[0]})[0] for one in (old, new)] == [401, 200]
+    for codes, status in ((old, 401), (new, 200)):
+        assert Page(server).send("POST", "session", {"user": user, "password": PASSWORD, "code": codes[0]})[0] == status
     assert page.call("GET", "second-factor")["recovery_codes_left"] == 9
     page.token = page.call("POST", "password", {"current": PASSWORD, "new": "another password"})["token"]
     page.token = page.call("POST", "second-factor/off", {"password": "another password"})["token"]

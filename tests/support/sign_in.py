@@ -93,7 +93,8 @@ def scram_succeeds(server, user):
         one.begin("SCRAM-SHA-256", f"n,,{first}")
         challenge = base64.b64decode(one.read()[2:]).decode()
         fields = dict(part.split("=", 1) for part in challenge.split(","))
-        key = hmac.digest(hashlib.pbkdf2_hmac("sha256", PASSWORD.encode(), base64.b64decode(fields["s"]), int(fields["i"])), b"Client Key", "sha256")
+        salted = hashlib.pbkdf2_hmac("sha256", PASSWORD.encode(), base64.b64decode(fields["s"]), int(fields["i"]))
+        key = hmac.digest(salted, b"Client Key", "sha256")
         final = f"c=biws,r={fields['r']}"
         signature = hmac.digest(hashlib.sha256(key).digest(), f"{first},{challenge},{final}".encode(), "sha256")
         proof = base64.b64encode(bytes(a ^ b for a, b in zip(key, signature, strict=True))).decode()
