@@ -173,6 +173,7 @@ def test_the_organisation_survives_in_a_backup_of_its_domain(site, make_site, se
         ignored = dict.fromkeys(("last_login", "administrator", "support_grants"))  # rights over the site stay with it
         shown = [one.json("user", "show", person.address) | ignored for one in (site, restored)]
         assert shown[0] == shown[1]
+        person.is_auditor = False
     organisation.site = restored
     organisation.check_policy()
     organisation.check_holds()

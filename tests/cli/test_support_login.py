@@ -38,7 +38,8 @@ def test_arguments(store):
     good = ["--to", helper, "--reason", "a ticket"]
     for words, problem in (
         ([user, *good[:2]], "--reason is required"), ([user, *good[2:]], "--to is required"),
-        ([user, *good, "--for", "25h"], "up to 24h"), ([user, *good, "--for", "30"], "a duration"), ([user, *good, "--for", "0s"], "a duration"),
+        ([user, *good, "--for", "25h"], "up to 24h"), ([user, *good, "--for", "30"], "a duration"),
+        ([user, *good, "--for", "0s"], "a duration"),
         ([user, *good[:3], "two\nlines"], "one line"), (["nobody@example.org", *good], "nobody@example.org"),
         (["outside@example.com", *good], "no role that covers"), ([helper, "--to", user, *good[2:]], "no role that covers"),
         ([helper, *good], "the same account"),

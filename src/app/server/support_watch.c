@@ -13,7 +13,6 @@
 #include <time.h>
 
 #include "admin/audit.h"
-#include "admin/operations/operations-private.h"
 #include "auth/delegated.h"
 #include "auth/support.h"
 #include "auth/support_login.h"
@@ -182,7 +181,7 @@ static void *run(void *ctx)
 static void audit(const struct ph_admin *admin, const struct ph_support_login *login)
 {
     struct ph_buf actor = PH_BUF(SIZE_MAX);
-    json_t *arguments = json_pack("{s:o}", "user", ph_op_string(login->user));
+    json_t *arguments = json_pack("{s:s%}", "user", (const char *)login->user.ptr, login->user.len);
     ph_buf_str(&actor, "admin:");
     ph_buf_bytes(&actor, login->administrator);
     const struct ph_admin_request request = {
