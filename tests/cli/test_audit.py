@@ -21,6 +21,7 @@ UNRECORDED = {
     "sender list", "mirror status",
     "audit", "backup state", "check", "connection list", "deliver", "dkim list", "domain describe", "domain list", "health",
     "hold list",
+    "admin list", "support list",
     "history", "import look", "index status", "lockout list", "mailbox list", "mailbox rights", "mailbox status", "metrics",
     "queue lanes", "queue list", "quota limits", "quota list", "quota show", "sieve list", "sieve test", "status", "task await",
     "task list", "task show", "token list", "user list", "user show", "user verify", "vacation show",

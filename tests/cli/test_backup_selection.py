@@ -23,9 +23,9 @@ TABLES = ["domains", "user", "rrt", "quotaLimit", "admintoken", "subscription", 
 # Each kind of account data (admin/account_data.c) needs a decision in migrate/store/selection_rows.c.
 COPIED_KINDS = """display_name suspended closed login_limits oidc_subject last_login tokens app_passwords push_subscriptions
     mailboxes special_uses forwards aliases groups metadata shares subscriptions quota retention vacation script_redirects scripts
-    duplicates delegates sender_rules policy may_forward_to route submissions shared_mailbox directory_link holds"""
+    duplicates delegates sender_rules policy may_forward_to route submissions shared_mailbox directory_link holds second_factor"""
 KINDS_OF_OTHERS = "forwarded_by shared_with_user send_as poster_of journal_of"  # copied if their owner is selected
-OMITTED_KINDS = "web_sessions"
+OMITTED_KINDS = "web_sessions role support_grants"
 # So does each derived id. These are no ids of annotations, or their annotations are left out.
 OMITTED_IDS = {("#task", None), ("#web-sessions", ""), ("#sieve", "james-ids"), ("#sieve-id", None), ("#private", "INBOX"), ("#feed", ""),
                ("#duty", None), ("counts", None), ("counts", ""), ("thread", None), ("outbound", None), ("#moved", None),
@@ -170,8 +170,10 @@ def test_the_organisation_survives_in_a_backup_of_its_domain(site, make_site, se
     assert OTHER.encode() not in content_of(backup)
     restored = serve(make_site, backup)
     for person in organisation.staff():
-        shown = [one.json("user", "show", person.address) | {"last_login": None} for one in (site, restored)]
+        ignored = dict.fromkeys(("last_login", "administrator", "support_grants"))  # rights over the site stay with it
+        shown = [one.json("user", "show", person.address) | ignored for one in (site, restored)]
         assert shown[0] == shown[1]
+        person.is_auditor = False
     organisation.site = restored
     organisation.check_policy()
     organisation.check_holds()
