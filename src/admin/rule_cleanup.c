@@ -3,6 +3,7 @@
 
 #include "admin/account_data.h"
 #include "auth/roles.h"
+#include "auth/tokens.h"
 
 typedef bool term_test(struct ph_bytes term, struct ph_bytes wanted);
 
@@ -132,6 +133,7 @@ int ph_rules_forget_domain(const struct ph_rule_job *job, struct ph_bytes domain
 {
     int result = ph_account_learn_changes(job->admin, job->err);
     result = result == PH_OK ? ph_roles_forget_domain(job->admin->accounts, domain, job->err) : result;
+    result = result == PH_OK ? ph_token_forget_domain(job->admin->db, domain, job->err) : result;
     *out_warning = NULL;
     for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
         size_t count = 0;

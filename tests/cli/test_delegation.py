@@ -39,9 +39,9 @@ def test_operations_of_the_site_are_not_offered(hosting):
 def test_lists_have_the_own_domain(hosting):
     caller, own = hosting.caller, hosting.own
     hosting.site.session(own["user"])
-    for path in ("/users", "/quota/users", "/mappings", "/holds", "/policy/send-as", "/policy/senders", "/policy/posters", "/policy/settings",
-                 "/policy/retention", "/policy/forwarding", "/mailQueues/outgoing/mails", "/trace?since=1h", "/audit", "/tasks",
-                 "/servers/channels", f"/users/{own['user']}/history"):
+    for path in ("/users", "/quota/users", "/mappings", "/holds", "/policy/send-as", "/policy/senders", "/policy/posters",
+                 "/policy/settings", "/policy/retention", "/policy/forwarding", "/mailQueues/outgoing/mails", "/trace?since=1h", "/audit",
+                 "/tasks", "/servers/channels", f"/users/{own['user']}/history"):
         assert OWN in (text := json.dumps(caller.get(path))) and MARKER not in text, path
         assert MARKER in json.dumps(hosting.host.get(path)) or "history" in path, path
     assert caller.get("/mailQueues/outgoing")["size"] == 1
@@ -63,6 +63,7 @@ def test_history_stays_with_its_domain(hosting):
 def test_limits_of_the_site_cannot_be_raised(hosting):
     caller, user = hosting.caller, hosting.own["user"]
     assert [caller.status("PUT", f"/quota/users/{user}", {"count": count}) for count in (101, -1, 100, None)] == [403, 403, 204, 204]
+    assert caller.status("POST", f"/policy/retention/{user}/apply?messagesPerSecond=1") == 403
 
     def put(key, value, name=user):
         return caller.status("PUT", f"/policy/settings/{name}/{key}", {"value": value})
@@ -131,6 +132,6 @@ def test_access_and_reads_are_in_the_audit_of_the_user(hosting):
     def listed(kind):
         return [one["operation"] for one in reversed(site.json("audit", "--user", user, "--type", kind))]
 
-    assert listed("access") == ["user passwd", "app-password create", "token create", "alias add", "sieve put", "mailbox grant", "alias add",
-                                "send-as grant", "policy set", "policy set"]
+    assert listed("access") == ["user passwd", "app-password create", "token create", "alias add", "sieve put", "mailbox grant",
+                                "alias add", "send-as grant", "policy set", "policy set"]
     assert listed("read") == ["queue show", "sieve apply"]

@@ -37,7 +37,8 @@ def test_a_token_is_limited_to_its_domains(server):
 
 
 def test_lockouts_of_other_domains_are_hidden():
-    settings = {"auth": {**SETTINGS["auth"], "failures": 3, "failing_users_per_address": 5, "failure_delay_ms": 0, "plaintext_networks": ["127.0.0.0/8"]}}
+    auth = {"failures": 3, "failing_users_per_address": 5, "failure_delay_ms": 0, "plaintext_networks": ["127.0.0.0/8"]}
+    settings = {"auth": SETTINGS["auth"] | auth}
     with Store(settings=settings, listeners=logins.listeners("admin")) as server:
         for domain in ("one.example", "two.example"):
             server.domain_add(domain)
@@ -121,7 +122,8 @@ def test_the_help_desk_works_without_reading_mail(server):
     api = client(server, "desk", "read,helpdesk", ["one.example"])
     assert api.status("PUT", f"/users/{ANN}?force", {"password": "another-long-password"}) == 204
     assert api.status("PUT", "/users/new@one.example?force", PASSWORD) == 403
-    assert api.status("GET", f"/deletedMessages/users/{ANN}") == api.status("POST", f"/deletedMessages/users/{ANN}/messages", {"criteria": []}) == 403
+    assert api.status("GET", f"/deletedMessages/users/{ANN}") == 403
+    assert api.status("POST", f"/deletedMessages/users/{ANN}/messages", {"criteria": []}) == 403
     task = api.finish(api.send("POST", f"/deletedMessages/users/{ANN}?action=restore", {"criteria": []}))
     assert task["status"] == "completed" and "diagnosis" not in str(task)
     assert api.status("GET", f"/users/{ANN}/mailboxes/INBOX/messages/{message['id']}") == 403

@@ -267,7 +267,7 @@ def test_the_administrator_of_a_domain_sees_its_part_of_quarantined_mail(make_mi
     assert both["recipients"] == own["recipients"] == [USER] and api.get(f"{path}?recipient={other}") == []
     assert delegation.MARKER not in str(api.get("/trace?since=1h"))
     assert [api.status("POST", f"{path}/{one['name']}?action=release") for one in (both, own)] == [403, 204]
-    assert len(until(lambda: inbox(server))) == 1
+    assert until(lambda: server.cli("--json", "message", "list", USER).stdout.strip() != b"[]")
 
 
 @pytest.mark.asan

@@ -100,8 +100,8 @@ BODIES = {
     "Password": {"password": PASSWORD}, "DkimOptions": {"algorithm": "ed25519"}, "LoginSettings": {"protocols": "all"},
     "AppPasswordOptions": {"name": "tablet"}, "SenderAction": {"action": "block"}, "PolicyValue": {"value": "tag"},
     "RetentionDays": {"days": "400"}, "NextHop": {"hop": "default"}, "SearchCriteria": {"text": "Text"}, "Vacation": {"textBody": "Away"},
-    "SieveScript": b"keep;", "Message": letter("test"), "DeletedQuery": {"criteria": []}, "HoldReason": {"reason": "a lawsuit"}, "Quota": {"count": 50},
-    "Limit": 50, "QueueFlush": {"delayed": False}, "Names": ["{user}"], "DomainName": b"{domain}",
+    "SieveScript": b"keep;", "Message": letter("test"), "DeletedQuery": {"criteria": []}, "HoldReason": {"reason": "a lawsuit"},
+    "Quota": {"count": 50}, "Limit": 50, "QueueFlush": {"delayed": False}, "Names": ["{user}"], "DomainName": b"{domain}",
     "RouteTest": {"from": "zed@example.net", "to": "{user}"}, "DkimImport": {"privateKey": "{private_key}"},
 }  # fmt: skip
 # The values of a path that differ from those of their name, by a part of "METHOD path". Later entries win.
@@ -110,7 +110,8 @@ VALUES = [
     ("/mappings/address", {"address": "{user}"}), ("/domainMappings", {"domain": "{source}"}),
     ("/shared-mailboxes", {"address": "{shared}"}), ("/rename", {"address": "{free}"}),
     ("/policy/send-as", {"address": "{target}"}), ("/quota/domains", {"name": "{domain}"}),
-    ("/rights", {"name": "Work"}), ("/app-passwords", {"name": "phone"}), ("/sieve", {"name": "spare"}), ("/mailQueues", {"id": "{queued}"}),
+    ("/rights", {"name": "Work"}), ("/app-passwords", {"name": "phone"}), ("/sieve", {"name": "spare"}),
+    ("/mailQueues", {"id": "{queued}"}),
     ("/holds", {"name": "{target}", "id": "{hold}"}), ("DELETE /deletedMessages", {"id": "{deleted}"}),
     ("POST /domains/{domain}/dkim/{selector}", {"selector": "imported"}), ("DELETE /policy/forwarding", {"target": "example.net"}),
 ]  # fmt: skip
@@ -125,9 +126,9 @@ QUERIES = {
     "DELETE /deletedMessages": "scope=expired", "POST /mailQueues/{queue}/mails": "action=retry&user={user}",
     "DELETE /mailQueues/{queue}/mails": "user={target}", "PATCH /mailQueues/{queue}/mails": "delayed=true",
     "POST /mailQueues/{queue}/mails/{id}": "action=hold", "POST /tasks": "task=recompute-quotas", "DELETE /tasks": "olderThan=1d",
-    "POST /mailboxes": "task=RecomputeMailboxCounters", "POST /messages": "task=SolveInconsistencies", "DELETE /blobs": "scope=unreferenced",
-    "POST /quota/users": "task=RecomputeCurrentQuotas", "DELETE /messages": "olderThan=1d&user={user}", "POST /servers": "reload-certificate",
-    "GET /audit": "limit=1000",
+    "POST /mailboxes": "task=RecomputeMailboxCounters", "POST /messages": "task=SolveInconsistencies",
+    "POST /quota/users": "task=RecomputeCurrentQuotas", "DELETE /messages": "olderThan=1d&user={user}",
+    "GET /audit": "limit=1000", "DELETE /blobs": "scope=unreferenced", "POST /servers": "reload-certificate",
 }  # fmt: skip
 # An Ed25519 key in PKCS #8 whose bytes are all zero.
 PRIVATE_KEY = "-----BEGIN PRIVATE KEY-----\\nMC4CAQAwBQYDK2VwBCIEI" + "A" * 43 + "\\n-----END PRIVATE KEY-----\\n"
@@ -198,7 +199,8 @@ class Hosting:
 
     def __init__(self, stack, settings=None):
         resolver = "{}:{}".format(*stack.enter_context(NameServer({}, "127.0.0.1", 0)).socket.getsockname())
-        self.site = site = Site(stack, {**SETTINGS, "dns": {"resolvers": [resolver], "dnssec": "off"}, **(settings or {})}, protocols=("smtp", "admin"))
+        settings = {**SETTINGS, "dns": {"resolvers": [resolver], "dnssec": "off"}, **(settings or {})}
+        self.site = site = Site(stack, settings, protocols=("smtp", "admin"))
         for domain in (OTHER, SECOND):
             site.server.domain_add(domain)
         self.host = client(site.server, "host")

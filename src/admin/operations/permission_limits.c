@@ -166,6 +166,10 @@ int ph_admin_check_limits(const struct ph_admin *admin, const struct ph_admin_re
         {"user rename", check_reach, "address"},
         {"shared-mailbox create", check_reach, "address"},
     };
+    /* A slow task would keep those of other domains waiting, and a fast one would load the store. */
+    if (json_object_get(request->arguments, "rate") != NULL) {
+        return refuse(&(struct check){.request = request, .err = err}, "a rate");
+    }
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
         if (strcmp(checks[i].operation, request->operation) == 0) {
             struct check check = {.admin = admin, .request = request, .err = err};

@@ -9,7 +9,6 @@
 #include "auth/address.h"
 #include "auth/holds.h"
 #include "auth/listing.h"
-#include "auth/tokens.h"
 #include "base/mem.h"
 
 enum { PASSWORD_MAX = 4096 };
@@ -31,7 +30,6 @@ int ph_op_domain_remove(struct ph_operation *op)
     result = result == PH_OK ? ph_domain_canonical(domain, &op->arena, &canonical, op->err) : result;
     result = result == PH_OK ? ph_holds_check_free(op->admin->accounts, canonical, op->err) : result;
     result = result == PH_OK ? ph_domain_remove(op->admin->accounts, canonical, op->err) : result;
-    result = result == PH_OK ? ph_token_forget_domain(op->admin->db, canonical, op->err) : result;
     if (result == PH_OK) {
         ph_op_dkim_forget_domain(op, canonical);
         result = ph_op_forget_rules(op, ph_rules_forget_domain, canonical);

@@ -30,9 +30,11 @@ static struct ph_bytes bytes_of(const json_t *value)
                                  : PH_BYTES("");
 }
 
+/* Records of earlier releases lack the member "access". */
 static bool gives_access(const json_t *record)
 {
-    return json_is_true(json_object_get(record, "access"));
+    const char *operation = json_string_value(json_object_get(record, "operation"));
+    return operation != NULL && ph_audit_gives_access(operation, json_object_get(record, "arguments"));
 }
 
 /* Reports whether RECORD sets a journal for all users, or for the domain of USER. */
