@@ -23,11 +23,29 @@ int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domai
     return result;
 }
 
+struct filter {
+    struct ph_operation *op;
+    int (*each)(struct ph_bytes user, void *ctx);
+};
+
+static int pass_covered(struct ph_bytes user, void *ctx)
+{
+    const struct filter *filter = ctx;
+    return ph_bytes_find(user, '@') < user.len && ph_grant_covers(filter->op->request->grant, user)
+               ? filter->each(user, filter->op)
+               : PH_OK;
+}
+
 int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes after,
                     int (*each)(struct ph_bytes user, void *ctx))
 {
     if (domain.len > 0 || !ph_grant_is_limited(op->request->grant)) {
         return ph_user_list_after(op->admin->accounts, domain, after, each, op, op->err);
+    }
+    /* A keyspace has no index of a domain's users, so one scan serves all the domains. */
+    if (!ph_db_traits(op->admin->db)->is_local) {
+        return ph_user_list_after(op->admin->accounts, domain, after, pass_covered,
+                                  &(struct filter){op, each}, op->err);
     }
     int result = PH_OK;
     for (struct ph_bytes rest = op->request->grant->domains; result == PH_OK && rest.len > 0;) {

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Lists for operations with PH_OP_NARROWS. For a caller with limited domains, they read only those domains. Blocking: the store. */
+/* Lists for operations with PH_OP_NARROWS. A caller with limited domains gets only those. Blocking: the store. */
 #ifndef PH_ADMIN_OPERATIONS_NARROWING_H
 #define PH_ADMIN_OPERATIONS_NARROWING_H
 
