@@ -5,6 +5,7 @@
 #include "admin/operations/permission.h"
 #include "auth/account_state.h"
 #include "auth/delegated.h"
+#include "auth/domain_settings.h"
 #include "auth/second_factor.h"
 
 /* Another server may have changed the user less than a poll ago. */
