@@ -5,6 +5,7 @@
 #include "admin/operations/permission.h"
 #include "auth/account_state.h"
 #include "auth/delegated.h"
+#include "auth/domain_settings.h"
 #include "auth/second_factor.h"
 
 /* Another server may have changed the user less than a poll ago. */
@@ -53,7 +54,7 @@ int ph_op_admin_add(struct ph_operation *op)
     if (result == PH_OK) {
         json_object_update_new(op->result, item_of(op, user, &role));
         ph_op_warn(op,
-                   ph_user_is_suspended(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
+                   ph_user_is_blocked(accounts, user) ? "the user is suspended, and cannot sign in" : NULL);
     }
     return result;
 }
