@@ -143,7 +143,14 @@ def test_nobody_takes_over_a_wider_administrator(server):
     for api in narrower:
         assert [api.status(*request) for request in requests] == [403] * len(requests)
     assert client(server, "equal", "read,helpdesk", ["two.example", "one.example"]).status(*requests[0]) == 204
-    assert client(server, "wider").status(*requests[1]) == 201
+    assert narrower[1].status("PUT", "/domains/one.example/suspended") == 403
+    assert narrower[1].status("POST", "/domains/one.example/removal", {"with-users": True}) == 403
+    assert narrower[1].status("PUT", "/domains/two.example/suspended") == 200
+    host = client(server, "host")
+    server.cli("admin", "add", ANN, "--role", "administrator", "--domain", "one.example")
+    assert host.status(*requests[1]) == 201
+    server.cli("admin", "add", ANN, "--role", "administrator")  # who can give roles, which no token can
+    assert host.status(*requests[0]) == 403
 
 
 def test_the_api_document_has_the_scopes(server):

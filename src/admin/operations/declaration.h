@@ -27,7 +27,7 @@ enum ph_op_flag {
     PH_OP_ON_MIRROR = 1 << 8, /* a mirror accepts it although it is a change */
     /* A caller with limited domains needs to name nothing: the operation itself leaves out the rest (ph_op_covers). */
     PH_OP_NARROWS = 1 << 9,
-    /* It removes, locks or unlocks an account. Like PH_OP_ACCESS, it is refused if that user's role is wider than the caller's grant. */
+    /* It removes, locks or unlocks an account, or all of a domain. Like PH_OP_ACCESS, it is refused if that user's role is wider than the caller's grant. */
     PH_OP_CONTROLS = 1 << 14,
     PH_OP_DRY_RUN_READS = 1 << 15, /* with "dry-run" it changes nothing, but can show mail */
 };

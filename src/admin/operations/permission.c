@@ -149,7 +149,33 @@ static bool includes(const struct ph_grant *grant, const struct ph_grant *other)
 {
     const unsigned implied =
         (grant->scopes & PH_TOKEN_ALL) == PH_TOKEN_ALL ? PH_TOKEN_HELPDESK | PH_TOKEN_COMPLIANCE : 0;
-    return (other->scopes & ~(grant->scopes | implied)) == 0 && ph_grant_covers_all(grant, other->domains);
+    const unsigned unusable = ph_grant_is_limited(other) ? PH_TOKEN_ROLES : 0; /* it needs all domains */
+    return (other->scopes & ~(grant->scopes | implied | unusable)) == 0 &&
+           ph_grant_covers_all(grant, other->domains);
+}
+
+static bool is_wider(const struct ph_admin *admin, const struct ph_grant *grant, struct ph_bytes user,
+                     struct ph_arena *arena)
+{
+    struct ph_role role;
+    /* Rules accept an address in angle brackets, and with a final dot. */
+    user = ph_without_brackets(ph_bytes_trim(user));
+    user.len -= user.len > 0 && user.ptr[user.len - 1] == '.' ? 1 : 0;
+    return ph_user_canonical(admin->accounts, user, arena, &user, NULL) == PH_OK &&
+           ph_role_get(admin->accounts, user, arena, &role) && !includes(grant, &role.grant);
+}
+
+static bool has_wider_user(const struct ph_admin *admin, const struct ph_grant *grant, struct ph_bytes domain,
+                           struct ph_arena *arena)
+{
+    const struct ph_administrator *one = ph_domain_canonical(domain, arena, &domain, NULL) == PH_OK
+                                             ? ph_roles_list(admin->accounts, arena)
+                                             : NULL;
+    while (one != NULL &&
+           (!ph_bytes_eq(ph_grant_domain_of(one->user), domain) || includes(grant, &one->role.grant))) {
+        one = one->next;
+    }
+    return one != NULL;
 }
 
 static int check_role(const struct ph_admin *admin, const struct ph_admin_request *request,
@@ -159,20 +185,17 @@ static int check_role(const struct ph_admin *admin, const struct ph_admin_reques
     if ((declaration->flags & (PH_OP_ACCESS | PH_OP_CONTROLS)) == 0) {
         return PH_OK;
     }
+    const json_t *user = ph_op_first_name(declaration, request->arguments);
+    const json_t *domain = json_object_get(request->arguments, "domain");
     struct ph_arena arena;
-    struct ph_bytes user = ph_op_bytes_of(ph_op_first_name(declaration, request->arguments));
-    struct ph_role role;
     ph_arena_init(&arena, 0);
-    /* Rules accept an address in angle brackets, and with a final dot. */
-    user = ph_without_brackets(ph_bytes_trim(user));
-    user.len -= user.len > 0 && user.ptr[user.len - 1] == '.' ? 1 : 0;
-    const bool is_wider = ph_user_canonical(admin->accounts, user, &arena, &user, NULL) == PH_OK &&
-                          ph_role_get(admin->accounts, user, &arena, &role) &&
-                          !includes(request->grant, &role.grant);
+    const bool is_refused = user != NULL
+                                ? is_wider(admin, request->grant, ph_op_bytes_of(user), &arena)
+                                : has_wider_user(admin, request->grant, ph_op_bytes_of(domain), &arena);
     ph_arena_fini(&arena);
-    return is_wider ? ph_fail(err, PH_EDENIED, "%s: the user is an administrator with rights that you lack",
-                              request->operation)
-                    : PH_OK;
+    return is_refused ? ph_fail(err, PH_EDENIED, "%s: %s an administrator with rights that you lack",
+                                request->operation, user != NULL ? "the user is" : "the domain has")
+                      : PH_OK;
 }
 
 /* ---- The check ---- */
