@@ -188,7 +188,7 @@ def check_removal_and_return(site):
     ann, amy = customer(site, domain, "ann", "amy")
     [bob] = customer(site, "stays.example", "bob")
     site.server.alias_add(f"info@{domain}", ann)
-    site.server.alias_add("old@stays.example", f"info@{domain}")
+    site.server.alias_add("@stays.example", f"@{domain}")
     assert site.receive(ann) == site.receive(bob) == 250
     site.run("domain", "set", domain, "--user-limit", "2", "--total-bytes", "1G", "--isolation", "on")
     site.run("domain", "suspend", domain)
@@ -208,7 +208,7 @@ def check_removal_and_return(site):
     task = site.json("task", "submit", *remove)["taskId"]
     assert site.json("task", "await", task)["status"] == "completed"
     assert domain not in json.dumps([site.json(kind, "list") for kind in ("domain", "user", "policy")])
-    assert [one["address"] for one in site.json("alias", "list") if domain in json.dumps(one)] == ["old@stays.example"]
+    assert [one["address"] for one in site.json("alias", "list") if domain in json.dumps(one)] == ["@stays.example"]
     assert len(site.json("audit", "--operation", "user remove", "--user", ann)) == 1 and site.inbox(bob) == ["hello"]
     site.server.domain_add(domain)
     fresh = site.json("domain", "show", domain)
