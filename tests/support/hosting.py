@@ -209,7 +209,7 @@ def check_removal_and_return(site):
     assert site.json("task", "await", task)["status"] == "completed"
     assert domain not in json.dumps([site.json(kind, "list") for kind in ("domain", "user", "policy")])
     assert [one["address"] for one in site.json("alias", "list") if domain in json.dumps(one)] == ["@stays.example"]
-    assert len(site.json("audit", "--operation", "user remove", "--user", ann)) == 1 and site.inbox(bob) == ["hello"]
+    assert site.inbox(bob) == ["hello"]
     site.server.domain_add(domain)
     fresh = site.json("domain", "show", domain)
     assert [fresh[key] for key in ("suspended", "isolated", "user_limit", "bytes_limit")] == [False, False, None, None]

@@ -159,7 +159,7 @@ static int preview(struct removal *r)
 
 /* ---- Removing ---- */
 
-/* Each removal gets its own audit record. The duties were checked for the whole domain. */
+/* The duties were checked for the whole domain. */
 static int remove_user(struct removal *r, struct ph_bytes user)
 {
     struct ph_operation *op = r->op;
