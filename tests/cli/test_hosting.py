@@ -84,7 +84,8 @@ def test_only_a_caller_for_all_domains_changes_a_domain(stack):
     assert host.get("domainDetails", search="EXAMPLE.o") == [shown]
     everything, host.token = host.token, store.json("token", "create", "own", "--scope", "all", "--domain", DOMAIN)["token"]
     assert host.get("domainDetails") == [host.get("domains", DOMAIN, "details")] == [shown]
-    assert {host.status("PUT", "domains", DOMAIN, "settings", body={"user_limit": "none"}), host.status("DELETE", "domains", DOMAIN, "suspended"),
+    assert {host.status("PUT", "domains", DOMAIN, "settings", body={"user_limit": "none"}),
+            host.status("DELETE", "domains", DOMAIN, "suspended"),
             host.status("POST", "domains", DOMAIN, "removal", body={"with-users": True}),
             host.status("GET", "domains", "other.example", "details")} == {403}
     assert store.code("policy", "unset", DOMAIN, "user-limit") != 0
