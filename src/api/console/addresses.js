@@ -40,7 +40,7 @@ function addAction(context, type, label, fields, addressOf) {
   });
 }
 
-const addAddress = (context, type) => addAction(context, type, `Add ${type}`, [["address", TYPES[type].source]], (values) => values.address);
+export const addAddress = (context, type) => addAction(context, type, `Add ${type}`, [["address", TYPES[type].source]], (values) => values.address);
 
 // Returns the button that adds a target to the page's address.
 export const addTarget = (context, type) => addAction(context, type, type === "group" ? "Add member" : "Add target", [], () => context.name);
@@ -53,7 +53,7 @@ function summary({ targets: first, targetCount }) {
 export const addressList = (context, type, domain) => pagedList(context, {
   caption: TYPES[type].title,
   search: domain ? undefined : "Address or target",
-  whenEmpty: domain ? ["This domain has no aliases. Add them under ", link("#/aliases", "Aliases"), "."] : `There are no ${TYPES[type].page} yet. Add the first one.`,
+  whenEmpty: domain ? "This domain has no aliases yet. Add the first one." : `There are no ${TYPES[type].page} yet. Add the first one.`,
   load: (page) => get("/addresses", { ...page, type, ...(domain && { search: `@${domain}` }) }),
   cursor: (one) => one.address,
   columns: [[TYPES[type].source, (one) => link(`#${path(TYPES[type].page, one.address)}`, one.address), "title"], [TYPES[type].targets, summary]],

@@ -1,6 +1,6 @@
 // The audit log, with filters.
 
-import { filters, pagedList } from "./list.js";
+import { filters, pagedList, pageSize } from "./list.js";
 import { badge, brief, detail, heading, time } from "./page.js";
 import { get } from "./server.js";
 
@@ -16,7 +16,7 @@ export async function audit(context) {
     ["since", "Since", { type: "date" }], ["until", "Until", { type: "date" }], ["type", "Type", { options: TYPES }]]);
   return [heading("Audit log"), form, await pagedList(context, {
     caption: "Records, newest first",
-    size: 10,
+    size: pageSize() / 2,
     whenEmpty: "No record matches. Try fewer filters.",
     load: (page) => get("/audit", { ...page, ...filter, since: instant(since, "00:00:00"), until: instant(until, "23:59:59") }),
     cursor: (record) => record.id,
@@ -24,8 +24,8 @@ export async function audit(context) {
       ["Time", (record) => time(record.time), "time"],
       ["Operation", (record) => [record.operation, record.result !== "ok" && [" ", badge(record.result, "error")], detail(brief(describe(record.arguments)))], "title"],
       ["Target", (record) => brief(record.target)],
-      ["Actor", (record) => [record.actor, detail(record.sudo_user && `sudo by ${record.sudo_user}`)]],
-      ["From", (record) => [record.remote, detail(`${record.via} on ${record.server}`)]],
+      ["Actor", (record) => [record.actor, detail(record.sudo_user && `sudo by ${record.sudo_user}`),
+        detail(`${record.remote}, ${record.via} on ${record.server}`)]],
     ],
   })];
 }

@@ -6,6 +6,10 @@ import { ask, get, path, query } from "./server.js";
 
 const STATUS = { ok: ["Correct", "good"], missing: ["Missing", "error"], wrong: ["Wrong", "error"], unknown: ["Not checked", "warning"] };
 const KEY_STATES = { active: ["Signing", "good"], pending: ["Pending", "warning"], retired: ["Retired", "note"] };
+const PURPOSES = {
+  mx: "Mail server", address: "Server address", mta_sts: "MTA-STS", mta_sts_host: "MTA-STS host", srv: "Client setup", tls_reports: "TLS reports", tlsa: "DANE",
+  host_spf: "SPF of the server", autoconfig: "Client setup", autodiscover: "Client setup",
+};
 const FOUND_MAX = 5;
 
 const needsWork = (record) => record.status !== "ok" && record.required;
@@ -14,7 +18,7 @@ function record(one, isOpen) {
   const [text, tone] = STATUS[one.status];
   const found = one.found.slice(0, FOUND_MAX).map((value) => element("div", {}, code(brief(value, 500))));
   return element("details", { class: "record", open: isOpen },
-    element("summary", {}, badge(text, one.status === "missing" && !one.required ? "note" : tone), " ", element("strong", {}, one.purpose), " ",
+    element("summary", {}, badge(text, one.status === "missing" && !one.required ? "note" : tone), " ", element("strong", {}, PURPOSES[one.purpose] ?? one.purpose.toUpperCase()), " ",
       element("span", { class: "note" }, `${one.type} ${one.name}`)),
     facts([
       ["Name", copyable(`the name ${one.name}`, one.name)],

@@ -1,7 +1,7 @@
 // The page of one domain.
 
 import { action, finished } from "./actions.js";
-import { addressList } from "./addresses.js";
+import { addAddress, addressList } from "./addresses.js";
 import { dkim, dns } from "./dns.js";
 import { domainState } from "./domains.js";
 import { back } from "./links.js";
@@ -80,7 +80,7 @@ export async function domain(context) {
   const { name } = context;
   const details = await get(path("domains", name, "details"));
   return [
-    back("#/domains", "Domains"), heading(name, addUser(context, name)),
+    back("#/domains", "Domains"), heading(name, context.tab === "aliases" ? addAddress(context, "alias") : ["", "users"].includes(context.tab) && addUser(context, name)),
     details.suspended && notice("error", "This domain is suspended. Its users cannot log in or send."),
     await tabbed(context, `#${path("domains", name)}`, [
       ["", "Summary", async () => [columns(await section("Usage and limits", () => usage(context, details)), state(context, details)),

@@ -2,7 +2,7 @@
 
 import { action, finished } from "./actions.js";
 import { traceLink } from "./links.js";
-import { filters, pagedList } from "./list.js";
+import { filters, pagedList, pageSize } from "./list.js";
 import { brief, detail, note, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 import { EVENT_NAMES, eventBadge } from "./trace.js";
@@ -30,21 +30,21 @@ export function deleted(context) {
 }
 
 export async function events(context) {
-  const [form, { event, text }] = filters(context, [["event", "Event", { options: [["", "Any"], ...EVENT_NAMES] }], ["text", "Address, mailbox or reason"]]);
+  const [form, { event, text }] = filters(context, [["event", "Event", { options: [["", "Any"], ...EVENT_NAMES] }], ["text", "Containing", { placeholder: "Address, mailbox or reason" }]]);
   const read = (page) => get(path("users", context.name, "history"), { ...page, newest: true });
   const matches = (one) => (!event || one.event === event) && Object.values(one).join("\n").toLowerCase().includes(text.toLowerCase());
   const recent = (event || text) && await read({ limit: FILTERED_EVENTS });
   return [form, recent.length === FILTERED_EVENTS && note(`The filter covers the newest ${FILTERED_EVENTS} events. Trace searches all of them.`),
     await pagedList(context, {
       caption: "Events, newest first",
+      size: pageSize() / 2,
       whenEmpty: recent ? "No event matches." : "Nothing is recorded for this user yet.",
       load: recent ? async ({ offset, limit }) => recent.filter(matches).slice(Number(offset), Number(offset) + limit) : read,
       columns: [
         ["Time", (one) => traceLink(one.trace || one.message, time(one.time)) ?? time(one.time), "time"],
-        ["Event", (one) => [eventBadge(one.event), detail(brief(one.reason))]],
-        ["Sender", (one) => brief(one.sender)],
+        ["Event", (one) => [eventBadge(one.event), " ", brief(one.to_mailbox ? `${one.mailbox} → ${one.to_mailbox}` : one.mailbox, 80), detail(brief(one.reason))]],
+        ["Sender", (one) => brief(one.sender, 80)],
         ["Recipient", (one) => brief(one.recipient ?? one.to)],
-        ["Mailbox", (one) => brief(one.to_mailbox ? `${one.mailbox} → ${one.to_mailbox}` : one.mailbox)],
         ["Client", (one) => [one.protocol, detail(one.remote)]],
       ],
     })];

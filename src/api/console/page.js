@@ -1,5 +1,8 @@
 // What the views of the console and of the self-service page are made of. Text is always set as text, never as HTML.
 
+// These characters would reverse the text that follows them, which may be an address that the reader relies on.
+const DIRECTION_CONTROLS = /[\u202a-\u202e\u2066-\u2069]/g;
+
 // Children may be nested arrays. Those that are null, undefined or false are left out.
 export const present = (children) => children.flat(Infinity).filter((child) => child !== null && child !== undefined && child !== false);
 
@@ -10,7 +13,7 @@ export function element(name, attributes = {}, ...children) {
     else if (value === true) made.setAttribute(key, "");
     else if (value !== false && value !== null && value !== undefined) made.setAttribute(key, value);
   }
-  made.append(...present(children).map((child) => (child instanceof Node ? child : String(child))));
+  made.append(...present(children).map((child) => (child instanceof Node ? child : String(child).replace(DIRECTION_CONTROLS, "\ufffd"))));
   return made;
 }
 
@@ -29,10 +32,13 @@ export function octets(count) {
   return `${value.toFixed(at === 0 || value >= 100 ? 0 : 1)} ${units[at]}`;
 }
 
-// Shows an RFC 3339 date in the browser's time zone, or else OTHERWISE.
-export function time(text, otherwise = "", timeStyle = "short") {
+// Shows an RFC 3339 date in the browser's time zone, or else OTHERWISE. The current year is left out.
+export function time(text, otherwise = "", hasSeconds = false) {
   if (!text || Number.isNaN(Date.parse(text))) return otherwise && element("span", { class: "note" }, otherwise);
-  return element("time", { datetime: text, title: text }, new Date(text).toLocaleString(undefined, { dateStyle: "medium", timeStyle }));
+  const date = new Date(text);
+  const year = date.getFullYear() === new Date().getFullYear() ? undefined : "numeric";
+  return element("time", { datetime: text, title: text },
+    date.toLocaleString(undefined, { year, month: "short", day: "numeric", hour: "numeric", minute: "2-digit", second: hasSeconds ? "2-digit" : undefined }));
 }
 
 // Shortens a text whose length others decide. The tooltip has all of it.

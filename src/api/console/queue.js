@@ -2,7 +2,7 @@
 
 import { action, finished } from "./actions.js";
 import { back, traceLink } from "./links.js";
-import { filters, local, pagedList, section } from "./list.js";
+import { filters, local, pagedList, pageSize, section } from "./list.js";
 import { actions, badge, brief, capitalized, card, detail, element, facts, heading, link, note, number, octets, preformatted, time } from "./page.js";
 import { ask, get, path, query } from "./server.js";
 import { isLimited, may } from "./session.js";
@@ -42,13 +42,12 @@ function mailActions(context, mail, leave) {
   ];
 }
 
-function bulkActions(context, filter, verbs) {
-  const isFiltered = Object.values(filter).some(Boolean);
+function bulkActions(context, filter, isFiltered, verbs) {
   if (isLimited() && !filter.user) return null; // a task must name whose mail it changes
   return verbs.map((verb) => action(context, `queue ${verb.toLowerCase()}`, `${verb} ${isFiltered ? "matching" : "all"}`, {
     verb,
     isGrave: verb === "Delete",
-    text: `${verb} ${isFiltered ? "the matching" : "all"} messages, on every page?${verb === "Delete" ? " Their senders are not notified." : ""}`,
+    text: `${verb} ${isFiltered ? "the matching" : "all"} messages of this list, on every page?${verb === "Delete" ? " Their senders are not notified." : ""}`,
     run: () => finished(verb === "Delete" ? ask("DELETE", query(MAILS, filter)) : ask("POST", query(MAILS, { ...filter, action: verb.toLowerCase() }))),
   }));
 }
@@ -60,7 +59,7 @@ async function list(context, { title, help, fixed, verbs, whenEmpty }) {
   let hasMail = false;
   const mails = await pagedList(context, {
     caption: "Messages, oldest first",
-    size: 10,
+    size: pageSize() / 2,
     whenEmpty: isFiltered ? "No message matches." : whenEmpty,
     load: (page) => get(MAILS, { ...filter, ...page }).then((found) => {
       hasMail = found.length > 0;
@@ -75,7 +74,7 @@ async function list(context, { title, help, fixed, verbs, whenEmpty }) {
       ["", (mail) => actions(mailActions(context, mail)), "control"],
     ],
   });
-  return [heading(title, hasMail && bulkActions(context, filter, verbs)), note(help), (hasMail || isFiltered) && form, mails];
+  return [heading(title, hasMail && bulkActions(context, filter, isFiltered, verbs)), note(help), (hasMail || isFiltered) && form, mails];
 }
 
 export const queue = (context) => list(context, {

@@ -16,7 +16,7 @@ async function dmarcCard(context, dmarc) {
   await list(context, "source-", "Sources", dmarc.sources, [
     ["Source", (one) => [brief(one.address), detail(brief(`From ${one.from}`))], "title"],
     ["SPF domain", (one) => brief(one.spf_domain)],
-    ["DKIM domains", (one) => brief(one.dkim_domains.join(", "))],
+    ["Signed by", (one) => brief(one.dkim_domains.join(", "))],
     ["Passed", (one) => number(one.passed), "number"],
     ["Failed", failed, "number"],
   ]), note("Fix each failing source that is yours before you enforce a policy. Anyone can send a report, so never trust an address only because it is listed."));

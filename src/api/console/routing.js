@@ -40,7 +40,7 @@ async function test(context) {
     caption: "Outcomes",
     load: local(outcomes),
     columns: [
-      ["Recipient", (one) => one.recipient || one.user || to, "title"],
+      ["Recipient", (one) => (one.event === "stored" ? one.user : one.recipient || one.user || to), "title"],
       ["Outcome", (one) => eventBadge(one.event), "word"],
       ["Where", (one) => brief(one.mailbox || one.next_hop)],
       ["Reason", (one) => brief(one.reason, 300)],

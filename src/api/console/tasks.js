@@ -2,7 +2,7 @@
 
 import { action } from "./actions.js";
 import { pagedList } from "./list.js";
-import { badge, brief, detail, form, heading, meter, time } from "./page.js";
+import { badge, brief, confirmed, detail, form, heading, meter, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 import { mayAll } from "./session.js";
 
@@ -21,7 +21,10 @@ function stateOf({ status, additionalInformation: { progress, error, findingCoun
 function starter(types, again) {
   const checkboxes = Object.entries(FLAGS).map(([flag, label]) => [flag, label, { type: "checkbox", value: "true" }]);
   const made = form([["task", "Task", { options: types.map((type) => type.task) }], ...checkboxes], "Start",
-    (values) => again(ask("POST", `/tasks?${new URLSearchParams(values)}`)));
+    async (values) => {
+      if (values.task === "erase" && !values.dryRun && !await confirmed("Erase the remains of deleted mail permanently?", "Erase")) return;
+      await again(ask("POST", `/tasks?${new URLSearchParams(values)}`));
+    });
   const update = () => {
     const { flags } = types[made.elements.task.selectedIndex];
     for (const flag of Object.keys(FLAGS)) made.elements[flag].disabled = made.elements[flag].parentElement.hidden = !flags.includes(flag);

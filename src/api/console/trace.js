@@ -2,7 +2,7 @@
 
 import { lines } from "./inventory.js";
 import { back } from "./links.js";
-import { filters, local, pagedList } from "./list.js";
+import { filters, local, pagedList, pageSize } from "./list.js";
 import { badge, brief, capitalized, card, columns, detail, element, empty, facts, heading, link, note, notice, time } from "./page.js";
 import { get, query } from "./server.js";
 
@@ -19,7 +19,7 @@ const EVENTS_SHOWN = 8;
 
 export const EVENT_NAMES = [...EVENTS.keys()].map((name) => [name, capitalized(name)]);
 export const eventBadge = (name) => badge(capitalized(name), EVENTS.get(name) || "note");
-export const senderText = (sender) => (sender === "" ? "<> (a bounce or notice)" : brief(sender));
+export const senderText = (sender) => (sender === "" ? "<> (a bounce or notice)" : brief(sender, 80));
 
 // Returns [recipient, events] pairs. An event of the queue names its recipient, and there `user` is the account that sent the message.
 function byRecipient(events) {
@@ -35,12 +35,12 @@ const outcome = (events) => (events.findLast((one) => EVENTS.get(one.event)) ?? 
 
 function step(event, recipient, message) {
   const about = [
-    event.mailbox && (event.to_mailbox ? `From ${event.mailbox} to ${event.to_mailbox}` : `In ${event.mailbox}`),
+    event.mailbox && (event.to_mailbox ? `From ${event.mailbox} to ${event.to_mailbox}` : `Mailbox ${event.mailbox}`),
     event.to && event.to !== recipient && `addressed to ${event.to}`,
     event.sender !== undefined && event.sender !== message.sender && `sender ${event.sender || "<>"}`,
     event.by && `by ${event.by}`, event.protocol, event.remote, event.server && `on ${event.server}`,
   ].filter(Boolean).join(" · ");
-  return element("li", { class: EVENTS.get(event.event) || "note" }, element("strong", {}, capitalized(event.event)), time(event.time, "", "medium"),
+  return element("li", { class: EVENTS.get(event.event) || "note" }, element("strong", {}, capitalized(event.event)), time(event.time, "", true),
     event.reason && element("div", { class: "reason" }, brief(event.reason, 400)), detail(brief(about, 400)));
 }
 
@@ -94,7 +94,7 @@ export async function trace(context) {
   const opener = (one) => (one.id ? link(query("#/trace", { message: one.id }), time(one.events[0].time)) : time(one.events[0].time));
   return [heading("Trace"), form, warnings(found), await pagedList(context, {
     caption: "Messages, newest first",
-    size: 10,
+    size: pageSize() / 2,
     whenEmpty: "No message matches. Try a longer period, or only the domain.",
     load: local(found.messages.toReversed()),
     columns: [

@@ -67,6 +67,7 @@ export async function user(context) {
     heading(name, may("trace") && link(query("#/trace", { recipient: name }), "Trace mail"), may("audit") && link(query("#/audit", { user: name }), "Audit records")),
     account.closed ? notice("warning", "This account is closed. Its mail is kept, and its mailbox takes no new mail.")
       : account.suspended && notice("error", "This user is suspended and cannot log in. Their mail still arrives."),
+    account.administrator && !may("admin add") && notice("warning", "This user is an administrator. Changing their access needs rights at least as wide as theirs."),
     await tabbed({ ...context, name }, `#${path("users", name)}`, [
       ["", "Summary", summary],
       ["access", "Access", signInTab],
