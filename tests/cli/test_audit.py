@@ -22,6 +22,7 @@ UNRECORDED = {
     "audit", "backup state", "check", "connection list", "deliver", "dkim list", "domain describe", "domain list", "health",
     "domain show", "domain totals",
     "hold list", "attention", "domain check", "statistics",
+    "admin list", "support list",
     "history", "import look", "index status", "lockout list", "mailbox list", "mailbox rights", "mailbox status", "metrics",
     "queue lanes", "queue list", "quota limits", "quota list", "quota show", "sieve list", "sieve test", "status", "task await",
     "task list", "task show", "token list", "user list", "user logins", "user show", "user verify", "vacation show",
