@@ -51,10 +51,11 @@ int ph_api_operation_result(struct ph_api_call *call)
     return result == PH_OK ? ph_api_json(call, PH_HTTP_OK, answer) : result;
 }
 
+/* A long operation reports its progress between its items. */
 static json_t *as_listed(struct ph_api_call *call, const json_t *item)
 {
     (void)call;
-    return json_deep_copy(item);
+    return json_object_get(item, "progress") == NULL ? json_deep_copy(item) : NULL;
 }
 
 int ph_api_operation_items(struct ph_api_call *call)
