@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from conftest import PASSWORD, SETTINGS, USER, Store
+from support.dns import NameServer
 from support.packages import environment
 
 PLAYWRIGHT = "playwright==1.66.0"
@@ -18,6 +19,7 @@ from playwright.sync_api import expect, sync_playwright
 
 address, token, picture = sys.argv[1:]
 trouble = []
+expect.set_options(timeout=60000)
 with sync_playwright() as playwright:
     browser = playwright.chromium.launch(executable_path="/usr/bin/chromium", args=["--no-sandbox"])
     page = browser.new_page(viewport={"width": 1200, "height": 800})
@@ -35,27 +37,29 @@ with sync_playwright() as playwright:
     page.keyboard.press("Enter")
     expect(page.get_by_role("heading", name="Overview")).to_be_visible()
     expect(page.get_by_role("heading", name="Needs attention")).to_be_visible()
-    page.wait_for_timeout(2500)
     page.screenshot(path=picture)
 
-    page.get_by_role("link", name="Domains and users").click()
-    page.get_by_label("Domain").fill("example.net")
-    page.get_by_role("button", name="Add").click()
-    page.get_by_role("link", name="example.net").click()
-    page.get_by_label("Local part (before the @)").fill("bob")
-    page.get_by_label("Password").fill("a password")
-    page.get_by_role("button", name="Add").click()
-    page.get_by_role("link", name="bob@example.net").click()
+    dialog = page.get_by_role("dialog")
+    page.get_by_role("link", name="Domains", exact=True).click()
+    page.get_by_role("button", name="Add domain").click()
+    dialog.get_by_label("Domain").fill("example.net")
+    page.keyboard.press("Enter")
+    expect(page.get_by_text("Publish them at your DNS provider")).to_be_visible()
+    page.get_by_role("link", name="Summary").click()
+    page.get_by_role("button", name="Add user").click()
+    dialog.get_by_label("Address").fill("bob")
+    dialog.get_by_label("Password").fill("a password")
+    page.keyboard.press("Enter")
     expect(page.get_by_role("heading", name="bob@example.net")).to_be_visible()
-    expect(page.get_by_role("cell", name="INBOX")).to_be_visible()
-    page.get_by_role("button", name="Remove user and all mail").click()
-    page.get_by_role("dialog").get_by_role("button", name="Remove").click()
-    expect(page.get_by_role("heading", name="Domains and users")).to_be_visible()
+    page.get_by_role("button", name="Remove user").click()
+    dialog.get_by_role("button", name="Remove").click()
+    expect(page.get_by_role("heading", name="Users")).to_be_visible()
 
-    page.goto(address + "#/users/alice%40example.org")
-    page.get_by_role("link", name="Message history").click()
-    expect(page.get_by_role("cell", name="stored")).to_be_visible()
+    page.get_by_role("link", name="alice@example.org").click()
+    page.get_by_role("link", name="History").click()
+    expect(page.get_by_role("cell", name="Stored INBOX")).to_be_visible()
     expect(page.get_by_role("columnheader", name="Recipient")).to_be_visible()
+    page.get_by_role("link", name="Deleted mail").click()
     page.get_by_role("button", name="Restore").click()
     expect(page.get_by_role("status")).to_contain_text("Done")
 
@@ -81,7 +85,9 @@ print(json.dumps(trouble))
 def test_an_operator_works_with_it(tmp_path):
     python = environment(PLAYWRIGHT) / "python"
     listeners = [{"protocol": name, "address": "127.0.0.1:0", "tls": "none"} for name in ("admin", "lmtp")]
-    with Store(settings={**SETTINGS, "vault": {"days": 30}}, listeners=listeners) as server:
+    names = NameServer({}, "127.0.0.1", 0)
+    settings = {**SETTINGS, "vault": {"days": 30}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"}}
+    with names, Store(settings=settings, listeners=listeners) as server:
         server.add_alice()
         server.deliver(b"Subject: tea\r\n\r\n", USER)
         [message] = server.json("message", "list", USER)

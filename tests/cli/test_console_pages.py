@@ -10,10 +10,12 @@ import pytest
 from conftest import SETTINGS, USER, Store
 from test_console import PLAYWRIGHT
 
-from support.console_site import MARKUP, RECORDS, populate
+from support.console_site import FAILURES, MARKUP, RECORDS, populate
 from support.dns import NameServer
 from support.lists import Lists
 from support.packages import environment
+from support.received_reports import POSTMASTER
+from support.sign_in import Console, enrol
 from support.smtp_sink import Sink
 
 pytestmark = [pytest.mark.peer, pytest.mark.slow, pytest.mark.timeout(900)]
@@ -31,7 +33,8 @@ def site(request, tmp_path):
     with contextlib.ExitStack() as stack:
         names = stack.enter_context(NameServer(RECORDS, "127.0.0.1", 0))
         sink = stack.enter_context(contextlib.closing(Sink("-r", "RCPT", "-b", f"450 4.2.0 {MARKUP} {'W' * 200}")))
-        settings = {**SETTINGS, "vault": {"days": 30}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"},
+        auth = {**SETTINGS["auth"], "failures": FAILURES, "plaintext_networks": ["127.0.0.0/8"]}
+        settings = {"auth": auth, "vault": {"days": 30}, "dns": {"resolvers": [names.endpoint], "dnssec": "off"},
                     "outbound": {"mode": "relay", "relay_host": sink.address, "relay_tls": "none"}}  # fmt: skip
         server = Store(settings=settings, listeners=LISTENERS)
         server.config["milters"] = [{"address": f"unix:{server.directory}/none", "protocols": ["smtp"], "default_action": "quarantine",
@@ -51,7 +54,8 @@ def drive(script, *arguments):
 def test_every_page_for_every_role(site, tmp_path):
     tokens = [f"{role}={site.json('token', 'create', role, '--scope', *grant)['token']}" for role, grant in CALLERS.items()]
     seen = json.loads(drive("tour.py", Lists(site).url + "/", tmp_path, *tokens))
-    assert [f"{role}: {fault}" for role in CALLERS for fault in seen[role]["faults"]] == []
+    faults = [f"{role}: {fault}" for role in CALLERS for fault in seen[role]["faults"]]
+    assert not faults, "\n".join(faults)
     assert {"Trace", "Quarantine", "Policy", "Retention", "Legal holds", "Certificates"} <= set(seen["administrator"]["sections"])
     assert set(seen["auditor"]["buttons"]) <= HARMLESS
     assert {"Set password", "Remove user"} & set(seen["helpdesk"]["buttons"]) == {"Set password"}
@@ -68,7 +72,11 @@ def test_the_overview(site, tmp_path):
 def test_an_operators_chores(site):
     api = Lists(site)
     site.cli("admin", "add", USER, "--role", "helpdesk")
-    drive("chores.py", api.url + "/", api.token)
+    site.cli("admin", "add", POSTMASTER, "--role", "administrator")
+    enrol(Console(site).sign_in(USER), "/session/second-factor")
+    site.cli("token", "create", "forgotten")
+    drive("chores.py", api.url + "/", Console(site).sign_in(POSTMASTER).token)
+    assert [one["name"] for one in site.json("token", "list")] == ["lists"]
     assert sorted((one["type"], one["address"], one["target"]) for one in site.json("alias", "list")) == [
         ("alias", "info@example.org", USER),
         ("alias", "u00003@example.org", "zoe@example.org"),

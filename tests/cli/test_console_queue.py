@@ -30,12 +30,12 @@ with sync_playwright() as playwright:
     page.goto(address + "#/queue")
     page.get_by_label("Token").fill(token)
     page.keyboard.press("Enter")
-    expect(rows).to_have_count(100)
+    expect(rows).to_have_count(10)
     expect(rows.first).to_contain_text("<b>later</b>")
     rows.first.get_by_role("button", name="Hold").click()
     expect(rows.first.get_by_role("button", name="Release")).to_be_visible()
     page.screenshot(path=picture)
-    page.get_by_role("link", name="Next page").click()
+    page.get_by_role("button", name="Next page").click()
     expect(rows).to_have_count(3)
     page.get_by_label("Recipient domain").fill("many.example.net")
     page.get_by_role("button", name="Filter").click()
@@ -57,9 +57,9 @@ def test_paging_holding_and_deleting(tmp_path):
         server = stack.enter_context(Store(settings={**SETTINGS, "outbound": outbound}, listeners=LISTENERS)).add_alice()
         with smtplib.SMTP(*server.address("submission"), local_hostname="client.example.org", timeout=60) as client:
             client.login(USER, PASSWORD)
-            for recipient in ["bob@example.net"] * 3 + ["bob@many.example.net"] * 100:
+            for recipient in ["bob@example.net"] * 3 + ["bob@many.example.net"] * 10:
                 client.sendmail(USER, [recipient], b"Subject: tea\r\n\r\n")
-        one, two, three = (item["id"] for item in wait_deferred(server, 103)[:3])
+        one, two, three = (item["id"] for item in wait_deferred(server, 13)[:3])
         token = server.json("token", "create", "console", "--scope", "all")["token"]
         address = "http://{}:{}/".format(*server.address("admin", "none"))
         command = [python, "-c", CONSOLE, address, token, tmp_path / "queue.png"]

@@ -6,6 +6,7 @@ import imaplib
 import json
 import pathlib
 import smtplib
+import socket
 import time
 from typing import Any
 
@@ -17,6 +18,7 @@ ALICE, MALLORY, PASSWORD = "alice@example.org", "mallory@example.org", "correct-
 MARKUP = "<img src=x onerror=alert(1)>"
 HOSTILE = f"{MARKUP} \u202e{'W' * 90}"
 SENDER = f'"{MARKUP}"@{"w" * 60}.example.net'
+FAILURES = 3
 RECORDS = {("example.org", "MX"): ["elsewhere.example.net"], ("example.org", "TXT"): [f"v=spf1 {MARKUP} {'W' * 150} -all"]}
 
 
@@ -45,7 +47,7 @@ def add_accounts(server: Any, users: int, domains: int) -> None:
 def add_hostile_user(server: Any) -> None:
     server.cli("user", "set", MALLORY, "--display-name", MARKUP + "W" * 90)
     server.cli("mailbox", "create", MALLORY, HOSTILE)
-    server.cli("mailbox", "grant", MALLORY, HOSTILE, ALICE)
+    server.cli("mailbox", "grant", MALLORY, HOSTILE, ALICE, "lr")
     script = f'# </pre>{MARKUP}\nif false {{ redirect "thief@example.net"; }}\n'.encode()
     server.cli("sieve", "put", MALLORY, MARKUP, "--activate", stdin=script)
     server.cli("sieve", "put", MALLORY, "..", stdin=b"keep;")
@@ -54,10 +56,14 @@ def add_hostile_user(server: Any) -> None:
     server.cli("alias", "add", "all@example.org", MALLORY, "--type", "group")
     server.cli("send-as", "grant", "all@example.org", MALLORY)
     server.cli("poster", "add", "all@example.org", ALICE)
-    server.cli("app-password", "create", MALLORY, "--name", MARKUP)
+    server.cli("app-password", "create", MALLORY, MARKUP)
     server.cli("sender", "block", "spam.example", "--user", MALLORY)
     with imaplib.IMAP4(*server.address("imap", "none")) as client:
         client.login(MALLORY, PASSWORD)
+    for _ in range(FAILURES):
+        with socket.create_connection(server.address("imap", "none"), 60, ("127.0.0.9", 0)) as guesser, guesser.makefile("rb") as replies:
+            guesser.sendall(f'a LOGIN "{MARKUP}" wrong\r\n'.encode())
+            assert next(line for line in replies if line.startswith(b"a ")).startswith(b"a NO")
 
 
 def add_mail(server: Any, directory: pathlib.Path) -> None:

@@ -38,6 +38,7 @@ async function test(context) {
     ["client", "Client IP (optional)"], ["kind", "Message", { options: [["", "Ordinary"], ["spam", "Spam"]] }]], "Test");
   const show = (outcomes) => pagedList(context, {
     caption: "Outcomes",
+    key: "outcome-", // the address has the field "from"
     load: local(outcomes),
     columns: [
       ["Recipient", (one) => (one.event === "stored" ? one.user : one.recipient || one.user || to), "title"],

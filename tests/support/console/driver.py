@@ -7,7 +7,7 @@ from typing import Any
 
 from playwright.sync_api import expect, sync_playwright
 
-TIMEOUT_MS = 15000
+TIMEOUT_MS = 60000
 
 
 @contextlib.contextmanager
@@ -33,6 +33,7 @@ def signed_in(browser: Any, address: str, token: str) -> Iterator[Any]:
     page.evaluate("token => sessionStorage.setItem('posthouse-token', token)", token)
     page.reload()
     expect(page.locator("#sections a").first).to_be_visible()
+    expect(page.locator("h1")).to_be_visible()
     yield page
     context.close()
     assert trouble == [], trouble

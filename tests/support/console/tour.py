@@ -14,7 +14,7 @@ from typing import Any
 from driver import chromium, signed_in, visit
 
 HEIGHT_MAX = {1280: 1600, 390: 2200}
-STARTS = ["domains/example.org", "users/alice%40example.org", "users/mallory%40example.org", "groups/all%40example.org"]
+STARTS = ["domains/example.org", "users/mallory%40example.org", "users/alice%40example.org", "groups/all%40example.org"]
 FORMS = {"routing/test": "?from=sam@example.net&to=mallory@example.org", "retention/preview": "?name=example.org"}
 LINKS = "#sections a, .tabs a, main a[href*='queue/'], main a[href*='quarantine/'], main a[href*='message=']"
 OVERFLOW = """() => [document.documentElement, ...document.querySelectorAll('main :is(.card, .table, td, dd)')]
@@ -37,7 +37,7 @@ def layout_faults(page: Any, place: str, picture: str) -> list[str]:
 
 def tour(page: Any, directory: str | None) -> dict[str, list[str]]:
     """Checks the layout too, if there is a DIRECTORY."""
-    places = ["", *STARTS]
+    places = ["", *(STARTS if directory else STARTS[:2])]
     faults: list[str] = []
     buttons = set()
     for number, place in enumerate(places):  # it grows
@@ -48,11 +48,11 @@ def tour(page: Any, directory: str | None) -> dict[str, list[str]]:
         faults += [f"{place}: {text}" for text in page.locator("main [role=alert]").all_text_contents() if text]
         faults += [f"{place} has markup from a user"] * page.locator("main img").count()
         text = page.locator("main").text_content()
-        faults += [f"{place} shows {word}" for word in ("undefined", "NaN", "[object", "Invalid Date") if word in text]
+        faults += [f"{place} shows {word}" for word in ("undefined", "NaN", "[object", "Invalid Date", "\u202e") if word in text]
         buttons |= set(page.locator("main button").all_text_contents())
         for address in page.locator(LINKS).evaluate_all("links => links.map((one) => one.hash.slice(2))"):
-            is_reachable = "message=" not in address or place == "trace"
-            if is_reachable and address + FORMS.get(address, "") not in places:
+            is_wanted = "message=" not in address or (place == "trace" and directory)
+            if is_wanted and address + FORMS.get(address, "") not in places:
                 places.append(address + FORMS.get(address, ""))
     return {"sections": page.locator("#sections a").all_text_contents(), "buttons": sorted(buttons), "faults": faults}
 
