@@ -60,7 +60,7 @@ with sync_playwright() as playwright:
     expect(page.get_by_role("cell", name="Stored INBOX")).to_be_visible()
     expect(page.get_by_role("columnheader", name="Recipient")).to_be_visible()
     page.get_by_role("link", name="Deleted mail").click()
-    page.get_by_role("button", name="Restore").click()
+    page.get_by_role("button", name="Restore", exact=True).click()
     expect(page.get_by_role("status")).to_contain_text("Done")
 
     for part in ("Connections", "Tasks", "Store"):

@@ -44,6 +44,10 @@ def site(request, tmp_path):
         yield server
 
 
+def token_of(site, role):
+    return site.json("token", "create", role, "--scope", *CALLERS[role])["token"]
+
+
 def drive(script, *arguments):
     command = [environment(PLAYWRIGHT) / "python", "-E", "-B", SUPPORT / "console" / script, *arguments]
     result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
@@ -52,7 +56,7 @@ def drive(script, *arguments):
 
 
 def test_every_page_for_every_role(site, tmp_path):
-    tokens = [f"{role}={site.json('token', 'create', role, '--scope', *grant)['token']}" for role, grant in CALLERS.items()]
+    tokens = [f"{role}={token_of(site, role)}" for role in CALLERS]
     seen = json.loads(drive("tour.py", Lists(site).url + "/", tmp_path, *tokens))
     faults = [f"{role}: {fault}" for role in CALLERS for fault in seen[role]["faults"]]
     assert not faults, "\n".join(faults)
@@ -75,8 +79,9 @@ def test_an_operators_chores(site):
     site.cli("admin", "add", POSTMASTER, "--role", "administrator")
     enrol(Console(site).sign_in(USER), "/session/second-factor")
     site.cli("token", "create", "forgotten")
-    drive("chores.py", api.url + "/", Console(site).sign_in(POSTMASTER).token)
-    assert [one["name"] for one in site.json("token", "list")] == ["lists"]
+    drive("chores.py", api.url + "/", Console(site).sign_in(POSTMASTER).token, token_of(site, "helpdesk"), token_of(site, "customer"))
+    assert [one["name"] for one in site.json("token", "list")] == ["customer", "helpdesk", "lists"]
+    assert len(site.json("message", "list", USER)) == 2
     assert sorted((one["type"], one["address"], one["target"]) for one in site.json("alias", "list")) == [
         ("alias", "info@example.org", USER),
         ("alias", "u00003@example.org", "zoe@example.org"),

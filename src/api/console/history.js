@@ -3,18 +3,24 @@
 import { action, finished } from "./actions.js";
 import { traceLink } from "./links.js";
 import { filters, pagedList, pageSize } from "./list.js";
-import { brief, detail, note, time } from "./page.js";
+import { brief, detail, element, note, time } from "./page.js";
 import { ask, get, path } from "./server.js";
+import { may } from "./session.js";
 import { EVENT_NAMES, eventBadge } from "./trace.js";
 
 const FILTERED_EVENTS = 2000;
+const HOUR_MS = 3600000;
+const PERIODS = [["1", "The last hour"], ["24", "The last 24 hours"], ["168", "The last 7 days"], ["720", "The last 30 days"]];
 
-export function deleted(context) {
-  const place = path("deletedMessages", "users", context.name);
-  const restore = ({ messageId, originMailbox }) => finished(ask("POST", `${place}?action=restore`, {
-    combinator: "and", criteria: [{ fieldName: "messageId", operator: "equals", value: messageId },
-      { fieldName: "originMailboxes", operator: "equals", value: originMailbox }],
-  }));
+const vaultOf = (context) => path("deletedMessages", "users", context.name);
+
+// Criteria are [field, operator, value].
+const restoreMatching = (context, ...criteria) => finished(ask("POST", `${vaultOf(context)}?action=restore`,
+  { combinator: "and", criteria: criteria.map(([fieldName, operator, value]) => ({ fieldName, operator, value })) }));
+
+function deletedList(context) {
+  const place = vaultOf(context);
+  const restore = ({ messageId, originMailbox }) => restoreMatching(context, ["messageId", "equals", messageId], ["originMailboxes", "equals", originMailbox]);
   return pagedList(context, {
     caption: "Deleted messages, newest first",
     search: "Sender or subject",
@@ -28,6 +34,17 @@ export function deleted(context) {
     ],
   });
 }
+
+// The help desk may restore mail, but not see it.
+export const deleted = async (context) => [
+  element("div", { class: "heading lead" }, note("A restored message returns to the folder that it was deleted from."),
+    action(context, "deleted restore", "Restore by date", {
+      verb: "Restore",
+      fields: [["hours", "Restore everything that was deleted in", { options: PERIODS }]],
+      run: ({ hours }) => restoreMatching(context, ["deletionDate", "afterOrEquals", new Date(Date.now() - hours * HOUR_MS).toISOString()]),
+    })),
+  may("deleted list") && await deletedList(context),
+];
 
 export async function events(context) {
   const [form, { event, text }] = filters(context, [["event", "Event", { options: [["", "Any"], ...EVENT_NAMES] }], ["text", "Containing", { placeholder: "Address, mailbox or reason" }]]);

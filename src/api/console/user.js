@@ -75,7 +75,7 @@ export async function user(context) {
       ["delivery", "Delivery", delivery],
       ["mailboxes", "Mailboxes", mailboxes],
       may("history") && ["history", "History", events],
-      may("deleted list") && ["deleted", "Deleted mail", deleted],
+      (may("deleted list") || may("deleted restore")) && ["deleted", "Deleted mail", deleted],
     ], account),
   ];
 }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An operator's chores in the console, on the site of console_site.py. It runs in the environment that has Playwright.
 
-Usage: chores.py ADDRESS TOKEN
+Usage: chores.py ADDRESS TOKEN HELP_DESK_TOKEN CUSTOMER_TOKEN
 """
 
 import re
@@ -315,12 +315,37 @@ def run_the_server(page):
     expect(page.get_by_role("row", name="index rebuild")).to_be_visible()
 
 
+def help_a_user(page):
+    visit(page, f"{ALICE}/deleted")
+    expect(page.locator("table")).to_have_count(0)
+    change(page, "Restore by date", "Restore")
+    visit(page, "users/u00007%40example.org/access")
+    change(page, "Set password", "Set password", {"New password": "another password"})
+
+
+def manage_the_own_domain(page):
+    visit(page, "domains")
+    expect(page.locator("tbody a")).to_have_text(["example.org"])
+    visit(page, "domains/example.org")
+    press(page, "Add user")
+    answer(page, "Add", {"Address": "newcomer", "Password": "a password"})
+    expect(page.locator("h1")).to_have_text("newcomer@example.org")
+    change(page, "Change quota", "Save", {"Storage": "1G"})
+    visit(page, "policy/senders")
+    change(page, "Add rule", "Save", {"Sender": "spam.example", "Applies to": "example.org"})
+    change(page, "Remove", "Remove")
+
+
 def main():
-    with chromium() as browser, signed_in(browser, *sys.argv[1:]) as page:
-        for step in (page_through_users, list_folders_with_one_request, drop_late_responses, report_an_outage, follow_mail,
-                     work_by_keyboard_on_a_phone, manage_addresses, manage_the_account, secure_a_stolen_account, manage_a_domain,
-                     manage_rules, run_the_server):  # fmt: skip
-            step(page)
+    address, *tokens = sys.argv[1:]
+    chores = (page_through_users, list_folders_with_one_request, drop_late_responses, report_an_outage, follow_mail,
+              work_by_keyboard_on_a_phone, manage_addresses, manage_the_account, secure_a_stolen_account, manage_a_domain,
+              manage_rules, run_the_server)  # fmt: skip
+    with chromium() as browser:
+        for token, steps in zip(tokens, (chores, [help_a_user], [manage_the_own_domain]), strict=True):
+            with signed_in(browser, address, token) as page:
+                for step in steps:
+                    step(page)
 
 
 if __name__ == "__main__":
