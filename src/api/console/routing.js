@@ -38,9 +38,10 @@ async function test(context) {
     ["client", "Client IP (optional)"], ["kind", "Message", { options: [["", "Ordinary"], ["spam", "Spam"]] }]], "Test");
   const show = (outcomes) => pagedList(context, {
     caption: "Outcomes",
+    key: "outcome-", // the address has the field "from"
     load: local(outcomes),
     columns: [
-      ["Recipient", (one) => one.recipient || one.user || to, "title"],
+      ["Recipient", (one) => (one.event === "stored" ? one.user : one.recipient || one.user || to), "title"],
       ["Outcome", (one) => eventBadge(one.event), "word"],
       ["Where", (one) => brief(one.mailbox || one.next_hop)],
       ["Reason", (one) => brief(one.reason, 300)],

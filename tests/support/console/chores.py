@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An operator's chores in the console, on the site of console_site.py. It runs in the environment that has Playwright.
 
-Usage: chores.py ADDRESS TOKEN
+Usage: chores.py ADDRESS TOKEN HELP_DESK_TOKEN CUSTOMER_TOKEN
 """
 
 import re
@@ -151,7 +151,7 @@ def manage_the_account(page):
     expect(page.locator("main")).not_to_contain_text("This user is suspended")
     page.get_by_role("link", name="Audit records").click()
     expect(page.locator("td[data-label=Operation]")).to_contain_text(["user resume", "user suspend", "user set"])
-    expect(page.locator("td[data-label=Actor]")).to_have_text(["token:lists"] * 3)
+    expect(page.locator("td[data-label=Actor]")).to_contain_text(["postmaster@example.org"] * 3)
     page.get_by_label("Until").fill("2020-01-01")
     press(page, "Filter")
     expect(page.locator(".empty")).to_contain_text("No record matches")
@@ -249,7 +249,7 @@ def follow_mail(page):
     visit(page, "history/alice%40example.org")
     page.get_by_role("combobox").select_option("deleted")
     press(page, "Filter")
-    expect(page.locator("td[data-label=Event]")).to_have_text(["Deleted"] * 2)
+    expect(page.locator("td[data-label=Event]")).to_have_text(["Deleted INBOX"] * 2)
     visit(page, f"{ALICE}/deleted")
     search(page, "onerror")
     expect(page.locator("td[data-label=Subject]")).to_have_text([MARKUP])
@@ -293,11 +293,21 @@ def manage_rules(page):
 
 
 def run_the_server(page):
+    visit(page, f"{ALICE}/access")
+    change(page, "Reset second factor", "Reset")
+    expect(part(page, "Sign-in")).to_contain_text("Second factorOff")
+    visit(page, "tokens")
+    change(page, "Revoke", "Revoke", scope=page.get_by_role("row", name="forgotten"))
+    visit(page, "lockouts")
+    press(page.get_by_role("row", name="127.0.0.9").first, "Unlock")
+    expect(page.locator("#status")).to_have_text("Done.")
+    change(page, "Unlock all", "Unlock all")
+    expect(page.locator(".empty")).to_contain_text("Nobody is locked out")
     visit(page, "certificates")
     expect(page.get_by_role("row", name="mail.example.org")).to_contain_text(f"Failed{MARKUP}")
     change(page, "Renew", "Renew")
     visit(page, "tasks")
-    expect(page.get_by_role("option")).to_have_text(["check", "recompute-quotas", "denormalize-metadata", "index rebuild"])
+    expect(page.get_by_role("option")).to_have_text(["check", "recompute-quotas", "denormalize-metadata", "erase", "index rebuild"])
     page.get_by_label("Dry run").check()
     page.get_by_role("combobox").select_option("index rebuild")
     expect(page.get_by_label("Dry run")).to_be_hidden()
@@ -305,12 +315,37 @@ def run_the_server(page):
     expect(page.get_by_role("row", name="index rebuild")).to_be_visible()
 
 
+def help_a_user(page):
+    visit(page, f"{ALICE}/deleted")
+    expect(page.locator("table")).to_have_count(0)
+    change(page, "Restore by date", "Restore")
+    visit(page, "users/u00007%40example.org/access")
+    change(page, "Set password", "Set password", {"New password": "another password"})
+
+
+def manage_the_own_domain(page):
+    visit(page, "domains")
+    expect(page.locator("tbody a")).to_have_text(["example.org"])
+    visit(page, "domains/example.org")
+    press(page, "Add user")
+    answer(page, "Add", {"Address": "newcomer", "Password": "a password"})
+    expect(page.locator("h1")).to_have_text("newcomer@example.org")
+    change(page, "Change quota", "Save", {"Storage": "1G"})
+    visit(page, "policy/senders")
+    change(page, "Add rule", "Save", {"Sender": "spam.example", "Applies to": "example.org"})
+    change(page, "Remove", "Remove")
+
+
 def main():
-    with chromium() as browser, signed_in(browser, *sys.argv[1:]) as page:
-        for step in (page_through_users, list_folders_with_one_request, drop_late_responses, report_an_outage, follow_mail,
-                     work_by_keyboard_on_a_phone, manage_addresses, manage_the_account, secure_a_stolen_account, manage_a_domain,
-                     manage_rules, run_the_server):  # fmt: skip
-            step(page)
+    address, *tokens = sys.argv[1:]
+    chores = (page_through_users, list_folders_with_one_request, drop_late_responses, report_an_outage, follow_mail,
+              work_by_keyboard_on_a_phone, manage_addresses, manage_the_account, secure_a_stolen_account, manage_a_domain,
+              manage_rules, run_the_server)  # fmt: skip
+    with chromium() as browser:
+        for token, steps in zip(tokens, (chores, [help_a_user], [manage_the_own_domain]), strict=True):
+            with signed_in(browser, address, token) as page:
+                for step in steps:
+                    step(page)
 
 
 if __name__ == "__main__":
