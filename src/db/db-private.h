@@ -57,7 +57,7 @@ struct ph_db_engine {
     int (*wipe)(struct ph_db *db, const struct ph_erase_pace *pace, uint64_t *wiped_bytes,
                 struct ph_error *err);
     int (*grace_seconds)(struct ph_db *db, uint64_t *out_seconds, struct ph_error *err);
-    int (*admit_holds)(struct ph_db *db, struct ph_error *err);                  /* holds.h, as the next */
+    int (*admit_holds)(struct ph_db *db, struct ph_error *err); /* holds.h, as the next */
     int (*find_annotation)(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes prefix,
                            enum ph_db_reach reach, bool *out_is_found,
                            struct ph_error *err); /* NULL: local */
