@@ -8,7 +8,7 @@ import { ask, path, query } from "./server.js";
 // Shows what a procedure removes. INTRO stands above the list.
 function outcome(result, intro) {
   const removed = inventory(result, ["notice", "warning"]);
-  return [result.warning && notice("warning", result.warning), removed ? [element("h3", {}, intro), removed] : note("There is nothing to remove.")];
+  return [result.warning && notice("warning", result.warning), removed ? [element("h3", {}, intro), removed] : note("The user has no tokens, app passwords, forwards or grants.")];
 }
 
 function procedure(context, operation, label, { route, effect, afterwards, ...options }) {

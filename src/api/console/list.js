@@ -4,7 +4,8 @@ import { button, card, element, form, note, table } from "./page.js";
 
 const POLL_MS = 2000;
 
-export const pageSize = () => (matchMedia("(max-width: 48rem)").matches ? 10 : 20);
+export const isPhone = () => matchMedia("(max-width: 48rem)").matches;
+export const pageSize = () => (isPhone() ? 10 : 20);
 export const failure = (what, problem) => element("p", { class: "error", role: "alert" }, `${what}: ${problem.message}`);
 
 // Calls ACTION periodically until the page is left.

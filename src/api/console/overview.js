@@ -2,13 +2,13 @@
 
 import { backup } from "./backup.js";
 import { trafficCharts } from "./chart.js";
-import { failure, repeat, section } from "./list.js";
+import { failure, isPhone, repeat, section } from "./list.js";
 import { badge, card, code, columns, counted, element, facts, heading, link, note, number, present, time } from "./page.js";
 import { get } from "./server.js";
 import { may, mayAll } from "./session.js";
 
 const SEVERITIES = { critical: ["Critical", "error"], warning: ["Warning", "warning"], notice: ["Notice", "note"] };
-const SHOWN_OF_A_KIND = 3;
+const shownOfAKind = () => (isPhone() ? 1 : 3);
 
 function item({ severity, text, command, page }, at) {
   const id = `attention-${at}`;
@@ -22,10 +22,10 @@ function itemList(items, openKinds) {
   const groups = Map.groupBy(items.entries(), ([, one]) => `${one.severity} ${one.kind}`);
   const list = (entries) => element("ul", { class: "attention" }, entries.map(([at, one]) => item(one, at)));
   return [...groups].map(([kind, entries]) => [
-    list(entries.slice(0, SHOWN_OF_A_KIND)),
-    entries.length > SHOWN_OF_A_KIND && element("details", {
+    list(entries.slice(0, shownOfAKind())),
+    entries.length > shownOfAKind() && element("details", {
       class: "alike", open: openKinds.has(kind), ontoggle: ({ target }) => (target.open ? openKinds.add(kind) : openKinds.delete(kind)),
-    }, element("summary", {}, `${number(entries.length - SHOWN_OF_A_KIND)} more of this kind`), list(entries.slice(SHOWN_OF_A_KIND))),
+    }, element("summary", {}, `${number(entries.length - shownOfAKind())} more of this kind`), list(entries.slice(shownOfAKind()))),
   ]);
 }
 

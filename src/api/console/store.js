@@ -32,7 +32,8 @@ export async function store(context) {
   return [
     heading("Store"),
     figures([["Engine", status.engine], ["On this machine", octets(status.store_octets ?? 0)], ["Version", status.version]]),
-    may("schema check") && await schema().catch((problem) => notice("error", `Cannot check the schema: ${problem.message}`)),
+    // GET /session does not list "schema check", which has the same scopes.
+    may("backup state") && await schema().catch((problem) => notice("error", `Cannot check the schema: ${problem.message}`)),
     status.cassandra && cassandra(status.cassandra),
     await section("Statements by total time", () => pagedList(context, {
       caption: "Statements",

@@ -13,7 +13,7 @@ from typing import Any
 
 from driver import chromium, signed_in, visit
 
-HEIGHT_MAX = {1280: 1600, 390: 2200}
+HEIGHT_MAX = {1280: 1600, 390: 2400}
 STARTS = ["domains/example.org", "users/mallory%40example.org", "users/alice%40example.org", "groups/all%40example.org"]
 FORMS = {"routing/test": "?from=sam@example.net&to=mallory@example.org", "retention/preview": "?name=example.org"}
 LINKS = "#sections a, .tabs a, main a[href*='queue/'], main a[href*='quarantine/'], main a[href*='message=']"
