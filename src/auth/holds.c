@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The name of the state PH_RULE_HOLD is "SUBJECT\tID", and its value is "MILLISECONDS\tAUTHOR\tORIGIN\tREASON".
+ * DELEGATED_MARK follows the milliseconds of a delegated hold.
  *
  * Servers do not acknowledge a hold. Instead, a process trusts its cache only for PH_ACCOUNT_FRESH_MS after the start of its last
  * successful poll, and otherwise reads the store. So that time after the write, no process can miss the hold.
@@ -13,6 +14,7 @@
 #include "store/mailbox/annotation.h"
 
 #define ACCOUNT_PREFIX "u:"
+#define DELEGATED_MARK "delegated"
 
 /* ---- Subjects ---- */
 
@@ -97,7 +99,9 @@ static void list_hold(struct ph_bytes name, struct ph_bytes value, void *ctx)
     hold->id = ph_arena_bytes(listing->arena, name);
     hold->subject = take_field(&hold->id);
     hold->reason = ph_arena_bytes(listing->arena, value);
-    (void)ph_bytes_to_u64(take_field(&hold->reason), &hold->since_ms);
+    struct ph_bytes words = take_field(&hold->reason);
+    (void)ph_bytes_to_u64(ph_bytes_next_word(&words), &hold->since_ms);
+    hold->is_delegated = ph_bytes_has_word(words, PH_BYTES(DELEGATED_MARK));
     hold->author = take_field(&hold->reason);
     hold->origin = take_field(&hold->reason);
     struct ph_legal_hold **link = &listing->first;
@@ -199,9 +203,10 @@ static int store(struct ph_accounts *accounts, const struct ph_legal_hold *hold,
     ph_arena_init(&arena, 0);
     const char *name = ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, hold->subject),
                                        ph_arena_strdup(&arena, hold->id));
-    const char *value = ph_arena_printf(
-        &arena, "%llu\t%s\t%s\t%s", (unsigned long long)hold->since_ms, ph_arena_strdup(&arena, hold->author),
-        ph_arena_strdup(&arena, hold->origin), ph_arena_strdup(&arena, hold->reason));
+    const char *value =
+        ph_arena_printf(&arena, "%llu%s\t%s\t%s\t%s", (unsigned long long)hold->since_ms,
+                        hold->is_delegated ? " " DELEGATED_MARK : "", ph_arena_strdup(&arena, hold->author),
+                        ph_arena_strdup(&arena, hold->origin), ph_arena_strdup(&arena, hold->reason));
     const int result = ph_account_state_set(accounts->states, PH_RULE_HOLD, ph_bytes_str(name),
                                             ph_bytes_str(is_set ? value : ""), err);
     ph_arena_fini(&arena);

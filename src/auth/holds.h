@@ -20,6 +20,7 @@ struct ph_legal_hold {
     struct ph_bytes author;
     struct ph_bytes origin; /* the held domain that the account was renamed out of, or empty */
     struct ph_bytes reason;
+    bool is_delegated; /* a caller with limited domains placed it */
     struct ph_legal_hold *next;
 };
 

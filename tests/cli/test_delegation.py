@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from support import delegation
-from support.delegation import MARKER, OTHER, OWN, Hosting
+from support import delegation, logins
+from support.delegation import MARKER, OTHER, OWN, SECOND, Hosting
 from support.process import until
 from support.site import PASSWORD, SLOW, letter
 
@@ -76,6 +76,44 @@ def test_limits_of_the_site_cannot_be_raised(hosting):
     hosting.site.run("policy", "set", OWN, "journal", hosting.other["target"])
     assert put("journal", "none") == put("%20journal", "none") == caller.status("DELETE", f"/policy/settings/{OWN}/journal") == 403
     hosting.site.run("policy", "unset", OWN, "journal")
+
+
+def test_a_hold_of_the_site_stays(hosting):
+    site, caller, user = hosting.site, hosting.caller, f"held@{OWN}"
+    site.add(user)
+    for name in (user, SECOND):
+        status, text = hosting.host.send("POST", f"/holds/{name}", {"reason": "a lawsuit"})
+        assert status == 201
+        path = f"/holds/{name}/{json.loads(text)['id']}"
+        assert (caller.status("DELETE", path), len(caller.get(f"/holds/{name}")), hosting.host.status("DELETE", path)) == (403, 1, 200)
+
+
+def test_a_suspension_by_the_site_stays(hosting):
+    caller, host, user = hosting.caller, hosting.host, f"suspended@{OWN}"
+    hosting.site.add(f"first-{user}")
+    assert caller.status("PUT", f"/users/first-{user}/suspended") < 300
+    assert caller.status("POST", f"/users/first-{user}/rename/{user}") < 300
+    path = f"/users/{user}/suspended"
+    until(lambda: caller.status("DELETE", path) < 300)
+    for first, second in ((host, caller), (caller, host)):
+        assert max(first.status("PUT", path), second.status("PUT", path)) < 300
+        assert caller.status("DELETE", path) == 403
+        assert hosting.site.login(user) != logins.OK
+        assert host.status("DELETE", path) < 300
+    for who, may_resume in ((caller, True), (host, False), (caller, False)):
+        assert who.status("POST", f"/users/{user}/lockdown") < 300
+        assert (caller.status("DELETE", path) < 300) == may_resume
+
+
+def test_an_id_of_another_domain_finds_nothing_in_an_own_account(hosting):
+    before = hosting.snapshot()
+    foreign = {**hosting.own, **{key: hosting.other[key] for key in ("id", "deleted", "hold")}}
+    for route in delegation.routes():
+        request = delegation.request_of(route, foreign)
+        if request != delegation.request_of(route, hosting.own):
+            status, text = hosting.caller.send(*request)
+            assert status < 500 and MARKER not in text.lower(), request
+    assert {path for path, value in hosting.snapshot().items() if value != before[path]} <= {"/tasks"}  # a restore is a task
 
 
 def test_a_group_is_no_way_into_another_domain(hosting):

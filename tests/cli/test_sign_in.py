@@ -83,6 +83,19 @@ def test_nobody_takes_over_an_administrator_with_wider_rights(server):
     assert len(cli(server, "audit", "--user", user, "--operation", "second-factor reset")) == 1
 
 
+@pytest.mark.parametrize("role", ["administrator", "helpdesk"])
+def test_a_session_alone_does_not_remove_its_second_factor(server, role):
+    user = new_user(server, role)
+    console = Console(server).sign_in(user)
+    enrol(console, OWN)
+    for name in (user, user.upper()):
+        assert console.status("DELETE", f"/users/{name}/second-factor") == 403
+        assert console.status("PUT", f"/users/{name}/second-factor/oidc") == 403
+        assert console.status("PUT", f"/users/{name}?force", {"password": "another password"}) == 403
+    assert console.call("GET", OWN)["method"] == "totp"
+    console.call("POST", f"{OWN}/off", {"password": PASSWORD})
+
+
 def test_removing_a_domain_never_widens_a_role(server):
     server.domain_add("gone.example")
     only, both = new_user(server, "administrator", "gone.example"), new_user(server, "helpdesk", "gone.example,example.org")

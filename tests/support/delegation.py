@@ -181,7 +181,8 @@ def populate(site, host, domain, stem):
         (f"/vacation/{user}", {"enabled": False, "textBody": stem}),
     ]:  # fmt: skip
         assert host.status("POST", path, body) < 300, path
-    values["hold"] = json.loads(host.send("POST", f"/holds/{target}", {"reason": stem})[1])["id"]
+    owner = client(site.server, f"{stem}-holds", "compliance", [domain])
+    values["hold"] = json.loads(owner.send("POST", f"/holds/{target}", {"reason": stem})[1])["id"]
     assert [site.receive(user, f"{stem} {number}") for number in range(3)] == [250] * 3
     values["id"], *deleted = (one["messageId"] for one in host.get(f"/users/{user}/mailboxes/Work/messages"))
     for one in deleted:

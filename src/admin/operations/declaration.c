@@ -40,6 +40,7 @@ enum {
     NARROWS = PH_OP_NARROWS,
     CONTROLS = PH_OP_CONTROLS,
     DRY_RUN_READS = PH_OP_DRY_RUN_READS,
+    NOT_OWN = PH_OP_NOT_OWN,
 };
 
 static const struct ph_op_declaration operations[] = {

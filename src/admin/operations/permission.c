@@ -7,6 +7,7 @@
 #include "admin/operations/permission_limits.h"
 #include "auth/address.h"
 #include "auth/roles.h"
+#include "auth/second_factor.h"
 #include "auth/tokens.h"
 #include "auth/user_name.h"
 
@@ -198,6 +199,29 @@ static int check_role(const struct ph_admin *admin, const struct ph_admin_reques
                       : PH_OK;
 }
 
+/* A session alone must not remove its own second factor, nor set the password that the pages ask for before they do. */
+static int check_own_factor(const struct ph_admin *admin, const struct ph_admin_request *request,
+                            struct ph_error *err)
+{
+    const struct ph_bytes prefix = PH_BYTES("admin:");
+    const struct ph_bytes actor = ph_bytes_str(request->actor == NULL ? "" : request->actor);
+    if (!ph_op_has_flag(request->operation, PH_OP_NOT_OWN) || !ph_bytes_starts(actor, prefix)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_bytes user = ph_op_bytes_of(json_object_get(request->arguments, "user"));
+    ph_arena_init(&arena, 0);
+    const bool is_refused = ph_user_canonical(admin->accounts, user, &arena, &user, NULL) == PH_OK &&
+                            ph_bytes_eq(user, ph_bytes_from(actor, prefix.len)) &&
+                            ph_second_factor_of(admin->accounts, user) != PH_SECOND_FACTOR_NONE;
+    ph_arena_fini(&arena);
+    return is_refused ? ph_fail(err, PH_EDENIED,
+                                "%s: your own account has a second factor; use the form that asks for your "
+                                "current password, or ask another administrator",
+                                request->operation)
+                      : PH_OK;
+}
+
 /* ---- The check ---- */
 
 int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *request, struct ph_error *err)
@@ -219,6 +243,7 @@ int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *
         /* A server of an earlier release may take a task over and ignore its domains, so its arguments must confine it too. */
         result = check_domains(admin, &checked, !is_task, err);
     }
+    result = result == PH_OK ? check_own_factor(admin, &checked, err) : result;
     return result == PH_OK ? check_role(admin, &checked, err) : result;
 }
 

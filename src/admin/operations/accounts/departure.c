@@ -165,7 +165,7 @@ static int end_access(struct ph_operation *op, struct ph_bytes user, enum ph_acc
     const struct ph_account_job job = ph_op_account_job(op, user);
     int result = PH_OK;
     if (!job.is_dry_run) {
-        result = ph_user_set_suspended(op->admin->accounts, user, true, op->err);
+        result = ph_op_suspend(op, user);
         ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
     }
     result = result == PH_OK ? ph_op_hold_mail(op, user, held_state) : result;

@@ -11,6 +11,7 @@
 #include "auth/delegated.h"
 #include "auth/directory.h"
 #include "auth/domain_settings.h"
+#include "auth/grant.h"
 #include "auth/identity.h"
 #include "auth/subject.h"
 #include "store/account/user.h"
@@ -183,6 +184,42 @@ int ph_op_user_set(struct ph_operation *op)
 
 /* ---- Suspension ---- */
 
+/* The value of PH_ACCOUNT_SUSPENDED if a caller with limited domains set it. Any other value is the site's. */
+#define DELEGATED "delegated"
+
+static bool is_suspended_by_site(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_bytes value = {0};
+    return ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_SUSPENDED, user,
+                                &op->arena, &value) &&
+           !ph_bytes_eq(value, PH_BYTES(DELEGATED));
+}
+
+int ph_op_suspend(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_accounts *accounts = op->admin->accounts;
+    const bool is_limited = ph_grant_is_limited(op->request->grant);
+    int result = is_limited ? ph_account_learn_changes(op->admin, op->err) : PH_OK;
+    const bool is_delegated = is_limited && !is_suspended_by_site(op, user);
+    result = result == PH_OK ? ph_user_set_suspended(accounts, user, true, op->err) : result;
+    return result == PH_OK && is_delegated
+               ? ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_SUSPENDED, user,
+                                      PH_BYTES(DELEGATED), op->err)
+               : result;
+}
+
+static int check_may_resume(struct ph_operation *op, struct ph_bytes user)
+{
+    if (!ph_grant_is_limited(op->request->grant)) {
+        return PH_OK;
+    }
+    const int result = ph_account_learn_changes(op->admin, op->err);
+    return result == PH_OK && is_suspended_by_site(op, user)
+               ? ph_fail(op->err, PH_EDENIED,
+                         "the site suspended this user, so resuming needs rights for all domains")
+               : result;
+}
+
 int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *state)
 {
     uint64_t count = 0;
@@ -197,7 +234,7 @@ int ph_op_user_suspend(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
     int result = ph_op_settled_user(op, &user);
-    result = result == PH_OK ? ph_user_set_suspended(op->admin->accounts, user, true, op->err) : result;
+    result = result == PH_OK ? ph_op_suspend(op, user) : result;
     result = result == PH_OK ? ph_op_hold_mail(op, user, "scheduled") : result;
     const json_t *held = json_object_get(op->result, "held_messages");
     if (held != NULL) {
@@ -214,6 +251,7 @@ int ph_op_user_resume(struct ph_operation *op)
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_bytes user = {0};
     int result = ph_op_settled_user(op, &user);
+    result = result == PH_OK ? check_may_resume(op, user) : result;
     if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_CLOSED, user, NULL, NULL)) {
         result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user, PH_BYTES(""), op->err);
         ph_op_warn(op,

@@ -90,7 +90,9 @@ static struct ph_bytes author_of(struct ph_operation *op)
 int ph_op_hold_add(struct ph_operation *op)
 {
     struct ph_accounts *accounts = op->admin->accounts;
-    struct ph_legal_hold hold = {.author = author_of(op), .origin = PH_BYTES("")};
+    struct ph_legal_hold hold = {.author = author_of(op),
+                                 .origin = PH_BYTES(""),
+                                 .is_delegated = ph_grant_is_limited(op->request->grant)};
     struct ph_bytes name = {0};
     int result = ph_op_reason(op, "the hold is placed", &hold.reason);
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
@@ -158,6 +160,10 @@ int ph_op_hold_remove(struct ph_operation *op)
     const struct ph_legal_hold *hold = NULL;
     struct ph_bytes name = {0};
     int result = find_hold(op, &name, &hold);
+    if (result == PH_OK && !hold->is_delegated && ph_grant_is_limited(op->request->grant)) {
+        return ph_fail(op->err, PH_EDENIED,
+                       "the site placed that hold, so ending it needs rights for all domains");
+    }
     result = result == PH_OK ? ph_hold_remove(op->admin->accounts, hold, op->err) : result;
     if (result == PH_OK) {
         ph_account_await_servers(op->admin, ph_real_us(op->admin->clock));
