@@ -38,6 +38,7 @@ sources = files(
   'cli/restore/change.c',
   'cli/restore/command.c',
   'cli/restore/copy.c',
+  'cli/restore/customer.c',
   'cli/restore/domain.c',
   'cli/restore/holds.c',
   'cli/restore/key.c',

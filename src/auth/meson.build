@@ -25,6 +25,7 @@ sources = files(
   'grant.c',
   'groups.c',
   'domain_settings.c',
+  'domain_tenure.c',
   'holds.c',
   'identity.c',
   'james_catch_all.c',

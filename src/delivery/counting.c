@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "auth/address.h"
+#include "auth/domain_tenure.h"
 #include "base/hash.h"
 #include "delivery/delivery-private.h"
 
@@ -36,6 +37,17 @@ static struct ph_bytes domain_of(struct ph_bytes name)
     return ph_address_split(name, &local, &domain) ? domain : PH_BYTES("");
 }
 
+static void count(const struct ph_delivery *delivery, struct ph_bytes domain, enum ph_statistic statistic,
+                  unsigned number)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    ph_statistics_count(delivery->shared->statistics,
+                        ph_domain_tenure_key(delivery->shared->options.accounts, domain, &arena), statistic,
+                        number);
+    ph_arena_fini(&arena);
+}
+
 static bool is_received(const struct ph_delivery *delivery, const struct ph_delivery_recipient *recipient)
 {
     if (recipient->local.len == 0 || recipient->is_loop || recipient->rejection != NULL) {
@@ -50,28 +62,26 @@ static bool is_received(const struct ph_delivery *delivery, const struct ph_deli
 
 void ph_counting_stored(const struct ph_delivery *delivery)
 {
-    struct ph_statistics *statistics = delivery->shared->statistics;
     if (ph_delivery_is_postponed(delivery)) {
         return; /* it is counted when it comes back from the queue */
     }
     for (unsigned i = 0; i < delivery->recipient_count; i++) {
         if (is_received(delivery, &delivery->recipients[i])) {
             const struct ph_bytes domain = domain_of(delivery->recipients[i].local);
-            ph_statistics_count(statistics, domain, PH_STAT_RECEIVED, 1);
+            count(delivery, domain, PH_STAT_RECEIVED, 1);
             if (delivery->verdict.spam.is_spam) {
-                ph_statistics_count(statistics, domain, PH_STAT_SPAM, 1);
+                count(delivery, domain, PH_STAT_SPAM, 1);
             }
         }
     }
     for (const struct ph_outcome *outcome = delivery->outcomes.first; outcome != NULL;
          outcome = outcome->next) {
         if (outcome->route_sender != NULL) {
-            ph_statistics_count(statistics, domain_of(outcome->user), PH_STAT_SENT, 1);
+            count(delivery, domain_of(outcome->user), PH_STAT_SENT, 1);
         }
     }
     if (!delivery->outgoing.is_admitted && delivery->outgoing.left_in_queue > 0) {
-        ph_statistics_count(statistics, domain_of(delivery->origin.account), PH_STAT_SENT,
-                            delivery->outgoing.left_in_queue);
+        count(delivery, domain_of(delivery->origin.account), PH_STAT_SENT, delivery->outgoing.left_in_queue);
     }
 }
 
@@ -88,6 +98,6 @@ void ph_counting_refused(struct ph_delivery *delivery, struct ph_bytes local)
     if (domain.len > 0 && ph_domain_canonical(domain, &arena, &domain, &invalid) != PH_OK) {
         domain = PH_BYTES("");
     }
-    ph_statistics_count(delivery->shared->statistics, domain, PH_STAT_REFUSED, 1);
+    count(delivery, domain, PH_STAT_REFUSED, 1);
     ph_arena_fini(&arena);
 }

@@ -174,6 +174,7 @@ static void add_counts(json_t *counts, const char *domain, const struct counter 
 static int add_to_rows(struct ph_statistics *statistics, const struct counter *counter, struct ph_error *err)
 {
     json_t *counts[2] = {NULL, NULL};
+    const char *at = strchr(counter->domain, '@');
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     int result = open_counts(statistics, &HOURS, counter->key.hour, &arena, &counts[0], err);
@@ -183,6 +184,9 @@ static int add_to_rows(struct ph_statistics *statistics, const struct counter *c
         add_counts(counts[i], "", counter);
         if (counter->domain[0] != '\0') {
             add_counts(counts[i], counter->domain, counter);
+        }
+        if (at != NULL) {
+            add_counts(counts[i], at + 1, counter);
         }
     }
     ph_arena_fini(&arena);

@@ -29,6 +29,12 @@ int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *
 bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name);
 /* Like ph_grant_covers, for an address or a domain in any spelling. */
 bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text);
+/* The same for a record of the Unix time AT_US, which must not be from an earlier customer of the domain (auth/domain_tenure.h). */
+bool ph_grant_covers_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text,
+                        uint64_t at_us);
+/* The same where USER names an account. An earlier customer's user can also occur in later records, such as those of queued mail. */
+bool ph_grant_covers_user_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes user,
+                             uint64_t at_us);
 /* Reports whether TEXT is an address or a domain of this site that GRANT does not cover. A failed lookup counts as one. */
 bool ph_grant_is_foreign(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text);
 /* Reports whether GRANT covers all of DOMAINS, which have the form of a grant's. */

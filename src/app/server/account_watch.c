@@ -9,11 +9,13 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "admin/operations/permission.h"
 #include "app/server/support_watch.h"
 #include "auth/access.h"
 #include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "auth/listing.h"
+#include "auth/throttle.h"
 #include "auth/user_move.h"
 #include "base/array.h"
 #include "base/mem.h"
@@ -88,6 +90,22 @@ static void close_connections(const struct ph_admin *admin, const char *name)
     json_decref(users.names);
 }
 
+/* The next customer of DOMAIN must neither see nor inherit them. */
+static void end_lockouts(const struct ph_admin *admin, struct ph_bytes domain)
+{
+    struct ph_throttle *throttle = ph_auth_throttle(admin->auth);
+    const struct ph_grant grant = {.domains = domain};
+    size_t count = 0;
+    struct ph_lockout *lockouts = ph_throttle_lockouts(throttle, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_bytes user = ph_bytes_str(lockouts[i].user);
+        if (ph_grant_covers_text(&grant, user)) {
+            (void)ph_throttle_clear(throttle, NULL, user);
+        }
+    }
+    free(lockouts);
+}
+
 static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user, bool is_set)
 {
     struct ph_account_watch *watch = ctx;
@@ -99,6 +117,11 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
     ph_support_watch_check(watch->support);
     if (state == PH_ACCOUNT_MAPPINGS_CHANGED) {
         ph_mapping_uncache(admin->accounts, user);
+        return;
+    }
+    if (state == PH_ACCOUNT_REMOVED && ph_bytes_starts(user, PH_BYTES("@"))) {
+        ph_accounts_clear_cache(admin->accounts);
+        end_lockouts(admin, ph_bytes_from(user, 1));
         return;
     }
     if (ph_account_state_is_rule(state) || state == PH_ACCOUNT_GRANTED_GROUP ||

@@ -143,8 +143,10 @@ static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct 
     case PH_ACCOUNT_CLOSED:
     case PH_ACCOUNT_SHARED:
     case PH_DOMAIN_SUSPENDED:
-    case PH_ACCOUNT_REMOVED:
     case PH_ACCOUNT_GRANTED_GROUP: return ph_selection_has_name(s, name);
+    /* The start of a domain's tenure also goes with a single user of it. */
+    case PH_ACCOUNT_REMOVED:
+        return ph_selection_has_name(s, name) || ph_selection_has(s, PH_SELECTED_HOME, after(name, "@"));
     /* Without these, a new user of a former name would get the account's key and mailbox ids. */
     case PH_ACCOUNT_HOLDERS:
     case PH_ACCOUNT_ID_SALT:

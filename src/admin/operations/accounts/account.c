@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains, users and aliases. */
+#include "admin/account_data.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/narrowing.h"
@@ -9,6 +10,7 @@
 #include "auth/access.h"
 #include "auth/address.h"
 #include "auth/domain_settings.h"
+#include "auth/domain_tenure.h"
 #include "auth/listing.h"
 #include "base/mem.h"
 
@@ -21,7 +23,10 @@ int ph_op_domain_add(struct ph_operation *op)
 {
     struct ph_bytes domain;
     int result = ph_op_text(op, "domain", &domain);
+    result = result == PH_OK ? ph_domain_canonical(domain, &op->arena, &domain, op->err) : result;
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
     result = result == PH_OK ? ph_domain_add(op->admin->accounts, domain, op->err) : result;
+    result = result == PH_OK ? ph_domain_tenure_note_addition(op->admin->accounts, domain, op->err) : result;
     const bool has_key = op->admin->compatibility_level >= 2 && !ph_op_flag(op, "no-key");
     return has_key && (result == PH_OK || result == PH_ECONFLICT) ? ph_op_dkim_provide(op) : result;
 }

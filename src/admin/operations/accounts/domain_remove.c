@@ -7,6 +7,7 @@
 #include "admin/operations/policy/rules.h"
 #include "auth/address.h"
 #include "auth/domain_settings.h"
+#include "auth/domain_tenure.h"
 #include "auth/holds.h"
 #include "auth/tokens.h"
 #include "base/array.h"
@@ -194,7 +195,9 @@ static int remove_users(struct removal *r)
 
 static int remove_rights_and_rules(const struct removal *r)
 {
-    const int result = ph_token_forget_domain(r->op->admin->db, r->domain, r->op->err);
+    int result = ph_token_forget_domain(r->op->admin->db, r->domain, r->op->err);
+    result = result == PH_OK ? ph_domain_tenure_note_removal(r->op->admin->accounts, r->domain, r->op->err)
+                             : result;
     return result == PH_OK ? ph_op_forget_rules(r->op, ph_rules_forget_domain, r->domain) : result;
 }
 

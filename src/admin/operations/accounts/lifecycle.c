@@ -11,6 +11,7 @@
 #include "auth/delegated.h"
 #include "auth/directory.h"
 #include "auth/domain_settings.h"
+#include "auth/domain_tenure.h"
 #include "auth/grant.h"
 #include "auth/identity.h"
 #include "auth/subject.h"
@@ -51,12 +52,29 @@ int ph_op_check_same_user(struct ph_operation *op, struct ph_bytes user)
         ph_arena_strdup(&op->arena, name), successor);
 }
 
+/* Finds the earlier holders of USER, and returns the index of the first that is not from an earlier customer of a limited caller's domain. */
+static unsigned find_earlier_holders(struct ph_operation *op, struct ph_bytes user,
+                                     struct ph_former_holders *out_former)
+{
+    struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
+    const uint64_t start_us = ph_domain_tenure_start_us(op->admin->accounts, ph_domain_of(user));
+    ph_identity_former(states, user, &op->arena, out_former);
+    if (!ph_grant_is_limited(op->request->grant) || start_us == 0) {
+        return 0;
+    }
+    const struct ph_holder holder = ph_identity_at(states, user, start_us, &op->arena);
+    unsigned first = out_former->count;
+    for (unsigned i = 0; i < out_former->count; i++) {
+        first = ph_bytes_eq(out_former->keys[i], holder.is_vacant ? holder.next_key : holder.key) ? i : first;
+    }
+    return first;
+}
+
 void ph_op_warn_of_earlier_holders(struct ph_operation *op, struct ph_bytes user)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_former_holders former;
-    ph_identity_former(states, user, &op->arena, &former);
-    for (unsigned i = 0; i < former.count; i++) {
+    for (unsigned i = find_earlier_holders(op, user, &former); i < former.count; i++) {
         struct ph_bytes name;
         if (ph_identity_find(states, former.keys[i], &op->arena, &name)) {
             ph_op_warn(op,
@@ -91,8 +109,7 @@ int ph_op_user_show(struct ph_operation *op)
     json_object_set_new(op->result, "user", ph_op_string(user));
     json_object_set_new(op->result, "id", id_of(ph_identity_key(states, user, &op->arena)));
     result = ph_account_show(&job, op->result);
-    ph_identity_former(states, user, &op->arena, &former);
-    for (unsigned i = 0; i < former.count; i++) {
+    for (unsigned i = find_earlier_holders(op, user, &former); i < former.count; i++) {
         json_array_append_new(earlier, id_of(former.keys[i]));
     }
     json_object_set_new(op->result, "earlier_ids", earlier);
@@ -102,13 +119,28 @@ int ph_op_user_show(struct ph_operation *op)
     return result;
 }
 
+static int locate_tenure(struct ph_operation *op)
+{
+    struct ph_bytes domain = {0};
+    int result = ph_op_text(op, "domain", &domain);
+    result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
+    if (result == PH_OK) {
+        json_object_set_new(op->result, "tenure_start",
+                            json_integer((json_int_t)ph_domain_tenure_start_us(op->admin->accounts, domain)));
+    }
+    return result;
+}
+
 /* For `restore --user`: "key" gives the "user" who has it, and "user" gives the "key" of its present or last holder.
- * "entry" is the id of that user's directory entry. */
+ * "entry" is the id of that user's directory entry. "domain" gives only its "tenure_start". */
 int ph_op_user_locate(struct ph_operation *op)
 {
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_bytes key = {0};
     struct ph_bytes user = {0};
+    if (json_object_get(op->request->arguments, "domain") != NULL) {
+        return locate_tenure(op);
+    }
     int result = ph_op_text_or(op, "key", PH_BYTES(""), &key);
     if (result == PH_OK && key.len == 0) {
         result = ph_op_user_name(op, "user", &user);

@@ -84,7 +84,8 @@ static int take_local(void *ctx, json_t *event)
 {
     struct search *search = ctx;
     const bool is_hidden =
-        ph_history_text(event, "user").len > 0 && !ph_history_is_visible(search->op->request->grant, event);
+        ph_history_text(event, "user").len > 0 &&
+        !ph_history_is_visible(search->op->request->grant, search->op->admin->accounts, event);
     if (is_hidden || (!is_direct(search, event) && find_link(search, event) == NULL)) {
         return PH_OK;
     }
@@ -159,7 +160,7 @@ static int list_cluster(struct search *search)
     ph_history_peers_init(&peers, search->op);
     ask_peers(search, &peers);
     int result = follow_across_servers(search, &peers);
-    ph_history_keep_visible(search->op->request->grant, search->held);
+    ph_history_keep_visible(search->op->request->grant, search->op->admin->accounts, search->held);
     ph_history_sort(search->held);
     hold_unanswered(search, &peers);
     for (size_t i = 0; result == PH_OK && i < json_array_size(search->held); i++) {

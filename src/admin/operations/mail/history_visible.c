@@ -3,17 +3,35 @@
 
 #include "admin/operations/permission.h"
 
-static bool covers(const struct ph_grant *grant, const json_t *event, const char *key)
+/* Returns AT_US, or the time of the id KEY if that is earlier. */
+static uint64_t earlier_of(uint64_t at_us, const json_t *event, const char *key)
 {
-    return ph_grant_covers_text(grant, ph_history_text(event, key));
+    struct ph_uuid id;
+    const bool has_time = ph_uuid_parse(ph_history_text(event, key), &id) == PH_OK && ph_uuid_is_time(&id);
+    return has_time && ph_uuid_unix_us(&id) < at_us ? ph_uuid_unix_us(&id) : at_us;
+}
+
+/* Queued mail causes events long after it arrived. An event of the queue has a recipient, and its message is the queued one. */
+static uint64_t arrival_of(const json_t *event)
+{
+    const uint64_t at_us = earlier_of(ph_history_time_us(event), event, "trace");
+    return ph_history_text(event, "recipient").len > 0 ? earlier_of(at_us, event, "message") : at_us;
 }
 
 /* The sender does not count: anyone can claim to be one. */
-bool ph_history_is_visible(const struct ph_grant *grant, const json_t *event)
+bool ph_history_is_visible(const struct ph_grant *grant, struct ph_accounts *accounts, const json_t *event)
 {
-    return ph_history_text(event, "user").len > 0
-               ? covers(grant, event, "user") || covers(grant, event, "to_user")
-               : covers(grant, event, "to") || covers(grant, event, "recipient");
+    if (!ph_grant_is_limited(grant)) {
+        return true;
+    }
+    const uint64_t at_us = arrival_of(event);
+    const struct ph_bytes user = ph_history_text(event, "user");
+    if (user.len > 0) {
+        return ph_grant_covers_user_at(grant, accounts, user, at_us) ||
+               ph_grant_covers_user_at(grant, accounts, ph_history_text(event, "to_user"), at_us);
+    }
+    return ph_grant_covers_at(grant, accounts, ph_history_text(event, "to"), at_us) ||
+           ph_grant_covers_at(grant, accounts, ph_history_text(event, "recipient"), at_us);
 }
 
 /* Returns a new string that stands for one recipient of one queued message, or NULL. */
@@ -24,7 +42,7 @@ static json_t *queued_key(const json_t *event)
     return message == NULL || recipient == NULL ? NULL : json_sprintf("%s %s", message, recipient);
 }
 
-void ph_history_keep_visible(const struct ph_grant *grant, json_t *events)
+void ph_history_keep_visible(const struct ph_grant *grant, struct ph_accounts *accounts, json_t *events)
 {
     if (!ph_grant_is_limited(grant)) {
         return;
@@ -33,7 +51,7 @@ void ph_history_keep_visible(const struct ph_grant *grant, json_t *events)
     json_t *kept = json_array();
     for (size_t i = 0; i < json_array_size(events); i++) {
         const json_t *event = json_array_get(events, i);
-        json_t *key = ph_history_is_visible(grant, event) ? queued_key(event) : NULL;
+        json_t *key = ph_history_is_visible(grant, accounts, event) ? queued_key(event) : NULL;
         if (key != NULL) {
             json_object_set_new(queued, json_string_value(key), json_true());
         }
@@ -42,7 +60,7 @@ void ph_history_keep_visible(const struct ph_grant *grant, json_t *events)
     for (size_t i = 0; i < json_array_size(events); i++) {
         json_t *event = json_array_get(events, i);
         json_t *key = ph_history_text(event, "user").len == 0 ? queued_key(event) : NULL;
-        if (ph_history_is_visible(grant, event) ||
+        if (ph_history_is_visible(grant, accounts, event) ||
             (key != NULL && json_object_get(queued, json_string_value(key)) != NULL)) {
             json_array_append(kept, event);
         }

@@ -5,9 +5,10 @@
 
 #include "admin/operations/mail/history_read.h"
 
-/* Reports whether EVENT is about a user of GRANT's domains, or has no user and is about a recipient there. */
-bool ph_history_is_visible(const struct ph_grant *grant, const json_t *event);
+/* Reports whether EVENT is about a user of GRANT's domains, or has no user and is about a recipient there. What an earlier
+ * customer of the domain sent or received is not visible. */
+bool ph_history_is_visible(const struct ph_grant *grant, struct ph_accounts *accounts, const json_t *event);
 /* Reduces the array EVENTS to those, and to what became of the mail that they put into the queue. */
-void ph_history_keep_visible(const struct ph_grant *grant, json_t *events);
+void ph_history_keep_visible(const struct ph_grant *grant, struct ph_accounts *accounts, json_t *events);
 
 #endif

@@ -3,7 +3,9 @@
  * `reports`: summarizes the DMARC and TLS reports that arrived in a period. The postmaster often has ordinary mail too, so the
  * email index finds the messages of the period, and their stored structure decides which ones are opened.
  */
+#include "admin/operations/permission.h"
 #include "admin/operations/time_range.h"
+#include "auth/domain_tenure.h"
 #include "delivery/expand/recipient.h"
 #include "mailauth/feedback/message.h"
 #include "mailauth/feedback/totals.h"
@@ -258,6 +260,17 @@ static int find_users(struct ph_operation *op, const char *domain, struct ph_tar
     return result;
 }
 
+/* The site's postmaster also has the reports for earlier customers of DOMAIN. */
+static void confine_period(struct search *search, struct ph_bytes domain, const struct ph_targets *users)
+{
+    const int64_t start_ms = (int64_t)(ph_domain_tenure_start_us(search->op->admin->accounts, domain) / 1000);
+    for (unsigned i = 0; start_ms > 0 && i < users->count; i++) {
+        if (!ph_op_covers(search->op->request, users->list[i].user) && search->period.after_ms < start_ms) {
+            search->period.after_ms = start_ms;
+        }
+    }
+}
+
 int ph_op_reports(struct ph_operation *op)
 {
     struct search search = {.op = op, .access = ph_op_access(op)};
@@ -271,6 +284,7 @@ int ph_op_reports(struct ph_operation *op)
     if (result != PH_OK) {
         return result;
     }
+    confine_period(&search, domain, &users);
     json_t *names = json_array();
     search.totals = ph_feedback_totals_new(ascii);
     for (unsigned i = 0; result == PH_OK && i < users.count; i++) {

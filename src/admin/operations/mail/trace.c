@@ -17,6 +17,7 @@
 
 struct selection {
     const struct ph_trace_filter *filter;
+    struct ph_accounts *accounts;
     json_t *seen;    /* the set of their keys */
     json_t *matches; /* the newest matching event of each message, newest first */
 };
@@ -37,7 +38,7 @@ static int take_match(void *ctx, json_t *event)
     const bool has_id =
         id.len == 0 || ph_bytes_eq(key, id) || ph_bytes_eq(ph_history_text(event, "message"), id);
     if (has_id && ph_history_lookup(selection->seen, key) == NULL &&
-        ph_history_is_visible(&selection->filter->grant, event)) {
+        ph_history_is_visible(&selection->filter->grant, selection->accounts, event)) {
         json_object_setn_new(selection->seen, (const char *)key.ptr, key.len, json_true());
         json_array_append_new(selection->matches, json_copy(event));
     }
@@ -46,7 +47,7 @@ static int take_match(void *ctx, json_t *event)
 
 static int select_here(struct ph_operation *op, const struct ph_trace_filter *filter, json_t *matches)
 {
-    struct selection selection = {filter, json_object(), matches};
+    struct selection selection = {filter, op->admin->accounts, json_object(), matches};
     struct ph_history_scan scan = {.range = filter->range,
                                    .is_newest_first = true,
                                    .wants = is_match,
@@ -80,7 +81,7 @@ static int select_everywhere(struct ph_operation *op, const struct ph_trace_filt
         json_array_append(sorted, json_array_get(found, i));
     }
     ph_history_sort(sorted);
-    struct selection selection = {filter, json_object(), matches};
+    struct selection selection = {filter, op->admin->accounts, json_object(), matches};
     size_t left = json_array_size(sorted);
     while (left > 0 && take_match(&selection, json_array_get(sorted, left - 1)) == PH_OK) {
         left--;
@@ -186,7 +187,7 @@ static int report(struct ph_operation *op, const struct ph_trace_filter *filter,
     }
     const int result = collect(op, peers, keys, events, traces);
     const bool is_truncated = json_array_size(events) > PH_HISTORY_EVENTS_MAX;
-    ph_history_keep_visible(&filter->grant, events);
+    ph_history_keep_visible(&filter->grant, op->admin->accounts, events);
     json_object_set_new(op->result, "messages", group(events, traces));
     json_object_set_new(op->result, "more", json_boolean(has_more));
     json_object_set_new(op->result, "truncated", json_boolean(is_truncated));

@@ -73,12 +73,20 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
     return result;
 }
 
+bool ph_op_queue_shows_recipient(const struct ph_op_queue_filter *filter,
+                                 const struct ph_queue_message *message, unsigned index)
+{
+    return message->user[0] != '\0' ||
+           ph_grant_covers_at(filter->grant, filter->accounts,
+                              ph_bytes_str(message->recipients[index].address), message->queued_us);
+}
+
 static unsigned count_own_recipients(const struct ph_op_queue_filter *filter,
                                      const struct ph_queue_message *message)
 {
     unsigned count = 0;
     for (unsigned i = 0; i < message->recipient_count; i++) {
-        count += ph_grant_covers_text(filter->grant, ph_bytes_str(message->recipients[i].address)) ? 1 : 0;
+        count += ph_op_queue_shows_recipient(filter, message, i) ? 1 : 0;
     }
     return count;
 }
@@ -95,8 +103,10 @@ bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struc
     struct ph_arena arena;
     struct ph_bytes user = {0};
     ph_arena_init(&arena, 0);
-    (void)ph_queued_user(filter->accounts, message, &arena, &user);
-    const bool is_covered = ph_grant_covers(filter->grant, user);
+    const bool is_covered =
+        ph_queued_user(filter->accounts, message, &arena, &user)
+            ? ph_grant_covers(filter->grant, user)
+            : ph_grant_covers_at(filter->grant, filter->accounts, user, message->queued_us);
     ph_arena_fini(&arena);
     return is_covered;
 }
@@ -127,9 +137,7 @@ static bool has_recipient(const struct ph_op_queue_filter *filter, const struct 
     for (unsigned i = 0; i < message->recipient_count; i++) {
         const struct ph_queue_recipient *recipient = &message->recipients[i];
         const char *at = strrchr(recipient->address, '@');
-        const bool is_shown =
-            message->user[0] != '\0' || ph_grant_covers_text(filter->grant, ph_bytes_str(recipient->address));
-        if (is_shown && recipient->result.state == PH_QUEUE_PENDING &&
+        if (ph_op_queue_shows_recipient(filter, message, i) && recipient->result.state == PH_QUEUE_PENDING &&
             meets(filter->recipient, recipient->address) && meets(filter->domain, at == NULL ? "" : at + 1)) {
             return true;
         }

@@ -70,8 +70,7 @@ static json_t *message_item(const struct ph_op_queue_filter *filter, const struc
     ph_uuid_format(&message->id, id);
     json_t *recipients = json_array();
     for (unsigned i = 0; i < message->recipient_count; i++) {
-        if (message->user[0] != '\0' ||
-            ph_grant_covers_text(filter->grant, ph_bytes_str(message->recipients[i].address))) {
+        if (ph_op_queue_shows_recipient(filter, message, i)) {
             json_array_append_new(recipients, recipient_item(&message->recipients[i]));
         }
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The queued mail that needs attention, counted by domain. Only the oldest messages are read, so that the cost is bounded. */
+#include "admin/operations/queue/queue-private.h"
 #include "admin/operations/server/attention-private.h"
 #include "auth/address.h"
 #include "queue/queue.h"
@@ -66,7 +67,10 @@ static int count_message(const struct ph_queue_message *message, const char *own
         domain = reported_domain(survey, message->recipients[i].address);
     }
     survey->read++;
-    if (fault != FAULT_COUNT && (domain != NULL || survey->attention->is_of_site)) {
+    const struct ph_operation *op = survey->attention->op;
+    const struct ph_op_queue_filter filter = {.grant = op->request->grant, .accounts = op->admin->accounts};
+    if (fault != FAULT_COUNT && (domain != NULL || survey->attention->is_of_site) &&
+        ph_op_queue_is_visible(&filter, message)) {
         json_t *counts = survey->counts[fault];
         const char *key = domain == NULL ? "" : domain;
         json_object_set_new(counts, key, json_integer(json_integer_value(json_object_get(counts, key)) + 1));

@@ -47,9 +47,17 @@ static bool is_wider_journal(const json_t *record, struct ph_bytes user)
            (ph_bytes_ieq(target, PH_BYTES("all")) || ph_bytes_ieq(target, ph_grant_domain_of(user)));
 }
 
-/* A caller with limited domains sees what was done to a name of those domains, and who opened the mail of one of their users. */
-static bool is_visible(const struct ph_grant *grant, const json_t *record)
+static uint64_t time_of(const json_t *record)
 {
+    struct ph_uuid id;
+    return ph_uuid_parse(bytes_of(json_object_get(record, "id")), &id) == PH_OK ? ph_uuid_unix_us(&id) : 0;
+}
+
+/* A caller with limited domains sees what was done to a name of those domains, and who opened the mail of one of their users. */
+static bool is_visible(const struct ph_operation *op, const json_t *record)
+{
+    const struct ph_grant *grant = op->request->grant;
+    struct ph_accounts *accounts = op->admin->accounts;
     if (!ph_grant_is_limited(grant)) {
         return true;
     }
@@ -57,19 +65,22 @@ static bool is_visible(const struct ph_grant *grant, const json_t *record)
     const struct ph_op_declaration *declaration = operation == NULL ? NULL : ph_op_declaration(operation);
     const struct ph_bytes target = bytes_of(json_object_get(record, "target"));
     const json_t *users = json_object_get(record, "users");
+    const uint64_t at_us = time_of(record);
     const bool opens_mail =
         gives_access(record) || ph_bytes_eq(bytes_of(json_object_get(record, "type")), PH_BYTES("read"));
-    bool is_own =
-        opens_mail && ph_bytes_find(target, '@') < target.len && ph_grant_covers_text(grant, target);
+    bool is_own = opens_mail && ph_bytes_find(target, '@') < target.len &&
+                  ph_grant_covers_user_at(grant, accounts, target, at_us);
     const char *key = NULL;
     json_t *value = NULL;
     json_object_foreach(json_object_get(record, "arguments"), key, value)
     {
-        is_own = is_own || (declaration != NULL && ph_op_argument(declaration, key) == PH_OP_ARGUMENT_NAME &&
-                            ph_grant_covers_text(grant, bytes_of(value)));
+        is_own = is_own ||
+                 (declaration != NULL && ph_op_argument(declaration, key) == PH_OP_ARGUMENT_NAME &&
+                  (strcmp(key, "user") == 0 ? ph_grant_covers_user_at(grant, accounts, bytes_of(value), at_us)
+                                            : ph_grant_covers_at(grant, accounts, bytes_of(value), at_us)));
     }
     for (size_t i = 0; !is_own && i < json_array_size(users); i++) {
-        is_own = ph_grant_covers_text(grant, bytes_of(json_array_get(users, i)));
+        is_own = ph_grant_covers_user_at(grant, accounts, bytes_of(json_array_get(users, i)), at_us);
     }
     return is_own;
 }
@@ -79,9 +90,7 @@ static bool is_about(const json_t *record, const struct ph_op_subject *subject)
     const bool is_addition =
         ph_bytes_eq(bytes_of(json_object_get(record, "operation")), PH_BYTES("user add")) ||
         ph_bytes_eq(bytes_of(json_object_get(record, "operation")), PH_BYTES("import user"));
-    struct ph_uuid id;
-    const uint64_t at_us =
-        ph_uuid_parse(bytes_of(json_object_get(record, "id")), &id) == PH_OK ? ph_uuid_unix_us(&id) : 0;
+    const uint64_t at_us = time_of(record);
     const char *name;
     json_t *value;
     json_object_foreach(json_object_get(record, "arguments"), name, value)
@@ -125,7 +134,7 @@ static bool matches(const struct query *query, const json_t *record)
            (query->operation.len == 0 || is_operation(record, query->operation)) &&
            (query->type.len == 0 || ph_bytes_eq(bytes_of(json_object_get(record, "type")), query->type) ||
             (ph_bytes_eq(query->type, PH_BYTES("access")) && gives_access(record))) &&
-           is_visible(query->op->request->grant, record);
+           is_visible(query->op, record);
 }
 
 static int take_record(struct ph_bytes text, void *ctx)

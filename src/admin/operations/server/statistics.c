@@ -3,6 +3,7 @@
 #include "delivery/statistics.h"
 
 #include "admin/operations/operations-private.h"
+#include "auth/domain_tenure.h"
 #include "auth/grant.h"
 
 static json_t *describe(const struct ph_statistics_period *periods, size_t count)
@@ -19,6 +20,23 @@ static json_t *describe(const struct ph_statistics_period *periods, size_t count
     return list;
 }
 
+/* A caller with limited domains gets nothing of their earlier customers. */
+static struct ph_bytes keys_of(struct ph_operation *op, struct ph_bytes domains)
+{
+    if (!ph_grant_is_limited(op->request->grant)) {
+        return domains;
+    }
+    struct ph_buf list = PH_BUF(SIZE_MAX);
+    while (domains.len > 0) {
+        ph_buf_str(&list, list.len > 0 ? " " : "");
+        ph_buf_bytes(&list,
+                     ph_domain_tenure_key(op->admin->accounts, ph_bytes_next_word(&domains), &op->arena));
+    }
+    const struct ph_bytes keys = ph_arena_bytes(&op->arena, ph_buf_view(&list));
+    ph_buf_fini(&list);
+    return keys;
+}
+
 int ph_op_statistics(struct ph_operation *op)
 {
     const struct ph_grant *grant = op->request->grant;
@@ -27,8 +45,8 @@ int ph_op_statistics(struct ph_operation *op)
     struct ph_statistics_report report;
     int result = has_domain ? ph_op_domain(op, &domains) : PH_OK;
     if (result == PH_OK) {
-        result =
-            ph_statistics_read(ph_deliveries_statistics(op->admin->deliveries), domains, &report, op->err);
+        result = ph_statistics_read(ph_deliveries_statistics(op->admin->deliveries), keys_of(op, domains),
+                                    &report, op->err);
     }
     if (result == PH_OK) {
         json_object_update_new(op->result, json_pack("{s:o, s:o, s:o}", "domain",

@@ -36,7 +36,12 @@ static bool is_visible(const struct ph_operation *op, const struct ph_task_row *
     }
     json_t *arguments = json_loadb((const char *)row->arguments.ptr, row->arguments.len, 0, NULL);
     const char *domains = json_string_value(json_object_get(arguments, PH_TASK_DOMAINS));
-    const bool is_covered = domains != NULL && ph_grant_covers_all(op->request->grant, ph_bytes_str(domains));
+    struct ph_bytes rest = ph_bytes_str(domains == NULL ? "" : domains);
+    bool is_covered = rest.len > 0;
+    while (is_covered && rest.len > 0) {
+        is_covered = ph_grant_covers_at(op->request->grant, op->admin->accounts, ph_bytes_next_word(&rest),
+                                        ph_uuid_unix_us(&row->id));
+    }
     json_decref(arguments);
     return is_covered;
 }

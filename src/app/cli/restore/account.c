@@ -7,6 +7,7 @@
 #include "app/cli/remote.h"
 #include "app/cli/restore/restore-private.h"
 #include "app/cli/terminal.h"
+#include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
@@ -110,6 +111,9 @@ static int find_destination(struct account *a)
         return ph_fail(r->err, PH_ECONFLICT,
                        "%.120s is now another account than in the backup: name the destination with %s--into",
                        a->user, r->domain == NULL ? "" : "--user and ");
+    }
+    if (result == PH_OK && r->domain == NULL && into == NULL && !is_taken) {
+        result = ph_restore_check_customer(r, ph_arena_strdup(&a->arena, ph_domain_of(name)));
     }
     a->live_key = is_taken ? holder.key : a->key;
     a->key = is_other ? "" : a->key;

@@ -24,6 +24,7 @@ static int restore_name(struct ph_restore *r)
     }
     json_decref(domains);
     r->is_domain_missing = json_object_get(r->local_domains, r->domain) == NULL;
+    result = result == PH_OK && !r->is_domain_missing ? ph_restore_check_customer(r, r->domain) : result;
     if (result == PH_OK && r->is_domain_missing && !r->is_dry) {
         json_t *answer = NULL;
         result = ph_channel_ask(r->live, "domain add",

@@ -99,6 +99,11 @@ int ph_restore_follow_account(struct ph_restore *r, const char *name,
 int ph_restore_compare_mappings(struct ph_restore *r, const char *source, struct ph_restore_party *out_source,
                                 json_t **out_mappings) PH_MUST_USE;
 
+/* ---- customer.c ---- */
+
+/* PH_ECONFLICT, except with --force: DOMAIN was removed after the backup, and now has a user whom the backup does not know. */
+int ph_restore_check_customer(struct ph_restore *r, const char *domain) PH_MUST_USE;
+
 /* ---- account.c, account_settings.c, domain.c, rules.c ---- */
 
 /* Restores the account that NAME means: with --user as the user typed it, and in a domain as the backup has it. */

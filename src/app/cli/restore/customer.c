@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Keeps the backup of an earlier customer out of a domain that has been removed and added again (auth/domain_tenure.h). */
+#include "app/cli/restore/restore-private.h"
+#include "auth/domain_tenure.h"
+#include "auth/identity.h"
+#include "base/rfc3339.h"
+#include "store/account/user.h"
+
+static int ask_tenure_start(struct ph_restore *r, const char *domain, uint64_t *out_start_us)
+{
+    json_t *answer = NULL;
+    const int result = ph_channel_ask(r->live, "user locate", json_pack("{s:s}", "domain", domain), NULL,
+                                      NULL, &answer, r->err);
+    *out_start_us = (uint64_t)json_integer_value(json_object_get(answer, "tenure_start"));
+    json_decref(answer);
+    return result;
+}
+
+/* Reports whether the backup has the account of the live USER, or the same directory entry under that name. */
+static int is_in_backup(struct ph_restore *r, const char *user, bool *out_is_known)
+{
+    struct ph_restore_holder holder = {0};
+    struct ph_user_row row = {0};
+    struct ph_bytes name = {0};
+    int result = ph_restore_locate(r, "user", user, &holder);
+    if (result != PH_OK) {
+        return result;
+    }
+    const bool has_key =
+        ph_identity_find(ph_accounts_states(r->backup->accounts), ph_bytes_str(holder.key), &r->arena, &name);
+    result = ph_store_user_get(r->backup->db, has_key ? name : ph_bytes_str(user), &r->arena, &row, r->err);
+    *out_is_known =
+        result == PH_OK && (has_key || (holder.entry.len > 0 && ph_bytes_eq(holder.entry, row.password)));
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+int ph_restore_check_customer(struct ph_restore *r, const char *domain)
+{
+    uint64_t start_us = 0;
+    int result = ph_cli_has(r->call, PH_CLI_FORCE) ? PH_OK : ask_tenure_start(r, domain, &start_us);
+    if (result != PH_OK || start_us <= ph_domain_tenure_start_us(r->backup->accounts, ph_bytes_str(domain))) {
+        return result;
+    }
+    json_t *users = NULL;
+    result = ph_restore_list(r, r->live, "user list", json_pack("{s:s}", "domain", domain), &users);
+    for (size_t i = 0; result == PH_OK && i < json_array_size(users); i++) {
+        const char *user = ph_restore_text(json_array_get(users, i), "user");
+        bool is_known = false;
+        result = is_in_backup(r, user, &is_known);
+        if (result == PH_OK && !is_known) {
+            char date[PH_RFC3339_BYTES];
+            ph_rfc3339_format((int64_t)(start_us / 1000), 0, date);
+            result = ph_fail(
+                r->err, PH_ECONFLICT,
+                "the domain may have another customer: it was removed after this backup, added again on %.10s, "
+                "and has other users, such as %.60s; if it is the same customer, use --force",
+                date, user);
+        }
+    }
+    json_decref(users);
+    return result;
+}
