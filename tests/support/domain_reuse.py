@@ -79,7 +79,8 @@ def check_the_next_customer_sees_nothing(site: Any) -> None:
     site.run("queue", "retry", "--state", "deferred")
     until(lambda: [one["attempts"] for one in site.queue("--state", "deferred")] == [2, 2])
     seen = view(caller)
-    assert [one["operation"] for one in seen.pop("audit") if one["actor"] != "token:next" and one["operation"] != "token create"] == ["user add"]
+    operations = [one["operation"] for one in seen.pop("audit") if one["actor"] != "token:next"]
+    assert [one for one in operations if one != "token create"] == ["user add"]
     assert not any(seen.values()), seen
     for one in queued:
         path = f"{QUEUE}/{one['id']}"

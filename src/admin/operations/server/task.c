@@ -66,7 +66,7 @@ static int read_row(struct ph_operation *op, struct ph_task_row *out_row)
 
 static int show(struct ph_operation *op)
 {
-    struct ph_task_row row;
+    struct ph_task_row row = {0};
     int result = read_row(op, &row);
     if (result == PH_OK) {
         json_object_update_new(op->result, item_of(op, &row));
@@ -78,7 +78,7 @@ int ph_op_task_submit(struct ph_operation *op)
 {
     struct ph_bytes operation;
     struct ph_uuid id;
-    struct ph_task_row row;
+    struct ph_task_row row = {0};
     const json_t *arguments = json_object_get(op->request->arguments, "arguments");
     if (op->admin->tasks == NULL) {
         return no_server(op);
@@ -142,7 +142,7 @@ int ph_op_task_show(struct ph_operation *op)
 int ph_op_task_await(struct ph_operation *op)
 {
     unsigned seconds = 0;
-    struct ph_task_row row;
+    struct ph_task_row row = {0};
     int result = ph_op_number_or(op, "timeout", SECONDS_MAX, SECONDS_MAX, &seconds);
     uint64_t until_ms = ph_mono_ms(op->admin->clock) + seconds * UINT64_C(1000);
     while (result == PH_OK && (result = read_row(op, &row)) == PH_OK && !ph_task_row_has_ended(&row)) {
@@ -180,7 +180,7 @@ int ph_op_task_forget(struct ph_operation *op)
 /* Whoever runs it sees that in its row. One that has ended stays as it is. */
 int ph_op_task_cancel(struct ph_operation *op)
 {
-    struct ph_task_row row;
+    struct ph_task_row row = {0};
     int result = read_row(op, &row);
     if (result == PH_OK && !ph_task_row_has_ended(&row)) {
         struct ph_plan plan;
