@@ -36,7 +36,8 @@ def names() -> Iterator[Any]:
 def server(names: Any) -> Iterator[Any]:
     settings = {"compatibility_level": 2, "dns": {"resolvers": [names.endpoint], "dnssec": "off"}, "sandbox": {"seccomp": "kill"}}
     with Store(settings=SETTINGS | settings, listeners=LISTENERS) as running:
-        running.domain_add(DOMAIN)
+        with running.admin() as admin:
+            assert "error" not in admin.ask("domain add", {"domain": DOMAIN, "no-key": True})
         yield running
 
 
@@ -55,7 +56,7 @@ def limited(server: Any, domain: str) -> Any:
 def add_domains(server: Any, count: int) -> None:
     with server.admin() as admin:
         for number in range(count):
-            assert "error" not in admin.ask("domain add", {"domain": f"d{number:03}.example"})
+            assert "error" not in admin.ask("domain add", {"domain": f"d{number:03}.example", "no-key": True})
 
 
 @pytest.mark.asan

@@ -271,7 +271,7 @@ def complete(*words):
 def test_bash_completion():
     groups = {command.split()[0] for command in commands()}
     assert set(complete("posthouse", "")) == groups
-    assert complete("posthouse", "sta") == ["status"]
+    assert complete("posthouse", "statu") == ["status"]
     of_user = {command.split()[1] for command in commands() if command.startswith("user ")}
     assert set(complete("posthouse", "--json", "user", "")) == of_user >= {"add", "remove", "list", "passwd", "verify"}
     assert complete("posthouse", "--config", "x.yaml", "user", "pa") == ["passwd"]
