@@ -80,7 +80,9 @@ static int read_part(struct request *request, enum ph_rule_part part, bool is_re
         return read_scope(request, part);
     }
     if (strcmp(name, "action") == 0) {
-        request->texts[part] = request->verb;
+        const bool is_limited =
+            ph_bytes_eq(request->verb, PH_BYTES("allow")) && ph_op_flag(request->op, PH_SENDER_NOT_SPAM);
+        request->texts[part] = is_limited ? PH_BYTES(PH_SENDER_NOT_SPAM) : request->verb;
         return PH_OK;
     }
     const json_t *value = argument(request, name);
