@@ -2,6 +2,7 @@
 #include "admin/rule_cleanup.h"
 
 #include "admin/account_data.h"
+#include "auth/domain_settings.h"
 #include "auth/roles.h"
 
 typedef bool term_test(struct ph_bytes term, struct ph_bytes wanted);
@@ -121,7 +122,8 @@ static int forget_domain_in(const struct ph_rule_job *job, const struct ph_rule_
             filter(ph_rules_of(job->admin->accounts, type->kind, PH_BYTES(""), job->arena), part,
                    is_in_domain, domain);
         for (const struct ph_rule *rule = rules; rule != NULL; rule = rule->next) {
-            ++*out_count;
+            /* The domain's limits and isolation are stored like rules, but are none to an operator. */
+            *out_count += type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key) ? 0 : 1;
         }
         result = ph_rules_drop(job, type->kind, part, rules);
     }

@@ -7,6 +7,7 @@
 #include "auth/identity.h"
 #include "auth/user_name.h"
 #include "base/array.h"
+#include "base/quantity.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/retention.h"
 #include "mailbox/name.h"
@@ -302,10 +303,15 @@ static int parse_setting(const struct ph_rule_job *job, struct ph_bytes text, st
 
 static int parse_days(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
 {
-    const unsigned days = ph_retention_days(&(struct ph_rule){.value = text});
+    uint64_t number = 0;
+    const bool is_valid =
+        ph_quantity_parse(text, "days", &number) == PH_QUANTITY_OK && number <= PH_RETENTION_DAYS_MAX;
+    const unsigned days = is_valid ? (unsigned)number : 0;
     if (days == 0 && !ph_bytes_ieq(text, PH_BYTES(PH_RETENTION_NEVER))) {
-        return ph_fail(job->err, PH_EINVALID, "expected a number of days from 1 to %d, or never, found %s",
-                       PH_RETENTION_DAYS_MAX, quoted(job, text));
+        return ph_fail(
+            job->err, PH_EINVALID,
+            "expected a number of days from 1 to %d, a period such as 2w or 1y, or never, found %s",
+            PH_RETENTION_DAYS_MAX, quoted(job, text));
     }
     rule->value = ph_bytes_str(days == 0 ? PH_RETENTION_NEVER : ph_arena_printf(job->arena, "%u", days));
     return PH_OK;

@@ -55,6 +55,21 @@ static enum ph_quantity_result convert(uint64_t number, uint64_t from, uint64_t 
     return product % to == 0 ? PH_QUANTITY_OK : PH_QUANTITY_FRACTION;
 }
 
+/* Converts a size such as "1.5G", and rounds it down. Three decimals could be a group of thousands, and are refused. */
+static enum ph_quantity_result convert_decimal(uint64_t whole, struct ph_bytes fraction, uint64_t from,
+                                               uint64_t to, uint64_t *out_number)
+{
+    uint64_t part = 0;
+    const struct ph_bytes decimals = ph_bytes_from(fraction, 1);
+    if (from <= to || !ph_bytes_starts(fraction, PH_BYTES(".")) || decimals.len > 2 ||
+        !ph_bytes_to_u64(decimals, &part)) {
+        return PH_QUANTITY_DECIMAL;
+    }
+    const enum ph_quantity_result result = convert(whole, from, to, out_number);
+    *out_number += part * (from / to) / (decimals.len == 1 ? 10 : 100);
+    return result;
+}
+
 enum ph_quantity_result ph_quantity_parse(struct ph_bytes text, const char *unit, uint64_t *out_number)
 {
     const struct ph_bytes digits = ph_bytes_first(text, span(text, "0123456789"));
@@ -71,11 +86,15 @@ enum ph_quantity_result ph_quantity_parse(struct ph_bytes text, const char *unit
     if (rest.len > 0 && (to == 0 || factor(suffix) == 0)) {
         return PH_QUANTITY_WRONG_KIND;
     }
-    if (has_separator) {
+    if (has_separator && !is_size) {
         return PH_QUANTITY_DECIMAL;
     }
     if (!ph_bytes_to_u64(digits, out_number)) {
         return PH_QUANTITY_OVERFLOW;
+    }
+    if (has_separator) {
+        const struct ph_bytes fraction = ph_bytes_from(ph_bytes_first(text, text.len - rest.len), digits.len);
+        return convert_decimal(*out_number, fraction, factor(suffix), to, out_number);
     }
     return rest.len == 0 ? PH_QUANTITY_OK : convert(*out_number, factor(suffix), to, out_number);
 }

@@ -9,13 +9,13 @@ enum ph_quantity_result {
     PH_QUANTITY_OK,
     PH_QUANTITY_INVALID,    /* no number, or an unknown suffix */
     PH_QUANTITY_WRONG_KIND, /* such as a time where a size is expected */
-    PH_QUANTITY_DECIMAL,    /* such as "1.5G" */
+    PH_QUANTITY_DECIMAL,    /* such as "1.5h" or "1,5G" */
     PH_QUANTITY_FRACTION,   /* not a whole number of the unit */
     PH_QUANTITY_OVERFLOW,
 };
 
 /*
- * Converts TEXT to a number of UNIT. A number without a suffix is in UNIT already.
+ * Converts TEXT to a number of UNIT. A number without a suffix is in UNIT already. A size may have up to two decimals.
  *
  *     UNIT                                        suffixes
  *     bytes, KiB                                  B, and K, M, G, T for powers of 1024, also as KB or KiB, in any letter case

@@ -2,6 +2,9 @@
 """Domains as a whole: isolation, limits, suspension, removal, and the DKIM key of a new one."""
 
 import contextlib
+import json
+import urllib.error
+from datetime import datetime
 
 import pytest
 from conftest import SETTINGS, Store
@@ -94,6 +97,39 @@ def test_only_a_caller_for_all_domains_changes_a_domain(stack):
     assert host.get("domains") == ["other.example"]
 
 
+def test_a_customer_is_told_why_a_request_is_refused(stack):
+    site = Site(stack, protocols=("admin",))
+    store = site.server
+    store.alias_add(f"team@{DOMAIN}", "zed@later.example", "group")
+    store.domain_add("later.example")
+    api = lists.Lists(store)
+    everything, api.token = api.token, site.json("token", "create", "own", "--scope", "all", "--domain", "later.example")["token"]
+
+    def refusal(method, *segments, **more):
+        with pytest.raises(urllib.error.HTTPError) as caught:
+            api.request(method, *segments, **more)
+        with caught.value as error:
+            return json.load(error)["message"]
+
+    assert "ask the administrator of the site" in refusal("PUT", "users", "zed@later.example", body={"password": "a long password"})
+    store.user_add("zed@later.example", "a long password")
+    assert '"to" is not in one of your domains' in refusal("POST", "policy", "route-test", body={"from": OUTSIDE, "to": OUTSIDE})
+    api.token = everything
+    assert refusal("POST", "policy", "route-test", body={"from": "zed@later.example"}) == "to: expected an address"
+    assert refusal("GET", "trace").endswith("messageId, sender, recipient, since or until")
+    assert refusal("GET", "trace", recipient="<>") == "recipient: expected an address or a domain"
+
+
+def test_days_take_a_unit(offline):
+    offline.domain_add(DOMAIN)
+    offline.cli("retention", "set", DOMAIN, "1y", "--yes")
+    assert [one["days"] for one in offline.json("retention", "list")] == ["365"]
+    offline.cli("token", "create", "short", "--scope", "read", "--days", "2w")
+    [token] = offline.json("token", "list")
+    assert (datetime.fromisoformat(token["expires"]) - datetime.fromisoformat(token["created"])).days == 14
+    assert offline.error("token", "create", "odd", "--scope", "read", "--days", "36h") == (65, "invalid")
+
+
 def test_settings_reach_a_mirror_and_a_migrated_store(stack):
     primary, standby = mirror.pair(stack)
     primary.domain_add(DOMAIN)
@@ -106,6 +142,20 @@ def test_settings_reach_a_mirror_and_a_migrated_store(stack):
     target = store_migration.store(stack)
     store_migration.migrate(primary, target)
     assert standby.cli("domain", "show", DOMAIN).stdout == target.cli("domain", "show", DOMAIN).stdout == shown
+
+
+def test_attention_reads_no_users_without_a_limit(stack):
+    store = stack.enter_context(Store(settings=SETTINGS, listeners=lists.ADMIN)).add_alice()
+    api = lists.Lists(store)
+
+    def pages():
+        store.cli("attention", DOMAIN)
+        return sum(count for name, count in api.statements().items() if "USER" in name and "PAGE" in name)
+
+    before = pages()
+    assert pages() == before
+    store.cli("domain", "set", DOMAIN, "--user-limit", "5")
+    assert pages() > before
 
 
 def test_deliveries_to_10000_users_do_not_walk_the_domain(stack):

@@ -42,7 +42,7 @@ def test_limits_of_users_domains_and_all(store):
 def test_what_is_wrong_is_refused(store):
     store.add_alice()
     assert store.error("quota", "set", USER) == (65, "invalid")
-    for size in ("much", "-1", "10X", "1.5G", "9999999T", "K"):
+    for size in ("much", "-1", "10X", "1,5G", "9999999T", "K"):
         assert store.error("quota", "set", USER, "--octets", size) == (65, "invalid"), size
     assert store.error("quota", "set", USER, "--messages", "1K") == (65, "invalid")
     assert store.error("quota", "set", "nobody@example.org", "--messages", "1") == (67, "not found")

@@ -104,7 +104,7 @@ def test_the_question_follows_the_mailboxes_and_the_count(site):
 def test_mistakes_store_no_rule(offline):
     offline.add_alice()
     for words, code, cause in [
-        (["set", "all", "0"], 65, "or never"), (["set", "all", "30d"], 65, "number of days"), (["set", "all", "36501"], 65, "36500"),
+        (["set", "all", "0"], 65, "or never"), (["set", "all", "36h"], 65, "number of days"), (["set", "all", "36501"], 65, "36500"),
         (["set", "all", "30", "-m", ""], 65, "mailbox"), (["set", "all", "30", "-m", "\\Bin"], 65, "\\Trash"),
         (["set", "all", "30", "-m", "Lists*"], 65, "wildcards"), (["set", "all", "30", "-m", "a", "-m", "b"], 64, "--mailbox"),
         (["set", "nobody@example.org", "30"], 67, "nobody"), (["set", "example.net", "30"], 67, "not a local domain"),

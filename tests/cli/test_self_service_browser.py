@@ -60,6 +60,8 @@ with sync_playwright() as playwright:
     page.get_by_label("Password").fill(password)
     page.keyboard.press("Enter")
     expect(page.get_by_text(" of 1.0 GiB")).to_be_visible()
+    expect(page.get_by_text("Messages of everyone in your domain")).to_contain_text(" of 500")
+    expect(page.get_by_text("no limit")).to_have_count(0)
 
     visit("Password")
     tab_and_type(password, "short", "short")
@@ -162,6 +164,7 @@ def test_a_user_visits_every_view(tmp_path):
         server.add_alice()
         server.user_add("bob@example.org", PASSWORD)
         server.cli("quota", "set", USER, "--bytes", "1G")
+        server.cli("domain", "set", "example.org", "--total-messages", "500")
         for subject in (MARKUP, "Minutes" * 20):
             server.deliver(f"From: Bob <bob@example.net>\r\nSubject: {subject}\r\n\r\n".encode(), USER)
         server.cli("message", "delete", USER, *(message["id"] for message in server.json("message", "list", USER)))

@@ -111,7 +111,7 @@ def test_sizes_and_times_take_units(tmp_path):
 
 @pytest.mark.parametrize(("setting", "complaint"), [
     ("limits.message_bytes=5d", "that is a time"), ("vault.days=5G", "that is a size"), ("limits.hops=1K", "takes no unit"),
-    ("vault.days=36h", 'days from 0 to 3650, found "36h": that is not a whole number'), ("quota.bytes=1.5G", "write a whole number"),
+    ("vault.days=36h", 'days from 0 to 3650, found "36h": that is not a whole number'), ("quota.bytes=1,5G", "write a whole number"),
     ("quota.bytes=99999999999T", "too large"), ("vault.days=11y", 'from 0 to 3650, found "11y"'),
     ("vault.day=7", "did you mean `vault.days`?"), ("valut.days=7", "did you mean `vault.days`?"),
     ("listeners.0.adress=x", "did you mean `address`?"), ("message_bytes=1M", "did you mean `limits.message_bytes`?"),

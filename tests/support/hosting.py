@@ -219,5 +219,62 @@ def check_removal_and_return(site):
     assert site.json("domain", "show", domain) == before
 
 
+def check_a_removal_names_the_mappings_of_other_domains(site):
+    domain = "left.example"
+    ann, amy = customer(site, domain, "ann", "amy")
+    [bob] = customer(site, "other.example", "bob")
+    for target in (ann, amy):
+        site.server.alias_add(f"both@{domain}", target)
+    site.server.alias_add(f"staff@{domain}", ann, "group")
+    site.server.alias_add(f"staff@{domain}", OUTSIDE, "group")
+    removed = [("direct@other.example", "alias", ann), ("chain@other.example", "alias", "direct@other.example"),
+               ("tag@other.example", "alias", f"amy+x@{domain}"), ("two@other.example", "alias", f"both@{domain}"),
+               ("team@other.example", "group", amy), (bob, "forward", ann)]
+    kept = [("nobody@other.example", "alias", f"nobody@{domain}"), ("staff@other.example", "alias", f"staff@{domain}")]
+    for address, kind, target in (*removed, *kept, ("team@other.example", "group", bob), (bob, "forward", bob)):
+        site.server.alias_add(address, target, kind)
+    site.run("domain", "set", domain, "--user-limit", "2")
+    site.run("policy", "set", domain, "outside-forwarding", "deny")
+    remove = ("domain", "remove", domain, "--with-users", "--yes")
+
+    assert f"direct@other.example to {ann}" in site.server.cli(*remove, "--dry-run").stderr.decode()
+    for answer in (site.json(*remove, "--dry-run"), site.json(*remove)):
+        for key, expected in (("foreign_mappings_removed", removed), ("foreign_mappings_kept", kept)):
+            assert sorted((one["address"], one["type"], one["target"]) for one in answer[key]) == sorted(expected)
+        assert "removed with its users: 6 (" in answer["warning"]
+        assert "still lead to it: 2 (" in answer["warning"]
+    assert "rules removed with the domain: 1 policy;" in answer["warning"]
+    left = [one["address"] for one in site.json("alias", "list") if one["address"].endswith("@other.example")]
+    assert sorted(left) == ["nobody@other.example", "staff@other.example", "team@other.example"]
+
+
+def check_a_full_domain_needs_attention(site):
+    domain = "full.example"
+    ann, _ = customer(site, domain, "ann", "amy")
+    [bob] = customer(site, "spare.example", "bob")
+    site.run("domain", "set", "spare.example", "--user-limit", "2", "--total-bytes", "1.5G")
+    assert site.json("domain", "show", "spare.example")["bytes_limit"] == 3 << 29
+    assert site.receive(ann) == 250
+    used = site.json("domain", "show", domain)["bytes"]
+
+    def items(*name):
+        return [(one["kind"], one["severity"], one["text"]) for one in site.json("attention", *name)["items"]
+                if one["kind"] in ("total-quota", "user-limit") and one["domain"] in (domain, "spare.example")]
+
+    def quota(user):
+        return self_service.Page(site.server).sign_in(user, PASSWORD).call("GET", "quota")
+
+    assert (items(), "domain_octets" in quota(ann)) == ([], False)
+    site.run("domain", "set", domain, "--total-bytes", str(used * 1000 // 955))
+    until(lambda: items() == [("total-quota", "warning", f"{domain} uses 95% of its total quota")])
+    site.run("domain", "set", domain, "--total-bytes", str(used), "--user-limit", "2")
+    assert items(domain) == [("total-quota", "warning", f"{domain} has reached its total quota, and gets no mail"),
+                             ("user-limit", "notice", f"{domain} has reached its user limit: 2 of 2")]
+    assert items("spare.example") == []
+    assert [quota(user)["domain_octets"] for user in (ann, bob)] == [{"used": used, "max": used}, {"used": 0, "max": 3 << 29}]
+    assert "domain_messages" not in quota(ann)
+
+
 CHECKS = [check_shares_end_at_an_isolated_domain, check_nobody_sends_as_an_isolated_domain, check_the_user_limit,
-          check_the_total_quota, check_suspension, check_removal_and_return]
+          check_the_total_quota, check_suspension, check_removal_and_return,
+          check_a_removal_names_the_mappings_of_other_domains, check_a_full_domain_needs_attention]

@@ -68,7 +68,7 @@ static int check_name(const struct ph_grant *grant, const char *operation, const
         is_covered = covers_name(grant, key, json_array_get(value, i));
     }
     return is_covered ? PH_OK
-                      : ph_fail(err, PH_EDENIED, "%s: the %s is not in one of your domains", operation, key);
+                      : ph_fail(err, PH_EDENIED, "%s: \"%s\" is not in one of your domains", operation, key);
 }
 
 /* Some operations remove brackets, spaces or a final dot, so a spelling with one could hide a domain of the site. */

@@ -143,7 +143,10 @@ static int check_reach(struct check *check, const char *key)
     json_t *owners = json_object();
     int result = ph_group_reach(check->admin, argument(check, key), addresses, owners, check->err);
     if (result == PH_OK && (!covers_keys(check, addresses) || !covers_keys(check, owners))) {
-        result = refuse(check, "an address that has rights in another domain, or gets its mail,");
+        result = ph_fail(check->err, PH_EDENIED,
+                         "%s: this address has rights in another domain, or gets its mail: ask the "
+                         "administrator of the site to make this change",
+                         check->request->operation);
     }
     json_decref(addresses);
     json_decref(owners);

@@ -54,12 +54,12 @@ int ph_op_time_range(struct ph_operation *op, struct ph_time_range *out_range)
     return result == PH_OK ? read_time(op, "until", true, &out_range->until_us) : result;
 }
 
-int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max,
-                 unsigned *out_number)
+static int read_period(struct ph_operation *op, const char *key, const char *unit, unsigned fallback,
+                       unsigned max, unsigned *out_number)
 {
     struct ph_bytes text = {0};
     uint64_t number = 0;
-    const int result = ph_op_text_or(op, "age", PH_BYTES(""), &text);
+    const int result = ph_op_text_or(op, key, PH_BYTES(""), &text);
     *out_number = fallback;
     if (result != PH_OK || text.len == 0) {
         return result;
@@ -68,9 +68,20 @@ int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, u
     if (parsed != PH_QUANTITY_OK || number > max) {
         const char *problem = ph_quantity_problem(parsed, unit);
         return ph_fail(op->err, PH_EINVALID,
-                       "--age: expected up to %u %s, such as 30d or 2w, found \"%.40s\"%s%s", max, unit,
+                       "--%s: expected up to %u %s, such as 30d or 2w, found \"%.40s\"%s%s", key, max, unit,
                        ph_arena_strdup(&op->arena, text), problem[0] == '\0' ? "" : ": ", problem);
     }
     *out_number = (unsigned)number;
     return PH_OK;
+}
+
+int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max,
+                 unsigned *out_number)
+{
+    return read_period(op, "age", unit, fallback, max, out_number);
+}
+
+int ph_op_days_or(struct ph_operation *op, unsigned fallback, unsigned max, unsigned *out_days)
+{
+    return read_period(op, "days", "days", fallback, max, out_days);
 }

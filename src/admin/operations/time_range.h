@@ -21,5 +21,7 @@ int ph_op_time_range(struct ph_operation *op, struct ph_time_range *out_range) P
 /* Reads "age" as a number of UNIT ("days" or "hours"), up to MAX. It may have another unit, as in "2w". */
 int ph_op_age_or(struct ph_operation *op, const char *unit, unsigned fallback, unsigned max,
                  unsigned *out_number) PH_MUST_USE;
+/* Reads "days" in the same way. */
+int ph_op_days_or(struct ph_operation *op, unsigned fallback, unsigned max, unsigned *out_days) PH_MUST_USE;
 
 #endif

@@ -12,13 +12,20 @@ const PROTOCOLS = new Map([
 ]);
 const ROLES = { IMAP: "Incoming mail (IMAP)", POP3: "Incoming mail (POP3)", SMTP: "Outgoing mail (SMTP)", ManageSieve: "Filters (ManageSieve)" };
 
-function usage(label, used, max, format) {
-  if (max === "none") return [paragraph(`${label}: ${format(used)}, no limit`)];
+function meter(label, used, max, format, whenFull) {
   return [
     paragraph(`${label}: ${format(used)} of ${format(max)}`),
     element("progress", { value: max === 0 ? 1 : used, max: max || 1, "aria-label": label }),
-    used >= max ? element("p", { class: "error" }, "Your mailbox is full. Delete mail to receive new messages.") : null,
+    used >= max ? element("p", { class: "error" }, whenFull) : null,
   ];
+}
+
+// `total` is the quota that all users of the domain share, if there is one.
+function usage(label, used, max, total, format) {
+  const own = max === "none" ? [paragraph(`${label}: ${format(used)}${total ? "" : ", no limit"}`)]
+    : meter(label, used, max, format, "Your mailbox is full. Delete mail to receive new messages.");
+  return !total ? own : own.concat(meter(`${label} of everyone in your domain`, total.used, total.max, format,
+    "Your domain is full, so you receive no new messages. Delete mail, or ask your administrator."));
 }
 
 function replyState({ enabled, from, until }) {
@@ -38,8 +45,8 @@ export async function overview() {
     request("GET", "forwarding").then(forwardState, (failure) => failure.message),
   ]);
   return [
-    card("Storage", usage("Space", quota.octets, quota.octets_max, octets),
-      usage("Messages", quota.messages, quota.messages_max, (count) => count.toLocaleString())),
+    card("Storage", usage("Space", quota.octets, quota.octets_max, quota.domain_octets, octets),
+      usage("Messages", quota.messages, quota.messages_max, quota.domain_messages, (count) => count.toLocaleString())),
     card("Out of office", paragraph(reply)),
     card("Forwarding", paragraph(forwards)),
   ];

@@ -7,9 +7,27 @@
 #include "base/rfc3339.h"
 #include "mailbox/message/vault.h"
 #include "mailbox/separator.h"
-#include "mailbox/user/quota.h"
+#include "mailbox/user/quota_total.h"
 
 enum { LISTED_MAX = 200, SEARCH_BYTES_MAX = 1000 };
+
+/* A total that the domain does not limit is left out. */
+static int add_domain_quota(struct ph_account_call *call)
+{
+    static const char *const names[] = {
+        [PH_QUOTA_MESSAGES] = "domain_messages", [PH_QUOTA_OCTETS] = "domain_octets"};
+    struct ph_quota total;
+    const int result = ph_quota_get_total(call->admin->mailboxes, call->session.user, &total, call->err);
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        const uint64_t used = type == PH_QUOTA_OCTETS ? total.usage.octets : total.usage.messages;
+        if (total.max[type] != PH_QUOTA_UNLIMITED) {
+            json_object_set_new(
+                call->answer, names[type],
+                json_pack("{s:I, s:I}", "used", (json_int_t)used, "max", (json_int_t)total.max[type]));
+        }
+    }
+    return result;
+}
 
 int ph_account_quota(struct ph_account_call *call)
 {
@@ -18,7 +36,7 @@ int ph_account_quota(struct ph_account_call *call)
         call, &(struct ph_account_operation){.name = "quota show", .user_key = "name", .items = items});
     json_object_update(call->answer, json_array_get(items, 0));
     json_decref(items);
-    return result;
+    return result == PH_OK ? add_domain_quota(call) : result;
 }
 
 /* ---- Searching ---- */

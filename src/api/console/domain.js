@@ -54,7 +54,8 @@ function state(context, details) {
       isGrave: true,
       verb: "Remove",
       text: `Mail for ${name} will no longer be accepted. This deletes ${counted(details.users, "user")} and `
-        + `${counted(details.messages, "message")}, which can only be restored from a backup.`,
+        + `${counted(details.messages, "message")}, which can only be restored from a backup. `
+        + "Aliases, group members and forwards of other domains that lead to its users are removed too.",
       fields: [["name", "Type the domain's name to confirm"]],
       run: (values) => {
         if (values.name !== name) throw new Error("That is not the domain's name.");

@@ -20,8 +20,7 @@ static const struct {
 
 /* ---- show, totals ---- */
 
-/* CTX is an object with an array of users for each wanted domain. */
-static int add_user(struct ph_bytes user, void *ctx)
+int ph_op_group_user(struct ph_bytes user, void *ctx)
 {
     const struct ph_bytes domain = ph_domain_of(user);
     json_t *users = json_object_getn(ctx, (const char *)domain.ptr, domain.len);
@@ -74,7 +73,7 @@ int ph_op_domain_show(struct ph_operation *op)
     }
     json_t *users = json_array();
     json_t *domains = json_pack("{s:o}", ph_arena_strdup(&op->arena, domain), users);
-    result = ph_user_list(op->admin->accounts, domain, add_user, domains, op->err);
+    result = ph_user_list(op->admin->accounts, domain, ph_op_group_user, domains, op->err);
     result = result == PH_OK ? describe(op, domain, users, op->result) : result;
     json_decref(domains);
     return result;
@@ -104,8 +103,9 @@ int ph_op_domain_totals(struct ph_operation *op)
     struct selecting s = {op, ph_arena_strdup(&op->arena, search), json_object()};
     result = result == PH_OK ? ph_account_learn_changes(op->admin, op->err) : result;
     result = result == PH_OK ? ph_domain_list(op->admin->accounts, select_domain, &s, op->err) : result;
-    result = result == PH_OK ? ph_user_list(op->admin->accounts, PH_BYTES(""), add_user, s.domains, op->err)
-                             : result;
+    result = result == PH_OK
+                 ? ph_user_list(op->admin->accounts, PH_BYTES(""), ph_op_group_user, s.domains, op->err)
+                 : result;
     for (void *at = json_object_iter(s.domains); result == PH_OK && at != NULL;
          at = json_object_iter_next(s.domains, at)) {
         json_t *item = json_object();

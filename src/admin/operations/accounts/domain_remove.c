@@ -3,6 +3,7 @@
  * `domain remove`. With its users, everything is checked before anything is deleted. The domain is then suspended, each user is
  * removed by `user remove`, and the domain's row goes last. So a repeated command completes an interrupted one.
  */
+#include "admin/operations/accounts/domain_references.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/address.h"
@@ -18,8 +19,6 @@ struct removal {
     struct ph_operation *op;
     struct ph_bytes domain;
     PH_ARRAY(struct ph_bytes) users;
-    size_t mappings;         /* of its own addresses */
-    size_t foreign_mappings; /* that lead into it from another domain */
     json_int_t held_messages;
 };
 
@@ -38,20 +37,6 @@ static int add_user(struct ph_bytes user, void *ctx)
     struct removal *r = ctx;
     ph_array_push(&r->users, ph_arena_bytes(&r->op->arena, user));
     return PH_OK;
-}
-
-static int count_mapping(const struct ph_mapping *mapping, void *ctx)
-{
-    struct removal *r = ctx;
-    r->mappings += is_inside(r, mapping->source) ? 1 : 0;
-    r->foreign_mappings += !is_inside(r, mapping->source) && is_inside(r, mapping->target) ? 1 : 0;
-    return PH_OK;
-}
-
-static int count_mappings(struct removal *r)
-{
-    r->mappings = r->foreign_mappings = 0;
-    return ph_mapping_list(r->op->admin->accounts, PH_BYTES(""), count_mapping, r, r->op->err);
 }
 
 /* ---- Checks ---- */
@@ -139,7 +124,9 @@ static int preview(struct removal *r)
 {
     struct ph_operation *op = r->op;
     struct ph_usage sum = {0};
-    int result = count_mappings(r);
+    struct ph_domain_references *references = NULL;
+    int result = ph_domain_references_read(op, r->domain, &references);
+    const size_t mappings = ph_domain_references_count_own(references);
     for (size_t i = 0; result == PH_OK && i < r->users.count; i++) {
         struct ph_usage usage = {0};
         result = ph_counts_usage(op->admin->mailboxes, r->users.items[i], &usage, NULL, op->err);
@@ -151,9 +138,10 @@ static int preview(struct removal *r)
         json_pack("{s:o, s:I, s:I, s:I, s:I}", "notice",
                   json_sprintf("The domain's DKIM keys and rules would be deleted, with users: %zu, "
                                "messages: %llu, aliases and group members: %zu.",
-                               r->users.count, (unsigned long long)sum.messages, r->mappings),
+                               r->users.count, (unsigned long long)sum.messages, mappings),
                   "users", (json_int_t)r->users.count, "messages", (json_int_t)sum.messages, "bytes",
-                  (json_int_t)sum.octets, "mappings", (json_int_t)r->mappings));
+                  (json_int_t)sum.octets, "mappings", (json_int_t)mappings));
+    ph_domain_references_predict(references, r->users.items, r->users.count);
     return result;
 }
 
@@ -222,8 +210,11 @@ static int remove_domain(struct removal *r)
 static int remove_all(struct removal *r)
 {
     struct ph_operation *op = r->op;
-    int result = remove_users(r);
-    result = result == PH_OK ? count_mappings(r) : result;
+    struct ph_domain_references *before = NULL;
+    struct ph_domain_references *after = NULL;
+    int result = ph_domain_references_read(op, r->domain, &before);
+    result = result == PH_OK ? remove_users(r) : result;
+    result = result == PH_OK ? ph_domain_references_read(op, r->domain, &after) : result;
     /* There may be many, and the command cannot be repeated once the row is gone. */
     result = result == PH_OK ? remove_rights_and_rules(r) : result;
     result = result == PH_OK ? remove_domain(r) : result;
@@ -236,9 +227,7 @@ static int remove_all(struct removal *r)
     if (r->held_messages > 0) {
         json_object_set_new(op->result, "held_messages", json_integer(r->held_messages));
     }
-    if (r->foreign_mappings > 0) {
-        ph_op_warn(op, "aliases, groups or forwards of other domains still lead to it: see `alias list`");
-    }
+    ph_domain_references_compare(before, after);
     return PH_OK;
 }
 

@@ -2,6 +2,7 @@
 /* Who may use the admin API, or a user's mail by JMAP. */
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
+#include "admin/operations/time_range.h"
 #include "auth/tokens.h"
 
 enum { DAYS = 365, DAYS_MAX = 36500 };
@@ -41,7 +42,7 @@ int ph_op_token_create(struct ph_operation *op)
         result = ph_fail(op->err, PH_EINVALID, "--domain cannot be used with --user or the scope mirror");
     }
     if (result == PH_OK) {
-        result = ph_op_number_or(op, "days", DAYS, DAYS_MAX, &options.days);
+        result = ph_op_days_or(op, DAYS, DAYS_MAX, &options.days);
     }
     if (result == PH_OK) {
         result = ph_token_create(op->admin->db, op->admin->clock, &options, text, op->err);

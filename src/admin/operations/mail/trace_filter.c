@@ -69,6 +69,21 @@ bool ph_trace_filter_matches(const struct ph_trace_filter *filter, const struct 
 
 /* ---- Arguments ---- */
 
+/* The API's parameters have other names than the command's options. Only the command line has no grant. */
+static const char *for_caller(const struct ph_operation *op, const char *command_text, const char *api_text)
+{
+    return op->request->grant == NULL ? command_text : api_text;
+}
+
+static int read_pattern(struct ph_operation *op, const char *key, const char *parameter,
+                        struct ph_bytes *out_pattern)
+{
+    const int result = ph_op_address_pattern(op, key, out_pattern);
+    return result == PH_OK ? PH_OK
+                           : ph_fail(op->err, result, "%s: expected an address or a domain",
+                                     for_caller(op, key, parameter));
+}
+
 /* Checks the filter arguments, and builds the query from them. */
 static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
 {
@@ -86,8 +101,8 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
         }
         result = ph_op_text(op, names[i][0], &value);
         if (result == PH_OK && (value.len == 0 || value.len > VALUE_BYTES_MAX)) {
-            result =
-                ph_fail(op->err, PH_EINVALID, "%s: expected 1 to %d bytes", names[i][0], VALUE_BYTES_MAX);
+            result = ph_fail(op->err, PH_EINVALID, "%s: expected 1 to %d bytes",
+                             for_caller(op, names[i][0], names[i][1]), VALUE_BYTES_MAX);
         }
         ph_buf_printf(&query, "&%s=", names[i][1]);
         ph_uri_encode(value, &query);
@@ -101,8 +116,9 @@ static int read_query(struct ph_operation *op, struct ph_trace_filter *filter)
     filter->has_only_id = count == 1 && filter->id.len > 0;
     ph_buf_fini(&query);
     if (result == PH_OK && count == 0) {
-        return ph_fail(op->err, PH_EINVALID,
-                       "expected an id or a filter: --message-id, --from, --to, --since or --until");
+        return ph_fail(op->err, PH_EINVALID, "expected an id or a filter: %s",
+                       for_caller(op, "--message-id, --from, --to, --since or --until",
+                                  "messageId, sender, recipient, since or until"));
     }
     return result;
 }
@@ -125,10 +141,10 @@ int ph_trace_filter_read(struct ph_operation *op, struct ph_trace_filter *out_fi
         result = ph_op_message_id_field(op, &out_filter->message_id);
     }
     if (result == PH_OK) {
-        result = ph_op_address_pattern(op, "from", &out_filter->from);
+        result = read_pattern(op, "from", "sender", &out_filter->from);
     }
     if (result == PH_OK) {
-        result = ph_op_address_pattern(op, "to", &out_filter->to);
+        result = read_pattern(op, "to", "recipient", &out_filter->to);
     }
     return result == PH_OK ? ph_op_time_range(op, &out_filter->range) : result;
 }

@@ -2,6 +2,7 @@
 /* Messages that users deleted, for as long as the vault keeps them. */
 #include "mailbox/message/vault.h"
 #include "admin/operations/operations-private.h"
+#include "admin/operations/time_range.h"
 #include "mailbox/separator.h"
 #include "mime/address.h"
 #include "mime/header.h"
@@ -228,7 +229,7 @@ int ph_op_deleted_purge(struct ph_operation *op)
     struct ph_accounts *accounts = op->admin->accounts;
     struct ph_bytes user = {0};
     unsigned days = 0;
-    int result = ph_op_number_or(op, "days", op->admin->vault_days, DAYS_MAX, &days);
+    int result = ph_op_days_or(op, op->admin->vault_days, DAYS_MAX, &days);
     if (result == PH_OK && json_object_get(op->request->arguments, "user") != NULL) {
         result = ph_op_user(op, &user);
     }

@@ -16,7 +16,7 @@ struct test {
 static int read_address(struct ph_operation *op, const char *key, struct ph_bytes *out_address)
 {
     if (ph_op_text(op, key, out_address) != PH_OK || ph_unicode_has_unsafe(*out_address)) {
-        return ph_fail(op->err, PH_EINVALID, "--%s: expected an address", key);
+        return ph_fail(op->err, PH_EINVALID, "%s: expected an address", key);
     }
     if (out_address->len >= 2 && out_address->ptr[0] == '<' &&
         out_address->ptr[out_address->len - 1] == '>') {
@@ -35,7 +35,7 @@ static int read_client(struct ph_operation *op, struct test *test)
     }
     if (ph_bytes_find(text, '/') < text.len ||
         ph_network_parse(ph_arena_strdup(&op->arena, text), &network, NULL) != PH_OK) {
-        return ph_fail(op->err, PH_EINVALID, "--client: expected an IP address");
+        return ph_fail(op->err, PH_EINVALID, "client: expected an IP address");
     }
     memcpy(test->client.ip, network.ip, sizeof network.ip);
     test->origin.by.peer = &test->client;
@@ -63,14 +63,14 @@ static int read_origin(struct ph_operation *op, struct test *test)
         if (ph_bytes_eq(name, ph_bytes_str(ph_entry_info(entry)->name))) {
             test->origin.entry = (enum ph_entry)entry;
             test->origin.account = is_logged_in ? user : PH_BYTES("");
-            return is_logged_in && user.len == 0 ? ph_fail(op->err, PH_EINVALID, "this origin needs --user")
+            return is_logged_in && user.len == 0 ? ph_fail(op->err, PH_EINVALID, "this origin needs a user")
                                                  : PH_OK;
         }
     }
     return result != PH_OK
                ? result
                : ph_fail(op->err, PH_EINVALID,
-                         "--origin: expected smtp, lmtp, deliver, network, submission, jmap or sendmail");
+                         "origin: expected smtp, lmtp, deliver, network, submission, jmap or sendmail");
 }
 
 /* A failure is an outcome like any other. */

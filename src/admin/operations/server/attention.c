@@ -189,6 +189,7 @@ static void add_all(struct ph_attention *attention, struct ph_bytes only_domain)
         ph_attention_add_failure(attention, "store", "the domains", &err);
     }
     ph_attention_of_queue(attention);
+    ph_attention_of_limits(attention);
     json_object_set_new(op->result, "dns", add_dns(attention));
 }
 

@@ -1,0 +1,195 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * `user remove` finds one user's references (auth/references.h) by reading all mappings. The prediction covers all users with one
+ * reading, and includes an alias that loses its several targets one after the other.
+ */
+#include "admin/operations/accounts/domain_references.h"
+
+#include "auth/address.h"
+#include "auth/domain_settings.h"
+
+enum { WARNING_NAMES_MAX = 10 };
+
+struct entry {
+    const char *source;
+    const char *target; /* canonical if it is an address */
+    enum ph_mapping_type type;
+    bool is_removed;
+    struct entry *next;
+};
+
+struct ph_domain_references {
+    struct ph_operation *op;
+    struct ph_bytes domain;
+    struct entry *first;
+    struct entry **last;
+};
+
+static bool is_inside(const struct ph_domain_references *references, const char *name)
+{
+    return ph_bytes_eq(ph_domain_of(ph_bytes_str(name)), references->domain);
+}
+
+static int keep(const struct ph_mapping *mapping, void *ctx)
+{
+    struct ph_domain_references *references = ctx;
+    struct ph_arena *arena = &references->op->arena;
+    struct ph_bytes target = {0};
+    if (ph_address_canonical(mapping->target, arena, &target, NULL) != PH_OK) {
+        target = mapping->target;
+    }
+    struct entry *entry = ph_arena_alloc(arena, sizeof *entry);
+    *entry = (struct entry){ph_arena_strdup(arena, mapping->source), ph_arena_strdup(arena, target),
+                            mapping->type};
+    *references->last = entry;
+    references->last = &entry->next;
+    return PH_OK;
+}
+
+int ph_domain_references_read(struct ph_operation *op, struct ph_bytes domain,
+                              struct ph_domain_references **out_references)
+{
+    struct ph_domain_references *references = ph_arena_alloc(&op->arena, sizeof *references);
+    *references = (struct ph_domain_references){op, domain, .last = &references->first};
+    *out_references = references;
+    return ph_mapping_list(op->admin->accounts, PH_BYTES(""), keep, references, op->err);
+}
+
+size_t ph_domain_references_count_own(const struct ph_domain_references *references)
+{
+    size_t count = 0;
+    for (const struct entry *at = references->first; at != NULL; at = at->next) {
+        count += is_inside(references, at->source) ? 1 : 0;
+    }
+    return count;
+}
+
+/* ---- The report ---- */
+
+static void warn(struct ph_operation *op, const json_t *items, const char *what)
+{
+    const size_t count = json_array_size(items);
+    const char *text = ph_arena_printf(
+        &op->arena, "aliases, group members or forwards of other domains %s: %zu", what, count);
+    for (size_t i = 0; i < count && i < WARNING_NAMES_MAX; i++) {
+        const json_t *item = json_array_get(items, i);
+        text = ph_arena_printf(&op->arena, "%s%s%s to %s", text, i == 0 ? " (" : ", ",
+                               json_string_value(json_object_get(item, "address")),
+                               json_string_value(json_object_get(item, "target")));
+    }
+    if (count > 0) {
+        ph_op_warn(op, ph_arena_printf(&op->arena, "%s%s)", text, count > WARNING_NAMES_MAX ? ", ..." : ""));
+    }
+}
+
+static void report(const struct ph_domain_references *references, const char *removal)
+{
+    static const char *const types[] = {
+        [PH_MAPPING_ALIAS] = "alias", [PH_MAPPING_GROUP] = "group", [PH_MAPPING_FORWARD] = "forward"};
+    json_t *removed = json_array();
+    json_t *kept = json_array();
+    for (const struct entry *at = references->first; at != NULL; at = at->next) {
+        /* A forward to its own user only keeps a copy. */
+        if (!is_inside(references, at->source) && strcmp(at->source, at->target) != 0 &&
+            (at->is_removed || is_inside(references, at->target))) {
+            json_array_append_new(at->is_removed ? removed : kept,
+                                  json_pack("{s:o, s:s, s:o}", "address",
+                                            ph_op_string(ph_bytes_str(at->source)), "type", types[at->type],
+                                            "target", ph_op_string(ph_bytes_str(at->target))));
+        }
+    }
+    warn(references->op, removed, removal);
+    warn(references->op, kept, "that still lead to it");
+    json_object_set_new(references->op->result, "foreign_mappings_removed", removed);
+    json_object_set_new(references->op->result, "foreign_mappings_kept", kept);
+}
+
+/* ---- Predicting ---- */
+
+struct prediction {
+    const struct ph_domain_references *references;
+    json_t *users;   /* as keys */
+    json_t *aliases; /* those that have lost all their targets, as keys */
+    json_t *counts;  /* of the targets that each source has left */
+};
+
+static json_int_t add_to_count(json_t *counts, const char *source, json_int_t change)
+{
+    const json_int_t count = json_integer_value(json_object_get(counts, source)) + change;
+    json_object_set_new_nocheck(counts, source, json_integer(count));
+    return count;
+}
+
+static bool is_gone(const struct prediction *p, const char *target)
+{
+    struct ph_operation *op = p->references->op;
+    struct ph_bytes local = {0};
+    struct ph_bytes domain = {0};
+    if (json_object_get(p->users, target) != NULL || json_object_get(p->aliases, target) != NULL) {
+        return true;
+    }
+    if (!is_inside(p->references, target) || json_object_get(p->counts, target) != NULL) {
+        return false;
+    }
+    (void)ph_address_split(ph_bytes_str(target), &local, &domain);
+    local = ph_bytes_first(local, ph_bytes_find(local, (uint8_t)op->admin->subaddress_separator));
+    const struct ph_bytes user = ph_address_join(local, domain, &op->arena);
+    return json_object_getn(p->users, (const char *)user.ptr, user.len) != NULL;
+}
+
+/* Returns whether an alias has lost its last target, so that another pass is needed. */
+static bool mark_removed(const struct prediction *p)
+{
+    const size_t before = json_object_size(p->aliases);
+    for (struct entry *at = p->references->first; at != NULL; at = at->next) {
+        if (at->is_removed || !is_gone(p, at->target)) {
+            continue;
+        }
+        at->is_removed = true;
+        if (at->type == PH_MAPPING_ALIAS && at->source[0] != '@' &&
+            add_to_count(p->counts, at->source, -1) == 0) {
+            json_object_set_new_nocheck(p->aliases, at->source, json_true());
+        }
+    }
+    return json_object_size(p->aliases) > before;
+}
+
+void ph_domain_references_predict(struct ph_domain_references *references, const struct ph_bytes *users,
+                                  size_t user_count)
+{
+    const struct prediction p = {references, json_object(), json_object(), json_object()};
+    for (size_t i = 0; i < user_count; i++) {
+        json_object_setn_new_nocheck(p.users, (const char *)users[i].ptr, users[i].len, json_true());
+    }
+    for (const struct entry *at = references->first; at != NULL; at = at->next) {
+        (void)add_to_count(p.counts, at->source, 1);
+    }
+    for (bool has_more = true; has_more;) {
+        has_more = mark_removed(&p);
+    }
+    report(references, "that would be removed with its users");
+    json_decref(p.users);
+    json_decref(p.aliases);
+    json_decref(p.counts);
+}
+
+/* ---- Comparing ---- */
+
+static const char *key_of(struct ph_operation *op, const struct entry *entry)
+{
+    return ph_arena_printf(&op->arena, "%d\n%s\n%s", (int)entry->type, entry->source, entry->target);
+}
+
+void ph_domain_references_compare(struct ph_domain_references *before,
+                                  const struct ph_domain_references *after)
+{
+    json_t *left = json_object();
+    for (const struct entry *at = after->first; at != NULL; at = at->next) {
+        json_object_set_new_nocheck(left, key_of(before->op, at), json_true());
+    }
+    for (struct entry *at = before->first; at != NULL; at = at->next) {
+        at->is_removed = json_object_get(left, key_of(before->op, at)) == NULL;
+    }
+    report(before, "that were removed with its users");
+    json_decref(left);
+}
