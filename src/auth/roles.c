@@ -3,6 +3,7 @@
 #include "auth/roles.h"
 
 #include "auth/identity.h"
+#include "auth/support.h"
 #include "auth/tokens.h"
 
 static const struct {
@@ -58,8 +59,15 @@ int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct
         ph_buf_printf(&value, "%s%s", role->name, role->grant.domains.len > 0 ? " " : "");
         ph_buf_bytes(&value, role->grant.domains);
     }
-    const int result = ph_account_state_set(states, PH_RULE_ADMINISTRATOR,
-                                            ph_identity_key(states, user, &arena), ph_buf_view(&value), err);
+    /* A grant that the former role does not cover is left from a race with another server, and must not come to life. */
+    struct ph_role former;
+    const bool had_role = ph_role_get(accounts, user, &arena, &former);
+    int result = ph_support_keep_covered(accounts, user, had_role ? &former : NULL, err);
+    result = result == PH_OK ? ph_support_keep_covered(accounts, user, role, err) : result;
+    if (result == PH_OK) {
+        result = ph_account_state_set(states, PH_RULE_ADMINISTRATOR, ph_identity_key(states, user, &arena),
+                                      ph_buf_view(&value), err);
+    }
     ph_buf_fini(&value);
     ph_arena_fini(&arena);
     return result;

@@ -21,7 +21,7 @@ int ph_role_parse(struct ph_bytes name, struct ph_role *out_role, struct ph_erro
 /* Reports whether USER has a role. Its domains are in ARENA. Does not check whether the user may log in. */
 bool ph_role_get(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                  struct ph_role *out_role);
-/* Replaces the role of USER, who exists. NULL removes it. */
+/* Replaces the role of USER, who exists. NULL removes it. Deletes the support grants to USER that it does not cover. */
 int ph_role_set(struct ph_accounts *accounts, struct ph_bytes user, const struct ph_role *role,
                 struct ph_error *err) PH_MUST_USE;
 

@@ -159,6 +159,27 @@ int ph_support_revoke(struct ph_accounts *accounts, struct ph_bytes user, struct
     return result;
 }
 
+int ph_support_keep_covered(struct ph_accounts *accounts, struct ph_bytes administrator,
+                            const struct ph_role *role, struct ph_error *err)
+{
+    struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes key = ph_identity_key(states, administrator, &arena);
+    for (const struct row *row = rows_of(states, PH_BYTES(""), &arena); result == PH_OK && row != NULL;
+         row = row->next) {
+        struct ph_bytes user = {0};
+        if (ph_bytes_eq(row->administrator_key, key) &&
+            (role == NULL || !ph_identity_find(states, row->user_key, &arena, &user) ||
+             !ph_grant_covers(&role->grant, user))) {
+            result = drop(states, row, err);
+        }
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
 int ph_support_forget(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);

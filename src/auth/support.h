@@ -38,6 +38,10 @@ int ph_support_put(struct ph_accounts *accounts, const struct ph_support_grant *
 /* Returns PH_ENOTFOUND if there is no such grant. */
 int ph_support_revoke(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes administrator,
                       struct ph_error *err) PH_MUST_USE;
+struct ph_role;
+/* Deletes the grants to ADMINISTRATOR whose user ROLE does not cover, or all of them if it is NULL. */
+int ph_support_keep_covered(struct ph_accounts *accounts, struct ph_bytes administrator,
+                            const struct ph_role *role, struct ph_error *err) PH_MUST_USE;
 /* Deletes the grants on USER and those to USER. */
 int ph_support_forget(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 

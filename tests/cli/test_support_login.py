@@ -85,6 +85,22 @@ def test_a_second_factor_needs_an_app_password(server):
         assert is_closed(one)
 
 
+def test_a_required_second_factor_applies():
+    with Store(settings={**support_login.SETTINGS, "console": {"require_second_factor": True}}, listeners=logins.listeners("admin")) as server:
+        server.domain_add("example.org")
+        user, helper = add_pair(server, "required")
+        grant(server, user, helper)
+        early = server.json("app-password", "create", helper, "early")["password"]
+        assert [login(server, user, helper, password) for password in (PASSWORD, early)] == [DENIED] * 2
+        assert logins.with_password(server, "imap", helper, PASSWORD) == OK
+        enrol(Console(server).sign_in(helper), "/session/second-factor")
+        own = server.json("app-password", "create", helper, "desk")["password"]
+        with session(server, user, helper, own) as one:
+            server.cli("second-factor", "reset", helper)
+            assert is_closed(one)
+        assert login(server, user, helper, own) == DENIED
+
+
 def test_the_api(server):
     user, helper = add_pair(server, "api")
     tab, path = Tab(server, "console"), f"users/{user}/support"

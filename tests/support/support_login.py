@@ -99,6 +99,19 @@ def check_endings(first, second):
         assert login(second, user, helper) == DENIED, number
 
 
+def check_a_later_role_revives_no_grant(first, second):
+    first.cli("domain", "add", "later.example")
+    user, helper = add_pair(first, "later")
+    for words in (["remove", helper], ["add", helper, "--role", "helpdesk", "--domain", "later.example"]):
+        made = grant(first, user, helper)
+        first.cli("admin", "add", helper, "--role", "auditor")
+        assert cli(second, "support", "list", user) == [made]
+        first.cli("admin", *words)
+        assert cli(second, "support", "list", user) == []
+        first.cli("admin", "add", helper, "--role", "helpdesk", "--domain", "example.org")
+        assert cli(second, "support", "list", user) == [] and login(second, user, helper) == DENIED
+
+
 def check_renames(first, second):
     user, helper = add_pair(first, "renames")
     grant(first, user, helper)
@@ -114,4 +127,4 @@ def check_renames(first, second):
     assert cli(second, "support", "list", f"new-{user}") == []
 
 
-CHECKS = [check_logins, check_records, check_endings, check_renames]
+CHECKS = [check_logins, check_records, check_endings, check_a_later_role_revives_no_grant, check_renames]

@@ -41,6 +41,7 @@ enum {
     CONTROLS = PH_OP_CONTROLS,
     DRY_RUN_READS = PH_OP_DRY_RUN_READS,
     NOT_OWN = PH_OP_NOT_OWN,
+    EVERY_USER = PH_OP_EVERY_USER,
 };
 
 static const struct ph_op_declaration operations[] = {

@@ -30,7 +30,8 @@ enum ph_op_flag {
     /* It removes, locks or unlocks an account, or all of a domain. Like PH_OP_ACCESS, it is refused if that user's role is wider than the caller's grant. */
     PH_OP_CONTROLS = 1 << 14,
     PH_OP_DRY_RUN_READS = 1 << 15, /* with "dry-run" it changes nothing, but can show mail */
-    PH_OP_NOT_OWN = 1 << 16, /* an administrator with a second factor cannot run it on their own account */
+    PH_OP_NOT_OWN = 1 << 16,    /* an administrator with a second factor cannot run it on their own account */
+    PH_OP_EVERY_USER = 1 << 17, /* given a domain, it deletes mail of each user in it, now or later */
 };
 
 struct ph_operation;

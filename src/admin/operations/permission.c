@@ -6,10 +6,12 @@
 #include "admin/operations/declaration.h"
 #include "admin/operations/permission_limits.h"
 #include "auth/address.h"
+#include "auth/domain_settings.h"
 #include "auth/roles.h"
 #include "auth/second_factor.h"
 #include "auth/tokens.h"
 #include "auth/user_name.h"
+#include "delivery/policy/policy.h"
 
 int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation, struct ph_error *err)
 {
@@ -222,6 +224,101 @@ static int check_own_factor(const struct ph_admin *admin, const struct ph_admin_
                       : PH_OK;
 }
 
+/* ---- What is closed to a caller within their own domains ---- */
+
+static bool is_suspended(const struct ph_admin *admin, struct ph_bytes name, struct ph_arena *arena)
+{
+    struct ph_bytes domain = {0};
+    return ph_domain_canonical(ph_grant_domain_of(name), arena, &domain, NULL) == PH_OK &&
+           ph_domain_is_suspended(admin->accounts, domain);
+}
+
+/* A user or an alias with the name of a subaddress would get that part of the administrator's mail. */
+static bool is_subaddress_of_wider(const struct ph_admin *admin, const struct ph_grant *grant,
+                                   struct ph_bytes name, struct ph_arena *arena)
+{
+    const size_t tag = ph_bytes_find(name, (uint8_t)admin->subaddress_separator);
+    return tag < ph_bytes_find(name, '@') &&
+           is_wider(admin, grant, ph_address_join(ph_bytes_first(name, tag), ph_grant_domain_of(name), arena),
+                    arena);
+}
+
+/* How much mail an operation reaches through one of its names. */
+enum reach { REACHES_NOBODY, REACHES_THE_USER, REACHES_EVERY_USER };
+
+static const char *refusal_of(const struct ph_admin *admin, const struct ph_grant *grant,
+                              struct ph_bytes name, enum reach reach)
+{
+    const char *refusal = NULL;
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const size_t at = ph_bytes_find(ph_bytes_trim(name), '@');
+    const bool is_domain = at == 0 || at == ph_bytes_trim(name).len;
+    if (is_suspended(admin, name, &arena)) {
+        refusal = "the domain is suspended";
+    } else if (reach != REACHES_NOBODY &&
+               (is_wider(admin, grant, name, &arena) || is_subaddress_of_wider(admin, grant, name, &arena))) {
+        refusal = "the user is an administrator with rights that you lack";
+    } else if (reach == REACHES_EVERY_USER && is_domain &&
+               has_wider_user(admin, grant, ph_grant_domain_of(name), &arena)) {
+        refusal = "the domain has an administrator with rights that you lack, whose mail this would include";
+    }
+    ph_arena_fini(&arena);
+    return refusal;
+}
+
+const char *ph_admin_mail_refusal(const struct ph_admin *admin, const struct ph_grant *grant,
+                                  struct ph_bytes address)
+{
+    return ph_grant_is_limited(grant) ? refusal_of(admin, grant, address, REACHES_THE_USER) : NULL;
+}
+
+static struct ph_bytes argument(const struct ph_admin_request *request, const char *key)
+{
+    return ph_op_bytes_of(json_object_get(request->arguments, key));
+}
+
+static enum reach reach_of(const struct ph_admin_request *request, const json_t *name)
+{
+    const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
+    const json_t *first = ph_op_first_name(declaration, request->arguments);
+    /* The other names are those who get or lose an access. */
+    if (first != NULL && name != first) {
+        return REACHES_NOBODY;
+    }
+    const bool starts_journal =
+        strcmp(request->operation, "policy set") == 0 &&
+        ph_bytes_ieq(argument(request, "key"), ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name)) &&
+        !ph_bytes_ieq(argument(request, "value"), PH_BYTES("none"));
+    const bool maps_domain = strcmp(request->operation, "alias add") == 0 &&
+                             ph_bytes_starts(argument(request, "target"), PH_BYTES("@"));
+    return (declaration->flags & PH_OP_EVERY_USER) != 0 || starts_journal || maps_domain ? REACHES_EVERY_USER
+                                                                                         : REACHES_THE_USER;
+}
+
+/* A suspended domain, and the account of a wider administrator, allow only what changes nothing and shows no mail. */
+static int check_closed(const struct ph_admin *admin, const struct ph_admin_request *request,
+                        struct ph_error *err)
+{
+    const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
+    if (!ph_grant_is_limited(request->grant) || (declaration->flags & PH_OP_EXEMPT) != 0) {
+        return PH_OK;
+    }
+    const char *refusal = NULL;
+    const char *key = NULL;
+    json_t *value = NULL;
+    json_object_foreach((json_t *)request->arguments, key, value)
+    {
+        const size_t count = json_is_array(value) ? json_array_size(value) : 1;
+        const bool is_name = ph_op_argument(declaration, key) == PH_OP_ARGUMENT_NAME;
+        for (size_t i = 0; is_name && refusal == NULL && i < count; i++) {
+            const json_t *name = json_is_array(value) ? json_array_get(value, i) : value;
+            refusal = refusal_of(admin, request->grant, ph_op_bytes_of(name), reach_of(request, value));
+        }
+    }
+    return refusal == NULL ? PH_OK : ph_fail(err, PH_EDENIED, "%s: %s", request->operation, refusal);
+}
+
 /* ---- The check ---- */
 
 int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *request, struct ph_error *err)
@@ -243,6 +340,7 @@ int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *
         /* A server of an earlier release may take a task over and ignore its domains, so its arguments must confine it too. */
         result = check_domains(admin, &checked, !is_task, err);
     }
+    result = result == PH_OK ? check_closed(admin, &checked, err) : result;
     result = result == PH_OK ? check_own_factor(admin, &checked, err) : result;
     return result == PH_OK ? check_role(admin, &checked, err) : result;
 }

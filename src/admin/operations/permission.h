@@ -25,6 +25,10 @@ int ph_admin_check_names(const struct ph_grant *grant, const char *operation, co
 int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *request,
                    struct ph_error *err) PH_MUST_USE;
 
+/* For mail that a request names by id: returns why GRANT may neither read nor change that of ADDRESS, which it covers, or NULL. */
+const char *ph_admin_mail_refusal(const struct ph_admin *admin, const struct ph_grant *grant,
+                                  struct ph_bytes address);
+
 /* For an operation with PH_OP_NARROWS: reports whether the caller may see NAME, a canonical address or domain. */
 bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name);
 /* Like ph_grant_covers, for an address or a domain in any spelling. */

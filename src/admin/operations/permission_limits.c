@@ -150,6 +150,17 @@ static int check_reach(struct check *check, const char *key)
     return result;
 }
 
+/* ---- The audit log ---- */
+
+/* The records hide an actor of another domain, so a filter must not confirm one. */
+static int check_actor(struct check *check, const char *key)
+{
+    const struct ph_bytes actor = argument(check, key);
+    return ph_bytes_find(actor, '@') == actor.len || ph_grant_covers_text(check->request->grant, actor)
+               ? PH_OK
+               : refuse(check, "an actor outside your domains");
+}
+
 int ph_admin_check_limits(const struct ph_admin *admin, const struct ph_admin_request *request,
                           struct ph_error *err)
 {
@@ -165,19 +176,21 @@ int ph_admin_check_limits(const struct ph_admin *admin, const struct ph_admin_re
         {"user add", check_reach, "user"},
         {"user rename", check_reach, "address"},
         {"shared-mailbox create", check_reach, "address"},
+        {"audit", check_actor, "actor"},
     };
     /* A slow task would keep those of other domains waiting, and a fast one would load the store. */
     if (json_object_get(request->arguments, "rate") != NULL) {
         return refuse(&(struct check){.request = request, .err = err}, "a rate");
     }
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
-        if (strcmp(checks[i].operation, request->operation) == 0) {
+        const json_t *name = json_object_get(request->arguments, checks[i].key);
+        const bool is_optional = checks[i].run == check_actor;
+        if (strcmp(checks[i].operation, request->operation) == 0 && (name != NULL || !is_optional)) {
             struct check check = {.admin = admin, .request = request, .err = err};
             ph_arena_init(&check.arena, 0);
             /* The checks of a list would see none of its names. */
-            const int result = json_is_string(json_object_get(request->arguments, checks[i].key))
-                                   ? checks[i].run(&check, checks[i].key)
-                                   : refuse(&check, "a list of names");
+            const int result = json_is_string(name) ? checks[i].run(&check, checks[i].key)
+                                                    : refuse(&check, "a list of names");
             ph_arena_fini(&check.arena);
             return result;
         }

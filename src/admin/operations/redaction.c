@@ -12,6 +12,9 @@ static const char KEPT[] =
 /* The site's own routing and files. */
 static const char EMPTIED[] = "directory hop next_hop path route";
 
+/* Lists of domains with commas, such as those of a role. */
+static const char DOMAIN_LISTS[] = "domain domains";
+
 /* If the first member names another domain, the others describe that domain too. */
 static const struct {
     const char *key;
@@ -61,6 +64,23 @@ static void redact_text(const struct redaction *redaction, struct ph_bytes text,
     ph_buf_bytes(out, text);
 }
 
+static json_t *redact_domains(const struct redaction *redaction, struct ph_bytes list)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    while (list.len > 0) {
+        const size_t end = ph_bytes_find(list, ',');
+        const struct ph_bytes domain = ph_bytes_trim(ph_bytes_first(list, end));
+        const bool is_foreign = !ph_bytes_eq(domain, PH_BYTES("all")) &&
+                                ph_grant_is_foreign(redaction->grant, redaction->accounts, domain);
+        ph_buf_bytes(&text, is_foreign ? ph_bytes_str(HIDDEN) : domain);
+        ph_buf_str(&text, end < list.len ? "," : "");
+        list = ph_bytes_from(list, end + 1);
+    }
+    json_t *copy = ph_op_string(ph_buf_view(&text));
+    ph_buf_fini(&text);
+    return copy;
+}
+
 static void hide_dependents(const struct redaction *redaction, const json_t *object, json_t *copy)
 {
     for (size_t i = 0; i < sizeof owners / sizeof owners[0]; i++) {
@@ -93,6 +113,9 @@ static json_t *redact_object(const struct redaction *redaction, const json_t *ob
             json_object_set_new(copy, key, json_is_array(value) ? json_array() : json_string(""));
         } else if (json_is_string(value) && ph_bytes_has_word(ph_bytes_str(KEPT), ph_bytes_str(key))) {
             json_object_set(copy, key, value);
+        } else if (json_is_string(value) &&
+                   ph_bytes_has_word(ph_bytes_str(DOMAIN_LISTS), ph_bytes_str(key))) {
+            json_object_set_new(copy, key, redact_domains(redaction, ph_op_bytes_of(value)));
         } else {
             json_object_set_new(copy, key, redact(redaction, value));
         }

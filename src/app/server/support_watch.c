@@ -13,7 +13,9 @@
 #include <time.h>
 
 #include "admin/audit.h"
+#include "app/config/config.h"
 #include "auth/delegated.h"
+#include "auth/second_factor.h"
 #include "auth/support.h"
 #include "auth/support_login.h"
 #include "base/array.h"
@@ -29,6 +31,7 @@ struct pair {
 
 struct ph_support_watch {
     const struct ph_admin *admin;
+    bool requires_second_factor;
     sem_t wake;
     atomic_bool is_stopping;
     pthread_mutex_t lock; /* of the rest */
@@ -36,6 +39,17 @@ struct ph_support_watch {
     pthread_t thread;
     PH_ARRAY(struct pair) pairs;
 };
+
+/* An administrator who has a second factor can only have logged in with an app password. */
+static int check_second_factor(const struct ph_support_watch *watch, struct ph_bytes administrator,
+                               struct ph_error *err)
+{
+    return watch->requires_second_factor &&
+                   ph_second_factor_of(watch->admin->accounts, administrator) == PH_SECOND_FACTOR_NONE
+               ? ph_fail(err, PH_EDENIED,
+                         "console.require_second_factor is on, and the administrator has no second factor")
+               : PH_OK;
+}
 
 /* ---- These need the lock ---- */
 
@@ -67,8 +81,10 @@ static void check_pairs(struct ph_support_watch *watch)
     for (size_t i = 0; i < watch->pairs.count; i++) {
         struct pair *pair = &watch->pairs.items[i];
         struct ph_error err = {0};
-        if (pair->closing_ticks == 0 && ph_support_check(watch->admin->accounts, ph_bytes_str(pair->user),
-                                                         ph_bytes_str(pair->administrator), &err) != PH_OK) {
+        const struct ph_bytes administrator = ph_bytes_str(pair->administrator);
+        if (pair->closing_ticks == 0 && (ph_support_check(watch->admin->accounts, ph_bytes_str(pair->user),
+                                                          administrator, &err) != PH_OK ||
+                                         check_second_factor(watch, administrator, &err) != PH_OK)) {
             end_pair(watch->admin, pair, err.text);
         }
     }
@@ -197,6 +213,10 @@ static void audit(const struct ph_admin *admin, const struct ph_support_login *l
 static int observe(void *ctx, const struct ph_support_login *login, struct ph_error *err)
 {
     struct ph_support_watch *watch = ctx;
+    const int result = check_second_factor(watch, login->administrator, err);
+    if (result != PH_OK) {
+        return result;
+    }
     pthread_mutex_lock(&watch->lock);
     const int failure = watch->has_thread ? 0 : pthread_create(&watch->thread, NULL, run, watch);
     if (failure == 0) {
@@ -215,6 +235,7 @@ struct ph_support_watch *ph_support_watch_new(const struct ph_admin *admin)
 {
     struct ph_support_watch *watch = ph_zalloc(sizeof *watch);
     watch->admin = admin;
+    watch->requires_second_factor = admin->config->root->console.require_second_factor;
     sem_init(&watch->wake, 0, 0);
     pthread_mutex_init(&watch->lock, NULL);
     ph_auth_observe_support(admin->auth, observe, watch);

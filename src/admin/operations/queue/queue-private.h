@@ -30,7 +30,9 @@ int ph_op_queue_filter(struct ph_operation *op, struct ph_op_queue_filter *out_f
 bool ph_op_queue_matches(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
 /* Reports whether the caller may see MESSAGE: one of its users submitted it, or nobody did and one of its addresses is a recipient. */
 bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struct ph_queue_message *message);
-/* Returns why the caller may not apply ACTION to the visible MESSAGE, or NULL. */
+/* Returns why the caller may neither read nor change the visible MESSAGE, or NULL. */
+const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_queue_message *message);
+/* Returns why else the caller may not apply ACTION to the visible MESSAGE, or NULL. */
 const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
                                 const struct ph_queue_message *message, enum ph_queue_action action);
 /* Returns "held", "scheduled", "deferred" or "new". */

@@ -66,7 +66,8 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
     if (!ph_op_queue_matches(&run->filter, message)) {
         return PH_OK;
     }
-    const char *refusal = ph_op_queue_refusal(&run->filter, message, run->action);
+    const char *refusal = ph_op_queue_closure(run->op, message);
+    refusal = refusal != NULL ? refusal : ph_op_queue_refusal(&run->filter, message, run->action);
     if (refusal != NULL) {
         if (has_effect(run, message)) {
             refuse(run, &message->id, PH_EDENIED, refusal);

@@ -101,6 +101,30 @@ bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struc
     return is_covered;
 }
 
+const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_queue_message *message)
+{
+    const struct ph_grant *grant = op->request->grant;
+    const char *refusal = NULL;
+    if (!ph_grant_is_limited(grant)) {
+        return NULL;
+    }
+    if (message->user[0] != '\0') {
+        struct ph_arena arena;
+        struct ph_bytes user = {0};
+        ph_arena_init(&arena, 0);
+        (void)ph_queued_user(op->admin->accounts, message, &arena, &user);
+        refusal = ph_admin_mail_refusal(op->admin, grant, user);
+        ph_arena_fini(&arena);
+        return refusal;
+    }
+    for (unsigned i = 0; refusal == NULL && i < message->recipient_count; i++) {
+        const struct ph_bytes address = ph_bytes_str(message->recipients[i].address);
+        refusal =
+            ph_grant_covers_text(grant, address) ? ph_admin_mail_refusal(op->admin, grant, address) : NULL;
+    }
+    return refusal;
+}
+
 const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
                                 const struct ph_queue_message *message, enum ph_queue_action action)
 {

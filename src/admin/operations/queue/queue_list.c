@@ -163,9 +163,12 @@ static int describe(const struct ph_queue_message *message, const char *owner, v
     struct ph_operation *op = ctx;
     const struct ph_op_queue_filter filter = {
         .now_us = ph_real_us(op->admin->clock), .grant = op->request->grant, .accounts = op->admin->accounts};
-    (void)err;
     if (!ph_op_queue_is_visible(&filter, message)) {
         return PH_ENOTFOUND;
+    }
+    const char *refusal = ph_op_queue_closure(op, message);
+    if (refusal != NULL) {
+        return ph_fail(err, PH_EDENIED, "queue show: %s", refusal);
     }
     json_object_update_new(op->result, message_item(&filter, message, owner));
     return PH_OK;
