@@ -86,7 +86,8 @@ def test_a_second_factor_needs_an_app_password(server):
 
 
 def test_a_required_second_factor_applies():
-    with Store(settings={**support_login.SETTINGS, "console": {"require_second_factor": True}}, listeners=logins.listeners("admin")) as server:
+    settings = {**support_login.SETTINGS, "console": {"require_second_factor": True}}
+    with Store(settings=settings, listeners=logins.listeners("admin")) as server:
         server.domain_add("example.org")
         user, helper = add_pair(server, "required")
         grant(server, user, helper)
