@@ -33,7 +33,9 @@ bool ph_op_queue_is_visible(const struct ph_op_queue_filter *filter, const struc
 /* Reports whether the caller may see the recipient INDEX, if MESSAGE is visible. */
 bool ph_op_queue_shows_recipient(const struct ph_op_queue_filter *filter,
                                  const struct ph_queue_message *message, unsigned index);
-/* Returns why the caller may not apply ACTION to the visible MESSAGE, or NULL. */
+/* Returns why the caller may neither read nor change the visible MESSAGE, or NULL. */
+const char *ph_op_queue_closure(const struct ph_operation *op, const struct ph_queue_message *message);
+/* Returns why else the caller may not apply ACTION to the visible MESSAGE, or NULL. */
 const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
                                 const struct ph_queue_message *message, enum ph_queue_action action);
 /* Returns "held", "scheduled", "deferred" or "new". */
