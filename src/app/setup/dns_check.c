@@ -178,7 +178,7 @@ static void check_pointer(struct ph_dns_check *check, const char *address)
     ph_dns_check_report(check, record);
 }
 
-/* Any address is accepted, because the machine may be behind a translator or a proxy. */
+/* Any address is accepted, because the machine may be behind NAT or a proxy. */
 static void check_addresses(struct ph_dns_check *check)
 {
     const char *hostname = check->config->root->hostname;

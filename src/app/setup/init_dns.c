@@ -9,7 +9,7 @@
 #include "app/setup/init.h"
 #include "dns/endpoint.h"
 
-/* Adds IP to the keys of ADDRESSES if the world can reach it. An address behind a translator is not known here. */
+/* Adds IP to the keys of ADDRESSES if the world can reach it. An address behind NAT is not known here. */
 static void add_if_public(json_t *addresses, int family, const void *ip)
 {
     char text[INET6_ADDRSTRLEN];

@@ -23,7 +23,7 @@ struct span {
     size_t len;
 };
 
-/* Returns the offset behind the last Return-Path field, or 0 if there is none. */
+/* Returns the offset after the last Return-Path field, or 0 if there is none. */
 static size_t find_return_path_end(struct ph_bytes header)
 {
     size_t end = 0;

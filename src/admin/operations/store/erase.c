@@ -105,7 +105,7 @@ static int on_wait(void *ctx, const char *obstacle, struct ph_error *err)
     return ph_long_walk_wait(&erasure->walk, now_ms + RETRY_MS, err);
 }
 
-/* Without a server there is nobody to make room for. */
+/* Without a server, no other work needs the disk. */
 static void start_pace(struct ph_erasure *erasure)
 {
     const struct ph_admin *admin = erasure->op->admin;
