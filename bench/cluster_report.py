@@ -287,6 +287,6 @@ def record(results: dict, docs: pathlib.Path, section: str) -> None:
         body.append(deletions_table(results))
     else:
         body += [describe_cluster(results), summary_table(results), integrity_line(results), deletion_table(results), *beside_james(results)]
-        plot(results, docs / "performance-cassandra.svg")
+        plot(results, docs / "reference/performance-cassandra.svg")
         body.append("![Throughput and latency by profile](performance-cassandra.svg)")
     report.write_section(docs / (report.SUMMARY_PAGE if section in ("cluster", "throttled", "james") else report.DETAILS_PAGE), section, body)

@@ -74,4 +74,4 @@ def record(results: Results, machine: dict[str, Any], root: pathlib.Path) -> Non
                     "The mix has real mail text and attachments, in messages of 3 to 350 KB.")  # fmt: skip
     report.write_section(root / "README.md", "mail", [introduction, readme_table(results)])
     bars = {full_title(work): report.ratios(results, work.name, "cpu_ms") for work in WORKS}
-    report.plot({title: values for title, values in bars.items() if values}, docs / "performance-sqlite.svg")
+    report.plot({title: values for title, values in bars.items() if values}, docs / "reference/performance-sqlite.svg")

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Relays mail from smtp-source to smtp-sink through Posthouse and through Postfix, and compares rate and CPU per message.
 
-tools/run-bench runs this too. Postfix needs root. A full run updates docs/performance.md; all figures go to build/bench-relay.json.
+tools/run-bench runs this too. Postfix needs root. A full run updates docs/reference/performance.md; all figures go to build/bench-relay.json.
 """
 
 import argparse
@@ -165,7 +165,7 @@ def run(binary: pathlib.Path, data: str | None, rounds: int, is_quick: bool, wit
     texts = [f"{report.describe_machine(machine)} Medians of {rounds} rounds.", table(samples), describe_calls(calls)]
     print("\n\n".join(texts))
     if with_peers and not is_quick and not messages:
-        report.write_section(ROOT / "docs" / "performance.md", "relay", texts)
+        report.write_section(ROOT / "docs" / report.SUMMARY_PAGE, "relay", texts)
 
 
 def main() -> None:

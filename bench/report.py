@@ -8,7 +8,7 @@ import statistics
 import measure
 import works
 
-SUMMARY_PAGE, DETAILS_PAGE = "performance.md", "internals/benchmarks.md"
+SUMMARY_PAGE, DETAILS_PAGE = "reference/performance.md", "internals/benchmarks.md"
 OURS, NOTHING = "posthouse", "nothing"
 PEERS = {"dovecot": "Dovecot", "cyrus": "Cyrus"}
 TITLES = ["Posthouse", *PEERS.values()]

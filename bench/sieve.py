@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Compares the CPU per LMTP delivery through a 20-rule Sieve script with Dovecot's Pigeonhole, and with delivery without a script.
 
-tools/run-bench runs this too. A full run updates docs/performance.md; all figures go to build/bench-sieve.json.
+tools/run-bench runs this too. A full run updates docs/reference/performance.md; all figures go to build/bench-sieve.json.
 """
 
 import argparse
@@ -134,7 +134,7 @@ def run(build: pathlib.Path, data: str | None, rounds: int, is_quick: bool, with
     texts = [f"{report.describe_machine(machine)} Medians of {rounds} rounds.", table(cases)]
     print("\n\n".join(texts))
     if with_peers and not is_quick:
-        report.write_section(ROOT / "docs" / "performance.md", "sieve", texts)
+        report.write_section(ROOT / "docs" / report.SUMMARY_PAGE, "sieve", texts)
 
 
 def main() -> None:

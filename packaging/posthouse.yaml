@@ -30,7 +30,7 @@ listeners:
   # Authenticated submission from mail clients.
   - {protocol: submission, address: "0.0.0.0:587", tls: starttls}
   - {protocol: submission, address: "0.0.0.0:465", tls: implicit}
-  # Mail from another mail server on this machine. Postfix needs other settings: see docs/postfix.md.
+  # Mail from another mail server on this machine. Postfix needs other settings: see docs/tasks/postfix.md.
   - {protocol: lmtp, address: "unix:/run/posthouse/lmtp.sock", tls: none, mode: "0660"}
   # Mailbox access.
   - {protocol: pop3, address: "0.0.0.0:110", tls: starttls}
@@ -47,11 +47,11 @@ tls:
       key: /etc/posthouse/tls/mx.example.org.key
   min_version: "1.2"
 
-# direct delivers to each recipient's MX, and needs outgoing port 25. The others are relay and off: see docs/sending.md.
+# direct delivers to each recipient's MX, and needs outgoing port 25. The others are relay and off: see docs/tasks/sending.md.
 outbound:
   mode: direct
 
-# Checks of incoming mail (docs/filtering.md). An action is mark, junk, defer or reject.
+# Checks of incoming mail (docs/tasks/filtering.md). An action is mark, junk, defer or reject.
 sender_auth:
   spf: true
   dkim: true
@@ -77,7 +77,7 @@ limits:
   connections: 10000
   connections_per_user: 200
 
-# To run several servers on an Apache Cassandra cluster instead of SQLite, see docs/cluster.md.
+# To run several servers on an Apache Cassandra cluster instead of SQLite, see docs/cluster/setup.md.
 # store: {engine: cassandra}
 # cassandra:
 #   contact_points: [192.0.2.11, 192.0.2.12]

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What a host sets for a domain as a whole: isolation, limits and suspension (docs/hosting.md). They are account states
+ * What a host sets for a domain as a whole: isolation, limits and suspension (docs/tasks/hosting.md). They are account states
  * (auth/account_state.h), so checks answer from memory. The settings are stored like those of the mail policy, and so are backed up,
  * restored and removed with the domain's rules. The policy commands neither list nor change them.
  *

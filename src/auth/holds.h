@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Legal holds (docs/legal-hold.md). A hold is an account state (auth/account_state.h) whose subject is "u:" and the key of an
+ * Legal holds (docs/tasks/legal-hold.md). A hold is an account state (auth/account_state.h) whose subject is "u:" and the key of an
  * account, or "@" and a domain. A user is held for as long as any hold has the account or its domain as its subject.
  * mailbox/message/removal.h enforces them.
  *

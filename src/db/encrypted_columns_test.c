@@ -16,7 +16,7 @@
 
 #define COUNT(array) (sizeof(array) / sizeof(array)[0])
 
-/* The columns that stay readable, by table. docs/encryption.md tells operators what they reveal. */
+/* The columns that stay readable, by table. docs/tasks/encryption.md tells operators what they reveal. */
 static const char *const readable[][2] = {
     {"*", "id mailboxId messageId threadId user domain"},
     {"aclv2", "key rights"},

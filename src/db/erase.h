@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The database's part of an erasure (docs/erasure.md): removing what deleted rows leave in files.
+ * The database's part of an erasure (docs/tasks/erasure.md): removing what deleted rows leave in files.
  *
  * Threads: any, but one erasure of a store at a time. Blocking: until the work is done or the pace fails.
  */

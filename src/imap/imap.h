@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The IMAP server: IMAP4rev1 and IMAP4rev2 (RFC 3501, 9051). docs/protocols/imap.md lists the extensions.
+ * The IMAP server: IMAP4rev1 and IMAP4rev2 (RFC 3501, 9051). docs/reference/imap.md lists the extensions.
  *
  * A listener's context is one struct ph_imap_context, filled before the pool runs, unchanged and alive until the
  * pool is freed. All sessions share it.

@@ -9,7 +9,7 @@
  * Octets go out as they came in, to clients with UTF8 and without. RFC 6856 section 2.1 would have the server
  * refuse, or rewrite, a message with 8-bit header fields for a client that did not say UTF8. We do neither: clients that
  * meet -ERR at RETR tend to stop there for good, a rewritten message breaks signatures and differs from what other
- * protocols show, and raw 8-bit headers have come through POP3 for decades. See docs/protocols/pop3.md.
+ * protocols show, and raw 8-bit headers have come through POP3 for decades. See docs/reference/pop3.md.
  *
  * What is larger than the output is looked at before "+OK" goes out, as far as that costs little: that it is all there, and
  * all its octets if somebody met damage in it before. Where reading fails afterwards the connection is closed without

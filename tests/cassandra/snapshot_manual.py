@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the scripts under "Backup and restore" in docs/cluster.md."""
+"""Runs the scripts under "Backup and restore" in docs/cluster/setup.md."""
 
 import os
 import shlex
@@ -11,7 +11,7 @@ from support.posthouse import ROOT
 
 def manual_scripts(heading):
     """Returns the scripts under that subheading."""
-    text = section(ROOT / "docs" / "cluster.md", "Backup and restore")
+    text = section(ROOT / "docs/cluster/setup.md", "Backup and restore")
     return fenced_blocks(text.split(f"### {heading}\n")[1].split("\n### ")[0], "sh")
 
 

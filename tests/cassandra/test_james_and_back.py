@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""docs/james.md, step by step: a keyspace as James makes it, with a user and mail as James
+"""docs/cluster/james.md, step by step: a keyspace as James makes it, with a user and mail as James
 writes them; Posthouse beside it; what it delivers read back as James reads it; and the accounts moved into a keyspace of
 their own. Tables, columns and the order of writes are those of James 3.8."""
 

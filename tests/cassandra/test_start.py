@@ -86,7 +86,7 @@ def disk_usage(server):
 
 
 def test_a_role_that_may_do_no_more_than_it_has_to(guarded, guarded_settings, tmp_path):
-    """As docs/cluster.md grants it. What a node has on its disk it tells only who may ask."""
+    """As docs/cluster/setup.md grants it. What a node has on its disk it tells only who may ask."""
     node, authority = guarded
     guarded_settings["cassandra"]["keyspace"] = "modest"
     assert Server(guarded_settings).cli("schema", "create", "--replication", f"{DATACENTER}=1", timeout=120).returncode == 0

@@ -160,7 +160,7 @@ def test_the_manual_lists_the_free_text_that_encryption_and_erasure_leave(tmp_pa
         assert markers.in_directory(server.data_dir, name, reason) == []
         assert name in server.log_text() and reason in server.log_text()
     for page, row in [("encryption", "the log"), ("erasure", "logs")]:
-        [line] = re.findall(rf"^\| {row} \|.*", (ROOT / f"docs/{page}.md").read_text(), re.MULTILINE)
+        [line] = re.findall(rf"^\| {row} \|.*", (ROOT / f"docs/tasks/{page}.md").read_text(), re.MULTILINE)
         assert "display names" in line and "reasons" in line
 
 

@@ -192,7 +192,7 @@ def test_paths_and_modes_are_not_trusted(offline: Store, backup: pathlib.Path) -
 
 @pytest.mark.peer
 def test_the_restic_recipe(offline: Store, backup: pathlib.Path, tmp_path: pathlib.Path) -> None:
-    section = (ROOT / "docs/backup.md").read_text().split("## Off-site copies")[1].split("\n## ")[0]
+    section = (ROOT / "docs/tasks/backup.md").read_text().split("## Off-site copies")[1].split("\n## ")[0]
     (tmp_path / "password").write_text("secret\n")
     environment = {"PATH": f"{offline.binary.parent}:/usr/bin:/bin", "RESTIC_REPOSITORY": str(tmp_path / "repository"),
                    "RESTIC_PASSWORD_FILE": str(tmp_path / "password"), "RESTIC_CACHE_DIR": str(tmp_path / "cache")}

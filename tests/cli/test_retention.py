@@ -161,7 +161,7 @@ def test_the_manual_explains_the_columns_of_the_preview(site):
     site.add(ANN)
     import_old(site, ANN, "INBOX")
     site.run("retention", "set", "all", "30")
-    table = (ROOT / "docs/retention.md").read_text().split("| column |")[1].split("\n\n")[0]
+    table = (ROOT / "docs/tasks/retention.md").read_text().split("| column |")[1].split("\n\n")[0]
     [item] = site.json("retention", "preview")
     assert site.run("retention", "preview") == "\t".join(str(item[name]) for name in re.findall(r"`(\w+)`", table)) + "\n"
 

@@ -113,7 +113,7 @@ class Scenario:
 
     def complete_lists(self, maildrops):
         """What broke off half way, and was never acknowledged, may lack its row in a list; and after a fault a deletion that came before
-        the message's own row may have left one (docs/guarantees.md). An operator's command mends both."""
+        the message's own row may have left one (docs/reference/guarantees.md). An operator's command mends both."""
         with self.cluster.session(self.places[0].datacenter) as session:
             lists = tables.read_lists(session, self.keyspace)
         unlisted = tables.unlisted(lists, maildrops)

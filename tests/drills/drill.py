@@ -102,7 +102,7 @@ class Drill(Site):
         return ledger
 
     def set_up_mirror(self, primary, mirror):
-        with Procedure("mirror.md", "Set-up") as steps:
+        with Procedure("tasks/mirror.md", "Set-up") as steps:
             for machine, other in ((primary, mirror), (mirror, primary)):
                 section = steps.settings(2)["mirror"]
                 section["primary"] = section["primary"].replace("mx1.example.org", other.name)

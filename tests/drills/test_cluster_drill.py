@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The procedures of docs/backup-cluster.md and docs/restore.md, on two servers of one keyspace."""
+"""The procedures of docs/cluster/backup.md and docs/tasks/restore.md, on two servers of one keyspace."""
 
 import os
 import uuid
@@ -59,12 +59,12 @@ def test_one_user_is_restored_on_a_cluster(keyspace, site):  # in this order: th
     alice, bob = site.user(second), site.user(second, "bob@example.org")
 
     with bob.load():
-        first.shell("\n".join(commands("backup-cluster.md", "Making a backup")))
+        first.shell("\n".join(commands("cluster/backup.md", "Making a backup")))
     deleted = delete_some(alice)
     alice.work()  # the restore must neither undo these moves nor duplicate the moved messages
     alice.check()
 
-    preview, restore = (line.replace("/backup/mail", "/var/backups/posthouse") for line in commands("restore.md", "Restoring one user")[:2])
+    preview, restore = (line.replace("/backup/mail", "/var/backups/posthouse") for line in commands("tasks/restore.md", "Restoring one user")[:2])
     assert ALICE in restore
     first.shell(preview)
     alice.check()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The procedures of docs/backup.md and docs/restore-site.md."""
+"""The procedures of docs/tasks/backup.md and docs/tasks/restore-site.md."""
 
 import pytest
 from drill import eventually
@@ -10,7 +10,7 @@ BACKUPS = "/var/backups/posthouse"
 
 def back_up_on_the_primary(site, primary, alice):
     """Returns the machine that has the backup, and what it must hold."""
-    backup, *inspections = commands("backup.md", "Making backups")[:3]
+    backup, *inspections = commands("tasks/backup.md", "Making backups")[:3]
     with alice.load():
         primary.shell(backup)
     before = alice.checkpoint()
@@ -57,7 +57,7 @@ def test_a_bare_machine_is_restored(site, back_up):
     alice.check()  # the clients now know UIDs that the backup does not have
     lost.kill("posthouse")
 
-    with Procedure("restore-site.md", "On a bare machine") as steps:
+    with Procedure("tasks/restore-site.md", "On a bare machine") as steps:
         bare = site.machine(3)
         bare.shell(f"rsync -a {keeper.name}:{BACKUPS}/ {BACKUPS}/")
         steps.run(2, bare)
@@ -75,4 +75,4 @@ def test_a_bare_machine_is_restored(site, back_up):
     alice.deliver("for the archive", folder="Archive")
     alice.work()
     alice.check()
-    bare.shell(commands("backup.md", "Making backups")[0])
+    bare.shell(commands("tasks/backup.md", "Making backups")[0])

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Follows the numbered steps of docs/james.md under load, on a keyspace that only James has used."""
+"""Follows the numbered steps of docs/cluster/james.md under load, on a keyspace that only James has used."""
 
 import json
 import os
@@ -20,7 +20,7 @@ from support.imap import Client
 from support.james import James
 from support.posthouse import ROOT, Server
 
-PAGE = ROOT / "docs" / "james.md"
+PAGE = ROOT / "docs/cluster/james.md"
 MOVE, RETURN = "Moving to Posthouse", "Moving back to James"
 ROUTING = re.compile(r"\b(Close|Route) ([^.]+?) (?:on|to) (James|Posthouse)\b")
 PROTOCOLS = ("imap", "pop3", "lmtp")

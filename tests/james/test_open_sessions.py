@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an open IMAP session learns of the other server's changes. The order of the steps in docs/james.md follows from it."""
+"""What an open IMAP session learns of the other server's changes. The order of the steps in docs/cluster/james.md follows from it."""
 
 import contextlib
 import time

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The recipes of docs/providers.md against stand-ins, and logins with OAuth."""
+"""The recipes of docs/tasks/providers.md against stand-ins, and logins with OAuth."""
 
 import contextlib
 import re
@@ -51,7 +51,7 @@ def login(tmp_path):
 def follow_recipe(make_sender, authority, login):
     """Starts a server with the recipe under a heading. Only its host names, its path and the secret are replaced."""
     def follow(heading, relay, endpoint=None, **changes):
-        section = (ROOT / "docs/providers.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
+        section = (ROOT / "docs/tasks/providers.md").read_text().split(f"\n## {heading}\n")[1].split("\n## ")[0]
         blocks = dict(re.findall(r"```(\w+)\n(.*?)```", section, re.DOTALL))
         login.write_text(blocks["ini"].replace("CLIENT_SECRET", SECRET))
         outbound = yaml.safe_load(blocks["yaml"])["outbound"]

@@ -9,7 +9,7 @@ from test_deb import CONFIG, DATA, add_alice_with_mail, alices_mail, is_serving
 
 pytestmark = pytest.mark.timeout(1800, func_only=True)
 
-EXPOSURE_MAX = 1.6  # as docs/security.md says
+EXPOSURE_MAX = 1.6  # as docs/tasks/security.md says
 
 
 def pid_of(machine):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks of domains as a whole (docs/hosting.md) that hold on both engines. Each uses domains of its own, so they can share a site."""
+"""Checks of domains as a whole (docs/tasks/hosting.md) that hold on both engines. Each uses domains of its own, so they can share a site."""
 
 import json
 

@@ -120,7 +120,7 @@ int ph_mirror_link_new(const struct ph_config_mirror *config, bool has_token,
                        struct ph_mirror_link **out_link, struct ph_error *err)
 {
     if (config->primary[0] == '\0') {
-        return ph_fail(err, PH_EINVALID, "mirror.primary is not set: see docs/mirror.md");
+        return ph_fail(err, PH_EINVALID, "mirror.primary is not set: see docs/tasks/mirror.md");
     }
     struct ph_mirror_link *link = ph_zalloc(sizeof *link);
     link->config = config;

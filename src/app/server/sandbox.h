@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What the server gives up once it has what it needs, so that whoever gets hold of it gets little. docs/security.md tells
+ * What the server gives up once it has what it needs, so that whoever gets hold of it gets little. docs/tasks/security.md tells
  * it to operators.
  *
  * In the order of a start: ph_privileges_lower before any file of the store is touched and before any thread is

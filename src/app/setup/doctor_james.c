@@ -72,7 +72,7 @@ void ph_doctor_james_settings(struct ph_doctor_james *james)
     const struct ph_config_cassandra *section = &james->doctor->config->root->cassandra;
     if (!section->shared_with_james) {
         ph_doctor_wrong(james->doctor, "James could not read the mail that Posthouse stores.",
-                        "set cassandra.shared_with_james: true; see docs/james.md",
+                        "set cassandra.shared_with_james: true; see docs/cluster/james.md",
                         "keyspace %.48s belongs to Apache James, but cassandra.shared_with_james is false",
                         section->keyspace);
     }

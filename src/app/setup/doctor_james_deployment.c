@@ -75,9 +75,10 @@ static void check_imap(struct ph_doctor_james *james)
                         "set cassandra.profile: lwt before you run posthouse schema upgrade",
                         "James assigns IMAP UIDs in this keyspace, but cassandra.profile is not lwt");
     }
-    ph_doctor_advise(james->doctor, "A client of James can miss messages that Posthouse delivers.",
-                     "move IMAP and JMAP clients to Posthouse before any other traffic; see docs/james.md",
-                     "open IMAP sessions on James are not notified of changes made through Posthouse");
+    ph_doctor_advise(
+        james->doctor, "A client of James can miss messages that Posthouse delivers.",
+        "move IMAP and JMAP clients to Posthouse before any other traffic; see docs/cluster/james.md",
+        "open IMAP sessions on James are not notified of changes made through Posthouse");
 }
 
 static void check_jmap(struct ph_doctor_james *james)
@@ -101,7 +102,8 @@ void ph_doctor_james_deployment(struct ph_doctor_james *james)
     check_users(james);
     check_imap(james);
     check_jmap(james);
-    ph_doctor_advise(james->doctor, "Posthouse does not run mailets, SMTP hooks or mailbox listeners.",
-                     "review mailetcontainer.xml, smtpserver.xml and listeners.xml; see docs/james.md",
-                     "James's configuration files are not in the keyspace and were not checked");
+    ph_doctor_advise(
+        james->doctor, "Posthouse does not run mailets, SMTP hooks or mailbox listeners.",
+        "review mailetcontainer.xml, smtpserver.xml and listeners.xml; see docs/cluster/james.md",
+        "James's configuration files are not in the keyspace and were not checked");
 }

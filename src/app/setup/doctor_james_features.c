@@ -81,7 +81,7 @@ static const struct feature features[] = {
         .select = {.table = "droplist", .columns = "*", .rows_max = PH_DOCTOR_JAMES_SAMPLE},
         .what = "drop list entries",
         .why = "Posthouse accepts mail from the senders that James's drop lists block.",
-        .remedy = "block these senders in the MTA that receives your mail; see docs/postfix.md",
+        .remedy = "block these senders in the MTA that receives your mail; see docs/tasks/postfix.md",
     },
     {
         .select = {.table = "user", .columns = "name, authorized_users"},
@@ -99,7 +99,7 @@ static const struct feature features[] = {
         .why =
             "Posthouse shows these mailboxes to IMAP clients and applies James's ACLs, but cannot change the ACLs.",
         .remedy =
-            "keep one James running for SETACL and DELETEACL, or leave the shared keyspace; see docs/james.md",
+            "keep one James running for SETACL and DELETEACL, or leave the shared keyspace; see docs/cluster/james.md",
     },
     {
         .select = {.table = "annotation", .columns = "mailboxid, key"},

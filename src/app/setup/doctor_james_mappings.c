@@ -155,7 +155,7 @@ static void report(const struct survey *survey)
     if (survey->outside.count > 0 && doctor->config->root->outbound.mode == PH_CONFIG_OUTBOUND_OFF) {
         ph_doctor_wrong(doctor,
                         "Mail for these addresses is deferred with 451 4.3.5 until its sender gives up.",
-                        "set outbound.mode to direct or relay; see docs/sending.md",
+                        "set outbound.mode to direct or relay; see docs/tasks/sending.md",
                         "mappings to outside addresses, while outbound.mode is off: %zu (%s)",
                         survey->outside.count, survey->outside.examples);
     }

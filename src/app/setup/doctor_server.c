@@ -39,12 +39,12 @@ static int take_health(void *ctx, json_t *item, struct ph_error *err)
     const char *cause = json_string_value(json_object_get(item, "cause"));
     (void)err;
     if (status != NULL && strcmp(status, "healthy") != 0) {
-        ph_doctor_wrong(doctor,
-                        strcmp(status, "unhealthy") == 0 ? "Mail is temporarily refused."
-                                                         : "The server still works.",
-                        "see the health checks in docs/operations.md, and the log: journalctl -u posthouse",
-                        "%s is %s: %s", json_string_value(json_object_get(item, "componentName")), status,
-                        cause == NULL ? "" : cause);
+        ph_doctor_wrong(
+            doctor,
+            strcmp(status, "unhealthy") == 0 ? "Mail is temporarily refused." : "The server still works.",
+            "see the health checks in docs/tasks/operations.md, and the log: journalctl -u posthouse",
+            "%s is %s: %s", json_string_value(json_object_get(item, "componentName")), status,
+            cause == NULL ? "" : cause);
     }
     return PH_OK;
 }

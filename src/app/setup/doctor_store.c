@@ -20,7 +20,7 @@ static bool is_cassandra(const struct ph_doctor *doctor)
 static void take_finding(const char *text, const char *statement, void *ctx)
 {
     ph_doctor_wrong(ctx, "The server will not start until this is fixed.",
-                    statement == NULL ? "no command can fix this; see docs/cluster.md"
+                    statement == NULL ? "no command can fix this; see docs/cluster/setup.md"
                                       : "run posthouse schema upgrade (on SQLite, stop the server first)",
                     "%s", text);
 }
@@ -28,7 +28,7 @@ static void take_finding(const char *text, const char *statement, void *ctx)
 static void take_optional(const char *text, const char *statement, void *ctx)
 {
     ph_doctor_wrong(ctx, "The server starts, but features that need this table are off or slow.",
-                    statement == NULL ? "no command can fix this; see docs/cluster.md"
+                    statement == NULL ? "no command can fix this; see docs/cluster/setup.md"
                                       : "run posthouse schema upgrade",
                     "%s", text);
 }
@@ -140,7 +140,7 @@ void ph_doctor_cluster(struct ph_doctor *doctor)
     }
     if (topology.is_simple) {
         ph_doctor_wrong(doctor, "Replicas would be placed in a second datacenter at random.",
-                        "use ALTER KEYSPACE to switch to NetworkTopologyStrategy; see docs/cluster.md",
+                        "use ALTER KEYSPACE to switch to NetworkTopologyStrategy; see docs/cluster/setup.md",
                         "keyspace %.48s uses SimpleStrategy", section->keyspace);
     }
     for (size_t i = 0; i < topology.count; i++) {
@@ -176,9 +176,10 @@ void ph_doctor_residency(struct ph_doctor *doctor)
     int result = ph_app_cassandra_residency(doctor->config, NULL, &err);
     result = result == PH_OK ? ph_app_cassandra_topology(doctor->config, &topology, &err) : result;
     if (result == PH_EINVALID) {
-        ph_doctor_wrong(doctor, "Mail may be stored outside the region. The server will not start.",
-                        "correct the keyspace's replication or the section cassandra; see docs/residency.md",
-                        "%s", err.text);
+        ph_doctor_wrong(
+            doctor, "Mail may be stored outside the region. The server will not start.",
+            "correct the keyspace's replication or the section cassandra; see docs/cluster/residency.md",
+            "%s", err.text);
     } else if (result != PH_OK) {
         ph_doctor_note(doctor, "cannot compare the cluster with cassandra.allowed_datacenters: %s", err.text);
     } else if (topology.other_datacenter[0] != '\0') {

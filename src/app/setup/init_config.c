@@ -33,13 +33,14 @@ static void put_sending(const struct ph_init_plan *plan, struct ph_buf *text)
 
 static void put_sender_checks(struct ph_buf *text)
 {
-    ph_buf_str(text,
-               "\n# Checks of incoming mail (docs/filtering.md). An action is mark, junk, defer or reject.\n"
-               "sender_auth:\n  spf: true\n  dkim: true\n  dmarc: true\n"
-               "  spf_fail: mark\n  dmarc_quarantine: junk\n  dmarc_reject: junk\n"
-               "  # Mail from these clients is not checked. Add gateways and backup MX hosts.\n"
-               "  trusted_networks: [127.0.0.0/8, \"::1\"]\n"
-               "  # blocklists: [bl.example.org]\n");
+    ph_buf_str(
+        text,
+        "\n# Checks of incoming mail (docs/tasks/filtering.md). An action is mark, junk, defer or reject.\n"
+        "sender_auth:\n  spf: true\n  dkim: true\n  dmarc: true\n"
+        "  spf_fail: mark\n  dmarc_quarantine: junk\n  dmarc_reject: junk\n"
+        "  # Mail from these clients is not checked. Add gateways and backup MX hosts.\n"
+        "  trusted_networks: [127.0.0.0/8, \"::1\"]\n"
+        "  # blocklists: [bl.example.org]\n");
 }
 
 static void put_certificates(const struct ph_init_plan *plan, struct ph_buf *text)
@@ -51,7 +52,7 @@ static void put_certificates(const struct ph_init_plan *plan, struct ph_buf *tex
     }
     ph_buf_printf(
         text,
-        "\n# The server gets and renews its certificates (docs/certificates.md).\nacme:\n  directory: \"%s\"\n",
+        "\n# The server gets and renews its certificates (docs/tasks/certificates.md).\nacme:\n  directory: \"%s\"\n",
         plan->acme);
     if (plan->acme_ca_file != NULL) {
         ph_buf_printf(text, "  ca_file: \"%s\"\n", plan->acme_ca_file);
@@ -83,7 +84,7 @@ void ph_init_config_text(const struct ph_init_plan *plan, struct ph_buf *text)
         "  defaults: [Drafts, Sent, Junk, Trash, Archive]\n");
     if (plan->encryption_key_file != NULL) {
         ph_buf_printf(text,
-                      "\nstore:\n  # No backup contains this key (docs/encryption.md).\n"
+                      "\nstore:\n  # No backup contains this key (docs/tasks/encryption.md).\n"
                       "  encryption_key_file: \"%s\"\n"
                       "  # Encrypted rows need larger pages. An existing store keeps its own size.\n"
                       "  page_bytes: 4096\n",

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The segments' part of an erasure (docs/erasure.md): compacts every segment that has a record to which no row refers. No file is changed in
+ * The segments' part of an erasure (docs/tasks/erasure.md): compacts every segment that has a record to which no row refers. No file is changed in
  * place. Threads: any. Blocking: until the work is done or the pace fails.
  */
 #ifndef PH_BLOB_SEGMENT_ERASE_H

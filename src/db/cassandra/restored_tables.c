@@ -80,8 +80,9 @@ int ph_cassandra_restored_tables_check(struct ph_cql_session *session,
     }
     return is_complete
                ? PH_OK
-               : ph_fail(err, PH_EINVALID,
-                         "keyspace %s is incomplete, and was not changed: load the empty tables and run "
-                         "this command again, or add --force if no backup has them; see docs/cluster.md",
-                         tables->keyspace->name);
+               : ph_fail(
+                     err, PH_EINVALID,
+                     "keyspace %s is incomplete, and was not changed: load the empty tables and run "
+                     "this command again, or add --force if no backup has them; see docs/cluster/setup.md",
+                     tables->keyspace->name);
 }

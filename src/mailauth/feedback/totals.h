@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Adds up the reports about one domain and its subdomains. docs/dmarc-reports.md describes the result.
+ * Adds up the reports about one domain and its subdomains. docs/tasks/dmarc-reports.md describes the result.
  *
  * Each list has at most PH_FEEDBACK_LIST_MAX rows. Further rows count only in the totals, and set "truncated".
  * Threads: one at a time.

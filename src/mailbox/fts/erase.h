@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The local full-text index's part of an erasure (docs/erasure.md). Threads: any, one at a time. Blocking. */
+/* The local full-text index's part of an erasure (docs/tasks/erasure.md). Threads: any, one at a time. Blocking. */
 #ifndef PH_MAILBOX_FTS_ERASE_H
 #define PH_MAILBOX_FTS_ERASE_H
 

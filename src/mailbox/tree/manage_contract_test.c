@@ -231,7 +231,7 @@ static void test_a_message_goes_where_its_mailbox_went(void **state)
     struct fixture *f = *state;
     struct on_its_way mail;
     if (!is_local(f)) {
-        return; /* there it may have both names: see docs/guarantees.md */
+        return; /* there it may have both names: see docs/reference/guarantees.md */
     }
     create(f, "Work");
     set_out(f, &mail);

@@ -10,7 +10,7 @@
  *
  * Promised: where this process alone has the store, nothing gets past a limit, however many come at once, but for what is asked for by
  * PH_QUOTA_LAST and PH_QUOTA_PASS. Where others have it too, each knows what it adds itself at once, and what the others did within
- * PH_QUOTA_KNOWN_MS: docs/guarantees.md says what that comes to. Mail is accepted while the first count of a large account runs. No plan of a
+ * PH_QUOTA_KNOWN_MS: docs/reference/guarantees.md says what that comes to. Mail is accepted while the first count of a large account runs. No plan of a
  * message writes usage, and where nobody has a limit nothing is read either.
  * Threads: any. Blocking: reads of the store, now and then.
  */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Lists of users: Dovecot's passwd-file, /etc/shadow and CSV. docs/importing-users.md describes them. The readers are pure: they
+ * Lists of users: Dovecot's passwd-file, /etc/shadow and CSV. docs/tasks/importing-users.md describes them. The readers are pure: they
  * check neither addresses nor hashes, and no message of theirs quotes a password.
  */
 #ifndef PH_MIGRATE_USER_LIST_H

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Operations on a domain as a whole (docs/hosting.md). */
+/* Operations on a domain as a whole (docs/tasks/hosting.md). */
 #ifndef PH_ADMIN_OPERATIONS_DOMAIN_H
 #define PH_ADMIN_OPERATIONS_DOMAIN_H
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The operation `erase` (docs/erasure.md), and what its files share. */
+/* The operation `erase` (docs/tasks/erasure.md), and what its files share. */
 #ifndef PH_ADMIN_OPERATIONS_ERASE_H
 #define PH_ADMIN_OPERATIONS_ERASE_H
 

@@ -13,7 +13,7 @@ static int read_row(struct ph_operation *op, struct ph_key_row *out_row)
     return result == PH_OK && out_row->count == 0
                ? ph_fail(op->err, PH_EINVALID,
                          "the store is not encrypted: `posthouse store migrate` converts it (see "
-                         "docs/encryption.md)")
+                         "docs/tasks/encryption.md)")
                : result;
 }
 

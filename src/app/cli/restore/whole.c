@@ -303,7 +303,7 @@ static int restore_cluster_config(struct restore *r)
     (void)ph_fail(
         &r->err, PH_EINVALID,
         "no mail was restored, because the backup's configuration names a Cassandra cluster: edit %.60s "
-        "for a new keyspace or for SQLite, and run this command again (see backup-cluster.md)",
+        "for a new keyspace or for SQLite, and run this command again (see docs/cluster/backup.md)",
         ph_cli_config_path(r->call));
     (void)ph_cli_report(r->call, &r->err);
     return EX_CONFIG;
