@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Formats the results of bench/cluster for the terminal, and writes them between the markers in the documentation."""
 
-import pathlib
 import statistics
 
 import report
@@ -273,8 +272,7 @@ def describe_cluster(results: dict) -> str:
     return about
 
 
-def record(results: dict, docs: pathlib.Path, section: str) -> None:
-    """Writes one section. "cluster", with the chart, and "james" are on the summary page; the others are on the details page."""
+def record(results: dict, section: str) -> None:
     command = f"    {results['command']}" if "command" in results else ""
     body = [command, report.describe_machine(results["machine"])]
     if section == "alone":
@@ -287,6 +285,7 @@ def record(results: dict, docs: pathlib.Path, section: str) -> None:
         body.append(deletions_table(results))
     else:
         body += [describe_cluster(results), summary_table(results), integrity_line(results), deletion_table(results), *beside_james(results)]
-        plot(results, docs / "reference/performance-cassandra.svg")
         body.append("![Throughput and latency by profile](performance-cassandra.svg)")
-    report.write_section(docs / (report.SUMMARY_PAGE if section in ("cluster", "throttled", "james") else report.DETAILS_PAGE), section, body)
+    page = report.write_section(section, body)
+    if section == "cluster":
+        plot(results, page.with_name("performance-cassandra.svg"))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Part `copies` of tools/run-bench. docs/reference/performance.md describes the method."""
+"""Part `copies` of tools/run-bench. docs/internals/benchmarks.md describes the method."""
 
 import concurrent.futures
 import contextlib
@@ -202,14 +202,14 @@ def lag_table(results: dict[str, Any]) -> str:
     alone, mirrored, lags = results["alone"], results["mirrored"], results["lags"]
     added = [(one["primary_ms"] / other["primary_ms"] - 1) * 100 for one, other in zip(mirrored, alone, strict=True)]
     rows = [
-        ["deliveries a second, slowest round", f"{min(sample['rate'] for sample in alone + mirrored):.0f}", str(RATE)],
-        ["primary without a mirror, CPU ms per message", median(alone, "primary_ms", 3), ""],
-        ["primary with a mirror, CPU ms per message", median(mirrored, "primary_ms", 3), ""],
-        ["added CPU on the primary, %", spread(added, 0), "under 10"],
-        ["mirror, CPU ms per message", median(mirrored, "mirror_ms", 3), ""],
-        ["median lag, seconds", f"{statistics.median(lags):.2f}", "under 2"],
-        ["maximum lag, seconds", f"{max(lags):.2f}", "under 2"],
-        ["`mirror promote`, seconds", f"{results['promote_s']:.2f}", "under 10"],
-        ["start of the promoted server, seconds", f"{results['start_s']:.2f}", ""],
+        ["deliveries a second, slowest round", f"{min(sample['rate'] for sample in alone + mirrored):.0f}"],
+        ["primary without a mirror, CPU ms per message", median(alone, "primary_ms", 3)],
+        ["primary with a mirror, CPU ms per message", median(mirrored, "primary_ms", 3)],
+        ["added CPU on the primary, %", spread(added, 0)],
+        ["mirror, CPU ms per message", median(mirrored, "mirror_ms", 3)],
+        ["median lag, seconds", f"{statistics.median(lags):.2f}"],
+        ["maximum lag, seconds", f"{max(lags):.2f}"],
+        ["`mirror promote`, seconds", f"{results['promote_s']:.2f}"],
+        ["start of the promoted server, seconds", f"{results['start_s']:.2f}"],
     ]
-    return str(report.markdown(["", "measured", "aim"], rows))
+    return str(report.markdown(["figure", "value"], rows))

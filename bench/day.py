@@ -175,7 +175,7 @@ def main() -> None:
     RESULTS.write_text(json.dumps(results, indent=1))
     print(day_report.as_text(results), flush=True)
     if size == FULL and not options.without_peers:
-        day_report.record(results, ROOT / "docs")
+        day_report.record(results)
 
 
 if __name__ == "__main__":

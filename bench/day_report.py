@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The tables of the working day."""
 
-import pathlib
 from typing import Any
 
 import report
@@ -71,7 +70,17 @@ def as_text(results: dict[str, Any]) -> str:
     return str(report.paragraphs([table(results) for table in (summary_table, kinds_table, steps_table, verified_line)]))
 
 
-def record(results: dict[str, Any], docs: pathlib.Path) -> None:
-    about = report.describe_machine(results["machine"])
-    report.write_section(docs / report.SUMMARY_PAGE, "day", [about, summary_table(results), kinds_table(results)])
-    report.write_section(docs / report.DETAILS_PAGE, "day", [about, steps_table(results), verified_line(results)])
+def headline(results: dict[str, Any]) -> str:
+    ours, peer = results["sites"].values()
+    cpu, memory = (f"{ours['fixed'][key] / peer['fixed'][key]:.0%}" for key in ("cpu_ms", "pss_kib"))
+    return (
+        f"On a [working day](docs/reference/performance.md#a-working-day) of {results['size']['accounts']:,} accounts, Posthouse takes {cpu} "
+        f"of the CPU and {memory} of the memory of\nPostfix, Dovecot, Pigeonhole, OpenDKIM and OpenDMARC together, and carries "
+        f"{ours['highest'] / peer['highest']:.1f} times their load."
+    )
+
+
+def record(results: dict[str, Any]) -> None:
+    report.write_section("day", [report.describe_machine(results["machine"]), summary_table(results), kinds_table(results)])
+    report.write_section("day-steps", [steps_table(results), verified_line(results)])
+    report.write_section("day-headline", [headline(results)])

@@ -206,4 +206,4 @@ def run(build: pathlib.Path, data: str | None, is_quick: bool) -> None:
     texts = [f"{report.describe_machine(machine)} One run with {messages:,} messages.", table(measured.rows)]
     print("\n\n".join(texts))
     if not is_quick:
-        report.write_section(ROOT / "docs" / report.SUMMARY_PAGE, "large", texts)
+        report.write_section("large", texts)

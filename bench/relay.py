@@ -165,7 +165,7 @@ def run(binary: pathlib.Path, data: str | None, rounds: int, is_quick: bool, wit
     texts = [f"{report.describe_machine(machine)} Medians of {rounds} rounds.", table(samples), describe_calls(calls)]
     print("\n\n".join(texts))
     if with_peers and not is_quick and not messages:
-        report.write_section(ROOT / "docs" / report.SUMMARY_PAGE, "relay", texts)
+        report.write_section("relay", texts)
 
 
 def main() -> None:

@@ -8,7 +8,7 @@ import statistics
 import measure
 import works
 
-SUMMARY_PAGE, DETAILS_PAGE = "reference/performance.md", "internals/benchmarks.md"
+ROOT = pathlib.Path(__file__).resolve().parent.parent
 OURS, NOTHING = "posthouse", "nothing"
 PEERS = {"dovecot": "Dovecot", "cyrus": "Cyrus"}
 TITLES = ["Posthouse", *PEERS.values()]
@@ -86,10 +86,8 @@ def summary_table(results: dict) -> str:
 
 
 def latency_table(results: dict) -> str:
-    head = ["operation", *(f"{title} p50 ms" for title in TITLES), "null server CPU ms"]
-    rows = [[work.title, *medians(results, work.name, "p50_ms"), number(median(results, NOTHING, work.name, "cpu_ms"), 3)]
-            for work in measured(results, False)]  # fmt: skip
-    return markdown(head, rows)
+    head = ["operation", *(f"{title} p50 ms" for title in TITLES)]
+    return markdown(head, [[work.title, *medians(results, work.name, "p50_ms")] for work in measured(results, False)])
 
 
 def times_table(results):
@@ -164,6 +162,13 @@ def million_table(results):
     return markdown(head, rows)
 
 
+def million_line(results: dict) -> str:
+    one = results["million"]
+    cpu = [full["cpu_ms"] / empty["cpu_ms"] for full, empty in zip(one["full"], one["empty"])]
+    return (f"The full store accepts mail at {spread(sorted_spread(one['ratios']), 2)} times the rate of the empty one, "
+            f"for {spread(sorted_spread(cpu), 2)} times the CPU.")  # fmt: skip
+
+
 def sorted_spread(values):
     return min(values), statistics.median(values), max(values)
 
@@ -183,7 +188,7 @@ def paragraphs(texts: list[str]) -> str:
 
 
 def plot(bars: dict[str, tuple[float, float, float]], path: pathlib.Path) -> None:
-    """Draws each operation's CPU relative to Dovecot, from its (min, median, max) over the rounds."""
+    """Draws each operation's CPU relative to the faster peer, from its (min, median, max) over the rounds."""
     import matplotlib
 
     matplotlib.use("Agg")
@@ -196,36 +201,34 @@ def plot(bars: dict[str, tuple[float, float, float]], path: pathlib.Path) -> Non
         axes.barh(place, middle, color="#4477aa", height=0.6)
         axes.plot([low, high], [place, place], color="black", linewidth=1.2)
     axes.set_yticks(list(places), list(bars))
-    axes.set_xlabel("CPU per message relative to Dovecot (bar: median; line: min to max)")
+    axes.set_xlabel("CPU per message relative to the faster peer (bar: median; line: min to max)")
     axes.set_xlim(left=0)
     figure.tight_layout()
     figure.savefig(path, metadata={"Date": None})
     pyplot.close(figure)
 
 
-def write_section(page: pathlib.Path, name: str, texts: list[str]) -> None:
-    """Replaces the text between the markers NAME of a page."""
-    text = page.read_text(encoding="utf-8")
+def write_section(name: str, texts: list[str]) -> pathlib.Path:
+    """Replaces the text between the markers NAME, and returns the page that has them."""
     pattern = re.compile(rf"(<!-- {name}: begin -->\n).*?(<!-- {name}: end -->)", re.S)
-    if not pattern.search(text):
-        raise SystemExit(f"{page} has no marker {name}")
-    page.write_text(pattern.sub(lambda match: f"{match[1]}{paragraphs(texts)}\n{match[2]}", text), encoding="utf-8")
+    for page in [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]:
+        text, count = pattern.subn(lambda match: f"{match[1]}{paragraphs(texts)}\n{match[2]}", page.read_text(encoding="utf-8"))
+        if count:
+            page.write_text(text, encoding="utf-8")
+            return page
+    raise SystemExit(f"no page has the marker {name}")
 
 
 def describe_machine(machine: dict) -> str:
-    load = f"{machine['load']:.1f}"
-    if "load_after" in machine:
-        load += f" before, {machine['load_after']:.1f} after"
-    return f"Measured on one shared machine with {machine['processors']} cores (load average {load})."
+    return f"Measured on one machine with {machine['processors']} cores."
 
 
-def record(results: dict, docs: pathlib.Path, is_million: bool) -> None:
+def record(results: dict, is_million: bool) -> None:
     about = f"{describe_machine(results['machine'])} Medians of {results['machine']['rounds']} rounds."
     if is_million:
-        write_section(docs / DETAILS_PAGE, "million", [about, million_table(results)])
+        write_section("million", [about, million_line(results)])
         return
-    write_section(docs / SUMMARY_PAGE, "bench", [about, summary_table(results)])
-    write_section(docs / DETAILS_PAGE, "bench", [
-        about, latency_table(results), without_targets(times_table(results)), cold_line(results), traces_table(results),
-        without_targets(held_table(results)), index_line(results), indexed_line(results), syncing_line(results),
+    write_section("operations", [
+        about, summary_table(results), latency_table(results), without_targets(times_table(results)), cold_line(results),
+        traces_table(results), without_targets(held_table(results)), index_line(results), indexed_line(results), syncing_line(results),
     ])  # fmt: skip

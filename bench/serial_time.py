@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Part `serial` of tools/run-bench: the time of each operation that more cores cannot share, and the ceiling that follows.
 
-A full run updates docs/reference/performance.md; all figures go to build/bench-serial.json.
+A full run updates docs/internals/costs.md; all figures go to build/bench-serial.json.
 """
 
 import collections
@@ -137,4 +137,4 @@ def run(build: pathlib.Path, data: str | None, rounds: int, is_quick: bool) -> N
     texts = [f"{report.describe_machine(machine)} Medians of {rounds} rounds.", *(table(*item) for item in results.items())]
     print("\n\n".join(texts))
     if not is_quick:
-        report.write_section(ROOT / "docs" / report.SUMMARY_PAGE, "serial", texts)
+        report.write_section("serial", texts)

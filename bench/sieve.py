@@ -134,7 +134,7 @@ def run(build: pathlib.Path, data: str | None, rounds: int, is_quick: bool, with
     texts = [f"{report.describe_machine(machine)} Medians of {rounds} rounds.", table(cases)]
     print("\n\n".join(texts))
     if with_peers and not is_quick:
-        report.write_section(ROOT / "docs" / report.SUMMARY_PAGE, "sieve", texts)
+        report.write_section("sieve", texts)
 
 
 def main() -> None:

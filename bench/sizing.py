@@ -254,7 +254,7 @@ def main() -> None:
         deployment = Deployment(stack, (options.build or ROOT / "build" / "release").resolve(), options.data)
         add(populate(deployment, accounts, large))
         if not options.quick:
-            report.write_section(ROOT / "docs" / "cluster" / "sizing.md", "cold", [cold_text(deployment)])
+            report.write_section("cold", [cold_text(deployment)])
         if options.cold:
             return
         add(cost_table(deployment, large))
@@ -262,7 +262,7 @@ def main() -> None:
         add(*mixed_texts(deployment, mixed_s))
     if not options.quick:
         machine["load_after"] = os.getloadavg()[0]
-        report.write_section(ROOT / "docs" / "cluster" / "sizing.md", "sizing", [report.describe_machine(machine), *texts])
+        report.write_section("sizing", [report.describe_machine(machine), *texts])
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What an operation costs in numbers that noise cannot touch, held against the table in docs/reference/performance.md: whoever
+"""What an operation costs in numbers that noise cannot touch, held against the table in docs/internals/costs.md: whoever
 makes an operation dearer has to change the documented number, and sees that he does."""
 
 import collections
@@ -16,7 +16,7 @@ import pytest
 from support.posthouse import BINARY, Server
 from support.process import program
 
-DOCUMENT = pathlib.Path(__file__).resolve().parents[2] / "docs/reference/performance.md"
+DOCUMENT = pathlib.Path(__file__).resolve().parents[2] / "docs/internals/costs.md"
 ROW = re.compile(r"^\| (?P<name>[^|]+) \| (?P<statements>[\d.]+) \| (?P<syncs>[\d.]+) \| (?P<calls>\d+) \|$", re.M)
 # As many come or do not as threads meet, memory grows or a second passes.
 TIMING = {"futex", "poll", "ppoll", "restart_syscall", "clock_nanosleep", "brk", "mmap", "munmap", "mprotect", "madvise",
@@ -159,9 +159,9 @@ def documented():
 
 
 def check(name, counted):
-    assert name in documented(), f"docs/reference/performance.md has no row `{name}`"
+    assert name in documented(), f"docs/internals/costs.md has no row `{name}`"
     statements, syncs, calls = documented()[name]
-    where = f"of `{name}` in docs/reference/performance.md; counted: {counted}"
+    where = f"of `{name}` in docs/internals/costs.md; counted: {counted}"
     # Who an address is, is asked again every 30 seconds: that may fall into what is counted, once.
     assert abs(counted[0] - statements) <= 0.15, f"statements {where}"
     assert round(counted[1], 1) == syncs, f"syncs {where}"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The work of a pass of `store migrate` depends on what changed, and not on the size of the store (docs/reference/performance.md)."""
+"""The work of a pass of `store migrate` depends on what changed, and not on the size of the store (docs/internals/costs.md)."""
 
 import contextlib
 import pathlib
