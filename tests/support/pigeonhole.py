@@ -2,9 +2,9 @@
 """Generates Sieve scripts and messages from a seed, and runs them in Pigeonhole's sieve-test.
 
 Every generated rule that matches files into a mailbox whose name has the rule's number and its match variables. The list of
-actions therefore shows the result of each test. The generator avoids the differences that docs/tasks/sieve.md lists, and the faults
-of Pigeonhole 0.5.19: `body :raw` and the text of an empty group after a header edit, `:index` together with a zone or `:count`,
-and `?` next to a letter in a pattern.
+actions therefore shows the result of each test. The generator avoids the differences that docs/reference/sieve-language.md lists,
+and the faults of Pigeonhole 0.5.19: `body :raw` and the text of an empty group after a header edit, `:index` together with a zone
+or `:count`, and `?` next to a letter in a pattern.
 """
 
 import base64
