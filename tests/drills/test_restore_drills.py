@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The procedures of docs/tasks/backup.md and docs/tasks/restore-site.md."""
+"""The procedures of docs/tasks/backup.md and docs/tasks/disaster-recovery.md."""
 
 import pytest
 from drill import eventually
@@ -57,7 +57,7 @@ def test_a_bare_machine_is_restored(site, back_up):
     alice.check()  # the clients now know UIDs that the backup does not have
     lost.kill("posthouse")
 
-    with Procedure("tasks/restore-site.md", "On a bare machine") as steps:
+    with Procedure("tasks/disaster-recovery.md", "On a bare machine") as steps:
         bare = site.machine(3)
         bare.shell(f"rsync -a {keeper.name}:{BACKUPS}/ {BACKUPS}/")
         steps.run(2, bare)

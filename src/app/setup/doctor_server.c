@@ -42,7 +42,7 @@ static int take_health(void *ctx, json_t *item, struct ph_error *err)
         ph_doctor_wrong(
             doctor,
             strcmp(status, "unhealthy") == 0 ? "Mail is temporarily refused." : "The server still works.",
-            "see the health checks in docs/tasks/operations.md, and the log: journalctl -u posthouse",
+            "see the health checks in docs/tasks/monitoring.md, and the log: journalctl -u posthouse",
             "%s is %s: %s", json_string_value(json_object_get(item, "componentName")), status,
             cause == NULL ? "" : cause);
     }
