@@ -77,7 +77,7 @@ class Machine:
             (self.directory / name).mkdir(parents=True)
         run("chmod", "-R", "a+rX", self.directory)
         self.path("/var/tmp").chmod(0o1777)
-        for unit in BINARY.parent.glob("*.service"):
+        for unit in (*BINARY.parent.glob("*.service"), *ROOT.glob("packaging/*.timer")):
             shutil.copy(unit, self.path("/units"))
         namespaces = ["unshare", "--net", "--mount", "--propagation", "private", "--pid", "--mount-proc", "--kill-child"]
         command = [*WITH_US, *namespaces, "bash", "-c", BOOT, "boot", machines, self.name, BINARY, NETWORK]

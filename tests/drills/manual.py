@@ -47,3 +47,18 @@ class Procedure:
     def settings(self, number):
         (block,) = fenced_blocks(self.steps[number], "yaml")
         return yaml.safe_load(block)
+
+    def output(self, number):
+        """Returns the lines that a step shows as its output."""
+        return "".join(fenced_blocks(self.steps[number], "text")).splitlines()
+
+
+def pattern_of(line):
+    """Returns a regular expression for a line of sample output, in which `...` stands for any text."""
+    return ".*".join(r"\s+".join(map(re.escape, re.split(" +", part))) for part in line.split("..."))
+
+
+def missing_lines(sample, output):
+    """Returns the lines of SAMPLE that OUTPUT does not have."""
+    lines = [line.strip() for line in output.splitlines()]
+    return [wanted for wanted in sample if not any(re.fullmatch(pattern_of(wanted), line) for line in lines)]

@@ -8,9 +8,9 @@ import subprocess
 import tempfile
 
 import pytest
-from name_server import NameServer
+from support.name_server import NameServer
 from network import new_address, private_network
-from remote_postfix import Postfix
+from support.remote_postfix import Postfix
 from scripted_peer import Peer
 from sending import NOBODY, PASSWORD, USER
 

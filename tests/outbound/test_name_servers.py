@@ -10,7 +10,7 @@ import pytest
 from dns import message as dns_message
 from dns import rcode, rdatatype
 from incoming import connection
-from name_server import NameServer
+from support.name_server import NameServer
 from network import new_address
 from sending import PASSWORD, USER, letter
 from test_routing import SENT, Forwarder, expect, serving

@@ -12,7 +12,7 @@ import socket
 import dkim
 import pytest
 from incoming import connection
-from name_server import NameServer
+from support.name_server import NameServer
 from sending import PASSWORD, USER, inbox, letter, submit
 
 from support import queue_admin

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The README's installation from source, run as written.
+"""The installation from source in docs/start/install.md, run as written.
 
 The build runs in a clone, with an empty directory mounted on /usr/local. The clone is then removed, the installed
-files go to a fresh Debian with systemd, and the README's remaining commands start the server there.
+files go to a fresh Debian with systemd, and the page's remaining commands start the server there.
 """
 
 import os
@@ -36,11 +36,12 @@ def clone_working_tree(directory):
 
 @pytest.fixture(scope="module")
 def installed(tmp_path_factory):
-    """(prefix, output of the build, the README's remaining commands), with the clone removed."""
+    """(prefix, output of the build, the page's remaining commands), with the clone removed."""
     directory = tmp_path_factory.mktemp("readme")
     clone, prefix = clone_working_tree(directory), directory / "prefix"
     prefix.mkdir(mode=0o755)
-    build, *rest = indented_blocks(section(clone / "README.md", "Install"))
+    page = clone / "docs/start/install.md"
+    build, *rest = indented_blocks(section(page, "From source") + section(page, "Configure and start"))
     # With these, ccache recognizes unchanged sources from the clone of an earlier run.
     ccache = [f"CCACHE_BASEDIR={clone}", "CCACHE_NOHASHDIR=true", "CCACHE_DEPEND=true"]
     result = run_long("unshare", "--mount", "env", "--chdir", clone, f"PATH={ENVIRONMENT['PATH']}", *ccache,
@@ -61,6 +62,7 @@ def test_installed_from_source_it_delivers_and_serves_mail(installed, booted):
     assert booted.text("readlink", f"/proc/{pid}/exe") == "/usr/local/bin/posthouse\n"
     assert booted.text("systemctl", "is-enabled", "posthouse") == "enabled\n"
     booted.run("posthouse", "domain", "add", "example.org")
+    booted.run("systemctl", "start", "posthouse-backup.service")
     booted.run("posthouse", "user", "add", USER, "--password-stdin", stdin=PASSWORD.encode() + b"\n")
 
     certificate = prefix.with_name("certificate.pem")

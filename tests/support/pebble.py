@@ -27,12 +27,15 @@ def new_address():
 
 
 class Pebble:
-    """`records` are those of its name server, and may be changed at any time. The CA runs after start()."""
+    """`records` are those of its name server, and may be changed at any time. The CA runs after start().
 
-    def __init__(self, http_port=HTTP_PORT, tls_port=TLS_PORT, **config):
+    With RESOLVER, it asks the name server at that address instead."""
+
+    def __init__(self, http_port=HTTP_PORT, tls_port=TLS_PORT, *, address=None, resolver=None, **config):
         self.temporary = tempfile.TemporaryDirectory(prefix="posthouse-pebble-")
         self.directory = pathlib.Path(self.temporary.name)
-        self.address = new_address()
+        self.address = address or new_address()
+        self.resolver = resolver or self.address
         self.url = f"https://{self.address}:14000/dir"
         authority = Authority(self.directory)
         certificate, key = authority.issue("pebble", [f"IP:{self.address}"])
@@ -54,7 +57,7 @@ class Pebble:
         environment = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_AUTHZREUSE": "0", "PEBBLE_WFE_NONCEREJECT": "15"}
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
-                [*WITH_US, program("pebble"), "-config", path, "-dnsserver", f"{self.address}:53"],
+                [*WITH_US, program("pebble"), "-config", path, "-dnsserver", f"{self.resolver}:53"],
                 env={"PATH": os.environ["PATH"], **environment}, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 start_new_session=True)
         until(self.is_listening, 180)

@@ -71,8 +71,9 @@ static bool has_listener_without_tls(root_t *root)
 {
     for (unsigned i = 0; i < root->listeners_count; i++) {
         const struct ph_config_listener *one = &root->listeners[i];
-        bool has_logins =
-            one->protocol != PH_CONFIG_PROTOCOL_SMTP && one->protocol != PH_CONFIG_PROTOCOL_LMTP;
+        bool has_logins = one->protocol != PH_CONFIG_PROTOCOL_SMTP &&
+                          one->protocol != PH_CONFIG_PROTOCOL_LMTP &&
+                          one->protocol != PH_CONFIG_PROTOCOL_HTTP;
         if (has_logins && one->tls == PH_CONFIG_TLS_NONE && is_open_listener(one)) {
             return true;
         }

@@ -17,6 +17,7 @@
 
 #include "admin/backup_state.h"
 #include "app/cli/ask.h"
+#include "app/config/client_setup.h"
 #include "app/setup/doctor.h"
 #include "base/rfc3339.h"
 
@@ -244,7 +245,9 @@ static bool read_greeting(struct ph_doctor *doctor, int fd, bool has_tls, const 
         int got = SSL_read(ssl, out, (int)size - 1);
         out[got > 0 ? got : 0] = '\0';
         X509 *shown = SSL_get1_peer_certificate(ssl);
-        if (shown != NULL && !is_on_disk(doctor->config->root, shown)) {
+        /* With ACME, the host name's certificate is in the store. The health check covers it. */
+        if (shown != NULL && !ph_config_has_acme(doctor->config->root) &&
+            !is_on_disk(doctor->config->root, shown)) {
             ph_doctor_wrong(doctor, "The server keeps using the old certificate, even after it expires.",
                             "run systemctl reload posthouse, then check the log for reload-failed",
                             "the server presents a certificate that is no longer in tls.certificates");

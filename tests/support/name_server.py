@@ -30,10 +30,10 @@ def is_in(record, zone):
 
 
 class NameServer:
-    def __init__(self, directory):
+    def __init__(self, directory, address=None):
         self.directory = pathlib.Path(directory)
         self.directory.mkdir()
-        self.address = f"127.53.0.{next(hosts)}"
+        self.address = address or f"127.53.0.{next(hosts)}"
         self.key = run("ldns-keygen", "-k", "-a", "ECDSAP256SHA256", ".", cwd=self.directory).stdout.decode().strip()
         self.trust_anchor = self.directory / f"{self.key}.ds"
         self.process = None

@@ -57,9 +57,9 @@ scache    unix  - - n - 1 scache
 
 class Postfix:
     """Listens on port 25 of HOST. With TLS, a pair (certificate, key), it offers STARTTLS there and implicit TLS on port 465.
-    SETTINGS are main.cf parameters."""
+    PREFIX is a command that runs it. SETTINGS are main.cf parameters."""
 
-    def __init__(self, host, tls=None, **settings):
+    def __init__(self, host, tls=None, prefix=(), **settings):
         self.host = host
         self.sink = Sink()
         # The postfix user must be able to enter it, so it is not below pytest's private directory.
@@ -72,7 +72,7 @@ class Postfix:
             (self.directory / "queue" / name).mkdir(mode=0o700)
             shutil.chown(self.directory / "queue" / name, "postfix")
         self.configure(tls, settings)
-        command = ["/usr/lib/postfix/sbin/master", "-s", "-c", self.directory]
+        command = [*prefix, "/usr/lib/postfix/sbin/master", "-s", "-c", self.directory]
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, start_new_session=True)
         until(lambda: self.process.poll() is not None or "daemon started" in self.log())
         assert self.process.poll() is None, self.log()
