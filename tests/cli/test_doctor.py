@@ -82,6 +82,12 @@ def test_dangerous_settings(offline):
         assert key in text
 
 
+def test_the_http_listener_has_no_logins(offline):
+    offline.config["listeners"].append({"protocol": "http", "address": "0.0.0.0:0", "tls": "none"})
+    offline.write_config()
+    assert not any("tls: none" in what for what in doctor(offline)[1].get("configuration", []))
+
+
 def test_certificates(offline):
     certificate, key = offline.authority.issue("elsewhere.example.net", alternatives=("DNS:elsewhere.example.net",), days=3)
     key.chmod(0o644)

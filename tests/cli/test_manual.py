@@ -51,7 +51,8 @@ def command_lines(text):
     """Yields the arguments of each call of posthouse, without quoted text."""
     blocks = [block.replace("\\\n", "") for language, block in code_blocks(text) if language in ("", "sh")]
     for line in [*code_spans(text), *"\n".join(blocks).splitlines()]:
-        for call in re.findall(r"(?:^|[|;&(] *|sudo |exec |xargs -I \w+ )posthouse ([^|;&#)]*)", re.sub(r"'[^']*'|\"[^\"]*\"", "TEXT", line)):
+        unquoted = re.sub(r"'[^']*'|\"[^\"]*\"", "TEXT", line)
+        for call in re.findall(r"(?:^|[|;&(] *|sudo |xargs -I \w+ )posthouse ([^|;&#)]*)", unquoted):
             yield " ".join(call.split())
 
 

@@ -95,7 +95,8 @@ def client_settings(internet, table):
 
 
 def curl(internet, user, *words, stdin=b""):
-    return internet.client("curl", "-sSf", "--noproxy", "*", "--cacert", internet.ca.root, "--user", f"{user}:{PASSWORD}", *words, stdin=stdin)
+    options = ["-sSf", "--noproxy", "*", "--cacert", internet.ca.root, "--user", f"{user}:{PASSWORD}"]
+    return internet.client("curl", *options, *words, stdin=stdin)
 
 
 def write_as_carol(recipient):
@@ -134,7 +135,8 @@ def open_the_console(machine):
     with Procedure(PAGE, "Open the console") as steps:
         (listener,) = steps.settings(1)["listeners"]
         config = machine.path(CONFIG)
-        config.write_text(config.read_text().replace("\nlisteners:\n", f"\nlisteners:\n  - {yaml.safe_dump(listener, default_flow_style=True)}"))
+        line = yaml.safe_dump(listener, default_flow_style=True)
+        config.write_text(config.read_text().replace("\nlisteners:\n", f"\nlisteners:\n  - {line}"))
         follow(steps, 2, machine)
         (url,) = re.findall(r"`(http:\S+)/`", steps.steps[4])
         assert f" -L {url.rsplit(':', 1)[1]}:{listener['address']} root@{HOST}" in steps.script(3)
