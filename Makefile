@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The commands of this tree. Each is a script in tools/. `make help` lists them.
 
-.PHONY: help run check test test-ci test-all test-long test-cluster bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
+.PHONY: help run run-cluster check test test-ci test-all test-long test-cluster bench bench-cluster bench-listing deb fuzz format lint tidy check-deps clean
 .DEFAULT_GOAL := help
 
 # tools/run-tests installs what its suites need beyond these.
@@ -12,6 +12,9 @@ help: ## list the commands
 
 run: ## install what is missing, build, and start a server with a demo user and a message
 	@tools/install-packages build && exec tools/run-demo
+
+run-cluster: ## install what is missing, build, and start two Cassandra datacenters and two servers on this machine
+	@tools/install-packages build cassandra test && tools/build --cassandra=quick release posthouse && exec tools/run-cluster
 
 check: ## the fast tests, to run before each commit: format, includes, lint, and the unit, CLI and wire tests on SQLite
 	@$(RUN_TESTS) --check $(ARGS)

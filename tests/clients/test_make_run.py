@@ -1,12 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`make run`: the commands that it prints deliver and read mail. It runs in a private network, which needs root."""
+"""`make run` and `make run-cluster`: the commands that they print deliver and read mail.
+
+`make run` has fixed ports, so it runs in a private network, which needs root.
+"""
 
 import contextlib
 import json
 import os
+import pathlib
 import re
 import signal
 import subprocess
+import tempfile
 
 import pytest
 import yaml
@@ -27,23 +32,27 @@ def network():
 
 
 @contextlib.contextmanager
-def make_run(network, data):
-    """Yields what `make run` printed, and then stops it as Ctrl-C does."""
-    path = data.with_name("output")
+def demo(command, path, has_stopped, seconds):
+    """Yields what the command printed to `path`. Then stops it as Ctrl-C does, and waits until `has_stopped()`."""
     with open(path, "wb") as output:
         # A shell cannot trap a signal that it inherits as ignored.
         process = subprocess.Popen(
-            network.command("env", "--default-signal=INT", f"POSTHOUSE_DEMO={data}", "make", "run"),
+            ["env", "--default-signal=INT", *command],
             cwd=ROOT, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)
     try:
-        until(lambda: "Ctrl-C stops" in path.read_text() or process.poll() is not None, seconds=280)
+        until(lambda: "Ctrl-C stops" in path.read_text() or process.poll() is not None, seconds=seconds)
         assert process.poll() is None, path.read_text()
         yield path.read_text()
         os.killpg(process.pid, signal.SIGINT)
         process.wait(60)
-        until(lambda: "event=stopped" in (data / "posthouse.log").read_text())
+        until(has_stopped)
     finally:
         end(process)
+
+
+def make_run(network, data):
+    command = network.command("env", f"POSTHOUSE_DEMO={data}", "make", "run")
+    return demo(command, data.with_name("output"), lambda: "event=stopped" in (data / "posthouse.log").read_text(), 280)
 
 
 def shell(network, command):
@@ -94,3 +103,41 @@ def test_printed_commands_deliver_and_read_mail(network, tmp_path):
         assert run_examples(network, again) == (pop3, imap, [jmap[0], *jmap])
         second = run(*network.command("env", f"POSTHOUSE_DEMO={data}", "tools/run-demo"), cwd=ROOT, check=False)
         assert second.returncode == 69 and b"Port 2525 is in use" in second.stderr
+
+
+def processes_using(directory):
+    """Returns the command lines that name the directory."""
+    found = []
+    for path in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+        with contextlib.suppress(OSError):
+            found.append(path.read_bytes())
+    return [line for line in found if os.fsencode(directory) in line]
+
+
+def paxos_writes(text):
+    return [int(count) for count in re.findall(r"(?m)^Paxos writes .*: (\d+)$", text)]
+
+
+@pytest.mark.long
+def test_the_cluster_demo_delivers_across_datacenters_without_paxos(tmp_path):
+    # Socket paths are limited to 107 bytes, so this directory is not below pytest's.
+    with tempfile.TemporaryDirectory() as scratch:
+        command = ["env", f"TMPDIR={scratch}", "make", "run-cluster"]
+        with demo(command, tmp_path / "output", lambda: not processes_using(scratch), 1800) as printed:
+            assert 'Read by POP3 in dc2: "This message was delivered in dc1."' in printed
+            assert paxos_writes(printed) == [0, 0]
+            assert len(processes_using(scratch)) == 4
+
+            smtp, pop3, count, imap, recount, users = (["sh", "-ec", block] for block in indented_blocks(printed))
+            run(*smtp)
+            assert until(lambda: run(*pop3, check=False).stdout).endswith(b"\r\n\r\nIt works.\r\n")
+            assert paxos_writes(run(*count).stdout.decode()) == [0, 0]
+            assert run(*imap).stdout.endswith(b"\r\n\r\nIt works.\r\n")
+            assert min(paxos_writes(run(*recount).stdout.decode())) > 0
+            assert value(printed, "user") in run(*users).stdout.decode()
+            run(BINARY, "--config", tmp_path / "init.yaml", "init", "--hostname", "mx.example.org", "--data-dir", tmp_path / "store")
+            assert {level_of(path) for path in pathlib.Path(scratch).glob("*/posthouse.yaml")} == {level_of(tmp_path / "init.yaml")}
+
+        assert list(pathlib.Path(scratch).glob("posthouse-*")) == []
+        stopped = run(*count, check=False)
+        assert stopped.returncode == 1 and b"No Cassandra node answers" in stopped.stderr

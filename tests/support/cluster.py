@@ -39,6 +39,7 @@ FIRST_JMX_PORT = 7200  # of 127.0.0.1 in each datacenter
 CLONE_NEWNET = 0x40000000
 SETTLE_SECONDS = 240  # of each step; a machine that does other work too takes longer
 PROBE_KEYSPACE = "cluster_probe"
+PAXOS_WRITES = "SELECT count FROM system_views.local_write_latency WHERE keyspace_name = 'system' AND table_name = 'paxos'"
 
 state = {"has_namespace": False, "clusters": 0}
 
@@ -250,8 +251,8 @@ class Cluster:
 
     def replication(self):
         """In every datacenter that has nodes by now."""
-        begun = [dc for dc in self.datacenters if any(node.is_begun for node in self.nodes_of(dc.name))]
-        return {"class": "NetworkTopologyStrategy", **{dc.name: min(3, self.nodes_each) for dc in begun}}
+        begun = sorted({node.datacenter for node in self.nodes if node.is_begun})
+        return {"class": "NetworkTopologyStrategy", **{name: min(3, self.nodes_each) for name in begun}}
 
     def create_keyspace(self, session, name):
         session.execute(f"CREATE KEYSPACE IF NOT EXISTS {name} WITH replication = {self.replication()}")
@@ -274,7 +275,7 @@ class Cluster:
     def session(self, datacenter="dc1", node=None, level=ConsistencyLevel.LOCAL_QUORUM, timeout=30):
         """A `with` gives a session of the Python driver: in a datacenter, or on one node alone."""
         addresses = [node.address] if node else [one.address for one in self.nodes_of(datacenter) if one.process]
-        return open_session(addresses, CQL_PORT, node.datacenter if node else datacenter, node is not None, level, timeout)
+        return open_session(addresses, self.nodes[0].port, node.datacenter if node else datacenter, node is not None, level, timeout)
 
     def rows(self, query, nodes=None):
         """[(node, row)]: the answer of each node that runs, for tables of its own such as system_views."""
@@ -288,8 +289,7 @@ class Cluster:
     def paxos_writes(self):
         """How often a node wrote the state of a Paxos round, over all: 0 if there never was a conditional statement or a
         read at SERIAL."""
-        query = "SELECT keyspace_name, table_name, count FROM system_views.local_write_latency"
-        return sum(row.count for _, row in self.rows(query) if (row.keyspace_name, row.table_name) == ("system", "paxos"))
+        return sum(row.count for _, row in self.rows(PAXOS_WRITES))
 
     def paxos_rows(self):
         return sum(row.count for _, row in self.rows("SELECT count(*) FROM system.paxos"))
