@@ -232,4 +232,4 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} rejects requests because Cassandra is overloaded"
-          action: "Check the load on Cassandra (docs/cluster/setup.md), and review cassandra.requests_max and cassandra.requests_waiting_max"
+          action: "Check the load on Cassandra (docs/cluster/capacity.md), and review cassandra.requests_max and cassandra.requests_waiting_max"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the scripts under "Backup and restore" in docs/cluster/setup.md."""
+"""Runs the scripts of docs/cluster/snapshots.md."""
 
 import os
 import shlex
@@ -10,9 +10,8 @@ from support.posthouse import ROOT
 
 
 def manual_scripts(heading):
-    """Returns the scripts under that subheading."""
-    text = section(ROOT / "docs/cluster/setup.md", "Backup and restore")
-    return fenced_blocks(text.split(f"### {heading}\n")[1].split("\n### ")[0], "sh")
+    """Returns the scripts under that heading."""
+    return fenced_blocks(section(ROOT / "docs/cluster/snapshots.md", heading), "sh")
 
 
 def run_script(script, programs, check=True, **variables):

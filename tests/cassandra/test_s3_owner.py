@@ -58,7 +58,7 @@ def test_a_prefix_is_of_the_keyspace_that_came_first(keyspaces, service):
         text = marker.read_text()
         assert text.startswith(keyspaces.one["cassandra"]["keyspace"] + "/")
         said = refusal(settings_of(keyspaces.other, service, "first"))
-        assert "belongs to another keyspace, " + text.strip() in said and "docs/cluster/setup.md" in said
+        assert "belongs to another keyspace, " + text.strip() in said and "docs/cluster/s3.md" in said
         # Without the marker it is the content that speaks against another, and for its own.
         marker.unlink()
         said = refusal(settings_of(keyspaces.other, service, "first"))
@@ -70,7 +70,7 @@ def test_a_prefix_is_of_the_keyspace_that_came_first(keyspaces, service):
 
 
 def test_an_operator_may_hand_a_prefix_over(keyspaces, service):
-    """As docs/cluster/setup.md says: what the message names is put into the marker."""
+    """As docs/cluster/s3.md says: what the message names is put into the marker."""
     marker = service.root / BUCKET / "handed" / OWNER
     with Server(settings_of(keyspaces.one, service, "handed")) as server:
         add_owner(server, "handed").deliver(MAIL)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What docs/cluster/setup.md tells operators to do, done as it says while clients deliver and fetch, on clusters of its own: a
+"""What the pages of docs/cluster tell operators to do, done as it says while clients deliver and fetch, on clusters of its own: a
 datacenter added and the old one drained, a repair after hints were lost, a backup and its restoration. The checker judges
 what clients were told, as in test_failures.py."""
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The same webadmin requests against James and Posthouse. Every difference must be listed here and in docs/cluster/james.md.
+"""The same webadmin requests against James and Posthouse. Every difference must be listed here and in docs/reference/webadmin.md.
 
 Two responses agree if they have the same status, and Posthouse's JSON has every member of James's with the same value. Posthouse
 may have more members. The order of a list does not count.
@@ -17,7 +17,7 @@ from shared_keyspace import JamesAccount, beside
 from webadmin_differences import DIFFERENCES
 from webadmin_requests import DELIVER, NO_TASK, REQUESTS
 
-DOCUMENT = pathlib.Path(__file__).parents[2] / "docs/cluster/james.md"
+DOCUMENT = pathlib.Path(__file__).parents[2] / "docs/reference/webadmin.md"
 MESSAGE = b"Subject: tea\r\n\r\nEarl Grey.\r\n"
 ABSENT = "absent"
 # Ids, times, host names and prose: only the JSON type is compared.
@@ -140,7 +140,7 @@ def test_only_the_listed_responses_differ(james, client):
 
 
 def test_the_manual_lists_the_same_differences():
-    section = DOCUMENT.read_text(encoding="utf-8").partition("### Different responses")[2].partition("\n#")[0]
+    section = DOCUMENT.read_text(encoding="utf-8").partition("## Different responses")[2].partition("\n#")[0]
     assert re.findall(r"^\| (.+?) \|", section, re.MULTILINE)[1:] == list(DIFFERENCES)
 
 

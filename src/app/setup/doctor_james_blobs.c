@@ -162,7 +162,8 @@ void ph_doctor_james_blobs(struct ph_doctor_james *james)
     }
     if (ph_james_findings_check(&survey.findings, &err) != PH_OK) {
         ph_doctor_wrong(james->doctor, "Posthouse could not read James's mail, and refuses to start.",
-                        "see \"Content and garbage collection\" in docs/cluster/james.md", "%s", err.text);
+                        "see \"Content and garbage collection\" in docs/cluster/james-keyspace.md", "%s",
+                        err.text);
     }
     if (survey.from_james > 0 && james->doctor->config->root->store.content == PH_CONFIG_CONTENT_S3) {
         ph_doctor_note(james->doctor,

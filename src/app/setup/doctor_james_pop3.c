@@ -24,11 +24,11 @@ static void report_missing_setting(struct ph_doctor_james *james)
     if (ph_app_reader_has(james->reader, "pop3metadata", NULL)) {
         ph_doctor_advise(james->doctor, why,
                          "set pop3.james_uidls: true, unless the clients already know Posthouse's UIDLs or "
-                         "James is the distributed POP3 application; see docs/cluster/james.md",
+                         "James is the distributed POP3 application; see docs/cluster/james-keyspace.md",
                          what);
     } else {
-        ph_doctor_wrong(james->doctor, why, "set pop3.james_uidls: true; see docs/cluster/james.md", "%s",
-                        what);
+        ph_doctor_wrong(james->doctor, why, "set pop3.james_uidls: true; see docs/cluster/james-keyspace.md",
+                        "%s", what);
     }
 }
 
@@ -47,7 +47,7 @@ void ph_doctor_james_pop3(struct ph_doctor_james *james)
     } else if (is_pop3_application && root->pop3.james_uidls) {
         ph_doctor_wrong(
             james->doctor, "POP3 clients would download all mail again.",
-            "set pop3.james_uidls: false; see docs/cluster/james.md",
+            "set pop3.james_uidls: false; see docs/cluster/james-keyspace.md",
             "pop3.james_uidls is true, but James's distributed POP3 application uses this keyspace");
     } else if (is_of_james && !is_pop3_application && !root->pop3.james_uidls) {
         report_missing_setting(james);

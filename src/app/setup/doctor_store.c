@@ -20,7 +20,7 @@ static bool is_cassandra(const struct ph_doctor *doctor)
 static void take_finding(const char *text, const char *statement, void *ctx)
 {
     ph_doctor_wrong(ctx, "The server will not start until this is fixed.",
-                    statement == NULL ? "no command can fix this; see docs/cluster/setup.md"
+                    statement == NULL ? "no command can fix this; see docs/cluster/tables.md"
                                       : "run posthouse schema upgrade (on SQLite, stop the server first)",
                     "%s", text);
 }
@@ -28,7 +28,7 @@ static void take_finding(const char *text, const char *statement, void *ctx)
 static void take_optional(const char *text, const char *statement, void *ctx)
 {
     ph_doctor_wrong(ctx, "The server starts, but features that need this table are off or slow.",
-                    statement == NULL ? "no command can fix this; see docs/cluster/setup.md"
+                    statement == NULL ? "no command can fix this; see docs/cluster/tables.md"
                                       : "run posthouse schema upgrade",
                     "%s", text);
 }
@@ -139,9 +139,10 @@ void ph_doctor_cluster(struct ph_doctor *doctor)
         return;
     }
     if (topology.is_simple) {
-        ph_doctor_wrong(doctor, "Replicas would be placed in a second datacenter at random.",
-                        "use ALTER KEYSPACE to switch to NetworkTopologyStrategy; see docs/cluster/setup.md",
-                        "keyspace %.48s uses SimpleStrategy", section->keyspace);
+        ph_doctor_wrong(
+            doctor, "Replicas would be placed in a second datacenter at random.",
+            "use ALTER KEYSPACE to switch to NetworkTopologyStrategy; see docs/cluster/datacenters.md",
+            "keyspace %.48s uses SimpleStrategy", section->keyspace);
     }
     for (size_t i = 0; i < topology.count; i++) {
         is_here = is_here || strcmp(topology.list[i].name, section->local_datacenter) == 0;

@@ -124,7 +124,7 @@ static int check_content(struct ph_s3_store *store, const char *identity, struct
     if (result == PH_OK && is_there && !is_ours) {
         result = ph_fail(err, PH_EDENIED,
                          "%.80s: s3.prefix \"%.40s\" has content unknown to keyspace %.66s: "
-                         "docs/cluster/setup.md, \"S3 prefix ownership\"",
+                         "docs/cluster/s3.md, \"S3 prefix ownership\"",
                          ph_s3_place(store->client), ph_s3_prefix(store->client), identity);
     }
     return result;
@@ -156,11 +156,10 @@ int ph_s3_claim(struct ph_s3_store *store, struct ph_error *err)
         result = mark(store, identity, owner, err);
     }
     if (result == PH_OK && strcmp(owner, identity) != 0) {
-        result =
-            ph_fail(err, PH_EDENIED,
-                    "%.80s: s3.prefix \"%.40s\" belongs to another keyspace, %.66s: docs/cluster/setup.md, "
-                    "\"S3 prefix ownership\"",
-                    ph_s3_place(store->client), ph_s3_prefix(store->client), owner);
+        result = ph_fail(err, PH_EDENIED,
+                         "%.80s: s3.prefix \"%.40s\" belongs to another keyspace, %.66s: docs/cluster/s3.md, "
+                         "\"S3 prefix ownership\"",
+                         ph_s3_place(store->client), ph_s3_prefix(store->client), owner);
     }
     if (result == PH_OK) {
         atomic_store(&store->is_claimed, true);
