@@ -75,12 +75,7 @@ def test_roundcube_filters_and_vacation(alice, tmp_path):
     server = alice.server
     server.user_add("bob@example.org", PASSWORD)
     bob = Account(server, "bob@example.org", PASSWORD)
-    settings = {
-        "managesieve_host": "tls://{}:{}".format(*server.address("managesieve")),
-        "managesieve_conn_options": {"ssl": {"cafile": str(server.authority.certificate), "peer_name": HOSTNAME}},
-        "managesieve_vacation": 1,
-    }
-    with Roundcube(server, tmp_path, plugins=["managesieve"], settings=settings) as roundcube:
+    with Roundcube(server, tmp_path) as roundcube:
         assert roundcube.browse(alice, STEPS) == "Back on Monday. Grüße"
         assert roundcube.errors() == []
     with logged_in(alice) as client:

@@ -37,7 +37,7 @@ expect(page.locator("#messagestack")).to_contain_text("saved to Drafts")
 idle()
 
 open_folder("INBOX")
-for subject, button in (("Old offer", "delete"), ("Receipt", "archive")):
+for subject, button in (("Old offer", "delete"), ("Receipt", "archive"), ("Lottery win", "junk")):
     row(subject).click()
     expect(page.frame_locator("#messagecontframe").locator("h2.subject")).to_contain_text(subject)
     idle()
@@ -69,9 +69,10 @@ def letter(sender, subject, text):
 def test_a_new_account_reads_replies_drafts_deletes_and_files(make_server, make_account, tmp_path):
     server = make_server(settings={"mailboxes": {"separator": "/", "defaults": DEFAULTS}})
     account, friend = make_account(on=server), make_account(on=server)
-    account.deliver(*(letter(friend.user, subject, "Grüße from the kitchen") for subject in ("Tea at five", "Old offer", "Receipt")))
+    subjects = ("Tea at five", "Old offer", "Receipt", "Lottery winner")
+    account.deliver(*(letter(friend.user, subject, "Grüße from the kitchen") for subject in subjects))
 
-    with Roundcube(server, tmp_path, plugins=["archive"], settings={"archive_mbox": "Archive", "display_next": False}) as roundcube:
+    with Roundcube(server, tmp_path, settings={"display_next": False}) as roundcube:
         seen = roundcube.browse(account, STEPS)
         assert roundcube.errors() == []
 
@@ -82,6 +83,6 @@ def test_a_new_account_reads_replies_drafts_deletes_and_files(make_server, make_
     with imap_of(account) as imap:
         assert sorted(folders(imap)) == sorted(seen["last"])
         for name, search in (("INBOX", 'SEEN ANSWERED SUBJECT "Tea at five"'), ("Sent", "BODY biscuits"), ("Drafts", "SUBJECT Shopping"),
-                             ("Trash", "SUBJECT offer"), ("Archive", "SUBJECT Receipt")):  # fmt: skip
+                             ("Trash", "SUBJECT offer"), ("Archive", "SUBJECT Receipt"), ("Junk", "SUBJECT Lottery")):  # fmt: skip
             assert b"* 1 EXISTS\r\n" in imap.command(b"EXAMINE " + name.encode()), name
             assert b"* SEARCH 1\r\n" in imap.command(b"SEARCH " + search.encode()), name

@@ -29,10 +29,11 @@ def new_address():
 class Pebble:
     """`records` are those of its name server, and may be changed at any time. The CA runs after start()."""
 
-    def __init__(self, http_port=HTTP_PORT, tls_port=TLS_PORT, **config):
+    def __init__(self, http_port=HTTP_PORT, tls_port=TLS_PORT, address=None, rejected_nonce_percent=15, **config):
         self.temporary = tempfile.TemporaryDirectory(prefix="posthouse-pebble-")
         self.directory = pathlib.Path(self.temporary.name)
-        self.address = new_address()
+        self.address = address or new_address()
+        self.rejected_nonce_percent = rejected_nonce_percent
         self.url = f"https://{self.address}:14000/dir"
         authority = Authority(self.directory)
         certificate, key = authority.issue("pebble", [f"IP:{self.address}"])
@@ -51,7 +52,7 @@ class Pebble:
         path = self.directory / "pebble.json"
         path.write_text(json.dumps({"pebble": self.config}))
         # Every order is validated, and some good nonces are rejected.
-        environment = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_AUTHZREUSE": "0", "PEBBLE_WFE_NONCEREJECT": "15"}
+        environment = {"PEBBLE_VA_NOSLEEP": "1", "PEBBLE_AUTHZREUSE": "0", "PEBBLE_WFE_NONCEREJECT": str(self.rejected_nonce_percent)}
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(
                 [*WITH_US, program("pebble"), "-config", path, "-dnsserver", f"{self.address}:53"],

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Debian's Roundcube, served by `php -S` with its own configuration and database, and driven in Chromium.
+"""Debian's Roundcube, served by `php -S` with the settings of docs/tasks/webmail.md, and driven in Chromium.
 
-    with Roundcube(server, tmp_path, plugins=["archive"]) as roundcube:
+    with Roundcube(server, tmp_path) as roundcube:
         roundcube.browse(account, 'page.get_by_role("button", name="Compose").click()')
 """
 
@@ -14,11 +14,14 @@ import sqlite3
 import subprocess
 import textwrap
 
+from support.documents import fenced_blocks
 from support.packages import environment
+from support.posthouse import ROOT
 from support.process import WITH_US, end, program, until
 
 PLAYWRIGHT = "playwright==1.66.0"
 SOURCES = pathlib.Path("/usr/share/roundcube")
+PORTS = {"imap": 143, "submission": 587, "managesieve": 4190}
 
 # Runs in the environment that has Playwright.
 SCRIPT = r'''
@@ -53,37 +56,43 @@ print(json.dumps(result))
 '''
 
 
-class Roundcube:
-    """A Roundcube for `server`. `plugins` are names from roundcube-core and roundcube-plugins; `settings` are keys of
-    Roundcube's configuration, including those of plugins."""
+def documented_settings(server):
+    """Returns the manual's PHP code, with the addresses of the server's listeners."""
+    [code] = fenced_blocks(re.sub(r"(?m)^   ", "", (ROOT / "docs/tasks/webmail.md").read_text()), "php")
+    for protocol in PORTS.keys() & {listener["protocol"] for listener in server.config["listeners"]}:
+        code = code.replace(f"127.0.0.1:{PORTS[protocol]}'", "{}:{}'".format(*server.address(protocol)))
+    return code
 
-    def __init__(self, server, directory, plugins=(), settings=None):
+
+def create_database(path):
+    with contextlib.closing(sqlite3.connect(path)) as connection:
+        connection.executescript("PRAGMA synchronous = OFF;" + (SOURCES / "SQL/sqlite.initial.sql").read_text())
+
+
+class Roundcube:
+    """A Roundcube for `server`. `settings` are further keys of Roundcube's configuration."""
+
+    def __init__(self, server, directory, settings=None):
         assert SOURCES.is_dir(), "Roundcube is not installed: tools/packages.txt lists what the tests need"
         self.directory = directory / "roundcube"
         self.directory.mkdir()
         self.address = None
         self.process = None
         database = self.directory / "roundcube.db"
-        with contextlib.closing(sqlite3.connect(database)) as connection:
-            connection.executescript("PRAGMA synchronous = OFF;" + (SOURCES / "SQL/sqlite.initial.sql").read_text())
-        trust = {"ssl": {"cafile": str(server.authority.certificate), "peer_name": server.config["hostname"]}}
+        create_database(database)
+        self.authority = server.authority.certificate
         config = {
             "db_dsnw": f"sqlite:///{database}",
-            "imap_host": "tls://{}:{}".format(*server.address("imap")),
-            "imap_conn_options": trust,
-            "smtp_host": "tls://{}:{}".format(*server.address("submission")),
-            "smtp_conn_options": trust,
             "des_key": "a key for the tests only",
             "log_dir": str(self.directory),
             "temp_dir": str(self.directory),
-            "plugins": list(plugins),
             "skin": "elastic",
             "enable_spellcheck": False,
             **(settings or {}),
         }
         (self.directory / "config.json").write_text(json.dumps(config))
         (self.directory / "config.inc.php").write_text(
-            "<?php\n$config = json_decode(file_get_contents(__DIR__ . '/config.json'), true);\n")
+            "<?php\n$config = json_decode(file_get_contents(__DIR__ . '/config.json'), true);\n" + documented_settings(server))
         for name in ("defaults.inc.php", "mimetypes.php"):
             (self.directory / name).symlink_to(pathlib.Path("/etc/roundcube") / name)
 
@@ -91,7 +100,8 @@ class Roundcube:
         log = self.directory / "php.log"
         with open(log, "wb") as output:
             self.process = subprocess.Popen(
-                [*WITH_US, program("php"), "-d", "opcache.enable_cli=1", "-S", "127.0.0.1:0", "-t", "/var/lib/roundcube/public_html"],
+                [*WITH_US, program("php"), "-d", "opcache.enable_cli=1", "-d", f"openssl.cafile={self.authority}",
+                 "-S", "127.0.0.1:0", "-t", "/var/lib/roundcube/public_html"],
                 env={**os.environ, "ROUNDCUBE_CONFIG_DIR": str(self.directory)},
                 stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True)  # fmt: skip
         try:

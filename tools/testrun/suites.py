@@ -60,6 +60,7 @@ STEPS = [
     Step("build:fuzz", "all", 400, "fuzz"),
     Step("packaging:release", "all", 700, "peers deb"),
     Step("directory:release", "all", 100, "samba"),
+    Step("recipes:release", "all", 120, "peers recipes"),
     Step("cli:asan", "all", 250, "peers"),
     Step("outbound:asan", "all", 150, "peers"),
     Step("unit:tsan", "all", 300),
