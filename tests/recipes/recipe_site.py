@@ -27,7 +27,7 @@ PASSWORD = "correct-horse-battery"
 FAILURES = 4  # that cause a lockout
 # The directories in /var that the packages create.
 DIRECTORIES = ["lib/php/sessions", "lib/radicale/collections", "www/html",
-               *(f"{parent}/{name}" for parent in ("lib", "log") for name in ("clamav", "nginx", "redis", "roundcube", "rspamd"))]  # fmt: skip
+               *(f"{parent}/{name}" for parent in ("lib", "log") for name in ("clamav", "nginx", "redis", "roundcube", "rspamd"))]
 
 
 class Response(typing.NamedTuple):

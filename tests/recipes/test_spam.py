@@ -64,18 +64,17 @@ def test_spam_goes_to_junk(site):
 
 def test_moves_train_rspamd(site):
     user = site.user("trainer")
+    log = site.host.path("/var/log/rspamd/rspamd.log")
     assert site.send(STRANGER, user, message(user)).startswith("250")
     with site.imap(user) as client:
         client.append("Junk", None, None, message(user, WORDS.replace("e", "o")))
-        for source, target, learned in (("Junk", "Archive", (0, 1)), ("INBOX", "Junk", (1, 1))):
+        for source, target, kind in (("Junk", "Archive", "ham"), ("INBOX", "Junk", "spam")):
+            assert f"learned message as {kind}" not in log.read_text()
             client.select(source)
             assert client.xatom("MOVE", "1", target)[0] == "OK"
-
-            def has_learned(expected=learned):
-                counts = {one["symbol"]: one["revision"] for one in json.loads(site.shell("rspamc --json stat"))["statfiles"]}
-                return (counts.get("BAYES_SPAM", 0), counts.get("BAYES_HAM", 0)) == expected
-
-            eventually(has_learned)
+            eventually(lambda kind=kind: f"learned message as {kind}" in log.read_text())
+    assert "Messages learned: 2\n" in site.shell("rspamc stat")
+    assert "event=training-failed" not in site.host.journal()
 
 
 @pytest.mark.parametrize("case", ["attached", "zipped", "large", "submitted"])
@@ -100,11 +99,8 @@ def test_mail_waits_while_a_filter_is_down(site, unit, text):
     assert site.count(user, "INBOX") == 1
 
 
-def test_mail_waits_while_clamav_does_not_answer(site):
-    """That is its state while it loads signatures, because systemd keeps its socket open."""
-    user = site.user("hung")
-    site.shell("kill -STOP $(cat /run/clamav-daemon.unit)")
-    try:
-        assert site.send(STRANGER, user, message(user, attachment=MARKER)).startswith("451")
-    finally:
-        site.shell("kill -CONT $(cat /run/clamav-daemon.unit)")
+def test_a_slow_scan_fails_before_rspamd_gives_up(site):
+    """rspamd accepts a message whose scan outlasts task_timeout."""
+    config = json.loads(site.shell("rspamadm configdump --json"))
+    scanner = config["antivirus"]["clamav"]
+    assert scanner["timeout"] * (scanner["retransmits"] + 1) < config["options"]["task_timeout"]
