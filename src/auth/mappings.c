@@ -15,6 +15,7 @@
 
 #include "auth/account_state.h"
 #include "auth/address.h"
+#include "auth/alias_target.h"
 #include "auth/james_mappings.h"
 #include "auth/listing.h"
 #include "auth/user_import.h"
@@ -439,8 +440,13 @@ static int canonical_mapping(const struct ph_mapping *mapping, struct ph_arena *
     out->type = mapping->type;
     int result = canonical_source(mapping->source, arena, &out->source, err);
     out->target = mapping->target;
-    return result == PH_OK && !discards(mapping) ? canonical_source(mapping->target, arena, &out->target, err)
-                                                 : result;
+    if (result != PH_OK || discards(mapping)) {
+        return result;
+    }
+    /* A valid address may start with "|" or "/" too. */
+    result = canonical_source(mapping->target, arena, &out->target, err);
+    const char *reason = result == PH_EINVALID ? ph_alias_target_unsupported(mapping->target) : NULL;
+    return reason == NULL ? result : ph_fail(err, result, "%s", reason);
 }
 
 static int apply(struct ph_accounts *accounts, const struct ph_mapping *mapping, struct ph_arena *arena,

@@ -8,6 +8,7 @@ sources = files(
   'account_state.c',
   'accounts.c',
   'address.c',
+  'alias_target.c',
   'attributes.c',
   'app_passwords.c',
   'auth.c',

@@ -2,6 +2,7 @@
 /* Each entry shows its own format: in aliases(5) a colon follows the name. */
 #include "migrate/format/alias_list.h"
 
+#include "auth/alias_target.h"
 #include "migrate/format/account_text.h"
 
 static bool is_among(uint8_t c, const char *set)
@@ -41,23 +42,6 @@ static struct ph_bytes unquote(struct ph_bytes text)
     return is_quoted ? ph_bytes_of(text.ptr + 1, text.len - 2) : text;
 }
 
-static const char *unsupported(struct ph_bytes target)
-{
-    target = ph_bytes_starts(target, PH_BYTES("\"")) ? ph_bytes_from(target, 1) : target;
-    if (ph_bytes_starts(target, PH_BYTES("|"))) {
-        return "delivery to a command is not supported";
-    }
-    if (ph_bytes_eq(target, PH_BYTES("/dev/null")) || ph_bytes_eq(target, PH_BYTES("/dev/null\""))) {
-        return NULL;
-    }
-    if (ph_bytes_starts(target, PH_BYTES("/")) || ph_bytes_starts(target, PH_BYTES("~/"))) {
-        return "delivery to a file is not supported";
-    }
-    return ph_bytes_istarts(target, PH_BYTES(":include:"))
-               ? ":include: is not supported, list its addresses instead"
-               : NULL;
-}
-
 /* Returns WORD if ITEM starts with "WORD:" or ":WORD:", as a transport or an action does. Otherwise the result is empty. */
 static struct ph_bytes directive_of(struct ph_bytes item)
 {
@@ -89,7 +73,7 @@ static bool refuse_directive(struct ph_alias_entry *entry, struct ph_bytes item,
 /* Adds the targets of ITEM, the text between two commas: addresses separated by spaces, or "Name <address>". */
 static void read_item(struct ph_alias_entry *entry, struct ph_bytes item, struct ph_arena *arena)
 {
-    const char *reason = unsupported(item);
+    const char *reason = ph_alias_target_unsupported(item);
     if (reason == NULL && directive_of(item).len > 0 && !has(item, '<')) {
         reason = "transports and actions are not supported";
     }
@@ -113,9 +97,9 @@ static void read_item(struct ph_alias_entry *entry, struct ph_bytes item, struct
             target = ph_bytes_of(target.ptr + 1, target.len - 2);
         }
         target = ph_bytes_starts(target, PH_BYTES("\\")) ? ph_bytes_from(target, 1) : target;
-        if (unsupported(target) != NULL) {
-            entry->error =
-                ph_arena_printf(arena, "%s: %s", ph_account_text_quote(target, arena), unsupported(target));
+        if (ph_alias_target_unsupported(target) != NULL) {
+            entry->error = ph_arena_printf(arena, "%s: %s", ph_account_text_quote(target, arena),
+                                           ph_alias_target_unsupported(target));
         } else if (target.len > 0 && target.ptr[0] != '(') {
             entry->targets[entry->target_count++] = target;
         }
