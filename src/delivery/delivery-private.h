@@ -11,6 +11,7 @@
 #include "delivery/delivery.h"
 #include "delivery/expand/targets.h"
 #include "delivery/filter/edit.h"
+#include "delivery/notice/quota_text.h"
 #include "delivery/outcome.h"
 #include "delivery/outgoing/outgoing.h"
 #include "mime/header.h"
@@ -54,6 +55,7 @@ struct ph_deliveries {
     atomic_uint_least64_t letters_until_us; /* no more are written from then on; 0: no end */
     struct ph_sending *sending;             /* NULL: sending is off */
     atomic_uint_least64_t hold_notices_us[PH_HOLD_NOTICE_SLOTS]; /* notice/held.c */
+    struct ph_quota_template quota_template;
     struct ph_compiled_scripts *scripts;
     struct ph_statistics *statistics;
     struct ph_milters *_Atomic milters; /* filter/milters.h; replaced under `lock` */

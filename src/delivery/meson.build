@@ -33,6 +33,7 @@ sources = files(
   'notice/letter.c',
   'notice/notice.c',
   'notice/original.c',
+  'notice/quota_text.c',
   'notice/quota_warning.c',
   'notice/report.c',
   'notice/vacation.c',
@@ -65,4 +66,4 @@ unit_tests = files(
 )
 contract_tests = files('delivery_contract_test.c', 'refusal_contract_test.c', 'statistics_contract_test.c')
 test_support = files('test_delivery.c')
-fuzzers = files('filter/fuzz_filter_headers.c', 'intake/fuzz_from.c', 'fuzz_header_text.c', 'notice/fuzz_original.c', 'outgoing/fuzz_srs.c')
+fuzzers = files('filter/fuzz_filter_headers.c', 'intake/fuzz_from.c', 'fuzz_header_text.c', 'notice/fuzz_original.c', 'notice/fuzz_quota_text.c', 'outgoing/fuzz_srs.c')

@@ -1,7 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Limits on accounts: setting them, seeing what is used, and the mail that says it is getting full."""
 
+import contextlib
 import email
+import email.policy
+import re
 import time
 
 import pytest
@@ -99,6 +102,68 @@ def test_a_warning_comes_once_a_crossing_and_into_a_full_mailbox(store):
     assert len(messages(store)) == 11
     assert store.error("deliver", USER, stdin=MESSAGE) == (75, "over quota")
     assert len(messages(store)) == 11
+
+
+def first_warning(limits_set, size=0, **keys):
+    """Returns the text of the warning that the first message causes."""
+    with Store(settings={**SETTINGS, "quota": {"warnings": [50], **keys}}) as store:
+        store.add_alice()
+        store.cli("quota", "set", USER, *limits_set)
+        store.deliver(MESSAGE + (b"x" * 98 + b"\r\n") * (size // 100), USER)
+        warnings(store, 1)
+        texts = [store.cli("message", "show", USER, item["id"]).stdout for item in store.json("message", "list", USER)]
+        [text] = [one for one in texts if b"auto-generated" in one]
+        return text
+
+
+def test_the_built_in_warning():
+    text = first_warning(["--messages", "2"]).decode()
+    assert re.search(
+        r"\r\nFrom: Mail server <postmaster@\S+>\r\nTo: <alice@example.org>\r\nSubject: Your mailbox is 50% full\r\nDate: [^\r]+\r\n"
+        r"MIME-Version: 1.0\r\nContent-Type: text/plain; charset=utf-8\r\nAuto-Submitted: auto-generated\r\n\r\n"
+        r"Current quota usage of your account:\r\n\r\n    1 of 2 messages stored\r\n\r\nWhen the account is full, ", text), text
+
+
+@pytest.mark.parametrize(("limits_set", "size", "amounts"), [
+    (["--messages", "2", "--bytes", "1G"], 0, "50 % 1/2"),
+    (["--messages", "100", "--bytes", "200000"], 120000, "60 % 120 kB/200 kB"),
+])
+def test_a_warning_in_another_language(limits_set, size, amounts):
+    long_line, padding = "ü" * 2000, " größer" * 30
+    text = first_warning(limits_set, size, warning_from='"Büro, Süd" <hilfe@example.org>',
+                         warning_subject="{percent} % {used}/{limit}" + padding,
+                         warning_text="Bcc: {user}\n\n.\n\t{percent} % {used}/{limit} {{user}\n" + long_line)
+    assert text.isascii() and max(map(len, text.split(b"\r\n"))) <= 998
+    warning = email.message_from_bytes(text, policy=email.policy.default)
+    [sender] = warning["From"].addresses
+    assert (sender.display_name, sender.addr_spec) == ("Büro, Süd", "hilfe@example.org")
+    assert (warning["Subject"], warning["Bcc"], warning["Return-Path"]) == (amounts + padding, None, "<>")
+    assert warning.get_content().splitlines() == [f"Bcc: {USER}", "", ".", f"\t{amounts} {{user}}", long_line]
+
+
+def test_each_part_of_the_warning_is_optional():
+    warning = email.message_from_bytes(first_warning(["--messages", "2"], warning_from="help@example.org", warning_text="Full."))
+    assert (warning["From"], warning["Subject"]) == ("<help@example.org>", "Your mailbox is 50% full")
+    assert warning.get_payload() == "Full.\r\n"
+
+
+@pytest.mark.parametrize(("key", "value", "problem"), [
+    ("warning_subject", "{precent} full", 'unknown placeholder "{precent}"'),
+    ("warning_subject", "Full\r\nBcc: eve@example.net", "expected one line"),
+    ("warning_subject", "x" * 501, "at most 500 bytes"),
+    ("warning_text", "line\n" * 50 + "{größe}", 'unknown placeholder "{größe}"'),
+    ("warning_text", "a {user", 'unknown placeholder "{user"'),
+    ("warning_text", "a\0b", "without control characters"),
+    ("warning_text", "x" * 16385, "at most 16384 bytes"),
+    ("warning_from", "Help desk", "one ASCII address"),
+    ("warning_from", "a@example.org, b@example.org", "one ASCII address"),
+    ("warning_from", "büro@example.org", "one ASCII address"),
+    ("warning_from", "a@example.org\nBcc: eve@example.net", "expected one line"),
+], ids=lambda value: ascii(value[:20]))
+def test_a_bad_warning_is_a_configuration_error(key, value, problem):
+    with contextlib.closing(Store(settings={**SETTINGS, "quota": {key: value}})) as store:
+        result = store.cli("check-config", check=False)
+    assert result.returncode == 78 and f"quota.{key}: " in result.stderr.decode() and problem in result.stderr.decode()
 
 
 def test_warnings_can_be_switched_off():

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "delivery/notice/quota_text.h"
 #include "directory/oidc.h"
 
 enum { KEY_PATH_MAX = 256 };
@@ -369,6 +370,18 @@ static void check_oidc(struct ph_config_document *document)
     check_oidc_url(document, "self_service_url", "/account/");
 }
 
+static void check_quota_warning(struct ph_config_document *document, const char *key,
+                                int (*check)(struct ph_bytes text, struct ph_error *err))
+{
+    const int node = find_key(document, "quota", key);
+    struct ph_error err = {0};
+    if (!is_empty(document, node) && check(ph_config_node_text(document, node), &err) != PH_OK) {
+        char path[KEY_PATH_MAX];
+        snprintf(path, sizeof path, "quota.%s", key);
+        ph_config_document_problem(document, node, path, "%s", err.text);
+    }
+}
+
 void ph_config_check_agreement(struct ph_config_document *document)
 {
     check_source(document, "source_ipv4", AF_INET);
@@ -381,6 +394,9 @@ void ph_config_check_agreement(struct ph_config_document *document)
     check_mirror(document);
     check_oidc(document);
     check_dmarc_reports(document);
+    check_quota_warning(document, "warning_from", ph_quota_template_check_from);
+    check_quota_warning(document, "warning_subject", ph_quota_template_check_subject);
+    check_quota_warning(document, "warning_text", ph_quota_template_check_text);
     check_cassandra(document);
     check_content(document);
     int listeners = ph_config_node_get(document, PH_CONFIG_ROOT_NODE, "listeners");

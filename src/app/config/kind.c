@@ -42,6 +42,17 @@ static bool is_printable(struct ph_bytes text)
     return true;
 }
 
+static bool is_lines(struct ph_bytes text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.ptr[i] != '\t' && text.ptr[i] != '\r' && text.ptr[i] != '\n' &&
+            !is_printable(ph_bytes_of(text.ptr + i, 1))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool is_path(struct ph_bytes text)
 {
     return text.len > 0 && text.len < 4000 && text.ptr[0] == '/' && is_printable(text);
@@ -283,6 +294,7 @@ static const struct {
     [PH_CONFIG_KIND_SEPARATOR] = {is_separator, "one of + - _ = ! # % & ~, or \"\""},
     [PH_CONFIG_KIND_MAILBOX] = {is_mailbox, "an address such as user@example.org, or \"\""},
     [PH_CONFIG_KIND_LINE] = {is_printable, "one line of text"},
+    [PH_CONFIG_KIND_LINES] = {is_lines, "text without control characters"},
     [PH_CONFIG_KIND_FILE] = {is_file, "an absolute path, or \"\""},
     [PH_CONFIG_KIND_NODE] = {is_node, "a node such as 192.0.2.1, db1.example.org:9042 or [2001:db8::1]:9042"},
     [PH_CONFIG_KIND_KEYSPACE] = {is_keyspace,

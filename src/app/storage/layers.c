@@ -30,6 +30,7 @@
 #include "db/encryption.h"
 #include "db/separator.h"
 #include "db/sqlite/sqlite.h"
+#include "delivery/notice/quota_warning.h"
 #include "mailauth/signer.h"
 #include "mailbox/notify/notifier.h"
 #include "mailbox/tree/defaults.h"
@@ -495,7 +496,14 @@ static int open_deliveries(struct ph_layers *layers, struct ph_error *err)
         .allows_any_sender = root->smtp.send_as_others,
         .tags_spam = offers_only_pop3(root),
     };
-    return ph_deliveries_new(&options, &layers->deliveries, err);
+    const struct ph_quota_template template = {ph_bytes_str(root->quota.warning_from),
+                                               ph_bytes_str(root->quota.warning_subject),
+                                               ph_bytes_str(root->quota.warning_text)};
+    const int made = ph_deliveries_new(&options, &layers->deliveries, err);
+    if (made == PH_OK) {
+        ph_quota_warnings_set_template(layers->deliveries, &template);
+    }
+    return made;
 }
 
 static int find_mirror(struct ph_layers *layers, struct ph_error *err)

@@ -45,7 +45,7 @@ static void put_display_name(struct ph_buf *out, struct ph_bytes encoded)
     ph_buf_fini(&text);
 }
 
-static void put_from(struct ph_buf *out, struct ph_bytes name, struct ph_bytes address)
+void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_bytes address)
 {
     ph_buf_str(out, "From: ");
     if (name.len > 0) {
@@ -70,13 +70,13 @@ void ph_notice_put_from(struct ph_buf *out, struct ph_deliveries *deliveries, st
         const struct ph_bytes given = ph_mime_address_text(&from, arena);
         fallback =
             ph_deliveries_check_sender(deliveries, user, given, arena, &ignored) == PH_OK ? given : fallback;
-        put_from(out, from.name, fallback);
+        ph_notice_put_author(out, from.name, fallback);
         if (ph_sender_check_header(&author, ph_bytes_from(ph_buf_view(out), start)) == PH_OK) {
             return;
         }
         out->len = start;
     }
-    put_from(out, PH_BYTES(""), fallback);
+    ph_notice_put_author(out, PH_BYTES(""), fallback);
 }
 
 void ph_notice_put_base64(struct ph_buf *out, const char *type, struct ph_bytes text)

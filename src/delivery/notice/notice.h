@@ -41,6 +41,8 @@ void ph_notice_add_rejection(struct ph_delivery *delivery, struct ph_bytes recip
 /* Sends or discards the notices. Never blocks. */
 void ph_notices_end(struct ph_delivery *delivery, bool is_stored);
 
+/* Appends a From field without any check. NAME may be empty, and may have encoded words. */
+void ph_notice_put_author(struct ph_buf *out, struct ph_bytes name, struct ph_bytes address);
 /* Appends a From field with WANTED, a script's :from, if that is an address of USER, and otherwise with FALLBACK. May block. */
 void ph_notice_put_from(struct ph_buf *out, struct ph_deliveries *deliveries, struct ph_bytes user,
                         struct ph_bytes wanted, struct ph_bytes fallback, struct ph_arena *arena);

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "delivery/notice/quota_text.h"
+
+#include "auth/address.h"
+#include "base/utf8.h"
+#include "delivery/header_text.h"
+#include "delivery/intake/from.h"
+#include "delivery/notice/notice.h"
+#include "mailbox/user/quota.h"
+#include "mime/date.h"
+
+/* ---- Placeholders ---- */
+
+/* Appends a rounded size, such as "1.5 GB". */
+static void put_octets(struct ph_buf *out, uint64_t octets)
+{
+    static const char *const units[] = {"bytes", "kB", "MB", "GB", "TB"};
+    unsigned unit = 0;
+    uint64_t tenths = octets * 10;
+    while (tenths >= 10000 && unit + 1 < sizeof units / sizeof units[0]) {
+        tenths /= 1000;
+        unit++;
+    }
+    if (unit > 0 && tenths < 100) {
+        ph_buf_printf(out, "%llu.%llu %s", (unsigned long long)(tenths / 10),
+                      (unsigned long long)(tenths % 10), units[unit]);
+    } else {
+        ph_buf_printf(out, "%llu %s", (unsigned long long)(tenths / 10), units[unit]);
+    }
+}
+
+/* Appends the usage or the maximum, in terms of the limit that is closer to being reached. */
+static void put_amount(struct ph_buf *out, const struct ph_quota *quota, bool is_limit)
+{
+    struct ph_quota by_size = *quota;
+    by_size.max[PH_QUOTA_MESSAGES] = PH_QUOTA_UNLIMITED;
+    if (ph_quota_percent(&by_size) == ph_quota_percent(quota)) {
+        put_octets(out, is_limit ? quota->max[PH_QUOTA_OCTETS] : quota->usage.octets);
+    } else {
+        ph_buf_u64(out, is_limit ? quota->max[PH_QUOTA_MESSAGES] : quota->usage.messages);
+    }
+}
+
+static bool take(struct ph_bytes *rest, const char *prefix)
+{
+    const bool has_prefix = ph_bytes_starts(*rest, ph_bytes_str(prefix));
+    *rest = ph_bytes_from(*rest, has_prefix ? strlen(prefix) : 0);
+    return has_prefix;
+}
+
+/* Appends TEXT with its placeholders replaced. Returns the rest from the first unknown one, which is empty if there is none. */
+static struct ph_bytes fill(struct ph_buf *out, struct ph_bytes text, const struct ph_quota_letter *letter)
+{
+    while (text.len > 0) {
+        if (take(&text, "{percent}")) {
+            ph_buf_u64(out, ph_quota_percent(letter->quota));
+        } else if (take(&text, "{used}")) {
+            put_amount(out, letter->quota, false);
+        } else if (take(&text, "{limit}")) {
+            put_amount(out, letter->quota, true);
+        } else if (take(&text, "{user}")) {
+            ph_buf_bytes(out, letter->user);
+        } else if (take(&text, "{{")) {
+            ph_buf_byte(out, '{');
+        } else if (text.ptr[0] == '{') {
+            break;
+        } else {
+            ph_buf_byte(out, text.ptr[0]);
+            text = ph_bytes_from(text, 1);
+        }
+    }
+    return text;
+}
+
+/* ---- Checks ---- */
+
+static int check_length(struct ph_bytes text, size_t max, struct ph_error *err)
+{
+    return text.len <= max
+               ? PH_OK
+               : ph_fail(err, PH_EINVALID, "expected at most %zu bytes, found %zu", max, text.len);
+}
+
+static int check_placeholders(struct ph_bytes text, struct ph_error *err)
+{
+    const struct ph_quota quota = {.max = {PH_QUOTA_UNLIMITED, PH_QUOTA_UNLIMITED}};
+    struct ph_buf ignored = PH_BUF(SIZE_MAX);
+    const struct ph_bytes rest =
+        fill(&ignored, text, &(struct ph_quota_letter){.user = PH_BYTES(""), .quota = &quota});
+    ph_buf_fini(&ignored);
+    if (rest.len == 0) {
+        return PH_OK;
+    }
+    size_t len = 1;
+    while (len < rest.len && rest.ptr[len] > ' ' && rest.ptr[len - 1] != '}' &&
+           (len < 40 || (rest.ptr[len] & 0xC0) == 0x80)) {
+        len++;
+    }
+    return ph_fail(
+        err, PH_EINVALID,
+        "unknown placeholder \"%.*s\"; use {percent}, {used}, {limit} or {user}, or {{ for a brace", (int)len,
+        (const char *)rest.ptr);
+}
+
+int ph_quota_template_check_subject(struct ph_bytes subject, struct ph_error *err)
+{
+    const int result = check_length(subject, PH_QUOTA_FIELD_BYTES_MAX, err);
+    return result == PH_OK ? check_placeholders(subject, err) : result;
+}
+
+int ph_quota_template_check_text(struct ph_bytes text, struct ph_error *err)
+{
+    const int result = check_length(text, PH_QUOTA_TEXT_BYTES_MAX, err);
+    return result == PH_OK ? check_placeholders(text, err) : result;
+}
+
+/* Returns false unless FROM is exactly one address, with an optional name. A client without UTF-8 must be able to reply to it. */
+static bool parse_from(struct ph_bytes from, struct ph_arena *arena, struct ph_bytes *out_name,
+                       struct ph_bytes *out_address)
+{
+    struct ph_mime_address_reader reader = ph_mime_addresses(from);
+    struct ph_mime_address address;
+    struct ph_bytes canonical;
+    if (!ph_mime_address_next(&reader, arena, &address) || address.kind != PH_MIME_ADDRESS_MAILBOX ||
+        address.mailbox.len == 0) {
+        return false;
+    }
+    *out_name = address.name;
+    *out_address = ph_mime_address_text(&address, arena);
+    return !ph_mime_address_next(&reader, arena, &address) && ph_utf8_is_ascii(*out_address) &&
+           ph_address_canonical(*out_address, arena, &canonical, NULL) == PH_OK;
+}
+
+int ph_quota_template_check_from(struct ph_bytes from, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_bytes name;
+    struct ph_bytes address;
+    int result = check_length(from, PH_QUOTA_FIELD_BYTES_MAX, err);
+    ph_arena_init(&arena, 0);
+    if (result == PH_OK && !parse_from(from, &arena, &name, &address)) {
+        result =
+            ph_fail(err, PH_EINVALID,
+                    "expected one ASCII address with an optional name, such as Help desk <help@example.org>; "
+                    "put a name with punctuation in double quotes");
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- The message ---- */
+
+static void put_from(struct ph_buf *out, struct ph_bytes from, const char *hostname)
+{
+    struct ph_arena arena;
+    struct ph_bytes name;
+    struct ph_bytes address;
+    ph_arena_init(&arena, 0);
+    if (from.len > 0 && parse_from(from, &arena, &name, &address)) {
+        ph_notice_put_author(out, name, address);
+    } else {
+        ph_buf_printf(out, "From: Mail server <postmaster@%s>\r\n", hostname);
+    }
+    ph_arena_fini(&arena);
+}
+
+static void put_built_in_text(struct ph_buf *out, const struct ph_quota *quota)
+{
+    ph_buf_str(out, "Current quota usage of your account:\r\n\r\n");
+    if (quota->max[PH_QUOTA_OCTETS] != PH_QUOTA_UNLIMITED) {
+        ph_buf_str(out, "    ");
+        put_octets(out, quota->usage.octets);
+        ph_buf_str(out, " of ");
+        put_octets(out, quota->max[PH_QUOTA_OCTETS]);
+        ph_buf_str(out, " used\r\n");
+    }
+    if (quota->max[PH_QUOTA_MESSAGES] != PH_QUOTA_UNLIMITED) {
+        ph_buf_printf(out, "    %llu of %llu messages stored\r\n", (unsigned long long)quota->usage.messages,
+                      (unsigned long long)quota->max[PH_QUOTA_MESSAGES]);
+    }
+    ph_buf_str(out, "\r\nWhen the account is full, new mail is rejected and you cannot save messages "
+                    "or\r\ndrafts. You can still read and delete mail. To free space, delete "
+                    "messages you\r\nno longer need and empty the trash, which also counts towards "
+                    "the quota.\r\n");
+}
+
+void ph_quota_letter_put(struct ph_buf *out, const struct ph_quota_template *template,
+                         const struct ph_quota_letter *letter)
+{
+    struct ph_buf filled = PH_BUF(SIZE_MAX);
+    put_from(out, template->from, letter->hostname);
+    ph_buf_str(out, "To: <");
+    ph_buf_bytes(out, letter->user);
+    ph_buf_str(out, ">\r\nSubject: ");
+    (void)fill(&filled,
+               template->subject.len > 0 ? template->subject : PH_BYTES("Your mailbox is {percent}% full"),
+               letter);
+    ph_header_put_text(out, ph_buf_view(&filled), sizeof "Subject: " - 1);
+    ph_buf_str(out, "\r\nDate: ");
+    ph_date_put(out, letter->now_us);
+    ph_buf_str(out, "\r\nMIME-Version: 1.0\r\n");
+    if (template->text.len > 0) {
+        ph_buf_clear(&filled);
+        (void)fill(&filled, template->text, letter);
+        ph_buf_str(out, "Auto-Submitted: auto-generated\r\n");
+        ph_notice_put_text(out, ph_buf_view(&filled));
+    } else {
+        ph_buf_str(out, "Content-Type: text/plain; charset=utf-8\r\nAuto-Submitted: auto-generated\r\n\r\n");
+        put_built_in_text(out, letter->quota);
+    }
+    ph_buf_fini(&filled);
+}
