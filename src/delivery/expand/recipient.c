@@ -43,7 +43,8 @@ struct item {
     struct edge *sources;
     unsigned source_count;
     struct item *next_live;
-    bool has_given_local_part; /* it came through a domain alias, so the client chose its local part */
+    bool has_given_local_part;    /* it came through a domain alias, so the client chose its local part */
+    bool needs_foreign_catch_all; /* only the catch-all of another domain than the first item's leads here */
     bool is_outside;
     bool is_routed;
     bool is_live; /* mail for it ends somewhere */
@@ -106,17 +107,21 @@ static struct item *add_once(struct expansion *x, struct ph_map *set, struct ite
     return item;
 }
 
-static int push(struct expansion *x, struct ph_bytes address, bool has_given_local_part)
+static int push(struct expansion *x, struct ph_bytes address, bool has_given_local_part,
+                bool is_foreign_catch_all)
 {
     struct item *forwarder = x->user.len > 0 ? x->current : x->current->forwarder;
+    const bool needs_foreign_catch_all = is_foreign_catch_all || x->current->needs_foreign_catch_all;
     struct item *item = add_once(x, &x->seen, &x->last, address);
     if (item != NULL) {
         item->forwarder = forwarder;
+        item->needs_foreign_catch_all = needs_foreign_catch_all;
         item->has_given_local_part = has_given_local_part;
     } else {
         item = ph_map_find(&x->seen, ph_hash_bytes(address), has_address, &address);
         item->has_other_forwarder = item->has_other_forwarder || forwarder != item->forwarder;
         item->forwarder = forwarder == NULL ? NULL : item->forwarder;
+        item->needs_foreign_catch_all = item->needs_foreign_catch_all && needs_foreign_catch_all;
     }
     item->sources = ph_arena_copy(x->arena, &(struct edge){x->current, item->sources}, sizeof(struct edge));
     item->source_count++;
@@ -194,13 +199,15 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
     if (is_forward && ph_bytes_eq(mapping->target, x->user)) {
         return deliver_to(x, x->user);
     }
+    const bool is_foreign_catch_all =
+        mapping->source.ptr[0] == '@' && !ph_bytes_eq(mapping->source, ph_term_domain(x->first->address));
     return mapping->target.ptr[0] != '@'
-               ? push(x, mapping->target, false)
+               ? push(x, mapping->target, false, is_foreign_catch_all)
                : push(x,
                       ph_bytes_str(ph_arena_printf(x->arena, "%.*s%.*s", (int)x->local.len,
                                                    (const char *)x->local.ptr, (int)mapping->target.len,
                                                    (const char *)mapping->target.ptr)),
-                      true);
+                      true, false);
 }
 
 /* Follows the forwards of USER, or with an empty USER the aliases of SOURCE. */
@@ -244,7 +251,7 @@ static int follow_directory(struct expansion *x, struct ph_bytes address)
     result = find_restricted_members(x, names, &left_out);
     while (result == PH_OK && ph_directory_next_target(&rows, &target)) {
         if (ph_map_find(&left_out, ph_hash_bytes(target), has_address, &target) == NULL) {
-            (void)push(x, target, false);
+            (void)push(x, target, false, false);
         }
     }
     return result;
@@ -406,9 +413,11 @@ static void fill_targets(const struct expansion *x, struct ph_targets *out_targe
     }
 }
 
+/* A catch-all gives the right to send only within its domain. Whom else it reaches still counts as a second recipient. */
 static struct ph_bytes find_owner(const struct expansion *x)
 {
     struct ph_bytes owner = {0};
+    bool has_right = !x->is_for_sender;
     for (const struct item *item = x->first; item != NULL; item = item->next) {
         if (item->forwarder != NULL || (item->user.len == 0 && !item->is_outside)) {
             continue;
@@ -417,8 +426,9 @@ static struct ph_bytes find_owner(const struct expansion *x)
             return (struct ph_bytes){0};
         }
         owner = item->user;
+        has_right = has_right || !item->needs_foreign_catch_all;
     }
-    return owner;
+    return has_right ? owner : (struct ph_bytes){0};
 }
 
 /* Delivers to each user at whom the way enters a part that leads nowhere. */
