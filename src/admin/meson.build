@@ -139,6 +139,7 @@ sources = files(
   'operations/mail/trace.c',
   'operations/mail/trace_filter.c',
   'operations/mail/transfer.c',
+  'operations/accounts/user_details.c',
   'operations/accounts/user_export.c',
   'operations/accounts/user_import.c',
   'operations/mail/vacation.c',

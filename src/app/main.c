@@ -33,7 +33,7 @@ static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) =
     [PH_CLI_KIND_TASK] = ph_cli_task,
     [PH_CLI_KIND_DNS] = ph_cli_dns,
     [PH_CLI_KIND_DOMAIN_ADD] = ph_cli_domain_add,
-    [PH_CLI_KIND_DOMAIN_LIST] = ph_cli_domain_list,
+    [PH_CLI_KIND_DETAILED_LIST] = ph_cli_detailed_list,
     [PH_CLI_KIND_DOCTOR] = ph_cli_doctor,
     [PH_CLI_KIND_SENDMAIL] = ph_cli_sendmail,
 };

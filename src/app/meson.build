@@ -10,6 +10,7 @@ sources = files(
   'cli/backup/list.c',
   'cli/channel.c',
   'cli/cli.c',
+  'cli/detailed_list.c',
   'cli/domain.c',
   'cli/export.c',
   'cli/export_remote.c',

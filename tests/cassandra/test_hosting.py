@@ -8,7 +8,7 @@ import pytest
 from support import hosting
 from support.site import Site
 
-QUICK = [hosting.check_the_total_quota, hosting.check_suspension]
+QUICK = [hosting.check_the_long_user_list, hosting.check_the_total_quota, hosting.check_suspension]
 
 
 @pytest.mark.parametrize("checks", [QUICK, pytest.param([one for one in hosting.CHECKS if one not in QUICK], marks=pytest.mark.long)],

@@ -143,3 +143,34 @@ def test_whoever_is_removed_is_logged_out(online):
             client.noop()
             time.sleep(0.1)
     client.shutdown()
+
+
+def test_the_long_list_has_every_user_of_many_pages(store, tmp_path):
+    store.domain_add("example.org")
+    users = [f"user{number:04}@example.org" for number in range(1100)]
+    (tmp_path / "users").write_text("".join(f"{user}:{{SHA}}2jmj7l5rSw0yVb/vlWAYkK/YBwk=\n" for user in users))
+    store.cli("user", "import", tmp_path / "users", "--format", "passwd")
+    assert store.lines("user", "list", "--long") == [f"{user}\tactive\t0\t0\t" for user in users]
+    assert store.error("user", "list", "--long", "nowhere.example") == (67, "not found")
+
+
+@pytest.mark.parametrize(("target", "cause", "remedy"), [
+    ("|/usr/bin/tickets", "delivery to a command", "route add"),
+    ('"|/usr/bin/tickets --to a@example.org"', "delivery to a command", "route add"),
+    ("/var/mail/archive", "delivery to a file", "route add"),
+    (":include:/etc/list", ":include:", "list its addresses"),
+])
+def test_a_target_that_is_no_address_gets_the_reason_of_the_import(offline, target, cause, remedy):
+    offline.add_alice()
+    added = offline.cli("alias", "add", "list@example.org", target, check=False)
+    message = added.stderr.decode()
+    assert added.returncode == 65 and cause in message and remedy in message
+    imported = offline.cli("alias", "import", "-", stdin=f"list@example.org: {target}\n".encode(), check=False)
+    assert message[message.index(cause):].strip() in (imported.stdout + imported.stderr).decode()
+    assert offline.json("alias", "list") == []
+
+
+def test_an_address_may_start_like_a_file(offline):
+    offline.add_alice()
+    offline.cli("alias", "add", "list@example.org", "/s=lee/@example.org")
+    assert b"address has no domain" in offline.cli("alias", "add", "list@example.org", "lee", check=False).stderr

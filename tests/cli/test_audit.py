@@ -20,7 +20,7 @@ UNRECORDED = {
     "retention list", "retention preview",
     "sender list", "mirror status",
     "audit", "backup state", "check", "connection list", "deliver", "dkim list", "domain describe", "domain list", "health",
-    "admin list", "support list", "domain show", "domain totals",
+    "admin list", "support list", "domain show", "domain totals", "user details",
     "hold list", "attention", "domain check", "statistics",
     "history", "import look", "index status", "lockout list", "mailbox list", "mailbox rights", "mailbox status", "metrics",
     "queue lanes", "queue list", "quota limits", "quota list", "quota show", "sieve list", "sieve test", "status", "task await",

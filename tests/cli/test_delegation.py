@@ -39,7 +39,7 @@ def test_operations_of_the_site_are_not_offered(hosting):
 def test_lists_have_the_own_domain(hosting):
     caller, own = hosting.caller, hosting.own
     hosting.site.session(own["user"])
-    for path in ("/users", "/quota/users", "/mappings", "/holds", "/policy/send-as", "/policy/senders", "/policy/posters",
+    for path in ("/users", "/userDetails", "/quota/users", "/mappings", "/holds", "/policy/send-as", "/policy/senders", "/policy/posters",
                  "/policy/settings", "/policy/retention", "/policy/forwarding", "/mailQueues/outgoing/mails", "/trace?since=1h", "/audit",
                  "/tasks", "/servers/channels", f"/users/{own['user']}/history"):
         assert OWN in (text := json.dumps(caller.get(path))) and MARKER not in text, path

@@ -36,6 +36,16 @@ def test_a_token_is_limited_to_its_domains(server):
     assert session["domains"] == ["one.example"] and "user show" in session["operations"] and "reload" not in session["operations"]
 
 
+def test_user_details_follow_the_grant(server):
+    limited = client(server, "one", "read", ["one.example"])
+    assert limited.get("/userDetails") == server.json("user", "list", "--long", "one.example")
+    assert limited.get(f"/userDetails?after={ANN}") == []
+    assert limited.status("GET", "/userDetails?domain=two.example") == 403
+    table = delegation.operations()
+    assert table["user details"].scopes == table["user show"].scopes == table["quota show"].scopes
+    assert client(server, "mail", "mail").status("GET", "/userDetails") == 403
+
+
 def test_lockouts_of_other_domains_are_hidden():
     auth = {"failures": 3, "failing_users_per_address": 5, "failure_delay_ms": 0, "plaintext_networks": ["127.0.0.0/8"]}
     settings = {"auth": SETTINGS["auth"] | auth}

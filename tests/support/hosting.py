@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Checks of domains as a whole (docs/tasks/hosting.md) that hold on both engines. Each uses domains of its own, so they can share a site."""
+"""Checks of domains as a whole (docs/tasks/hosting.md) for both engines. Each uses domains of its own, so they can share a site."""
 
 import json
 
@@ -104,6 +104,53 @@ def check_nobody_sends_as_an_isolated_domain(site):
     assert len({site.refusal("send-as", "grant", ann, name) for name in (bob, "nobody@b.send.example")}) == 1
     assert site.receive(alias) == 250
     site.run("send-as", "revoke", ann, bob)
+
+
+def check_a_catch_all_gives_no_address_of_another_domain(site):
+    ann, amy = customer(site, "a.catch.example", "ann", "amy")
+    [bob] = customer(site, "b.catch.example", "bob")
+    for domain in ("c", "d", "e"):
+        customer(site, f"{domain}.catch.example")
+    unused = "unused@a.catch.example"
+    aliases = [("@a", ann), ("old@a", unused), ("named@b", ann), ("both@b", ann), ("both@b", unused), ("@c", ann),
+               ("ceo@b", unused), ("chain@b", "old@a.catch.example"), ("@d", unused), ("@e", "@a.catch.example"),
+               ("team@b", bob), ("team@b", unused)]
+    for source, target in aliases:
+        site.server.alias_add(f"{source}.catch.example", target)
+
+    def accepted(user, *names):
+        senders = {name: f"{name}.catch.example" for name in names}
+        return [name for name, sender in senders.items() if site.send(sender, [amy], letter("hello", sender), user)[0] == "2"]
+
+    own = ["any@a", "old@a", "named@b", "both@b", "any@c", "ann@e"]
+    assert accepted(ann, *own, "ceo@b", "ceo+tag@b", "chain@b", "any@d", "any@e", "team@b") == own
+    assert accepted(bob, "team@b") == []
+    before = len(site.json("message", "list", ann))
+    assert site.receive("ceo@b.catch.example") == 250 and len(site.json("message", "list", ann)) == before + 1
+    site.run("send-as", "grant", "ceo@b.catch.example", ann)
+    assert accepted(ann, "ceo@b") == ["ceo@b"]
+    site.run("send-as", "revoke", "ceo@b.catch.example", ann)
+
+
+def check_the_long_user_list(site):
+    domain = "long.example"
+    ann, amy, ada = customer(site, domain, "ann", "amy", "ada")
+    customer(site, "other.long.example", "bob")
+    desk = f"desk@{domain}"
+    assert site.receive(ann) == site.receive(ann) == site.receive(ada) == 250 and site.login(ann) == logins.OK
+    site.run("shared-mailbox", "create", desk, ann)
+    site.run("user", "suspend", amy)
+    site.run("user", "leave", ada)
+    size = {one["user"]: one["octets"] for one in site.json("quota", "show", domain)}
+    time = site.json("user", "show", ann)["last_login"]["time"]
+    rows = [(ada, "closed", 1, size[ada], None), (amy, "suspended", 0, 0, None), (ann, "active", 2, size[ann], time),
+            (desk, "shared", 0, 0, None)]
+    assert sorted(site.json("user", "list", "--long", domain), key=lambda one: one["user"]) == [
+        dict(zip(("user", "state", "messages", "bytes", "last_login"), row, strict=True)) for row in rows]
+    assert sorted(site.run("user", "list", "--long", domain).splitlines()) == [
+        "\t".join("" if cell is None else str(cell) for cell in row) for row in rows]
+    assert sorted(site.run("user", "list", domain).splitlines()) == [ada, amy, ann, desk]
+    assert [one["user"] for one in site.json("user", "list", "--long")] == site.run("user", "list").splitlines()
 
 
 def check_the_user_limit(site):
@@ -276,5 +323,6 @@ def check_a_full_domain_needs_attention(site):
 
 
 CHECKS = [check_shares_end_at_an_isolated_domain, check_nobody_sends_as_an_isolated_domain, check_the_user_limit,
+          check_a_catch_all_gives_no_address_of_another_domain, check_the_long_user_list,
           check_the_total_quota, check_suspension, check_removal_and_return,
           check_a_removal_names_the_mappings_of_other_domains, check_a_full_domain_needs_attention]

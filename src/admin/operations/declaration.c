@@ -5,6 +5,7 @@
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/support.h"
+#include "admin/operations/accounts/user_details.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/mail/import_setting.h"
 #include "admin/operations/mail/recover.h"

@@ -57,3 +57,15 @@ int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_b
     }
     return result;
 }
+
+int ph_op_each_selected_user(struct ph_operation *op, int (*each)(struct ph_bytes user, void *ctx))
+{
+    struct ph_bytes domain;
+    struct ph_bytes after = {0};
+    int result = ph_op_text_or(op, "domain", PH_BYTES(""), &domain);
+    result = result == PH_OK ? ph_op_text_or(op, "after", PH_BYTES(""), &after) : result;
+    if (result == PH_OK && domain.len > 0) {
+        result = ph_domain_check(op->admin->accounts, domain, op->err);
+    }
+    return result == PH_OK ? ph_op_each_user(op, domain, after, each) : result;
+}

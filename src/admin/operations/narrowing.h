@@ -10,5 +10,8 @@ int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domai
 /* Lists the users of DOMAIN, or if that is empty, all that the caller may see. AFTER is as in auth/listing.h. */
 int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes after,
                     int (*each)(struct ph_bytes user, void *ctx)) PH_MUST_USE;
+/* The same, for the operation's optional arguments "domain", which must exist, and "after". */
+int ph_op_each_selected_user(struct ph_operation *op,
+                             int (*each)(struct ph_bytes user, void *ctx)) PH_MUST_USE;
 
 #endif

@@ -125,6 +125,7 @@
     X(TOTAL_BYTES, "--total-bytes", 0, "SIZE", "size limit for all users together, such as 50G; or none")     \
     X(TOTAL_MESSAGES, "--total-messages", 0, "NUMBER", "message limit for all users together, or none")       \
     X(TOTALS, "--totals", 0, NULL, "also show each domain's state, users, usage and limits")                  \
+    X(LONG, "--long", 0, NULL, "also show each user's state, usage and last login")                           \
     X(WITH_USERS, "--with-users", 0, NULL, "also delete the domain's users and their mail")                   \
     X(INTO, "--into", 0, "USER", "restore into this account")                                                 \
     X(NO_PASSWORDS, "--no-passwords", 0, NULL,                                                                \
@@ -218,7 +219,7 @@ enum ph_cli_kind {
     PH_CLI_KIND_DOCTOR,
     PH_CLI_KIND_DNS,
     PH_CLI_KIND_DOMAIN_ADD,
-    PH_CLI_KIND_DOMAIN_LIST,
+    PH_CLI_KIND_DETAILED_LIST,
     PH_CLI_KIND_SENDMAIL,
     PH_CLI_KIND_COUNT
 };
@@ -236,6 +237,11 @@ struct ph_cli_command {
     bool is_of_server;   /* an operation on what runs: where no server answers, no store is opened either */
     bool creates_store;  /* it sets up a site; other commands fail where data_dir holds no SQLite store */
     const char *columns; /* of a list: keys of its items, separated by blanks */
+    struct {
+        enum ph_cli_option option;
+        const char *operation;
+        const char *columns;
+    } details;           /* of PH_CLI_KIND_DETAILED_LIST: what OPTION runs and prints instead */
     bool ends_with_text; /* in a pipe, the last column keeps its line breaks */
     const char *warning; /* asked before it is done, unless --yes; NULL: nothing is lost by it */
     bool shows_preview;  /* before that question (app/cli/preview.h) */
@@ -338,7 +344,7 @@ int ph_cli_schema(const struct ph_cli_call *call);
 int ph_cli_task(const struct ph_cli_call *call);
 int ph_cli_dns(const struct ph_cli_call *call);
 int ph_cli_domain_add(const struct ph_cli_call *call);
-int ph_cli_domain_list(const struct ph_cli_call *call);
+int ph_cli_detailed_list(const struct ph_cli_call *call);
 int ph_cli_doctor(const struct ph_cli_call *call);
 int ph_cli_sendmail(const struct ph_cli_call *call);
 

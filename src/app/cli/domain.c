@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* `domain add` and `domain list`, whose output depends on the compatibility level or on an option. */
-#include <stdlib.h>
+/* `domain add`, whose output depends on the compatibility level. */
 #include <sysexits.h>
 
 #include "app/cli/ask.h"
@@ -8,23 +7,6 @@
 #include "app/config/check_config.h"
 #include "app/config/client_setup.h"
 #include "app/setup/zone.h"
-#include "base/mem.h"
-
-int ph_cli_domain_list(const struct ph_cli_call *call)
-{
-    struct ph_cli_command command = *call->command;
-    struct ph_cli_call *inner = ph_alloc(sizeof *inner);
-    *inner = *call;
-    inner->command = &command;
-    if (ph_cli_has(call, PH_CLI_TOTALS)) {
-        command.name = "domain totals";
-        command.columns =
-            "domain suspended isolated users user_limit messages messages_limit bytes bytes_limit";
-    }
-    const int code = ph_cli_operation(inner);
-    free(inner);
-    return code;
-}
 
 static void print_records(const struct ph_cli_call *call, const struct ph_config *config,
                           const json_t *domain, const char *digest, json_t *answer)

@@ -145,14 +145,7 @@ static int each_user(struct ph_bytes user, void *ctx)
 
 int ph_op_user_list(struct ph_operation *op)
 {
-    struct ph_bytes domain;
-    struct ph_bytes after = {0};
-    int result = ph_op_text_or(op, "domain", PH_BYTES(""), &domain);
-    result = result == PH_OK ? ph_op_text_or(op, "after", PH_BYTES(""), &after) : result;
-    if (result == PH_OK && domain.len > 0) {
-        result = ph_domain_check(op->admin->accounts, domain, op->err);
-    }
-    return result == PH_OK ? ph_op_each_user(op, domain, after, each_user) : result;
+    return ph_op_each_selected_user(op, each_user);
 }
 
 /* ---- Aliases ---- */
