@@ -122,8 +122,8 @@ def check_a_catch_all_gives_no_address_of_another_domain(site):
         senders = {name: f"{name}.catch.example" for name in names}
         return [name for name, sender in senders.items() if site.send(sender, [amy], letter("hello", sender), user)[0] == "2"]
 
-    own = ["any@a", "old@a", "named@b", "both@b", "any@c", "ann@e"]
-    assert accepted(ann, *own, "ceo@b", "ceo+tag@b", "chain@b", "any@d", "any@e", "team@b") == own
+    own = ["any@a", "old@a", "named@b", "both@b", "any@c", "ann@e", "any@e"]
+    assert accepted(ann, *own, "ceo@b", "ceo+tag@b", "chain@b", "any@d", "team@b") == own
     assert accepted(bob, "team@b") == []
     before = len(site.json("message", "list", ann))
     assert site.receive("ceo@b.catch.example") == 250 and len(site.json("message", "list", ann)) == before + 1

@@ -45,6 +45,7 @@ struct item {
     struct item *next_live;
     bool has_given_local_part;    /* it came through a domain alias, so the client chose its local part */
     bool needs_foreign_catch_all; /* only the catch-all of another domain than the first item's leads here */
+    bool is_domain_alias_of_first;
     bool is_outside;
     bool is_routed;
     bool is_live; /* mail for it ends somewhere */
@@ -117,6 +118,8 @@ static int push(struct expansion *x, struct ph_bytes address, bool has_given_loc
         item->forwarder = forwarder;
         item->needs_foreign_catch_all = needs_foreign_catch_all;
         item->has_given_local_part = has_given_local_part;
+        item->is_domain_alias_of_first =
+            has_given_local_part && (x->current == x->first || x->current->is_domain_alias_of_first);
     } else {
         item = ph_map_find(&x->seen, ph_hash_bytes(address), has_address, &address);
         item->has_other_forwarder = item->has_other_forwarder || forwarder != item->forwarder;
@@ -199,8 +202,9 @@ static int take_mapping(const struct ph_mapping *mapping, void *ctx)
     if (is_forward && ph_bytes_eq(mapping->target, x->user)) {
         return deliver_to(x, x->user);
     }
-    const bool is_foreign_catch_all =
-        mapping->source.ptr[0] == '@' && !ph_bytes_eq(mapping->source, ph_term_domain(x->first->address));
+    const bool is_foreign_catch_all = mapping->source.ptr[0] == '@' &&
+                                      !x->current->is_domain_alias_of_first &&
+                                      !ph_bytes_eq(mapping->source, ph_term_domain(x->first->address));
     return mapping->target.ptr[0] != '@'
                ? push(x, mapping->target, false, is_foreign_catch_all)
                : push(x,
@@ -413,7 +417,8 @@ static void fill_targets(const struct expansion *x, struct ph_targets *out_targe
     }
 }
 
-/* A catch-all gives the right to send only within its domain. Whom else it reaches still counts as a second recipient. */
+/* A catch-all gives the right to send only in its domain and that domain's aliases. Elsewhere its user still counts as a
+ * second recipient. */
 static struct ph_bytes find_owner(const struct expansion *x)
 {
     struct ph_bytes owner = {0};
