@@ -134,6 +134,7 @@ static CURLcode perform(struct upload *upload, const char *url, struct curl_slis
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, upload->training);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(curl, CURLOPT_FORBID_REUSE, 1L); /* a retry on a stale connection would have to rewind */
+    curl_easy_setopt(curl, CURLOPT_DNS_CACHE_TIMEOUT, 0L); /* a restarted container may have a new address */
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)CONNECT_SECONDS);
     curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)REQUEST_SECONDS);
     return curl_easy_perform(curl);
