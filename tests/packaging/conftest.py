@@ -174,10 +174,8 @@ def control(package, field):
     return run("dpkg-deb", "-f", package, field).stdout.decode().strip()
 
 
-@pytest.fixture(scope="session")
-def base(package):
-    names = sorted(re.findall(r"(?:^|, )([a-z0-9.+-]+)", control(package, "Depends") + ", " + control(package, "Pre-Depends")))
-    names += ["logrotate", "lsb-base", "systemd"]
+def bootstrap(names):
+    """Returns the cached root of a minimal Debian with these packages."""
     CACHE.mkdir(parents=True, exist_ok=True)
     directory = CACHE / (SUITE + "-" + hashlib.sha256(" ".join(names).encode()).hexdigest()[:12])
     if not directory.is_dir():
@@ -189,6 +187,12 @@ def base(package):
         finally:
             shutil.rmtree(partial, ignore_errors=True)
     return directory
+
+
+@pytest.fixture(scope="session")
+def base(package):
+    names = sorted(re.findall(r"(?:^|, )([a-z0-9.+-]+)", control(package, "Depends") + ", " + control(package, "Pre-Depends")))
+    return bootstrap([*names, "logrotate", "lsb-base", "systemd"])
 
 
 def repack(package, target, version, change):

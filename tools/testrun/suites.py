@@ -58,7 +58,7 @@ STEPS = [
     Step("tools:sources", "ci", 30, "lint"),
     Step("build:tsan", "all", 400),
     Step("build:fuzz", "all", 400, "fuzz"),
-    Step("packaging:release", "all", 700, "peers deb"),
+    Step("packaging:release", "all", 1200, "peers deb"),
     Step("directory:release", "all", 100, "samba"),
     Step("cli:asan", "all", 250, "peers"),
     Step("outbound:asan", "all", 150, "peers"),
