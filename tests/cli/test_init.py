@@ -112,6 +112,11 @@ def test_what_it_writes_works(setup):
         server.close()
 
 
+def test_it_says_that_an_override_is_not_written(setup):
+    result = setup.full("--set", "quota.bytes=5G")
+    assert result.returncode == 0 and b"--set did not write quota.bytes. " in result.stdout
+
+
 def test_it_prepares_sending_and_the_postmaster(setup):
     printed = setup.full().stdout.decode()
     settings = yaml.safe_load(setup.config.read_text())

@@ -278,6 +278,10 @@ static int make_domain(const struct ph_cli_call *call, const struct ph_init_plan
         digest[0] = '\0';
     }
     struct ph_buf steps = PH_BUF(PH_INIT_TEXT_MAX);
+    for (size_t i = 0; i < call->override_count; i++) {
+        ph_buf_printf(&steps, "--set did not write %.*s. To keep that setting, add it to %s\n",
+                      (int)strcspn(call->overrides[i], "="), call->overrides[i], plan->config_path);
+    }
     add_steps(plan, &steps);
     json_t *domains = NULL;
     struct ph_error err = {0};
