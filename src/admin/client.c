@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -16,6 +17,7 @@ enum { PIECE_BYTES = 65536 };
 struct ph_admin_client {
     int fd;
     bool was_heard;
+    char server_version[32];
     FILE *in;
     char *line; /* getline's */
     size_t line_cap;
@@ -54,6 +56,10 @@ int ph_admin_connect(const char *path, struct ph_admin_client **out_client, stru
         return ph_fail(err, PH_ENOTFOUND, "%.160s: the server is stopping, or denies access to this user",
                        path);
     }
+    json_t *greeting = json_loads(client->line, 0, NULL);
+    const char *version = json_string_value(json_object_get(greeting, "posthouse"));
+    snprintf(client->server_version, sizeof client->server_version, "%s", version == NULL ? "0" : version);
+    json_decref(greeting);
     *out_client = client;
     return PH_OK;
 }
@@ -168,10 +174,33 @@ static int take_line(struct ph_admin_client *client, const json_t *line, const s
                    text == NULL ? "the server gave no reason" : text);
 }
 
+/* An older server ignores the arguments that it does not know, such as "dry-run" or a token's "domain". So it gets only the
+ * operations that keep a site running until the restart. */
+static int check_server_version(const struct ph_admin_client *client, const char *operation,
+                                struct ph_error *err)
+{
+    static const char *const for_any_version[] = {"backup", "deliver", "drain",
+                                                  "health", "metrics", "status"};
+    bool is_safe = strverscmp(client->server_version, PH_VERSION) >= 0;
+    for (size_t i = 0; !is_safe && i < sizeof for_any_version / sizeof for_any_version[0]; i++) {
+        is_safe = strcmp(operation, for_any_version[i]) == 0;
+    }
+    return is_safe ? PH_OK
+                   : ph_fail(err, PH_EUNAVAILABLE,
+                             "the running server is version %s, but this command is version %s: restart the "
+                             "server to finish the upgrade",
+                             client->server_version, PH_VERSION);
+}
+
 int ph_admin_ask(struct ph_admin_client *client, const struct ph_admin_request *request,
                  const struct ph_admin_sink *sink, json_t **out_result, struct ph_error *err)
 {
     *out_result = NULL;
+    const int checked = check_server_version(client, request->operation, err);
+    if (checked != PH_OK) {
+        client->was_heard = true; /* a retry would get the same server */
+        return checked;
+    }
     /* A server that refuses a request may close before it has read all of it: its answer says more. */
     int sent = send_request(client, request, err);
     client->was_heard = sent == PH_OK;

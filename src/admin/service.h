@@ -5,8 +5,8 @@
  * Whoever may open the socket (mode 0600, in a directory of mode 0700) and is root or the server's own user may do
  * everything; others are closed without a word.
  *
- * The protocol. The server speaks first:
- *     {"posthouse":"0.1.0"}
+ * The protocol. The server speaks first, with its version:
+ *     {"posthouse":"0.2.0"}
  * A client that sees the connection end before that was not heard. A request is one line and then octets:
  *     {"operation":"user add","arguments":{"user":"a@example.org"},"octets":7}
  *     secret!

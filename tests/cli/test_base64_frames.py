@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Attachments are stored decoded in a finalized SQLite store, and as release 0.1.0 stored them in any other."""
+"""Attachments are stored decoded in a finalized SQLite store, and as release 65c5c32 stored them in any other."""
 
 import base64
 import contextlib
@@ -90,7 +90,7 @@ def test_an_older_store_keeps_its_format_until_it_is_finalized():
         server.stop()
         assert rows(server, "PRAGMA user_version") == [(5,)]
 
-        assert b"older releases can no longer open it" in server.cli("schema", "finalize").stdout
+        assert b"65c5c32 of 0.1.0 can no longer open it" in server.cli("schema", "finalize").stdout
         assert rows(server, "PRAGMA user_version") == [(7,)]
         assert b"finalize" not in server.cli("schema", "check").stderr
         server.start()

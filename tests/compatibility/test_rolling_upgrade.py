@@ -1,13 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A server of release 65c5c32 keeps working next to a current one, until `schema finalize` locks it out."""
+"""A server of a release keeps working next to a current one, until `schema finalize` (65c5c32) or a hold (c0b48e1) locks it out."""
 
 import base64
 import contextlib
-import os
-import pathlib
 import random
 import re
-import subprocess
 import time
 
 import pytest
@@ -15,29 +12,22 @@ import stores
 from scenario import ALICE, PASSWORD, connect_jmap, message
 from support.account import Account
 from support.imap import Client
-from support.posthouse import BINARY
+from support.releases import FIRST, SECOND, release_binary
 
 pytestmark = pytest.mark.long
 
-RELEASE = "65c5c32"
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 WAIT_SECONDS = 120
 ATTACHMENT = base64.encodebytes(random.Random(1).randbytes(30_000)).replace(b"\n", b"\r\n")
 
 
 @pytest.fixture(scope="module")
-def old_binary():
-    """POSTHOUSE_RELEASE_BIN, or a build from the git history that later runs reuse."""
-    if "POSTHOUSE_RELEASE_BIN" in os.environ:
-        return pathlib.Path(os.environ["POSTHOUSE_RELEASE_BIN"])
-    tree = pathlib.Path.home() / ".cache/posthouse/releases" / RELEASE
-    binary = tree / "build/release/posthouse"
-    if not binary.exists():
-        tree.mkdir(parents=True, exist_ok=True)
-        archive = subprocess.run(["git", "-C", ROOT, "archive", RELEASE], check=True, stdout=subprocess.PIPE).stdout
-        subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-        subprocess.run(["tools/build", "--cassandra", "release", "posthouse"], cwd=tree, check=True)
-    return binary
+def first_binary():
+    return release_binary(FIRST)
+
+
+@pytest.fixture(scope="module")
+def second_binary():
+    return release_binary(SECOND)
 
 
 @pytest.fixture(scope="module")
@@ -117,34 +107,17 @@ class Inbox:
             await_value(lambda: read_imap(server), self.is_read)
 
 
-def test_going_back_on_sqlite_works_until_the_store_is_finalized(old_binary):
-    with contextlib.closing(stores.make_server({}, old_binary)) as server:
-        account = Account(server, ALICE, PASSWORD)
-        server.start().domain_add(ALICE.split("@")[1])
-        server.user_add(ALICE, PASSWORD)
-        server.stop()
-        server.binary = BINARY
-        server.start()
-        account.deliver(message("new", ATTACHMENT))
-        server.stop()
-        server.binary = old_binary
-        server.start()
-        account.assert_holds(message("new", ATTACHMENT))
-        server.stop()
-
-        server.binary = BINARY
-        server.cli("schema", "finalize")
-        server.binary = old_binary
-        for command in (["serve"], ["check", "--repair"], ["schema", "upgrade"]):
-            refused = server.cli(*command, check=False)
-            assert refused.returncode != 0 and b"schema version 7" in refused.stderr, command
+def assert_locked_out(old):
+    for command in (["serve"], ["user", "list"], ["schema", "upgrade"]):
+        refused = old.cli(*command, check=False)
+        assert refused.returncode != 0 and b"profile" in refused.stderr, command
 
 
 @pytest.mark.parametrize("profile", ["deferred", "lwt", "lwt-free"])
-def test_a_rolling_upgrade(old_binary, cassandra, profile):
+def test_a_rolling_upgrade_from_the_first_release(first_binary, cassandra, profile):
     settings = cassandra.settings(profile, cassandra.new_keyspace_name())
     inbox = Inbox()
-    with contextlib.closing(stores.make_server(settings, old_binary)) as old, contextlib.closing(stores.make_server(settings)) as new:
+    with contextlib.closing(stores.make_server(settings, first_binary)) as old, contextlib.closing(stores.make_server(settings)) as new:
         old.cli("schema", "create", "--replication", f"{stores.DATACENTER}=1", timeout=600)
         old.start().domain_add(ALICE.split("@")[1])
         old.user_add(ALICE, PASSWORD)
@@ -170,9 +143,40 @@ def test_a_rolling_upgrade(old_binary, cassandra, profile):
         inbox.change(new, "finalized")
         inbox.check(new)
 
-        for command in (["serve"], ["user", "list"], ["schema", "upgrade"]):
-            refused = old.cli(*command, check=False)
-            assert refused.returncode != 0 and b"profile" in refused.stderr, command
+        assert_locked_out(old)
         new.restart()
+        inbox.check(new)
+        new.cli("check", "--wait", "1", timeout=300)
+
+
+@pytest.mark.parametrize("profile", ["deferred", "lwt", "lwt-free"])
+def test_a_rolling_upgrade_from_the_second_release(second_binary, cassandra, profile):
+    """It needs no schema command."""
+    settings = cassandra.settings(profile, cassandra.new_keyspace_name())
+    inbox = Inbox()
+    with contextlib.closing(stores.make_server(settings, second_binary)) as old, contextlib.closing(stores.make_server(settings)) as new:
+        old.cli("schema", "create", "--replication", f"{stores.DATACENTER}=1", timeout=600)
+        old.start().domain_add(ALICE.split("@")[1])
+        old.user_add(ALICE, PASSWORD)
+        inbox.change(old, "before")
+
+        checked = new.cli("schema", "check", timeout=300)
+        assert b"schema upgrade" not in checked.stdout + checked.stderr
+        assert b"already finalized" in new.cli("schema", "finalize", timeout=300).stdout
+        new.start()
+        for name, server in (("new", new), ("old", old), ("new-again", new)):
+            inbox.change(server, name)
+            inbox.check(old, new)
+
+        new.stop()
+        inbox.change(old.restart(), "gone-back")
+        inbox.check(old, new.start())
+
+        hold = ("hold", "add", ALICE, "--reason", "test")
+        refused = new.cli(*hold, check=False, timeout=300)
+        assert refused.returncode != 0 and b"ignores holds" in refused.stderr
+        old.stop()
+        new.cli(*hold, timeout=300)
+        assert_locked_out(old)
         inbox.check(new)
         new.cli("check", "--wait", "1", timeout=300)

@@ -27,11 +27,13 @@ from scenario import (
 )
 from support.account import Account
 from support.imap import Client
+from support.mirror import Machine
 
 
 # RELEASE/STORE, and RELEASE/STORE/backup for the backup of a SQLite store.
 STORES = [f"{release}/{name}" for release in stores.release_names() for name in stores.store_names(release)]
 STORES += [f"{name}/backup" for name in STORES if "/sqlite" in name]
+SCHEMAS = {"65c5c32/sqlite": 5, "c0b48e1/sqlite-upgraded": 6, "c0b48e1/sqlite": 7}
 
 
 @pytest.fixture(scope="module")
@@ -46,7 +48,7 @@ def cassandra():
         yield connection
 
 
-def start_after_upgrade(server):
+def start_on_keyspace(server):
     """Starts the new version as an administrator does: with `schema upgrade` only if the server asks for it."""
     try:
         server.start()
@@ -94,7 +96,10 @@ def upgraded(request, store, recorded, recording, kind):
         if store.endswith("/backup"):
             server.cli("backup", "--verify", recorded / "backup")
             server.cli("restore", recorded / "backup")
-        start_after_upgrade(server)
+        if kind in stores.KEYSPACES:
+            start_on_keyspace(server)
+        else:
+            server.start()  # a SQLite store needs no step
         yield server
     if kind in stores.KEYSPACES:  # each table makes the next one slower to create
         request.getfixturevalue("cassandra").session.execute(f"DROP KEYSPACE {server.config['cassandra']['keyspace']}")
@@ -225,11 +230,43 @@ def test_a_released_account_keeps_its_directory_link(store, upgraded):
     features.check_directory_link(upgraded)
 
 
-@pytest.mark.parametrize(("store", "schema"), [("65c5c32/sqlite", 5), ("c0b48e1/sqlite-upgraded", 6), ("c0b48e1/sqlite", 7)])
+def read_schema(directory):
+    with contextlib.closing(sqlite3.connect(directory / "posthouse.db")) as database:
+        return database.execute("PRAGMA user_version").fetchone()[0]
+
+
+@pytest.mark.parametrize(("store", "schema"), SCHEMAS.items())
 def test_each_released_sqlite_schema_is_recorded(store, schema, recorded, tmp_path):
-    shutil.copytree(recorded / "data", tmp_path / "data")
-    with contextlib.closing(sqlite3.connect(tmp_path / "data/posthouse.db")) as database:
-        assert database.execute("PRAGMA user_version").fetchone()[0] == schema
+    assert read_schema(shutil.copytree(recorded / "data", tmp_path / "data")) == schema
+
+
+@pytest.mark.parametrize("command", ["user list", "check --full", "schema check", "schema upgrade", f"deliver {ALICE}"])
+@pytest.mark.parametrize(("store", "schema"), SCHEMAS.items())
+def test_any_command_can_be_the_first_after_an_upgrade_and_none_finalizes(store, schema, command, recorded):
+    with contextlib.closing(stores.server_on_copy(recorded, None, {})) as server:
+        server.cli(*command.split(), stdin=message("first"))
+        assert read_schema(server.data_dir) == schema
+
+
+@pytest.mark.parametrize("store", SCHEMAS)
+def test_an_upgraded_site_continues_its_backups_and_gets_a_mirror(store, recorded, recording, tmp_path):
+    with contextlib.closing(Machine(stores.sqlite_settings())) as primary, contextlib.closing(Machine()) as mirror:
+        shutil.copytree(recorded / "data", primary.data_dir, dirs_exist_ok=True)
+        primary.write_config()
+        backup = shutil.copytree(recorded / "backup", tmp_path / "backup")
+        before = len(primary.json("backup", "--list", backup))
+        primary.cli("backup", backup, "--keep", "9")
+        primary.cli("backup", "--verify", backup)
+        assert len(primary.json("backup", "--list", backup)) == before + 1
+
+        mirror.point_at(primary.admin_port)
+        mirror.token_path.write_bytes(primary.start().cli("token", "create", "standby", "--scope", "mirror").stdout)
+        mirror.run("mirror")
+        mirror.catch_up()
+        primary.stop()
+        mirror.cli("mirror", "promote")
+        mirror.await_exit()
+        assert snapshot.read_pop3(mirror.start(), ALICE) == recording["snapshot"]["pop3"][ALICE]
 
 
 @pytest.mark.parametrize("release", stores.release_names())

@@ -65,9 +65,7 @@ static int ask_source(void *ctx, struct ph_bytes request, ph_migration_write *wr
     pass->has_source_failed |= result != PH_OK;
     json_decref(answer);
     ph_spool_fini(&content);
-    return result == PH_EINVALID && strstr(err->text, "no such operation") != NULL
-               ? ph_fail(err, result, "its server is an older version: restart it with this one")
-               : result;
+    return result;
 }
 
 static int ask_source_from_target(void *ctx, struct ph_bytes request, ph_migration_write *write,

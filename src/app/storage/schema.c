@@ -14,7 +14,7 @@ static int finalize_sqlite(const char *directory, ph_sqlite_schema_each *each, v
     }
     if (result == PH_OK) {
         each(was_finalized ? "the store is already finalized"
-                           : "the store is finalized: older releases can no longer open it",
+                           : "the store is finalized: build 65c5c32 of 0.1.0 can no longer open it",
              NULL, ctx);
     }
     return result;
@@ -26,8 +26,8 @@ static void advise_on_sqlite(const char *directory, const struct ph_app_schema_r
     struct ph_error ignored = {0}; /* the check has reported what the store lacks */
     if (ph_sqlite_is_finalized(directory, &is_finalized, &ignored) == PH_OK && !is_finalized) {
         request->advise(
-            "the store is not finalized, so large attachments take more CPU: once you no longer need the older "
-            "release, stop the server and run `posthouse schema finalize`",
+            "the store is not finalized, so large attachments take more CPU: once you will not go back to build "
+            "65c5c32 of 0.1.0, stop the server and run `posthouse schema finalize` (docs/start/upgrade.md)",
             ctx);
     }
 }

@@ -22,7 +22,7 @@ struct ph_db;
 struct ph_codec_options {
     bool compress_headers; /* with the newest dictionary */
     bool compress_bodies;
-    /* Release 0.1.0 cannot read base64 frames. They are written if the store is finalized at opening, or once KEYSPACE is. */
+    /* Release 65c5c32 cannot read base64 frames. They are written if the store is finalized at opening, or once KEYSPACE is. */
     bool is_finalized;
     const struct ph_db *keyspace;   /* may be NULL */
     const struct ph_cipher *cipher; /* borrowed; NULL: the store is not encrypted */

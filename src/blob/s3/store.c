@@ -90,7 +90,7 @@ static int put_item(struct ph_s3_store *store, struct ph_blob_item *item, struct
     return store->layout->put(store, item, key, err);
 }
 
-/* Release 0.1.0 cannot read a joined message, and may share the keyspace until that is finalized. */
+/* Release 65c5c32 cannot read a joined message, and may share the keyspace until that is finalized. */
 static bool can_join(const struct ph_s3_store *store, const struct ph_blob_item *items, unsigned count)
 {
     return store->layout->joins_small_messages && ph_db_finalized_us(store->db) != 0 &&

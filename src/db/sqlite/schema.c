@@ -2,7 +2,7 @@
 /*
  * The tables, and what says that a file is ours: application_id, and user_version as the version of the schema.
  *
- * A new store gets everything in one transaction. One of an older version is refused until it has been upgraded
+ * A new store gets everything in one transaction. No release wrote a version below 5. Such a store is refused until it has been upgraded
  * (ph_sqlite_schema_upgrade): what it lacks is looked for table by table and column by column, so what was interrupted, or
  * done by hand, is only completed. A newer one is refused, because an older program would break its rules. So the version rises also where rows
  * alone come to mean something that an older program does not know. Since 5: header and body of a message may be one blob, a message needs

@@ -223,17 +223,16 @@ static int ignore_item(void *ctx, json_t *item, struct ph_error *err)
 
 static const struct ph_admin_sink no_report = {.item = ignore_item};
 
-/* Reads when the source's last erasure began; 0 if never. A running server of an earlier release does not know the operation. */
+/* Reads when the source's last erasure began; 0 if never. */
 static int ask_erasure(struct run *run, uint64_t *out_erased_ms, struct ph_error *err)
 {
     json_t *answer = NULL;
-    struct ph_error cause = {0};
     const int result = ph_channel_ask(run->pass.source, "erase",
                                       json_pack("{s:b, s:b}", "dry-run", true, "state_only", true), NULL,
-                                      &no_report, &answer, &cause);
+                                      &no_report, &answer, err);
     *out_erased_ms = (uint64_t)json_integer_value(json_object_get(answer, "erased_ms"));
     json_decref(answer);
-    return result == PH_OK || result == PH_EINVALID ? PH_OK : ph_fail(err, result, "%s", cause.text);
+    return result;
 }
 
 /* Repeats each erasure of the source in the copy, once a pass has removed the same mail there. */
