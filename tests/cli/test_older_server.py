@@ -36,5 +36,5 @@ def test_an_older_server_gets_no_request_that_it_could_misread(offline, version,
         request = pool.submit(answer_once, listener, version)
         result = offline.cli(*command.split(), check=False)
         assert bool(request.result()) == is_sent
-    assert result.returncode == (0 if is_sent else 75), result.stderr
+    assert result.returncode == (0 if is_sent else 69), result.stderr
     assert is_sent or b"the running server is version 0.1.0" in result.stderr

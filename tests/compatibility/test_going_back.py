@@ -70,7 +70,7 @@ def test_a_server_that_was_not_restarted_gets_only_safe_commands(server):
     server.binary = BINARY
     for command in (["user", "remove", ALICE, "--dry-run"], ["token", "create", "one", "--scope", "read", "--domain", "example.org"]):
         refused = server.cli(*command, check=False)
-        assert refused.returncode == 75 and b"the running server is version 0.1.0" in refused.stderr, command
+        assert refused.returncode == 69 and b"the running server is version 0.1.0" in refused.stderr, command
     for command in ("status", "health", "metrics"):
         server.cli(command)
     server.deliver(AFTER, ALICE)
