@@ -58,6 +58,7 @@ def test_files_are_where_they_belong(machine):
     assert machine.text("dpkg-query", "-W", "-f", "${Conffiles}", "posthouse").split()[::2] == [
         "/etc/fail2ban/filter.d/posthouse.conf", "/etc/init.d/posthouse", "/etc/logrotate.d/posthouse"]
     assert machine.text("dpkg", "-V", "posthouse") == ""
+    assert machine.exists("/usr/share/doc/posthouse/docs/start/upgrade.md")
     machine.run("posthouse", "check-config")
     machine.run("logrotate", "--debug", "/etc/logrotate.d/posthouse")
     machine.run("logrotate", "--force", "/etc/logrotate.d/posthouse")
