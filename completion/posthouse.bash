@@ -57,6 +57,7 @@ _posthouse() {
         ["user remove"]=" --yes --dry-run --force"
         ["user leave"]=" --yes --dry-run --forward --force"
         ["user lockdown"]=" --dry-run"
+        ["user list"]=" --long"
         ["user passwd"]=" --password-stdin --revoke-tokens"
         ["user set"]=" --protocols --display-name --networks --oidc-subject"
         ["user rename"]=" --no-alias"

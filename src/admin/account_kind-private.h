@@ -29,7 +29,7 @@ struct ph_account_kind {
     const char *name;   /* its member in `user show` */
     const char *tables; /* of both engines, in lower case */
     unsigned events;    /* of enum ph_account_event */
-    int variant;        /* for functions that several kinds share */
+    unsigned variant;   /* for functions that several kinds share */
     ph_kind_step *list;
     ph_kind_step *remove;
     ph_kind_step *move;

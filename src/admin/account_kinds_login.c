@@ -345,7 +345,7 @@ static int list_references(struct ph_kind_run *run)
 {
     const int result = find_references(run);
     for (const struct ph_reference *at = run->references; result == PH_OK && at != NULL; at = at->next) {
-        if ((int)at->mapping.type == run->kind->variant) {
+        if (at->mapping.type == run->kind->variant) {
             json_array_append_new(run->value, ph_op_string(at->mapping.source));
         }
     }
@@ -356,7 +356,7 @@ static int remove_references(struct ph_kind_run *run)
 {
     int result = find_references(run);
     for (const struct ph_reference *at = run->references; result == PH_OK && at != NULL; at = at->next) {
-        result = (int)at->mapping.type == run->kind->variant
+        result = at->mapping.type == run->kind->variant
                      ? ph_reference_remove(run->admin->accounts, &at->mapping, run->err)
                      : PH_OK;
     }
