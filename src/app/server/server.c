@@ -281,9 +281,9 @@ static void stop_by_signal(void *ctx, int number)
     if (has_store && serves_mail(server)) {
         ph_tasks_stop(server->tasks);
     }
-    ph_pickup_stop(server->sendmail_spool.pickup);
     ph_server_inbound_stop(&server->inbound);
-    pthread_mutex_lock(&server->reload_lock); /* a reload may be creating what these two stop */
+    pthread_mutex_lock(&server->reload_lock); /* the start or a reload may be creating what these stop */
+    ph_pickup_stop(server->sendmail_spool.pickup);
     ph_server_milters_stop(&server->milters);
     ph_server_outbound_stop(&server->outbound);
     pthread_mutex_unlock(&server->reload_lock);

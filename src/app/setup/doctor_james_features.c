@@ -81,7 +81,7 @@ static const struct feature features[] = {
         .select = {.table = "droplist", .columns = "*", .rows_max = PH_DOCTOR_JAMES_SAMPLE},
         .what = "drop list entries",
         .why = "Posthouse accepts mail from the senders that James's drop lists block.",
-        .remedy = "block these senders in the MTA that receives your mail; see docs/tasks/postfix.md",
+        .remedy = "block these senders with posthouse sender block; see docs/tasks/policy.md",
     },
     {
         .select = {.table = "user", .columns = "name, authorized_users"},
