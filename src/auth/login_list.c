@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/split.h"
 
 enum { IPV6_CLIENT_BYTES = 8 };
 
@@ -107,14 +108,6 @@ struct ph_bytes ph_login_list_format(const struct ph_login_list *list, struct ph
     return copy;
 }
 
-/* Returns the text before the next SEPARATOR, and removes both from REST. */
-static struct ph_bytes take(struct ph_bytes *rest, uint8_t separator)
-{
-    const struct ph_bytes part = ph_bytes_first(*rest, ph_bytes_find(*rest, separator));
-    *rest = ph_bytes_from(*rest, part.len + 1);
-    return part;
-}
-
 static struct ph_address parse_peer(struct ph_bytes word)
 {
     struct ph_address peer = {.family = PH_ADDRESS_UNIX};
@@ -132,12 +125,12 @@ static struct ph_address parse_peer(struct ph_bytes word)
 void ph_login_list_parse(struct ph_login_list *list, struct ph_bytes text, uint64_t since_ms)
 {
     for (size_t i = 0; i < PH_LOGIN_LIST_MAX && text.len > 0; i++) {
-        struct ph_bytes line = take(&text, '\n');
+        struct ph_bytes line = ph_bytes_split(&text, '\n');
         struct ph_login_entry entry = {0};
-        const bool has_times = ph_bytes_to_u64(take(&line, ' '), &entry.first_ms) &&
-                               ph_bytes_to_u64(take(&line, ' '), &entry.last_ms);
-        const struct ph_bytes address = take(&line, ' ');
-        entry.protocol = take(&line, ' ');
+        const bool has_times = ph_bytes_to_u64(ph_bytes_split(&line, ' '), &entry.first_ms) &&
+                               ph_bytes_to_u64(ph_bytes_split(&line, ' '), &entry.last_ms);
+        const struct ph_bytes address = ph_bytes_split(&line, ' ');
+        entry.protocol = ph_bytes_split(&line, ' ');
         entry.credential = line;
         if (has_times && entry.last_ms >= since_ms && entry.credential.len > 0) {
             entry.peer = parse_peer(address);

@@ -5,14 +5,9 @@
  */
 #include "auth/sasl_bearer.h"
 
-enum { SEPARATOR = 1 };
+#include "base/split.h"
 
-static struct ph_bytes next_field(struct ph_bytes *rest, uint8_t separator)
-{
-    const struct ph_bytes field = ph_bytes_first(*rest, ph_bytes_find(*rest, separator));
-    *rest = ph_bytes_from(*rest, field.len + 1);
-    return field;
-}
+enum { SEPARATOR = 1 };
 
 /* Unknown keys are ignored. An empty `auth` asks for the error challenge (RFC 7628 section 4.3). */
 static int parse_pairs(struct ph_bytes rest, struct ph_arena *arena, struct ph_sasl_bearer *out,
@@ -20,7 +15,7 @@ static int parse_pairs(struct ph_bytes rest, struct ph_arena *arena, struct ph_s
 {
     bool has_auth = false;
     while (rest.len > 0) {
-        const struct ph_bytes pair = next_field(&rest, SEPARATOR);
+        const struct ph_bytes pair = ph_bytes_split(&rest, SEPARATOR);
         if (ph_bytes_starts(pair, PH_BYTES("user=")) && out->user.len == 0) {
             out->user = ph_arena_bytes(arena, ph_bytes_from(pair, 5));
         } else if (ph_bytes_starts(pair, PH_BYTES("auth="))) {
@@ -54,9 +49,9 @@ int ph_sasl_oauthbearer_parse(struct ph_bytes message, struct ph_arena *arena, s
                               struct ph_error *err)
 {
     *out = (struct ph_sasl_bearer){0};
-    struct ph_bytes header = next_field(&message, SEPARATOR);
-    const struct ph_bytes binding = next_field(&header, ',');
-    const struct ph_bytes name = next_field(&header, ',');
+    struct ph_bytes header = ph_bytes_split(&message, SEPARATOR);
+    const struct ph_bytes binding = ph_bytes_split(&header, ',');
+    const struct ph_bytes name = ph_bytes_split(&header, ',');
     if (!ph_bytes_eq(binding, PH_BYTES("n")) && !ph_bytes_eq(binding, PH_BYTES("y"))) {
         return ph_fail(err, PH_EINVALID, "OAUTHBEARER: expected a GS2 header without channel binding");
     }

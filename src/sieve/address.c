@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "sieve/address.h"
 
+#include "base/split.h"
 #include "base/utf8.h"
 #include "sieve/field.h"
 #include "sieve/text.h"
@@ -162,14 +163,6 @@ void ph_sieve_put_local_part(struct ph_buf *out, struct ph_bytes local)
     ph_buf_byte(out, '"');
 }
 
-/* Takes the text before the next SEPARATOR off *REST, and the separator too. */
-static struct ph_bytes split(struct ph_bytes *rest, uint8_t separator)
-{
-    struct ph_bytes first = ph_bytes_first(*rest, ph_bytes_find(*rest, separator));
-    *rest = ph_bytes_from(*rest, first.len + 1);
-    return first;
-}
-
 static const char *percent_decode(struct ph_bytes *text, struct ph_arena *arena)
 {
     uint8_t *decoded = ph_arena_alloc(arena, text->len + 1);
@@ -243,7 +236,7 @@ static const char *add_field(struct ph_sieve_mailto *mailto, struct ph_bytes val
                              struct ph_arena *arena)
 {
     static const char *const roles[] = {[PH_SIEVE_TO] = "to", [PH_SIEVE_CC] = "cc", [PH_SIEVE_BCC] = "bcc"};
-    struct ph_bytes name = split(&value, '=');
+    struct ph_bytes name = ph_bytes_split(&value, '=');
     if (percent_decode(&name, arena) != NULL || !ph_sieve_is_field_name(name)) {
         return "invalid header field name";
     }
@@ -278,10 +271,10 @@ const char *ph_sieve_mailto_parse(struct ph_bytes uri, struct ph_arena *arena,
         return "it is too long";
     }
     struct ph_bytes rest = ph_bytes_from(uri, sizeof "mailto:" - 1);
-    const char *cause = add_recipients(out_mailto, split(&rest, '?'), PH_SIEVE_TO, arena);
+    const char *cause = add_recipients(out_mailto, ph_bytes_split(&rest, '?'), PH_SIEVE_TO, arena);
     struct ph_buf fields = PH_BUF(PH_SIEVE_MAILTO_BYTES_MAX);
     while (cause == NULL && rest.len > 0) {
-        cause = add_field(out_mailto, split(&rest, '&'), &fields, arena);
+        cause = add_field(out_mailto, ph_bytes_split(&rest, '&'), &fields, arena);
     }
     cause = fields.has_overflowed ? "it is too long" : cause;
     out_mailto->fields = ph_bytes_of(ph_arena_strdup(arena, ph_buf_view(&fields)), fields.len);

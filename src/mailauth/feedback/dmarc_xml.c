@@ -9,6 +9,12 @@
 #include "base/buf.h"
 #include "mailauth/feedback/report.h"
 
+/* Expat 2.9 added these and deprecated the older ones, which are wide enough for any report. */
+#if XML_MAJOR_VERSION == 2 && XML_MINOR_VERSION < 9
+#define XML_GetCurrentByteIndex64 XML_GetCurrentByteIndex
+#define XML_GetCurrentLineNumber64 XML_GetCurrentLineNumber
+#endif
+
 /* Expat stores every distinct name and buffers a whole tag. NAMES_MAX and PIECE_BYTES bound that memory. */
 enum { DEPTH_MAX = 32, NAMES_MAX = 1000000, PIECE_BYTES = 65536, VALUE_BYTES_MAX = 1024 };
 
@@ -282,7 +288,7 @@ static void XMLCALL on_end(void *ctx, const XML_Char *name)
     case RECORD: end_record(reader); break;
     case FEEDBACK:
         reader->is_complete = true;
-        reader->end_offset = (size_t)XML_GetCurrentByteIndex(reader->parser);
+        reader->end_offset = (size_t)XML_GetCurrentByteIndex64(reader->parser);
         stop(reader, NULL);
         break;
     default: break;
@@ -324,7 +330,7 @@ static int feed(struct reader *reader, struct ph_bytes xml, struct ph_error *err
                               ? "the document is incomplete"
                               : XML_ErrorString(code);
     return ph_fail(err, reader->is_report ? PH_EINVALID : PH_ENOTFOUND, "XML line %lu: %s",
-                   (unsigned long)XML_GetCurrentLineNumber(reader->parser), problem);
+                   (unsigned long)XML_GetCurrentLineNumber64(reader->parser), problem);
 }
 
 /* REST is what follows the report. Other trailing data is harmless. */

@@ -1,15 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "migrate/format/courier_keywords.h"
 
+#include "base/split.h"
 #include "migrate/format/dovecot_keywords.h"
-
-static struct ph_bytes next_line(struct ph_bytes *rest)
-{
-    size_t end = ph_bytes_find(*rest, '\n');
-    struct ph_bytes line = ph_bytes_first(*rest, end);
-    *rest = ph_bytes_from(*rest, end + 1);
-    return line;
-}
 
 static void put_word(struct ph_buf *words, struct ph_bytes word)
 {
@@ -25,7 +18,7 @@ void ph_courier_keywords_begin(struct ph_courier_keywords *list, struct ph_bytes
     list->broken = 0;
     list->rest = text;
     struct ph_bytes line;
-    while (list->rest.len > 0 && (line = next_line(&list->rest)).len > 0) {
+    while (list->rest.len > 0 && (line = ph_bytes_split(&list->rest, '\n')).len > 0) {
         if (list->count < PH_COURIER_KEYWORDS_MAX) {
             list->names[list->count++] = line;
         } else {
@@ -38,7 +31,7 @@ bool ph_courier_keywords_next(struct ph_courier_keywords *list, struct ph_bytes 
                               struct ph_buf *words)
 {
     while (list->rest.len > 0) {
-        struct ph_bytes line = next_line(&list->rest);
+        struct ph_bytes line = ph_bytes_split(&list->rest, '\n');
         size_t end = ph_bytes_find(line, ':');
         struct ph_bytes numbers = ph_bytes_from(line, end + 1);
         bool is_right = end > 0 && end < line.len;
@@ -79,6 +72,6 @@ void ph_courier_keywords_words(struct ph_bytes text, struct ph_buf *words)
 {
     ph_buf_clear(words);
     while (text.len > 0) {
-        put_word(words, next_line(&text));
+        put_word(words, ph_bytes_split(&text, '\n'));
     }
 }
