@@ -170,23 +170,31 @@ static void assert_passes(SSL *from, SSL *to)
     assert_int_equal(octet, 'x');
 }
 
+/* GROUP is the client's only key exchange, or NULL for its defaults. */
+static void expect_session_without_keys(struct ph_tls_context *tls, int version, const char *group)
+{
+    SSL *client = new_client(NULL, version);
+    assert_true(group == NULL || SSL_set1_groups_list(client, group) == 1);
+    SSL *server = meet(tls, client);
+    /* From OpenSSL 3.5 on the default is ML-KEM, in which the server has no private key. */
+    assert_true(group == NULL || has_private_key(server));
+    ph_tls_session_forget_exchange(server);
+    assert_int_equal(ERR_peek_error(), 0);
+    assert_false(has_private_key(server));
+    assert_true(version == TLS1_2_VERSION || SSL_key_update(client, SSL_KEY_UPDATE_REQUESTED) == 1);
+    assert_passes(client, server);
+    assert_passes(server, client);
+    SSL_free(server);
+    SSL_free(client);
+}
+
 static void test_a_session_goes_on_without_its_ephemeral_keys(void **state)
 {
     struct fixture *f = *state;
     struct ph_tls_context *tls = ph_test_tls_context(f->directory, (const char *const[]){"first", NULL});
-    for (int version = TLS1_2_VERSION; version <= TLS1_3_VERSION; version++) {
-        SSL *client = new_client(NULL, version);
-        SSL *server = meet(tls, client);
-        assert_true(has_private_key(server) || version == TLS1_2_VERSION);
-        ph_tls_session_forget_exchange(server);
-        assert_int_equal(ERR_peek_error(), 0);
-        assert_false(has_private_key(server));
-        assert_true(version == TLS1_2_VERSION || SSL_key_update(client, SSL_KEY_UPDATE_REQUESTED) == 1);
-        assert_passes(client, server);
-        assert_passes(server, client);
-        SSL_free(server);
-        SSL_free(client);
-    }
+    expect_session_without_keys(tls, TLS1_2_VERSION, NULL);
+    expect_session_without_keys(tls, TLS1_3_VERSION, NULL);
+    expect_session_without_keys(tls, TLS1_3_VERSION, "X25519");
     ph_tls_context_unref(&tls);
 }
 

@@ -79,7 +79,8 @@ static bool reads_own_result(const char *step, const char *plan)
     snprintf(materialized, sizeof materialized, "MATERIALIZE %.*s\n", len, name);
     snprintf(coroutine, sizeof coroutine, "CO-ROUTINE %.*s\n", len, name);
     return strstr(plan, materialized) != NULL || strstr(plan, coroutine) != NULL ||
-           strstr(step, "CONSTANT ROW") != NULL || starts(name, "pragma_");
+           strstr(step, "CONSTANT ROW") != NULL || strstr(step, "-ROW VALUES CLAUSE") != NULL ||
+           starts(name, "pragma_");
 }
 
 static unsigned cost_of_step(const char *step, const char *plan)
