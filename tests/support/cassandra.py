@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A node of Apache Cassandra for tests: the jars of Maven Central, run by Java 17, with a configuration and a directory of
+"""A node of Apache Cassandra for tests: the jars of Maven Central, run by Java 17 or 21, with a configuration and a directory of
 its own. No container, no installation, nothing outside the directory.
 
 `Node` starts in about four seconds on an idle core, because it is set for tests: the quick compiler alone, no JMX unless
@@ -23,6 +23,7 @@ from support import maven
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 POM = ROOT / "tools" / "cassandra-pom.xml"
 CACHE = ROOT / "build" / "cassandra"
+JAVA_HOMES = pathlib.Path("/usr/lib/jvm")
 START_SECONDS = 270  # four on an idle machine; one that builds at the same time is given more
 STOP_SECONDS = 60
 
@@ -118,14 +119,15 @@ def jars(version=VERSION):
 
 
 def java():
-    """Java 17, which is what Cassandra 5.0 supports best; a machine may have others beside it."""
-    for path in ("/usr/lib/jvm/java-17-openjdk-amd64/bin/java", "/usr/lib/jvm/java-17-openjdk-arm64/bin/java"):
-        if os.access(path, os.X_OK):
-            return path
-    path = shutil.which("java")
-    if path is None:
-        raise RuntimeError("there is no Java: tools/packages.txt lists what the tests need")
-    return path
+    """Returns Java 17, which Cassandra 5.0 supports, or else 21. Java 24 removed the security manager that Cassandra needs."""
+    default = pathlib.Path(shutil.which("java") or "/usr/bin/java").resolve().parent.parent
+    homes = [*filter(None, [os.environ.get("JAVA_HOME")]), *sorted(JAVA_HOMES.glob("*")), default]
+    for version in (17, 21):
+        for home in map(pathlib.Path, homes):
+            release = home / "release"
+            if release.is_file() and f'JAVA_VERSION="{version}' in release.read_text(encoding="utf-8"):
+                return str(home / "bin" / "java")
+    raise RuntimeError(f"Cassandra needs Java 17 or 21, and neither is in JAVA_HOME, {JAVA_HOMES} or PATH. Install one of them.")
 
 
 def free_ports(count):
@@ -239,6 +241,7 @@ class Node:
             "cassandra.skip_sync": "true" if not self.is_measured else "false",
             "java.net.preferIPv4Stack": "true",
             "jdk.attach.allowAttachSelf": "true",
+            "java.security.manager": "allow",  # Cassandra installs one, which Java 21 refuses by default
         }
         if self.jmx_port is not None:
             properties["cassandra.jmx.local.port"] = str(self.jmx_port)
