@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real messages: those that CPython's own email tests have collected (Debian's libpython3.11-testsuite)."""
+"""Real messages: those that CPython's own email tests have collected (Debian's libpython3.N-testsuite)."""
 
 import functools
 import glob
@@ -15,7 +15,7 @@ def real_messages():
     """{name: message} in CRLF form, each with its last line ended."""
     found = {pathlib.Path(path).stem: complete(to_crlf(pathlib.Path(path).read_bytes()))
              for path in sorted(glob.glob(PATTERN))}
-    assert len(found) >= 40, f"{PATTERN}: install libpython3.11-testsuite"
+    assert len(found) >= 40, f"{PATTERN}: install Python's test suite, which tools/packages.txt lists"
     return found
 
 
