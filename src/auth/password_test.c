@@ -12,6 +12,8 @@
 #include <sodium.h>
 #include <cmocka.h>
 
+#include "base/test_qemu.h"
+
 static const struct ph_password_cost cheap = {.memory_kib = 64, .passes = 1};
 
 static int verify(const char *hash, const char *password)
@@ -77,6 +79,7 @@ static rlim_t data_bytes(void)
 static void no_memory_is_not_another_password(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("RLIMIT_DATA");
     char hash[PH_PASSWORD_HASH_MAX];
     struct ph_password_cost cost = {.memory_kib = 65536, .passes = 1};
     assert_int_equal(ph_password_hash(PH_BYTES("pencil"), &cost, hash, NULL), PH_OK);

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "base/test_qemu.h"
 #include "net/guest.h"
 #include "net/net-private.h"
 #include "net/test_echo.h"
@@ -72,6 +73,7 @@ static void ask(struct ph_test_client *client, const char *line, const char *ans
 
 static void test_list(void **state)
 {
+    PH_SKIP_UNDER_QEMU("byte counts in TCP_INFO");
     struct fixture *f = *state;
     struct ph_connection list[4];
     ask(&f->client, "login alice\r\n", "ok");

@@ -112,6 +112,21 @@ def test_a_model_test_in_c_gets_no_second_try(program, function, again):
     assert (len(result.failures), result.again) == (1, again)
 
 
+def test_a_test_that_qemu_cannot_run_is_listed_with_the_reason():
+    task = Task("unit:arm64", [], [], results.read_meson)
+    results.meson_log(task).parent.mkdir(parents=True)
+    output = "[ RUN      ] filters\n[  REASON  ] qemu-user has no seccomp\n[  SKIPPED ] filters\n"
+    results.meson_log(task).write_text(json.dumps({"name": "sandbox_test", "result": "OK", "stdout": output}))
+    result = results.read_meson(task, 0, "")
+    assert (result.passed, result.skips) == (0, ["arm64 sandbox_test: filters: qemu-user has no seccomp"])
+
+
+def test_every_task_of_a_step_finds_what_it_needs():
+    for step in suites.select(suites.TIERS, []):
+        tasks = commands.make_tasks([step], commands.Depth(), None)
+        assert {need for task in tasks for need in task.needs} <= {task.name for task in tasks}, step.name
+
+
 def test_a_checker_failure_in_the_second_try_is_kept():
     first = Result(failures=["a"], again=["a"])
     assert not retry.settle(first, Result(failures=["b"]))

@@ -3,6 +3,7 @@
 
 import dataclasses
 import os
+import re
 import shlex
 import subprocess
 
@@ -16,6 +17,7 @@ from testrun.task import BUILD, ROOT, Task
 
 PYTHON = "/usr/bin/python3"
 FUZZ_SECONDS = 2
+IN_DEBIAN13 = "tools/in-debian13"
 # Suites that mostly wait run this many of their files in parallel, each with its own servers.
 PROCESSES = {"cassandra": 3, "cli": 3, "clients": 3, "migration": 2, "faults": 2, "hostile": 2, "wire": 2, "outbound": 3}
 # The marks that divide a suite into steps. Other steps of the release build take the whole suite.
@@ -24,6 +26,7 @@ MARKS = {
     "cli:release": "not peer", "cli:peers": "peer",
     "compatibility:release": "not peer", "compatibility:peers": "peer",
     "cluster:founding": "founding", "cluster:release": "not founding",
+    "cli:debian13": "not peer", "wire:debian13": "not peer",
 }  # fmt: skip
 
 
@@ -47,8 +50,11 @@ def sanitizer_env(kind: str, reports: object = None) -> dict[str, str]:
     }.get(kind, {})
 
 
-def sanitizer_prefix(kind: str) -> list[str]:
-    """ThreadSanitizer cannot place its shadow memory if addresses are randomized too widely."""
+def prefix_of(kind: str) -> list[str]:
+    """Returns the words in front of a command that runs the tests of a build."""
+    if kind == "debian13":
+        return [IN_DEBIAN13]
+    # ThreadSanitizer cannot place its shadow memory if addresses are randomized too widely.
     prefix = ["setarch", "-R"]
     try:
         return prefix if kind == "tsan" and subprocess.run([*prefix, "true"], capture_output=True).returncode == 0 else []
@@ -58,6 +64,8 @@ def sanitizer_prefix(kind: str) -> list[str]:
 
 def build_task(kind: str) -> Task:
     command = ["tools/build", "--cassandra=quick", kind]
+    if kind == "debian13":
+        return Task("build:debian13", [IN_DEBIAN13, *command], ["debian13:fetch"], read_build, is_build=True)
     return Task(f"build:{kind}", command, [], read_build, env={"FUZZ_OPTIMIZATION": "0"}, is_build=True)
 
 
@@ -67,13 +75,15 @@ def meson_task(name: str, needs: list[str], options: list[str], stall_s: int, en
     wrapper = shlex.join([str(ROOT / "tools" / "run-watched"), str(stall_s)])
     command = ["meson", "test", "-C", f"build/{kind}", "--no-rebuild", "--logbase", suite, "-t", "0", "--wrapper", wrapper]
     # Meson prints a line only when a program ends, and the wrapper already watches each program.
-    return Task(name, sanitizer_prefix(kind) + command + options, needs, read_meson, 8 * stall_s, env)
+    return Task(name, prefix_of(kind) + command + options, needs, read_meson, 8 * stall_s, env)
 
 
 def unit_task(kind: str, depth: Depth, node: Node | None) -> Task:
     """Only the release build uses NODE: two builds would share keyspaces, and the driver is not instrumented."""
     env = sanitizer_env(kind) | ({"POSTHOUSE_TEST_LONG": "1"} if depth.is_long else {})
-    stall_s = 900 if depth.is_long else 300
+    stall_s = 900 if depth.is_long or kind == "arm64" else 300
+    if kind == "arm64":
+        env["POSTHOUSE_TEST_QEMU"] = "1"
     if kind != "release" or node is None:
         return meson_task(f"unit:{kind}", [f"build:{kind}"], ["--num-processes", "2", "--no-suite", "cassandra"], stall_s, env)
     env["POSTHOUSE_TEST_CASSANDRA"] = f"{node.address}:{node.port}"
@@ -91,7 +101,7 @@ def cargo_task() -> Task:
 
 
 def marks_of(step: Step, depth: Depth) -> list[str]:
-    if step.build != "release":
+    if step.build in suites.SANITIZED_BUILDS:
         return [] if depth.is_thorough else [step.build]
     marks = [MARKS[step.name]] if step.name in MARKS else []
     return marks + ([] if depth.is_thorough else ["not thorough"]) + (["not slow"] if depth.is_fast else [])
@@ -100,9 +110,10 @@ def marks_of(step: Step, depth: Depth) -> list[str]:
 def pytest_task(step: Step, depth: Depth) -> Task:
     task = Task(step.name, [], [] if step.suite == "tools" else [f"build:{step.build}"], read_pytest)
     task.env = sanitizer_env(step.build, task.reports)
-    task.env |= {"POSTHOUSE_BIN": str(BUILD / step.build / "posthouse"), "POSTHOUSE_BUILD": step.build}
+    kind = "release" if step.build in suites.PORTS else step.build
+    task.env |= {"POSTHOUSE_BIN": str(BUILD / step.build / "posthouse"), "POSTHOUSE_BUILD": kind}
     timeout_s = 900 if step.suite in ("cluster", "drills") else 300  # each test starts several servers or Cassandra nodes
-    if step.build == "release":
+    if kind == "release":
         task.env["POSTHOUSE_STRESS_SECONDS"] = os.environ.get("POSTHOUSE_STRESS_SECONDS", "4" if depth.is_fast else "10")
     if depth.is_long:
         timeout_s = 2400
@@ -110,7 +121,7 @@ def pytest_task(step: Step, depth: Depth) -> Task:
     # pytest prints a character after each test. Its timeout comes first, because it names the test that hangs.
     task.stall_s = max(1800, timeout_s + 600)
     task.command = [
-        *sanitizer_prefix(step.build), PYTHON, "-m", "pytest", "-q", "-ra", "--durations=25", f"--timeout={timeout_s}",
+        *prefix_of(step.build), PYTHON, "-m", "pytest", "-q", "-ra", "--durations=25", f"--timeout={timeout_s}",
         f"--junitxml={task.log.with_suffix('.xml')}", f"tests/{step.suite}",
     ]  # fmt: skip
     if marks := marks_of(step, depth):
@@ -146,6 +157,12 @@ def check_tasks() -> list[Task]:
     return [Task(f"checks:{path.name}", [f"tools/{path.name}"], ["build:release"], read_single, env=binary) for path in paths]
 
 
+def package_names_task() -> Task:
+    """Checks that Debian 13 has a package for each line of the list, also in the sections that are not installed there."""
+    sections = re.findall(r"^\[(\w+)\]", (ROOT / "tools" / "packages.txt").read_text(encoding="utf-8"), re.M)
+    return Task("checks:debian13", [IN_DEBIAN13, "tools/install-packages", "--names", *sections], ["debian13:fetch"], read_single)
+
+
 def fuzz_tasks() -> list[Task]:
     command = ["tools/run-fuzz", "--no-build", "--seconds", str(FUZZ_SECONDS), "--only"]
     names = [path.stem for path in sorted((ROOT / "src").rglob("fuzz_*.c"))]
@@ -154,8 +171,10 @@ def fuzz_tasks() -> list[Task]:
 
 
 def tasks_of(step: Step, depth: Depth, node: Node | None) -> list[Task]:
-    if step.name == "unit:driver":
-        return [cargo_task()]
+    if step.build in suites.PORTS:
+        depth = Depth()  # the long tests vary inputs, not the system, and run on the release build
+    if single := {"unit:driver": cargo_task, "checks:debian13": package_names_task}.get(step.name):
+        return [single()]
     match step.suite:
         case "lint":
             return [Task(step.name, ["tools/lint"], [], read_single)]
@@ -180,5 +199,8 @@ def make_tasks(steps: list[Step], depth: Depth, node: Node | None) -> list[Task]
     downloads = {"cassandra:fetch": jars, "james:fetch": james.fetch, "s3:fetch": s3.program}
     preparations = [build_task(step.part) for step in suites.STEPS if step.suite == "build"]
     preparations += [Task(name, fetch, [], read_build) for name, fetch in downloads.items()]
+    install = [IN_DEBIAN13, "tools/install-packages", "build", "cassandra", "test"]
+    preparations.append(Task("debian13:fetch", install, [], read_build))
     wanted = {need for task in tests for need in task.needs}
+    wanted |= {need for task in preparations if task.name in wanted for need in task.needs}
     return [task for task in preparations if task.name in wanted] + tests

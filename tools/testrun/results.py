@@ -8,6 +8,7 @@ from xml.etree import ElementTree
 
 from support import checkers
 
+from testrun.suites import SANITIZED_BUILDS
 from testrun.task import BUILD, ROOT, Result, Task
 
 TAIL_LINES = 60
@@ -57,7 +58,8 @@ def read_meson(task: Task, status: int, output: str) -> Result:
         failed = [name for name in started if name not in passed and name not in skipped]
         result.passed += len(passed)
         result.durations[f"{task.name} {run['name'].split(' / ')[-1]}"] = run.get("duration", 0.0)
-        result.skips += [f"{kind} {run['name']}: {name}" for name in sorted(skipped)]
+        reasons = dict(re.findall(r"^\[ RUN      \] (\S+)\n\[  REASON  \]( .*)", out, re.M))  # see src/base/test_qemu.h
+        result.skips += [f"{kind} {run['name']}: {name}" + (f":{reasons[name]}" if name in reasons else "") for name in sorted(skipped)]
         if run["result"] != "OK" and not failed:
             failed = [f"({run['result'].lower()})"]
         elif not started:
@@ -65,8 +67,8 @@ def read_meson(task: Task, status: int, output: str) -> Result:
             result.passed += 1
         if failed:
             names = [f"{kind} {run['name']}: {name}" for name in failed]
-            # In the other builds, the failure may be a sanitizer's report.
-            is_final = kind != "release" or any(map(MODEL_TEST.search, names))
+            # In these builds, the failure may be a sanitizer's report.
+            is_final = kind in SANITIZED_BUILDS or any(map(MODEL_TEST.search, names))
             result.failures += names
             if is_final:
                 result.final += names

@@ -5,6 +5,8 @@ import dataclasses
 
 # `make test` runs the first tier, .ci/run adds the second, and `make test-all` runs all three.
 TIERS = ["test", "ci", "all"]
+SANITIZED_BUILDS = ["asan", "tsan", "fuzz"]
+PORTS = ["debian13", "arm64"]  # builds for other systems
 
 
 @dataclasses.dataclass(frozen=True)
@@ -26,7 +28,7 @@ class Step:
 
     @property
     def build(self) -> str:
-        return self.part if self.part in ("asan", "tsan", "fuzz") else "release"
+        return self.part if self.part in SANITIZED_BUILDS + PORTS else "release"
 
 
 # In the order in which they start. Within a tier the longest come first, so that both processors stay busy to the end.
@@ -58,6 +60,9 @@ STEPS = [
     Step("tools:sources", "ci", 30, "lint"),
     Step("build:tsan", "all", 400),
     Step("build:fuzz", "all", 400, "fuzz"),
+    Step("build:debian13", "all", 600, "ports"),
+    Step("build:arm64", "all", 350, "ports"),
+    Step("unit:arm64", "all", 400, "ports"),
     Step("packaging:release", "all", 700, "peers deb"),
     Step("directory:release", "all", 100, "samba"),
     Step("cli:asan", "all", 250, "peers"),
@@ -68,6 +73,10 @@ STEPS = [
     Step("outbound:tsan", "all", 150, "peers"),
     Step("unit:driver", "all", 200),
     Step("sqlite:current", "all", 200),
+    Step("cli:debian13", "all", 550, "ports"),
+    Step("unit:debian13", "all", 100, "ports"),
+    Step("wire:debian13", "all", 150, "ports"),
+    Step("checks:debian13", "all", 10, "ports"),
     Step("fuzz:fuzz", "all", 250, "fuzz"),
 ]
 SUITES = list(dict.fromkeys(step.suite for step in STEPS if step.suite != "build"))

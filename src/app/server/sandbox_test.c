@@ -24,6 +24,8 @@
 
 #include <cmocka.h>
 
+#include "base/test_qemu.h"
+
 #define CHECK(condition)                                                                     \
     do {                                                                                     \
         if (!(condition)) {                                                                  \
@@ -116,6 +118,7 @@ static int try_paths(const char *directory)
 static void test_files_outside_are_out_of_reach(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("Landlock");
     char directory[64];
     make_tree(directory);
     int status = in_child(try_paths, directory);
@@ -155,6 +158,7 @@ static int try_etc(const char *directory)
 static void test_outgoing_connections_do_not_open_all_of_etc(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("Landlock");
     char directory[64];
     make_tree(directory);
     int status = in_child(try_etc, directory);
@@ -199,6 +203,7 @@ static int try_mode_relay(const char *directory)
 static void test_only_a_server_that_sends_may_connect(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("Landlock or seccomp");
     char directory[64];
     make_tree(directory);
     int off = in_child(try_mode_off, directory);
@@ -241,6 +246,7 @@ static int try_calls(const char *directory)
 static void test_calls_that_a_server_never_makes_are_refused(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("seccomp");
     char directory[64];
     make_tree(directory);
     int status = in_child(try_calls, directory);
@@ -268,6 +274,7 @@ static int try_to_connect(const char *directory)
 static void test_connections_to_elsewhere_are_made_where_the_store_is_there(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("seccomp");
     int status = in_child(try_to_connect, "");
     assert_true(WIFEXITED(status));
     assert_int_equal(WEXITSTATUS(status), 0);
@@ -284,6 +291,7 @@ static int try_kill(const char *directory)
 static void test_or_end_the_process(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("seccomp");
     int status = in_child(try_kill, "");
     assert_true(WIFSIGNALED(status));
     assert_int_equal(WTERMSIG(status), SIGSYS);
@@ -306,6 +314,7 @@ static int try_charsets(const char *directory)
 static void test_charsets_are_there(void **state)
 {
     (void)state;
+    PH_SKIP_UNDER_QEMU("seccomp");
     assert_int_equal(in_child(try_charsets, ""), 0);
 }
 
