@@ -74,9 +74,9 @@ STEPS = [
     Step("outbound:tsan", "all", 150, "peers"),
     Step("unit:driver", "all", 200),
     Step("sqlite:current", "all", 200),
-    Step("cli:debian13", "all", 400, "ports"),
-    Step("unit:debian13", "all", 150, "ports"),
-    Step("wire:debian13", "all", 180, "ports"),
+    Step("cli:debian13", "all", 550, "ports"),
+    Step("unit:debian13", "all", 100, "ports"),
+    Step("wire:debian13", "all", 150, "ports"),
     Step("checks:debian13", "all", 10, "ports"),
     Step("fuzz:fuzz", "all", 250, "fuzz"),
 ]
