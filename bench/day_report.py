@@ -74,8 +74,8 @@ def headline(results: dict[str, Any]) -> str:
     ours, peer = results["sites"].values()
     cpu, memory = (f"{ours['fixed'][key] / peer['fixed'][key]:.0%}" for key in ("cpu_ms", "pss_kib"))
     return (
-        f"On a [working day](docs/reference/performance.md#a-working-day) of {results['size']['accounts']:,} accounts, Posthouse takes {cpu} "
-        f"of the CPU and {memory} of the memory of\nPostfix, Dovecot, Pigeonhole, OpenDKIM and OpenDMARC together, and carries "
+        f"On a [working day](docs/reference/performance.md#a-working-day) of {results['size']['accounts']:,} accounts, Posthouse takes "
+        f"{cpu} of the CPU and {memory} of the memory of\nPostfix, Dovecot, Pigeonhole, OpenDKIM and OpenDMARC together, and carries "
         f"{ours['highest'] / peer['highest']:.1f} times their load."
     )
 

@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Relays mail from smtp-source to smtp-sink through Posthouse and through Postfix, and compares rate and CPU per message.
 
-tools/run-bench runs this too. Postfix needs root. A full run updates docs/reference/performance.md; all figures go to build/bench-relay.json.
+tools/run-bench runs this too. Postfix needs root. A full run updates docs/reference/performance.md;
+all figures go to build/bench-relay.json.
 """
 
 import argparse

@@ -64,7 +64,8 @@ def test_one_user_is_restored_on_a_cluster(keyspace, site):  # in this order: th
     alice.work()  # the restore must neither undo these moves nor duplicate the moved messages
     alice.check()
 
-    preview, restore = (line.replace("/backup/mail", "/var/backups/posthouse") for line in commands("tasks/restore.md", "Restoring one user")[:2])
+    lines = commands("tasks/restore.md", "Restoring one user")[:2]
+    preview, restore = (line.replace("/backup/mail", "/var/backups/posthouse") for line in lines)
     assert ALICE in restore
     first.shell(preview)
     alice.check()
