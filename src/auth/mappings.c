@@ -405,8 +405,10 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
             result = has_forward(accounts, mapping->source, arena, &keeps_a_copy, err);
         }
         if (result == PH_OK && !keeps_a_copy) {
-            result = ph_fail(err, PH_EINVALID, "%.*s cannot be mapped only to itself",
-                             (int)mapping->source.len, (const char *)mapping->source.ptr);
+            result = ph_fail(
+                err, PH_EINVALID, "%.*s cannot be mapped only to itself%s", (int)mapping->source.len,
+                (const char *)mapping->source.ptr,
+                mapping->type == PH_MAPPING_FORWARD ? ": to keep a copy, add the other target first" : "");
         }
     }
     return result;

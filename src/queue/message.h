@@ -45,10 +45,11 @@ struct ph_queue_recipient {
 
 /* Why the server itself holds a message. The values are stored. */
 enum ph_hold {
-    PH_HOLD_NONE, /* also for a hold by an administrator, or because the account has lost its access */
+    PH_HOLD_NONE, /* also for a hold by an administrator */
     PH_HOLD_LIMIT,
     PH_HOLD_QUARANTINE,
     PH_HOLD_JOURNAL, /* a journal copy that cannot be delivered */
+    PH_HOLD_ACCOUNT, /* the account had lost its access */
 };
 
 /* The values are stored. */

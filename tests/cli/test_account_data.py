@@ -120,6 +120,39 @@ def test_scheduled_mail_is_held(site, command):
     assert [item["state"] for item in site.queue()] == ["held"]
 
 
+def test_a_hold_keeps_its_reason(site):
+    site.add(ANN, BOB)
+    for user in (ANN, BOB):
+        site.schedule(user, "friend@example.net", "later", 3600)
+    site.run("queue", "hold", "--user", BOB)
+    for user in (ANN, BOB):
+        site.run("user", "suspend", user)
+        site.run("user", "resume", user)
+    site.server.restart()
+    assert {item["user"]: item["hold"] for item in site.queue()} == {ANN: "account", BOB: "administrator"}
+    site.run("queue", "release", "--user", ANN)
+    site.run("queue", "hold", "--user", ANN)
+    assert [item["hold"] for item in site.queue()] == ["administrator"] * 2
+
+
+@pytest.mark.parametrize("command", ["leave", "lockdown"])
+def test_the_output_says_what_was_done(site, command):
+    site.add(ANN)
+    site.app_password(ANN)
+    site.put_script(ANN, 'redirect "thief@example.net";')
+    stopped = ["Sieve scripts are kept but deactivated, because of:", "redirects     to: thief@example.net, script: rules"]
+    assert site.run("user", command, ANN).splitlines()[1:] == ["Removed from the account:", "app_passwords phone", *stopped]
+    assert site.run("user", command, ANN).splitlines()[1:] == stopped
+    assert "script: rules, active: no" in site.run("user", "show", ANN)
+
+
+def test_a_forward_that_keeps_a_copy(site):
+    site.add(ANN, BOB)
+    assert "add the other target first" in site.refusal("alias", "add", "--type", "forward", ANN, ANN)
+    site.run("alias", "import", "-", stdin=f"{ANN} {BOB}, {ANN}\n".encode())
+    assert site.receive(ANN) == 250 and site.inbox(ANN) == site.inbox(BOB) == ["hello"]
+
+
 def test_scheduled_mail_is_not_listed_as_removed(site):
     site.add(ANN, BOB)
     site.app_password(BOB)
@@ -136,6 +169,20 @@ def test_the_postmaster_is_protected(make_site):
     site.server.alias_add(BOARD, ANN)
     assert all("smtp.postmaster" in site.refusal("user", command, ANN) for command in ("remove", "leave"))
     site.run("user", "remove", ANN, "--force")
+
+
+@pytest.mark.parametrize(("postmaster", "user", "options", "warns"), [
+    (ANN, ANN, ["--no-alias"], True),
+    (ANN, ANN, [], False),
+    (BOARD, ANN, ["--no-alias"], False),  # the alias follows the user
+    ("", "postmaster@example.org", ["--no-alias"], True),
+])
+def test_a_rename_warns_if_the_postmaster_is_lost(make_site, postmaster, user, options, warns):
+    site = make_site(smtp={"postmaster": postmaster})
+    site.add(user)
+    site.server.alias_add(BOARD, user)
+    assert (b"smtp.postmaster" in site.server.cli("user", "rename", user, CY, *options).stderr) == warns
+    assert site.receive("postmaster@example.org") == (550 if warns else 250)
 
 
 def test_what_an_earlier_release_left_is_found(site):

@@ -132,13 +132,14 @@ def test_a_warning_in_another_language(limits_set, size, amounts):
     long_line, padding = "ü" * 2000, " größer" * 30
     text = first_warning(limits_set, size, warning_from='"Büro, Süd" <hilfe@example.org>',
                          warning_subject="{percent} % {used}/{limit}" + padding,
-                         warning_text="Bcc: {user}\n\n.\n\t{percent} % {used}/{limit} {{user}\n" + long_line)
+                         warning_text="Bcc: {user}\n\n.\n\t{percent} % {used}/{limit} {{user} {{x}} {{{percent}}}\n" + long_line)
     assert text.isascii() and max(map(len, text.split(b"\r\n"))) <= 998
     warning = email.message_from_bytes(text, policy=email.policy.default)
     [sender] = warning["From"].addresses
     assert (sender.display_name, sender.addr_spec) == ("Büro, Süd", "hilfe@example.org")
     assert (warning["Subject"], warning["Bcc"], warning["Return-Path"]) == (amounts + padding, None, "<>")
-    assert warning.get_content().splitlines() == [f"Bcc: {USER}", "", ".", f"\t{amounts} {{user}}", long_line]
+    braces = "{user} {x} {" + amounts.split()[0] + "}"
+    assert warning.get_content().splitlines() == [f"Bcc: {USER}", "", ".", f"\t{amounts} {braces}", long_line]
 
 
 def test_each_part_of_the_warning_is_optional():

@@ -82,7 +82,7 @@ def test_no_listing_passes_on_control_characters(site):
 def test_text_cannot_forge_rows_or_columns_in_a_pipe(site):
     [line] = site.lines("deleted", "list", USER)
     assert line.count("\t") == 5 and line.endswith("column")
-    assert {line.count("\t") for line in site.lines("history", USER)} == {10}
+    assert {line.count("\t") for line in site.lines("history", USER)} == {12}
 
 
 def test_data_is_exact_in_a_pipe_and_in_json(site):
@@ -110,6 +110,13 @@ def test_a_terminal_gets_plain_words(site):
     assert "\tis there\t" in site.lines("history", USER, message["id"])[-1]
     assert {"bytes", "indexed"} <= set(shown(site, "index", "status").split())
     assert {"octets", "made"} <= set(site.cli("index", "status").stdout.decode().split())
+
+
+def test_a_backup_shows_bytes_on_a_terminal(offline):
+    offline.add_alice()
+    directory = str(offline.directory / "backup")
+    assert {"bytes", "new_bytes"} <= set(shown(offline, "backup", directory).split())
+    assert {"octets", "new_octets"} <= set(offline.cli("backup", directory, "--incremental").stdout.decode().split())
 
 
 def test_status_is_short_on_a_terminal(site):

@@ -186,6 +186,18 @@ def test_a_sender_cannot_control_the_terminal(server):
     assert code == 0 and b"REASON" in table and table.count(b"?[2J???") == 2
 
 
+def test_a_reader_other_than_the_owner_is_named(server):
+    message = new_id()
+    record(server, 2, "read", message, user=USER, protocol="imap", by="bob@example.org", credential="password")
+    record(server, 1, "read", message, user=USER, protocol="imap", credential="support:help@example.org")
+    rows = [line.split("\t")[-2:] for line in server.lines("history", USER) if message in line]
+    assert rows == [["bob@example.org", "password"], ["", "support:help@example.org"]]
+    traced = "\n".join(server.lines("trace", message))
+    assert " by=bob@example.org " in traced and " credential=support:help@example.org" in traced
+    table = on_terminal(["--config", server.config_path, "history", USER], [])[1]
+    assert b"CREDENTIAL" in table and b"support:help@example.org" in table
+
+
 def test_mistakes_are_explained(offline):
     offline.domain_add("example.org")
 

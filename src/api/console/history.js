@@ -6,7 +6,7 @@ import { filters, pagedList, pageSize } from "./list.js";
 import { brief, detail, element, note, time } from "./page.js";
 import { ask, get, path } from "./server.js";
 import { may } from "./session.js";
-import { EVENT_NAMES, eventBadge } from "./trace.js";
+import { actor, EVENT_NAMES, eventBadge } from "./trace.js";
 
 const FILTERED_EVENTS = 2000;
 const HOUR_MS = 3600000;
@@ -62,7 +62,7 @@ export async function events(context) {
         ["Event", (one) => [eventBadge(one.event), " ", brief(one.to_mailbox ? `${one.mailbox} → ${one.to_mailbox}` : one.mailbox, 80), detail(brief(one.reason))]],
         ["Sender", (one) => brief(one.sender, 80)],
         ["Recipient", (one) => brief(one.recipient ?? one.to)],
-        ["Client", (one) => [one.protocol, detail(one.remote)]],
+        ["Client", (one) => [one.protocol, detail([one.remote, actor(one)].filter(Boolean).join(" · "))]],
       ],
     })];
 }

@@ -33,12 +33,15 @@ function byRecipient(events) {
 
 const outcome = (events) => (events.findLast((one) => EVENTS.get(one.event)) ?? events.at(-1)).event;
 
+// Names who acted, unless it was the owner of the mailbox.
+export const actor = (event) => [event.by && `by ${event.by}`, event.credential?.startsWith("support:") && event.credential].filter(Boolean).join(", ");
+
 function step(event, recipient, message) {
   const about = [
     event.mailbox && (event.to_mailbox ? `From ${event.mailbox} to ${event.to_mailbox}` : `Mailbox ${event.mailbox}`),
     event.to && event.to !== recipient && `addressed to ${event.to}`,
     event.sender !== undefined && event.sender !== message.sender && `sender ${event.sender || "<>"}`,
-    event.by && `by ${event.by}`, event.protocol, event.remote, event.server && `on ${event.server}`,
+    actor(event), event.protocol, event.remote, event.server && `on ${event.server}`,
   ].filter(Boolean).join(" · ");
   return element("li", { class: EVENTS.get(event.event) || "note" }, element("strong", {}, capitalized(event.event)), time(event.time, "", true),
     event.reason && element("div", { class: "reason" }, brief(event.reason, 400)), detail(brief(about, 400)));

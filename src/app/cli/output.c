@@ -203,7 +203,7 @@ static void write_title(struct ph_bytes key, char out[PH_OUTPUT_LABEL_BYTES])
 
 void ph_output_table(FILE *out, const char *keys, const json_t *rows)
 {
-    enum { COLUMNS_MAX = 12 };
+    enum { COLUMNS_MAX = 16 };
     struct ph_bytes names[COLUMNS_MAX];
     char titles[COLUMNS_MAX][PH_OUTPUT_LABEL_BYTES];
     int widths[COLUMNS_MAX];

@@ -29,10 +29,24 @@ static void print_line(FILE *out, const char *name, json_t *value)
     fputc('\n', out);
 }
 
+/* `active` is left out, because it is the state before the command. */
+static void print_stopped_redirects(FILE *out, const json_t *redirects)
+{
+    fputs("Sieve scripts are kept but deactivated, because of:\n", out);
+    for (size_t i = 0; i < json_array_size(redirects); i++) {
+        json_t *redirect = json_copy(json_array_get(redirects, i));
+        json_object_del(redirect, "active");
+        print_line(out, "redirects", redirect);
+        json_decref(redirect);
+    }
+}
+
 void ph_output_account(FILE *out, const json_t *result)
 {
     const char *notice = json_string_value(json_object_get(result, "notice"));
     json_t *held = json_object_get(result, "held_messages");
+    const json_t *stopped =
+        notice == NULL ? NULL : json_object_get(result, "redirects"); /* `user show` has no notice */
     const char *name;
     json_t *value;
     if (notice != NULL) {
@@ -42,13 +56,16 @@ void ph_output_account(FILE *out, const json_t *result)
     json_object_foreach((json_t *)result, name, value)
     {
         const bool is_empty = json_is_null(value) || (json_is_object(value) && json_object_size(value) == 0);
-        for (size_t i = 0; i < json_array_size(value); i++) {
+        for (size_t i = 0; value != stopped && i < json_array_size(value); i++) {
             print_line(out, name, json_array_get(value, i));
         }
         if (!json_is_array(value) && !is_empty && value != held && strcmp(name, "notice") != 0 &&
             strcmp(name, "warning") != 0) {
             print_line(out, name, value);
         }
+    }
+    if (json_array_size(stopped) > 0) {
+        print_stopped_redirects(out, stopped);
     }
     if (held != NULL) {
         fputs("Kept in the outbound queue until `queue delete` or `queue release`:\n", out);

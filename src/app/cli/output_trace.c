@@ -30,10 +30,17 @@ static struct ph_bytes sender_of(const json_t *object)
 static void print_event(FILE *out, const json_t *event, const json_t *message)
 {
     static const char *const members[][2] = {
-        {" to=", "to"},           {" user=", "user"},         {" recipient=", "recipient"},
-        {" mailbox=", "mailbox"}, {" to_user=", "to_user"},   {" to_mailbox=", "to_mailbox"},
-        {" by=", "by"},           {" protocol=", "protocol"}, {" remote=", "remote"},
+        {" to=", "to"},
+        {" user=", "user"},
+        {" recipient=", "recipient"},
+        {" mailbox=", "mailbox"},
+        {" to_user=", "to_user"},
+        {" to_mailbox=", "to_mailbox"},
+        {" by=", "by"},
+        {" protocol=", "protocol"},
+        {" remote=", "remote"},
         {" server=", "server"},
+        {" credential=", "credential"},
     };
     const struct ph_bytes name = text_of(event, "event");
     print_text(out, "  ", text_of(event, "time"));

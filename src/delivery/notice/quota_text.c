@@ -62,6 +62,8 @@ static struct ph_bytes fill(struct ph_buf *out, struct ph_bytes text, const stru
             ph_buf_bytes(out, letter->user);
         } else if (take(&text, "{{")) {
             ph_buf_byte(out, '{');
+        } else if (take(&text, "}}")) {
+            ph_buf_byte(out, '}');
         } else if (text.ptr[0] == '{') {
             break;
         } else {

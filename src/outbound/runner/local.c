@@ -52,7 +52,7 @@ static bool hold_if_refused(struct ph_attempt *attempt)
         ph_queued_check_user(options->accounts, attempt->message, &reason) == PH_OK) {
         return false;
     }
-    const int result = ph_queue_act(options->queue, &attempt->message->id, PH_QUEUE_HOLD, &err);
+    const int result = ph_queue_act(options->queue, &attempt->message->id, PH_QUEUE_HOLD_ACCOUNT, &err);
     ph_report_error(attempt, "scheduled-mail-held", result == PH_OK ? &reason : &err);
     skip(attempt);
     return true;

@@ -32,6 +32,20 @@ static void put_notice(struct ph_operation *op, const char *notice)
         json_sprintf("%s%s", ph_op_flag(op, "dry-run") ? "Dry run; nothing was changed. " : "", notice));
 }
 
+/* Ends NOTICE with a heading if the result lists something that was removed. Redirects and held mail have their own. */
+static void put_notice_and_heading(struct ph_operation *op, const char *notice)
+{
+    bool has_removed = false;
+    const char *name;
+    json_t *value;
+    json_object_foreach(op->result, name, value)
+    {
+        has_removed |= !ph_bytes_has_word(PH_BYTES("held_messages redirects warning"), ph_bytes_str(name));
+    }
+    put_notice(op,
+               ph_arena_printf(&op->arena, "%s%s", notice, has_removed ? "\nRemoved from the account:" : ""));
+}
+
 static bool is_only_recipient(struct ph_operation *op, const char *address, struct ph_bytes user)
 {
     struct ph_targets targets;
@@ -41,26 +55,56 @@ static bool is_only_recipient(struct ph_operation *op, const char *address, stru
            targets.outside_count == 0 && targets.count == 1 && ph_bytes_eq(targets.list[0].user, user);
 }
 
+static bool has_postmaster(const struct ph_operation *op)
+{
+    return op->admin->postmaster != NULL && op->admin->postmaster[0] != '\0';
+}
+
+static bool gets_mail_of(struct ph_operation *op, const char *address, struct ph_bytes user)
+{
+    return ph_bytes_ieq(ph_bytes_str(address), user) || is_only_recipient(op, address, user);
+}
+
+const char *ph_op_postmaster_address(struct ph_operation *op, struct ph_bytes user)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    const char *address = has_postmaster(op) ? op->admin->postmaster : NULL;
+    if (address == NULL && ph_address_split(user, &local, &domain)) {
+        address = ph_arena_printf(&op->arena, "postmaster@%s", text_of(op, domain));
+    }
+    return address != NULL && gets_mail_of(op, address, user) ? address : NULL;
+}
+
+static void warn_of_postmaster(struct ph_operation *op, const char *address)
+{
+    ph_op_warn(
+        op,
+        ph_arena_printf(
+            &op->arena,
+            has_postmaster(op)
+                ? "the postmaster's mail for %s no longer reaches the user, and a new user of that name would get it: change smtp.postmaster and restart"
+                : "nobody else gets the mail for %s: add an alias, or set smtp.postmaster",
+            address));
+}
+
+void ph_op_warn_of_lost_postmaster(struct ph_operation *op, const char *address, struct ph_bytes user)
+{
+    if (address != NULL && !gets_mail_of(op, address, user)) {
+        warn_of_postmaster(op, address);
+    }
+}
+
 /* Every server must accept mail for postmaster (RFC 5321 section 4.5.1). */
 static int check_postmaster(struct ph_operation *op, struct ph_bytes user)
 {
-    const char *postmaster = op->admin->postmaster == NULL ? "" : op->admin->postmaster;
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    if (postmaster[0] != '\0' && !ph_op_flag(op, "force") &&
-        (ph_bytes_ieq(ph_bytes_str(postmaster), user) || is_only_recipient(op, postmaster, user))) {
+    const char *address = ph_op_postmaster_address(op, user);
+    if (address != NULL && !has_postmaster(op)) {
+        warn_of_postmaster(op, address);
+    } else if (address != NULL && !ph_op_flag(op, "force")) {
         return ph_fail(op->err, PH_EDENIED,
                        "%.120s gets the mail for postmaster: change smtp.postmaster first, or use --force",
                        text_of(op, user));
-    }
-    if (postmaster[0] == '\0' && ph_address_split(user, &local, &domain)) {
-        const char *address = ph_arena_printf(&op->arena, "postmaster@%s", text_of(op, domain));
-        ph_op_warn(op, is_only_recipient(op, address, user)
-                           ? ph_arena_printf(
-                                 &op->arena,
-                                 "nobody else gets the mail for %s: add an alias, or set smtp.postmaster",
-                                 address)
-                           : NULL);
     }
     return PH_OK;
 }
@@ -220,7 +264,7 @@ int ph_op_user_leave(struct ph_operation *op)
         result = ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user, PH_BYTES("1"),
                                       op->err);
     }
-    put_notice(
+    put_notice_and_heading(
         op, ph_arena_printf(
                 &op->arena,
                 "The user is suspended and keeps their mail. New mail for the address and its aliases %s%s.",
@@ -231,10 +275,11 @@ int ph_op_user_leave(struct ph_operation *op)
 int ph_op_user_lockdown(struct ph_operation *op)
 {
     struct ph_bytes user = {0};
-    const int result = take_user(op, &user);
-    put_notice(
+    int result = take_user(op, &user);
+    result = result == PH_OK ? end_access(op, user, PH_ACCOUNT_LOCKDOWN, "") : result;
+    put_notice_and_heading(
         op,
         "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`. "
         "If the user has a client certificate, revoke it too, or it logs in again.");
-    return result == PH_OK ? end_access(op, user, PH_ACCOUNT_LOCKDOWN, "") : result;
+    return result;
 }

@@ -330,7 +330,13 @@ int ph_op_user_rename(struct ph_operation *op)
     }
     /* A local alias would hide the directory entry that has the old address now. */
     const bool keeps_old_address = !is_in_directory && !ph_op_flag(op, "no-alias");
-    return result == PH_OK ? ph_op_rename_with_warning(op, from, to, keeps_old_address) : result;
+    const char *postmaster =
+        result == PH_OK && !keeps_old_address ? ph_op_postmaster_address(op, from) : NULL;
+    result = result == PH_OK ? ph_op_rename_with_warning(op, from, to, keeps_old_address) : result;
+    if (result == PH_OK) {
+        ph_op_warn_of_lost_postmaster(op, postmaster, to);
+    }
+    return result;
 }
 
 /* ---- Tokens and app passwords ---- */

@@ -10,6 +10,10 @@ ph_operation_run ph_op_user_show, ph_op_user_set, ph_op_user_suspend, ph_op_user
     ph_op_user_revoke_tokens, ph_op_user_locate;
 /* departure.c */
 ph_operation_run ph_op_user_remove, ph_op_user_leave, ph_op_user_lockdown;
+/* Returns smtp.postmaster, or without it postmaster@ at USER's domain, if USER alone gets that mail. Otherwise returns NULL. */
+const char *ph_op_postmaster_address(struct ph_operation *op, struct ph_bytes user);
+/* Warns if ADDRESS, which that function returned before a rename, does not lead to USER, the new name. */
+void ph_op_warn_of_lost_postmaster(struct ph_operation *op, const char *address, struct ph_bytes user);
 
 /* A dry run if the argument "dry-run" is given. */
 struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_bytes user);

@@ -49,7 +49,8 @@ static bool has_effect(const struct run *run, const struct ph_queue_message *mes
 {
     switch (run->action) {
     case PH_QUEUE_RETRY: return !message->is_held && message->not_before_us <= run->filter.now_us;
-    case PH_QUEUE_HOLD: return !message->is_held;
+    case PH_QUEUE_HOLD:
+    case PH_QUEUE_HOLD_ACCOUNT: return !message->is_held;
     case PH_QUEUE_RELEASE: return message->is_held;
     default: return true;
     }
@@ -103,8 +104,10 @@ static int choose(const struct ph_queue_message *message, const char *owner, voi
 
 static void add_to_history(const struct run *run, size_t at)
 {
-    static const char *const events[] = {
-        [PH_QUEUE_HOLD] = "held", [PH_QUEUE_RELEASE] = "released", [PH_QUEUE_DELETE] = "canceled"};
+    static const char *const events[] = {[PH_QUEUE_HOLD] = "held",
+                                         [PH_QUEUE_HOLD_ACCOUNT] = "held",
+                                         [PH_QUEUE_RELEASE] = "released",
+                                         [PH_QUEUE_DELETE] = "canceled"};
     const struct chosen *chosen = &run->chosen[at];
     const struct ph_by by = {.protocol = "admin", .trace = chosen->trace};
     const struct ph_history_event event = {.name = events[run->action],
@@ -282,7 +285,7 @@ int ph_op_queue_hold_user(struct ph_operation *op, struct ph_bytes user, const c
 {
     struct run *run = ph_arena_zalloc(&op->arena, sizeof *run);
     run->op = op;
-    run->action = PH_QUEUE_HOLD;
+    run->action = PH_QUEUE_HOLD_ACCOUNT;
     run->is_dry_run = is_dry_run;
     run->filter = (struct ph_op_queue_filter){.user = user,
                                               .subject = ph_op_subject_of(op->admin, user, &op->arena),

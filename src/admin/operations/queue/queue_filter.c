@@ -146,7 +146,8 @@ const char *ph_op_queue_refusal(const struct ph_op_queue_filter *filter,
                    ? NULL
                    : "the message has other recipients, so this needs rights for all domains";
     }
-    return action == PH_QUEUE_RELEASE && message->is_held && message->hold != PH_HOLD_NONE
+    return action == PH_QUEUE_RELEASE && message->is_held && message->hold != PH_HOLD_NONE &&
+                   message->hold != PH_HOLD_ACCOUNT
                ? "a sending limit or a filter holds the message, so this needs rights for all domains"
                : NULL;
 }

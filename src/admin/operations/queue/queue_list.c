@@ -42,15 +42,17 @@ static void describe_hold(struct ph_accounts *accounts, const struct ph_queue_me
         [PH_HOLD_LIMIT] = {"limit", "a sending limit was reached"},
         [PH_HOLD_QUARANTINE] = {"quarantine", "quarantined"},
         [PH_HOLD_JOURNAL] = {"journal", "the journal copy cannot be delivered"},
+        [PH_HOLD_ACCOUNT] = {"account", "the user was suspended or removed earlier"},
     };
     const char *hold = holds[message->hold][0];
     const char *reason = holds[message->hold][1];
     struct ph_bytes user;
     const bool exists = ph_queued_user(accounts, message, arena, &user);
-    if (message->hold == PH_HOLD_NONE && (!exists || ph_user_is_blocked(accounts, user))) {
+    const bool has_text = message->hold != PH_HOLD_NONE && message->hold != PH_HOLD_ACCOUNT;
+    if (!has_text && (!exists || ph_user_is_blocked(accounts, user))) {
         hold = "account";
         reason = exists ? "the user is suspended" : "the user was removed";
-    } else if (message->hold != PH_HOLD_NONE && message->origin.hold_text != NULL) {
+    } else if (has_text && message->origin.hold_text != NULL) {
         reason = ph_arena_printf(arena, "%s: %s", reason, message->origin.hold_text);
     }
     json_object_set_new(item, "hold", json_string(hold));
