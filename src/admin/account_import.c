@@ -3,13 +3,14 @@
 
 json_t *ph_account_import_counts(const struct ph_import_counts *counts)
 {
-    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "found",
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "found",
                      (json_int_t)counts->found, "octets", (json_int_t)counts->octets, "imported",
                      (json_int_t)counts->imported, "present", (json_int_t)counts->present, "gone",
                      (json_int_t)counts->gone, "failed", (json_int_t)counts->failed, "verified",
                      (json_int_t)counts->verified, "differing", (json_int_t)counts->differing, "renumbered",
                      (json_int_t)counts->renumbered, "uidls_lost", (json_int_t)counts->uidls_lost, "flagged",
-                     (json_int_t)counts->flagged, "removed", (json_int_t)counts->removed);
+                     (json_int_t)counts->flagged, "removed", (json_int_t)counts->removed, "new_uid_validity",
+                     (json_int_t)counts->renewed);
 }
 
 /* ---- The store ---- */
@@ -20,7 +21,13 @@ static int ask(const struct ph_account_import *import, const char *operation, js
     return import->ask(import->ask_ctx, operation, arguments, batch, NULL, out_result, err);
 }
 
-static int begin(void *ctx, const struct ph_import_folder *folder, bool *out_keeps_uids, struct ph_error *err)
+static uint64_t number_of(const json_t *object, const char *key)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, key));
+}
+
+static int begin(void *ctx, const struct ph_import_folder *folder, bool *out_keeps_uids,
+                 struct ph_import_counts *counts, struct ph_error *err)
 {
     const struct ph_account_import *import = ctx;
     json_t *result = NULL;
@@ -34,13 +41,46 @@ static int begin(void *ctx, const struct ph_import_folder *folder, bool *out_kee
                   (json_int_t)folder->origin, "dry_run", import->is_dry);
     int code = ask(import, "import begin", arguments, NULL, &result, err);
     *out_keeps_uids = json_is_true(json_object_get(result, "keeps_uids"));
+    counts->renewed = number_of(result, "new_uid_validity");
     json_decref(result);
     return code;
 }
 
-static uint64_t number_of(const json_t *object, const char *key)
+static int add_candidate(void *ctx, json_t *item, struct ph_error *err)
 {
-    return (uint64_t)json_integer_value(json_object_get(object, key));
+    struct ph_import_candidates *candidates = ctx;
+    struct ph_import_candidate one = {.date_s = json_integer_value(json_object_get(item, "date")),
+                                      .octets = number_of(item, "octets")};
+    const char *id = json_string_value(json_object_get(item, "id"));
+    if (id == NULL || ph_uuid_parse(ph_bytes_str(id), &one.id) != PH_OK) {
+        return ph_fail(err, PH_EINVALID, "the server listed a message without a valid id");
+    }
+    ph_array_push(&candidates->all, one);
+    return PH_OK;
+}
+
+static int list_candidates(void *ctx, const struct ph_import_folder *folder, struct ph_error *err)
+{
+    const struct ph_account_import *import = ctx;
+    const struct ph_admin_sink sink = {.ctx = folder->candidates, .item = add_candidate};
+    json_t *result = NULL;
+    json_t *arguments =
+        json_pack("{s:s, s:s%, s:b, s:b}", "user", import->user, "mailbox", folder->mailbox.ptr,
+                  folder->mailbox.len, "list_candidates", 1, "dry_run", 1);
+    const int code = import->ask(import->ask_ctx, "import begin", arguments, NULL, &sink, &result, err);
+    json_decref(result);
+    return code;
+}
+
+static json_t *offered_ids(const struct ph_import_candidates *candidates)
+{
+    json_t *ids = json_array();
+    for (size_t i = 0; i < candidates->offered.count; i++) {
+        char text[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(&candidates->all.items[candidates->offered.items[i]].id, text);
+        json_array_append_new(ids, json_string(text));
+    }
+    return ids;
 }
 
 /* A batch to an operation that takes one. The caller releases *OUT_RESULT. */
@@ -53,6 +93,11 @@ static int send_batch(const struct ph_account_import *import, const char *operat
         json_pack("{s:s, s:o, s:I, s:I, s:b, s:b, s:b}", "user", import->user, "mailbox", name,
                   "uid_validity", (json_int_t)folder->uid_validity, "origin", (json_int_t)folder->origin,
                   "dry_run", import->is_dry, "verify", import->wants_verify, "copies", import->adds_copies);
+    struct ph_import_candidates *candidates = folder->candidates;
+    const size_t offered = candidates == NULL ? 0 : candidates->offered.count;
+    if (offered > 0) {
+        json_object_set_new(arguments, "candidates", offered_ids(candidates));
+    }
     int code = ask(import, operation, arguments, batch, out_result, err);
     if (code == PH_OK) {
         const json_t *result = *out_result;
@@ -65,6 +110,11 @@ static int send_batch(const struct ph_account_import *import, const char *operat
         counts->renumbered = number_of(result, "renumbered");
         counts->uidls_lost = number_of(result, "uidls_lost");
         counts->flagged = number_of(result, "flagged");
+        counts->renewed = number_of(result, "new_uid_validity");
+        for (size_t i = 0; i < offered; i++) {
+            candidates->all.items[candidates->offered.items[i]].is_matched =
+                json_is_true(json_array_get(json_object_get(result, "matched"), i));
+        }
     }
     return code;
 }
@@ -177,7 +227,8 @@ static int can_file_into(void *ctx, struct ph_bytes mailbox, bool *out_can, stru
 
 struct ph_import_target ph_account_import_target(struct ph_account_import *import)
 {
-    return (struct ph_import_target){import, begin, put, look, sweep, subscribe, probe, can_file_into};
+    return (struct ph_import_target){import,    begin, put,           look,           sweep,
+                                     subscribe, probe, can_file_into, list_candidates};
 }
 
 int ph_account_import_check(struct ph_account_import *import, struct ph_error *err)

@@ -176,7 +176,9 @@ static int prepare_mailbox(struct run *run, struct ph_error *err)
     if (result == PH_OK && !exists && json_is_true(json_object_get(run->mailbox, "subscribed"))) {
         result = run->target.subscribe(run->target.ctx, run->folder.mailbox, err);
     }
-    return result == PH_OK ? run->target.begin(run->target.ctx, &run->folder, &ignored, err) : result;
+    return result == PH_OK ? run->target.begin(run->target.ctx, &run->folder, &ignored,
+                                               &(struct ph_import_counts){0}, err)
+                           : result;
 }
 
 /* Counts the messages of mailbox INDEX, which start at FIRST, and lists the missing ones. */

@@ -30,6 +30,7 @@ struct import {
     struct ph_import_counts *total;
     struct ph_import_counts counts; /* of the folder */
     struct ph_import_folder folder;
+    struct ph_import_candidates candidates;
     struct ph_spool batch;
     unsigned batch_count;
     uint64_t batch_octets;
@@ -58,6 +59,7 @@ static void add_counts(struct ph_import_counts *sum, const struct ph_import_coun
     sum->renumbered += part->renumbered;
     sum->uidls_lost += part->uidls_lost;
     sum->flagged += part->flagged;
+    sum->renewed += part->renewed;
 }
 
 static void trouble(void *ctx, unsigned index, const char *text)
@@ -82,6 +84,7 @@ static int flush(struct import *import, struct ph_error *err)
     }
     ph_spool_clear(&import->batch);
     ph_arena_reset(&import->arena);
+    ph_import_candidates_end_batch(&import->candidates);
     import->batch_count = 0;
     import->batch_octets = 0;
     return result;
@@ -115,11 +118,28 @@ static int keep_key(struct import *import, const struct ph_source_message *messa
                : PH_OK;
 }
 
+/* Reads the folder's candidates when its first new message arrives. */
+static int offer_candidates(struct import *import, const struct ph_source_message *message,
+                            struct ph_error *err)
+{
+    int result = PH_OK;
+    if (import->folder.candidates == NULL) {
+        import->folder.candidates = &import->candidates;
+        result = import->target->list_candidates(import->target->ctx, &import->folder, err);
+        ph_import_candidates_sort(&import->candidates);
+    }
+    ph_import_candidates_offer(&import->candidates, message->internal_date_ms, message->content->size);
+    return result;
+}
+
 static int add_message(struct import *import, const struct ph_source_message *message, struct ph_error *err)
 {
     bool is_full = import->batch_count == BATCH_MESSAGES ||
                    (import->batch_count > 0 && import->batch.size + message->content->size > BATCH_BYTES);
     int result = is_full ? flush(import, err) : PH_OK;
+    if (result == PH_OK && ph_source_is_listed(import->source)) {
+        result = offer_candidates(import, message, err);
+    }
     if (result != PH_OK) {
         return result;
     }
@@ -322,7 +342,8 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
     }
     import->counts = (struct ph_import_counts){0};
     import->folder = (struct ph_import_folder){ph_bytes_str(name->mailbox), folder->uid_validity,
-                                               folder->uid_next, folder->origin};
+                                               folder->uid_next, folder->origin, NULL};
+    import->candidates.all.count = 0;
     import->keys_before = import->keys.size;
     if (folder->uid_next > UID_NEXT_MAX) {
         /* What is delivered later could have no UID that IMAP can say. */
@@ -338,7 +359,9 @@ static int run_folder(struct import *import, const struct ph_source_folder *fold
                      ? PH_OK
                      : subscribe_to_new(import, import->folder.mailbox, &trouble_of);
     if (result == PH_OK) {
-        result = import->target->begin(import->target->ctx, &import->folder, &keeps_uids, &trouble_of);
+        result = import->target->begin(import->target->ctx, &import->folder, &keeps_uids, &import->counts,
+                                       &trouble_of);
+        add_counts(import->total, &import->counts);
     }
     if (result == PH_EINVALID) {
         /* A name that is none here: the other folders are not to suffer. */
@@ -439,6 +462,7 @@ int ph_import_run(struct ph_source *source, const struct ph_import_options *opti
     ph_spool_fini(&import.batch);
     ph_spool_fini(&import.keys);
     free(import.sweeps);
+    ph_import_candidates_fini(&import.candidates);
     ph_arena_fini(&import.arena);
     ph_buf_fini(&import.line);
     ph_buf_fini(&import.piece);

@@ -8,6 +8,7 @@
 #ifndef PH_TASK_IMPORT_H
 #define PH_TASK_IMPORT_H
 
+#include "migrate/import_candidates.h"
 #include "migrate/source.h"
 
 /* What became of the messages; sums up. */
@@ -24,6 +25,7 @@ struct ph_import_counts {
     uint64_t uidls_lost; /* imported without its UIDL */
     uint64_t removed;    /* here, since the source has them no more */
     uint64_t flagged;    /* present, with flags that changed at the source since */
+    uint64_t renewed;    /* mailboxes that got a new UIDVALIDITY: see mailbox/tree/adopt.h */
 };
 
 struct ph_import_folder {
@@ -31,6 +33,8 @@ struct ph_import_folder {
     uint32_t uid_validity; /* the source's; 0: none */
     uint64_t uid_next;
     int64_t origin; /* source.h */
+    struct ph_import_candidates
+        *candidates; /* may be NULL; put sends the offered ones, and marks the matches */
 };
 
 /* Who has the store. All return an error class with which the import ends. */
@@ -38,7 +42,7 @@ struct ph_import_target {
     void *ctx;
     /* Makes the mailbox. */
     int (*begin)(void *ctx, const struct ph_import_folder *folder, bool *out_keeps_uids,
-                 struct ph_error *err);
+                 struct ph_import_counts *counts, struct ph_error *err);
     /* Puts a batch of COUNT records (import_wire.h) and adds what became of them to COUNTS; says trouble with record
      * INDEX by TROUBLE. */
     int (*put)(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch, unsigned count,
@@ -59,6 +63,8 @@ struct ph_import_target {
                  struct ph_error *err);
     /* Reports whether a script can file into MAILBOX: it exists, or delivery creates it as a default. Changes nothing. */
     int (*can_file_into)(void *ctx, struct ph_bytes mailbox, bool *out_can, struct ph_error *err);
+    /* Fills the folder's candidates. Changes nothing. */
+    int (*list_candidates)(void *ctx, const struct ph_import_folder *folder, struct ph_error *err);
 };
 
 /* What whoever runs it hears. */

@@ -15,7 +15,7 @@ struct ph_import_existing {
     struct ph_mailboxes *mailboxes;
     struct ph_arena *arena;
     struct ph_bytes user;
-    /* The target mailbox, if it has the source's UIDVALIDITY; else NULL. */
+    /* The target mailbox, if it has or had the source's UIDVALIDITY; else NULL. */
     const struct ph_mailbox *same_uids;
     PH_ARRAY(struct ph_mailbox) owned; /* the user's mailboxes, read on first use */
 };

@@ -36,7 +36,7 @@ int64_t ph_import_flags_number(const struct ph_message_kept *kept)
 static bool is_alike(const struct ph_import_flags *a, const struct ph_import_flags *b)
 {
     unsigned different = (a->now.flags ^ b->now.flags) & ~(unsigned)PH_FLAG_RECENT;
-    return different == 0 && ph_bytes_eq(a->now.keywords, b->now.keywords);
+    return different == 0 && a->only_adds == b->only_adds && ph_bytes_eq(a->now.keywords, b->now.keywords);
 }
 
 static int remember(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
@@ -78,7 +78,8 @@ int ph_import_flags_take(struct ph_mailboxes *mailboxes, const struct ph_mailbox
         }
         size_t found = 0;
         if (alike > 0) {
-            result = ph_message_set_flags(mailboxes, &administrator, mailbox, ids, alike, PH_FLAGS_REPLACE,
+            result = ph_message_set_flags(mailboxes, &administrator, mailbox, ids, alike,
+                                          list[i].only_adds ? PH_FLAGS_ADD : PH_FLAGS_REPLACE,
                                           list[i].now.flags, list[i].now.keywords, &found, err);
         }
     }

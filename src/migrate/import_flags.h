@@ -18,6 +18,7 @@ struct ph_import_flags {
     const uint8_t *key;
     struct ph_imported before;
     struct ph_message_kept now; /* at the source */
+    bool only_adds;             /* it is not known on which side the flags changed, so none is cleared */
     bool has_changed;           /* set where the message here has got them */
 };
 

@@ -3,16 +3,16 @@
 
 #include <stdlib.h>
 
-#include <openssl/evp.h>
-
 #include "base/mem.h"
 #include "db/ahead.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/maildrop/unique_uidl.h"
 #include "mailbox/message/properties.h"
+#include "mailbox/tree/adopt.h"
 #include "mailbox/user/quota.h"
 #include "migrate/import_existing.h"
 #include "migrate/import_flags.h"
+#include "migrate/import_match.h"
 #include "migrate/import_wire.h"
 #include "mime/header.h"
 #include "mime/summary.h"
@@ -31,6 +31,7 @@ struct item {
     struct ph_imported before; /* of one that is present, or was begun */
     bool is_begun;
     bool is_existing; /* present without an import record; its content has been compared */
+    bool is_matched;  /* got its import record in this batch: see import_match.h */
     struct ph_import_outcome outcome;
 };
 
@@ -43,6 +44,7 @@ struct putting {
     struct ph_mailbox mailbox;
     uint64_t uid_limit; /* UIDs up to it are kept; 0: none */
     bool exists;
+    bool was_adopted; /* from this source, even if its UIDVALIDITY was renewed since */
     struct item *items;
     unsigned count;
     struct ph_summary summary;
@@ -108,8 +110,9 @@ static int open_mailbox(struct putting *p, struct ph_error *err)
     }
     struct ph_import_state state;
     result = ph_store_import_get(p->db, &p->mailbox.id, &state, &trouble);
-    if (result == PH_OK && p->into->uid_validity != 0 && state.uid_validity == p->into->uid_validity &&
-        p->mailbox.uid_validity == p->into->uid_validity) {
+    p->was_adopted =
+        result == PH_OK && p->into->uid_validity != 0 && state.uid_validity == p->into->uid_validity;
+    if (p->was_adopted && p->mailbox.uid_validity == p->into->uid_validity) {
         p->uid_limit = state.uid_limit;
     }
     if (result != PH_OK && result != PH_ENOTFOUND) {
@@ -412,8 +415,8 @@ static int take_flags(struct putting *p, struct ph_error *err)
         struct item *item = &p->items[i];
         if (item->outcome.fate == PH_IMPORT_PRESENT && !item->is_existing) {
             items[count] = item;
-            list[count++] =
-                (struct ph_import_flags){item->record.key, item->before, item->record.kept, false};
+            list[count++] = (struct ph_import_flags){item->record.key, item->before, item->record.kept,
+                                                     item->is_matched, false};
         }
     }
     struct ph_error trouble = {0};
@@ -432,40 +435,11 @@ static int take_flags(struct putting *p, struct ph_error *err)
     return PH_OK;
 }
 
-static int read_back(struct putting *p, const struct ph_mailbox *mailbox, const struct ph_uuid *id,
-                     uint8_t out_digest[PH_DIGEST_BYTES], struct ph_error *err)
-{
-    struct ph_message_reader reader;
-    int result = ph_message_open(p->store->mailboxes, &administrator, mailbox, id, &reader, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    EVP_MD_CTX *digest = EVP_MD_CTX_new();
-    if (digest == NULL || EVP_DigestInit_ex(digest, EVP_sha256(), NULL) != 1) {
-        abort();
-    }
-    struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
-    do {
-        ph_buf_clear(&piece);
-        result = ph_message_read(p->store->mailboxes, &reader, PIECE_BYTES, &piece, err);
-        if (result == PH_OK && EVP_DigestUpdate(digest, piece.ptr, piece.len) != 1) {
-            abort();
-        }
-    } while (result == PH_OK && piece.len > 0);
-    if (EVP_DigestFinal_ex(digest, out_digest, NULL) != 1) {
-        abort();
-    }
-    ph_buf_fini(&piece);
-    EVP_MD_CTX_free(digest);
-    ph_message_close(&reader);
-    return result;
-}
-
 /* Marks the new messages that the account still has from before they were exported. A damaged one counts as missing. */
 static int find_existing(struct putting *p, struct ph_error *err)
 {
-    const bool has_same_uids =
-        p->exists && p->into->uid_validity != 0 && p->mailbox.uid_validity == p->into->uid_validity;
+    const bool has_same_uids = p->was_adopted || (p->exists && p->into->uid_validity != 0 &&
+                                                  p->mailbox.uid_validity == p->into->uid_validity);
     struct ph_import_existing existing = {p->store->mailboxes, p->arena, p->into->user,
                                           has_same_uids ? &p->mailbox : NULL};
     for (unsigned i = 0; i < p->count; i++) {
@@ -483,7 +457,8 @@ static int find_existing(struct putting *p, struct ph_error *err)
             result = ph_import_existing_find(&existing, &item->record, &mailbox, &id, err);
         }
         if (result == PH_OK && mailbox != NULL &&
-            read_back(p, mailbox, &id, digest, &(struct ph_error){0}) == PH_OK &&
+            ph_import_stored_digest(p->store->mailboxes, mailbox, &id, digest, &(struct ph_error){0}) ==
+                PH_OK &&
             memcmp(digest, item->record.digest, sizeof digest) == 0) {
             item->is_existing = true;
             item->outcome.fate = PH_IMPORT_PRESENT;
@@ -495,11 +470,51 @@ static int find_existing(struct putting *p, struct ph_error *err)
     return result;
 }
 
+/* Marks the new messages that an export has uploaded from this mailbox. */
+static int find_uploaded(struct putting *p, struct ph_error *err)
+{
+    struct ph_import_match *matches = ph_arena_zalloc(p->arena, (p->count + 1) * sizeof *matches);
+    struct item **items = ph_arena_alloc(p->arena, (p->count + 1) * sizeof *items);
+    size_t count = 0;
+    for (unsigned i = 0; i < p->count; i++) {
+        if (p->items[i].outcome.fate == PH_IMPORT_NEW && !p->items[i].is_begun) {
+            items[count] = &p->items[i];
+            matches[count++].record = &p->items[i].record;
+        }
+    }
+    const int result = ph_import_match(p->store->mailboxes, &p->mailbox, p->into->origin, p->into->candidates,
+                                       p->into->candidate_count, matches, count, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        if (matches[i].is_found) {
+            items[i]->is_matched = true;
+            items[i]->outcome.fate = PH_IMPORT_PRESENT;
+            items[i]->before = matches[i].imported;
+            items[i]->message_id = matches[i].imported.message_id;
+        }
+    }
+    return result;
+}
+
+/* Renews the UIDVALIDITY if another message had the reserved UID of a new one. */
+static int renew_if_uid_taken(struct putting *p, struct ph_error *err)
+{
+    for (unsigned i = 0; i < p->count; i++) {
+        struct item *item = &p->items[i];
+        if (item->outcome.fate == PH_IMPORT_NEW && item->outcome.has_lost_uid && !item->is_begun &&
+            item->record.uid <= p->uid_limit) {
+            item->outcome.has_renewed_uid_validity = true;
+            return ph_mailbox_renew_uid_validity(p->store->mailboxes, &p->mailbox, err);
+        }
+    }
+    return PH_OK;
+}
+
 static int verify(struct putting *p, struct item *item, struct ph_error *err)
 {
     uint8_t digest[PH_DIGEST_BYTES];
     struct ph_error trouble = {0};
-    int result = read_back(p, &p->mailbox, &item->message_id, digest, &trouble);
+    int result =
+        ph_import_stored_digest(p->store->mailboxes, &p->mailbox, &item->message_id, digest, &trouble);
     if (result == PH_OK) {
         item->outcome.is_verified = memcmp(digest, item->record.digest, sizeof digest) == 0;
         item->outcome.why = item->outcome.is_verified ? NULL : "the stored message differs from the source";
@@ -573,6 +588,9 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
         result = open_mailbox(&p, err);
     }
     result = result == PH_OK ? look_all(&p, err) : result;
+    if (result == PH_OK && !into->is_dry && !into->only_looks && into->candidate_count > 0) {
+        result = find_uploaded(&p, err);
+    }
     if (result == PH_OK && !into->adds_copies && !into->only_looks) {
         result = find_existing(&p, err);
     }
@@ -581,6 +599,7 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     }
     if (result == PH_OK && !into->is_dry && !into->only_looks) {
         result = put_all(&p, err);
+        result = result == PH_OK ? renew_if_uid_taken(&p, err) : result;
         result = result == PH_OK ? finish_all(&p, err) : result;
     }
     for (unsigned i = 0; result == PH_OK && i < p.count; i++) {

@@ -12,6 +12,7 @@
 #define PH_TASK_IMPORT_STORE_H
 
 #include "mailbox/mailbox.h"
+#include "migrate/import_candidates.h"
 
 struct ph_import_store {
     struct ph_mailboxes *mailboxes;
@@ -29,6 +30,8 @@ struct ph_import_into {
     bool only_looks;        /* a batch without octets: which messages are new? None is added */
     /* Also add messages that were exported from this account and still exist (import_existing.h). */
     bool adds_copies;
+    struct ph_import_candidate *candidates; /* see import_match.h; their is_matched is set */
+    size_t candidate_count;
 };
 
 /* What became of a message. */
@@ -36,8 +39,9 @@ enum ph_import_fate { PH_IMPORT_NEW, PH_IMPORT_PRESENT, PH_IMPORT_FAILED };
 
 struct ph_import_outcome {
     enum ph_import_fate fate;
-    bool has_lost_uid;  /* it has one of ours instead */
-    bool has_lost_uidl; /* another message shows it: this one shows its id */
+    bool has_lost_uid;             /* it has one of ours instead */
+    bool has_lost_uidl;            /* another message shows it: this one shows its id */
+    bool has_renewed_uid_validity; /* another message has its UID, so the mailbox got a new UIDVALIDITY */
     bool is_verified;
     bool is_gone; /* imported before, and deleted since */
     bool has_new_flags;

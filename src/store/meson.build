@@ -42,6 +42,7 @@ sources = files(
   'mailbox/index.c',
   'mailbox/index_entries.c',
   'mailbox/path.c',
+  'mailbox/path_renew.c',
   'mailbox/status.c',
   'mailbox/subscription.c',
   'message/ahead.c',

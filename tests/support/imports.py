@@ -156,6 +156,70 @@ def old_dates_in_import_and_export(server, directory):
         assert internal_dates_of(server, copy)[:count] == INTERNAL_DATES[:count]
 
 
+def uids_that_both_servers_assigned(server, directory):
+    """The mailbox gets one new UIDVALIDITY, and keeps it even after it was emptied."""
+    user = add_user(server, "conflict")
+
+    def import_up_to(last):
+        for number in range(1, last + 1):
+            write(directory / f"Maildir/cur/{number}.host:2,", message(number))
+        entries = "".join(f"{number} :{number}.host\n" for number in range(1, last + 1))
+        write(directory / "Maildir/dovecot-uidlist", f"3 V4000000000 N{last + 1}\n{entries}".encode())
+        total = run_import(server, user, directory / "Maildir")["total"]
+        with imap(server, user) as client:
+            client.select("INBOX")
+            return total["imported"], total["new_uid_validity"], int(client.response("UIDVALIDITY")[1][0])
+
+    assert import_up_to(1) == (1, 0, 4000000000)
+    assert import_up_to(2) == (1, 0, 4000000000)
+    with imap(server, user) as client:
+        client.append("INBOX", None, None, message(9))
+    assert import_up_to(2) == (0, 0, 4000000000)
+    assert import_up_to(3) == (1, 1, 4000000001)
+    assert contents_of(server, user) == {"INBOX": [message(number) for number in (1, 2, 9, 3)]}
+    with imap(server, user) as client:
+        client.select("INBOX")
+        client.store("1:*", "+FLAGS", "(\\Deleted)")
+        client.expunge()
+    assert import_up_to(4) == (1, 0, 4000000001)
+
+
+def a_uid_that_the_source_reused(server, directory):
+    user = add_user(server, "reused")
+    for number in (1, 2):
+        write(directory / f"{number}/cur/{number}.host:2,", message(number))
+        write(directory / f"{number}/dovecot-uidlist", f"3 V777 N2\n1 P{number} :{number}.host\n".encode())
+        assert run_import(server, user, directory / str(number))["total"]["new_uid_validity"] == number - 1
+    with imap(server, user) as client:
+        client.select("INBOX")
+        assert int(client.response("UIDVALIDITY")[1][0]) > 777
+
+
+def exported_messages_come_back_once(server, directory):
+    """Messages of one date and size are told apart by content, and identical ones are counted. There are several batches."""
+    user, other = add_user(server, "returning"), add_user(server, "interim")
+    mine = [message(1), message(2), *[message(3)] * 130]
+    with imap(server, user) as client:
+        for text in mine:
+            client.append("INBOX", None, f'"{INTERNAL_DATES[0]}"', text)
+    options, url = account_at(server, other, directory)
+    server.cli("export", *options, user, url)
+    with imap(server, other) as client:
+        for text in (message(3), message(4)):
+            client.append("INBOX", None, f'"{INTERNAL_DATES[0]}"', text)
+    for account, flag in ((user, "\\Flagged"), (other, "\\Seen")):
+        with imap(server, account) as client:
+            client.select("INBOX")
+            client.store("1", "+FLAGS", f"({flag})")
+    for imported in (2, 0):
+        total = run_import(server, *options, user, url)["total"]
+        assert (total["found"], total["imported"]) == (134, imported)
+    assert contents_of(server, user) == {"INBOX": [*mine, message(3), message(4)]}
+    with imap(server, user) as client:
+        client.select("INBOX")
+        assert {b"\\Flagged", b"\\Seen"} <= set(imaplib.ParseFlags(client.fetch("1", "FLAGS")[1][0]))
+
+
 def mbox_variants(server, directory):
     user = add_user(server, "variants")
     messages = [message(number) for number in (1, 2, 3)]
@@ -230,4 +294,5 @@ def name_is_written_once_per_batch(server, directory):
 
 
 SCENARIOS = [old_dates_in_imap, old_dates_in_jmap, old_dates_in_import_and_export, mbox_variants, compressed_maildir, eml_tree,
-             folders_of_one_name, name_is_written_once_per_batch]  # fmt: skip
+             folders_of_one_name, name_is_written_once_per_batch, uids_that_both_servers_assigned, a_uid_that_the_source_reused,
+             exported_messages_come_back_once]  # fmt: skip

@@ -113,6 +113,13 @@ static void on_folder(void *ctx, const struct ph_import_folder *folder, bool kee
         print_count("verified", counts->verified);
         print_count("DIFFERENT", counts->differing);
         putchar('\n');
+        if (counts->renewed > 0) {
+            ph_terminal_printf(
+                stdout,
+                "%s %s: new UIDVALIDITY, because the source and Posthouse have both assigned the same "
+                "UIDs. IMAP clients will download this mailbox again; POP3 clients will not.\n",
+                account->user, name);
+        }
     }
     free(name);
 }

@@ -10,6 +10,7 @@
 #include "mailbox/tree/notes.h"
 #include "mailbox/tree/uid_validity.h"
 #include "store/mailbox/import_state.h"
+#include "store/mailbox/path_renew.h"
 #include "store/message/id.h"
 
 struct adopting {
@@ -17,7 +18,8 @@ struct adopting {
     struct ph_mailbox_row row;
     bool exists;
     bool is_empty;
-    bool is_same; /* as an import before */
+    bool is_same;     /* as an import before */
+    bool was_renewed; /* adopted before, but its UIDVALIDITY has changed since */
     struct ph_import_state before;
     struct ph_import_state wanted;
 };
@@ -37,8 +39,9 @@ static int look(struct adopting *a, struct ph_error *err)
     if (result == PH_OK) {
         struct ph_error absent;
         result = ph_store_import_get(db, &a->row.id, &a->before, &absent);
-        a->is_same = result == PH_OK && a->before.uid_validity == a->wanted.uid_validity &&
-                     a->row.uid_validity == a->wanted.uid_validity;
+        const bool was_adopted = result == PH_OK && a->before.uid_validity == a->wanted.uid_validity;
+        a->is_same = was_adopted && a->row.uid_validity == a->wanted.uid_validity;
+        a->was_renewed = was_adopted && !a->is_same;
         if (result == PH_ENOTFOUND) {
             result = PH_OK;
         } else if (result != PH_OK) {
@@ -53,7 +56,8 @@ static int write_down(struct adopting *a, struct ph_arena *arena, struct ph_erro
 {
     struct ph_plan plan;
     ph_plan_init(&plan, arena);
-    bool takes_over = a->wanted.uid_validity != 0 && (!a->exists || a->is_empty) && !a->is_same;
+    bool takes_over =
+        a->wanted.uid_validity != 0 && (!a->exists || a->is_empty) && !a->is_same && !a->was_renewed;
     if (takes_over) {
         a->row.uid_validity = a->wanted.uid_validity;
     }
@@ -105,6 +109,30 @@ static int adopt(struct adopting *a, struct ph_bytes user, struct ph_bytes name,
     return result == PH_OK && !is_dry ? write_down(a, arena, err) : result;
 }
 
+int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mailbox *mailbox,
+                                  struct ph_error *err)
+{
+    struct ph_mailbox_row row = {mailbox->id, mailbox->user, mailbox->name, 0};
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_uid_validity_give(mailboxes, &row, &plan);
+    /* The adopted value need not come from a clock. */
+    if (row.uid_validity <= mailbox->uid_validity && mailbox->uid_validity < UINT32_MAX) {
+        row.uid_validity = mailbox->uid_validity + 1;
+    }
+    ph_store_mailbox_replace_uid_validity(&plan, &row, ph_db_traits(mailboxes->db)->is_local);
+    const int result = ph_db_apply(mailboxes->db, &plan, err);
+    ph_path_cache_drop(mailboxes->paths, &row);
+    ph_shares_forget(mailboxes);
+    ph_arena_fini(&arena);
+    if (result == PH_OK) {
+        mailbox->uid_validity = row.uid_validity;
+    }
+    return result;
+}
+
 int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                      struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, bool is_dry,
                      struct ph_arena *arena, struct ph_adoption *out_adoption, struct ph_error *err)
@@ -130,12 +158,19 @@ int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *acc
     *out_adoption = (struct ph_adoption){
         .mailbox = {a.row.id, ph_arena_bytes(arena, user), canonical, a.row.uid_validity},
         .exists = a.exists,
-        .keeps_uids = uid_validity != 0 && (!a.exists || a.is_empty || a.is_same),
+        .keeps_uids = uid_validity != 0 && !a.was_renewed && (!a.exists || a.is_empty || a.is_same),
     };
     if (out_adoption->keeps_uids && !is_dry) {
-        struct ph_import_state state;
+        struct ph_import_state state = {0};
         result = ph_store_import_get(mailboxes->db, &a.row.id, &state, err);
         out_adoption->uid_limit = state.uid_limit;
+        /* The limit could not be raised, so UIDs above it have been assigned here. */
+        out_adoption->is_renewed = result == PH_OK && a.is_same && state.uid_limit < a.wanted.uid_limit;
+    }
+    if (out_adoption->is_renewed) {
+        out_adoption->keeps_uids = false;
+        out_adoption->uid_limit = 0;
+        result = ph_mailbox_renew_uid_validity(mailboxes, &out_adoption->mailbox, err);
     }
     return result;
 }

@@ -5,7 +5,8 @@
  *
  * It can where the mailbox is new, or has no messages, or has been adopted from the same one before; else the
  * messages get UIDs of ours. UIDs below the other server's next one are then set aside for what comes from there; what
- * is delivered meanwhile gets higher ones.
+ * is delivered meanwhile gets higher ones. If the other server then assigns those UIDs too, a client's cache from there would be wrong
+ * here. The mailbox therefore gets a new UIDVALIDITY, and is never adopted from that server again.
  */
 #ifndef PH_MAILBOX_ADOPT_H
 #define PH_MAILBOX_ADOPT_H
@@ -16,6 +17,7 @@ struct ph_adoption {
     struct ph_mailbox mailbox;
     bool exists;        /* it did before */
     bool keeps_uids;    /* messages may ask for their UIDs */
+    bool is_renewed;    /* this call gave it a new UIDVALIDITY; never in a dry run */
     uint64_t uid_limit; /* for ph_append_origin */
 };
 
@@ -25,5 +27,9 @@ int ph_mailbox_adopt(struct ph_mailboxes *mailboxes, const struct ph_access *acc
                      struct ph_bytes name, uint32_t uid_validity, uint64_t uid_next, bool is_dry,
                      struct ph_arena *arena, struct ph_adoption *out_adoption,
                      struct ph_error *err) PH_MUST_USE;
+
+/* Gives MAILBOX a higher UIDVALIDITY. UIDs, UIDLs and import records stay. An IMAP session sees it at its next SELECT. */
+int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mailbox *mailbox,
+                                  struct ph_error *err) PH_MUST_USE;
 
 #endif

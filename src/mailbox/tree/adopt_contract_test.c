@@ -170,7 +170,7 @@ static void test_it_goes_on_after_a_restart(void **state)
     assert_uids(mail, "INBOX", (const uint64_t[]){1, 2, 5, 6}, 4);
 }
 
-static void test_the_limit_stays_where_we_have_given_numbers_above_it(void **state)
+static void test_uids_that_both_servers_assigned_renew_the_uid_validity(void **state)
 {
     struct ph_test_mail *mail = *state;
     (void)adopt(mail, "INBOX", 777, 4, false);
@@ -181,11 +181,16 @@ static void test_the_limit_stays_where_we_have_given_numbers_above_it(void **sta
         return;
     }
     struct ph_adoption again = adopt(mail, "INBOX", 777, 9, false);
-    assert_true(again.keeps_uids);
-    assert_int_equal(again.uid_limit, 3);
+    assert_true(again.is_renewed);
+    assert_false(again.keeps_uids);
+    assert_true(again.mailbox.uid_validity > 777);
     /* 4 is the delivery's: the other message is not lost, it gets a number of ours. */
     assert_int_equal(bring(mail, "INBOX", 4, 3, ""), PH_OK);
     assert_uids(mail, "INBOX", (const uint64_t[]){4, 5}, 2);
+    ph_test_mail_restart(mail);
+    const struct ph_adoption third = adopt(mail, "INBOX", 777, 12, false);
+    assert_false(third.is_renewed);
+    assert_int_equal(third.mailbox.uid_validity, again.mailbox.uid_validity);
 }
 
 static void test_a_mailbox_with_messages_keeps_its_numbers(void **state)
@@ -342,7 +347,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_a_new_mailbox_takes_over_uidvalidity_and_uids),
         TEST(test_it_goes_on_after_a_restart),
-        TEST(test_the_limit_stays_where_we_have_given_numbers_above_it),
+        TEST(test_uids_that_both_servers_assigned_renew_the_uid_validity),
         TEST(test_a_mailbox_with_messages_keeps_its_numbers),
         TEST(test_an_emptied_mailbox_can_be_taken_over),
         TEST(test_a_uid_that_is_taken_is_refused),

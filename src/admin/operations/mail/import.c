@@ -2,11 +2,13 @@
 /*
  * The store's side of `posthouse import`, which is a loop of these; no commands of their own.
  *
- *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids}
+ *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids, new_uid_validity}
+ *         with {list_candidates} also items {id, date, octets}: the messages without an import record (migrate/import_match.h)
  *         with {probe_origin} also {has_origin}: whether the mailbox has messages from that folder
  *         with {probe_default} also {is_default}: whether the mailbox is missing, and delivery would create it as a default
  *     import put {user, mailbox, uid_validity, origin, dry_run, verify, copies}, a batch (migrate/import_wire.h) as content
  *         -> {imported, present, ..., trouble: [{index, text}]}
+ *         with {candidates: [id]} also {matched: [boolean]}
  *     import look {user, mailbox, uid_validity, dry_run}, a batch without octets
  *         -> the same, and {missing: [index]}: what is not there yet
  *     import sweep {user, mailbox, origin, dry_run}, the keys of all that the source has -> {removed}
@@ -24,6 +26,7 @@
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/defaults.h"
 #include "mailbox/tree/subscriptions.h"
+#include "migrate/import_match.h"
 #include "migrate/import_store.h"
 #include "migrate/import_sweep.h"
 
@@ -70,6 +73,14 @@ static int check_names(struct ph_operation *op, const struct ph_import_into *int
     return ph_import_check_names(op->admin->mailboxes, &mailbox, into->origin, op->err);
 }
 
+static int send_candidate(void *ctx, const struct ph_import_candidate *candidate)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&candidate->id, id);
+    return ph_op_item(ctx, json_pack("{s:s, s:I, s:I}", "id", id, "date", (json_int_t)candidate->date_s,
+                                     "octets", (json_int_t)candidate->octets));
+}
+
 int ph_op_import_begin(struct ph_operation *op)
 {
     struct ph_import_into into = {0};
@@ -92,6 +103,10 @@ int ph_op_import_begin(struct ph_operation *op)
         json_object_set_new(op->result, "separator", json_stringn(&separator, 1));
         json_object_set_new(op->result, "exists", json_boolean(adoption.exists));
         json_object_set_new(op->result, "keeps_uids", json_boolean(adoption.keeps_uids));
+        json_object_set_new(op->result, "new_uid_validity", json_integer(adoption.is_renewed));
+    }
+    if (result == PH_OK && is_set(op, "list_candidates") && adoption.exists) {
+        result = ph_import_match_list(op->admin->mailboxes, &adoption.mailbox, send_candidate, op, op->err);
     }
     const int64_t probed = number_or(op, "probe_origin", 0);
     if (result == PH_OK && probed != 0 && adoption.exists) {
@@ -117,6 +132,7 @@ struct tally {
     json_int_t renumbered;
     json_int_t uidls_lost;
     json_int_t flagged;
+    json_int_t renewed;
     json_t *trouble;
     json_t *missing;
 };
@@ -135,6 +151,7 @@ static void note(void *ctx, unsigned index, const struct ph_import_outcome *outc
     tally->renumbered += !is_failed && outcome->has_lost_uid;
     tally->uidls_lost += outcome->has_lost_uidl;
     tally->flagged += outcome->has_new_flags;
+    tally->renewed += outcome->has_renewed_uid_validity;
     if (outcome->fate == PH_IMPORT_NEW) {
         json_array_append_new(tally->missing, json_integer((json_int_t)index));
     }
@@ -147,11 +164,39 @@ static void note(void *ctx, unsigned index, const struct ph_import_outcome *outc
     }
 }
 
+static int read_candidates(struct ph_operation *op, struct ph_import_into *into)
+{
+    const json_t *ids = json_object_get(op->request->arguments, "candidates");
+    const size_t count = json_array_size(ids);
+    if (count > PH_IMPORT_CANDIDATES_MAX) {
+        return ph_fail(op->err, PH_EINVALID, "more than %d candidates in a batch", PH_IMPORT_CANDIDATES_MAX);
+    }
+    into->candidates = ph_arena_zalloc(&op->arena, (count + 1) * sizeof *into->candidates);
+    into->candidate_count = count;
+    for (size_t i = 0; i < count; i++) {
+        const char *id = json_string_value(json_array_get(ids, i));
+        if (id == NULL || ph_uuid_parse(ph_bytes_str(id), &into->candidates[i].id) != PH_OK) {
+            return ph_fail(op->err, PH_EINVALID, "a candidate must be a message id");
+        }
+    }
+    return PH_OK;
+}
+
+static void report_matches(struct ph_operation *op, const struct ph_import_into *into)
+{
+    json_t *matched = json_array();
+    for (size_t i = 0; i < into->candidate_count; i++) {
+        json_array_append_new(matched, json_boolean(into->candidates[i].is_matched));
+    }
+    json_object_set_new(op->result, "matched", matched);
+}
+
 static int run_batch(struct ph_operation *op, bool only_looks)
 {
     struct ph_import_into into = {0};
     const struct ph_import_store store = {op->admin->mailboxes, op->admin->blobs};
     int result = read_into(op, &into);
+    result = result == PH_OK ? read_candidates(op, &into) : result;
     if (result == PH_OK && op->request->content == NULL) {
         result = ph_fail(op->err, PH_EINVALID, "expected messages, found none");
     }
@@ -171,13 +216,15 @@ static int run_batch(struct ph_operation *op, bool only_looks)
         const char *name;
         json_int_t value;
     } numbers[] = {
-        {"imported", tally.imported},     {"present", tally.present},       {"gone", tally.gone},
-        {"failed", tally.failed},         {"verified", tally.verified},     {"differing", tally.differing},
-        {"renumbered", tally.renumbered}, {"uidls_lost", tally.uidls_lost}, {"flagged", tally.flagged}};
+        {"imported", tally.imported},       {"present", tally.present},       {"gone", tally.gone},
+        {"failed", tally.failed},           {"verified", tally.verified},     {"differing", tally.differing},
+        {"renumbered", tally.renumbered},   {"uidls_lost", tally.uidls_lost}, {"flagged", tally.flagged},
+        {"new_uid_validity", tally.renewed}};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         json_object_set_new(op->result, numbers[i].name, json_integer(numbers[i].value));
     }
     json_object_set_new(op->result, "trouble", tally.trouble);
+    report_matches(op, &into);
     if (only_looks) {
         json_object_set_new(op->result, "missing", tally.missing);
     } else {

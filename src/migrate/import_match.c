@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "migrate/import_match.h"
+
+#include <stdlib.h>
+
+#include <openssl/evp.h>
+
+#include "base/date_split.h"
+#include "base/mem.h"
+#include "mailbox/maildrop/listing.h"
+#include "migrate/import_flags.h"
+#include "store/message/state.h"
+
+enum { CHUNK = 256, PIECE_BYTES = 65536 };
+
+static const struct ph_access administrator = {.is_administrator = true};
+
+int ph_import_stored_digest(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                            const struct ph_uuid *id, uint8_t out_digest[PH_DIGEST_BYTES],
+                            struct ph_error *err)
+{
+    struct ph_message_reader reader;
+    int result = ph_message_open(mailboxes, &administrator, mailbox, id, &reader, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    EVP_MD_CTX *digest = EVP_MD_CTX_new();
+    if (digest == NULL || EVP_DigestInit_ex(digest, EVP_sha256(), NULL) != 1) {
+        abort();
+    }
+    struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
+    do {
+        ph_buf_clear(&piece);
+        result = ph_message_read(mailboxes, &reader, PIECE_BYTES, &piece, err);
+        if (result == PH_OK && EVP_DigestUpdate(digest, piece.ptr, piece.len) != 1) {
+            abort();
+        }
+    } while (result == PH_OK && piece.len > 0);
+    if (EVP_DigestFinal_ex(digest, out_digest, NULL) != 1) {
+        abort();
+    }
+    ph_buf_fini(&piece);
+    EVP_MD_CTX_free(digest);
+    ph_message_close(&reader);
+    return result;
+}
+
+/* ---- Listing ---- */
+
+struct ids {
+    PH_ARRAY(struct ph_uuid) list;
+};
+
+static int note_imported(void *ctx, struct ph_bytes key, const struct ph_imported *imported)
+{
+    (void)key;
+    struct ids *ids = ctx;
+    ph_array_push(&ids->list, imported->message_id);
+    return 0;
+}
+
+static int by_id(const void *a, const void *b)
+{
+    return ph_uuid_compare(a, b);
+}
+
+/* Reads the messages before the records, so that a message that is imported concurrently is left out. */
+static int read_unrecorded(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, struct ids *out,
+                           struct ph_error *err)
+{
+    struct ph_pop3_entry *entries = NULL;
+    size_t count = 0;
+    struct ids recorded = {0};
+    int result = ph_listing_read(mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, NULL, NULL, err);
+    if (result == PH_OK && count > 0) {
+        result =
+            ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, note_imported, &recorded, err);
+    }
+    if (recorded.list.count > 0) {
+        qsort(recorded.list.items, recorded.list.count, sizeof(struct ph_uuid), by_id);
+    }
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        if (recorded.list.count == 0 || bsearch(&entries[i].message_id, recorded.list.items,
+                                                recorded.list.count, sizeof(struct ph_uuid), by_id) == NULL) {
+            ph_array_push(&out->list, entries[i].message_id);
+        }
+    }
+    ph_array_fini(&recorded.list);
+    free(entries);
+    return result;
+}
+
+int ph_import_match_list(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                         int (*each)(void *ctx, const struct ph_import_candidate *candidate), void *ctx,
+                         struct ph_error *err)
+{
+    struct ids ids = {0};
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    int result = read_unrecorded(mailboxes, mailbox, &ids, err);
+    for (size_t at = 0; result == PH_OK && at < ids.list.count; at += CHUNK) {
+        const size_t count = ids.list.count - at < CHUNK ? ids.list.count - at : CHUNK;
+        struct ph_message_state *states = ph_arena_zalloc(&arena, count * sizeof *states);
+        result = ph_store_message_state_get(ph_mailboxes_db(mailboxes), &mailbox->id, ids.list.items + at,
+                                            count, &arena, states, err);
+        for (size_t i = 0; result == PH_OK && i < count; i++) {
+            const struct ph_import_candidate candidate = {.id = ids.list.items[at + i],
+                                                          .date_s =
+                                                              ph_date_seconds(states[i].row.internal_date_ms),
+                                                          .octets = states[i].row.full_content_octets};
+            result = states[i].exists ? each(ctx, &candidate) : PH_OK;
+        }
+        ph_arena_reset(&arena);
+    }
+    ph_arena_fini(&arena);
+    ph_array_fini(&ids.list);
+    return result;
+}
+
+/* ---- Matching ---- */
+
+static struct ph_import_match *find(struct ph_import_match *matches, size_t count,
+                                    const uint8_t digest[PH_DIGEST_BYTES], int64_t date_ms)
+{
+    for (size_t i = 0; i < count; i++) {
+        const struct ph_import_record *record = matches[i].record;
+        if (!matches[i].is_found && memcmp(record->digest, digest, PH_DIGEST_BYTES) == 0 &&
+            ph_date_seconds(record->internal_date_ms) == ph_date_seconds(date_ms)) {
+            return &matches[i];
+        }
+    }
+    return NULL;
+}
+
+int ph_import_match(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
+                    struct ph_import_candidate *candidates, size_t candidate_count,
+                    struct ph_import_match *matches, size_t count, struct ph_error *err)
+{
+    struct ph_db *db = ph_mailboxes_db(mailboxes);
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < candidate_count; i++) {
+        const struct ph_uuid *id = &candidates[i].id;
+        struct ph_message_state state = {0};
+        uint8_t digest[PH_DIGEST_BYTES];
+        result = ph_store_message_state_get(db, &mailbox->id, id, 1, &arena, &state, err);
+        /* An unreadable message counts as missing, so the source's copy is imported. */
+        if (result != PH_OK || !state.exists ||
+            ph_import_stored_digest(mailboxes, mailbox, id, digest, &(struct ph_error){0}) != PH_OK) {
+            continue;
+        }
+        struct ph_import_match *match = find(matches, count, digest, state.row.internal_date_ms);
+        if (match != NULL) {
+            candidates[i].is_matched = true;
+            match->is_found = true;
+            match->imported = (struct ph_imported){*id, true, ph_import_flags_number(&state.kept), origin};
+            ph_store_imported_add(&plan, &mailbox->id, match->record->key, &match->imported);
+        }
+    }
+    if (result == PH_OK && plan.count > 0) {
+        result = ph_db_apply(db, &plan, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}

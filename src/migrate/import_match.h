@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Recognizes a source message that the target mailbox already has, because an export uploaded it. Both must have the same content
+ * and internal date. The stored message then gets an import record, so later imports treat it as imported. Only messages without
+ * a record can match: a message that the source has twice is still stored twice. Threads: any. Blocking: yes.
+ */
+#ifndef PH_MIGRATE_IMPORT_MATCH_H
+#define PH_MIGRATE_IMPORT_MATCH_H
+
+#include "mailbox/mailbox.h"
+#include "migrate/import_candidates.h"
+#include "migrate/import_wire.h"
+
+/* Calls EACH for every message of MAILBOX that has no import record. */
+int ph_import_match_list(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                         int (*each)(void *ctx, const struct ph_import_candidate *candidate), void *ctx,
+                         struct ph_error *err) PH_MUST_USE;
+
+struct ph_import_match {
+    const struct ph_import_record *record;
+    bool is_found;
+    struct ph_imported imported; /* the new record, with the flags of the stored message */
+};
+
+/* Pairs the new messages in MATCHES with CANDIDATES, of which only the ids are read, and records the pairs. */
+int ph_import_match(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
+                    struct ph_import_candidate *candidates, size_t candidate_count,
+                    struct ph_import_match *matches, size_t count, struct ph_error *err) PH_MUST_USE;
+
+/* Computes the SHA-256 of a stored message. */
+int ph_import_stored_digest(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+                            const struct ph_uuid *id, uint8_t out_digest[PH_DIGEST_BYTES],
+                            struct ph_error *err) PH_MUST_USE;
+
+#endif
