@@ -409,7 +409,7 @@ static int put_all(struct putting *p, struct ph_error *err)
 static int take_flags(struct putting *p, struct ph_error *err)
 {
     struct ph_import_flags *list = ph_arena_zalloc(p->arena, (p->count + 1) * sizeof *list);
-    struct item **items = ph_arena_alloc(p->arena, (p->count + 1) * sizeof *items);
+    struct item **items = ph_arena_alloc(p->arena, (p->count + 1) * sizeof(struct item *));
     size_t count = 0;
     for (unsigned i = 0; i < p->count; i++) {
         struct item *item = &p->items[i];
@@ -474,7 +474,7 @@ static int find_existing(struct putting *p, struct ph_error *err)
 static int find_uploaded(struct putting *p, struct ph_error *err)
 {
     struct ph_import_match *matches = ph_arena_zalloc(p->arena, (p->count + 1) * sizeof *matches);
-    struct item **items = ph_arena_alloc(p->arena, (p->count + 1) * sizeof *items);
+    struct item **items = ph_arena_alloc(p->arena, (p->count + 1) * sizeof(struct item *));
     size_t count = 0;
     for (unsigned i = 0; i < p->count; i++) {
         if (p->items[i].outcome.fate == PH_IMPORT_NEW && !p->items[i].is_begun) {

@@ -95,7 +95,8 @@ def site(tmp_path):
                 (tmp_path / name).write_text(text)
                 (tmp_path / name).chmod(0o700)
             new.start()
-            yield Site(new, old, {"smtp:old.example.org": f"lmtp:127.0.0.1:{old.ports['lmtp']}", "--sieve-port 4190": f"--sieve-port {sieve}",
+            yield Site(new, old, {"smtp:old.example.org": f"lmtp:127.0.0.1:{old.ports['lmtp']}",
+                                  "--sieve-port 4190": f"--sieve-port {sieve}",
                                   "imaps://old.example.org/": f"imaps://localhost:{imaps}/ --ca {new.authority.certificate}"}, tmp_path)
     finally:
         new.close()

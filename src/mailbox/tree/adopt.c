@@ -122,7 +122,7 @@ int ph_mailbox_renew_uid_validity(struct ph_mailboxes *mailboxes, struct ph_mail
     if (row.uid_validity <= mailbox->uid_validity && mailbox->uid_validity < UINT32_MAX) {
         row.uid_validity = mailbox->uid_validity + 1;
     }
-    ph_store_mailbox_replace_uid_validity(&plan, &row, ph_db_traits(mailboxes->db)->is_local);
+    ph_store_mailbox_replace_uid_validity(&plan, &row, mailboxes->caps.has_transactions);
     const int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_path_cache_drop(mailboxes->paths, &row);
     ph_shares_forget(mailboxes);
