@@ -75,8 +75,7 @@ def headline(results: dict[str, Any]) -> str:
     cpu, memory = (f"{ours['fixed'][key] / peer['fixed'][key]:.0%}" for key in ("cpu_ms", "pss_kib"))
     return (
         f"On a [working day](docs/reference/performance.md#a-working-day) of {results['size']['accounts']:,} accounts, Posthouse takes "
-        f"{cpu} of the CPU and {memory} of the memory of\nPostfix, Dovecot, Pigeonhole, OpenDKIM and OpenDMARC together, and carries "
-        f"{ours['highest'] / peer['highest']:.1f} times their load."
+        f"{cpu} of the CPU and {memory} of the memory of\nPostfix, Dovecot, Pigeonhole, OpenDKIM and OpenDMARC together."
     )
 
 
