@@ -39,7 +39,7 @@ class RecipeSite(Site):
     def open(self):
         super().open()
         ip(f"address add {OTHER_CLIENT}/32 dev lo")
-        self.ca = self.enter_context(Pebble(80, 443, ROUTER, rejected_nonce_percent=0))
+        self.ca = self.enter_context(Pebble(80, 443, address=ROUTER, rejected_nonce_percent=0))
         self.ca.records.update({(name, "A"): [ADDRESS] for name in NAMES})
         self.ca.start()
         self.host = self.enter_context(contextlib.closing(Machine(self.machines, 1)))
