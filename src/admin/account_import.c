@@ -64,9 +64,9 @@ static int list_candidates(void *ctx, const struct ph_import_folder *folder, str
     const struct ph_account_import *import = ctx;
     const struct ph_admin_sink sink = {.ctx = folder->candidates, .item = add_candidate};
     json_t *result = NULL;
-    json_t *arguments =
-        json_pack("{s:s, s:s%, s:b, s:b}", "user", import->user, "mailbox", folder->mailbox.ptr,
-                  folder->mailbox.len, "list_candidates", 1, "dry_run", 1);
+    json_t *arguments = json_pack("{s:s, s:s%, s:I, s:b, s:b}", "user", import->user, "mailbox",
+                                  folder->mailbox.ptr, folder->mailbox.len, "origin",
+                                  (json_int_t)folder->origin, "list_candidates", 1, "dry_run", 1);
     const int code = import->ask(import->ask_ctx, "import begin", arguments, NULL, &sink, &result, err);
     json_decref(result);
     return code;

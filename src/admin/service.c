@@ -11,7 +11,8 @@
 #include "admin/audit.h"
 #include "base/mem.h"
 
-enum { LINE_MAX_BYTES = 32 * 1024, PIECE_BYTES = 32 * 1024, MEMORY_BYTES = 256 * 1024 };
+/* A line holds the ids of PH_IMPORT_CANDIDATES_MAX messages, and stays below the limit of unconsumed input. */
+enum { LINE_MAX_BYTES = 60 * 1024, PIECE_BYTES = 32 * 1024, MEMORY_BYTES = 256 * 1024 };
 
 static const uint64_t ANSWER_BYTES_MAX = UINT64_C(1) << 40;
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The messages of a target mailbox that no import added. An export may have uploaded them to the IMAP server that is now the
- * source. The importer reads this list once for each folder, and sends the entries that have the date and size of a new message
+ * The messages of a target mailbox that were not imported from the source folder. An export may have uploaded them to that
+ * folder. The importer reads this list once for each folder, and sends the entries that have the date and size of a new message
  * with that message's batch. The store then compares the content (import_match.h).
  */
 #ifndef PH_MIGRATE_IMPORT_CANDIDATES_H

@@ -36,7 +36,7 @@ int64_t ph_import_flags_number(const struct ph_message_kept *kept)
 static bool is_alike(const struct ph_import_flags *a, const struct ph_import_flags *b)
 {
     unsigned different = (a->now.flags ^ b->now.flags) & ~(unsigned)PH_FLAG_RECENT;
-    return different == 0 && a->only_adds == b->only_adds && ph_bytes_eq(a->now.keywords, b->now.keywords);
+    return different == 0 && a->is_matched == b->is_matched && ph_bytes_eq(a->now.keywords, b->now.keywords);
 }
 
 static int remember(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
@@ -48,8 +48,10 @@ static int remember(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
     ph_plan_init(&plan, &arena);
     for (size_t i = 0; i < count; i++) {
         const struct ph_imported now = {list[i].before.message_id, true, ph_import_flags_number(&list[i].now),
-                                        0};
-        if (!list[i].before.has_flags || list[i].before.flags != now.flags) {
+                                        list[i].before.origin};
+        if (list[i].is_matched) {
+            ph_store_imported_add(&plan, &mailbox->id, list[i].key, &now);
+        } else if (!list[i].before.has_flags || list[i].before.flags != now.flags) {
             ph_store_imported_set_flags(&plan, &mailbox->id, list[i].key, &now);
         }
     }
@@ -79,7 +81,7 @@ int ph_import_flags_take(struct ph_mailboxes *mailboxes, const struct ph_mailbox
         size_t found = 0;
         if (alike > 0) {
             result = ph_message_set_flags(mailboxes, &administrator, mailbox, ids, alike,
-                                          list[i].only_adds ? PH_FLAGS_ADD : PH_FLAGS_REPLACE,
+                                          list[i].is_matched ? PH_FLAGS_ADD : PH_FLAGS_REPLACE,
                                           list[i].now.flags, list[i].now.keywords, &found, err);
         }
     }

@@ -18,8 +18,9 @@ struct ph_import_flags {
     const uint8_t *key;
     struct ph_imported before;
     struct ph_message_kept now; /* at the source */
-    bool only_adds;             /* it is not known on which side the flags changed, so none is cleared */
-    bool has_changed;           /* set where the message here has got them */
+    /* BEFORE is not stored yet (import_match.h). It is not known on which side the flags changed, so none is cleared. */
+    bool is_matched;
+    bool has_changed; /* set where the message here has got them */
 };
 
 /* PH_EINVALID: the store keeps flags in a way that cannot be changed from here (copy.h). */

@@ -47,15 +47,19 @@ int ph_import_stored_digest(struct ph_mailboxes *mailboxes, const struct ph_mail
 
 /* ---- Listing ---- */
 
-struct ids {
-    PH_ARRAY(struct ph_uuid) list;
+struct recorded {
+    int64_t origin;
+    bool of_others;
+    PH_ARRAY(struct ph_uuid) ids;
 };
 
-static int note_imported(void *ctx, struct ph_bytes key, const struct ph_imported *imported)
+static int note_recorded(void *ctx, struct ph_bytes key, const struct ph_imported *imported)
 {
     (void)key;
-    struct ids *ids = ctx;
-    ph_array_push(&ids->list, imported->message_id);
+    struct recorded *recorded = ctx;
+    if ((imported->origin != recorded->origin) == recorded->of_others) {
+        ph_array_push(&recorded->ids, imported->message_id);
+    }
     return 0;
 }
 
@@ -64,47 +68,54 @@ static int by_id(const void *a, const void *b)
     return ph_uuid_compare(a, b);
 }
 
-/* Reads the messages before the records, so that a message that is imported concurrently is left out. */
-static int read_unrecorded(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, struct ids *out,
-                           struct ph_error *err)
+int ph_import_drop_recorded(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
+                            bool of_others, struct ph_uuid *ids, size_t *count, struct ph_error *err)
 {
-    struct ph_pop3_entry *entries = NULL;
-    size_t count = 0;
-    struct ids recorded = {0};
-    int result = ph_listing_read(mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, NULL, NULL, err);
-    if (result == PH_OK && count > 0) {
-        result =
-            ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, note_imported, &recorded, err);
+    if (*count == 0) {
+        return PH_OK;
     }
-    if (recorded.list.count > 0) {
-        qsort(recorded.list.items, recorded.list.count, sizeof(struct ph_uuid), by_id);
-    }
-    for (size_t i = 0; result == PH_OK && i < count; i++) {
-        if (recorded.list.count == 0 || bsearch(&entries[i].message_id, recorded.list.items,
-                                                recorded.list.count, sizeof(struct ph_uuid), by_id) == NULL) {
-            ph_array_push(&out->list, entries[i].message_id);
+    struct recorded recorded = {.origin = origin, .of_others = of_others};
+    const int result =
+        ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, note_recorded, &recorded, err);
+    if (result == PH_OK && recorded.ids.count > 0) {
+        qsort(recorded.ids.items, recorded.ids.count, sizeof *ids, by_id);
+        size_t kept = 0;
+        for (size_t i = 0; i < *count; i++) {
+            if (bsearch(&ids[i], recorded.ids.items, recorded.ids.count, sizeof *ids, by_id) == NULL) {
+                ids[kept++] = ids[i];
+            }
         }
+        *count = kept;
     }
-    ph_array_fini(&recorded.list);
-    free(entries);
+    ph_array_fini(&recorded.ids);
     return result;
 }
 
-int ph_import_match_list(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+int ph_import_match_list(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
                          int (*each)(void *ctx, const struct ph_import_candidate *candidate), void *ctx,
                          struct ph_error *err)
 {
-    struct ids ids = {0};
+    struct ph_pop3_entry *entries = NULL;
+    size_t total = 0;
+    /* The messages are read before the records, so that a message that is imported concurrently is left out. */
+    int result = ph_listing_read(mailboxes, &mailbox->id, SIZE_MAX, &entries, &total, NULL, NULL, err);
+    PH_ARRAY(struct ph_uuid) ids = {0};
+    for (size_t i = 0; result == PH_OK && i < total; i++) {
+        ph_array_push(&ids, entries[i].message_id);
+    }
+    free(entries);
+    if (result == PH_OK) {
+        result = ph_import_drop_recorded(mailboxes, mailbox, origin, false, ids.items, &ids.count, err);
+    }
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    int result = read_unrecorded(mailboxes, mailbox, &ids, err);
-    for (size_t at = 0; result == PH_OK && at < ids.list.count; at += CHUNK) {
-        const size_t count = ids.list.count - at < CHUNK ? ids.list.count - at : CHUNK;
+    for (size_t at = 0; result == PH_OK && at < ids.count; at += CHUNK) {
+        const size_t count = ids.count - at < CHUNK ? ids.count - at : CHUNK;
         struct ph_message_state *states = ph_arena_zalloc(&arena, count * sizeof *states);
-        result = ph_store_message_state_get(ph_mailboxes_db(mailboxes), &mailbox->id, ids.list.items + at,
-                                            count, &arena, states, err);
+        result = ph_store_message_state_get(ph_mailboxes_db(mailboxes), &mailbox->id, ids.items + at, count,
+                                            &arena, states, err);
         for (size_t i = 0; result == PH_OK && i < count; i++) {
-            const struct ph_import_candidate candidate = {.id = ids.list.items[at + i],
+            const struct ph_import_candidate candidate = {.id = ids.items[at + i],
                                                           .date_s =
                                                               ph_date_seconds(states[i].row.internal_date_ms),
                                                           .octets = states[i].row.full_content_octets};
@@ -113,7 +124,7 @@ int ph_import_match_list(struct ph_mailboxes *mailboxes, const struct ph_mailbox
         ph_arena_reset(&arena);
     }
     ph_arena_fini(&arena);
-    ph_array_fini(&ids.list);
+    ph_array_fini(&ids);
     return result;
 }
 
@@ -138,9 +149,7 @@ int ph_import_match(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
 {
     struct ph_db *db = ph_mailboxes_db(mailboxes);
     struct ph_arena arena;
-    struct ph_plan plan;
     ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
     int result = PH_OK;
     for (size_t i = 0; result == PH_OK && i < candidate_count; i++) {
         const struct ph_uuid *id = &candidates[i].id;
@@ -157,11 +166,7 @@ int ph_import_match(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mai
             candidates[i].is_matched = true;
             match->is_found = true;
             match->imported = (struct ph_imported){*id, true, ph_import_flags_number(&state.kept), origin};
-            ph_store_imported_add(&plan, &mailbox->id, match->record->key, &match->imported);
         }
-    }
-    if (result == PH_OK && plan.count > 0) {
-        result = ph_db_apply(db, &plan, err);
     }
     ph_arena_fini(&arena);
     return result;

@@ -2,7 +2,9 @@
 /*
  * Recognizes a source message that the target mailbox already has, because an export uploaded it. Both must have the same content
  * and internal date. The stored message then gets an import record, so later imports treat it as imported. Only messages without
- * a record can match: a message that the source has twice is still stored twice. Threads: any. Blocking: yes.
+ * a record from the same source folder can match: a message that the source has twice is still stored twice.
+ *
+ * Threads: any. Blocking: yes.
  */
 #ifndef PH_MIGRATE_IMPORT_MATCH_H
 #define PH_MIGRATE_IMPORT_MATCH_H
@@ -11,8 +13,13 @@
 #include "migrate/import_candidates.h"
 #include "migrate/import_wire.h"
 
-/* Calls EACH for every message of MAILBOX that has no import record. */
-int ph_import_match_list(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox,
+/* Removes from IDS the messages that have an import record from ORIGIN or, with OF_OTHERS, from any other origin. */
+int ph_import_drop_recorded(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
+                            bool of_others, struct ph_uuid *ids, size_t *count,
+                            struct ph_error *err) PH_MUST_USE;
+
+/* Calls EACH for every message of MAILBOX that has no import record from ORIGIN. */
+int ph_import_match_list(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
                          int (*each)(void *ctx, const struct ph_import_candidate *candidate), void *ctx,
                          struct ph_error *err) PH_MUST_USE;
 
@@ -22,7 +29,7 @@ struct ph_import_match {
     struct ph_imported imported; /* the new record, with the flags of the stored message */
 };
 
-/* Pairs the new messages in MATCHES with CANDIDATES, of which only the ids are read, and records the pairs. */
+/* Pairs the new messages in MATCHES with CANDIDATES, of which only the ids are read. ph_import_flags_take records the pairs. */
 int ph_import_match(struct ph_mailboxes *mailboxes, const struct ph_mailbox *mailbox, int64_t origin,
                     struct ph_import_candidate *candidates, size_t candidate_count,
                     struct ph_import_match *matches, size_t count, struct ph_error *err) PH_MUST_USE;

@@ -31,7 +31,7 @@ struct item {
     struct ph_imported before; /* of one that is present, or was begun */
     bool is_begun;
     bool is_existing; /* present without an import record; its content has been compared */
-    bool is_matched;  /* got its import record in this batch: see import_match.h */
+    bool is_matched;  /* gets its import record in this batch: see import_match.h */
     struct ph_import_outcome outcome;
 };
 
@@ -44,6 +44,7 @@ struct putting {
     struct ph_mailbox mailbox;
     uint64_t uid_limit; /* UIDs up to it are kept; 0: none */
     bool exists;
+    bool is_renewed;  /* got a new UIDVALIDITY in this batch */
     bool was_adopted; /* from this source, even if its UIDVALIDITY was renewed since */
     struct item *items;
     unsigned count;
@@ -228,6 +229,19 @@ static int summarize(struct putting *p, const struct item *item, struct ph_appen
     return result;
 }
 
+/* Another message has ITEM's reserved UID. This comes before ITEM is stored, because a repeated import would find it present. */
+static int renew_uid_validity(struct putting *p, struct item *item, struct ph_error *err)
+{
+    /* With a record, the UID was taken by an interrupted or concurrent import of the same message. */
+    struct ph_imported record;
+    int result = ph_store_imported_get(p->db, &p->mailbox.id, item->record.key, &record, err);
+    if (result == PH_ENOTFOUND) {
+        result = ph_mailbox_renew_uid_validity(p->store->mailboxes, &p->mailbox, err);
+        p->is_renewed = item->outcome.has_renewed_uid_validity = result == PH_OK;
+    }
+    return result;
+}
+
 /* The UID to ask for, or none. */
 static int choose_uid(struct putting *p, struct item *item, uint64_t *out_uid, struct ph_error *err)
 {
@@ -246,6 +260,9 @@ static int choose_uid(struct putting *p, struct item *item, uint64_t *out_uid, s
         item->outcome.has_lost_uid = false;
         *out_uid = uid;
         return PH_OK;
+    }
+    if (result == PH_OK && !p->is_renewed) {
+        result = renew_uid_validity(p, item, &trouble);
     }
     if (result != PH_OK) {
         *err = trouble;
@@ -495,20 +512,6 @@ static int find_uploaded(struct putting *p, struct ph_error *err)
     return result;
 }
 
-/* Renews the UIDVALIDITY if another message had the reserved UID of a new one. */
-static int renew_if_uid_taken(struct putting *p, struct ph_error *err)
-{
-    for (unsigned i = 0; i < p->count; i++) {
-        struct item *item = &p->items[i];
-        if (item->outcome.fate == PH_IMPORT_NEW && item->outcome.has_lost_uid && !item->is_begun &&
-            item->record.uid <= p->uid_limit) {
-            item->outcome.has_renewed_uid_validity = true;
-            return ph_mailbox_renew_uid_validity(p->store->mailboxes, &p->mailbox, err);
-        }
-    }
-    return PH_OK;
-}
-
 static int verify(struct putting *p, struct item *item, struct ph_error *err)
 {
     uint8_t digest[PH_DIGEST_BYTES];
@@ -599,7 +602,6 @@ int ph_import_put(const struct ph_import_store *store, const struct ph_import_in
     }
     if (result == PH_OK && !into->is_dry && !into->only_looks) {
         result = put_all(&p, err);
-        result = result == PH_OK ? renew_if_uid_taken(&p, err) : result;
         result = result == PH_OK ? finish_all(&p, err) : result;
     }
     for (unsigned i = 0; result == PH_OK && i < p.count; i++) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "migrate/import_match.h"
 #include "store/message/state.h"
 
 enum { CHUNK = 1000 };
@@ -135,6 +136,10 @@ int ph_import_sweep(struct ph_mailboxes *mailboxes, const struct ph_by *by, cons
                              : read_keys(&sweep, keys, err);
     if (result == PH_OK) {
         result = ph_store_imported_list(ph_mailboxes_db(mailboxes), &mailbox->id, each, &sweep, err);
+    }
+    if (result == PH_OK) { /* another source may still have the message */
+        result =
+            ph_import_drop_recorded(mailboxes, mailbox, origin, true, sweep.gone, &sweep.gone_count, err);
     }
     for (size_t at = 0; result == PH_OK && at < sweep.gone_count; at += CHUNK) {
         size_t count = sweep.gone_count - at < CHUNK ? sweep.gone_count - at : CHUNK;

@@ -90,6 +90,7 @@ sources = files(
 )
 needs = [bzip2, jansson, lzma, openssl, zlib, zstd]
 unit_tests = files(
+  'import_again_test.c',
   'import_wire_test.c',
   'format/maildir_test.c',
   'format/mbox_test.c',

@@ -140,6 +140,7 @@ def test_the_output_says_what_was_done(site, command):
     site.add(ANN)
     site.app_password(ANN)
     site.put_script(ANN, 'redirect "thief@example.net";')
+    assert "\n" not in json.loads(site.run("--json", "user", command, ANN, "--dry-run"))["notice"]
     stopped = ["Sieve scripts are kept but deactivated, because of:", "redirects     to: thief@example.net, script: rules"]
     assert site.run("user", command, ANN).splitlines()[1:] == ["Removed from the account:", "app_passwords phone", *stopped]
     assert site.run("user", command, ANN).splitlines()[1:] == stopped

@@ -147,3 +147,32 @@ def test_moving_going_back_and_moving_again(site):
     assert subjects_of(site.state()) == {"INBOX": "ABCGEF", "Work": "MD"}
     assert site.state()["INBOX"][0] == moved["INBOX"][0] and set(uidls[:4]) < set(site.uidls())
     assert subjects_of(old.state(ANN)) == {"INBOX": "ABGCE", "Work": "MD"}
+
+
+def test_going_back_with_mail_from_another_source(site, tmp_path):
+    site.old.deliver(ANN, message("A"))
+    site.put_old_script(b"keep;\r\n")
+    for step in (2, 3, 5):
+        site.move(step)
+    archive = tmp_path / "archive.mbox"
+    archive.write_bytes(b"From carol@example.net Mon Jan  5 10:00:00 2026\n" + message("X").replace(b"\r", b""))
+    site.new.imports(ANN, archive, "--mailbox", "INBOX")
+    site.run("Going back", 2)
+    assert subjects_of(site.state()) == subjects_of(site.old.state(ANN)) == {"INBOX": "AX"}
+
+    # The archive still has the message, so its removal from the old server does not delete it.
+    site.file_on_old("X", "Work")
+    site.move(6)
+    assert subjects_of(site.state()) == {"INBOX": "AX", "Work": "X"}
+
+
+def test_going_back_with_many_messages_of_one_size_and_date(site):
+    site.old.deliver(ANN, message("A"))
+    site.put_old_script(b"keep;\r\n")
+    for step in (2, 3, 5):
+        site.move(step)
+    with site.new.imap(ANN) as client:
+        for number in range(1000):
+            client.append("INBOX", None, '"05-Jan-2026 10:00:00 +0000"', message(f"{number:03}"))
+    site.run("Going back", 2)
+    assert len(site.state()["INBOX"][2]) == 1001

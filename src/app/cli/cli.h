@@ -176,6 +176,7 @@ enum ph_cli_output {
     PH_CLI_OUTPUT_STATUS,
     PH_CLI_OUTPUT_RESULT,   /* what was done, a line for each figure */
     PH_CLI_OUTPUT_ACCOUNT,  /* the same for lists and objects, after a notice */
+    PH_CLI_OUTPUT_REMOVED,  /* the same, with a heading that says they were removed from the account */
     PH_CLI_OUTPUT_VALUE,    /* the one figure alone, to be put into a file */
     PH_CLI_OUTPUT_DKIM_KEY, /* its DNS record, and its state as a comment */
     PH_CLI_OUTPUT_HEALTH,   /* a list; exit code 69 where something is unhealthy */

@@ -375,8 +375,9 @@ void ph_output_end(struct ph_output *output, const json_t *result)
         print_dkim_key(output->out, result);
     } else if (result != NULL && kind == PH_CLI_OUTPUT_TRACE) {
         ph_output_sieve_trace(output->out, result);
-    } else if (result != NULL && kind == PH_CLI_OUTPUT_ACCOUNT) {
-        ph_output_account(output->out, result);
+    } else if (result != NULL && (kind == PH_CLI_OUTPUT_ACCOUNT || kind == PH_CLI_OUTPUT_REMOVED)) {
+        ph_output_account(output->out, result,
+                          kind == PH_CLI_OUTPUT_REMOVED ? "Removed from the account:\n" : "");
     } else if (result != NULL && kind == PH_CLI_OUTPUT_STATUS) {
         print_status(output, result);
     } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {

@@ -41,7 +41,7 @@ static void print_stopped_redirects(FILE *out, const json_t *redirects)
     }
 }
 
-void ph_output_account(FILE *out, const json_t *result)
+void ph_output_account(FILE *out, const json_t *result, const char *heading)
 {
     const char *notice = json_string_value(json_object_get(result, "notice"));
     json_t *held = json_object_get(result, "held_messages");
@@ -56,12 +56,15 @@ void ph_output_account(FILE *out, const json_t *result)
     json_object_foreach((json_t *)result, name, value)
     {
         const bool is_empty = json_is_null(value) || (json_is_object(value) && json_object_size(value) == 0);
-        for (size_t i = 0; value != stopped && i < json_array_size(value); i++) {
-            print_line(out, name, json_array_get(value, i));
+        if (is_empty || value == held || value == stopped || strcmp(name, "notice") == 0 ||
+            strcmp(name, "warning") == 0) {
+            continue;
         }
-        if (!json_is_array(value) && !is_empty && value != held && strcmp(name, "notice") != 0 &&
-            strcmp(name, "warning") != 0) {
-            print_line(out, name, value);
+        const size_t count = json_is_array(value) ? json_array_size(value) : 1;
+        for (size_t i = 0; i < count; i++) {
+            fputs(heading, out);
+            heading = "";
+            print_line(out, name, json_is_array(value) ? json_array_get(value, i) : value);
         }
     }
     if (json_array_size(stopped) > 0) {

@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 
-void ph_output_account(FILE *out, const json_t *result);
+/* HEADING comes before the first value, if there is one. */
+void ph_output_account(FILE *out, const json_t *result, const char *heading);
 
 #endif

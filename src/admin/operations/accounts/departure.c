@@ -32,20 +32,6 @@ static void put_notice(struct ph_operation *op, const char *notice)
         json_sprintf("%s%s", ph_op_flag(op, "dry-run") ? "Dry run; nothing was changed. " : "", notice));
 }
 
-/* Ends NOTICE with a heading if the result lists something that was removed. Redirects and held mail have their own. */
-static void put_notice_and_heading(struct ph_operation *op, const char *notice)
-{
-    bool has_removed = false;
-    const char *name;
-    json_t *value;
-    json_object_foreach(op->result, name, value)
-    {
-        has_removed |= !ph_bytes_has_word(PH_BYTES("held_messages redirects warning"), ph_bytes_str(name));
-    }
-    put_notice(op,
-               ph_arena_printf(&op->arena, "%s%s", notice, has_removed ? "\nRemoved from the account:" : ""));
-}
-
 static bool is_only_recipient(struct ph_operation *op, const char *address, struct ph_bytes user)
 {
     struct ph_targets targets;
@@ -264,7 +250,7 @@ int ph_op_user_leave(struct ph_operation *op)
         result = ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_CLOSED, user, PH_BYTES("1"),
                                       op->err);
     }
-    put_notice_and_heading(
+    put_notice(
         op, ph_arena_printf(
                 &op->arena,
                 "The user is suspended and keeps their mail. New mail for the address and its aliases %s%s.",
@@ -277,7 +263,7 @@ int ph_op_user_lockdown(struct ph_operation *op)
     struct ph_bytes user = {0};
     int result = take_user(op, &user);
     result = result == PH_OK ? end_access(op, user, PH_ACCOUNT_LOCKDOWN, "") : result;
-    put_notice_and_heading(
+    put_notice(
         op,
         "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`. "
         "If the user has a client certificate, revoke it too, or it logs in again.");

@@ -3,7 +3,7 @@
  * The store's side of `posthouse import`, which is a loop of these; no commands of their own.
  *
  *     import begin {user, mailbox, uid_validity, uid_next, origin, dry_run} -> {exists, keeps_uids, new_uid_validity}
- *         with {list_candidates} also items {id, date, octets}: the messages without an import record (migrate/import_match.h)
+ *         with {list_candidates} also items {id, date, octets}: the messages not imported from ORIGIN (migrate/import_match.h)
  *         with {probe_origin} also {has_origin}: whether the mailbox has messages from that folder
  *         with {probe_default} also {is_default}: whether the mailbox is missing, and delivery would create it as a default
  *     import put {user, mailbox, uid_validity, origin, dry_run, verify, copies}, a batch (migrate/import_wire.h) as content
@@ -106,7 +106,8 @@ int ph_op_import_begin(struct ph_operation *op)
         json_object_set_new(op->result, "new_uid_validity", json_integer(adoption.is_renewed));
     }
     if (result == PH_OK && is_set(op, "list_candidates") && adoption.exists) {
-        result = ph_import_match_list(op->admin->mailboxes, &adoption.mailbox, send_candidate, op, op->err);
+        result = ph_import_match_list(op->admin->mailboxes, &adoption.mailbox, into.origin, send_candidate,
+                                      op, op->err);
     }
     const int64_t probed = number_or(op, "probe_origin", 0);
     if (result == PH_OK && probed != 0 && adoption.exists) {
