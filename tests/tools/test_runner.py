@@ -5,11 +5,15 @@ import dataclasses
 import json
 import shutil
 import sys
+import threading
 
 import pytest
 from testrun import commands, journal, report, results, retry, scheduler, suites
 from testrun import task as task_module
 from testrun.task import ROOT, Result, Task
+
+from support import progress
+from support.process import until
 
 # Every test of this suite fails at its first run and passes at its second.
 SUITE = """
@@ -83,6 +87,17 @@ def run(*tasks):
 
 def short(names):
     return {name.rpartition("::")[2] for name in names}
+
+
+def test_an_interrupt_stops_the_command_of_a_download(tree):
+    command = ["sh", "-c", "touch started; sleep 120"]
+    lanes = scheduler.Scheduler([Task("sample:fetch", lambda: progress.run(command, 900, cwd=tree), [], results.read_build)], 1)
+    thread = threading.Thread(target=lanes.run, daemon=True)
+    thread.start()
+    until((tree / "started").exists)
+    lanes.stop()
+    thread.join(60)
+    assert not thread.is_alive()
 
 
 def test_only_failures_outside_checkers_get_a_second_try(tree):

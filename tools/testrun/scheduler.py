@@ -48,6 +48,9 @@ class Scheduler:
             self.waiting.clear()
             for process in self.running.values():
                 kill(process)
+            # A download is a function, and its commands are not in `running`.
+            for pid in progress.process_tree(os.getpid()).keys() - {os.getpid()}:
+                progress.kill_tree(pid)
             self.changed.notify_all()
 
     def lane(self) -> None:
