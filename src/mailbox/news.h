@@ -32,7 +32,7 @@ void ph_news_flagged(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const
 /* MODSEQ NULL: it has none. */
 void ph_news_expunged(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const struct ph_uuid *mailbox,
                       const struct ph_news_item *items, size_t count, const struct ph_value *modseq);
-/* Logs ITEMS as changed, after a repair has corrected their listing. */
+/* Logs ITEMS as changed, after their listing was corrected or their mailbox's name restored. */
 void ph_news_repaired(struct ph_mailboxes *mailboxes, struct ph_plan *plan, const struct ph_uuid *mailbox,
                       const struct ph_news_item *items, size_t count);
 /* With all that is in it. */

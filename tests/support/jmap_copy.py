@@ -9,6 +9,12 @@ from support.jmap import ref
 PROPERTIES = ["keywords", "mailboxIds"]
 
 
+def assert_same(known, there):
+    """Names the objects that differ, each with the client's version and the server's."""
+    there = {one["id"]: one for one in there}
+    assert known == there, {key: (known.get(key), there.get(key)) for key in known | there if known.get(key) != there.get(key)}
+
+
 class Copy:
     def __init__(self, jmap, knows_threads=True):
         self.jmap = jmap
@@ -63,12 +69,12 @@ class Copy:
     def compare(self):
         ids = self.jmap.call("Email/query")["ids"]
         there = self.jmap.call("Email/get", ids=ids, properties=PROPERTIES)["list"]
-        assert self.emails == {one["id"]: one for one in there}
-        assert self.threads == {one["id"]: one for one in self.read_threads()}
+        assert_same(self.emails, there)
+        assert_same(self.threads, self.read_threads())
         there = self.jmap.call("Mailbox/get", ids=None)["list"]
         for one in [*there, *self.mailboxes.values()]:
             one.pop("unreadThreads", None)  # a message of another mailbox may change it, which nobody is told
-        assert self.mailboxes == {one["id"]: one for one in there}
+        assert_same(self.mailboxes, there)
 
 
 def change_at_random(jmap, deliver, seed, steps, **of_copy):

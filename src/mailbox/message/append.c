@@ -3,6 +3,8 @@
  * Adds a message to a mailbox. The statements are in the order that plan.h requires: messageV3, then imapUidTable (the
  * primary row), then messageIdTable and the listeners' tables.
  */
+#include <stdlib.h>
+
 #include "mailbox/changes/log.h"
 #include "mailbox/email/email_index.h"
 #include "mailbox/history.h"
@@ -214,6 +216,27 @@ int ph_append_copy(struct ph_mailboxes *mailboxes, const struct ph_message_row *
     return result;
 }
 
+/* A reader of the change log has passed over the messages that arrived while MAILBOX had no name. */
+static int log_messages_again(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                              struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_pop3_entry *entries = NULL;
+    size_t count = 0;
+    int result = ph_listing_read(mailboxes, mailbox, SIZE_MAX, &entries, &count, NULL, NULL, err);
+    if (result == PH_OK && count > 0) {
+        struct ph_plan plan;
+        struct ph_news_item *items = ph_arena_zalloc(arena, count * sizeof *items);
+        for (size_t i = 0; i < count; i++) {
+            items[i].id = entries[i].message_id;
+        }
+        ph_plan_init(&plan, arena);
+        ph_news_repaired(mailboxes, &plan, mailbox, items, count);
+        result = ph_db_apply(mailboxes->db, &plan, err);
+    }
+    free(entries);
+    return result;
+}
+
 int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *mailbox,
                           struct ph_error *err)
 {
@@ -232,6 +255,9 @@ int ph_mailbox_name_again(struct ph_mailboxes *mailboxes, const struct ph_mailbo
     ph_plan_init(&plan, &arena);
     ph_append_path(mailboxes, &now, &plan);
     result = ph_db_apply(mailboxes->db, &plan, err);
+    if (result == PH_OK && ph_change_log_is_written(mailboxes)) {
+        result = log_messages_again(mailboxes, &now.id, &arena, err);
+    }
     ph_arena_fini(&arena);
     return result;
 }
