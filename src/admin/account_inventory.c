@@ -17,7 +17,7 @@ struct reading {
 static void must(int result)
 {
     if (result != 1) {
-        abort();
+        ph_out_of_memory();
     }
 }
 

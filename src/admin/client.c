@@ -48,7 +48,7 @@ int ph_admin_connect(const char *path, struct ph_admin_client **out_client, stru
     client->fd = fd;
     client->in = fdopen(fd, "r");
     if (client->in == NULL) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
     /* A server that stops still has a queue of connections that it will not serve. */
     if (getline(&client->line, &client->line_cap, client->in) <= 0) {

@@ -45,7 +45,7 @@ void ph_scram_derive(struct ph_bytes password, struct ph_bytes salt, unsigned it
     if (PKCS5_PBKDF2_HMAC((const char *)password.ptr, (int)password.len, out_keys->salt,
                           (int)out_keys->salt_len, (int)iterations, EVP_sha256(), PH_SCRAM_KEY_BYTES,
                           salted) != 1) {
-        abort(); /* memory, or a build of OpenSSL without SHA-256 */
+        ph_out_of_memory(); /* or a build of OpenSSL without SHA-256 */
     }
     hmac(salted, PH_BYTES("Client Key"), client_key);
     crypto_hash_sha256(out_keys->stored_key, client_key, sizeof client_key);

@@ -31,8 +31,7 @@ struct ph_bytes ph_unicode_nfc(struct ph_bytes text, struct ph_arena *arena)
     size_t len = 0;
     uint8_t *normal = u8_normalize(UNINORM_NFC, text.ptr, text.len, NULL, &len);
     if (normal == NULL) {
-        /* Memory is all that can be missing. */
-        abort();
+        ph_out_of_memory();
     }
     struct ph_bytes result = ph_arena_bytes(arena, ph_bytes_of(normal, len));
     free(normal);

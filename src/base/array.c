@@ -14,8 +14,7 @@ void *ph_array_grow(void *items, size_t *capacity, size_t wanted, size_t item_si
     }
     /* This limit keeps the doubled size in bytes from overflowing. */
     if (wanted > SIZE_MAX / 2 / item_size) {
-        fputs("posthouse: out of memory\n", stderr);
-        abort();
+        ph_out_of_memory();
     }
     size_t doubled = *capacity == 0 ? CAPACITY_MIN : *capacity * 2;
     *capacity = wanted > doubled ? wanted : doubled;

@@ -31,7 +31,7 @@ struct ph_cipher {
 static void require(bool is_ok)
 {
     if (!is_ok) {
-        abort();
+        ph_out_of_memory();
     }
 }
 

@@ -5,11 +5,16 @@
 #include <stdlib.h>
 #include <string.h>
 
+void ph_out_of_memory(void)
+{
+    fputs("posthouse: out of memory\n", stderr);
+    abort();
+}
+
 static void *checked(void *ptr)
 {
     if (ptr == NULL) {
-        fputs("posthouse: out of memory\n", stderr);
-        abort();
+        ph_out_of_memory();
     }
     return ptr;
 }

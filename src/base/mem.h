@@ -8,6 +8,9 @@
 
 #include <stddef.h>
 
+/* Prints that line and aborts. Call it when a library fails to allocate. */
+void ph_out_of_memory(void) __attribute__((noreturn, cold));
+
 void *ph_alloc(size_t len) __attribute__((malloc, returns_nonnull, warn_unused_result));
 void *ph_zalloc(size_t len) __attribute__((malloc, returns_nonnull, warn_unused_result));
 void *ph_realloc(void *ptr, size_t len) __attribute__((returns_nonnull, warn_unused_result));

@@ -99,7 +99,7 @@ static struct shard *add_shard_locked(struct ph_metrics *metrics)
     size_t size = sizeof(struct shard) + metrics->slot_count * sizeof(ph_metrics_slot);
     struct shard *shard = aligned_alloc(CACHE_LINE, size);
     if (shard == NULL) {
-        abort();
+        ph_out_of_memory();
     }
     memset((void *)shard, 0, size);
     shard->next = metrics->shards;

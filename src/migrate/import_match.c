@@ -26,18 +26,18 @@ int ph_import_stored_digest(struct ph_mailboxes *mailboxes, const struct ph_mail
     }
     EVP_MD_CTX *digest = EVP_MD_CTX_new();
     if (digest == NULL || EVP_DigestInit_ex(digest, EVP_sha256(), NULL) != 1) {
-        abort();
+        ph_out_of_memory();
     }
     struct ph_buf piece = PH_BUF((size_t)4 * PIECE_BYTES);
     do {
         ph_buf_clear(&piece);
         result = ph_message_read(mailboxes, &reader, PIECE_BYTES, &piece, err);
         if (result == PH_OK && EVP_DigestUpdate(digest, piece.ptr, piece.len) != 1) {
-            abort();
+            ph_out_of_memory();
         }
     } while (result == PH_OK && piece.len > 0);
     if (EVP_DigestFinal_ex(digest, out_digest, NULL) != 1) {
-        abort();
+        ph_out_of_memory();
     }
     ph_buf_fini(&piece);
     EVP_MD_CTX_free(digest);

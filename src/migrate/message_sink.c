@@ -5,13 +5,15 @@
 
 #include <openssl/evp.h>
 
+#include "base/mem.h"
+
 enum { PIECE_BYTES = 65536 };
 
 /* These fail for want of memory only. */
 static void must(int ok)
 {
     if (ok != 1) {
-        abort();
+        ph_out_of_memory();
     }
 }
 

@@ -52,7 +52,7 @@ static void put_folded(const uint8_t *text, size_t len, struct ph_buf *out)
     size_t folded_len = sizeof folded;
     uint8_t *result = u8_casefold(text, len, NULL, UNINORM_NFKD, folded, &folded_len);
     if (result == NULL) {
-        abort(); /* no memory: the text is UTF-8 */
+        ph_out_of_memory(); /* the text is valid UTF-8 */
     }
     ph_buf_append(out, result, folded_len);
     if (result != folded) {
@@ -89,7 +89,7 @@ static void fold_alone(uint32_t code, struct folded *out)
     }
     uint8_t *folded = u8_casefold(text, (size_t)text_len, NULL, UNINORM_NFKD, result, &len);
     if (folded == NULL) {
-        abort(); /* no memory: the text is UTF-8 */
+        ph_out_of_memory(); /* the text is valid UTF-8 */
     }
     if (len <= sizeof out->octets && is_starter(folded, len)) {
         memcpy(out->octets, folded, len);

@@ -66,7 +66,7 @@ static void release(void *opaque, void *ptr)
 static void must(int result)
 {
     if (result != Z_OK) {
-        abort();
+        ph_out_of_memory();
     }
 }
 

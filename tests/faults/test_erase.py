@@ -21,7 +21,7 @@ from support.process import until
 from support.small_disk import SmallDisk
 
 IS_LONG = "POSTHOUSE_TEST_LONG" in os.environ
-KILLS = int(os.environ.get("KILLS", "30" if IS_LONG else "3"))
+KILLS = 30 if IS_LONG else 3  # not from the environment: each round reads all mail so far
 POWER_CUTS = int(os.environ.get("POWER_CUTS", "150" if IS_LONG else "8"))
 SMALL_SEGMENTS = {**SETTINGS, "store": {**SETTINGS["store"], "segment_bytes": 1 << 20}}
 

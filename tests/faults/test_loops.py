@@ -6,6 +6,7 @@ ends it, with a line that says so: it runs under a supervisor.)
 All runs are on one store. Call N fails in one run, N + FAULT_STEP in the next (default 7; 1 tries every call), from an
 offset that FAULT_SEED chooses."""
 
+import itertools
 import os
 import poplib
 import random
@@ -99,6 +100,18 @@ def run_with_fault(server, ledger, number, kind, how, chance):
         raise
     end(server, signal.SIGTERM)
     return failed > 0
+
+
+def test_a_start_without_memory_says_so():
+    with faults.FaultyServer() as server:
+        end(server, signal.SIGTERM)
+        for number in itertools.count(1):
+            server.arm(faults.MALLOC, at=number, times=1)
+            if start(server):
+                end(server, signal.SIGKILL)
+            if server.counted[1] == 0:
+                break
+        assert number > 1
 
 
 @pytest.mark.parametrize("name", KINDS)

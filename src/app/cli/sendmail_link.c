@@ -11,6 +11,7 @@
 
 #include "app/cli/sendmail.h"
 #include "app/cli/terminal.h"
+#include "base/mem.h"
 #include "delivery/newline.h"
 
 enum { TIMEOUT_SECONDS = 600, PIECE_BYTES = 16384 };
@@ -58,7 +59,7 @@ int ph_sendmail_connect(struct ph_sendmail_link *link, const char *path)
     }
     link->in = fdopen(link->fd, "r");
     if (link->in == NULL) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
     return EX_OK;
 }

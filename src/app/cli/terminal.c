@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/mem.h"
 #include "base/utf8.h"
 #include "base/write_all.h"
 
@@ -76,7 +77,7 @@ void ph_terminal_printf(FILE *out, const char *format, ...)
     const int len = vasprintf(&text, format, args);
     va_end(args);
     if (len < 0) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
     const bool ends_line = len > 0 && format[strlen(format) - 1] == '\n';
     put(out, ph_bytes_of(text, (size_t)len - (ends_line ? 1 : 0)), 0, ends_line ? "\n" : "");
@@ -130,7 +131,7 @@ static FILE *open_guard(struct guard *guard, int fd, bool is_json, int buffering
     *guard = (struct guard){.fd = fd, .flags = KEEPS_LAYOUT | HIDES_MARKS | (is_json ? AS_JSON : 0)};
     FILE *stream = fopencookie(guard, "w", (cookie_io_functions_t){.write = write_guarded});
     if (stream == NULL || setvbuf(stream, NULL, buffering, BUFSIZ) != 0) {
-        abort(); /* out of memory */
+        ph_out_of_memory();
     }
     return stream;
 }

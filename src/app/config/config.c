@@ -205,7 +205,7 @@ static void emit(struct ph_config_document *document, struct ph_buf *out)
 {
     yaml_emitter_t emitter;
     if (yaml_emitter_initialize(&emitter) == 0) {
-        abort();
+        ph_out_of_memory();
     }
     yaml_emitter_set_output(&emitter, append_output, out);
     yaml_emitter_set_unicode(&emitter, 1);

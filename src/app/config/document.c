@@ -81,7 +81,7 @@ void ph_config_document_problem(struct ph_config_document *document, int node, c
 static int added(struct ph_config_document *document, int node)
 {
     if (node == 0) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
     yaml_node_t *made = yaml_document_get_node(&document->yaml, node);
     made->start_mark.line = NO_LINE;
@@ -118,7 +118,7 @@ void ph_config_node_put(struct ph_config_document *document, int mapping, const 
     }
     int name = ph_config_node_add_text(document, ph_bytes_str(key));
     if (yaml_document_append_mapping_pair(&document->yaml, mapping, name, value) == 0) {
-        abort();
+        ph_out_of_memory();
     }
 }
 
@@ -144,7 +144,7 @@ void ph_config_node_rename(struct ph_config_document *document, int mapping, con
 void ph_config_node_push(struct ph_config_document *document, int sequence, int value)
 {
     if (yaml_document_append_sequence_item(&document->yaml, sequence, value) == 0) {
-        abort();
+        ph_out_of_memory();
     }
 }
 
@@ -153,7 +153,7 @@ void ph_config_node_push(struct ph_config_document *document, int sequence, int 
 static void begin_empty(struct ph_config_document *document)
 {
     if (yaml_document_initialize(&document->yaml, NULL, NULL, NULL, 1, 1) == 0) {
-        abort();
+        ph_out_of_memory();
     }
     int root = ph_config_node_add_mapping(document);
     /* An empty file is a place too: what lacks, lacks in its first line. */
@@ -240,7 +240,7 @@ int ph_config_document_open(struct ph_config_document *document, const char *pat
     }
     yaml_parser_t parser;
     if (yaml_parser_initialize(&parser) == 0) {
-        abort();
+        ph_out_of_memory();
     }
     yaml_parser_set_input_file(&parser, file);
     if (load(document, &parser)) {
@@ -300,7 +300,7 @@ static int copy_node(struct ph_config_document *document, yaml_document_t *from,
         int key = copy_node(document, from, pair->key, depth + 1);
         int value = copy_node(document, from, pair->value, depth + 1);
         if (yaml_document_append_mapping_pair(&document->yaml, copy, key, value) == 0) {
-            abort();
+            ph_out_of_memory();
         }
     }
     return copy;
@@ -312,7 +312,7 @@ static int add_structure(struct ph_config_document *document, const char *key, c
     yaml_parser_t parser;
     yaml_document_t value;
     if (yaml_parser_initialize(&parser) == 0) {
-        abort();
+        ph_out_of_memory();
     }
     yaml_parser_set_input_string(&parser, (const unsigned char *)text, strlen(text));
     int copy = 0;

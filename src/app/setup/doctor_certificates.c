@@ -11,6 +11,7 @@
 #include "app/config/client_cas.h"
 #include "app/config/client_setup.h"
 #include "app/setup/doctor.h"
+#include "base/mem.h"
 #include "net/client_ca.h"
 
 enum { DAYS_FEW = 14 };
@@ -57,7 +58,7 @@ static void check_chain(struct ph_doctor *doctor, const char *path, X509 *leaf, 
     X509_STORE *store = X509_STORE_new();
     X509_STORE_CTX *context = X509_STORE_CTX_new();
     if (store == NULL || context == NULL) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
     X509_STORE_set_default_paths(store);
     int error = X509_STORE_CTX_init(context, store, leaf, behind) == 1 && X509_verify_cert(context) == 1

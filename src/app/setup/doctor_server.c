@@ -19,6 +19,7 @@
 #include "app/cli/ask.h"
 #include "app/config/client_setup.h"
 #include "app/setup/doctor.h"
+#include "base/mem.h"
 #include "base/rfc3339.h"
 
 enum { PATIENCE_SECONDS = 5, OTHER_DESCRIPTORS = 1024 };
@@ -234,7 +235,7 @@ static bool read_greeting(struct ph_doctor *doctor, int fd, bool has_tls, const 
     SSL_CTX *context = SSL_CTX_new(TLS_client_method());
     SSL *ssl = context == NULL ? NULL : SSL_new(context);
     if (ssl == NULL || SSL_set_fd(ssl, fd) != 1) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
     SSL_set_tlsext_host_name(ssl, doctor->config->root->hostname);
     bool is_secure = SSL_connect(ssl) == 1;

@@ -36,7 +36,7 @@ static int create(const char *path, mode_t mode, const struct ph_init_plan *plan
     }
     *out_file = fdopen(fd, "w");
     if (*out_file == NULL) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
     return PH_OK;
 }

@@ -10,6 +10,7 @@
 
 #include "auth/accounts.h"
 #include "auth/address.h"
+#include "base/mem.h"
 
 enum { TAG_LEN = 4, HASH_LEN = 8, STAMP_LEN = 2, BASE = 32, STAMP_DAYS = BASE * BASE };
 
@@ -26,7 +27,7 @@ void ph_srs_digest(const struct ph_srs_key *key, struct ph_bytes text, struct ph
         lower[i] = (uint8_t)ph_ascii_lower((char)text.ptr[i]);
     }
     if (HMAC(EVP_sha256(), key->bytes, sizeof key->bytes, lower, text.len, mac, NULL) == NULL) {
-        abort(); /* out of memory */
+        ph_out_of_memory();
     }
     for (size_t i = 0; i < PH_SRS_DIGEST_LEN; i++) {
         out_digest[i] = DIGITS[mac[i] % BASE];

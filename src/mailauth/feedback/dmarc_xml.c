@@ -7,6 +7,7 @@
 #include <expat.h>
 
 #include "base/buf.h"
+#include "base/mem.h"
 #include "mailauth/feedback/report.h"
 
 /* Expat 2.9 added these and deprecated the older ones, which are wide enough for any report. */
@@ -362,7 +363,7 @@ int ph_feedback_parse_dmarc(struct ph_bytes xml, struct ph_feedback *report, str
     struct reader reader = {
         .parser = XML_ParserCreate("UTF-8"), .report = report, .text = PH_BUF(VALUE_BYTES_MAX)};
     if (reader.parser == NULL) {
-        abort(); /* out of memory */
+        ph_out_of_memory();
     }
     report->kind = PH_FEEDBACK_DMARC;
     XML_SetUserData(reader.parser, &reader);

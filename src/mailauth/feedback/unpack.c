@@ -8,6 +8,8 @@
 #define ZLIB_CONST
 #include <zlib.h>
 
+#include "base/mem.h"
+
 enum { PIECE_BYTES = 65536, GZIP_WINDOW = 16 + MAX_WBITS, RAW_WINDOW = -MAX_WBITS };
 enum { STORED = 0, DEFLATED = 8, ENCRYPTED = 1 };
 
@@ -39,7 +41,7 @@ static int decompress(struct ph_bytes input, int window, size_t *budget, struct 
 {
     z_stream stream = {.next_in = input.ptr, .avail_in = (uInt)input.len};
     if (inflateInit2(&stream, window) != Z_OK) {
-        abort(); /* out of memory */
+        ph_out_of_memory();
     }
     int status = Z_OK;
     int result = spend(budget, 0, err);

@@ -129,7 +129,7 @@ struct ph_unpacker *ph_unpacker_new(enum ph_packing_codec codec,
         is_ready = inflateInit2(&unpacker->gzip, GZIP_WINDOW_BITS) == Z_OK;
     }
     if (!is_ready) {
-        abort(); /* out of memory */
+        ph_out_of_memory();
     }
     return unpacker;
 }

@@ -4,6 +4,7 @@
 
 #include <openssl/evp.h>
 
+#include "base/mem.h"
 #include "blob/spool_pool.h"
 #include "migrate/store/migration-private.h"
 #include "store/message/state.h"
@@ -33,7 +34,7 @@ static int read_message(struct reading *r, const struct ph_uuid *id, struct ph_e
     }
     EVP_MD_CTX *digest = EVP_MD_CTX_new();
     if (digest == NULL || EVP_DigestInit_ex(digest, EVP_sha256(), NULL) != 1) {
-        abort();
+        ph_out_of_memory();
     }
     r->size = 0;
     do {
@@ -44,12 +45,12 @@ static int read_message(struct reading *r, const struct ph_uuid *id, struct ph_e
                                            ph_buf_view(&r->piece), err);
         }
         if (EVP_DigestUpdate(digest, r->piece.ptr, r->piece.len) != 1) {
-            abort();
+            ph_out_of_memory();
         }
         r->size += r->piece.len;
     } while (result == PH_OK && r->piece.len > 0);
     if (EVP_DigestFinal_ex(digest, r->digest, NULL) != 1) {
-        abort();
+        ph_out_of_memory();
     }
     r->header_size = reader.header.size < r->size ? reader.header.size : r->size;
     EVP_MD_CTX_free(digest);

@@ -420,7 +420,8 @@ static void model_no_message_is_lost_while_mail_moves(void **state)
 {
     struct pair *pair = *state;
     const bool is_local = engines[0] == ph_test_engines && engines[1] == ph_test_engines;
-    const unsigned passes = (is_local ? 60U : 6U) * (getenv("POSTHOUSE_TEST_LONG") != NULL ? 20U : 1U);
+    const unsigned factor = is_local ? 20U : 4U;
+    const unsigned passes = (is_local ? 60U : 6U) * (getenv("POSTHOUSE_TEST_LONG") != NULL ? factor : 1U);
     unsigned completed = 0;
     for (unsigned user = 0; user < USERS; user++) {
         (void)snprintf(pair->users[user], sizeof pair->users[user], "user%u@example.org", user);

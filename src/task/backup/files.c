@@ -113,7 +113,7 @@ void ph_backup_digest_bytes(struct ph_bytes bytes, struct ph_backup_file *out_fi
 {
     unsigned char digest[EVP_MAX_MD_SIZE];
     if (EVP_Digest(bytes.ptr, bytes.len, digest, NULL, EVP_sha256(), NULL) != 1) {
-        abort(); /* out of memory */
+        ph_out_of_memory();
     }
     out_file->octets = bytes.len;
     put_digest(digest, out_file);

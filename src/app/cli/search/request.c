@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "app/cli/search/search.h"
+#include "base/mem.h"
 
 enum { BATCH_BYTES = 8 << 20, READ_BYTES = 32768 };
 
@@ -92,7 +93,7 @@ json_t *ph_search_batches(const json_t *items, size_t max)
 static void must(int result)
 {
     if (result != 1) {
-        abort(); /* out of memory, as in base/mem.c */
+        ph_out_of_memory();
     }
 }
 
