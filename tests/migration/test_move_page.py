@@ -166,6 +166,7 @@ def test_going_back_with_mail_from_another_source(site, tmp_path):
     assert subjects_of(site.state()) == {"INBOX": "AX", "Work": "X"}
 
 
+@pytest.mark.long
 def test_going_back_with_many_messages_of_one_size_and_date(site):
     site.old.deliver(ANN, message("A"))
     site.put_old_script(b"keep;\r\n")

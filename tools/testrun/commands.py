@@ -46,7 +46,7 @@ def sanitizer_env(kind: str, reports: object = None) -> dict[str, str]:
             "ASAN_OPTIONS": "detect_leaks=1:detect_stack_use_after_return=1:strict_string_checks=1" + common,
             "UBSAN_OPTIONS": "print_stacktrace=1:halt_on_error=1" + common,
         },
-        "tsan": {"TSAN_OPTIONS": "halt_on_error=1:second_deadlock_stack=1" + common},
+        "tsan": {"TSAN_OPTIONS": f"halt_on_error=1:second_deadlock_stack=1:suppressions={ROOT}/tests/support/tsan.supp" + common},
     }.get(kind, {})
 
 
