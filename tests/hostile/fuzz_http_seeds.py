@@ -86,6 +86,13 @@ API_CONTENTS = {
     "Password": {"password": "correct-horse-battery"}, "DomainName": b"other.example.com", "Limit": 1000000, "Names": ["$victim"],
     "Quota": {"count": 1000000, "size": None}, "Vacation": {"enabled": True, **VACATION},
     "SieveScript": b'require "fileinto"; if header :contains "subject" "tea" { fileinto "Tea"; }', "Message": b"Subject: tea\r\n\r\nGreen.\r\n",
+    "DomainRemoval": {"with-users": True, "dry-run": True}, "DomainSettings": {"user_limit": 100, "bytes_limit": "10G", "isolation": "on"},
+    "Enrolment": {"password": "correct-horse-battery", "secret": "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", "code": "005924"},
+    "HoldReason": {"reason": "case 1"}, "LoginSettings": {"protocols": "imap", "networks": "127.0.0.0/8"},
+    "NextHop": {"hop": "smtp:relay.invalid"}, "PolicyValue": {"value": "on"}, "RetentionDays": {"days": "30"},
+    "Role": {"role": "helpdesk", "domain": "$domain"}, "RouteTest": {"from": "$me", "to": "$victim", "client": "127.0.0.1", "spam": False},
+    "SearchCriteria": {"subject": "tea", "since": "2026-01-01"}, "SenderAction": {"action": "allow"},
+    "SignIn": {"user": "$victim", "password": "correct-horse-battery"}, "SupportOptions": {"to": "$me", "for": "30m", "reason": "case 1"},
     "DeletedQuery": {"combinator": "and", "limit": 2, "criteria": [
         {"fieldName": "subject", "operator": "containsIgnoreCase", "value": "TEA"}, {"fieldName": "recipients", "operator": "contains", "value": "a@example.org"},
         {"fieldName": "deletionDate", "operator": "afterOrEquals", "value": DATE}, {"fieldName": "originMailboxes", "operator": "equals", "value": "INBOX"}]},
