@@ -288,7 +288,7 @@ def test_admin_socket_refuses_what_it_does_not_know(online):
                                            "text": "the request is not a JSON object with arguments"}
         assert admin.at_end()
     with online.admin() as admin:
-        assert admin.raw(b"x" * 40_000)["class"] == "invalid"
+        assert admin.raw(b"x" * (60 * 1024 + 1))["text"] == "the request line is too long"
         assert admin.at_end()
     with online.admin() as admin:
         assert admin.raw(b'{"operation":"deliver","arguments":{},"octets":99999999999}\n')["class"] == "invalid"
