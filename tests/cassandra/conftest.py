@@ -94,9 +94,14 @@ class Keyspaces:
                 server.remove()
             return settings
 
+        def free(kept=0):
+            for profile, is_shared, name in taken[kept:]:
+                self.free[profile, is_shared].append(name)
+            del taken[kept:]
+
+        make.taken, make.free = taken, free
         yield make
-        for profile, is_shared, name in taken:
-            self.free[profile, is_shared].append(name)
+        free()
 
 
 @pytest.fixture(scope="session")
@@ -116,6 +121,19 @@ def make_keyspace(kept_keyspaces):
     """make_keyspace(**settings of the section cassandra) -> settings of a server on an empty keyspace, made by Posthouse."""
     with kept_keyspaces.maker() as make:
         yield make
+
+
+@pytest.fixture(autouse=True)
+def free_keyspaces_of_test(request):
+    """Frees what a test took from make_keyspace. Fixtures of a wider scope are set up before this one, and keep theirs.
+    Cassandra hashes the whole schema after each CREATE TABLE, so every keyspace on the node slows down the next one."""
+    if "make_keyspace" not in request.fixturenames:
+        yield
+        return
+    make = request.getfixturevalue("make_keyspace")
+    kept = len(make.taken)
+    yield
+    make.free(kept)
 
 
 @pytest.fixture(scope="session")

@@ -79,10 +79,10 @@ class Site:
 
 
 @pytest.fixture(scope="module")
-def sites(make_keyspace, node, shared_session):
+def sites(kept_keyspaces, node, shared_session):
     """sites(profile) -> the Site of that profile."""
     made = {}
-    with contextlib.ExitStack() as stack:
+    with kept_keyspaces.maker() as make_keyspace, contextlib.ExitStack() as stack:
         meter = stack.enter_context(contextlib.closing(TableMeter(node, shared_session, DATACENTER)))
 
         def site(profile):

@@ -8,6 +8,8 @@ import uuid
 import pytest
 from one_node import DATACENTER, DOMAIN, on_cassandra
 
+from support.cassandra import PATIENCE, Node
+from support.cluster import open_session
 from support.posthouse import Server
 
 # As James 3.8 and 3.9 have them: (column, type); the key's columns first.
@@ -41,6 +43,22 @@ OF_JAMES = {
     "annotation": ["mailboxid timeuuid", "key text", "value text"],
     "schemaversion": ["key timeuuid", "value int"],
 }  # fmt: skip
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory):
+    """A node without other keyspaces, where a table is created ten times faster than on the shared one."""
+    own = Node(tmp_path_factory.mktemp("schema"), heap_mib=1024, patience=PATIENCE)
+    try:
+        yield own.start()
+    finally:
+        own.kill()
+
+
+@pytest.fixture(scope="module")
+def session(node):
+    with open_session([node.address], node.port, DATACENTER) as opened:
+        yield opened
 
 
 @pytest.fixture

@@ -245,6 +245,9 @@ class Node:
         }
         if self.jmx_port is not None:
             properties["cassandra.jmx.local.port"] = str(self.jmx_port)
+        if not self.is_measured:
+            # By default a timer fires every 2 ms, which takes a twentieth of a test node's CPU time.
+            properties["cassandra.approximate_time_precision_ms"] = "20"
         if not self.is_durable:
             # A change of the schema costs 30 ms in place of 400, emptying a table 15 in place of 100; neither outlives the process.
             properties["cassandra.test.flush_local_schema_changes"] = "false"

@@ -19,7 +19,7 @@ PYTHON = "/usr/bin/python3"
 FUZZ_SECONDS = 2
 IN_DEBIAN13 = "tools/in-debian13"
 # Suites that mostly wait run this many of their files in parallel, each with its own servers.
-PROCESSES = {"cassandra": 3, "cli": 3, "clients": 3, "migration": 2, "faults": 2, "hostile": 2, "wire": 2, "outbound": 3}
+PROCESSES = {"cassandra": 2, "cli": 3, "clients": 3, "migration": 2, "faults": 2, "hostile": 2, "wire": 2, "outbound": 3}
 # The marks that divide a suite into steps. Other steps of the release build take the whole suite.
 MARKS = {
     "cassandra:founding": "founding", "cassandra:release": "not founding",
