@@ -24,6 +24,17 @@ from support.posthouse import WITH_JMAP, Server
 numbers = itertools.count(1)
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items):
+    """Marks as `long` the cases that repeat a test in profile `lwt`, except those of the founding tests."""
+    cases = [item for item in items if item.path.parent.name == "cassandra" and hasattr(item, "callspec")]
+    in_lwt = {item for item in cases if any(value in ("lwt", "lwt own", "lwt shared") for value in item.callspec.params.values())}
+    in_others = {(item.parent, item.originalname) for item in cases if item not in in_lwt}
+    for item in in_lwt:
+        if (item.parent, item.originalname) in in_others and not item.get_closest_marker("founding"):
+            item.add_marker(pytest.mark.long)
+
+
 @pytest.fixture(scope="session")
 def node(tmp_path_factory):
     """`address` and `port` of a node."""

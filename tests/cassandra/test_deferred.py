@@ -273,6 +273,7 @@ def test_numbers_of_profile_lwt_do_not_fall_while_none_can_be_given(former, sess
     assert uids(account) == [1, 2, 3, 4, 5] and account.server.events("numbers-wait")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("former", ["lwt-free"], indirect=True)
 def test_thousands_that_had_random_uids_get_others_in_the_order_of_their_coming(former):
     account, go_over = former

@@ -17,7 +17,7 @@ from support.jmap_copy import change_at_random
 from support.jmap_queries import check_query_changes
 from support.posthouse import Server
 
-LONG_CASES = r"(?<!by_jmap)\[(lwt|lwt own|.* shared)\]"  # see tests/conftest.py
+LONG_CASES = r"(?<!by_jmap)\[.* shared\]"  # see tests/conftest.py
 
 PASSWORD = "correct-horse-battery"
 LISTENERS = [{"protocol": protocol, "address": "127.0.0.1:0", "tls": tls}

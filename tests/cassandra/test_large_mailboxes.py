@@ -21,7 +21,7 @@ from support.imap import Client
 from support.jmap import Jmap
 from support.posthouse import Server
 
-LONG_CASES = r"\[lwt(-free)?\]"  # see tests/conftest.py
+LONG_CASES = r"\[lwt-free\]"  # see tests/conftest.py
 
 PASSWORD = "correct-horse-battery"
 SNAPSHOT_MIN = 500  # PH_SNAPSHOT_MESSAGES_MIN

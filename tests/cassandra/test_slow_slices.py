@@ -16,6 +16,8 @@ from support.cluster import open_session
 from support.jmap import Refused
 from support.posthouse import Server
 
+pytestmark = pytest.mark.long
+
 ROW_MS = 10
 TIMEOUT_MS = 2000
 DELETED = TIMEOUT_MS // ROW_MS + 10

@@ -18,7 +18,7 @@ CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,re
 HOOKS = 'import schemathesis\nschemathesis.serializer.alias(["application/sieve", "message/rfc822"], "text/plain")\n'
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.timeout(1200)
 def test_nothing_answers_otherwise_than_described(tmp_path):
     program = environment(SCHEMATHESIS) / "schemathesis"
