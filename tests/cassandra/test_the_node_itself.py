@@ -9,7 +9,7 @@ from cassandra.cluster import Cluster, NoHostAvailable
 
 
 def connect(node, **options):
-    return Cluster([node.address], port=node.port, protocol_version=5, connect_timeout=20, **options)
+    return Cluster([node.address], port=node.port, protocol_version=4, connect_timeout=20, **options)
 
 
 def trusting(authority):

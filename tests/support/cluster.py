@@ -322,8 +322,9 @@ def open_session(addresses, port, datacenter, is_alone=False, level=ConsistencyL
     policy = WhiteListRoundRobinPolicy(addresses) if is_alone else DCAwareRoundRobinPolicy(local_dc=datacenter)
     profile = ExecutionProfile(
         load_balancing_policy=policy, consistency_level=level, request_timeout=timeout, retry_policy=RetryPolicy())
+    # With protocol 5, the driver loses a segment header that is split between two reads ("CRC mismatch", PYTHON-1337).
     return Session(Client(
-        addresses, port=port, protocol_version=5, execution_profiles={EXEC_PROFILE_DEFAULT: profile}, connect_timeout=30,
+        addresses, port=port, protocol_version=4, execution_profiles={EXEC_PROFILE_DEFAULT: profile}, connect_timeout=30,
         control_connection_timeout=30,
         # Otherwise the driver reads the schema again after each change by any test.
         schema_metadata_enabled=False, token_metadata_enabled=False))  # fmt: skip
