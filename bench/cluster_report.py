@@ -109,8 +109,11 @@ def summary_table(results: dict) -> str:
 
 
 def integrity_line(results: dict) -> str:
-    lost, doubled, beyond = (sum(one["mission"][key] for _, _, one in profiles_of(results)) for key in ("lost", "doubled", "beyond"))
-    return f"Messages lost: {lost}. Duplicated: {doubled}. Refused but stored: {beyond}."
+    missions = [one["mission"] for _, _, one in profiles_of(results)]
+    missing, doubled, beyond = (sum(mission[key] for mission in missions) for key in ("lost", "doubled", "beyond"))
+    unread = sum(mission["lost"] for mission in missions if mission["steps"]["collect"]["refused"])
+    unverified = f" Not verified, because a POP3 session failed: {unread}." if unread else ""
+    return f"Messages lost: {missing - unread}.{unverified} Duplicated: {doubled}. Refused but stored: {beyond}."
 
 
 def deletion_table(results: dict) -> str:

@@ -26,6 +26,7 @@ FLOOR_SECONDS = 140
 BYSTANDERS = {"first-user": USERS, "users": 8, "connections": 8, "rate": 20}  # they get mail while the others delete theirs
 BYSTANDER_SECONDS = 15
 REPLICATION_SECONDS = 30
+COLLECT_ATTEMPTS = 3
 
 
 class PosthouseNode(servers.Posthouse):
@@ -33,10 +34,10 @@ class PosthouseNode(servers.Posthouse):
 
     def __init__(self, directory, binary, cluster, datacenter, index, keyspace, profile):
         self.place = cluster.datacenter(datacenter)
-        self.prefix = self.place.command()
         self.host = self.place.guest(index)
         self.title = f"{datacenter}-{index + 1}"
         super().__init__(directory, binary)
+        self.prefix = self.place.command()
         self.config.write_text(yaml.safe_dump({
             "hostname": "mx.bench.example",
             "data_dir": str(self.store),
@@ -243,7 +244,11 @@ class Trial:
         steps["stat"] = self.sessions("stat")
         # A maildrop is open once at a time: a session that came too early would be refused.
         steps["session"] = self.sessions("session")
-        steps["collect"] = self.sessions("collect", record=found)
+        # Mail that is still being replicated ends a session with a temporary error. That is a failed session, not lost mail.
+        for _ in range(COLLECT_ATTEMPTS):
+            steps["collect"] = self.sessions("collect", record=found)
+            if not steps["collect"]["refused"]:
+                break
         steps["usual"] = self.load("deliver", "lmtp", seconds=BYSTANDER_SECONDS, **BYSTANDERS)
         bystanders = self.start_load("deliver", "lmtp", seconds=86400, **BYSTANDERS)
         try:
