@@ -47,7 +47,7 @@ OF_JAMES = {
 
 @pytest.fixture(scope="module")
 def node(tmp_path_factory):
-    """A node without other keyspaces, where a table is created ten times faster than on the shared one."""
+    """A node without other keyspaces, where creating a table is much faster than on the shared one."""
     own = Node(tmp_path_factory.mktemp("schema"), heap_mib=1024, patience=PATIENCE)
     try:
         yield own.start()
