@@ -45,7 +45,7 @@ def p50(result):
 
 def mission_table(results):
     head = ["link, profile", "mails/s accepted", "refused", "p50 ms", "p99 ms", f"p50 of `lwt` / p50 (target {TIMES_P50})",
-            "SERIAL timeouts", "lost", "duplicated",
+            "SERIAL timeouts", "not read back", "duplicated",
             "refused but stored", "Cassandra CPU ms/mail", "Posthouse CPU ms/mail", "Paxos writes"]  # fmt: skip
     rows = []
     for delay, profile, one in profiles_of(results):
@@ -142,7 +142,8 @@ def failures(results: dict) -> list[str]:
     found = []
     for delay, profile, one in profiles_of(results):
         mission, steps = one["mission"], one["mission"]["steps"]
-        counts = {"messages lost": mission["lost"], "messages duplicated": mission["doubled"]}
+        missing = "messages not verified" if steps["collect"]["refused"] else "messages lost"
+        counts = {missing: mission["lost"], "messages duplicated": mission["doubled"]}
         if profile != "lwt":
             counts |= {"deliveries refused": sum(steps[name]["refused"] for name in ("deliver", "usual", "during")),
                        "POP3 sessions failed": mission["failed_sessions"],
