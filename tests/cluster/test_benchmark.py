@@ -12,7 +12,7 @@ pytestmark = pytest.mark.long
 
 SMALLEST = (
     "--nodes 1 --posthouse 1 --delays 1 --profiles lwt-free --heap 512 --warm-up 2 --seconds 2 --rate 10 --saturation 1 --rounds 1 "
-    "--alone 0 --james 0 --throttled 0"
+    "--alone 0 --james 0 --throttled 0 --section small"
 )
 
 
@@ -20,4 +20,4 @@ def test_the_load_test_runs_in_two_datacenters():
     command = [ROOT / "bench" / "cluster", *SMALLEST.split(), "--build", BINARY.parent]
     result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     assert result.returncode == 0, result.stdout[-4000:] + result.stderr[-4000:]
-    assert "lwt-free" in json.loads((ROOT / "build" / "bench-cluster.json").read_text(encoding="utf-8"))["delays"]["1"]
+    assert "lwt-free" in json.loads((ROOT / "build" / "bench-small.json").read_text(encoding="utf-8"))["delays"]["1"]
