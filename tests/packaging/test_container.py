@@ -385,10 +385,9 @@ def test_roundcube_sends_reads_and_stores_filters(compose, playwright, start, vo
     container = start({**compose_variables(compose), "POSTHOUSE_MILTER": ""}).wait_until_healthy()
     [config] = mounted(compose, "roundcube", "/var/roundcube/config").glob("*.php")
     text = run("php", "-r", "include $argv[1]; echo json_encode($config);", config).stdout.decode()
-    settings = {**json.loads(text.replace('"posthouse:', f'"{ours}:')), "imap_conn_options": None, "smtp_conn_options": None}
-    # The mounted file replaces all that Roundcube() takes from a server.
-    unused = types.SimpleNamespace(authority=types.SimpleNamespace(certificate=""), config={"hostname": ""}, address=lambda _: ("", 0))
-    with Roundcube(unused, tmp_path, service["environment"]["ROUNDCUBEMAIL_PLUGINS"].split(","), settings) as roundcube:
+    settings = json.loads(text.replace('"posthouse:', f'"{ours}:'))
+    settings["plugins"] = service["environment"]["ROUNDCUBEMAIL_PLUGINS"].split(",")
+    with Roundcube(None, tmp_path, settings) as roundcube:
         roundcube.browse(types.SimpleNamespace(user=USER, password=PASSWORD), STEPS)
         assert roundcube.errors() == []
     [sent] = fetch(volume)

@@ -70,7 +70,7 @@ def create_database(path):
 
 
 class Roundcube:
-    """A Roundcube for `server`. `settings` are further keys of Roundcube's configuration."""
+    """A Roundcube for `server`. `settings` are further keys of Roundcube's configuration, or all keys if `server` is None."""
 
     def __init__(self, server, directory, settings=None):
         assert SOURCES.is_dir(), "Roundcube is not installed: tools/packages.txt lists what the tests need"
@@ -80,7 +80,7 @@ class Roundcube:
         self.process = None
         database = self.directory / "roundcube.db"
         create_database(database)
-        self.authority = server.authority.certificate
+        self.authority = server.authority.certificate if server else ""
         config = {
             "db_dsnw": f"sqlite:///{database}",
             "des_key": "a key for the tests only",
@@ -91,8 +91,8 @@ class Roundcube:
             **(settings or {}),
         }
         (self.directory / "config.json").write_text(json.dumps(config))
-        (self.directory / "config.inc.php").write_text(
-            "<?php\n$config = json_decode(file_get_contents(__DIR__ . '/config.json'), true);\n" + documented_settings(server))
+        code = "<?php\n$config = json_decode(file_get_contents(__DIR__ . '/config.json'), true);\n"
+        (self.directory / "config.inc.php").write_text(code + (documented_settings(server) if server else ""))
         for name in ("defaults.inc.php", "mimetypes.php"):
             (self.directory / name).symlink_to(pathlib.Path("/etc/roundcube") / name)
 
