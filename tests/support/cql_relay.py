@@ -66,6 +66,8 @@ class CqlRelay:
         self.pattern = self.reply = self.held = None
         self.attempts = self.after = 0
         self.fails_all = False
+        self.interruptions = []  # (pattern, function): each in turn runs before the next matching request, while all requests wait
+        self.interrupting = threading.Lock()
         self.per_second = None  # the most requests that reach the node; the others wait in line
         self.free_at = 0
         self.passed = 0  # requests that have reached the node
@@ -147,6 +149,14 @@ class CqlRelay:
             self.held = request
             return True
 
+    def interrupt(self, body):
+        with self.interrupting:
+            with self.lock:
+                is_due = self.interruptions and any(id_ in body and re.search(self.interruptions[0][0], text)
+                                                    for id_, text in self.texts.items())
+            if is_due:
+                self.interruptions.pop(0)[1]()
+
     def record(self, opcode, body):
         with self.lock:
             if opcode == QUERY:
@@ -165,6 +175,7 @@ class CqlRelay:
             if opcode not in (EXECUTE, BATCH):
                 upstream.sendall(request)
             elif not self.takes(request, body):
+                self.interrupt(body)
                 self.await_turn()
                 upstream.sendall(request)
             elif self.reply:

@@ -5,6 +5,7 @@ reported changes must end with what a full read gives. `cannotCalculateChanges` 
 import collections
 import concurrent.futures
 import contextlib
+import difflib
 import functools
 import poplib
 import random
@@ -72,7 +73,8 @@ class Listing:
 
     def compare(self):
         """Without a limit, the server reads every message instead of the index."""
-        assert self.ids == self.jmap.call("Email/query", **self.query)["ids"], self.query
+        ids = self.jmap.call("Email/query", **self.query)["ids"]
+        assert self.ids == ids, (self.query, [line for line in difflib.ndiff(self.ids, ids) if line[0] in "+-"])
 
 
 class Client(Copy):

@@ -286,6 +286,21 @@ static void leave_out_arrivals(struct page *page, const struct ph_jmap_changes *
     }
 }
 
+/* Rows are read after the log. If only the first half of a move is in LATE and the old row has gone since, the message looks new.
+ * The entry of the second half is then in the log. Returns RACED if one of the new messages has changed again. */
+static int confirm_arrivals(const struct page *page, const struct ph_jmap_changes *late)
+{
+    struct ph_jmap_changes later = changes_for(page);
+    const int result = ph_jmap_changes_find(&later, late->state);
+    bool is_confirmed = !later.has_more;
+    for (size_t i = 0; i < later.count; i++) {
+        const struct ph_jmap_change *change = ph_jmap_changes_of(late, &later.list[i].id);
+        is_confirmed &= change == NULL || change->existed || !later.list[i].has_moved;
+    }
+    ph_jmap_changes_fini(&later);
+    return result == PH_OK && !is_confirmed ? RACED : result;
+}
+
 /* Makes the results and CHANGES those of the page's state, or returns RACED. */
 static int settle(struct page *page, const struct ph_jmap_changes *changes)
 {
@@ -301,6 +316,9 @@ static int settle(struct page *page, const struct ph_jmap_changes *changes)
         /* In a collapsed query, a new message has displaced another. */
         is_settled &=
             change->existed ? has_only_new_flags(change) && !page->is_filtered : !page->order.collapses;
+    }
+    if (result == PH_OK && is_settled && late.is_logged && late.only_mailbox == NULL) {
+        result = confirm_arrivals(page, &late);
     }
     if (result == PH_OK && is_settled) {
         leave_out_arrivals(page, &late, changes);
