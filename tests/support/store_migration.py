@@ -173,7 +173,8 @@ def check_passes(source, target):
     with imap(source) as client:
         client.select(b"INBOX")  # assigns the MODSEQs in profile deferred
     second = migrate(source, target)
-    assert (second["copied"], second["updated"], second["removed"]) == (3, 2, 1)  # delivered, moved, and in the vault
+    # Copied: delivered, moved, and in the vault. One update changes only a MODSEQ, which profile lwt-free does not have.
+    assert (second["copied"], second["updated"], second["removed"]) == (3, 2 if has_imap(target) else 1, 1), second
     source.restart()  # SQLite skips some UIDs at every start
     wanted = client_state(source, has_imap(target))
     source.stop()
