@@ -37,7 +37,7 @@ def site(request, kept_keyspaces, node, shared_session):
         with Server(settings, listeners=listeners) as server:
             server.domain_add(DOMAIN)
             yield types.SimpleNamespace(server=server, relay=relay, has_imap=profile != "lwt-free", session=shared_session,
-                                        keyspace=settings["cassandra"]["keyspace"])
+                                        keyspace=settings["cassandra"]["keyspace"], is_shared=kind == "shared")
 
 
 def jmap_of(account):
@@ -89,10 +89,15 @@ def jmap_destroy(account):
         jmap.call("Email/set", destroy=ids)
 
 
+def other_mailbox(jmap):
+    jmap.call("Mailbox/set", create={"new": {"name": "Other"}})
+    return next(box["id"] for box in jmap.call("Mailbox/get")["list"] if box["name"] == "Other")
+
+
 def jmap_move(account):
     ids = listed(account)
     with jmap_of(account) as jmap:
-        target = jmap.call("Mailbox/set", create={"new": {"name": "Other"}})["created"]["new"]["id"]
+        target = other_mailbox(jmap)
         yield
         jmap.call("Email/set", update={one: {"mailboxIds": {target: True}} for one in ids})
 
@@ -100,7 +105,7 @@ def jmap_move(account):
 def jmap_destroy_mailbox(account):
     ids = listed(account)
     with jmap_of(account) as jmap:
-        target = jmap.call("Mailbox/set", create={"new": {"name": "Other"}})["created"]["new"]["id"]
+        target = other_mailbox(jmap)
         jmap.call("Email/set", update={one: {"mailboxIds": {target: True}} for one in ids})
         yield
         jmap.call("Mailbox/set", destroy=[target], onDestroyRemoveEmails=True)
@@ -134,11 +139,6 @@ def run(operation, account, failing):
         next(steps, None)
 
 
-def listing_rows(site, ids):
-    rows = site.session.execute(f"SELECT messageId FROM {site.keyspace}.pop3metadata")
-    return sum(str(row.messageid) in ids for row in rows)
-
-
 def statements_of(site, operation):
     """Returns the statements on messages that OPERATION runs."""
     @contextlib.contextmanager
@@ -151,6 +151,25 @@ def statements_of(site, operation):
     return sorted(text for text in site.relay.executed if not re.search(unrelated, text))
 
 
+def places(site, ids):
+    """Returns the pairs of mailbox and message in the primary rows, the POP3 listing and the IMAP listing."""
+    tables = (site.session.execute(f"SELECT mailboxId, messageId FROM {site.keyspace}.{table}")
+              for table in ("imapUidTable", "pop3metadata", "messageIdTable"))
+    return [{(row.mailboxid, row.messageid) for row in rows if str(row.messageid) in ids} for rows in tables]
+
+
+def wait_for_agreement(site, account, ids, text, mailbox=None):
+    """Waits until the tables and the usage agree, or only the tables' rows of one mailbox."""
+    def agree():
+        primary, pop3, imap = ({pair for pair in pairs if mailbox in (None, pair[0])} for pairs in places(site, ids))
+        return primary == pop3 == imap and (mailbox is not None or len(primary) == usage(account))
+
+    try:
+        until(agree, 20)
+    except AssertionError:
+        pytest.fail(f"{[len(pairs) for pairs in places(site, ids)]} rows and usage {usage(account)} after {text}")
+
+
 def check_each_statement(site, operation):
     texts = statements_of(site, operation)
     assert any(re.search(TRUTH_REMOVAL, text) for text in texts), texts
@@ -158,17 +177,25 @@ def check_each_statement(site, operation):
     for text in texts:
         account = filled_account(site)
         ids = account.uidl()
+        [inbox] = {mailbox for mailbox, _ in places(site, ids)[0]}
         run(operation, account, site.relay.failing(re.escape(text), cql_relay.unknown_error()))
-        try:
-            until(lambda account=account, ids=ids: primary_rows(site, ids) == listing_rows(site, ids) == usage(account), 20)
-        except (AssertionError, TimeoutError):
-            pytest.fail(f"{primary_rows(site, ids)} rows, {listing_rows(site, ids)} listed, usage {usage(account)} after {text}")
+        # The source of a move needs no help. Its copy, like an interrupted delivery, waits for the client or for a repair.
+        wait_for_agreement(site, account, ids, text, inbox if operation in (jmap_move, imap_move) else None)
         if operation in (jmap_move, imap_move):
             assert listed(account) == sorted(ids), text
-        outcomes.append((text, ids, listing_rows(site, ids)))
+        if operation is jmap_move:  # a repeated IMAP MOVE may add a message with a new id
+            run(operation, account, contextlib.nullcontext())
+            # The failed copy left a gap in the UIDs of the target. JMAP waits for it only without a change log.
+            assert until(lambda account=account: listed(account), 60 if site.is_shared else 0) == sorted(ids), text
+            assert inbox not in {mailbox for mailbox, _ in places(site, ids)[0]}, text
+            wait_for_agreement(site, account, ids, text)
+        outcomes.append((text, ids, inbox, places(site, ids)[1]))
     for command in ("fix-pop3-inconsistencies", "solve-message-inconsistencies"):
         repair(site.server, command)
-    assert [(text, ids, listing_rows(site, ids)) for text, ids, _ in outcomes] == outcomes
+    for text, ids, inbox, before in outcomes:
+        primary, pop3, imap = places(site, ids)
+        assert primary == pop3 == imap >= before, text
+        assert all(operation is imap_move and mailbox != inbox for mailbox, _ in pop3 - before), text
 
 
 def test_each_statement_of_a_quit_fails(site):

@@ -61,7 +61,10 @@ static void add_rows(struct ph_plan *plan, struct ph_plan_hook *hook)
         }
         ph_changes_encode(entry->changes + at, row.item_count, &items);
         row.items = ph_buf_view(&items);
-        ph_store_change_log_add(plan, stage, &entry->account, log->local_lane, &row);
+        ph_store_change_log_put(plan, stage, &entry->account, log->local_lane, &row);
+        if (!is_done) {
+            ph_store_change_log_mark_done(plan, &entry->account, log->local_lane, &row);
+        }
         ph_buf_fini(&items);
         entry->time_us = at == 0 ? row.time_us : entry->time_us;
         entry->last_us = row.time_us;
@@ -130,6 +133,17 @@ void ph_change_log_add(struct ph_mailboxes *mailboxes, struct ph_plan *plan, con
     } else if (result != PH_ENOTFOUND) {
         ph_plan_expire(plan, ALREADY_EXPIRED_US);
     }
+}
+
+const struct ph_change *ph_change_log_planned(const struct ph_plan *plan, size_t *out_count)
+{
+    const struct ph_plan_hook *hook = plan->hooks;
+    while (hook != NULL && hook->run != add_rows) {
+        hook = hook->next;
+    }
+    const struct entry *entry = (const struct entry *)hook;
+    *out_count = entry == NULL ? 0 : entry->count;
+    return entry == NULL ? NULL : entry->changes;
 }
 
 int ph_change_log_write(struct ph_change_log *log, const struct ph_uuid *account,

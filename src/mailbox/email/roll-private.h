@@ -14,6 +14,7 @@ struct ph_roll_reading {
     size_t count;
     size_t room;
     struct ph_roll_mark mark;
+    bool may_lack_newest; /* it was read from a view that may be holding messages back */
 };
 
 /* Add MESSAGE to CTX, which is a struct ph_roll_reading. */

@@ -43,6 +43,7 @@ static void add_viewed(struct ph_view *view, struct ph_roll_reading *reading)
     pthread_mutex_lock(&view->lock);
     struct ph_view_list *list = ph_view_list_ref(view->list);
     reading->mark = (struct ph_roll_mark){true, view->uid_next, view->highest_modseq};
+    reading->may_lack_newest = view->is_doubtful;
     pthread_mutex_unlock(&view->lock);
     struct ph_view_cursor at = ph_view_list_first(list);
     for (const struct ph_view_message *message; (message = ph_view_cursor_get(&at)) != NULL;

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "mailbox/changes/log.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/email/roll-private.h"
 #include "mailbox/lwt/copy_nodes.h"
@@ -67,6 +68,22 @@ static int expunge(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox
                            out_found, err);
 }
 
+/* A view holds back the messages after a gap in the UIDs. A state from the change log includes them, so they are read from their rows. */
+static int read_rolls(struct ph_mailboxes *mailboxes, const struct ph_mailbox *list, size_t count,
+                      struct ph_roll_reading *readings, struct ph_error *err)
+{
+    int result = ph_rolls_read_views(mailboxes, list, count, readings, err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        struct ph_roll_reading *reading = &readings[i];
+        if (reading->may_lack_newest && ph_change_log_is_trusted(mailboxes)) {
+            const uint64_t last = reading->count == 0 ? 0 : reading->list[reading->count - 1].uid;
+            result = ph_store_message_view_up_to(mailboxes->db, &list[i].id, last, UINT32_MAX,
+                                                 ph_roll_add_row, reading, err);
+        }
+    }
+    return result;
+}
+
 const struct ph_mailbox_backend ph_lwt_backend = {
     .caps =
         {
@@ -86,7 +103,7 @@ const struct ph_mailbox_backend ph_lwt_backend = {
     .open = open_lwt,
     .close = close_lwt,
     .prepare_mailbox = prepare_mailbox,
-    .read_rolls = ph_rolls_read_views,
+    .read_rolls = read_rolls,
     .transfer_chunk = ph_transfer_between_nodes,
     .read_status = ph_cluster_read_status,
     .plan_status = ph_cluster_plan_status,

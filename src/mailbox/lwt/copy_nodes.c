@@ -8,10 +8,12 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/changes/intent.h"
 #include "mailbox/cluster/backend.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/email/email_index.h"
 #include "mailbox/listener.h"
+#include "mailbox/lwt/stale_listings.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/name.h"
 #include "mailbox/user/james_usage.h"
@@ -154,9 +156,17 @@ static void log_unused(struct transferring *t, const struct adding *adding, bool
 /* All that were built, or none of them. */
 static int add(struct transferring *t, struct adding *adding, bool is_wanted, struct ph_error *err)
 {
-    int result = PH_OK;
+    struct ph_mailboxes *mailboxes = t->transfer->mailboxes;
+    struct ph_change_intent intent;
+    struct ph_uuid ids[SIDE_BY_SIDE];
+    for (size_t i = 0; i < adding->count; i++) {
+        ids[i] = t->transfer->ids[adding->indexes[i]];
+    }
+    int result = ph_change_intent_begin(mailboxes, &t->transfer->to->id, ids, is_wanted ? adding->count : 0,
+                                        &intent, err);
+    is_wanted = is_wanted && result == PH_OK;
     if (is_wanted) {
-        ph_db_apply_each(t->transfer->mailboxes->db, adding->plans, adding->count, adding->results);
+        ph_db_apply_each(mailboxes->db, adding->plans, adding->count, adding->results);
     }
     log_unused(t, adding, is_wanted);
     for (size_t i = 0; i < adding->count; i++) {
@@ -171,6 +181,7 @@ static int add(struct transferring *t, struct adding *adding, bool is_wanted, st
         }
         ph_arena_fini(&adding->arenas[i]);
     }
+    ph_change_intent_end(mailboxes, &intent, result);
     adding->count = 0;
     return result;
 }
@@ -216,10 +227,13 @@ static int remove_rows(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
     int result = PH_OK;
     struct ph_arena arena;
     ph_arena_init(&arena, 4096);
+    struct ph_news_item *tried = ph_alloc((*count + 1) * sizeof *tried);
+    size_t tried_count = 0;
     for (size_t at = 0; result == PH_OK && at < *count; at += SIDE_BY_SIDE) {
         size_t size = *count - at < SIDE_BY_SIDE ? *count - at : SIDE_BY_SIDE;
         for (size_t i = 0; i < size; i++) {
             const struct spare *spare = &spares[at + i];
+            tried[tried_count++] = spare->item;
             ph_plan_init(&plans[i], &arena);
             ph_store_imap_uid_remove_spare(&plans[i], &spare->item.id, mailbox, spare->item.uid, spare->other,
                                            spare->other_uid);
@@ -235,6 +249,10 @@ static int remove_rows(struct ph_mailboxes *mailboxes, const struct ph_uuid *mai
         }
         ph_arena_reset(&arena);
     }
+    if (result != PH_OK) {
+        ph_stale_listings_queue(mailboxes, mailbox, tried, tried_count);
+    }
+    free(tried);
     ph_arena_fini(&arena);
     *count = gone;
     return result;
@@ -270,6 +288,9 @@ static int remove_listings(struct ph_mailboxes *mailboxes, const struct ph_mailb
     if (result == PH_OK) {
         ph_news_expunged(mailboxes, &plan, &mailbox->id, gone, count, modseq);
         result = ph_db_apply(mailboxes->db, &plan, err);
+    }
+    if (result != PH_OK) {
+        ph_stale_listings_queue(mailboxes, &mailbox->id, gone, count);
     }
     ph_arena_fini(&arena);
     return result;
@@ -386,10 +407,13 @@ static int remove_sources(struct transferring *t, struct ph_error *err)
 {
     struct ph_transfer *transfer = t->transfer;
     struct spare *spares = ph_alloc(transfer->count * sizeof *spares);
+    struct ph_uuid *ids = ph_arena_alloc(&t->arena, transfer->count * sizeof *ids);
+    struct ph_change_intent intent;
     size_t count = 0;
     for (size_t i = 0; i < transfer->count; i++) {
         const struct ph_message_row *row = &t->all[i].source.row;
         if (!t->all[i].is_over && transfer->numbers[i].uid != 0) {
+            ids[count] = row->message_id;
             spares[count++] = (struct spare){.index = i,
                                              .item = {.id = row->message_id, .uid = row->uid},
                                              .other = &transfer->to->id,
@@ -398,13 +422,16 @@ static int remove_sources(struct transferring *t, struct ph_error *err)
                                              .row = row};
         }
     }
-    int result = remove_rows(transfer->mailboxes, &transfer->from->id, spares, &count, err);
-    for (size_t i = 0; i < count; i++) {
+    int result = ph_change_intent_begin(transfer->mailboxes, &transfer->from->id, ids, count, &intent, err);
+    result =
+        result == PH_OK ? remove_rows(transfer->mailboxes, &transfer->from->id, spares, &count, err) : result;
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
         t->all[spares[i].index].is_over = true;
     }
     if (result == PH_OK) {
         result = remove_listings(transfer->mailboxes, transfer->from, spares, count, true, err);
     }
+    ph_change_intent_end(transfer->mailboxes, &intent, result);
     free(spares);
     return result;
 }

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "mailbox/changes/intent.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/message/flag_words.h"
@@ -141,7 +142,7 @@ static int change_some(struct flagging *f, const struct ph_uuid *ids, const uint
             result = finish_batch(f, &batch, &plan, err);
         }
         if (result == PH_OK && plan.count > 0) {
-            result = ph_db_apply(f->mailboxes->db, &plan, err);
+            result = ph_change_intent_apply(f->mailboxes, &plan, err);
         }
         f->found += result == PH_OK ? found : 0;
         f->changed += result == PH_OK ? batch.count : 0;

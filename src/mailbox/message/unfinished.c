@@ -9,11 +9,7 @@
 #include "store/message/id.h"
 #include "store/message/pop3_metadata.h"
 
-enum {
-    BATCH = 250,
-    AFTER_FAILURE_MS = 200,
-    LATE_WRITE_MS = 60 * 1000, /* by then, a write that timed out has been applied or dropped */
-};
+enum { BATCH = 250 };
 
 /* ---- Telling an expunge from a delivery ---- */
 
@@ -158,7 +154,7 @@ void ph_unfinished_queue(struct ph_mailboxes *mailboxes, const struct ph_uuid *m
         queued->retry = (struct ph_retry){.attempt = attempt,
                                           .what = "complete an interrupted deletion",
                                           .bytes = bytes,
-                                          .again_ms = LATE_WRITE_MS};
+                                          .again_ms = PH_UNFINISHED_LATE_WRITE_MS};
         queued->mailboxes = mailboxes;
         queued->mailbox = *mailbox;
         queued->count = size;
@@ -184,7 +180,7 @@ static void on_done(struct ph_plan *plan, struct ph_plan_hook *hook, int result)
         for (size_t i = 0; i < watch->count; i++) {
             ids[i] = watch->gone[i].id;
         }
-        ph_unfinished_queue(watch->mailboxes, &watch->mailbox, ids, watch->count, AFTER_FAILURE_MS);
+        ph_unfinished_queue(watch->mailboxes, &watch->mailbox, ids, watch->count, PH_UNFINISHED_DELAY_MS);
         free(ids);
     }
 }

@@ -15,6 +15,11 @@
 #include "mailbox/news.h"
 #include "store/message/state.h"
 
+enum {
+    PH_UNFINISHED_DELAY_MS = 200,            /* from a failed write to the first attempt to complete it */
+    PH_UNFINISHED_LATE_WRITE_MS = 60 * 1000, /* by then, a write that timed out has been applied or dropped */
+};
+
 /* Removes those of COUNT primary rows of one mailbox whose expunge was interrupted, and clears their `exists`. A message whose
  * delivery was interrupted gets its maildrop row. Blocks. */
 int ph_unfinished_complete(struct ph_mailboxes *mailboxes, struct ph_message_state *states, size_t count,

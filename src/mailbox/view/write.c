@@ -10,6 +10,7 @@
 
 #include "base/mem.h"
 #include "mailbox/acl/rights.h"
+#include "mailbox/changes/intent.h"
 #include "mailbox/history.h"
 #include "mailbox/message/expunge_log.h"
 #include "mailbox/message/flag_words.h"
@@ -178,7 +179,7 @@ static void run(struct ph_view_writer *change)
             submit(change);
             return;
         }
-        result = ph_db_apply(mailboxes->db, &change->plan, err);
+        result = ph_change_intent_apply(mailboxes, &change->plan, err);
         if (result == PH_OK) {
             note_applied(change);
         } else if (is_quicker(change, result)) {

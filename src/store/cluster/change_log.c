@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 
-void ph_store_change_log_add(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *account,
+void ph_store_change_log_put(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *account,
                              uint32_t lane, const struct ph_change_row *row)
 {
     const struct ph_value time = ph_i64((int64_t)row->time_us);
@@ -13,10 +13,13 @@ void ph_store_change_log_add(struct ph_plan *plan, enum ph_plan_stage stage, con
     ph_plan_add(plan, stage, PH_STMT_CHANGE_LOG_PUT, ph_uuid_value(account), ph_i64(lane), time, writer,
                 row->is_done ? ph_bool(true) : ph_null(), ph_i64((int64_t)row->item_count),
                 ph_blob(row->items), row->adds_messages ? time : ph_null());
-    if (!row->is_done) {
-        ph_plan_add(plan, PH_STAGE_END, PH_STMT_CHANGE_LOG_DONE, ph_uuid_value(account), ph_i64(lane), time,
-                    writer);
-    }
+}
+
+void ph_store_change_log_mark_done(struct ph_plan *plan, const struct ph_uuid *account, uint32_t lane,
+                                   const struct ph_change_row *row)
+{
+    ph_plan_add(plan, PH_STAGE_END, PH_STMT_CHANGE_LOG_DONE, ph_uuid_value(account), ph_i64(lane),
+                ph_i64((int64_t)row->time_us), ph_i64((int64_t)row->writer));
 }
 
 void ph_store_change_log_remove(struct ph_plan *plan, const struct ph_uuid *account)

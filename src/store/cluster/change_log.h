@@ -16,7 +16,7 @@ struct ph_change_row {
     uint64_t writer;       /* random for each process */
     bool is_done;          /* the whole plan was applied */
     bool adds_messages;    /* only of a row to add */
-    size_t item_count;     /* 0: only `done` has been replicated so far */
+    size_t item_count;     /* 0: only `done` has been replicated so far, or the row was emptied */
     struct ph_bytes items; /* mailbox/changes/items.h; empty in a window */
 };
 
@@ -27,9 +27,12 @@ struct ph_change_window {
     struct ph_change_row rows[PH_CHANGE_LOG_WINDOW];
 };
 
-/* Adds ROW in STAGE. Unless it is done already, the end of PLAN marks it as done without waiting for that write. */
-void ph_store_change_log_add(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *account,
+/* Adds or replaces ROW in STAGE. */
+void ph_store_change_log_put(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *account,
                              uint32_t lane, const struct ph_change_row *row);
+/* Marks ROW as done at the end of PLAN, which does not wait for that write. */
+void ph_store_change_log_mark_done(struct ph_plan *plan, const struct ph_uuid *account, uint32_t lane,
+                                   const struct ph_change_row *row);
 void ph_store_change_log_remove(struct ph_plan *plan, const struct ph_uuid *account);
 
 /* Fills COUNT windows, whose lanes are set, with rows from FROM_US on. The reads run in parallel. */

@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "mailbox/lwt/stale_listings.h"
+
+#include "base/mem.h"
+#include "mailbox/cluster/backend.h"
+#include "mailbox/cluster/mend.h"
+#include "mailbox/message/unfinished.h"
+#include "store/message/state.h"
+
+struct queued {
+    struct ph_retry retry;
+    struct ph_mailboxes *mailboxes;
+    struct ph_uuid mailbox;
+    size_t count;
+    struct ph_news_item items[];
+};
+
+static int remove_from_maildrop(const struct queued *queued, const struct ph_uuid *id, struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = queued->mailboxes;
+    struct ph_message_state state;
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    int result = ph_store_message_state_get(mailboxes->db, &queued->mailbox, id, 1, &arena, &state, err);
+    if (result == PH_OK && !state.exists) {
+        result = ph_cluster_plan_stale_removal(mailboxes, &queued->mailbox, id, mailboxes->caps.has_floors,
+                                               &plan, err);
+    }
+    result = result == PH_OK && plan.count > 0 ? ph_db_apply(mailboxes->db, &plan, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static int attempt(struct ph_retry *retry, struct ph_error *err)
+{
+    const struct queued *queued = (const struct queued *)retry;
+    const bool was_bulk = ph_db_set_bulk(true);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < queued->count; i++) {
+        result = remove_from_maildrop(queued, &queued->items[i].id, err);
+    }
+    if (result == PH_OK) {
+        result = ph_mend_listed(queued->mailboxes, &queued->mailbox, queued->items, queued->count, err);
+    }
+    (void)ph_db_set_bulk(was_bulk);
+    return result;
+}
+
+void ph_stale_listings_queue(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
+                             const struct ph_news_item *items, size_t count)
+{
+    const size_t bytes = sizeof(struct queued) + (count * sizeof *items);
+    struct queued *queued = ph_zalloc(bytes);
+    queued->retry = (struct ph_retry){.attempt = attempt,
+                                      .what = "complete an interrupted move",
+                                      .bytes = bytes,
+                                      .again_ms = PH_UNFINISHED_LATE_WRITE_MS};
+    queued->mailboxes = mailboxes;
+    queued->mailbox = *mailbox;
+    queued->count = count;
+    memcpy(queued->items, items, count * sizeof *items);
+    ph_retries_add(mailboxes->node.retries, &queued->retry, PH_UNFINISHED_DELAY_MS);
+}
