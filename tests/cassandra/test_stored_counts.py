@@ -45,9 +45,9 @@ def inbox_counts(jmap):
     return tuple(inbox[name] for name in COUNTS)
 
 
-def reads_of(cost):
+def reads_of(cost, profile):
     assert not [name for name in cost.names if name.startswith(SCANS)], cost.names
-    assert cost.conditional == 0
+    assert cost.conditional == 0 or profile == "lwt"  # which reads names with SERIAL
     return {name: count for name, count in cost.names.items() if name.startswith(("COUNT_PAGE_GET", "IMAP_UID_"))}
 
 
@@ -70,7 +70,7 @@ def test_costs_do_not_grow_with_the_account(make_keyspace, session, tmp_path, pr
                 first = jmap.call("Email/query", limit=1)["ids"]
                 jmap.call("Email/set", destroy=first)
                 assert rcpt(server, user) == 250
-            found[size] = (reads_of(check), reads_of(get))
+            found[size] = (reads_of(check, profile), reads_of(get, profile))
         assert found[30] == found[300]
         for user in users.values():
             server.cli("user", "remove", user, "--yes", timeout=600)
