@@ -17,11 +17,11 @@ struct ph_change_intent {
     uint64_t time_us; /* 0: nothing was written */
 };
 
-/* Writes an intent to change up to 1,000 messages in MAILBOX. Nothing may read the log's position until it has ended. Blocks. */
+/* Writes an intent to change up to 1,000 messages in MAILBOX. The caller must end it before it reads the log. Blocks. */
 int ph_change_intent_begin(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                            const struct ph_uuid *ids, size_t count, struct ph_change_intent *out_intent,
                            struct ph_error *err) PH_MUST_USE;
-/* RESULT is PH_OK only if every change that was made has its own entry. Does not block. */
+/* Ends INTENT. RESULT is PH_OK only if every change that was made has its own entry. Does not block. */
 void ph_change_intent_end(struct ph_mailboxes *mailboxes, const struct ph_change_intent *intent, int result);
 
 /* Applies PLAN, which changes messages of one mailbox, within an intent if it has conditions. Blocks. */

@@ -67,7 +67,7 @@ int ph_change_log_refresh(struct ph_change_log *log, struct ph_error *err) PH_MU
 int ph_change_log_write(struct ph_change_log *log, const struct ph_uuid *account,
                         const struct ph_change *changes, size_t count, struct ph_error *err) PH_MUST_USE;
 
-/* Returns the changes that PLAN logs, if they are all of one account. */
+/* Returns the changes that PLAN logs. It must not change more than one account. */
 const struct ph_change *ph_change_log_planned(const struct ph_plan *plan, size_t *out_count);
 
 /* ---- followup.c ---- */

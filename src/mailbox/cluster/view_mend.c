@@ -34,7 +34,7 @@ static void mend_one(struct mending *mending, const struct ph_view_message *show
     ph_flag_change_find(&mending->arena, PH_FLAGS_REPLACE, truth->kept.flags, truth->kept.keywords,
                         PH_RIGHTS_ALL, shown->flags, ph_view_keywords(mending->session, shown), &change);
     ph_store_message_state_project(&mending->plan, truth, &change, truth->row.written_us + mending->later_us);
-    /* JMAP queries read the listing, so its clients must hear of the message again. */
+    /* JMAP queries read the listing, so the change is logged again. */
     const struct ph_news_item item = {.id = shown->id, .uid = shown->uid};
     ph_news_repaired(mending->session->mailboxes, &mending->plan, &mending->session->view->mailbox, &item, 1);
 }

@@ -296,6 +296,23 @@ static int remove_listings(struct ph_mailboxes *mailboxes, const struct ph_mailb
     return result;
 }
 
+/* Removes the primary rows of SPARES, and then their listings. The arguments are those of the two functions above. */
+static int remove_spares(struct transferring *t, const struct ph_mailbox *mailbox, struct spare *spares,
+                         size_t *count, bool leaves, struct ph_error *err)
+{
+    struct ph_mailboxes *mailboxes = t->transfer->mailboxes;
+    struct ph_uuid *ids = ph_arena_alloc(&t->arena, (*count + 1) * sizeof *ids);
+    struct ph_change_intent intent;
+    for (size_t i = 0; i < *count; i++) {
+        ids[i] = spares[i].item.id;
+    }
+    int result = ph_change_intent_begin(mailboxes, &mailbox->id, ids, *count, &intent, err);
+    result = result == PH_OK ? remove_rows(mailboxes, &mailbox->id, spares, count, err) : result;
+    result = result == PH_OK ? remove_listings(mailboxes, mailbox, spares, *count, leaves, err) : result;
+    ph_change_intent_end(mailboxes, &intent, result);
+    return result;
+}
+
 /* Find the TARGETS that the transfer cannot rely on:
  *   - rows that no list has, left by an interrupted copy or expunge. A running one leaves them so for a moment, hence the recheck;
  *   - in a move, rows marked \Deleted: a concurrent EXPUNGE may have read the flag already, and would remove the last copy. */
@@ -336,12 +353,7 @@ static int remove_unusable(struct transferring *t, const struct ph_message_state
                                              .size = targets[i].row.full_content_octets};
         }
     }
-    if (result == PH_OK) {
-        result = remove_rows(transfer->mailboxes, &transfer->to->id, spares, &count, err);
-    }
-    if (result == PH_OK) {
-        result = remove_listings(transfer->mailboxes, transfer->to, spares, count, false, err);
-    }
+    result = remove_spares(t, transfer->to, spares, &count, false, err);
     return result == PH_OK ? read_targets(t, targets, err) : result;
 }
 
@@ -407,13 +419,10 @@ static int remove_sources(struct transferring *t, struct ph_error *err)
 {
     struct ph_transfer *transfer = t->transfer;
     struct spare *spares = ph_alloc(transfer->count * sizeof *spares);
-    struct ph_uuid *ids = ph_arena_alloc(&t->arena, transfer->count * sizeof *ids);
-    struct ph_change_intent intent;
     size_t count = 0;
     for (size_t i = 0; i < transfer->count; i++) {
         const struct ph_message_row *row = &t->all[i].source.row;
         if (!t->all[i].is_over && transfer->numbers[i].uid != 0) {
-            ids[count] = row->message_id;
             spares[count++] = (struct spare){.index = i,
                                              .item = {.id = row->message_id, .uid = row->uid},
                                              .other = &transfer->to->id,
@@ -422,16 +431,10 @@ static int remove_sources(struct transferring *t, struct ph_error *err)
                                              .row = row};
         }
     }
-    int result = ph_change_intent_begin(transfer->mailboxes, &transfer->from->id, ids, count, &intent, err);
-    result =
-        result == PH_OK ? remove_rows(transfer->mailboxes, &transfer->from->id, spares, &count, err) : result;
+    const int result = remove_spares(t, transfer->from, spares, &count, true, err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         t->all[spares[i].index].is_over = true;
     }
-    if (result == PH_OK) {
-        result = remove_listings(transfer->mailboxes, transfer->from, spares, count, true, err);
-    }
-    ph_change_intent_end(transfer->mailboxes, &intent, result);
     free(spares);
     return result;
 }

@@ -33,6 +33,30 @@ static int remove_from_maildrop(const struct queued *queued, const struct ph_uui
     return result;
 }
 
+/* Skips the items that are not listed any more: removing them again would report a second expunge. */
+static int remove_from_listing(const struct queued *queued, struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_message_state *states = ph_arena_zalloc(&arena, queued->count * sizeof *states);
+    struct ph_news_item *listed = ph_arena_alloc(&arena, queued->count * sizeof *listed);
+    bool *is_unlisted = ph_arena_alloc(&arena, queued->count * sizeof *is_unlisted);
+    size_t count = 0;
+    for (size_t i = 0; i < queued->count; i++) {
+        states[i].exists = true;
+        states[i].row.mailbox_id = queued->mailbox;
+        states[i].row.uid = queued->items[i].uid;
+    }
+    int result = ph_mend_find_unlisted(queued->mailboxes, states, queued->count, is_unlisted, err);
+    for (size_t i = 0; result == PH_OK && i < queued->count; i++) {
+        listed[count] = queued->items[i];
+        count += is_unlisted[i] ? 0 : 1;
+    }
+    result = count > 0 ? ph_mend_listed(queued->mailboxes, &queued->mailbox, listed, count, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
 static int attempt(struct ph_retry *retry, struct ph_error *err)
 {
     const struct queued *queued = (const struct queued *)retry;
@@ -41,9 +65,7 @@ static int attempt(struct ph_retry *retry, struct ph_error *err)
     for (size_t i = 0; result == PH_OK && i < queued->count; i++) {
         result = remove_from_maildrop(queued, &queued->items[i].id, err);
     }
-    if (result == PH_OK) {
-        result = ph_mend_listed(queued->mailboxes, &queued->mailbox, queued->items, queued->count, err);
-    }
+    result = result == PH_OK ? remove_from_listing(queued, err) : result;
     (void)ph_db_set_bulk(was_bulk);
     return result;
 }

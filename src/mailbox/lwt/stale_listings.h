@@ -10,7 +10,7 @@
 
 #include "mailbox/news.h"
 
-/* In the background, removes the IMAP and POP3 listing rows of those ITEMS that have no primary row in MAILBOX. */
+/* Removes, in the background, the IMAP and POP3 listing rows of those ITEMS that have no primary row in MAILBOX. */
 void ph_stale_listings_queue(struct ph_mailboxes *mailboxes, const struct ph_uuid *mailbox,
                              const struct ph_news_item *items, size_t count);
 
