@@ -167,6 +167,16 @@ def test_a_plain_write_is_retried_on_unavailable(relayed, user):
 
 
 @pytest.mark.parametrize("relayed", ["deferred own"], indirect=True)
+def test_an_error_does_not_wait_for_the_speculative_attempt(relayed, user):
+    """That attempt is due after half the request timeout, which here is longer than the client waits."""
+    settings = on_cassandra(relayed.relay, relayed.keyspace, request_timeout_ms=600000, profile="deferred")
+    with Server({**settings, "auth": AUTH}) as patient, Plain(patient.address("imap"), user, PASSWORD) as imap:
+        with relayed.relay.failing(write_to("subscription"), cql_relay.unavailable(cql_relay.LOCAL_QUORUM)):
+            imap.command(b"SUBSCRIBE Box", status=b"NO")
+        assert relayed.relay.attempts == 2
+
+
+@pytest.mark.parametrize("relayed", ["deferred own"], indirect=True)
 def test_a_uid_assignment_that_times_out_is_repeated_once(relayed, user):
     """Paxos times out when two servers compete for a mailbox while a replica is stalled."""
     relayed.server.deliver(b"Subject: tea\r\n\r\nAssam\r\n", user)

@@ -267,7 +267,7 @@ def test_one_paused_node_of_three_causes_no_client_error(crowd, places, cluster)
         cluster.resume(victim)
         cluster.settle()
     assert errors == [], [place.log_tail() for place in sides]
-    assert [len(place.events("numbers-wait")) for place in sides] == waits, [place.log_tail() for place in sides]
+    assert [place.events("numbers-wait")[before:] for place, before in zip(sides, waits, strict=True)] == [[], []]
     assert_true(crowd, places)
 
 

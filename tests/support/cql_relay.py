@@ -29,7 +29,7 @@ def write_timeout():
 
 
 def unknown_error():
-    """The outcome is unknown, as after a timeout, but the driver reports it at once instead of waiting to speculate."""
+    """The outcome is unknown, as after a timeout, but the driver does not retry."""
     return struct.pack(">I", 0x1FFF) + string(b"held")
 
 

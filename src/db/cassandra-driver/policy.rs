@@ -17,7 +17,6 @@ use scylla::cluster::{ClusterState, Node, NodeRef};
 use scylla::errors::{DbError, RequestAttemptError, WriteType};
 use scylla::policies::load_balancing::{DefaultPolicy, FallbackPlan, LoadBalancingPolicy, RoutingInfo};
 use scylla::policies::retry::{RequestInfo, RetryDecision, RetryPolicy, RetrySession};
-use scylla::policies::speculative_execution::{Context, SpeculativeExecutionPolicy};
 use scylla::routing::Shard;
 
 use crate::error;
@@ -30,8 +29,8 @@ pub struct Tried {
     pub is_serial: bool,
     /// One failed in a way that leaves open whether it was done.
     pub is_unsure: Cell<bool>,
-    /// One was refused as every node would refuse it. The crate would keep that to itself until it is time to ask another.
-    pub refusal: Cell<Option<Box<RequestAttemptError>>>,
+    /// The host id of the coordinator that a second run of the request avoids (stall.rs).
+    pub avoided: Cell<Option<u128>>,
     /// The coordinator that was picked last.
     pub picked: Cell<Option<Arc<Node>>>,
 }
@@ -71,10 +70,6 @@ impl Budget {
     pub fn spend(&self) -> bool {
         let spent = |debt| Some(debt + Self::COST).filter(|debt| *debt <= Self::BURST * Self::COST);
         self.debt.fetch_update(Relaxed, Relaxed, spent).is_ok()
-    }
-
-    fn has_left(&self) -> bool {
-        self.debt.load(Relaxed) <= (Self::BURST - 1) * Self::COST
     }
 }
 
@@ -126,9 +121,14 @@ impl Nodes {
     }
 }
 
+fn avoided_host() -> Option<u128> {
+    TRIED.try_with(|tried| tried.avoided.get()).ok().flatten()
+}
+
 impl LoadBalancingPolicy for Nodes {
     fn pick<'a>(&'a self, request: &'a RoutingInfo, cluster: &'a ClusterState) -> Option<(NodeRef<'a>, Option<Shard>)> {
-        let usual = if self.figures.has_stalled() { None } else { self.inner.pick(request, cluster) };
+        let avoids_some = self.figures.has_stalled() || avoided_host().is_some();
+        let usual = if avoids_some { None } else { self.inner.pick(request, cluster) };
         let picked = usual.or_else(|| self.fallback(request, cluster).next())?;
         let _ = TRIED.try_with(|tried| tried.picked.set(Some(picked.0.clone())));
         Some(picked)
@@ -136,12 +136,15 @@ impl LoadBalancingPolicy for Nodes {
 
     fn fallback<'a>(&'a self, request: &'a RoutingInfo, cluster: &'a ClusterState) -> FallbackPlan<'a> {
         let plan = self.inner.fallback(request, cluster);
-        if !self.figures.has_stalled() {
+        let avoided = avoided_host();
+        if !self.figures.has_stalled() && avoided.is_none() {
             return plan;
         }
-        let (stalled, others): (Vec<_>, Vec<_>) =
-            plan.partition(|(node, _)| self.figures.node(node.host_id.as_u128()).is_stalled.load(Relaxed));
-        Box::new(others.into_iter().chain(stalled))
+        let (last, others): (Vec<_>, Vec<_>) = plan.partition(|(node, _)| {
+            let host = node.host_id.as_u128();
+            avoided == Some(host) || self.figures.node(host).is_stalled.load(Relaxed)
+        });
+        Box::new(others.into_iter().chain(last))
     }
 
     fn on_request_success(&self, _: &RoutingInfo, latency: Duration, node: NodeRef<'_>) {
@@ -180,6 +183,7 @@ impl RetryPolicy for Again {
 struct Was {
     unavailable: bool,
     timeout: bool,
+    failure: bool,
 }
 
 struct Attempts {
@@ -206,9 +210,7 @@ impl Attempts {
     fn on_failure(&mut self, error: &RequestAttemptError, is_idempotent: bool, is_serial_level: bool) -> RetryDecision {
         // Outside of a request of ours (the crate's own) there is nobody to tell.
         let is_serial = TRIED.try_with(|tried| {
-            if error::is_for_tombstones(error) {
-                tried.refusal.set(Some(Box::new(error.clone())));
-            } else if !is_surely_not_done(error) || (tried.is_serial && is_commit_unavailable(error)) {
+            if !is_surely_not_done(error) || (tried.is_serial && is_commit_unavailable(error)) {
                 tried.is_unsure.set(true);
             }
             tried.is_serial
@@ -226,24 +228,6 @@ fn is_sign_of_load(error: &RequestAttemptError) -> bool {
         error,
         RequestAttemptError::DbError(DbError::Overloaded | DbError::ReadTimeout { .. } | DbError::WriteTimeout { .. }, _)
     )
-}
-
-/// Sends an idempotent request to a second node after `interval`, while the budget lasts. The crate asks when the request
-/// starts, so request.rs pays for it afterwards.
-#[derive(Debug)]
-pub struct Speculation {
-    pub figures: Arc<Figures>,
-    pub interval: Duration,
-}
-
-impl SpeculativeExecutionPolicy for Speculation {
-    fn max_retry_count(&self, _: &Context) -> usize {
-        self.figures.budget.has_left().into()
-    }
-
-    fn retry_interval(&self, _: &Context) -> Duration {
-        self.interval
-    }
 }
 
 /// Whether a conditional write found too few replicas for its commit. Paxos may have accepted it by then, and the next
@@ -274,7 +258,7 @@ pub fn is_surely_not_done(error: &RequestAttemptError) -> bool {
 
 fn decide(was: &mut Was, error: &RequestAttemptError, is_idempotent: bool, is_serial: bool) -> RetryDecision {
     let next = RetryDecision::RetryNextTarget(None);
-    if is_serial {
+    if is_serial || error::is_for_tombstones(error) {
         return RetryDecision::DontRetry;
     }
     let again = match error {
@@ -288,6 +272,10 @@ fn decide(was: &mut Was, error: &RequestAttemptError, is_idempotent: bool, is_se
             DbError::WriteTimeout { write_type: WriteType::Cas | WriteType::Counter, .. } => false,
             DbError::ReadTimeout { .. } | DbError::WriteTimeout { .. } => {
                 is_idempotent && !std::mem::replace(&mut was.timeout, true)
+            }
+            // Another coordinator may choose other replicas.
+            DbError::ReadFailure { .. } | DbError::WriteFailure { .. } => {
+                is_idempotent && !std::mem::replace(&mut was.failure, true)
             }
             _ => false,
         },
@@ -322,6 +310,18 @@ mod tests {
         assert_eq!(decide(&mut was, &write_timeout(WriteType::Simple), true, false), NEXT);
         assert_eq!(decide(&mut was, &write_timeout(WriteType::Simple), true, false), NO);
         assert_eq!(decide(&mut Was::default(), &write_timeout(WriteType::Simple), false, false), NO);
+    }
+
+    #[test]
+    fn the_failure_of_a_replica_is_retried_once_unless_tombstones_caused_it() {
+        let failure = |text: &str| {
+            let consistency = Consistency::LocalQuorum;
+            let error = DbError::ReadFailure { consistency, received: 1, required: 2, numfailures: 1, data_present: true };
+            RequestAttemptError::DbError(error, text.into())
+        };
+        let mut was = Was::default();
+        assert_eq!(decide(&mut was, &failure("READ_TOO_MANY_TOMBSTONES"), true, false), NO);
+        assert_eq!([(); 2].map(|()| decide(&mut was, &failure("UNKNOWN"), true, false)), [NEXT, NO]);
     }
 
     #[test]
@@ -362,7 +362,7 @@ mod tests {
         let fail = |error| Attempts { figures: figures.clone(), was_retried: Was::default() }.on_failure(&error, true, false);
         let retried = (0..100).filter(|_| fail(write_timeout(WriteType::Simple)) == NEXT).count();
         assert_eq!(retried as u64, Budget::BURST);
-        assert!(!figures.budget.has_left());
+        assert!(!figures.budget.spend());
         assert_eq!(fail(unavailable()), NEXT);
         (0..Budget::COST).for_each(|_| figures.budget.earn());
         assert_eq!([(); 2].map(|()| fail(write_timeout(WriteType::Simple))), [NEXT, NO]);

@@ -3,14 +3,13 @@
 //! the completion.
 
 use std::ffi::{CStr, c_char, c_void};
-use std::future::{Future, poll_fn};
+use std::future::Future;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::{Pin, pin};
 use std::ptr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::task::Poll;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use scylla::errors::ExecutionError;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
@@ -210,25 +209,14 @@ async fn send(site: &Site, what: &What) -> Answer {
     Ok((answer, PagingStateResponse::NoMorePages))
 }
 
-/// Runs WHAT in one datacenter. MAY_REPEAT: on a second coordinator too, if the first one stalls.
+/// Runs WHAT in one datacenter. MAY_REPEAT: on a second coordinator too, if the first one stalls or is slow.
 pub async fn attempt(site: &Site, what: &What, is_serial: bool, may_repeat: bool) -> Box<ph_cql_result> {
-    let started = Instant::now();
-    let result = finish(is_serial, pin!(stall::send_around_stalls(site, may_repeat, || send(site, what)))).await;
-    if started.elapsed() > site.speculation_interval {
-        site.figures.budget.spend();
-    }
-    result
+    finish(is_serial, pin!(stall::send_around_stalls(site, may_repeat, || send(site, what)))).await
 }
 
 /// Runs FUTURE and makes a result of it. It is borrowed because it is kilobytes, which each move would copy.
-async fn finish(is_serial: bool, mut future: Pin<&mut impl Future<Output = Answer>>) -> Box<ph_cql_result> {
-    let answered = poll_fn(|context| {
-        let polled = future.as_mut().poll(context);
-        TRIED.with(|tried| match (polled, tried.refusal.take()) {
-            (Poll::Pending, Some(refusal)) => Poll::Ready((Err(ExecutionError::LastAttemptError(*refusal)), false)),
-            (polled, _) => polled.map(|answer| (answer, tried.is_unsure.get())),
-        })
-    });
+async fn finish(is_serial: bool, future: Pin<&mut impl Future<Output = Answer>>) -> Box<ph_cql_result> {
+    let answered = async { (future.await, TRIED.with(|tried| tried.is_unsure.get())) };
     let (answer, is_unsure) = TRIED.scope(Tried { is_serial, ..Tried::default() }, answered).await;
     match answer {
         Ok((answer, paging)) => ph_cql_result::good(answer, paging),

@@ -21,7 +21,7 @@ use crate::each_quorum::Remotes;
 use crate::error::{self, Failure};
 use crate::ffi::{Metrics, NODE_TEXT_MAX, Node, Options, Status, array, put_error, put_text, text};
 use crate::handover::{self, Inside};
-use crate::policy::{Again, Figures, Nodes, Speculation};
+use crate::policy::{Again, Figures, Nodes};
 use crate::queue::{self, Queue};
 use crate::runtime::{self, Threads};
 use crate::timestamps::{self, Timestamps};
@@ -204,12 +204,6 @@ impl Template {
             .request_timeout(Some(self.request_timeout))
             .load_balancing_policy(Arc::new(Nodes::new(datacenter.into(), figures.clone())))
             .retry_policy(Arc::new(Again { figures: figures.clone() }))
-            // A node that lives answers in two seconds, if only that others did not: one that says nothing for half
-            // of the time is stuck, and another is asked as well. For idempotent statements only.
-            .speculative_execution_policy(Some(Arc::new(Speculation {
-                figures: figures.clone(),
-                interval: self.request_timeout / 2,
-            })))
             .build();
         let builder = self.builder.clone().known_nodes(contact_points);
         let builder = builder

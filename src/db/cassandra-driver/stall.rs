@@ -4,12 +4,15 @@
 //! A slow request makes the driver probe its coordinator. A node that answers neither the probe nor any other request
 //! counts as stalled until it answers the probe. New requests avoid it (policy.rs), and those that wait for it are sent
 //! to another node if they may be repeated. A node that is only overloaded keeps answering, so it causes no extra load.
+//!
+//! A request that has waited for half its timeout is also sent to another node, within the budget of policy.rs. The
+//! crate's speculative execution is not used for this: it withholds an error, such as Unavailable, until its timer fires.
 
 use std::future::{Future, pending, poll_fn};
 use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use scylla::cluster::Node;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
@@ -58,8 +61,9 @@ async fn probe(site: Site, node: Arc<Node>) {
     figures.is_probed.store(false, Relaxed);
 }
 
-/// Reports whether NODE is known to be stalled while another node could take over. Starts a probe if none is running.
-fn check(site: &Site, node: &Arc<Node>) -> bool {
+/// Reports whether another node should take over a request from NODE: NODE is known to be stalled, or the request
+/// IS_OVERDUE and the budget pays for it. Starts a probe if none is running.
+fn check(site: &Site, node: &Arc<Node>, is_overdue: bool) -> bool {
     let cluster = site.session.get_cluster_state();
     if !cluster.get_nodes_info().iter().any(|other| other.host_id != node.host_id && other.is_connected()) {
         return false;
@@ -68,11 +72,11 @@ fn check(site: &Site, node: &Arc<Node>) -> bool {
     if !figures.is_probed.swap(true, Relaxed) {
         tokio::spawn(probe(site.clone(), node.clone()));
     }
-    figures.is_stalled.load(Relaxed)
+    figures.is_stalled.load(Relaxed) || (is_overdue && site.figures.budget.spend())
 }
 
-/// Runs SEND. If its coordinator stalls and MAY_REPEAT is set, runs it a second time, and returns the first success or
-/// the failure of the first run. Must be called within a scope of TRIED.
+/// Runs SEND. If its coordinator stalls or is slow, and MAY_REPEAT is set, runs it a second time, and returns the first
+/// success or the failure of the first run. Must be called within a scope of TRIED.
 pub async fn send_around_stalls<F>(site: &Site, may_repeat: bool, send: impl Fn() -> F) -> Answer
 where
     F: Future<Output = Answer>,
@@ -87,15 +91,21 @@ where
         polled
     }));
     let second = pin!(async {
-        loop {
+        let overdue_at = Instant::now() + site.speculation_interval;
+        let may_speculate = may_repeat && !TRIED.with(|tried| tried.is_serial);
+        let node = loop {
             sleep(CHECK_INTERVAL).await;
-            if coordinator.get().is_some_and(|node| check(site, node)) {
-                break;
+            let is_overdue = may_speculate && Instant::now() >= overdue_at;
+            if let Some(node) = coordinator.get().filter(|node| check(site, node, is_overdue)) {
+                break node;
             }
-        }
+        };
         if may_repeat {
             site.figures.retries.fetch_add(1, Relaxed);
-            TRIED.with(|tried| tried.is_unsure.set(true));
+            TRIED.with(|tried| {
+                tried.is_unsure.set(true);
+                tried.avoided.set(Some(node.host_id.as_u128()));
+            });
             if let Ok(answer) = Box::pin(send()).await {
                 return Ok(answer);
             }
