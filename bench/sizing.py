@@ -191,15 +191,10 @@ def per_second(cost: Figures) -> str:
 
 
 def idle_text(stack: contextlib.ExitStack, deployment: Deployment, clients: int, seconds: int) -> str:
-    def memory_kib() -> int:
-        return sum(measure.memory_kib(server.process.pid)[0] for server in deployment.servers if server.process)
-
-    memory = memory_kib()
     connect_idle(stack, deployment, clients)
-    memory = memory_kib() - memory
     before = deployment.counters()
     time.sleep(seconds)
-    return f"{clients:,} idle clients took {memory / clients:.0f} KiB each and, over {seconds} s, {per_second(deployment.since(before))}."
+    return f"Over {seconds} s, {clients:,} idle clients took {per_second(deployment.since(before))}."
 
 
 def mixed_texts(deployment: Deployment, seconds: int) -> list[str]:
