@@ -2,9 +2,11 @@
 """Large groups on Cassandra. With POSTHOUSE_TEST_LONG the deliveries go to full groups."""
 
 import collections
+import concurrent.futures
 import contextlib
 import json
 import os
+import time
 
 import pytest
 from cassandra.query import BatchStatement, BatchType
@@ -94,6 +96,24 @@ def test_a_batch_that_times_out_is_repeated(relay, site, store_rows, mailbox_siz
     store_rows(members, members)
     relay.hold(r"INSERT INTO \w+\.imapUidTable ", cql_relay.write_timeout(), after=150)
     site.deliver(groups.MESSAGE, groups.GROUP)
+    assert relay.held
+    sizes = mailbox_sizes()
+    assert len(sizes) == len(members)
+    assert sizes.count(1) > 100
+
+
+@pytest.mark.parametrize("site", ["lwt shared"], indirect=True)
+def test_a_batch_outlasts_a_short_outage(relay, site, store_rows, mailbox_sizes):
+    """The attempts are spread over more time than the outage takes, although each fails at once."""
+    members = groups.names(201)
+    store_rows(members, members)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        with relay.failing(r"INSERT INTO \w+\.imapUidTable ", cql_relay.unavailable(cql_relay.SERIAL), after=150):
+            delivery = pool.submit(site.deliver, groups.MESSAGE, groups.GROUP)
+            while not relay.held and not delivery.done():
+                time.sleep(0.05)
+            time.sleep(5)
+        delivery.result()
     assert relay.held
     sizes = mailbox_sizes()
     assert len(sizes) == len(members)

@@ -7,7 +7,7 @@
 //! Again: what surely was not done is sent once more, to another node, whatever it is. What may have been done only
 //! where the statement is idempotent. Consensus is never tried again here.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicIsize, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, RwLock};
@@ -31,8 +31,8 @@ pub struct Tried {
     pub is_unsure: Cell<bool>,
     /// The host id of the coordinator that a second run of the request avoids (stall.rs).
     pub avoided: Cell<Option<u128>>,
-    /// The coordinator that was picked last.
-    pub picked: Cell<Option<Arc<Node>>>,
+    /// The coordinator of the latest attempt.
+    pub picked: RefCell<Option<Arc<Node>>>,
 }
 
 tokio::task_local! {
@@ -125,26 +125,28 @@ fn avoided_host() -> Option<u128> {
     TRIED.try_with(|tried| tried.avoided.get()).ok().flatten()
 }
 
+fn record_pick((node, _): &(NodeRef<'_>, Option<Shard>)) {
+    let _ = TRIED.try_with(|tried| tried.picked.replace(Some(Arc::clone(node))));
+}
+
 impl LoadBalancingPolicy for Nodes {
     fn pick<'a>(&'a self, request: &'a RoutingInfo, cluster: &'a ClusterState) -> Option<(NodeRef<'a>, Option<Shard>)> {
         let avoids_some = self.figures.has_stalled() || avoided_host().is_some();
         let usual = if avoids_some { None } else { self.inner.pick(request, cluster) };
-        let picked = usual.or_else(|| self.fallback(request, cluster).next())?;
-        let _ = TRIED.try_with(|tried| tried.picked.set(Some(picked.0.clone())));
-        Some(picked)
+        usual.inspect(record_pick).or_else(|| self.fallback(request, cluster).next())
     }
 
     fn fallback<'a>(&'a self, request: &'a RoutingInfo, cluster: &'a ClusterState) -> FallbackPlan<'a> {
         let plan = self.inner.fallback(request, cluster);
         let avoided = avoided_host();
         if !self.figures.has_stalled() && avoided.is_none() {
-            return plan;
+            return Box::new(plan.inspect(record_pick));
         }
         let (last, others): (Vec<_>, Vec<_>) = plan.partition(|(node, _)| {
             let host = node.host_id.as_u128();
             avoided == Some(host) || self.figures.node(host).is_stalled.load(Relaxed)
         });
-        Box::new(others.into_iter().chain(last))
+        Box::new(others.into_iter().chain(last).inspect(record_pick))
     }
 
     fn on_request_success(&self, _: &RoutingInfo, latency: Duration, node: NodeRef<'_>) {
@@ -226,7 +228,14 @@ impl Attempts {
 fn is_sign_of_load(error: &RequestAttemptError) -> bool {
     matches!(
         error,
-        RequestAttemptError::DbError(DbError::Overloaded | DbError::ReadTimeout { .. } | DbError::WriteTimeout { .. }, _)
+        RequestAttemptError::DbError(
+            DbError::Overloaded
+                | DbError::ReadTimeout { .. }
+                | DbError::WriteTimeout { .. }
+                | DbError::ReadFailure { .. }
+                | DbError::WriteFailure { .. },
+            _
+        )
     )
 }
 
@@ -316,7 +325,8 @@ mod tests {
     fn the_failure_of_a_replica_is_retried_once_unless_tombstones_caused_it() {
         let failure = |text: &str| {
             let consistency = Consistency::LocalQuorum;
-            let error = DbError::ReadFailure { consistency, received: 1, required: 2, numfailures: 1, data_present: true };
+            let error =
+                DbError::ReadFailure { consistency, received: 1, required: 2, numfailures: 1, data_present: true };
             RequestAttemptError::DbError(error, text.into())
         };
         let mut was = Was::default();
@@ -359,7 +369,8 @@ mod tests {
     #[test]
     fn retries_after_timeouts_have_a_budget() {
         let figures = Arc::<Figures>::default();
-        let fail = |error| Attempts { figures: figures.clone(), was_retried: Was::default() }.on_failure(&error, true, false);
+        let fail =
+            |error| Attempts { figures: figures.clone(), was_retried: Was::default() }.on_failure(&error, true, false);
         let retried = (0..100).filter(|_| fail(write_timeout(WriteType::Simple)) == NEXT).count();
         assert_eq!(retried as u64, Budget::BURST);
         assert!(!figures.budget.spend());

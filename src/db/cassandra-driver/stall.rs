@@ -3,23 +3,26 @@
 //!
 //! A slow request makes the driver probe its coordinator. A node that answers neither the probe nor any other request
 //! counts as stalled until it answers the probe. New requests avoid it (policy.rs), and those that wait for it are sent
-//! to another node if they may be repeated. A node that is only overloaded keeps answering, so it causes no extra load.
+//! to another node if they may be repeated. A node that is only overloaded keeps answering, so it does not count as stalled.
 //!
-//! A request that has waited for half its timeout is also sent to another node, within the budget of policy.rs. The
-//! crate's speculative execution is not used for this: it withholds an error, such as Unavailable, until its timer fires.
+//! A repeatable request without consensus that has waited for half the session's request timeout is also sent to
+//! another node, within the budget of policy.rs. The crate's speculative execution is not used for this: it withholds an
+//! error, such as Unavailable, until its timer fires.
 
 use std::future::{Future, pending, poll_fn};
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use scylla::cluster::Node;
+use scylla::errors::ExecutionError;
 use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
 use scylla::policies::retry::FallthroughRetryPolicy;
 use scylla::statement::{Consistency, Statement};
 use tokio::time::{sleep, timeout};
 
+use crate::error::is_for_tombstones;
 use crate::policy::TRIED;
 use crate::request::Answer;
 use crate::session::Site;
@@ -76,27 +79,21 @@ fn check(site: &Site, node: &Arc<Node>, is_overdue: bool) -> bool {
 }
 
 /// Runs SEND. If its coordinator stalls or is slow, and MAY_REPEAT is set, runs it a second time, and returns the first
-/// success or the failure of the first run. Must be called within a scope of TRIED.
+/// success or the failure of the first run. A refusal for tombstones counts from either run, because the caller then
+/// reads a narrower slice. Must be called within a scope of TRIED.
 pub async fn send_around_stalls<F>(site: &Site, may_repeat: bool, send: impl Fn() -> F) -> Answer
 where
     F: Future<Output = Answer>,
 {
-    let coordinator = OnceLock::new();
-    let mut request = pin!(send());
-    let first = pin!(poll_fn(|context| {
-        let polled = request.as_mut().poll(context);
-        if let Some(node) = TRIED.with(|tried| tried.picked.take()) {
-            let _ = coordinator.set(node);
-        }
-        polled
-    }));
+    let first = pin!(send());
     let second = pin!(async {
         let overdue_at = Instant::now() + site.speculation_interval;
         let may_speculate = may_repeat && !TRIED.with(|tried| tried.is_serial);
         let node = loop {
             sleep(CHECK_INTERVAL).await;
             let is_overdue = may_speculate && Instant::now() >= overdue_at;
-            if let Some(node) = coordinator.get().filter(|node| check(site, node, is_overdue)) {
+            let coordinator = TRIED.with(|tried| tried.picked.borrow().clone());
+            if let Some(node) = coordinator.filter(|node| check(site, node, is_overdue)) {
                 break node;
             }
         };
@@ -106,8 +103,10 @@ where
                 tried.is_unsure.set(true);
                 tried.avoided.set(Some(node.host_id.as_u128()));
             });
-            if let Ok(answer) = Box::pin(send()).await {
-                return Ok(answer);
+            match Box::pin(send()).await {
+                Err(ExecutionError::LastAttemptError(error)) if is_for_tombstones(&error) => return Err(error.into()),
+                Err(_) => {}
+                answer => return answer,
             }
         }
         pending::<Answer>().await

@@ -15,8 +15,9 @@
 #include "mailbox/tree/inbox_prefetch.h"
 #include "mailbox/user/quota.h"
 #include "mime/date.h"
+#include "net/pool.h"
 
-enum { BATCH_TRIES = 4, PIECE_BYTES = 32768 };
+enum { BATCH_TRIES = 4, FIRST_PAUSE_US = 1000 * 1000, PIECE_BYTES = 32768 };
 
 struct span {
     size_t at;
@@ -290,7 +291,8 @@ static int store_batch_retrying(struct ph_delivery *delivery, struct ph_db *db, 
 {
     const unsigned first_target = copies->next_target;
     const struct ph_filed_copy *first_copy = copies->next_copy;
-    for (unsigned tries_left = copies->added > 0 ? BATCH_TRIES : 1;;) {
+    unsigned tries_left = copies->added > 0 ? BATCH_TRIES : 1;
+    for (uint64_t pause_us = FIRST_PAUSE_US;; pause_us *= 2) {
         copies->next_target = first_target;
         copies->next_copy = first_copy;
         const int rc = store_batch(delivery, db, copies, count);
@@ -298,6 +300,7 @@ static int store_batch_retrying(struct ph_delivery *delivery, struct ph_db *db, 
         if (!is_temporary || --tries_left == 0) {
             return rc;
         }
+        ph_pool_pause(pause_us);
     }
 }
 
