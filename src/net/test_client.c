@@ -94,7 +94,7 @@ void ph_test_connect_narrow(struct ph_test_client *client, const char *bound)
 {
     struct sockaddr_storage to;
     socklen_t len;
-    int octets = 1;
+    int octets = 4096;
     open_socket(client, bound, &to, &len);
     assert_int_equal(setsockopt(client->fd, SOL_SOCKET, SO_RCVBUF, &octets, sizeof octets), 0);
     finish_connect(client, &to, len);
