@@ -9,6 +9,7 @@
 #include "mailbox/name.h"
 #include "mailbox/news.h"
 #include "mailbox/separator.h"
+#include "mailbox/tree/name_locks.h"
 #include "mailbox/tree/notes.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/tree/uses.h"
@@ -56,6 +57,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
         ph_mailbox_row_new(mailboxes, user, canonical, &row);
+        ph_names_lock(mailboxes->name_locks, user);
         result = ph_mailbox_choose_id(mailboxes, &row, err);
         if (result == PH_OK) {
             ph_uid_validity_give(mailboxes, &row, &plan);
@@ -70,6 +72,7 @@ static int create(struct ph_mailboxes *mailboxes, const struct ph_access *access
         if (result == PH_OK) {
             result = ph_db_apply(mailboxes->db, &plan, err);
         }
+        ph_names_unlock(mailboxes->name_locks, user);
         if (result == PH_OK && has_parent && is_new) {
             result = ph_acl_inherit(mailboxes, &parent, &row.id, err);
         }

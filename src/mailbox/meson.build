@@ -152,6 +152,7 @@ sources = files(
   'tree/mailbox_delete.c',
   'tree/manage.c',
   'tree/metadata.c',
+  'tree/name_locks.c',
   'tree/notes.c',
   'tree/overview.c',
   'tree/path_cache.c',

@@ -21,6 +21,7 @@
 #include "mailbox/maildrop/list_cache.h"
 #include "mailbox/notify/notifier.h"
 #include "mailbox/tree/defaults.h"
+#include "mailbox/tree/name_locks.h"
 #include "mailbox/tree/uid_validity.h"
 #include "mailbox/user/quotas.h"
 #include "mailbox/user/scripts.h"
@@ -93,6 +94,7 @@ int ph_mailboxes_new(const struct ph_mailboxes_options *options, struct ph_mailb
     mailboxes->node.log = options->log;
     mailboxes->node.retries = ph_retries_new(options->log);
     mailboxes->deletion_turns = ph_turns_new();
+    mailboxes->name_locks = mailboxes->caps.has_transactions ? NULL : ph_name_locks_new();
     mailboxes->paths = ph_path_cache_new(PATH_CACHE_SLOTS, mailboxes->caps.path_cache_ttl_ms * UINT64_C(1000),
                                          options->clock);
     mailboxes->shares = ph_shares_cache_new();
@@ -157,6 +159,7 @@ void ph_mailboxes_free(struct ph_mailboxes **mailboxes)
         ph_shares_cache_free(&(*mailboxes)->shares);
         ph_path_cache_free(&(*mailboxes)->paths);
         ph_retries_free(&(*mailboxes)->node.retries);
+        ph_name_locks_free(&(*mailboxes)->name_locks);
         ph_turns_free(&(*mailboxes)->deletion_turns);
         free(*mailboxes);
         *mailboxes = NULL;

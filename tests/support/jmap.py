@@ -4,6 +4,7 @@
 import base64
 import http.client
 import json
+import select
 import urllib.parse
 
 CORE = "urn:ietf:params:jmap:core"
@@ -26,12 +27,22 @@ class Jmap:
 
     def http(self, method, path, body=None, headers=None):
         """(response, its content), over one connection as long as it lasts."""
+        if self.is_closed_by_server():
+            self.close()
         if self.connection is None:
             self.connection = (http.client.HTTPSConnection(*self.address, timeout=120, context=self.tls) if self.tls
                                else http.client.HTTPConnection(*self.address, timeout=120))
         self.connection.request(method, path, body=body, headers={**self.headers, **(headers or {})})
         response = self.connection.getresponse()
         return response, response.read()
+
+    def is_closed_by_server(self):
+        """The server ends a connection that was idle for too long."""
+        if self.connection is None or self.connection.sock is None:
+            return False
+        poll = select.poll()
+        poll.register(self.connection.sock, select.POLLRDHUP)
+        return bool(poll.poll(0))
 
     def session(self):
         response, content = self.http("GET", "/.well-known/jmap")

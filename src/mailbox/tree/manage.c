@@ -14,6 +14,7 @@
 #include "mailbox/message/copy.h"
 #include "mailbox/name.h"
 #include "mailbox/news.h"
+#include "mailbox/tree/name_locks.h"
 #include "mailbox/tree/notes.h"
 #include "mailbox/tree/retired_ids.h"
 
@@ -225,7 +226,9 @@ int ph_mailbox_rename(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     } else if (result == PH_OK && is_within(renaming.to, renaming.from)) {
         result = ph_fail(err, PH_EINVALID, "a mailbox cannot be moved below itself");
     } else if (result == PH_OK) {
+        ph_names_lock(mailboxes->name_locks, user);
         result = rename_all(&renaming, access, err);
+        ph_names_unlock(mailboxes->name_locks, user);
     }
     free(renaming.old);
     ph_arena_fini(&renaming.arena);
