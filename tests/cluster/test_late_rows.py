@@ -191,7 +191,8 @@ def test_a_deletion_that_is_killed_is_repeated(cluster, session, accounts):
             if is_whole:
                 break
     assert statements > 10
-    assert [state for state, _ in itertools.groupby(states)] == [(True, True), (True, False), (False, False)]
+    # Background requests count too, so a later run can be killed at an earlier statement.
+    assert list(dict.fromkeys(states)) == [(True, True), (True, False), (False, False)]
     assert states.count((True, False)) > 2
 
 
