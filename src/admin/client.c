@@ -9,7 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "base/mem.h"
 
 enum { PIECE_BYTES = 65536 };

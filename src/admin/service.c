@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "base/mem.h"
 
 /* A line holds the ids of PH_IMPORT_CANDIDATES_MAX messages, and stays below the limit of unconsumed input. */

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The audit log and the lockouts. */
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 
 #include "api/api-private.h"
 

@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "api/api-private.h"
 #include "base/mem.h"
 

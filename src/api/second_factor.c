@@ -7,8 +7,8 @@
 
 #include <qrencode.h>
 
-#include "admin/account_data.h"
-#include "admin/audit.h"
+#include "admin/account/account_data.h"
+#include "admin/audit/audit.h"
 #include "api/sign_in.h"
 #include "auth/grant.h"
 #include "auth/totp.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The members that Apache James's webadmin reports for a task, derived from the item of admin/task_item.h. */
+/* The members that Apache James's webadmin reports for a task, derived from the item of admin/tasks/task_item.h. */
 #ifndef PH_API_TASK_JAMES_H
 #define PH_API_TASK_JAMES_H
 

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "app/cli/cli.h"
-#include "app/cli/help.h"
-#include "app/cli/terminal.h"
+#include "app/cli/help/help.h"
+#include "app/cli/output/terminal.h"
 
 static int (*const runners[PH_CLI_KIND_COUNT])(const struct ph_cli_call *call) = {
     [PH_CLI_KIND_IMPORT] = ph_cli_import,

@@ -56,7 +56,7 @@ int ph_user_add_row(struct ph_accounts *accounts, const struct ph_user_row *row,
                     struct ph_error *err) PH_MUST_USE;
 int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
                          struct ph_error *err) PH_MUST_USE;
-/* Removes the user's row, forwards and directory link. admin/account_data.h removes the whole account. */
+/* Removes the user's row, forwards and directory link. admin/account/account_data.h removes the whole account. */
 int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 int ph_user_list(struct ph_accounts *accounts, struct ph_bytes domain_or_empty,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The steps of a rename that concern accounts; admin/user_rename.h orders them. Each can be repeated. FROM and TO are canonical, and
+ * The steps of a rename that concern accounts; admin/account/user_rename.h orders them. Each can be repeated. FROM and TO are canonical, and
  * are looked up in the store only. Threads: any. Blocking: the store.
  */
 #ifndef PH_AUTH_USER_MOVE_H

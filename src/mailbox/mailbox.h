@@ -111,7 +111,7 @@ int ph_mailbox_delete_empty(struct ph_mailboxes *mailboxes, const struct ph_acce
 int ph_mailbox_list(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
                     int (*each)(const struct ph_mailbox *mailbox, void *ctx), void *ctx,
                     struct ph_error *err) PH_MUST_USE;
-/* All mailboxes of a user who is removed. admin/account_data.h removes the other data. */
+/* All mailboxes of a user who is removed. admin/account/account_data.h removes the other data. */
 int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                           struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 

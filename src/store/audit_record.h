@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The rows of the audit log (admin/audit.h): opaque texts, keyed by a TimeUUID.
+ * The rows of the audit log (admin/audit/audit.h): opaque texts, keyed by a TimeUUID.
  *
  * auditLog has one partition for ten minutes, a bucket. auditBuckets lists the buckets that have rows, with one partition
  * for four weeks, so that a query skips quiet times. Cassandra expires rows by their TTL. On SQLite every write removes

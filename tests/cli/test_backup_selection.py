@@ -20,7 +20,7 @@ PLAIN = {"store": {"compress_headers": False, "compress_bodies": False}, "vault"
 TABLES = ["domains", "user", "rrt", "quotaLimit", "admintoken", "subscription", "annotation", "appPassword", "outboundDkimKey",
           "outboundSubmissions", "aclv2", "mailboxPathV3"]
 
-# Each kind of account data (admin/account_data.c) needs a decision in migrate/store/selection_rows.c.
+# Each kind of account data (admin/account/account_data.c) needs a decision in migrate/store/selection_rows.c.
 COPIED_KINDS = """display_name suspended closed login_limits oidc_subject last_login tokens app_passwords push_subscriptions
     mailboxes special_uses forwards aliases groups metadata shares subscriptions quota retention vacation script_redirects scripts
     duplicates delegates sender_rules policy may_forward_to route submissions shared_mailbox directory_link holds second_factor"""
@@ -77,7 +77,7 @@ def test_every_table_kind_and_derived_id_has_a_decision():
     rules = (SOURCES / "migrate/store/selection_rows.c").read_text()
     tables = re.search(r"ph_store_tables\[\] = (.*?)\n};", (SOURCES / "migrate/store/tables.c").read_text(), re.DOTALL)[1]
     assert set(re.findall(r'^    \{"(\w+)"', tables, re.MULTILINE)) == set(re.findall(r'\{"(\w+)", has_\w+\}', rules))
-    kinds = re.findall(r"&ph_kind_(\w+),", (SOURCES / "admin/account_data.c").read_text())
+    kinds = re.findall(r"&ph_kind_(\w+),", (SOURCES / "admin/account/account_data.c").read_text())
     assert set(kinds) == set(f"{COPIED_KINDS} {KINDS_OF_OTHERS} {OMITTED_KINDS}".split())
     code = "".join(path.read_text() for path in SOURCES.rglob("*.c") if not path.stem.endswith("_test"))
     calls = re.findall(r'ph_uuid_from_name\(PH_BYTES\("([^"]+)"\),(.*?);', code, re.DOTALL)

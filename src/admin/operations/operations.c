@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/operations.h"
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "admin/operations/declaration.h"
 #include "admin/operations/empty_arguments.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/redaction.h"
-#include "admin/tasks.h"
+#include "admin/tasks/tasks.h"
 #include "auth/user_name.h"
 #include "base/rfc3339.h"
 

@@ -49,10 +49,10 @@ struct ph_admin {
     struct ph_mailboxes *mailboxes;
     struct ph_deliveries *deliveries;
     struct ph_signer *signer;
-    struct ph_audit *audit;   /* admin/audit.h; NULL: nothing is recorded */
+    struct ph_audit *audit;   /* admin/audit/audit.h; NULL: nothing is recorded */
     struct ph_queue *queue;   /* NULL: the store lacks its tables */
     struct ph_pool *pool;     /* NULL: no server, the command line has the store open */
-    struct ph_tasks *tasks;   /* what the server does by itself (admin/tasks.h); NULL: no server */
+    struct ph_tasks *tasks;   /* what the server does by itself (admin/tasks/tasks.h); NULL: no server */
     struct ph_runner *runner; /* NULL: no server, or sending is off */
     struct ph_acme *acme;     /* NULL: no server, or ACME is off */
     const struct ph_clock *clock;
@@ -74,7 +74,7 @@ struct ph_admin {
     json_t *(*describe_store)(struct ph_db *db); /* of a store that is not on this machine; else NULL */
     const char *const *dns_servers;              /* dns.resolvers */
     unsigned dns_server_count;
-    /* See admin/dns_watch.h. */
+    /* See admin/health/dns_watch.h. */
     int (*check_dns)(struct ph_admin *admin, const struct ph_dns_query *query, json_t **out_result,
                      struct ph_error *err);
     struct ph_dns_watch *dns_watch; /* NULL: no server, or a mirror */
@@ -83,7 +83,7 @@ struct ph_admin {
     /* Reads the routes of `config`. The table is NULL if sending is off. */
     int (*load_routes)(const struct ph_config *config, struct ph_route_table **out_table,
                        struct ph_error *err);
-    struct ph_mirrors *mirrors; /* admin/mirrors.h; NULL: no server */
+    struct ph_mirrors *mirrors; /* admin/health/mirrors.h; NULL: no server */
     struct {
         unsigned deadline_days; /* 0: none */
         uint64_t bytes_per_second;

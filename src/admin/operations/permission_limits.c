@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/permission_limits.h"
 
-#include "admin/group_reach.h"
+#include "admin/account/group_reach.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"

@@ -3,7 +3,7 @@
  * The block and allow rules whose scope is the user. What a user allows is stored as PH_SENDER_NOT_SPAM, which overrides nothing
  * that an administrator has decided (delivery/intake/access.c).
  */
-#include "admin/rule_types.h"
+#include "admin/account/rule_types.h"
 #include "api/account/call-private.h"
 
 /* Users can grow the list to this size, because every server holds all rules in memory. An administrator can make it longer. */

@@ -9,8 +9,8 @@
 
 #include <jansson.h>
 
-#include "app/cli/mistake.h"
-#include "app/cli/terminal.h"
+#include "app/cli/help/mistake.h"
+#include "app/cli/output/terminal.h"
 #include "base/arena.h"
 
 static const char SENDMAIL[] = "sendmail";

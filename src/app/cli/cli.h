@@ -245,7 +245,7 @@ struct ph_cli_command {
     } details;           /* of PH_CLI_KIND_DETAILED_LIST: what OPTION runs and prints instead */
     bool ends_with_text; /* in a pipe, the last column keeps its line breaks */
     const char *warning; /* asked before it is done, unless --yes; NULL: nothing is lost by it */
-    bool shows_preview;  /* before that question (app/cli/preview.h) */
+    bool shows_preview;  /* before that question (app/cli/output/preview.h) */
     struct {
         enum ph_cli_option option;
         const char *doc;

@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "app/cli/help.h"
+#include "app/cli/help/help.h"
 #include "base/arena.h"
 
 enum { WORDS_MAX = 16 };

@@ -7,7 +7,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
 #include "base/mem.h"
 #include "mailauth/key.h"
 

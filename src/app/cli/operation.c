@@ -13,15 +13,15 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "admin/client.h"
 #include "app/cli/ask.h"
 #include "app/cli/backup/backup.h"
 #include "app/cli/cli.h"
 #include "app/cli/input.h"
-#include "app/cli/output.h"
-#include "app/cli/preview.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/output.h"
+#include "app/cli/output/preview.h"
+#include "app/cli/output/terminal.h"
 #include "app/config/check_config.h"
 #include "app/storage/layers.h"
 #include "base/mem.h"

@@ -9,7 +9,7 @@
 #include <jansson.h>
 
 #include "app/cli/cli.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
 #include "app/config/check_config.h"
 #include "app/storage/encryption.h"
 #include "app/storage/schema.h"

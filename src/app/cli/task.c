@@ -11,10 +11,10 @@
 
 #include "app/cli/channel.h"
 #include "app/cli/cli.h"
-#include "app/cli/output.h"
-#include "app/cli/preview.h"
-#include "app/cli/progress.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/output.h"
+#include "app/cli/output/preview.h"
+#include "app/cli/output/progress.h"
+#include "app/cli/output/terminal.h"
 #include "app/config/check_config.h"
 
 static const char *text_of(const json_t *object, const char *key)

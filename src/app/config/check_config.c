@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
 #include "app/config/client_cas.h"
 #include "app/config/route_warnings.h"
 #include "app/config/table.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The primary's answers to a mirror (app/mirror/protocol.h). */
-#include "admin/mirrors.h"
+#include "admin/health/mirrors.h"
 #include "admin/operations/store/store_read.h"
 #include "app/mirror/history.h"
 #include "app/mirror/site.h"

@@ -7,8 +7,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/erasure_state.h"
-#include "admin/mirrors.h"
+#include "admin/health/erasure_state.h"
+#include "admin/health/mirrors.h"
 #include "app/mirror/pass.h"
 #include "app/mirror/site.h"
 #include "auth/account_state.h"

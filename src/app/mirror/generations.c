@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A mirror's backup generations. Only its own clock and configuration decide when they are made and removed. */
-#include "admin/mirrors.h"
+#include "admin/health/mirrors.h"
 #include "admin/operations/store/backup.h"
 #include "app/mirror/follower.h"
 #include "app/mirror/site.h"

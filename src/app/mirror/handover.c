@@ -2,8 +2,8 @@
 /* `posthouse mirror handover`: the primary's side of a planned switch. promote.c has the order of the steps. */
 #include <dirent.h>
 
-#include "admin/audit.h"
-#include "admin/mirrors.h"
+#include "admin/audit/audit.h"
+#include "admin/health/mirrors.h"
 #include "app/server/server.h"
 #include "smtp/pickup/directory.h"
 

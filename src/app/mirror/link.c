@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "api/api.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
 #include "base/mem.h"
 #include "base/secret_file.h"
 #include "http/client.h"

@@ -5,8 +5,8 @@
  */
 #include "app/mirror/pass.h"
 
-#include "admin/audit.h"
-#include "admin/mirrors.h"
+#include "admin/audit/audit.h"
+#include "admin/health/mirrors.h"
 #include "admin/operations/store/store_read.h"
 #include "app/mirror/history.h"
 

@@ -5,7 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/mirrors.h"
+#include "admin/health/mirrors.h"
 #include "app/mirror/site.h"
 #include "app/server/server.h"
 #include "base/mem.h"

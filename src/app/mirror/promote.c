@@ -16,11 +16,11 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "admin/audit.h"
-#include "admin/mirrors.h"
+#include "admin/audit/audit.h"
+#include "admin/health/mirrors.h"
 #include "admin/operations/store/store_read.h"
-#include "app/cli/remote.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
+#include "app/cli/transfer/remote.h"
 #include "app/config/check_config.h"
 #include "app/mirror/install.h"
 #include "app/mirror/pass.h"

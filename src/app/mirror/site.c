@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "admin/mirrors.h"
+#include "admin/health/mirrors.h"
 #include "app/storage/encryption.h"
 #include "app/storage/site_files.h"
 #include "task/backup/encrypted_site.h"

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "admin/client.h"
-#include "admin/dns_watch.h"
+#include "admin/health/dns_watch.h"
 #include "app/config/check_config.h"
 #include "app/config/route_warnings.h"
 #include "app/server/notify.h"

@@ -12,10 +12,10 @@
 
 #include <pthread.h>
 
-#include "admin/health.h"
-#include "admin/schedule.h"
+#include "admin/health/health.h"
 #include "admin/service.h"
-#include "admin/tasks.h"
+#include "admin/tasks/schedule.h"
+#include "admin/tasks/tasks.h"
 #include "app/cli/cli.h"
 #include "app/config/client_cas.h"
 #include "app/config/config.h"

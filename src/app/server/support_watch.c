@@ -12,7 +12,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "app/config/config.h"
 #include "auth/delegated.h"
 #include "auth/second_factor.h"

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Compares the published DNS records with those that `posthouse dns` prints, for `doctor`, `domain check` and `attention`.
- * admin/dns_watch.h describes the records and findings that a check produces.
+ * admin/health/dns_watch.h describes the records and findings that a check produces.
  *
  * Threads: one for each check. Blocking: the lookups.
  */
 #ifndef PH_APP_SETUP_DNS_CHECK_H
 #define PH_APP_SETUP_DNS_CHECK_H
 
-#include "admin/dns_watch.h"
+#include "admin/health/dns_watch.h"
 #include "app/config/config.h"
 #include "dns/dns.h"
 

@@ -12,7 +12,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-#include "admin/health.h"
+#include "admin/health/health.h"
 #include "app/setup/doctor.h"
 #include "base/clock.h"
 

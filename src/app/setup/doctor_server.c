@@ -15,7 +15,7 @@
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 
-#include "admin/backup_state.h"
+#include "admin/health/backup_state.h"
 #include "app/cli/ask.h"
 #include "app/config/client_setup.h"
 #include "app/setup/doctor.h"

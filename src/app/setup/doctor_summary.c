@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The output of `doctor` on a terminal. Findings of several domains are alike if they have the same state and impact. */
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
 #include "app/setup/doctor.h"
 #include "app/setup/zone.h"
 

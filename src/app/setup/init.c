@@ -10,7 +10,7 @@
 #include <jansson.h>
 
 #include "app/cli/ask.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
 #include "app/config/check_config.h"
 #include "app/setup/key_file.h"
 #include "app/setup/zone.h"

@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "app/config/sender_auth.h"
 #include "app/server/router.h"
 #include "app/setup/dns_check.h"

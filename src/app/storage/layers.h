@@ -8,8 +8,8 @@
 #ifndef PH_APP_LAYERS_H
 #define PH_APP_LAYERS_H
 
+#include "admin/health/peers.h"
 #include "admin/operations/operations.h"
-#include "admin/peers.h"
 #include "app/config/config.h"
 #include "mailbox/history.h"
 

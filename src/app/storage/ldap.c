@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/storage/ldap.h"
 
-#include "admin/account_data.h"
-#include "admin/user_rename.h"
+#include "admin/account/account_data.h"
+#include "admin/account/user_rename.h"
 #include "db/optional.h"
 #include "mailbox/user/quota.h"
 

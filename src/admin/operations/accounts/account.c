@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains, users and aliases. */
-#include "admin/account_data.h"
+#include "admin/account/account_data.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"

@@ -2,7 +2,7 @@
 /* The state, limits and usage of domains. */
 #include "admin/operations/accounts/domain.h"
 
-#include "admin/account_data.h"
+#include "admin/account/account_data.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
 #include "auth/domain_settings.h"

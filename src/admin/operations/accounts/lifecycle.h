@@ -3,7 +3,7 @@
 #ifndef PH_ADMIN_OPERATIONS_LIFECYCLE_H
 #define PH_ADMIN_OPERATIONS_LIFECYCLE_H
 
-#include "admin/account_data.h"
+#include "admin/account/account_data.h"
 #include "admin/operations/operations-private.h"
 
 ph_operation_run ph_op_user_show, ph_op_user_set, ph_op_user_suspend, ph_op_user_resume, ph_op_user_rename,

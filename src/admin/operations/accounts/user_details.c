@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/accounts/user_details.h"
 
-#include "admin/account_data.h"
+#include "admin/account/account_data.h"
 #include "admin/operations/narrowing.h"
 #include "auth/account_state.h"
 #include "auth/last_login.h"

@@ -2,7 +2,7 @@
 /* Deletes old messages. */
 #include "admin/operations/mail/expire.h"
 
-#include "admin/account_data.h"
+#include "admin/account/account_data.h"
 #include "admin/operations/time_range.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"

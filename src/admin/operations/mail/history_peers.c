@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/mail/history_peers.h"
 
-#include "admin/peers.h"
-#include "admin/tasks.h"
+#include "admin/health/peers.h"
+#include "admin/tasks/tasks.h"
 
 void ph_history_peers_init(struct ph_history_peers *peers, const struct ph_operation *op)
 {

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Asks the servers in history.servers for events, once or several times in one operation. A server that fails is recorded and not
- * asked again. Nor is this server, once it has recognized its own answer. Blocking: see admin/peers.h.
+ * asked again. Nor is this server, once it has recognized its own answer. Blocking: see admin/health/peers.h.
  */
 #ifndef PH_ADMIN_OPERATIONS_HISTORY_PEERS_H
 #define PH_ADMIN_OPERATIONS_HISTORY_PEERS_H

@@ -13,11 +13,11 @@
  *         -> the same, and {missing: [index]}: what is not there yet
  *     import sweep {user, mailbox, origin, dry_run}, the keys of all that the source has -> {removed}
  *     import subscribe {user, mailbox}
- *     import user {user, dry_run}, password hashes (admin/user_record.h) as content -> {exists}: adds the user if it is missing
+ *     import user {user, dry_run}, password hashes (admin/account/user_record.h) as content -> {exists}: adds the user if it is missing
  */
+#include "admin/account/user_record.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/operations-private.h"
-#include "admin/user_record.h"
 #include "auth/address.h"
 #include "auth/domain_settings.h"
 #include "auth/identity.h"

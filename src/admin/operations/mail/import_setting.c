@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/mail/import_setting.h"
 
-#include "admin/account_data.h"
+#include "admin/account/account_data.h"
+#include "admin/account/rule_types.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/operations-private.h"
-#include "admin/rule_types.h"
 #include "auth/address.h"
 #include "base/mem.h"
 #include "mailauth/keys.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The new primary's side of `posthouse mirror recover` (admin/recovery.h). The argument "step" is one of:
+ * The new primary's side of `posthouse mirror recover` (admin/recovery/recovery.h). The argument "step" is one of:
  *
  *     begin {source, dry-run}   checks the identity of the old store, and returns the keys of the baseline as content
  *     account {key, name, entry, user?}

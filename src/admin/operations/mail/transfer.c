@@ -13,9 +13,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/account_import.h"
+#include "admin/account/account_import.h"
+#include "admin/account/script_import.h"
 #include "admin/operations/operations-private.h"
-#include "admin/script_import.h"
 #include "base/path_error.h"
 #include "migrate/files.h"
 #include "migrate/script_mailboxes.h"

@@ -2,8 +2,8 @@
 /* A removal must name the hold's id, so that a repeated command cannot release somebody else's hold on the same account. */
 #include "admin/operations/policy/hold.h"
 
-#include "admin/account_data.h"
-#include "admin/audit.h"
+#include "admin/account/account_data.h"
+#include "admin/audit/audit.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
 #include "auth/address.h"

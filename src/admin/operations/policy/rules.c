@@ -7,7 +7,7 @@
  */
 #include "admin/operations/policy/rules.h"
 
-#include "admin/account_data.h"
+#include "admin/account/account_data.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
 #include "auth/domain_settings.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `attention`: what an operator should look at. A part that cannot be read becomes an item, so the others are still reported. */
-#include "admin/backup_state.h"
-#include "admin/dns_watch.h"
-#include "admin/health.h"
+#include "admin/health/backup_state.h"
+#include "admin/health/dns_watch.h"
+#include "admin/health/health.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/server/attention-private.h"
 #include "auth/grant.h"

@@ -3,7 +3,7 @@
 #include <limits.h>
 #include <stdio.h>
 
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
 #include "admin/operations/declaration.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"

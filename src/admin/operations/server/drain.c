@@ -3,7 +3,7 @@
 #include <unistd.h>
 
 #include "admin/operations/operations-private.h"
-#include "admin/tasks.h"
+#include "admin/tasks/tasks.h"
 
 enum { TIMEOUT_SECONDS = 60, SECONDS_MAX = 86400, PAUSE_US = 20000 };
 

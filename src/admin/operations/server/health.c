@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Health in the words of Apache James's health checks, so that what watches the one can watch the other. */
-#include "admin/health.h"
+#include "admin/health/health.h"
 #include "admin/operations/operations-private.h"
 
 static json_t *item_of(const struct ph_health_finding *finding)

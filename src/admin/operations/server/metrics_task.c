@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* How far tasks are and what they found, on all servers of the store, for the operation `metrics`. */
 #include "admin/metrics-private.h"
-#include "admin/schedule.h"
+#include "admin/tasks/schedule.h"
 
 enum { OPERATION_BYTES = 64 };
 

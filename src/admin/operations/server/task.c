@@ -6,8 +6,8 @@
 
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
-#include "admin/task_item.h"
-#include "admin/tasks.h"
+#include "admin/tasks/task_item.h"
+#include "admin/tasks/tasks.h"
 
 enum { LOOK_MS = 250, SECONDS_MAX = 366 * 24 * 3600 };
 

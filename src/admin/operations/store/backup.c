@@ -2,7 +2,7 @@
 /* A copy of the store, while it serves: at a rate that leaves room for the others. */
 #include <limits.h>
 
-#include "admin/backup_state.h"
+#include "admin/health/backup_state.h"
 #include "admin/operations/store/backup.h"
 #include "base/mem.h"
 #include "mailbox/history.h"

@@ -10,8 +10,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#include "admin/account_data.h"
-#include "admin/erasure_state.h"
+#include "admin/account/account_data.h"
+#include "admin/health/erasure_state.h"
 #include "admin/operations/time_range.h"
 #include "auth/holds.h"
 #include "mailbox/user/uploads.h"

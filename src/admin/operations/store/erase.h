@@ -20,7 +20,7 @@ struct ph_erasure {
     struct ph_operation *op;
     bool is_dry_run;
     bool is_forced;
-    uint64_t source_ms; /* as in admin/erasure_state.h; 0 unless the store is a backup's copy */
+    uint64_t source_ms; /* as in admin/health/erasure_state.h; 0 unless the store is a backup's copy */
     unsigned rows_per_second;
     unsigned age_hours;
     struct ph_erase_pace pace;

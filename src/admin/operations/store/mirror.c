@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The operations and the metric of mirrors, and the rule that keeps operations from changing a copy. */
-#include "admin/audit.h"
+#include "admin/audit/audit.h"
+#include "admin/health/mirrors.h"
 #include "admin/metrics-private.h"
-#include "admin/mirrors.h"
 #include "admin/operations/declaration.h"
 
 static bool changes_store(const struct ph_admin_request *request)

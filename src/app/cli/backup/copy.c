@@ -6,12 +6,12 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "admin/backup_state.h"
-#include "admin/erasure_state.h"
+#include "admin/health/backup_state.h"
+#include "admin/health/erasure_state.h"
 #include "app/cli/backup/backup.h"
 #include "app/cli/backup/copy_directory.h"
-#include "app/cli/pass.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
+#include "app/cli/transfer/pass.h"
 #include "app/storage/encryption.h"
 #include "app/storage/layers.h"
 #include "app/storage/site_files.h"

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "app/cli/backup/backup.h"
-#include "app/cli/output.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/output.h"
+#include "app/cli/output/terminal.h"
 #include "base/plural.h"
 #include "base/rfc3339.h"
 

@@ -2,11 +2,11 @@
 /* Restores one account: finds it in both stores (docs/adr/0021-account-identity.md), and adds its login, mail and scripts. */
 #include <inttypes.h>
 
-#include "admin/account_data.h"
-#include "admin/script_import.h"
-#include "app/cli/remote.h"
+#include "admin/account/account_data.h"
+#include "admin/account/script_import.h"
+#include "app/cli/output/terminal.h"
 #include "app/cli/restore/restore-private.h"
-#include "app/cli/terminal.h"
+#include "app/cli/transfer/remote.h"
 #include "auth/domain_settings.h"
 #include "auth/identity.h"
 #include "mailbox/user/scripts.h"

@@ -4,7 +4,7 @@
 #include <sysexits.h>
 
 #include "app/cli/backup/backup.h"
-#include "app/cli/preview.h"
+#include "app/cli/output/preview.h"
 #include "app/cli/restore/key.h"
 #include "app/cli/restore/restore-private.h"
 #include "app/cli/side_store.h"

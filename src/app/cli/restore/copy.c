@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 #include "admin/operations/store/store_read.h"
-#include "app/cli/pass.h"
-#include "app/cli/remote.h"
+#include "app/cli/output/terminal.h"
 #include "app/cli/side_store.h"
-#include "app/cli/terminal.h"
+#include "app/cli/transfer/pass.h"
+#include "app/cli/transfer/remote.h"
 #include "app/storage/layers.h"
 
 /* ---- Releasing a copy ---- */

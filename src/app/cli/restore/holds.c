@@ -5,9 +5,9 @@
  */
 #include "app/cli/restore/holds.h"
 
-#include "app/cli/old_store.h"
-#include "app/cli/remote.h"
-#include "app/cli/terminal.h"
+#include "app/cli/output/terminal.h"
+#include "app/cli/transfer/old_store.h"
+#include "app/cli/transfer/remote.h"
 #include "auth/account_state_rows.h"
 #include "auth/holds.h"
 #include "db/sqlite/peek.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The output of a restore into the live store: a line for each event, or one JSON object at the end. */
-#include "app/cli/remote.h"
+#include "app/cli/output/terminal.h"
 #include "app/cli/restore/restore-private.h"
-#include "app/cli/terminal.h"
+#include "app/cli/transfer/remote.h"
 
 static void print_line(FILE *out, const char *where, const char *text)
 {

@@ -6,7 +6,7 @@
 #ifndef PH_APP_CLI_RESTORE_PRIVATE_H
 #define PH_APP_CLI_RESTORE_PRIVATE_H
 
-#include "admin/account_restore.h"
+#include "admin/account/account_restore.h"
 #include "app/cli/channel.h"
 #include "app/cli/cli.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Restores the policy rules that belong to a domain, its addresses and its accounts. */
-#include "admin/rule_types.h"
+#include "admin/account/rule_types.h"
 #include "app/cli/restore/restore-private.h"
 #include "delivery/policy/rule_owner.h"
 

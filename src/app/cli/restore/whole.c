@@ -14,11 +14,11 @@
 #include <unistd.h>
 
 #include "app/cli/backup/backup.h"
-#include "app/cli/remote.h"
+#include "app/cli/output/terminal.h"
 #include "app/cli/restore/copy.h"
 #include "app/cli/restore/holds.h"
 #include "app/cli/restore/key.h"
-#include "app/cli/terminal.h"
+#include "app/cli/transfer/remote.h"
 #include "app/config/check_config.h"
 #include "app/server/sandbox.h"
 #include "app/setup/init.h"

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "admin/operations/mail/search.h"
-#include "app/cli/remote.h"
+#include "app/cli/output/terminal.h"
 #include "app/cli/search/search.h"
-#include "app/cli/terminal.h"
+#include "app/cli/transfer/remote.h"
 #include "app/config/check_config.h"
 #include "base/rfc3339.h"
 

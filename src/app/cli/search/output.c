@@ -4,8 +4,8 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "app/cli/output/terminal.h"
 #include "app/cli/search/search.h"
-#include "app/cli/terminal.h"
 #include "base/plural.h"
 
 enum { TERMINAL_MS = 200, LINE_MS = 5000 };

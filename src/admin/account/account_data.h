@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Everything that is stored for an account, as one table of kinds (account_data.c). A new kind of data is added there, and is then
+ * shown, removed, renamed and restored with the account.
+ *
+ * USER is canonical. Every step can be repeated. Threads: any. Blocking: the store.
+ */
+#ifndef PH_ADMIN_ACCOUNT_DATA_H
+#define PH_ADMIN_ACCOUNT_DATA_H
+
+#include "admin/operations/operations.h"
+
+/* The occasions on which a kind is visited. */
+enum ph_account_event {
+    PH_ACCOUNT_SHOW = 1 << 0,
+    PH_ACCOUNT_REMOVE = 1 << 1, /* while the user exists, so that an interrupted removal can be repeated */
+    PH_ACCOUNT_PURGE =
+        1 << 2, /* when the user is gone: what arrived meanwhile, and what had to last until then */
+    PH_ACCOUNT_RENAME_FIRST = 1 << 3, /* before the other servers drop their caches */
+    PH_ACCOUNT_RENAME_LAST = 1 << 4,
+    PH_ACCOUNT_REVOKE = 1 << 5,
+    PH_ACCOUNT_LEAVE = 1 << 6,
+    PH_ACCOUNT_LOCKDOWN = 1 << 7,
+};
+
+struct ph_account_job {
+    const struct ph_admin *admin;
+    const struct ph_by *by; /* for the history; may be NULL */
+    struct ph_bytes user;
+    struct ph_arena *arena;
+    struct ph_error *err;
+    bool is_dry_run;
+};
+
+/* Adds one member for each kind to OUT. This is also the form in which settings leave a backup. */
+int ph_account_show(const struct ph_account_job *job, json_t *out) PH_MUST_USE;
+/* Gives a user who was added again the settings in SHOWN. Credentials, grants and mappings are not restored.
+ * The array OUT_SKIPPED gets a text for each setting that is no longer valid. */
+int ph_account_restore_settings(const struct ph_account_job *job, const json_t *shown,
+                                json_t *out_skipped) PH_MUST_USE;
+/* Removes the kinds that end with EVENT. OUT, unless it is NULL, gets those that are lists and were not empty. */
+int ph_account_clear(const struct ph_account_job *job, enum ph_account_event event, json_t *out) PH_MUST_USE;
+/* Moves the kinds of one of the two passes of a rename (admin/account/user_rename.h). */
+int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass,
+                    struct ph_bytes to) PH_MUST_USE;
+
+/* Removes the whole account, with OUT as in ph_account_clear. */
+int ph_account_remove(const struct ph_account_job *job, json_t *out) PH_MUST_USE;
+/* Call before USER is added. If a user of that name was removed, it waits until all servers know, and deletes what they still stored. */
+int ph_account_prepare_name(const struct ph_account_job *job) PH_MUST_USE;
+/* Learns the changes of the account states that other servers made since the last poll. */
+int ph_account_learn_changes(const struct ph_admin *admin, struct ph_error *err) PH_MUST_USE;
+/* Waits until every running server has learned of a change of the account states at SINCE_US. */
+void ph_account_await_servers(const struct ph_admin *admin, uint64_t since_us);
+
+#endif

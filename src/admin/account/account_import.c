@@ -1,0 +1,246 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/account/account_import.h"
+
+json_t *ph_account_import_counts(const struct ph_import_counts *counts)
+{
+    return json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I}", "found",
+                     (json_int_t)counts->found, "octets", (json_int_t)counts->octets, "imported",
+                     (json_int_t)counts->imported, "present", (json_int_t)counts->present, "gone",
+                     (json_int_t)counts->gone, "failed", (json_int_t)counts->failed, "verified",
+                     (json_int_t)counts->verified, "differing", (json_int_t)counts->differing, "renumbered",
+                     (json_int_t)counts->renumbered, "uidls_lost", (json_int_t)counts->uidls_lost, "flagged",
+                     (json_int_t)counts->flagged, "removed", (json_int_t)counts->removed, "new_uid_validity",
+                     (json_int_t)counts->renewed);
+}
+
+/* ---- The store ---- */
+
+static int ask(const struct ph_account_import *import, const char *operation, json_t *arguments,
+               struct ph_spool *batch, json_t **out_result, struct ph_error *err)
+{
+    return import->ask(import->ask_ctx, operation, arguments, batch, NULL, out_result, err);
+}
+
+static uint64_t number_of(const json_t *object, const char *key)
+{
+    return (uint64_t)json_integer_value(json_object_get(object, key));
+}
+
+static int begin(void *ctx, const struct ph_import_folder *folder, bool *out_keeps_uids,
+                 struct ph_import_counts *counts, struct ph_error *err)
+{
+    const struct ph_account_import *import = ctx;
+    json_t *result = NULL;
+    json_t *name = json_stringn((const char *)folder->mailbox.ptr, folder->mailbox.len);
+    if (name == NULL) {
+        return ph_fail(err, PH_EINVALID, "a mailbox name must be UTF-8");
+    }
+    json_t *arguments =
+        json_pack("{s:s, s:o, s:I, s:I, s:I, s:b}", "user", import->user, "mailbox", name, "uid_validity",
+                  (json_int_t)folder->uid_validity, "uid_next", (json_int_t)folder->uid_next, "origin",
+                  (json_int_t)folder->origin, "dry_run", import->is_dry);
+    int code = ask(import, "import begin", arguments, NULL, &result, err);
+    *out_keeps_uids = json_is_true(json_object_get(result, "keeps_uids"));
+    counts->renewed = number_of(result, "new_uid_validity");
+    json_decref(result);
+    return code;
+}
+
+static int add_candidate(void *ctx, json_t *item, struct ph_error *err)
+{
+    struct ph_import_candidates *candidates = ctx;
+    struct ph_import_candidate one = {.date_s = json_integer_value(json_object_get(item, "date")),
+                                      .octets = number_of(item, "octets")};
+    const char *id = json_string_value(json_object_get(item, "id"));
+    if (id == NULL || ph_uuid_parse(ph_bytes_str(id), &one.id) != PH_OK) {
+        return ph_fail(err, PH_EINVALID, "the server listed a message without a valid id");
+    }
+    ph_array_push(&candidates->all, one);
+    return PH_OK;
+}
+
+static int list_candidates(void *ctx, const struct ph_import_folder *folder, struct ph_error *err)
+{
+    const struct ph_account_import *import = ctx;
+    const struct ph_admin_sink sink = {.ctx = folder->candidates, .item = add_candidate};
+    json_t *result = NULL;
+    json_t *arguments = json_pack("{s:s, s:s%, s:I, s:b, s:b}", "user", import->user, "mailbox",
+                                  folder->mailbox.ptr, folder->mailbox.len, "origin",
+                                  (json_int_t)folder->origin, "list_candidates", 1, "dry_run", 1);
+    const int code = import->ask(import->ask_ctx, "import begin", arguments, NULL, &sink, &result, err);
+    json_decref(result);
+    return code;
+}
+
+static json_t *offered_ids(const struct ph_import_candidates *candidates)
+{
+    json_t *ids = json_array();
+    for (size_t i = 0; i < candidates->offered.count; i++) {
+        char text[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(&candidates->all.items[candidates->offered.items[i]].id, text);
+        json_array_append_new(ids, json_string(text));
+    }
+    return ids;
+}
+
+/* A batch to an operation that takes one. The caller releases *OUT_RESULT. */
+static int send_batch(const struct ph_account_import *import, const char *operation,
+                      const struct ph_import_folder *folder, struct ph_spool *batch,
+                      struct ph_import_counts *counts, json_t **out_result, struct ph_error *err)
+{
+    json_t *name = json_stringn((const char *)folder->mailbox.ptr, folder->mailbox.len);
+    json_t *arguments =
+        json_pack("{s:s, s:o, s:I, s:I, s:b, s:b, s:b}", "user", import->user, "mailbox", name,
+                  "uid_validity", (json_int_t)folder->uid_validity, "origin", (json_int_t)folder->origin,
+                  "dry_run", import->is_dry, "verify", import->wants_verify, "copies", import->adds_copies);
+    struct ph_import_candidates *candidates = folder->candidates;
+    const size_t offered = candidates == NULL ? 0 : candidates->offered.count;
+    if (offered > 0) {
+        json_object_set_new(arguments, "candidates", offered_ids(candidates));
+    }
+    int code = ask(import, operation, arguments, batch, out_result, err);
+    if (code == PH_OK) {
+        const json_t *result = *out_result;
+        counts->imported = number_of(result, "imported");
+        counts->present = number_of(result, "present");
+        counts->gone = number_of(result, "gone");
+        counts->failed = number_of(result, "failed");
+        counts->verified = number_of(result, "verified");
+        counts->differing = number_of(result, "differing");
+        counts->renumbered = number_of(result, "renumbered");
+        counts->uidls_lost = number_of(result, "uidls_lost");
+        counts->flagged = number_of(result, "flagged");
+        counts->renewed = number_of(result, "new_uid_validity");
+        for (size_t i = 0; i < offered; i++) {
+            candidates->all.items[candidates->offered.items[i]].is_matched =
+                json_is_true(json_array_get(json_object_get(result, "matched"), i));
+        }
+    }
+    return code;
+}
+
+static int put(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch, unsigned count,
+               struct ph_import_counts *counts,
+               void (*trouble)(void *trouble_ctx, unsigned index, const char *text), void *trouble_ctx,
+               struct ph_error *err)
+{
+    (void)count;
+    json_t *result = NULL;
+    int code = send_batch(ctx, "import put", folder, batch, counts, &result, err);
+    if (code == PH_OK) {
+        size_t index = 0;
+        const json_t *one = NULL;
+        json_array_foreach(json_object_get(result, "trouble"), index, one)
+        {
+            trouble(trouble_ctx, (unsigned)number_of(one, "index"),
+                    json_string_value(json_object_get(one, "text")));
+        }
+    }
+    json_decref(result);
+    return code;
+}
+
+static int look(void *ctx, const struct ph_import_folder *folder, struct ph_spool *batch,
+                struct ph_import_counts *counts, void (*missing)(void *missing_ctx, unsigned index),
+                void *missing_ctx, struct ph_error *err)
+{
+    json_t *result = NULL;
+    int code = send_batch(ctx, "import look", folder, batch, counts, &result, err);
+    if (code == PH_OK) {
+        size_t index = 0;
+        const json_t *one = NULL;
+        json_array_foreach(json_object_get(result, "missing"), index, one)
+        {
+            missing(missing_ctx, (unsigned)json_integer_value(one));
+        }
+    }
+    json_decref(result);
+    return code;
+}
+
+static int sweep(void *ctx, const struct ph_import_folder *folder, struct ph_spool *keys,
+                 uint64_t *out_removed, struct ph_error *err)
+{
+    json_t *result = NULL;
+    struct ph_import_counts ignored = {0};
+    int code = send_batch(ctx, "import sweep", folder, keys, &ignored, &result, err);
+    *out_removed = number_of(result, "removed");
+    json_decref(result);
+    /* A dry run of an import that would make the mailbox. */
+    return code == PH_ENOTFOUND ? PH_OK : code;
+}
+
+static int subscribe(void *ctx, struct ph_bytes mailbox, struct ph_error *err)
+{
+    const struct ph_account_import *import = ctx;
+    json_t *result = NULL;
+    json_t *name = json_stringn((const char *)mailbox.ptr, mailbox.len);
+    if (name == NULL) {
+        return ph_fail(err, PH_EINVALID, "a mailbox name must be UTF-8");
+    }
+    int code = ask(import, "import subscribe", json_pack("{s:s, s:o}", "user", import->user, "mailbox", name),
+                   NULL, &result, err);
+    json_decref(result);
+    return code;
+}
+
+/* Takes the reference to ARGUMENTS, which is NULL if the name is not UTF-8. No mailbox has an invalid name. */
+static int ask_about_mailbox(const struct ph_account_import *import, json_t *arguments, json_t **out_result,
+                             struct ph_error *err)
+{
+    struct ph_error trouble = {0};
+    const int code =
+        arguments == NULL ? PH_EINVALID : ask(import, "import begin", arguments, NULL, out_result, &trouble);
+    if (code == PH_OK || code == PH_EINVALID) {
+        return PH_OK;
+    }
+    *err = trouble;
+    return code;
+}
+
+static int probe(void *ctx, struct ph_bytes mailbox, int64_t origin, bool *out_exists, bool *out_has_origin,
+                 struct ph_error *err)
+{
+    const struct ph_account_import *import = ctx;
+    json_t *result = NULL;
+    json_t *arguments = json_pack("{s:s, s:s%, s:I, s:b}", "user", import->user, "mailbox", mailbox.ptr,
+                                  mailbox.len, "probe_origin", (json_int_t)origin, "dry_run", 1);
+    const int code = ask_about_mailbox(import, arguments, &result, err);
+    *out_exists = json_is_true(json_object_get(result, "exists"));
+    *out_has_origin = json_is_true(json_object_get(result, "has_origin"));
+    json_decref(result);
+    return code;
+}
+
+static int can_file_into(void *ctx, struct ph_bytes mailbox, bool *out_can, struct ph_error *err)
+{
+    const struct ph_account_import *import = ctx;
+    json_t *result = NULL;
+    json_t *arguments = json_pack("{s:s, s:s%, s:b, s:b}", "user", import->user, "mailbox", mailbox.ptr,
+                                  mailbox.len, "probe_default", 1, "dry_run", 1);
+    const int code = ask_about_mailbox(import, arguments, &result, err);
+    *out_can = json_is_true(json_object_get(result, "exists")) ||
+               json_is_true(json_object_get(result, "is_default"));
+    json_decref(result);
+    return code;
+}
+
+struct ph_import_target ph_account_import_target(struct ph_account_import *import)
+{
+    return (struct ph_import_target){import,    begin, put,           look,           sweep,
+                                     subscribe, probe, can_file_into, list_candidates};
+}
+
+int ph_account_import_check(struct ph_account_import *import, struct ph_error *err)
+{
+    json_t *result = NULL;
+    json_t *arguments = json_pack("{s:s, s:s, s:b}", "user", import->user, "mailbox", "INBOX", "dry_run", 1);
+    if (arguments == NULL) {
+        return ph_fail(err, PH_EINVALID, "the user name is not valid UTF-8");
+    }
+    int code = ask(import, "import begin", arguments, NULL, &result, err);
+    const char *separator = json_string_value(json_object_get(result, "separator"));
+    import->separator = separator != NULL && separator[0] == '/' ? '/' : '.';
+    json_decref(result);
+    return code;
+}

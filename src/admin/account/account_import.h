@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Whoever has the store, as an import sees it (migrate/import.h): the operations "import begin", "put", "look", "sweep" and "subscribe".
+ * `posthouse import` asks them of a server; the server asks itself, as a task.
+ */
+#ifndef PH_ADMIN_ACCOUNT_IMPORT_H
+#define PH_ADMIN_ACCOUNT_IMPORT_H
+
+#include "admin/account/account_export.h"
+#include "migrate/import.h"
+
+struct ph_account_import {
+    const char *user;
+    bool is_dry;
+    bool wants_verify;
+    bool adds_copies; /* see struct ph_import_into */
+    ph_admin_ask_function *ask;
+    void *ask_ctx;
+    char separator; /* the store's; set by ph_account_import_check */
+};
+
+/* PH_ENOTFOUND: no such user, said before anything is read. */
+int ph_account_import_check(struct ph_account_import *import, struct ph_error *err) PH_MUST_USE;
+/* IMPORT is borrowed for as long as the target is used. */
+struct ph_import_target ph_account_import_target(struct ph_account_import *import);
+/* A new reference. */
+json_t *ph_account_import_counts(const struct ph_import_counts *counts);
+
+#endif

@@ -1,0 +1,375 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kinds of account data that the mailbox layer keeps. */
+#include "admin/account/account_kind-private.h"
+#include "admin/operations/operations-private.h"
+#include "admin/operations/policy/hold.h"
+#include "base/array.h"
+#include "db/sending.h"
+#include "mailbox/acl/acl.h"
+#include "mailbox/acl/shares.h"
+#include "mailbox/hidden.h"
+#include "mailbox/name.h"
+#include "mailbox/separator.h"
+#include "mailbox/user/devices.h"
+#include "mailbox/user/duplicates.h"
+#include "mailbox/user/quota.h"
+#include "mailbox/user/scripts.h"
+#include "mailbox/user/vacation.h"
+#include "sieve/script.h"
+#include "store/account/submission.h"
+#include "store/mailbox/subscription.h"
+
+enum { SETTING = PH_ACCOUNT_REMOVE | PH_ACCOUNT_PURGE | PH_ACCOUNT_RENAME_LAST };
+
+/* ---- Mailboxes; `restore --user` copies their messages with admin/account/account_restore.h ---- */
+
+static int remove_mailboxes(struct ph_kind_run *run)
+{
+    static const char *const suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < sizeof suffixes / sizeof suffixes[0]; i++) {
+        result = ph_mailbox_delete_all(run->admin->mailboxes, &run->access,
+                                       ph_hidden_user(run->user, suffixes[i], run->arena), run->err);
+    }
+    return result;
+}
+
+const struct ph_account_kind ph_kind_mailboxes = {
+    "mailboxes",
+    "mailboxpathv3 mailbox messagecounter modseq imapuidtable messageidtable messagev3 pop3metadata blobs blobparts segments content "
+    "contentrefs mailboxindex mailboxstatus recentuid pop3floor pop3late pop3uidl maildroplock mailboxcounters mailboxrecents firstunseen "
+    "messagedeleted applicableflag countpages emailindex emailindexstate emailbydate emailbythread textindex textblock viewsnapshot "
+    "expunged changelog deletions imports imported",
+    SETTING | PH_ACCOUNT_RENAME_FIRST, .remove = remove_mailboxes, .move_mail = ph_user_move_mailboxes};
+
+static int list_holds(struct ph_kind_run *run)
+{
+    return ph_kind_put(run, ph_hold_items(run->admin->accounts, run->user, run->arena));
+}
+
+/* The account's own holds go by its key. Those of its domain are copied if it leaves the domain. */
+static int move_holds(struct ph_kind_run *run)
+{
+    const int result = ph_account_learn_changes(run->admin, run->err);
+    return result == PH_OK ? ph_holds_follow_rename(run->admin->accounts, run->user, run->to, run->err)
+                           : result;
+}
+
+/* A held account cannot be removed. */
+const struct ph_account_kind ph_kind_holds = {"holds", "annotation", PH_ACCOUNT_SHOW | PH_ACCOUNT_RENAME_LAST,
+                                              .list = list_holds, .move = move_holds};
+
+/* They are removed with the mailboxes. */
+const struct ph_account_kind ph_kind_special_uses = {"special_uses", "annotation", PH_ACCOUNT_RENAME_LAST,
+                                                     .move_mail = ph_uses_move_user};
+
+static int remove_metadata(struct ph_kind_run *run)
+{
+    ph_metadata_forget_user(run->user, &run->plan);
+    return PH_OK;
+}
+
+const struct ph_account_kind ph_kind_metadata = {"metadata", "annotation", SETTING, .remove = remove_metadata,
+                                                 .move_mail = ph_metadata_move_user};
+
+static int remove_subscriptions(struct ph_kind_run *run)
+{
+    ph_store_subscription_remove_user(&run->plan, run->user);
+    return PH_OK;
+}
+
+const struct ph_account_kind ph_kind_subscriptions = {"subscriptions", "subscription", SETTING,
+                                                      .remove = remove_subscriptions,
+                                                      .move_mail = ph_subscriptions_move_user};
+
+/* ---- Shares ---- */
+
+static void add_share(struct ph_kind_run *run, const char *role, struct ph_bytes who, struct ph_bytes mailbox,
+                      unsigned rights)
+{
+    char letters[PH_RIGHTS_TEXT_MAX];
+    struct ph_buf name = PH_BUF(SIZE_MAX);
+    ph_rights_format(rights, false, letters);
+    ph_mailbox_name_format(mailbox, ph_mailboxes_separator(run->admin->mailboxes), &name);
+    json_array_append_new(run->value,
+                          json_pack("{s:o, s:o, s:s}", "mailbox", ph_op_string(ph_buf_view(&name)), role,
+                                    ph_op_string(who), "rights", letters));
+    ph_buf_fini(&name);
+}
+
+static int add_name(const struct ph_mailbox *mailbox, void *ctx)
+{
+    return json_array_append_new(ctx,
+                                 json_stringn_nocheck((const char *)mailbox->name.ptr, mailbox->name.len));
+}
+
+static int list_shares(struct ph_kind_run *run)
+{
+    json_t *names = json_array();
+    int result = ph_mailbox_list(run->admin->mailboxes, &run->access, run->user, add_name, names, run->err);
+    for (size_t i = 0; result == PH_OK && i < json_array_size(names); i++) {
+        const struct ph_bytes name = ph_kind_text(json_array_get(names, i));
+        struct ph_acl_entry *entries = NULL;
+        size_t count = 0;
+        result = ph_acl_get(run->admin->mailboxes, &run->access, run->user, name, run->arena, &entries,
+                            &count, run->err);
+        for (size_t k = 1; result == PH_OK && k < count; k++) { /* the first is the owner */
+            add_share(run, "with", entries[k].identifier, name, entries[k].rights);
+        }
+        result = result == PH_ENOTFOUND ? PH_OK : result;
+    }
+    json_decref(names);
+    return result;
+}
+
+/* What the user shares belongs to the mailboxes, and goes where they go. */
+const struct ph_account_kind ph_kind_shares = {"shares", "aclv2", PH_ACCOUNT_SHOW, .list = list_shares};
+
+struct received {
+    struct ph_kind_run *run;
+    struct ph_shares *shares;
+};
+
+static int add_received(const struct ph_mailbox *mailbox, void *ctx)
+{
+    const struct received *received = ctx;
+    const struct ph_share *share = ph_shares_find_id(received->shares, &mailbox->id);
+    add_share(received->run, "owner", mailbox->user, mailbox->name, share == NULL ? 0 : share->rights);
+    return PH_OK;
+}
+
+static int list_received(struct ph_kind_run *run)
+{
+    struct received received = {.run = run};
+    int result = ph_shares_get(run->admin->mailboxes, run->user, &received.shares, run->err);
+    if (result == PH_OK) {
+        result = ph_mailbox_list_shared(run->admin->mailboxes, &(struct ph_access){.user = run->user},
+                                        add_received, &received, run->err);
+        ph_shares_unref(&received.shares);
+    }
+    return result;
+}
+
+static int remove_received(struct ph_kind_run *run)
+{
+    return ph_acl_forget_user(run->admin->mailboxes, run->user, run->err);
+}
+
+const struct ph_account_kind ph_kind_shared_with_user = {
+    "access_to",           "aclv2 usermailboxacl",    SETTING | PH_ACCOUNT_SHOW,
+    .list = list_received, .remove = remove_received, .move_mail = ph_shares_move_user};
+
+/* ---- Quota limits ---- */
+
+static const char *const limit_names[PH_QUOTA_TYPE_COUNT] = {
+    [PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "bytes"};
+
+static int list_quota(struct ph_kind_run *run)
+{
+    struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT] = {0};
+    const struct ph_quota_limits *own = &limits[PH_QUOTA_USER];
+    const int result = ph_store_quota_limits_get(run->admin->db, run->user, limits, run->err);
+    (void)ph_kind_put(run, json_object());
+    for (unsigned type = 0; type < PH_QUOTA_TYPE_COUNT; type++) {
+        if (own->is_set[type]) {
+            json_object_set_new(run->value, limit_names[type],
+                                own->max[type] == PH_QUOTA_UNLIMITED
+                                    ? json_string("none")
+                                    : json_integer((json_int_t)own->max[type]));
+        }
+    }
+    return result;
+}
+
+static int restore_quota(struct ph_kind_run *run, const json_t *value)
+{
+    int result = PH_OK;
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        const json_t *limit = json_object_get(value, limit_names[type]);
+        const uint64_t max =
+            json_is_integer(limit) ? (uint64_t)json_integer_value(limit) : PH_QUOTA_UNLIMITED;
+        result = ph_quota_set(run->admin->mailboxes, &run->access, PH_QUOTA_USER, run->user, type,
+                              limit == NULL ? NULL : &max, run->err);
+    }
+    return result;
+}
+
+static int remove_quota(struct ph_kind_run *run)
+{
+    return restore_quota(run, NULL);
+}
+
+const struct ph_account_kind ph_kind_quota = {"quota",
+                                              "quotalimit",
+                                              SETTING | PH_ACCOUNT_SHOW,
+                                              .list = list_quota,
+                                              .remove = remove_quota,
+                                              .move_mail = ph_quota_move_user,
+                                              .restore = restore_quota};
+
+/* ---- Automatic replies and filters; `restore --user` copies scripts with admin/account/script_import.h ---- */
+
+static int list_vacation(struct ph_kind_run *run)
+{
+    struct ph_vacation vacation = {0};
+    const int result =
+        ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err);
+    return result == PH_OK ? ph_kind_put(run, json_boolean(vacation.is_enabled)) : result;
+}
+
+static int remove_vacation(struct ph_kind_run *run)
+{
+    return ph_vacation_forget_user(run->admin->mailboxes, run->user, &run->plan, run->err);
+}
+
+const struct ph_account_kind ph_kind_vacation = {"vacation",
+                                                 "annotation",
+                                                 SETTING | PH_ACCOUNT_SHOW,
+                                                 .list = list_vacation,
+                                                 .remove = remove_vacation,
+                                                 .move_mail = ph_vacation_move_user};
+
+static int remove_scripts(struct ph_kind_run *run)
+{
+    return ph_scripts_remove_user(run->admin->mailboxes, run->user, run->err);
+}
+
+const struct ph_account_kind ph_kind_scripts = {"scripts", "annotation", SETTING, .remove = remove_scripts,
+                                                .move_mail = ph_scripts_move_user};
+
+struct redirects {
+    const struct ph_script_info *script;
+    json_t *list;
+};
+
+static void add_redirect(struct ph_bytes destination, void *ctx)
+{
+    const struct redirects *found = ctx;
+    json_array_append_new(found->list,
+                          json_pack("{s:o, s:o, s:b}", "to", ph_op_string(destination), "script",
+                                    ph_op_string(found->script->name), "active", found->script->is_active));
+}
+
+/* A script that is not active counts too: the active one may include it. */
+static int find_redirects(struct ph_kind_run *run, json_t *out)
+{
+    struct ph_mailboxes *mailboxes = run->admin->mailboxes;
+    struct ph_script_list list = {0};
+    int result = ph_scripts_list(mailboxes, &run->access, run->user, run->arena, &list, run->err);
+    for (size_t i = 0; result == PH_OK && i < list.count; i++) {
+        struct ph_bytes text;
+        struct ph_sieve_script *script = NULL;
+        struct ph_sieve_diagnostic ignored;
+        result = ph_scripts_get(mailboxes, &run->access, run->user, list.items[i].name, run->arena, &text,
+                                run->err);
+        if (result == PH_OK && ph_sieve_compile(text, &script, &ignored) == PH_OK) {
+            ph_sieve_script_destinations(script, add_redirect, &(struct redirects){&list.items[i], out});
+        }
+        ph_sieve_script_unref(&script);
+    }
+    return result;
+}
+
+static int list_redirects(struct ph_kind_run *run)
+{
+    return find_redirects(run, run->value);
+}
+
+/* The scripts are kept as evidence. */
+static int stop_redirects(struct ph_kind_run *run)
+{
+    json_t *found = json_array();
+    int result = find_redirects(run, found);
+    if (result == PH_OK && json_array_size(found) > 0) {
+        result = ph_scripts_activate(run->admin->mailboxes, &run->access, run->user, PH_BYTES(""), run->err);
+    }
+    json_decref(found);
+    return result;
+}
+
+const struct ph_account_kind ph_kind_script_redirects = {
+    "redirects", "annotation", PH_ACCOUNT_SHOW | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
+    .list = list_redirects, .remove = stop_redirects};
+
+static int remove_duplicates(struct ph_kind_run *run)
+{
+    ph_duplicates_remove_user(run->user, &run->plan);
+    return PH_OK;
+}
+
+const struct ph_account_kind ph_kind_duplicates = {
+    "duplicates", "annotation", SETTING, .remove = remove_duplicates, .move_mail = ph_duplicates_move_user};
+
+/* ---- JMAP ---- */
+
+static int add_device(const struct ph_device_entry *device, void *ctx)
+{
+    return json_array_append_new(ctx, ph_op_string(device->id));
+}
+
+static int list_devices(struct ph_kind_run *run)
+{
+    return ph_devices_list(run->admin->mailboxes, run->user, add_device, run->value, run->err);
+}
+
+static int remove_devices(struct ph_kind_run *run)
+{
+    return ph_devices_forget_user(run->admin->mailboxes, run->user, &run->plan, run->err);
+}
+
+const struct ph_account_kind ph_kind_push_subscriptions = {"push",
+                                                           "annotation",
+                                                           SETTING | PH_ACCOUNT_SHOW | PH_ACCOUNT_LEAVE |
+                                                               PH_ACCOUNT_LOCKDOWN,
+                                                           .list = list_devices,
+                                                           .remove = remove_devices,
+                                                           .move_mail = ph_devices_move_user};
+
+static int remove_submissions(struct ph_kind_run *run)
+{
+    if (ph_db_has_sending_tables(run->admin->db)) {
+        ph_store_submission_remove_user(&run->plan, run->user);
+    }
+    return PH_OK;
+}
+
+struct events {
+    struct ph_arena *arena;
+    PH_ARRAY(struct ph_submission_event) list;
+};
+
+static bool add_event(const struct ph_submission_event *event, void *ctx)
+{
+    struct events *events = ctx;
+    struct ph_submission_event copy = *event;
+    copy.data = ph_arena_bytes(events->arena, event->data);
+    ph_array_push(&events->list, copy);
+    return true;
+}
+
+static int move_submissions(struct ph_kind_run *run)
+{
+    enum { EVENTS_PER_PLAN = 16 };
+    struct ph_db *db = run->admin->db;
+    if (!ph_db_has_sending_tables(db)) {
+        return PH_OK;
+    }
+    const struct ph_uuid oldest = ph_uuid_first_of_us(ph_real_us(run->admin->clock) -
+                                                      (UINT64_C(86400000000) * PH_SUBMISSION_KEPT_DAYS));
+    struct events events = {.arena = run->arena};
+    struct ph_plan plan;
+    int result = ph_store_submission_events(db, run->user, NULL, &oldest, add_event, &events, run->err);
+    for (size_t i = 0; result == PH_OK && i < events.list.count;) {
+        ph_plan_init(&plan, run->arena);
+        for (const size_t end = i + EVENTS_PER_PLAN; i < end && i < events.list.count; i++) {
+            ph_store_submission_add(&plan, run->to, &events.list.items[i]);
+        }
+        result = ph_db_apply(db, &plan, run->err);
+    }
+    const bool has_moved = result == PH_OK && events.list.count > 0;
+    ph_array_fini(&events.list);
+    return has_moved ? remove_submissions(run) : result;
+}
+
+const struct ph_account_kind ph_kind_submissions = {"submissions", "outboundsubmissions", SETTING,
+                                                    .remove = remove_submissions, .move = move_submissions};

@@ -1,0 +1,146 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The kinds of account data that are policy rules. The variant is a kind of rule, and the part of it that names the user. */
+#include "admin/account/account_kind-private.h"
+#include "admin/account/rule_cleanup.h"
+#include "auth/identity.h"
+#include "auth/user_name.h"
+
+#define VARIANT(kind, part) (((kind)*PH_RULE_PARTS) + (part))
+
+/* No rule ends with PH_ACCOUNT_PURGE, which also precedes `user add` and would remove a route prepared for the new user. */
+enum { RULE = PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE };
+
+struct selection {
+    struct ph_rule_job job;
+    const struct ph_rule_type *type;
+    enum ph_rule_part part;
+    struct ph_bytes account;
+};
+
+static struct selection selection_of(const struct ph_kind_run *run)
+{
+    return (struct selection){{run->admin, run->arena, run->err},
+                              ph_rule_type_of(run->kind->variant / PH_RULE_PARTS),
+                              run->kind->variant % PH_RULE_PARTS,
+                              ph_term_account(run->admin->accounts, run->user, run->arena)};
+}
+
+/* A route has the user's address as its subject, and so has a grant that is older than the user. */
+static struct ph_rule *find_rules(const struct ph_kind_run *run, const struct selection *s)
+{
+    const struct ph_bytes address = ph_user_address(run->admin->accounts, run->user, run->arena);
+    struct ph_rule *first = ph_rules_with(&s->job, s->type->kind, s->part, s->account);
+    struct ph_rule **end = &first;
+    while (*end != NULL) {
+        end = &(*end)->next;
+    }
+    if (ph_term_domain(address).len > 0) {
+        *end = ph_rules_with(&s->job, s->type->kind, s->part, address);
+    }
+    return first;
+}
+
+/* An item lacks the user's own name. If one member is left, the item is its text. */
+static int list_rules(struct ph_kind_run *run)
+{
+    const struct selection s = selection_of(run);
+    json_t *items = ph_rule_items(&s.job, s.type, find_rules(run, &s));
+    for (size_t i = 0; i < json_array_size(items); i++) {
+        json_t *item = json_array_get(items, i);
+        json_object_del(item, s.type->fields[s.part].name);
+        json_object_del(item, "state");
+        if (s.part == PH_RULE_VALUE) {
+            json_object_del(item, s.type->fields[PH_RULE_KEY].name);
+        }
+        json_array_append(
+            run->value, json_object_size(item) == 1 ? json_object_iter_value(json_object_iter(item)) : item);
+    }
+    json_decref(items);
+    return PH_OK;
+}
+
+static int remove_rules(struct ph_kind_run *run)
+{
+    const struct selection s = selection_of(run);
+    return ph_rules_drop(&s.job, s.type->kind, s.part, find_rules(run, &s));
+}
+
+static struct ph_bytes member(const struct selection *s, const json_t *item, enum ph_rule_part part)
+{
+    return ph_kind_text(json_is_string(item) ? item : json_object_get(item, s->type->fields[part].name));
+}
+
+static int restore_rule(const struct selection *s, const json_t *item)
+{
+    const bool is_subject = s->part == PH_RULE_SUBJECT;
+    const enum ph_rule_part other = is_subject ? PH_RULE_KEY : PH_RULE_SUBJECT;
+    struct ph_accounts *accounts = s->job.admin->accounts;
+    struct ph_rule rule = {s->account, s->account, PH_BYTES(PH_RULE_YES), NULL};
+    struct ph_former_holders former;
+    int result = ph_rule_parse(&s->job, &s->type->fields[other], member(s, item, other),
+                               is_subject ? &rule.key : &rule.subject);
+    if (result == PH_OK && s->type->parse_value != NULL) {
+        result = s->type->parse_value(&s->job, member(s, item, PH_RULE_VALUE), &rule);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    /* The backup has only the name of a journal, which must not lead to another person. */
+    ph_identity_former(ph_accounts_states(accounts), ph_rule_name_of(&s->job, rule.value), s->job.arena,
+                       &former);
+    return former.count > 0 ? ph_fail(s->job.err, PH_EDENIED, "the address has had another holder")
+                            : ph_rule_set(accounts, s->type->kind, &rule, s->job.err);
+}
+
+/* A rule that is no longer valid is skipped, and noted in the value of RUN. */
+static int restore_rules(struct ph_kind_run *run, const json_t *items)
+{
+    const struct selection s = selection_of(run);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < json_array_size(items); i++) {
+        const json_t *item = json_array_get(items, i);
+        result = restore_rule(&s, item);
+        if (result == PH_EINVALID || result == PH_ENOTFOUND || result == PH_EDENIED) {
+            const struct ph_bytes name =
+                member(&s, item, s.part == PH_RULE_SUBJECT ? PH_RULE_KEY : PH_RULE_SUBJECT);
+            json_array_append_new(run->value,
+                                  json_sprintf("%s %s: %s", run->kind->name,
+                                               ph_arena_strdup(run->arena, name), run->err->text));
+            result = PH_OK;
+        }
+    }
+    return result;
+}
+
+/* The old address keeps its route, as it keeps its mail. */
+static int copy_route(struct ph_kind_run *run)
+{
+    struct ph_accounts *accounts = run->admin->accounts;
+    const struct ph_rule route = {run->to, PH_BYTES(""),
+                                  ph_rule_get(accounts, PH_RULE_ROUTE, run->user, PH_BYTES(""), run->arena),
+                                  NULL};
+    return route.value.len == 0 ? PH_OK : ph_rule_set(accounts, PH_RULE_ROUTE, &route, run->err);
+}
+
+#define RULES(kind, part) .variant = VARIANT(kind, part), .list = list_rules, .remove = remove_rules
+
+const struct ph_account_kind ph_kind_send_as = {"send_as", "annotation",
+                                                RULE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
+                                                RULES(PH_RULE_SEND_AS, PH_RULE_KEY)};
+const struct ph_account_kind ph_kind_delegates = {"delegates", "annotation", RULE,
+                                                  RULES(PH_RULE_SEND_AS, PH_RULE_SUBJECT)};
+const struct ph_account_kind ph_kind_poster_of = {"poster_of", "annotation", RULE,
+                                                  RULES(PH_RULE_POSTER, PH_RULE_KEY)};
+const struct ph_account_kind ph_kind_sender_rules = {
+    "sender_rules", "annotation", RULE, RULES(PH_RULE_SENDER, PH_RULE_KEY), .restore = restore_rules};
+const struct ph_account_kind ph_kind_policy = {
+    "policy", "annotation", RULE, RULES(PH_RULE_SETTING, PH_RULE_SUBJECT), .restore = restore_rules};
+const struct ph_account_kind ph_kind_retention = {
+    "retention", "annotation", RULE, RULES(PH_RULE_RETENTION, PH_RULE_SUBJECT), .restore = restore_rules};
+const struct ph_account_kind ph_kind_may_forward_to = {"may_forward_to", "annotation", RULE,
+                                                       RULES(PH_RULE_FORWARD_TO, PH_RULE_SUBJECT),
+                                                       .restore = restore_rules};
+const struct ph_account_kind ph_kind_journal_of = {"journal_of", "annotation", RULE,
+                                                   RULES(PH_RULE_SETTING, PH_RULE_VALUE)};
+const struct ph_account_kind ph_kind_route = {"route", "annotation", RULE | PH_ACCOUNT_RENAME_FIRST,
+                                              RULES(PH_RULE_ROUTE, PH_RULE_SUBJECT), .move = copy_route};

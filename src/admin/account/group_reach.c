@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/account/group_reach.h"
+
+#include "admin/account/rule_cleanup.h"
+#include "auth/address.h"
+#include "auth/references.h"
+#include "mailbox/acl/group_rights.h"
+
+static void add_name(struct ph_bytes name, void *names)
+{
+    json_object_setn_new(names, (const char *)name.ptr, name.len, json_true());
+}
+
+static int visit(const struct ph_rule_job *job, const char *address, json_t *addresses, json_t *owners)
+{
+    const struct ph_bytes group = ph_bytes_str(ph_arena_printf(job->arena, "g:%s", address));
+    for (const struct ph_rule *rule = ph_rules_with(job, PH_RULE_SEND_AS, PH_RULE_KEY, group); rule != NULL;
+         rule = rule->next) {
+        add_name(ph_rule_name_of(job, rule->subject), owners);
+    }
+    struct ph_reference *reference = NULL;
+    const int result = ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena,
+                                                &reference, job->err);
+    for (; result == PH_OK && reference != NULL; reference = reference->next) {
+        if (reference->mapping.type != PH_MAPPING_FORWARD) {
+            add_name(reference->mapping.source, addresses);
+        }
+    }
+    return result == PH_OK ? ph_granted_group_owners(job->admin->mailboxes, ph_bytes_str(address), add_name,
+                                                     owners, job->err)
+                           : result;
+}
+
+int ph_group_reach(const struct ph_admin *admin, struct ph_bytes address, json_t *addresses, json_t *owners,
+                   struct ph_error *err)
+{
+    struct ph_arena arena;
+    const struct ph_rule_job job = {admin, &arena, err};
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    if (ph_address_canonical(address, &arena, &address, NULL) == PH_OK) {
+        add_name(address, addresses);
+    }
+    /* Keys keep the order of their first insertion, so the loop visits each address once, also in a cycle. */
+    for (void *at = json_object_iter(addresses); result == PH_OK && at != NULL;
+         at = json_object_iter_next(addresses, at)) {
+        result = visit(&job, json_object_iter_key(at), addresses, owners);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+bool ph_groups_may_have_rights(const struct ph_admin *admin)
+{
+    return ph_rules_exist(admin->accounts, PH_RULE_SEND_AS) ||
+           ph_account_state_is_used(ph_accounts_states(admin->accounts), PH_ACCOUNT_GRANTED_GROUP);
+}

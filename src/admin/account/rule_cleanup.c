@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/account/rule_cleanup.h"
+
+#include "admin/account/account_data.h"
+#include "auth/domain_settings.h"
+#include "auth/roles.h"
+
+typedef bool term_test(struct ph_bytes term, struct ph_bytes wanted);
+
+static struct ph_rule *filter(struct ph_rule *first, enum ph_rule_part part, term_test *is_match,
+                              struct ph_bytes wanted)
+{
+    for (struct ph_rule **link = &first; *link != NULL;) {
+        if (is_match(ph_rule_term(*link, part), wanted)) {
+            link = &(*link)->next;
+        } else {
+            *link = (*link)->next;
+        }
+    }
+    return first;
+}
+
+struct ph_rule *ph_rules_with(const struct ph_rule_job *job, enum ph_account_state kind,
+                              enum ph_rule_part part, struct ph_bytes term)
+{
+    const struct ph_bytes subject = part == PH_RULE_SUBJECT ? term : PH_BYTES("");
+    return filter(ph_rules_of(job->admin->accounts, kind, subject, job->arena), part, ph_bytes_eq, term);
+}
+
+static int drop(const struct ph_rule_job *job, enum ph_account_state kind, const struct ph_rule *rule)
+{
+    return ph_rule_set(job->admin->accounts, kind,
+                       &(struct ph_rule){rule->subject, rule->key, .value = PH_BYTES("")}, job->err);
+}
+
+/* The placeholder comes first and is judged last, so neither an interruption nor a concurrent removal opens the group. */
+static int drop_poster(const struct ph_rule_job *job, const struct ph_rule *rule)
+{
+    struct ph_rule placeholder = *rule;
+    placeholder.key = ph_rule_removed_term(job, ph_rule_name_of(job, rule->key));
+    int result = ph_rule_set(job->admin->accounts, PH_RULE_POSTER, &placeholder, job->err);
+    result = result == PH_OK ? drop(job, PH_RULE_POSTER, rule) : result;
+    result = result == PH_OK ? ph_account_learn_changes(job->admin, job->err) : result;
+    const struct ph_rule *other = ph_rules_with(job, PH_RULE_POSTER, PH_RULE_SUBJECT, rule->subject);
+    while (other != NULL && ph_rule_is_removed(job, other->key)) {
+        other = other->next;
+    }
+    return result == PH_OK && other != NULL ? drop(job, PH_RULE_POSTER, &placeholder) : result;
+}
+
+int ph_rules_drop(const struct ph_rule_job *job, enum ph_account_state kind, enum ph_rule_part part,
+                  const struct ph_rule *rules)
+{
+    int result = PH_OK;
+    for (; result == PH_OK && rules != NULL; rules = rules->next) {
+        result =
+            kind == PH_RULE_POSTER && part == PH_RULE_KEY ? drop_poster(job, rules) : drop(job, kind, rules);
+    }
+    return result;
+}
+
+/* ---- Groups ---- */
+
+/* What restricts or copies mail stays, because the administrator may be about to add another target. */
+static const struct {
+    enum ph_account_state kind;
+    enum ph_rule_part part;
+    const char *prefix; /* of the term */
+    bool is_right;
+    const char *effect;
+} group_rules[] = {
+    {PH_RULE_SEND_AS, PH_RULE_SUBJECT, "", true, "the grants to send as it were revoked"},
+    {PH_RULE_SEND_AS, PH_RULE_KEY, "g:", true, "its send-as grants were revoked"},
+    {PH_RULE_POSTER, PH_RULE_KEY, "g:", true, "it is no longer a poster"},
+    {PH_RULE_POSTER, PH_RULE_SUBJECT, "", false, "its list of posters stays"},
+    {PH_RULE_SETTING, PH_RULE_VALUE, "", false, "it is still set as a journal"},
+};
+
+int ph_rules_forget_group(const struct ph_rule_job *job, struct ph_bytes address, const char **out_warning)
+{
+    const char *name = ph_arena_strdup(job->arena, address);
+    int result = ph_account_learn_changes(job->admin, job->err);
+    *out_warning = NULL;
+    for (size_t i = 0; result == PH_OK && i < sizeof group_rules / sizeof group_rules[0]; i++) {
+        const char *term = ph_arena_printf(job->arena, "%s%s", group_rules[i].prefix, name);
+        const struct ph_rule *rules =
+            ph_rules_with(job, group_rules[i].kind, group_rules[i].part, ph_bytes_str(term));
+        result = rules == NULL ? PH_OK : ph_rule_check_group(job, address);
+        if (result == PH_ENOTFOUND) {
+            *out_warning =
+                *out_warning == NULL
+                    ? ph_arena_printf(job->arena, "%s has no target left: %s", name, group_rules[i].effect)
+                    : ph_arena_printf(job->arena, "%s, %s", *out_warning, group_rules[i].effect);
+            result = group_rules[i].is_right
+                         ? ph_rules_drop(job, group_rules[i].kind, group_rules[i].part, rules)
+                         : PH_OK;
+        }
+    }
+    return result;
+}
+
+/* ---- Domains ---- */
+
+/* The key of an ACCOUNT has the domain of its first name, which says nothing about the present one. */
+static bool is_in_domain(struct ph_bytes term, struct ph_bytes domain)
+{
+    return !ph_bytes_starts(term, PH_BYTES("u:")) &&
+           ph_bytes_eq(ph_bytes_from(ph_term_domain(term), 1), domain);
+}
+
+static int forget_domain_in(const struct ph_rule_job *job, const struct ph_rule_type *type,
+                            struct ph_bytes domain, size_t *out_count)
+{
+    int result = PH_OK;
+    *out_count = 0;
+    for (unsigned part = 0; result == PH_OK && part < PH_RULE_PARTS; part++) {
+        if ((type->fields[part].forms & PH_FORM_FOREIGN) != 0 ||
+            (part == PH_RULE_VALUE && type->kind != PH_RULE_SETTING)) {
+            continue;
+        }
+        const struct ph_rule *rules =
+            filter(ph_rules_of(job->admin->accounts, type->kind, PH_BYTES(""), job->arena), part,
+                   is_in_domain, domain);
+        for (const struct ph_rule *rule = rules; rule != NULL; rule = rule->next) {
+            /* The domain's limits and isolation are stored like rules, but are none to an operator. */
+            *out_count += type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key) ? 0 : 1;
+        }
+        result = ph_rules_drop(job, type->kind, part, rules);
+    }
+    return result;
+}
+
+int ph_rules_forget_domain(const struct ph_rule_job *job, struct ph_bytes domain, const char **out_warning)
+{
+    int result = ph_account_learn_changes(job->admin, job->err);
+    result = result == PH_OK ? ph_roles_forget_domain(job->admin->accounts, domain, job->err) : result;
+    *out_warning = NULL;
+    for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
+        size_t count = 0;
+        result = forget_domain_in(job, &ph_rule_types[i], domain, &count);
+        if (count > 0) {
+            *out_warning =
+                ph_arena_printf(job->arena, "%s%s %zu %s",
+                                *out_warning == NULL ? "rules removed with the domain" : *out_warning,
+                                *out_warning == NULL ? ":" : ",", count, ph_rule_types[i].command);
+        }
+    }
+    return result;
+}

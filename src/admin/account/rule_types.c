@@ -1,0 +1,459 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/account/rule_types.h"
+
+#include "admin/operations/operations-private.h"
+#include "auth/address.h"
+#include "auth/directory.h"
+#include "auth/identity.h"
+#include "auth/user_name.h"
+#include "base/array.h"
+#include "base/quantity.h"
+#include "delivery/expand/recipient.h"
+#include "delivery/policy/retention.h"
+#include "mailbox/name.h"
+#include "mailbox/separator.h"
+#include "mailbox/tree/uses.h"
+#include "outbound/route/hop.h"
+
+static const char *text_of(const struct ph_rule_job *job, struct ph_bytes text)
+{
+    return ph_arena_strdup(job->arena, text);
+}
+
+static bool has_byte(struct ph_bytes text, uint8_t byte)
+{
+    return ph_bytes_find(text, byte) < text.len;
+}
+
+/* Errors must stay UTF-8, so a long text is left out instead of cut. */
+static const char *quoted(const struct ph_rule_job *job, struct ph_bytes text)
+{
+    enum { QUOTED_MAX = 80 };
+    return text.len > QUOTED_MAX ? "a long text" : ph_arena_printf(job->arena, "\"%s\"", text_of(job, text));
+}
+
+/* ---- From text to name ---- */
+
+static struct ph_bytes unwrap(struct ph_bytes text, uint8_t first, uint8_t last)
+{
+    return text.len > 2 && text.ptr[0] == first && text.ptr[text.len - 1] == last
+               ? ph_bytes_of(text.ptr + 1, text.len - 2)
+               : text;
+}
+
+static const struct ph_setting_info *find_setting(struct ph_bytes name)
+{
+    for (size_t i = 0; i < PH_SETTING_COUNT; i++) {
+        if (ph_bytes_ieq(name, ph_bytes_str(ph_settings[i].name))) {
+            return &ph_settings[i];
+        }
+    }
+    return NULL;
+}
+
+static int spell_setting(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule_name *out_name)
+{
+    const struct ph_setting_info *setting = find_setting(text);
+    if (setting != NULL) {
+        *out_name = (struct ph_rule_name){PH_FORM_SETTING, .term = ph_bytes_str(setting->name)};
+        return PH_OK;
+    }
+    const char *names = ph_settings[0].name;
+    for (size_t i = 1; i < PH_SETTING_COUNT; i++) {
+        names = ph_arena_printf(job->arena, "%s, %s", names, ph_settings[i].name);
+    }
+    return ph_fail(job->err, PH_EINVALID, "the settings are %s", names);
+}
+
+static int spell_mailboxes(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule_name *out_name)
+{
+    int result = PH_OK;
+    if (ph_bytes_starts(text, PH_BYTES("\\"))) {
+        const unsigned use = ph_use_find(ph_bytes_from(text, 1));
+        if (use == 0 || !ph_uses_are_possible(use)) {
+            return ph_fail(
+                job->err, PH_EINVALID,
+                "the special uses are \\Archive, \\Drafts, \\Important, \\Junk, \\Sent and \\Trash");
+        }
+        text = ph_bytes_str(ph_arena_printf(job->arena, "\\%s", ph_use_name(use)));
+    } else if (text.len > 1 && has_byte(text, '*')) {
+        return ph_fail(job->err, PH_EINVALID, "there are no wildcards; a rule covers the mailbox's children");
+    } else {
+        text = ph_mailbox_name_stored(text, ph_mailboxes_separator(job->admin->mailboxes), job->arena);
+        result = ph_mailbox_name_canonical(text, job->arena, &text, job->err);
+    }
+    if (result == PH_OK) {
+        const char *term = ph_arena_printf(job->arena, PH_RETENTION_PREFIX "%s", text_of(job, text));
+        *out_name = (struct ph_rule_name){PH_FORM_MAILBOXES, .term = ph_bytes_str(term)};
+    }
+    return result;
+}
+
+/* "192.0.2" is a mistaken network, not a domain. */
+static bool looks_like_network(const struct ph_rule_job *job, struct ph_bytes text)
+{
+    return !has_byte(text, '@') &&
+           (has_byte(text, ':') || has_byte(text, '/') ||
+            (text.len > 0 && strspn(text_of(job, text), "[0123456789.]") == text.len));
+}
+
+static int spell_network(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule_name *out_name)
+{
+    struct ph_network network = {0};
+    const int result = ph_network_parse(text_of(job, unwrap(text, '[', ']')), &network, job->err);
+    *out_name = (struct ph_rule_name){PH_FORM_NETWORK, .term = ph_term_network(&network, job->arena)};
+    return result;
+}
+
+static int spell_address_or_domain(const struct ph_rule_job *job, struct ph_bytes text,
+                                   struct ph_rule_name *out_name)
+{
+    struct ph_bytes local = {0};
+    struct ph_bytes domain = text;
+    struct ph_bytes address = {0};
+    (void)ph_address_split(text, &local, &domain);
+    const bool is_domain = local.len == 0 || ph_bytes_eq(local, PH_BYTES("*"));
+    domain.len -= domain.len > 0 && domain.ptr[domain.len - 1] == '.' ? 1 : 0;
+    const int result = ph_address_canonical_in_envelope(
+        ph_address_join(is_domain ? PH_BYTES("x") : local, domain, job->arena), job->arena, &address,
+        job->err);
+    *out_name = is_domain ? (struct ph_rule_name){PH_FORM_DOMAIN, .term = ph_bytes_from(address, 1)}
+                          : (struct ph_rule_name){PH_FORM_ADDRESS, .term = address};
+    return result;
+}
+
+/* In a keyspace shared with James, a user's name may have no domain. */
+static bool is_user_without_domain(const struct ph_rule_job *job, unsigned forms, struct ph_bytes text,
+                                   struct ph_bytes *out_user)
+{
+    return (forms & (PH_FORM_USER | PH_FORM_ADDRESS)) == PH_FORM_USER && !has_byte(text, '@') &&
+           ph_user_canonical(job->admin->accounts, text, job->arena, out_user, NULL) == PH_OK &&
+           ph_user_check(job->admin->accounts, *out_user, NULL) == PH_OK;
+}
+
+int ph_rule_spell(const struct ph_rule_job *job, const struct ph_rule_field *field, struct ph_bytes text,
+                  struct ph_rule_name *out_name)
+{
+    const unsigned forms =
+        field->forms | ((field->forms & (PH_FORM_USER | PH_FORM_GROUP)) != 0 ? PH_FORM_ADDRESS : 0);
+    const struct ph_bytes bare = unwrap(ph_bytes_trim(text), '<', '>');
+    int result = PH_OK;
+    *out_name = (struct ph_rule_name){0};
+    if ((forms & PH_FORM_SETTING) != 0) {
+        result = spell_setting(job, bare, out_name);
+    } else if ((forms & PH_FORM_MAILBOXES) != 0) {
+        result = spell_mailboxes(job, text, out_name);
+    } else if ((forms & PH_FORM_SITE) != 0 && ph_bytes_ieq(bare, PH_BYTES("all"))) {
+        *out_name = (struct ph_rule_name){PH_FORM_SITE, .term = PH_BYTES(PH_RULE_SITE)};
+    } else if (is_user_without_domain(job, field->forms, bare, &out_name->term)) {
+        out_name->form = PH_FORM_ADDRESS;
+    } else if (looks_like_network(job, bare)) {
+        result = spell_network(job, bare, out_name);
+    } else {
+        result = spell_address_or_domain(job, bare, out_name);
+    }
+    out_name->text = ph_rule_name_of(job, out_name->term);
+    const bool is_accepted = (forms & out_name->form) != 0 || out_name->form == 0;
+    if (result == PH_OK && is_accepted) {
+        return PH_OK;
+    }
+    const char *cause = is_accepted ? ph_arena_printf(job->arena, ": %s", job->err->text) : "";
+    return ph_fail(job->err, PH_EINVALID, "expected %s, found %s%s", field->expected, quoted(job, text),
+                   cause);
+}
+
+/* ---- From name to term ---- */
+
+static int note_target(const struct ph_mapping *mapping, void *ctx)
+{
+    *(bool *)ctx |= mapping->type != PH_MAPPING_FORWARD;
+    return PH_OK;
+}
+
+int ph_rule_check_group(const struct ph_rule_job *job, struct ph_bytes address)
+{
+    bool has_target = false;
+    struct ph_bytes rows = {0};
+    int result = ph_mapping_list(job->admin->accounts, address, note_target, &has_target, job->err);
+    if (result == PH_OK && !has_target) {
+        result = ph_directory_targets(job->admin->accounts, address, job->arena, &rows, job->err);
+    }
+    return result != PH_OK || has_target || rows.len > 0
+               ? result
+               : ph_fail(job->err, PH_ENOTFOUND, "no such group: %s", text_of(job, address));
+}
+
+/* Returns PH_OK if the address or DOMAIN in TERM is in a local domain, PH_ENOTFOUND if not, or an error of the store. */
+static int check_local(const struct ph_rule_job *job, struct ph_bytes term)
+{
+    const struct ph_bytes domain = ph_bytes_from(ph_term_domain(term), 1);
+    const int result = ph_domain_check(job->admin->accounts, domain, job->err);
+    return result == PH_ENOTFOUND || result == PH_EINVALID
+               ? ph_fail(job->err, PH_ENOTFOUND, "%s is not a local domain", text_of(job, domain))
+               : result;
+}
+
+static int check_conditions(const struct ph_rule_job *job, unsigned forms, const struct ph_rule_name *name)
+{
+    if ((forms & (PH_FORM_LOCAL | PH_FORM_OUTSIDE)) == 0 || !has_byte(name->term, '@')) {
+        return PH_OK;
+    }
+    const int result = check_local(job, name->term);
+    if ((forms & PH_FORM_OUTSIDE) == 0) {
+        return result == PH_OK && (forms & PH_FORM_HAS_MEMBERS) != 0 ? ph_rule_check_group(job, name->term)
+                                                                     : result;
+    }
+    if (result == PH_OK) {
+        return ph_fail(job->err, PH_EINVALID, "%s is local: expected an outside address or domain",
+                       text_of(job, name->text));
+    }
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+int ph_rule_parse(const struct ph_rule_job *job, const struct ph_rule_field *field, struct ph_bytes text,
+                  struct ph_bytes *out_term)
+{
+    struct ph_rule_name name;
+    int result = ph_rule_spell(job, field, text, &name);
+    result = result == PH_OK ? check_conditions(job, field->forms, &name) : result;
+    *out_term = name.term;
+    if (result != PH_OK || name.form != PH_FORM_ADDRESS || (field->forms & PH_FORM_USER) == 0) {
+        return result;
+    }
+    result = ph_user_check(job->admin->accounts, name.text, job->err);
+    if (result == PH_OK) {
+        *out_term = ph_term_account(job->admin->accounts, name.text, job->arena);
+    } else if (result == PH_ENOTFOUND && (field->forms & PH_FORM_GROUP) != 0) {
+        *out_term = ph_bytes_str(ph_arena_printf(job->arena, "g:%s", text_of(job, name.text)));
+        result = ph_rule_check_group(job, name.text);
+        result = result == PH_ENOTFOUND
+                     ? ph_fail(job->err, result, "no such user or group: %s", text_of(job, name.text))
+                     : result;
+    }
+    return result == PH_ENOTFOUND && (field->forms & PH_FORM_ADDRESS) != 0 ? PH_OK : result;
+}
+
+/* ---- Values ---- */
+
+static int parse_word(const struct ph_rule_job *job, const char *name, const char *words,
+                      struct ph_bytes text, struct ph_rule *rule)
+{
+    struct ph_bytes rest = ph_bytes_str(words);
+    const char *choices = "";
+    while ((rule->value = ph_bytes_next_word(&rest)).len > 0) {
+        if (ph_bytes_ieq(rule->value, text)) {
+            return PH_OK;
+        }
+        const char *separator = rest.len == 0 ? " or " : ", ";
+        choices = ph_arena_printf(job->arena, "%s%s%s", choices, choices[0] == '\0' ? "" : separator,
+                                  text_of(job, rule->value));
+    }
+    return ph_fail(job->err, PH_EINVALID, "%s: expected %s, found %s", name, choices, quoted(job, text));
+}
+
+static int parse_action(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    return parse_word(job, "action", "block allow " PH_SENDER_NOT_SPAM, text, rule);
+}
+
+static int parse_journal(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    static const struct ph_rule_field field = {NULL, PH_FORM_USER | PH_FORM_ADDRESS, "an address or none"};
+    const struct ph_admin *admin = job->admin;
+    rule->value = PH_BYTES("none");
+    if (ph_bytes_ieq(text, rule->value)) {
+        return PH_OK;
+    }
+    int result = ph_rule_parse(job, &field, text, &rule->value);
+    if (result != PH_OK) {
+        return result;
+    }
+    const struct ph_bytes address = ph_rule_name_of(job, rule->value);
+    result = check_local(job, address);
+    if (result == PH_ENOTFOUND) {
+        return ph_accounts_can_send(admin->accounts)
+                   ? PH_OK
+                   : ph_fail(job->err, PH_EDENIED, "a journal at an outside address needs outbound.mode");
+    }
+    return result == PH_OK && ph_recipient_is_missing(admin->accounts, admin->subaddress_separator, address)
+               ? ph_fail(job->err, PH_ENOTFOUND, "%s does not exist", text_of(job, address))
+               : result;
+}
+
+static int parse_setting(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    const struct ph_setting_info *setting = find_setting(rule->key);
+    uint64_t number = 0;
+    if (setting->is_of_domain && !ph_bytes_starts(rule->subject, PH_BYTES("@"))) {
+        return ph_fail(job->err, PH_EINVALID, "%s can be set only for a domain", setting->name);
+    }
+    if (strcmp(setting->values, PH_SETTING_ADDRESS) == 0) {
+        return parse_journal(job, text, rule);
+    }
+    if (strcmp(setting->values, PH_SETTING_NUMBER) != 0) {
+        return parse_word(job, setting->name, setting->values, text, rule);
+    }
+    if (!ph_bytes_to_u64(text, &number) || number > INT32_MAX) {
+        return ph_fail(job->err, PH_EINVALID, "%s: expected a number up to %d, or 0 for no limit, found %s",
+                       setting->name, INT32_MAX, quoted(job, text));
+    }
+    rule->value = ph_bytes_str(ph_arena_printf(job->arena, "%u", (unsigned)number));
+    return PH_OK;
+}
+
+static int parse_days(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    uint64_t number = 0;
+    const bool is_valid =
+        ph_quantity_parse(text, "days", &number) == PH_QUANTITY_OK && number <= PH_RETENTION_DAYS_MAX;
+    const unsigned days = is_valid ? (unsigned)number : 0;
+    if (days == 0 && !ph_bytes_ieq(text, PH_BYTES(PH_RETENTION_NEVER))) {
+        return ph_fail(
+            job->err, PH_EINVALID,
+            "expected a number of days from 1 to %d, a period such as 2w or 1y, or never, found %s",
+            PH_RETENTION_DAYS_MAX, quoted(job, text));
+    }
+    rule->value = ph_bytes_str(days == 0 ? PH_RETENTION_NEVER : ph_arena_printf(job->arena, "%u", days));
+    return PH_OK;
+}
+
+static int parse_hop(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule)
+{
+    struct ph_hop hop;
+    const int result = ph_hop_parse(text, &hop, job->err);
+    if (result == PH_OK) {
+        rule->value = ph_bytes_str(ph_hop_format(&hop, ph_arena_alloc(job->arena, PH_HOP_TEXT_MAX)));
+    }
+    return result;
+}
+
+/* ---- The table ---- */
+
+enum {
+    SCOPE = PH_FORM_USER | PH_FORM_DOMAIN | PH_FORM_SITE | PH_FORM_LOCAL,
+    MEMBERS = PH_FORM_USER | PH_FORM_GROUP | PH_FORM_LOCAL,
+    PATTERN = PH_FORM_ADDRESS | PH_FORM_DOMAIN,
+    OUTSIDE = PATTERN | PH_FORM_OUTSIDE | PH_FORM_FOREIGN,
+};
+static const char A_SCOPE[] = "a user, a domain or all";
+static const char A_PATTERN[] = "an address or a domain";
+
+const struct ph_rule_type ph_rule_types[PH_RULE_TYPE_COUNT] = {
+    {"send-as", PH_RULE_SEND_AS,
+     .fields = {{"address", PH_FORM_USER | PH_FORM_ADDRESS | PH_FORM_LOCAL, "an address"},
+                {"user", MEMBERS, "a user or a group"}}},
+    {"sender", PH_RULE_SENDER,
+     .fields = {{"pattern", PATTERN | PH_FORM_NETWORK | PH_FORM_FOREIGN, "an address, a domain or a network"},
+                {"scope", SCOPE, A_SCOPE},
+                {.name = "action"}},
+     .parse_value = parse_action},
+    {"poster", PH_RULE_POSTER,
+     .fields = {{"group", PH_FORM_ADDRESS | PH_FORM_LOCAL | PH_FORM_HAS_MEMBERS, "the address of a group"},
+                {"who", MEMBERS | PH_FORM_DOMAIN | PH_FORM_NETWORK,
+                 "a user, a group, a domain or a network"}}},
+    {"policy", PH_RULE_SETTING,
+     .fields = {{"name", SCOPE, A_SCOPE}, {"key", PH_FORM_SETTING, "a setting"}, {.name = "value"}},
+     .parse_value = parse_setting},
+    /* A mailbox name that looks like an address is none, hence PH_FORM_FOREIGN. */
+    {"retention", PH_RULE_RETENTION,
+     .fields = {{"name", SCOPE, A_SCOPE},
+                {"mailbox", PH_FORM_MAILBOXES | PH_FORM_FOREIGN, "a mailbox or a special use"},
+                {.name = "days"}},
+     .parse_value = parse_days},
+    {"forwarding", PH_RULE_FORWARD_TO, .fields = {{"scope", SCOPE, A_SCOPE}, {"target", OUTSIDE, A_PATTERN}}},
+    {"route", PH_RULE_ROUTE, .fields = {{"pattern", PATTERN, A_PATTERN}, [PH_RULE_VALUE] = {.name = "hop"}},
+     .parse_value = parse_hop, .needs_sending = true},
+    {"relay-recipient", PH_RULE_RELAY, .fields = {{"pattern", OUTSIDE, A_PATTERN}}, .needs_sending = true},
+};
+
+const struct ph_rule_type *ph_rule_type_of(enum ph_account_state kind)
+{
+    const struct ph_rule_type *type = ph_rule_types;
+    while (type->kind != kind) {
+        type++;
+    }
+    return type;
+}
+
+/* ---- From term to name ---- */
+
+struct ph_bytes ph_rule_term(const struct ph_rule *rule, enum ph_rule_part part)
+{
+    const struct ph_bytes terms[PH_RULE_PARTS] = {rule->subject, rule->key, rule->value};
+    return terms[part];
+}
+
+struct ph_bytes ph_rule_name_of(const struct ph_rule_job *job, struct ph_bytes term)
+{
+    if (ph_bytes_starts(term, PH_BYTES(PH_RETENTION_PREFIX))) {
+        return ph_mailbox_name_shown(ph_bytes_from(term, strlen(PH_RETENTION_PREFIX)),
+                                     ph_mailboxes_separator(job->admin->mailboxes), job->arena);
+    }
+    struct ph_bytes name = ph_term_name(job->admin->accounts, term, job->arena);
+    if (name.len == 0 && term.len > 0) {
+        (void)ph_identity_find(ph_accounts_states(job->admin->accounts), ph_bytes_from(term, strlen("u:")),
+                               job->arena, &name);
+    }
+    if (ph_bytes_eq(term, PH_BYTES(PH_RULE_SITE))) {
+        return PH_BYTES("all");
+    }
+    return ph_bytes_starts(term, PH_BYTES("@")) ? ph_bytes_from(term, 1) : name;
+}
+
+/* No name was given up at the time 0, so no account has this key (auth/identity.h). */
+struct ph_bytes ph_rule_removed_term(const struct ph_rule_job *job, struct ph_bytes name)
+{
+    return ph_bytes_str(ph_arena_printf(job->arena, "u:%s#0", text_of(job, name)));
+}
+
+bool ph_rule_is_removed(const struct ph_rule_job *job, struct ph_bytes term)
+{
+    return term.len > 0 && ph_term_name(job->admin->accounts, term, job->arena).len == 0;
+}
+
+struct row {
+    const char *names[PH_RULE_PARTS];
+    bool is_removed;
+};
+
+static int compare_rows(const void *a, const void *b)
+{
+    int order = 0;
+    for (unsigned part = 0; order == 0 && part < PH_RULE_PARTS; part++) {
+        order = strcmp(((const struct row *)a)->names[part], ((const struct row *)b)->names[part]);
+    }
+    return order;
+}
+
+json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *type,
+                      const struct ph_rule *rules)
+{
+    PH_ARRAY(struct row) rows = {0};
+    json_t *items = json_array();
+    for (; rules != NULL; rules = rules->next) {
+        struct row row = {0};
+        for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+            row.names[part] = text_of(job, ph_rule_name_of(job, ph_rule_term(rules, part)));
+            row.is_removed |= ph_rule_is_removed(job, ph_rule_term(rules, part));
+        }
+        ph_array_push(&rows, row);
+    }
+    if (rows.count > 0) {
+        qsort(rows.items, rows.count, sizeof *rows.items, compare_rows);
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        json_t *item = json_object();
+        for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+            if (type->fields[part].name != NULL) {
+                json_object_set_new(item, type->fields[part].name,
+                                    ph_op_string(ph_bytes_str(rows.items[i].names[part])));
+            }
+        }
+        if (rows.items[i].is_removed || type->kind == PH_RULE_POSTER) {
+            json_object_set_new(item, "state", json_string(rows.items[i].is_removed ? "removed" : "active"));
+        }
+        json_array_append_new(items, item);
+    }
+    ph_array_fini(&rows);
+    return items;
+}

@@ -1,0 +1,172 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The account states (auth/account_state.h) are the journal of a rename:
+ *
+ *     MOVING_FROM, MOVING_TO   sessions end; logins and deliveries are deferred; the new user is added and everything moves
+ *     ID_SALT                  the old name derives other mailbox ids; nodes drop their caches; a second pass moves late mailboxes
+ *     RENAMED                  the old user is removed; deliveries that resolved the old name earlier are still deferred
+ *
+ * Both names exist until the end, so that no mail is rejected permanently in between.
+ */
+#include "admin/account/user_rename.h"
+
+#include "admin/account/account_data.h"
+#include "auth/identity.h"
+#include "auth/user_move.h"
+#include "mailbox/user/move.h"
+#include "store/account/user.h"
+
+struct renaming {
+    const struct ph_admin *admin;
+    struct ph_account_states *states;
+    struct ph_bytes from;
+    struct ph_bytes to;
+    bool keeps_old_address;
+    struct ph_arena arena;
+    struct ph_error *err;
+};
+
+static bool has_state(struct renaming *r, enum ph_account_state state, struct ph_bytes user,
+                      struct ph_bytes value)
+{
+    struct ph_bytes found = {0};
+    return ph_account_state_get(r->states, state, user, &r->arena, &found) && ph_bytes_eq(found, value);
+}
+
+static int await_nodes(struct renaming *r)
+{
+    ph_account_await_servers(r->admin, ph_real_us(r->admin->clock));
+    return PH_OK;
+}
+
+static struct ph_account_job job_of(struct renaming *r, struct ph_bytes user)
+{
+    return (struct ph_account_job){.admin = r->admin, .user = user, .arena = &r->arena, .err = r->err};
+}
+
+static int check(struct renaming *r)
+{
+    int result = ph_account_check_not_moving(r->states, r->from, r->err);
+    result = result == PH_OK ? ph_user_move_check(r->admin->accounts, r->from, r->to, r->err) : result;
+    const struct ph_account_job target = job_of(r, r->to);
+    result = result == PH_OK ? ph_account_prepare_name(&target) : result;
+    result = result == PH_OK ? ph_account_claim_name(r->admin->accounts, r->to, r->err) : result;
+    return result == PH_OK ? ph_user_check_no_mailboxes(r->admin->mailboxes, r->to, r->err) : result;
+}
+
+static int begin(struct renaming *r)
+{
+    const int result = ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, r->to, r->err);
+    return result == PH_OK ? ph_account_state_set(r->states, PH_ACCOUNT_MOVING_FROM, r->to, r->from, r->err)
+                           : result;
+}
+
+static int add_user(struct renaming *r)
+{
+    return ph_user_move_row(r->admin->accounts, r->from, r->to, r->err);
+}
+
+static int pass_identity(struct renaming *r)
+{
+    return ph_identity_rename(r->states, r->from, r->to, r->err);
+}
+
+static int move_first(struct renaming *r)
+{
+    const struct ph_account_job job = job_of(r, r->from);
+    return ph_account_move(&job, PH_ACCOUNT_RENAME_FIRST, r->to);
+}
+
+static int move_last(struct renaming *r)
+{
+    const struct ph_account_job job = job_of(r, r->from);
+    return ph_account_move(&job, PH_ACCOUNT_RENAME_LAST, r->to);
+}
+
+static int salt_old_name(struct renaming *r)
+{
+    char salt[PH_UUID_TEXT_LEN + 1];
+    const struct ph_uuid id = ph_uuid_gen_next(ph_mailboxes_ids(r->admin->mailboxes));
+    ph_uuid_format(&id, salt);
+    return ph_account_state_set(r->states, PH_ACCOUNT_ID_SALT, r->from, ph_bytes_str(salt), r->err);
+}
+
+static int remove_old_user(struct renaming *r)
+{
+    const int result = ph_user_move_finish(r->admin->accounts, r->from, r->to, r->keeps_old_address, r->err);
+    ph_auth_forget(r->admin->auth, r->from);
+    ph_auth_forget(r->admin->auth, r->to);
+    return result == PH_OK ? ph_account_state_set(r->states, PH_ACCOUNT_RENAMED, r->from, r->to, r->err)
+                           : result;
+}
+
+static int end(struct renaming *r)
+{
+    const int result = ph_account_state_set(r->states, PH_ACCOUNT_MOVING_FROM, r->to, PH_BYTES(""), r->err);
+    return result == PH_OK
+               ? ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, PH_BYTES(""), r->err)
+               : result;
+}
+
+/* Reports whether the rename was finished earlier. */
+static bool is_done(struct renaming *r)
+{
+    return has_state(r, PH_ACCOUNT_RENAMED, r->from, r->to) &&
+           ph_store_user_check(r->admin->db, r->to, NULL) == PH_OK;
+}
+
+static int run(struct renaming *r)
+{
+    static int (*const steps[])(struct renaming * r) = {
+        begin,         await_nodes, add_user,  pass_identity,   move_first,
+        salt_old_name, await_nodes, move_last, remove_old_user, end,
+    };
+    int result = ph_account_states_load(r->states, r->err);
+    if (result != PH_OK) {
+        return result;
+    }
+    if (!has_state(r, PH_ACCOUNT_MOVING_TO, r->from, r->to)) {
+        if (is_done(r)) {
+            return ph_user_move_mailboxes(r->admin->mailboxes, r->from, r->to,
+                                          r->err); /* any that a very late write created */
+        }
+        result = check(r);
+    } else if (has_state(r, PH_ACCOUNT_RENAMED, r->from, r->to)) {
+        return end(r);
+    } else if (!has_state(r, PH_ACCOUNT_MOVING_FROM, r->to, r->from)) {
+        /* The new name was not reserved yet, and may be in use by now. Nothing has moved, so start again. */
+        result = ph_account_state_set(r->states, PH_ACCOUNT_MOVING_TO, r->from, PH_BYTES(""), r->err);
+        result = result == PH_OK ? check(r) : result;
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    for (size_t i = 0; result == PH_OK && i < sizeof steps / sizeof steps[0]; i++) {
+        result = steps[i](r);
+    }
+    if (result != PH_OK && r->err != NULL) {
+        const struct ph_error cause = *r->err;
+        ph_fail(r->err, result, "the rename is incomplete, so repeat the command: %.180s", cause.text);
+    }
+    return result;
+}
+
+int ph_user_rename(const struct ph_admin *admin, struct ph_bytes from, struct ph_bytes to,
+                   bool keeps_old_address, struct ph_error *err)
+{
+    if (ph_bytes_eq(from, to)) {
+        return ph_fail(err, PH_EINVALID, "the old and the new name are the same");
+    }
+    struct renaming r = {.admin = admin,
+                         .states = ph_accounts_states(admin->accounts),
+                         .from = from,
+                         .to = to,
+                         .keeps_old_address = keeps_old_address,
+                         .err = err};
+    ph_arena_init(&r.arena, 0);
+    ph_user_move_lock(admin->accounts);
+    const int result = run(&r);
+    ph_user_move_unlock(admin->accounts);
+    ph_arena_fini(&r.arena);
+    return result;
+}

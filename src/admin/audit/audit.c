@@ -1,0 +1,309 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Builds audit records, and writes them to the store and the log. A stored record is the JSON object that `audit` lists. */
+#include "admin/audit/audit.h"
+
+#include <pthread.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "admin/operations/operations-private.h"
+#include "auth/user_name.h"
+#include "base/mem.h"
+#include "store/audit_record.h"
+
+enum { BATCHES_MAX = 16, BATCH_MS = 60000, PASSWD_BYTES = 4096 };
+
+/* A batch operation that was recorded recently. */
+struct batch {
+    char *key; /* NULL: unused */
+    uint64_t until_ms;
+};
+
+struct ph_audit {
+    struct ph_audit_options options;
+    pthread_mutex_t lock; /* for the batches */
+    struct batch batches[BATCHES_MAX];
+    unsigned next_batch;
+};
+
+/* The number of operations that are running on this thread, one inside the other. */
+static _Thread_local unsigned depth;
+
+struct ph_audit *ph_audit_new(const struct ph_audit_options *options)
+{
+    struct ph_audit *audit = ph_zalloc(sizeof *audit);
+    audit->options = *options;
+    pthread_mutex_init(&audit->lock, NULL);
+    return audit;
+}
+
+void ph_audit_free(struct ph_audit **audit)
+{
+    if (*audit == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < BATCHES_MAX; i++) {
+        free((*audit)->batches[i].key);
+    }
+    pthread_mutex_destroy(&(*audit)->lock);
+    free(*audit);
+    *audit = NULL;
+}
+
+unsigned ph_audit_days(const struct ph_audit *audit)
+{
+    return audit->options.days;
+}
+
+void ph_audit_unix_actor(char out_actor[PH_AUDIT_ACTOR_BYTES])
+{
+    struct passwd entry;
+    struct passwd *found = NULL;
+    char space[PASSWD_BYTES];
+    if (getpwuid_r(getuid(), &entry, space, sizeof space, &found) == 0 && found != NULL) {
+        (void)snprintf(out_actor, PH_AUDIT_ACTOR_BYTES, "unix:%.100s", entry.pw_name);
+    } else {
+        (void)snprintf(out_actor, PH_AUDIT_ACTOR_BYTES, "unix:%u", (unsigned)getuid());
+    }
+}
+
+/* ---- The record ---- */
+
+static void put_text(json_t *record, const char *key, const char *text)
+{
+    json_object_set_new(record, key, ph_op_string(ph_bytes_str(text)));
+}
+
+static const char *text_of(const json_t *record, const char *key)
+{
+    const char *text = json_string_value(json_object_get(record, key));
+    return text == NULL ? "" : text;
+}
+
+/* Reports whether a user asks for their own account, on the self-service page. */
+static bool is_self_service(const struct ph_admin_request *request)
+{
+    return request->by != NULL && strcmp(request->by->protocol, "account") == 0;
+}
+
+static const char *via_of(const struct ph_admin_request *request)
+{
+    if (request->by == NULL) {
+        return "cli";
+    }
+    if (request->by->peer == NULL) {
+        return "task";
+    }
+    return strcmp(request->by->protocol, "admin") == 0 ? "socket" : request->by->protocol;
+}
+
+const char *ph_audit_caller(const struct ph_admin_request *request, char out_actor[PH_AUDIT_ACTOR_BYTES])
+{
+    if (request->actor == NULL && request->by == NULL) {
+        ph_audit_unix_actor(out_actor);
+    } else {
+        (void)snprintf(out_actor, PH_AUDIT_ACTOR_BYTES, "%s",
+                       request->actor != NULL ? request->actor : "server");
+    }
+    return request->by == NULL ? getenv("SUDO_USER") : request->sudo_user;
+}
+
+static void put_caller(json_t *record, const struct ph_admin_request *request)
+{
+    char actor[PH_AUDIT_ACTOR_BYTES];
+    char remote[PH_ADDRESS_TEXT_MAX] = "local";
+    const char *sudo_user = ph_audit_caller(request, actor);
+    if (request->actor == NULL && is_self_service(request)) {
+        json_object_set_new(record, "actor", json_sprintf("user:%s", text_of(record, "target")));
+    } else {
+        put_text(record, "actor", request->actor != NULL ? request->actor : actor);
+    }
+    if (sudo_user != NULL) {
+        json_object_set_new(record, "sudo_user",
+                            ph_op_string(ph_bytes_first(ph_bytes_str(sudo_user), PH_AUDIT_ACTOR_BYTES)));
+    }
+    if (request->by != NULL && request->by->peer != NULL && request->by->peer->family == PH_ADDRESS_IP) {
+        ph_address_format_ip(request->by->peer, remote);
+    }
+    put_text(record, "via", via_of(request));
+    put_text(record, "remote", remote);
+}
+
+/* Writes an address in its canonical form, so that a query finds it however the administrator spelled it. */
+static void put_target(json_t *record, const struct ph_admin *admin, const char *target)
+{
+    struct ph_arena arena;
+    struct ph_bytes name = {0};
+    ph_arena_init(&arena, 0);
+    if (strchr(target, '@') == NULL ||
+        ph_user_canonical(admin->accounts, ph_bytes_str(target), &arena, &name, NULL) != PH_OK) {
+        name = ph_bytes_str(target);
+    }
+    json_object_set_new(record, "target", ph_op_string(name));
+    ph_arena_fini(&arena);
+}
+
+static void describe(const struct ph_admin *admin, const struct ph_admin_request *request,
+                     enum ph_audit_type type, struct ph_audit_entry *entry)
+{
+    char id[PH_UUID_TEXT_LEN + 1];
+    json_t *record = json_object();
+    entry->record = record;
+    entry->id = ph_uuid_gen_next(admin->audit->options.ids);
+    ph_uuid_format(&entry->id, id);
+    put_text(record, "id", id);
+    json_object_set_new(record, "time", ph_op_date((int64_t)(ph_uuid_unix_us(&entry->id) / 1000)));
+    put_text(record, "type", type == PH_AUDIT_READ ? "read" : "change");
+    put_text(record, "operation", request->operation);
+    put_target(record, admin, ph_audit_target(request->operation, request->arguments));
+    if (ph_audit_gives_access(request->operation, request->arguments)) {
+        json_object_set_new(record, "access", json_true());
+    }
+    json_t *users = ph_audit_users(admin, request->operation, request->arguments);
+    if (users != NULL) {
+        json_object_set_new(record, "users", users);
+        if (text_of(record, "target")[0] == '\0') {
+            json_object_set(record, "target", json_array_get(users, 0));
+        }
+    }
+    put_caller(record, request);
+    put_text(record, "server", admin->audit->options.hostname);
+    json_object_set_new(record, "arguments", ph_audit_arguments(request->arguments));
+    put_text(record, "result", "started");
+}
+
+/* Reports whether the session has sent this batch operation for the same mailbox within BATCH_MS of its last record. */
+static bool is_repeated(const struct ph_admin *admin, const struct ph_admin_request *request)
+{
+    struct ph_audit *audit = admin->audit;
+    const uint64_t now_ms = ph_mono_ms(admin->clock);
+    json_t *parts =
+        json_pack("[s, I, O?, O?, O?, O?]", request->operation,
+                  (json_int_t)(request->by == NULL ? 0 : request->by->session),
+                  json_object_get(request->arguments, "user"), json_object_get(request->arguments, "mailbox"),
+                  json_object_get(request->arguments, "name"), json_object_get(request->arguments, "search"));
+    char *key = json_dumps(parts, JSON_COMPACT);
+    json_decref(parts);
+    if (key == NULL) {
+        return false;
+    }
+    bool is_found = false;
+    pthread_mutex_lock(&audit->lock);
+    for (size_t i = 0; i < BATCHES_MAX && !is_found; i++) {
+        const struct batch *batch = &audit->batches[i];
+        is_found = batch->key != NULL && batch->until_ms > now_ms && strcmp(batch->key, key) == 0;
+    }
+    if (!is_found) {
+        struct batch *batch = &audit->batches[audit->next_batch++ % BATCHES_MAX];
+        char *replaced = batch->key;
+        *batch = (struct batch){key, now_ms + BATCH_MS};
+        key = replaced;
+    }
+    pthread_mutex_unlock(&audit->lock);
+    free(key);
+    return is_found;
+}
+
+/* ---- Writing ---- */
+
+static void store(const struct ph_admin *admin, struct ph_audit_entry *entry)
+{
+    /* After a timeout, a second attempt would only delay the answer again. */
+    if (admin->audit->options.days == 0 || !ph_store_audit_exists(admin->db) ||
+        entry->failure.code == PH_EUNAVAILABLE || entry->failure.code == PH_EUNKNOWN_OUTCOME) {
+        return;
+    }
+    char *text = json_dumps(entry->record, JSON_COMPACT);
+    entry->failure = (struct ph_error){0};
+    entry->failure.code =
+        text == NULL
+            ? ph_fail(&entry->failure, PH_EBUG, "cannot encode the audit record as JSON")
+            : ph_store_audit_put(admin->db, &entry->id, text, admin->audit->options.days, &entry->failure);
+    free(text);
+}
+
+static void log_record(const struct ph_admin *admin, const struct ph_audit_entry *entry)
+{
+    static const char *const keys[] = {"id",   "actor",     "sudo_user", "via",    "remote",
+                                       "type", "operation", "target",    "result", "task"};
+    struct ph_log_line line;
+    if (entry->failure.code == PH_OK) {
+        ph_log_begin(&line, admin->log, PH_LOG_INFO, "audit");
+    } else {
+        ph_log_begin(&line, admin->log, PH_LOG_WARNING, "audit-not-stored");
+    }
+    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++) {
+        if (text_of(entry->record, keys[i])[0] != '\0') {
+            ph_log_str(&line, keys[i], text_of(entry->record, keys[i]));
+        }
+    }
+    if (entry->failure.code != PH_OK) {
+        ph_log_error(&line, &entry->failure);
+    }
+    char *arguments = json_dumps(json_object_get(entry->record, "arguments"), JSON_COMPACT);
+    ph_log_str(&line, "arguments", arguments == NULL ? "" : arguments);
+    free(arguments);
+    ph_log_end(&line);
+}
+
+static void finish(const struct ph_admin *admin, struct ph_audit_entry *entry, const char *result)
+{
+    put_text(entry->record, "result", result);
+    store(admin, entry);
+    log_record(admin, entry);
+    json_decref(entry->record);
+    entry->record = NULL;
+}
+
+void ph_audit_begin(const struct ph_admin *admin, const struct ph_admin_request *request,
+                    struct ph_audit_entry *out_entry)
+{
+    *out_entry = (struct ph_audit_entry){0};
+    if (depth++ > 0 || admin->audit == NULL) {
+        return;
+    }
+    /* A submission is recorded as the operation that the task will run. */
+    struct ph_admin_request shown = *request;
+    if (strcmp(request->operation, "task submit") == 0 &&
+        ph_admin_has(text_of(request->arguments, "operation"))) {
+        out_entry->is_task = true;
+        shown.operation = text_of(request->arguments, "operation");
+        shown.arguments = json_object_get(request->arguments, "arguments");
+    }
+    const enum ph_audit_type type = ph_audit_type_of(shown.operation, shown.arguments);
+    const bool is_scrub = request->by != NULL && request->by->peer == NULL &&
+                          json_is_true(json_object_get(request->arguments, "scrub"));
+    if (type == PH_AUDIT_NONE || is_scrub || (type == PH_AUDIT_READ && is_self_service(request)) ||
+        (ph_audit_is_batch(request->operation) && is_repeated(admin, request))) {
+        return;
+    }
+    describe(admin, &shown, type, out_entry);
+    store(admin, out_entry);
+}
+
+void ph_audit_end(const struct ph_admin *admin, struct ph_audit_entry *entry, int result,
+                  const json_t *answer)
+{
+    depth--;
+    if (entry->record == NULL) {
+        return;
+    }
+    if (entry->is_task && result == PH_OK) {
+        put_text(entry->record, "task", text_of(answer, "taskId"));
+        finish(admin, entry, "submitted");
+    } else {
+        finish(admin, entry, ph_error_name(result));
+    }
+}
+
+void ph_audit_record(const struct ph_admin *admin, const struct ph_admin_request *request,
+                     enum ph_audit_type type, int result)
+{
+    struct ph_audit_entry entry = {0};
+    if (admin->audit != NULL) {
+        describe(admin, request, type, &entry);
+        finish(admin, &entry, ph_error_name(result));
+    }
+}

@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * One look at a time for each component. Whoever asks begins it where the last result is too old, then waits for it with
+ * all others that ask.
+ */
+#include "admin/health/health.h"
+
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "admin/health/health-private.h"
+#include "admin/operations/operations.h"
+#include "base/jobs.h"
+#include "base/mem.h"
+
+enum { KEEP_MS = 1000, PATIENCE_MS = 5000 };
+
+struct look {
+    struct ph_job job; /* first: a job is its look */
+    struct ph_health *health;
+    const struct ph_health_check *check;
+    bool is_running;
+    bool is_known;
+    uint64_t began_ms;
+    struct ph_health_finding last;
+    enum ph_health_status logged;
+};
+
+struct ph_health {
+    struct ph_health_options options;
+    struct ph_jobs *jobs; /* a thread for each check that may block: none waits for another */
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    unsigned count;
+    struct look looks[PH_HEALTH_MAX];
+};
+
+const char *ph_health_status_name(enum ph_health_status status)
+{
+    static const char *const names[] = {
+        [PH_HEALTHY] = "healthy", [PH_DEGRADED] = "degraded", [PH_UNHEALTHY] = "unhealthy"};
+    return names[status];
+}
+
+/* The log has each change once, however often it is asked. */
+static void log_change(struct look *look, const struct ph_health_finding *finding)
+{
+    if (finding->status == look->logged) {
+        return;
+    }
+    look->logged = finding->status;
+    struct ph_log_line line;
+    ph_log_begin(&line, look->health->options.admin->log,
+                 finding->status == PH_HEALTHY ? PH_LOG_INFO : PH_LOG_WARNING, "health");
+    ph_log_str(&line, "component", finding->component);
+    ph_log_str(&line, "status", ph_health_status_name(finding->status));
+    ph_log_str(&line, "reason", finding->cause);
+    ph_log_end(&line);
+}
+
+static void run(struct ph_job *job)
+{
+    struct look *look = (struct look *)(void *)job;
+    struct ph_health *health = look->health;
+    struct ph_health_finding finding = {.component = look->check->component};
+    look->check->run(&health->options, &finding);
+    pthread_mutex_lock(&health->lock);
+    look->last = finding;
+    look->is_known = true;
+    look->is_running = false;
+    log_change(look, &finding);
+    pthread_cond_broadcast(&health->changed);
+    pthread_mutex_unlock(&health->lock);
+}
+
+static uint64_t now_ms(const struct ph_health *health)
+{
+    return ph_mono_ms(health->options.admin->clock);
+}
+
+/* With the lock, which is given back while a quick check runs. */
+static void begin_locked(struct look *look)
+{
+    struct ph_health *health = look->health;
+    if (look->is_running || (look->is_known && now_ms(health) < look->began_ms + KEEP_MS)) {
+        return;
+    }
+    look->is_running = true;
+    look->began_ms = now_ms(health);
+    if (look->check->may_block && ph_jobs_submit(health->jobs, &look->job) == PH_OK) {
+        return;
+    }
+    pthread_mutex_unlock(&health->lock);
+    run(&look->job);
+    pthread_mutex_lock(&health->lock);
+}
+
+static void wait_locked(struct look *look)
+{
+    struct ph_health *health = look->health;
+    while (look->is_running && now_ms(health) < look->began_ms + PATIENCE_MS) {
+        uint64_t left_ms = look->began_ms + PATIENCE_MS - now_ms(health);
+        struct timespec until;
+        clock_gettime(CLOCK_MONOTONIC, &until);
+        until.tv_sec += (time_t)(left_ms / 1000);
+        until.tv_nsec += (long)(left_ms % 1000) * 1000000L;
+        if (until.tv_nsec >= 1000000000L) {
+            until.tv_sec++;
+            until.tv_nsec -= 1000000000L;
+        }
+        pthread_cond_timedwait(&health->changed, &health->lock, &until);
+    }
+}
+
+static struct ph_health_finding finding_of_locked(struct look *look)
+{
+    if (!look->is_running) {
+        return look->last;
+    }
+    if (look->check->is_optional && (!look->is_known || look->last.is_absent)) {
+        return (struct ph_health_finding){.is_absent = true};
+    }
+    struct ph_health_finding finding = {.component = look->check->component, .status = PH_UNHEALTHY};
+    snprintf(finding.cause, sizeof finding.cause, "no response for %llu s",
+             (unsigned long long)(now_ms(look->health) - look->began_ms) / 1000U);
+    log_change(look, &finding);
+    return finding;
+}
+
+unsigned ph_health_look(struct ph_health *health, const char *component,
+                        struct ph_health_finding out_findings[PH_HEALTH_MAX])
+{
+    struct look *wanted[PH_HEALTH_MAX];
+    unsigned count = 0;
+    for (unsigned i = 0; i < health->count; i++) {
+        if (component == NULL || strcmp(component, health->looks[i].check->component) == 0) {
+            wanted[count++] = &health->looks[i];
+        }
+    }
+    pthread_mutex_lock(&health->lock);
+    for (unsigned i = 0; i < count; i++) {
+        begin_locked(wanted[i]);
+    }
+    unsigned found = 0;
+    for (unsigned i = 0; i < count; i++) {
+        wait_locked(wanted[i]);
+        out_findings[found] = finding_of_locked(wanted[i]);
+        found += out_findings[found].is_absent ? 0 : 1;
+    }
+    pthread_mutex_unlock(&health->lock);
+    return found;
+}
+
+int ph_health_new(const struct ph_health_options *options, struct ph_health **out_health,
+                  struct ph_error *err)
+{
+    struct ph_health *health = ph_zalloc(sizeof *health);
+    health->options = *options;
+    pthread_mutex_init(&health->lock, NULL);
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init(&health->changed, &attributes);
+    pthread_condattr_destroy(&attributes);
+    unsigned threads = 0;
+    for (unsigned i = 0; i < ph_health_check_count; i++) {
+        const struct ph_health_check *check = &ph_health_checks[i];
+        if (check->is_for == NULL || check->is_for(options)) {
+            health->looks[health->count++] = (struct look){.job.run = run, .health = health, .check = check};
+            threads += check->may_block ? 1 : 0;
+        }
+    }
+    int result = ph_jobs_new(threads, PH_HEALTH_MAX, "health", &health->jobs, err);
+    if (result != PH_OK) {
+        ph_health_free(&health);
+    }
+    *out_health = health;
+    return result;
+}
+
+void ph_health_free(struct ph_health **health_ptr)
+{
+    struct ph_health *health = *health_ptr;
+    *health_ptr = NULL;
+    if (health != NULL) {
+        ph_jobs_free(&health->jobs);
+        pthread_cond_destroy(&health->changed);
+        pthread_mutex_destroy(&health->lock);
+        free(health);
+    }
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* What the files of a recovery share. */
+#ifndef PH_ADMIN_RECOVERY_PRIVATE_H
+#define PH_ADMIN_RECOVERY_PRIVATE_H
+
+#include "admin/recovery/recovery.h"
+#include "auth/account_state.h"
+#include "migrate/store/baseline.h"
+#include "migrate/store/source_info.h"
+
+struct ph_recovery_run {
+    const struct ph_recovery *recovery;
+    struct ph_migration_store old;
+    struct ph_source_info identity;
+    struct ph_buf baseline;           /* sorted; as it was when the run began */
+    struct ph_buf recovered;          /* keys that the live store has not recorded yet */
+    struct ph_account_states *states; /* of the old store */
+    struct ph_bytes chosen;           /* the key of recovery->user */
+    json_t *added;                    /* the users that this run has added, or would, as a set */
+    struct ph_arena *arena;
+    struct ph_error *err;
+};
+
+/* Runs a step of admin/operations/mail/recover.h, and takes the reference to ARGUMENTS. CONTENT, OUT and OUT_ANSWER may be NULL. */
+int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct ph_buf *content,
+                    struct ph_buf *out, json_t **out_answer) PH_MUST_USE;
+/* Moves the recovered keys to the baseline of the live store. */
+int ph_recovery_note(struct ph_recovery_run *run) PH_MUST_USE;
+
+/* ---- recovery_accounts.c; texts are in the run's arena ---- */
+
+struct ph_recovery_account {
+    const char *old_name;
+    const char *user; /* in the live store; NULL: the person has no account there */
+    bool is_removed;  /* by the live store */
+    bool is_new;      /* the live store has never had it, and its name is free */
+};
+
+/* Finds the live account of the old account KEY (auth/identity.h). */
+int ph_recovery_locate(struct ph_recovery_run *run, struct ph_bytes key,
+                       struct ph_recovery_account *out_account) PH_MUST_USE;
+/* The same, but adds a new account. */
+int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
+                        struct ph_recovery_account *out_account) PH_MUST_USE;
+/* Applies recovery->user and recovery->into. PH_ENOTFOUND: either user. */
+int ph_recovery_choose(struct ph_recovery_run *run) PH_MUST_USE;
+/* Says why ACCOUNT has no user, and what to do. */
+const char *ph_recovery_advice(struct ph_recovery_run *run, const struct ph_recovery_account *account);
+/* Returns a copy of a member of OBJECT, or NULL. */
+const char *ph_recovery_text(struct ph_recovery_run *run, const json_t *object, const char *name);
+/* Reports whether RESULT concerns only one account or message, such as an account whose domain the live store lacks. */
+bool ph_recovery_is_local_error(int result);
+
+/* ---- The parts of a run ---- */
+
+int ph_recovery_mail(struct ph_recovery_run *run) PH_MUST_USE;
+int ph_recovery_queue(struct ph_recovery_run *run) PH_MUST_USE;
+int ph_recovery_changes(struct ph_recovery_run *run) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* The steps of a recovery. */
+#include "admin/recovery/recovery.h"
+
+#include "admin/operations/store/store_read.h"
+#include "admin/recovery/recovery-private.h"
+
+static int take_content(void *ctx, struct ph_bytes bytes, struct ph_error *err)
+{
+    (void)err;
+    ph_buf_bytes(ctx, bytes);
+    return PH_OK;
+}
+
+int ph_recovery_ask(struct ph_recovery_run *run, json_t *arguments, const struct ph_buf *content,
+                    struct ph_buf *out, json_t **out_answer)
+{
+    const struct ph_admin_peer *live = &run->recovery->live;
+    const struct ph_admin_sink sink = {out, NULL, take_content};
+    const size_t len = content == NULL ? 0 : content->len;
+    struct ph_spool spool;
+    json_t *answer = NULL;
+    ph_spool_init(&spool, "", len + 1, len + 1);
+    json_object_set_new(arguments, "dry-run", json_boolean(run->recovery->is_dry));
+    int result = content == NULL ? PH_OK : ph_spool_write(&spool, ph_buf_view(content), run->err);
+    if (result == PH_OK) {
+        result =
+            live->ask(live->ctx, "mirror recover", json_incref(arguments), content == NULL ? NULL : &spool,
+                      out == NULL ? NULL : &sink, out_answer == NULL ? &answer : out_answer, run->err);
+    }
+    json_decref(arguments);
+    json_decref(answer);
+    ph_spool_fini(&spool);
+    return result;
+}
+
+int ph_recovery_note(struct ph_recovery_run *run)
+{
+    const int result =
+        run->recovered.len == 0 || run->recovery->is_dry
+            ? PH_OK
+            : ph_recovery_ask(run, json_pack("{s:s}", "step", "note"), &run->recovered, NULL, NULL);
+    ph_buf_clear(&run->recovered);
+    return result;
+}
+
+/* ---- The run ---- */
+
+static int ask_old(void *ctx, struct ph_bytes request, ph_migration_write *write, void *write_ctx,
+                   struct ph_error *err)
+{
+    return ph_migration_answer(ctx, request, write, write_ctx, err);
+}
+
+static int begin(struct ph_recovery_run *run)
+{
+    const struct ph_migration_options options = {.ask = ask_old, .ctx = &run->old};
+    int result = ph_source_info_ask(&options, &run->identity, run->err);
+    if (result == PH_OK) {
+        result =
+            ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "begin", "source", run->identity.identity),
+                            NULL, &run->baseline, NULL);
+    }
+    ph_baseline_sort(&run->baseline);
+    return result;
+}
+
+int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    struct ph_recovery_run run = {.recovery = recovery,
+                                  .old = ph_admin_migration_store(recovery->old, &arena),
+                                  .baseline = PH_BUF(SIZE_MAX),
+                                  .recovered = PH_BUF(SIZE_MAX),
+                                  .states = ph_accounts_states(recovery->old->accounts),
+                                  .added = json_object(),
+                                  .arena = &arena,
+                                  .err = err};
+    int result = begin(&run);
+    result = result == PH_OK && recovery->user != NULL ? ph_recovery_choose(&run) : result;
+    result = result == PH_OK ? ph_recovery_mail(&run) : result;
+    result = result == PH_OK ? ph_recovery_queue(&run) : result;
+    result = result == PH_OK ? ph_recovery_changes(&run) : result;
+    json_decref(run.added);
+    ph_buf_fini(&run.baseline);
+    ph_buf_fini(&run.recovered);
+    ph_arena_fini(&arena);
+    return result;
+}

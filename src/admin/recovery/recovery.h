@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Recovers the mail that only a former primary has. A message is missing if its id is not in the baseline of the live store
+ * (migrate/store/baseline.h), so moves and deletions on either side do not matter. Recovered ids join the baseline.
+ *
+ * It reads the list of message ids of every mailbox, and the content of missing messages only. Threads: one. Blocking.
+ */
+#ifndef PH_ADMIN_RECOVERY_H
+#define PH_ADMIN_RECOVERY_H
+
+#include "admin/account/account_inventory.h"
+
+struct ph_recovery {
+    const struct ph_admin *old; /* open in this process */
+    struct ph_admin_peer old_peer;
+    struct ph_admin_peer live;
+    bool is_dry; /* the callbacks report what would be done */
+    /* Both or neither: the old account USER is the live account INTO. The live store remembers that. */
+    const char *user;
+    const char *into;
+    void *ctx;
+    void (*user_added)(void *ctx, const char *user, bool is_in_directory);
+    void (*mailbox_done)(void *ctx, const char *user, const char *mailbox, uint64_t messages);
+    void (*queued)(void *ctx, const char *id);
+    /* A change of the former primary that is not recovered. It may be reported several times, and NAME may be empty. */
+    void (*change)(void *ctx, const char *kind, const char *name, const char *text);
+    void (*problem)(void *ctx, const char *where, const char *text);
+};
+
+/* PH_EINVALID: the old store is not the former primary of the live one. */
+int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err) PH_MUST_USE;
+
+#endif

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Finds the live account of an old one. The step "account" (admin/operations/mail/recover.h) decides who is the same person. */
+#include "admin/account/account_restore.h"
+#include "admin/recovery/recovery-private.h"
+#include "auth/address.h"
+#include "auth/identity.h"
+#include "store/account/user.h"
+
+const char *ph_recovery_text(struct ph_recovery_run *run, const json_t *object, const char *name)
+{
+    const char *text = json_string_value(json_object_get(object, name));
+    return text == NULL ? NULL : ph_arena_strdup(run->arena, ph_bytes_str(text));
+}
+
+/* *OUT_ROW has no name if the old store has no such user. */
+static int locate(struct ph_recovery_run *run, struct ph_bytes key, const char *into,
+                  struct ph_user_row *out_row, struct ph_recovery_account *out)
+{
+    struct ph_bytes name = {0};
+    json_t *answer = NULL;
+    *out_row = (struct ph_user_row){0};
+    int result = ph_identity_find(run->states, key, run->arena, &name)
+                     ? ph_store_user_get(run->old.db, name, run->arena, out_row, run->err)
+                     : PH_ENOTFOUND;
+    *out = (struct ph_recovery_account){.old_name = ph_arena_strdup(run->arena, name)};
+    if (result != PH_OK && result != PH_ENOTFOUND) {
+        return result;
+    }
+    out_row->name = result == PH_OK ? name : PH_BYTES("");
+    const char *entry =
+        ph_bytes_eq(out_row->alg, PH_BYTES("ldap")) ? ph_arena_strdup(run->arena, out_row->password) : "";
+    result = ph_recovery_ask(run,
+                             json_pack("{s:s, s:s, s:s, s:s, s:s*}", "step", "account", "key",
+                                       ph_arena_strdup(run->arena, key), "name", out->old_name, "entry",
+                                       entry, "user", into),
+                             NULL, NULL, &answer);
+    out->user = ph_recovery_text(run, answer, "user");
+    out->is_removed = json_is_true(json_object_get(answer, "removed"));
+    out->is_new = json_is_true(json_object_get(answer, "new")) && out_row->name.len > 0;
+    json_decref(answer);
+    return result;
+}
+
+int ph_recovery_locate(struct ph_recovery_run *run, struct ph_bytes key,
+                       struct ph_recovery_account *out_account)
+{
+    struct ph_user_row row;
+    const int result =
+        locate(run, key, ph_bytes_eq(key, run->chosen) ? run->recovery->into : NULL, &row, out_account);
+    if (out_account->is_new && json_object_get(run->added, out_account->old_name) != NULL) {
+        out_account->user = out_account->old_name;
+    }
+    return result;
+}
+
+int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
+                        struct ph_recovery_account *out_account)
+{
+    const struct ph_recovery *recovery = run->recovery;
+    int result = ph_recovery_locate(run, key, out_account);
+    if (result != PH_OK || out_account->user != NULL || !out_account->is_new) {
+        return result;
+    }
+    const char *name = out_account->old_name;
+    const struct ph_account_restore restore = {.user = name,
+                                               .backup_user = name,
+                                               .is_dry = recovery->is_dry,
+                                               .spool_directory = run->old.spool_directory,
+                                               .live = recovery->live};
+    struct ph_user_row row = {0};
+    json_t *settings = json_object();
+    json_t *answer = NULL;
+    result = ph_store_user_get(run->old.db, ph_bytes_str(name), run->arena, &row, run->err);
+    if (result == PH_OK) {
+        result = ph_account_restore_login(&restore, recovery->old, &row, ph_arena_strdup(run->arena, key),
+                                          settings, &answer, run->err);
+    }
+    if (result == PH_OK && !json_is_true(json_object_get(answer, "exists"))) {
+        out_account->user = name;
+        json_object_set_new(run->added, name, json_true());
+        recovery->user_added(recovery->ctx, name, ph_bytes_eq(row.alg, PH_BYTES("ldap")));
+    }
+    json_decref(settings);
+    json_decref(answer);
+    return result;
+}
+
+int ph_recovery_choose(struct ph_recovery_run *run)
+{
+    struct ph_recovery_account account;
+    struct ph_bytes name = {0};
+    int result = ph_address_canonical(ph_bytes_str(run->recovery->user), run->arena, &name, run->err);
+    if (result == PH_OK && !ph_identity_is_vacant(run->states, name)) {
+        result = ph_store_user_check(run->old.db, name, run->err);
+    }
+    if (result == PH_ENOTFOUND) {
+        return ph_fail(run->err, result, "the old store has no user %.120s", run->recovery->user);
+    }
+    run->chosen = ph_identity_latest(run->states, name, run->arena);
+    return result == PH_OK ? ph_recovery_locate(run, run->chosen, &account) : result;
+}
+
+const char *ph_recovery_advice(struct ph_recovery_run *run, const struct ph_recovery_account *account)
+{
+    return ph_arena_printf(
+        run->arena,
+        "%s %s; add an account for that person if there is none, and repeat this command with `--user %s --into NAME`",
+        account->old_name, account->is_removed ? "was removed here" : "is another account here, or none",
+        account->old_name);
+}
+
+bool ph_recovery_is_local_error(int result)
+{
+    return result == PH_ENOTFOUND || result == PH_EINVALID || result == PH_ECONFLICT || result == PH_ECORRUPT;
+}

@@ -1,0 +1,237 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Describes the changes that are not recovered in the terms of the commands that make them. */
+#include "admin/account/rule_types.h"
+#include "admin/recovery/recovery-private.h"
+#include "auth/account_state_rows.h"
+#include "auth/holds.h"
+#include "auth/identity.h"
+#include "store/account/user.h"
+
+struct describing {
+    struct ph_recovery_run *run;
+    struct ph_buf live_users;
+};
+
+static const char *text_of(const struct ph_recovery_run *run, struct ph_bytes bytes)
+{
+    return ph_arena_strdup(run->arena, bytes);
+}
+
+static void report(void *ctx, const char *kind, const char *name, const char *text)
+{
+    const struct ph_recovery *recovery = ((const struct describing *)ctx)->run->recovery;
+    recovery->change(recovery->ctx, kind, name, text);
+}
+
+static const char *verb_of(const struct ph_flat_row *old, const struct ph_flat_row *live)
+{
+    const char *verb = live == NULL ? "added" : "changed";
+    return old == NULL ? "removed" : verb;
+}
+
+static int read_live_table(void *ctx, const char *table, struct ph_buf *out, struct ph_error *err)
+{
+    (void)err; /* it is the run's */
+    struct describing *d = ctx;
+    const int result =
+        ph_recovery_ask(d->run, json_pack("{s:s, s:s}", "step", "table", "table", table), NULL, out, NULL);
+    if (strcmp(table, "user") == 0) {
+        ph_buf_bytes(&d->live_users, ph_buf_view(out));
+    }
+    return result;
+}
+
+/* ---- Users ---- */
+
+/* A row starts with the name, and then has the password and its algorithm. */
+static bool has_same_password(const struct describing *d, const struct ph_flat_row *old, const char *user)
+{
+    for (struct ph_bytes rest = ph_buf_view(&d->live_users); rest.len > 0;) {
+        struct ph_flat_row row = {0};
+        if (ph_flat_row_decode(ph_flat_row_take(&rest), "ttt", &row, NULL) == PH_OK &&
+            ph_bytes_eq(row.at[0].bytes, ph_bytes_str(user))) {
+            return ph_bytes_eq(row.at[1].bytes, old->at[1].bytes) &&
+                   ph_bytes_eq(row.at[2].bytes, old->at[2].bytes);
+        }
+    }
+    return false;
+}
+
+static bool is_in_directory(const struct ph_flat_row *row)
+{
+    return ph_bytes_eq(row->at[1].bytes, PH_BYTES("ldap")) || ph_bytes_eq(row->at[2].bytes, PH_BYTES("ldap"));
+}
+
+/* Reports the removal of the account that has NAME here. A rename is reported with the row of the new name. */
+static int describe_removal(struct describing *d, const char *name, bool is_reused)
+{
+    struct ph_recovery_run *run = d->run;
+    struct ph_bytes present = {0};
+    json_t *answer = NULL;
+    const int result = ph_recovery_ask(
+        run, json_pack("{s:s, s:s, s:I}", "step", "holder", "name", name, "at", (json_int_t)INT64_MAX), NULL,
+        NULL, &answer);
+    const struct ph_bytes key = ph_bytes_str(ph_recovery_text(run, answer, "key"));
+    json_decref(answer);
+    if (result == PH_OK && (ph_identity_was_removed(run->states, key, run->arena) ||
+                            (!is_reused && (!ph_identity_find(run->states, key, run->arena, &present) ||
+                                            ph_bytes_eq(present, ph_bytes_str(name)))))) {
+        report(d, "user", name, "removed");
+    }
+    return result;
+}
+
+static int describe_user(struct describing *d, const struct ph_flat_row *old, const struct ph_flat_row *live)
+{
+    struct ph_recovery_run *run = d->run;
+    const char *name = text_of(run, (old != NULL ? old : live)->at[0].bytes);
+    struct ph_recovery_account account;
+    int result = live != NULL ? describe_removal(d, name, old != NULL) : PH_OK;
+    /* Additions and renames in the directory apply here too. */
+    if (result != PH_OK || old == NULL || (is_in_directory(old) && (live == NULL || is_in_directory(live)))) {
+        return result;
+    }
+    const struct ph_bytes key = ph_identity_key(run->states, ph_bytes_str(name), run->arena);
+    result = ph_recovery_locate(run, key, &account);
+    if (result != PH_OK || account.is_removed || json_object_get(run->added, name) != NULL) {
+        return result;
+    }
+    if (account.user == NULL) {
+        report(d, "user", name,
+               account.is_new ? "added" : "added; the address belongs to another account here");
+        return PH_OK;
+    }
+    if (strcmp(account.user, name) != 0 &&
+        ph_account_state_get(run->states, PH_ACCOUNT_NAME, key, NULL, NULL)) {
+        report(d, "user", account.user, ph_arena_printf(run->arena, "renamed to %s", name));
+    }
+    if (!has_same_password(d, old, account.user)) {
+        report(d, "password of", account.user, "changed");
+    }
+    return PH_OK;
+}
+
+/* ---- Mappings, states and rules ---- */
+
+/* A row has the local part, the domain, and the target after its type and a colon. */
+static void describe_mapping(struct describing *d, const struct ph_flat_row *row, const char *verb)
+{
+    const struct ph_recovery_run *run = d->run;
+    const struct ph_bytes mapping = row->at[2].bytes;
+    const size_t colon = ph_bytes_find(mapping, ':');
+    const bool has_type = colon < mapping.len;
+    report(d, has_type ? text_of(run, ph_bytes_first(mapping, colon)) : "alias",
+           ph_arena_printf(run->arena, "%s@%s to %s", text_of(run, row->at[0].bytes),
+                           text_of(run, row->at[1].bytes),
+                           text_of(run, has_type ? ph_bytes_from(mapping, colon + 1) : mapping)),
+           verb);
+}
+
+static void describe_rule(struct describing *d, enum ph_account_state kind, struct ph_bytes name,
+                          const char *verb)
+{
+    const struct ph_recovery_run *run = d->run;
+    const struct ph_rule_job job = {run->recovery->old, run->arena, run->err};
+    const struct ph_rule_type *type = ph_rule_type_of(kind);
+    const size_t tab = ph_bytes_find(name, '\t');
+    struct ph_rule rule = {ph_bytes_first(name, tab), ph_bytes_from(name, tab + 1)};
+    rule.value = ph_rule_get(job.admin->accounts, kind, rule.subject, rule.key, run->arena);
+    const char *fields = "";
+    for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
+        const struct ph_bytes term = ph_rule_term(&rule, part);
+        if (type->fields[part].name != NULL && term.len > 0) {
+            fields = ph_arena_printf(run->arena, "%s%s%s %s", fields, part == 0 ? "" : ", ",
+                                     type->fields[part].name, text_of(run, ph_rule_name_of(&job, term)));
+        }
+    }
+    report(d, ph_arena_printf(run->arena, "%s rule", type->command),
+           ph_arena_printf(run->arena, "(%s)", fields), verb);
+}
+
+static void describe_hold(struct describing *d, struct ph_bytes name, const char *verb)
+{
+    const struct ph_recovery_run *run = d->run;
+    const struct ph_bytes subject = ph_bytes_first(name, ph_bytes_find(name, '\t'));
+    report(d, "legal hold on", text_of(run, ph_hold_name(run->states, subject, run->arena)),
+           strcmp(verb, "added") == 0 ? "ADDED; repeat `hold add` now" : verb);
+}
+
+/* The states that are not named here are bookkeeping of renames, removals and ACLs. */
+static int describe_state(struct describing *d, enum ph_account_state state, struct ph_bytes name,
+                          const char *verb)
+{
+    struct ph_recovery_run *run = d->run;
+    struct ph_recovery_account account;
+    if (state == PH_DOMAIN_SUSPENDED) {
+        report(d, "domain", text_of(run, ph_bytes_from(name, 1)),
+               strcmp(verb, "added") == 0 ? "SUSPENDED; repeat `domain suspend` now" : "resumed");
+        return PH_OK;
+    }
+    const bool is_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_CLOSED;
+    if (!is_access && state != PH_ACCOUNT_LIMITS && state != PH_ACCOUNT_SHARED) {
+        return PH_OK;
+    }
+    int result = ph_store_user_check(run->old.db, name, run->err);
+    result = result == PH_OK
+                 ? ph_recovery_locate(run, ph_identity_key(run->states, name, run->arena), &account)
+                 : result;
+    /* A missing account is listed itself. */
+    if (result != PH_OK || account.is_removed || (!is_access && account.user == NULL)) {
+        return result == PH_ENOTFOUND ? PH_OK : result;
+    }
+    const char *user = account.user != NULL ? account.user : account.old_name;
+    const bool is_set = ph_account_state_get(run->states, state, name, NULL, NULL);
+    const bool has_left = ph_account_state_get(run->states, PH_ACCOUNT_CLOSED, name, NULL, NULL);
+    if (!is_access) {
+        report(d, state == PH_ACCOUNT_LIMITS ? "login limits of" : "shared mailbox", user, verb);
+    } else if (!is_set) {
+        report(d, "user", user, "resumed");
+    } else if (account.user == NULL) {
+        report(d, "user", user, "SUSPENDED; it has no account here yet");
+    } else if (strcmp(verb, "added") == 0) {
+        report(d, "user", user,
+               has_left ? "LEFT; repeat `user leave` now"
+                        : "SUSPENDED or LOCKED DOWN; repeat `user suspend` or `user lockdown` now");
+    }
+    return PH_OK;
+}
+
+static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
+                    const struct ph_flat_row *live)
+{
+    struct describing *d = ctx;
+    const struct ph_flat_row *row = old != NULL ? old : live;
+    enum ph_account_state state = PH_ACCOUNT_HOLDERS;
+    struct ph_bytes name = {0};
+    if (strcmp(table, "user") == 0) {
+        return describe_user(d, old, live);
+    }
+    if (strcmp(table, "rrt") == 0) {
+        describe_mapping(d, row, verb_of(old, live));
+    } else if (ph_account_state_row_parse(row->at[1].bytes, &state, &name) && state == PH_RULE_HOLD) {
+        describe_hold(d, name, verb_of(old, live));
+    } else if (state == PH_RULE_SUPPORT) {
+        name = ph_bytes_first(name, ph_bytes_find(name, '\t'));
+        (void)ph_identity_find(d->run->states, name, d->run->arena, &name);
+        report(d, "support grant on", text_of(d->run, name), verb_of(old, live));
+    } else if (state == PH_RULE_ADMINISTRATOR || state == PH_ACCOUNT_SECOND_FACTOR) {
+        (void)ph_identity_find(d->run->states, name, d->run->arena, &name);
+        report(d, state == PH_RULE_ADMINISTRATOR ? "role of" : "second factor of", text_of(d->run, name),
+               verb_of(old, live));
+    } else if (ph_account_state_is_rule(state)) {
+        describe_rule(d, state, name, verb_of(old, live));
+    } else {
+        return describe_state(d, state, name, verb_of(old, live));
+    }
+    return PH_OK;
+}
+
+int ph_recovery_changes(struct ph_recovery_run *run)
+{
+    struct describing d = {run, PH_BUF(SIZE_MAX)};
+    const struct ph_baseline_comparison comparison = {&run->baseline, &run->old, read_live_table,
+                                                      report,         describe,  &d};
+    const int result = ph_baseline_compare(&comparison, run->err);
+    ph_buf_wipe(&d.live_users);
+    return result;
+}

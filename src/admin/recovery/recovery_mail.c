@@ -1,0 +1,280 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Recovers the messages of each account. Accounts are matched by identity and mailboxes by id, so both may have been renamed on
+ * either side. The ids of an account's recovered messages are recorded when it is done. After an interruption before that, the import
+ * records of each mailbox prevent duplicates.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "admin/account/account_restore.h"
+#include "admin/recovery/recovery-private.h"
+#include "auth/identity.h"
+#include "mailbox/maildrop/listing.h"
+#include "mailbox/name.h"
+#include "mailbox/separator.h"
+#include "mailbox/tree/subscriptions.h"
+#include "store/account/user.h"
+
+enum { PART_MESSAGES = 1024 };
+
+static const struct ph_access administrator = {.is_administrator = true};
+
+struct missing {
+    uint64_t uid; /* first, for compare_uids */
+    struct ph_uuid id;
+    bool has_failed;
+};
+
+struct folder {
+    struct ph_mailbox mailbox;
+    PH_ARRAY(struct missing) missing; /* by UID */
+    bool is_subscribed;
+};
+
+struct account {
+    struct ph_recovery_run *run;
+    struct ph_account_restore restore;
+    PH_ARRAY(struct folder) folders; /* that have missing messages */
+    struct folder *folder;           /* being copied */
+    uint64_t recovered;              /* of that folder */
+    uint64_t accounted;              /* of its missing messages: stored or reported */
+    json_t *live_names;              /* by mailbox id */
+    struct ph_arena arena;
+};
+
+static int compare_uids(const void *one, const void *other)
+{
+    const uint64_t a = *(const uint64_t *)one;
+    const uint64_t b = *(const uint64_t *)other;
+    return (a > b) - (a < b);
+}
+
+/* ---- Finding missing messages ---- */
+
+static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
+{
+    struct account *a = ctx;
+    const struct ph_recovery_run *run = a->run;
+    struct folder folder = {.mailbox = *mailbox};
+    struct ph_pop3_entry *entries = NULL;
+    size_t count = 0;
+    int result =
+        ph_listing_read(run->old.mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, NULL, NULL, run->err);
+    for (size_t i = 0; result == PH_OK && i < count; i++) {
+        const struct ph_uuid *id = &entries[i].message_id;
+        struct ph_message message = {0};
+        if (!ph_baseline_has(&run->baseline, PH_BASELINE_MESSAGE, ph_baseline_name(id))) {
+            result = ph_message_get(run->old.mailboxes, &administrator, mailbox, id, &message, run->err);
+            ph_array_push(&folder.missing, (struct missing){message.uid, *id, true});
+        }
+    }
+    free(entries);
+    if (folder.missing.count > 0) {
+        qsort(folder.missing.items, folder.missing.count, sizeof(struct missing), compare_uids);
+        folder.mailbox.user = ph_bytes_str(a->restore.backup_user);
+        folder.mailbox.name = ph_arena_bytes(&a->arena, mailbox->name);
+        ph_array_push(&a->folders, folder);
+    }
+    return result;
+}
+
+static int note_subscription(struct ph_bytes name, void *ctx)
+{
+    struct account *a = ctx;
+    for (size_t i = 0; i < a->folders.count; i++) {
+        a->folders.items[i].is_subscribed |= ph_bytes_eq(a->folders.items[i].mailbox.name, name);
+    }
+    return 0;
+}
+
+/* ---- The account in the live store ---- */
+
+/* Mail of an account that was removed here is unwanted, and therefore no problem. */
+static void report_stranded(struct account *a, const struct ph_recovery_account *found)
+{
+    const struct ph_recovery *recovery = a->run->recovery;
+    const char *advice = ph_recovery_advice(a->run, found);
+    size_t count = 0;
+    for (size_t i = 0; i < a->folders.count; i++) {
+        count += a->folders.items[i].missing.count;
+    }
+    const char *amount = ph_arena_printf(&a->arena, "%zu message%s", count, count == 1 ? "" : "s");
+    if (found->is_removed) {
+        recovery->change(recovery->ctx, "mail of", found->old_name,
+                         ph_arena_printf(&a->arena, "%s: %s", amount, advice));
+    } else {
+        recovery->problem(recovery->ctx, found->old_name,
+                          ph_arena_printf(&a->arena, "%s not recovered: %s", amount, advice));
+    }
+}
+
+/* Sets restore.user, or reports that the person has no account in the live store. */
+static int find_user(struct account *a)
+{
+    struct ph_recovery_run *run = a->run;
+    const struct ph_bytes key = ph_identity_key(run->states, ph_bytes_str(a->restore.backup_user), &a->arena);
+    struct ph_recovery_account found;
+    const int result = ph_recovery_provide(run, key, &found);
+    if (result == PH_OK && found.user == NULL) {
+        report_stranded(a, &found);
+    }
+    a->restore.user = found.user;
+    a->restore.is_user_missing = found.is_new && run->recovery->is_dry;
+    return result != PH_OK || found.user == NULL || a->restore.is_user_missing
+               ? result
+               : ph_recovery_ask(run, json_pack("{s:s, s:s}", "step", "mailboxes", "user", found.user), NULL,
+                                 NULL, &a->live_names);
+}
+
+/* ---- Copying ---- */
+
+static void on_stored(void *ctx, uint64_t uid)
+{
+    struct account *a = ctx;
+    const struct folder *folder = a->folder;
+    a->accounted++;
+    struct missing *found =
+        bsearch(&uid, folder->missing.items, folder->missing.count, sizeof *found, compare_uids);
+    if (found != NULL) {
+        found->has_failed = false;
+    }
+}
+
+static void on_part(void *ctx, const char *name, const struct ph_account_restore_counts *counts)
+{
+    (void)name;
+    ((struct account *)ctx)->recovered += counts->restored;
+}
+
+static void on_problem(void *ctx, const char *where, const char *text)
+{
+    struct account *a = ctx;
+    const struct ph_recovery *recovery = a->run->recovery;
+    a->accounted++;
+    recovery->problem(recovery->ctx, ph_arena_printf(&a->arena, "%s %s", a->restore.backup_user, where),
+                      text);
+}
+
+static const char *shown_name(struct account *a, struct ph_bytes name)
+{
+    struct ph_buf shown = PH_BUF(SIZE_MAX);
+    ph_mailbox_name_format(name, ph_mailboxes_separator(a->run->old.mailboxes), &shown);
+    const char *text = ph_arena_strdup(&a->arena, ph_buf_view(&shown));
+    ph_buf_fini(&shown);
+    return text;
+}
+
+static int recover_folder(struct account *a, struct folder *folder)
+{
+    const struct ph_recovery *recovery = a->run->recovery;
+    const struct ph_mailbox *mailbox = &folder->mailbox;
+    const char *name = ph_arena_strdup(&a->arena, mailbox->name);
+    char id[PH_UUID_TEXT_LEN + 1];
+    ph_uuid_format(&mailbox->id, id);
+    const char *live_name = json_string_value(json_object_get(a->live_names, id));
+    struct ph_account_restore_part part = {
+        .mailbox = json_pack("{s:s, s:s, s:b}", "name", name, "shown", shown_name(a, mailbox->name),
+                             "subscribed", folder->is_subscribed),
+        .uids = json_array(),
+        .into = live_name != NULL ? live_name : name,
+        .origin =
+            ph_uuid_from_name(ph_bytes_str(a->run->identity.identity), ph_bytes_str(id),
+                              ph_bytes_str(ph_arena_printf(&a->arena, "%" PRIu32, mailbox->uid_validity))),
+        .stored = on_stored,
+    };
+    int result = PH_OK;
+    a->folder = folder;
+    a->recovered = 0;
+    a->accounted = 0;
+    for (size_t i = 0; result == PH_OK && i < folder->missing.count; i++) {
+        json_array_append_new(part.uids, json_integer((json_int_t)folder->missing.items[i].uid));
+        if (json_array_size(part.uids) == PART_MESSAGES || i + 1 == folder->missing.count) {
+            result = ph_account_restore_part(&a->restore, &part, a->run->err);
+            json_array_clear(part.uids);
+        }
+    }
+    if (result == PH_OK && !recovery->is_dry && a->accounted < folder->missing.count) {
+        on_problem(a, shown_name(a, mailbox->name), "the content of some messages is missing");
+    }
+    if (a->recovered > 0) {
+        recovery->mailbox_done(recovery->ctx, a->restore.user, shown_name(a, ph_bytes_str(part.into)),
+                               a->recovered);
+    }
+    json_decref(part.mailbox);
+    json_decref(part.uids);
+    return result;
+}
+
+static int recover_folders(struct account *a)
+{
+    struct ph_recovery_run *run = a->run;
+    const char *user = a->restore.backup_user;
+    int result = ph_subscription_list(run->old.mailboxes, &administrator, ph_bytes_str(user),
+                                      note_subscription, a, run->err);
+    result = result == PH_OK ? find_user(a) : result;
+    for (size_t i = 0; result == PH_OK && a->restore.user != NULL && i < a->folders.count; i++) {
+        const struct folder *folder = &a->folders.items[i];
+        result = recover_folder(a, &a->folders.items[i]);
+        for (size_t k = 0; k < folder->missing.count; k++) {
+            if (!folder->missing.items[k].has_failed) {
+                ph_baseline_put(&run->recovered, PH_BASELINE_MESSAGE,
+                                ph_baseline_name(&folder->missing.items[k].id));
+            }
+        }
+    }
+    return result;
+}
+
+static int recover_account(struct ph_recovery_run *run, struct ph_bytes user)
+{
+    const struct ph_recovery *recovery = run->recovery;
+    struct account a = {.run = run};
+    ph_arena_init(&a.arena, 0);
+    a.restore = (struct ph_account_restore){
+        .backup_user = ph_arena_strdup(&a.arena, user),
+        .is_dry = recovery->is_dry,
+        .spool_directory = run->old.spool_directory,
+        .backup = recovery->old_peer,
+        .live = recovery->live,
+        .ctx = &a,
+        .mailbox_done = on_part,
+        .problem = on_problem,
+    };
+    int result = ph_mailbox_list(run->old.mailboxes, &administrator, user, note_folder, &a, run->err);
+    result = result == PH_OK && a.folders.count > 0 ? recover_folders(&a) : result;
+    if (ph_recovery_is_local_error(result)) {
+        recovery->problem(recovery->ctx, a.restore.backup_user, run->err->text);
+        result = PH_OK;
+    }
+    result = result == PH_OK ? ph_recovery_note(run) : result;
+    for (size_t i = 0; i < a.folders.count; i++) {
+        ph_array_fini(&a.folders.items[i].missing);
+    }
+    ph_array_fini(&a.folders);
+    json_decref(a.live_names);
+    ph_arena_fini(&a.arena);
+    return result;
+}
+
+int ph_recovery_mail(struct ph_recovery_run *run)
+{
+    struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
+    struct ph_buf after = PH_BUF(SIZE_MAX);
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS) {
+        ph_arena_reset(&arena);
+        result = ph_store_user_page(run->old.db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena,
+                                    &page, run->err);
+        for (size_t i = 0; result == PH_OK && i < page.count; i++) {
+            result = recover_account(run, page.list[i]);
+            ph_buf_clear(&after);
+            ph_buf_bytes(&after, page.list[i]);
+        }
+    }
+    ph_buf_fini(&after);
+    ph_arena_fini(&arena);
+    return result;
+}

@@ -1,0 +1,232 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "admin/tasks/tasks.h"
+
+#include <stdlib.h>
+
+#include "admin/tasks/schedule.h"
+#include "admin/tasks/tasks-private.h"
+#include "base/mem.h"
+#include "task/repair/scrub_parts.h"
+
+enum {
+    OPEN_MAX = 100, /* who submits more has a loop somewhere */
+    HISTORY_MAX = 200,
+};
+/* Long enough to look up last month's work. */
+static const int64_t HISTORY_MS = INT64_C(31) * 24 * 3600 * 1000;
+
+/* ---- Life ---- */
+
+int ph_tasks_new(const struct ph_tasks_options *options, struct ph_tasks **out_tasks, struct ph_error *err)
+{
+    struct ph_tasks *tasks = ph_zalloc(sizeof *tasks);
+    tasks->options = *options;
+    tasks->options.running_max = options->running_max == 0                     ? 1
+                                 : options->running_max > PH_TASKS_RUNNING_MAX ? PH_TASKS_RUNNING_MAX
+                                                                               : options->running_max;
+    tasks->db = options->admin->db;
+    tasks->clock = options->admin->clock;
+    tasks->log = options->admin->log;
+    tasks->node = (struct ph_node){.id = ph_uuid_gen_next(options->ids),
+                                   .ids = options->ids,
+                                   .db = tasks->db,
+                                   .clock = tasks->clock,
+                                   .log = tasks->log,
+                                   .retries = ph_retries_new(tasks->log)};
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_mutex_init(&tasks->lock, NULL);
+    pthread_cond_init(&tasks->changed, &attributes);
+    pthread_condattr_destroy(&attributes);
+    int errnum = pthread_create(&tasks->keeper, NULL, ph_tasks_keep, tasks);
+    if (errnum != 0) {
+        ph_retries_free(&tasks->node.retries);
+        pthread_cond_destroy(&tasks->changed);
+        pthread_mutex_destroy(&tasks->lock);
+        free(tasks);
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errnum, "cannot start the task manager thread");
+    }
+    *out_tasks = tasks;
+    return PH_OK;
+}
+
+void ph_tasks_stop(struct ph_tasks *tasks)
+{
+    pthread_mutex_lock(&tasks->lock);
+    tasks->is_stopping = true;
+    tasks->has_news = true;
+    for (unsigned i = 0; i < tasks->options.running_max; i++) {
+        if (tasks->slots[i].run != NULL) {
+            ph_task_run_end_early(tasks->slots[i].run);
+        }
+    }
+    pthread_cond_signal(&tasks->changed);
+    pthread_mutex_unlock(&tasks->lock);
+}
+
+bool ph_tasks_are_stopping(struct ph_tasks *tasks)
+{
+    pthread_mutex_lock(&tasks->lock);
+    bool is_stopping = tasks->is_stopping;
+    pthread_mutex_unlock(&tasks->lock);
+    return is_stopping;
+}
+
+void ph_tasks_free(struct ph_tasks **tasks_ptr)
+{
+    struct ph_tasks *tasks = *tasks_ptr;
+    *tasks_ptr = NULL;
+    if (tasks == NULL) {
+        return;
+    }
+    ph_tasks_stop(tasks);
+    pthread_join(tasks->keeper, NULL);
+    ph_retries_stop(tasks->node.retries);
+    ph_retries_free(&tasks->node.retries);
+    pthread_cond_destroy(&tasks->changed);
+    pthread_mutex_destroy(&tasks->lock);
+    free(tasks);
+}
+
+void ph_tasks_look(struct ph_tasks *tasks)
+{
+    pthread_mutex_lock(&tasks->lock);
+    tasks->has_news = true;
+    pthread_cond_signal(&tasks->changed);
+    pthread_mutex_unlock(&tasks->lock);
+}
+
+/* ---- For others ---- */
+
+/* Says when it was done last: of that its schedule and the figures speak, whatever else was done since. */
+static bool is_last_of_its_kind(const struct ph_task_row *rows, const struct ph_task_row *row)
+{
+    if (row->state != PH_TASK_COMPLETED || !ph_schedule_has(row->operation, row->arguments)) {
+        return false;
+    }
+    struct ph_scrub_part part;
+    if (ph_scrub_part_parse(row->arguments, &part)) {
+        return part.round_ms >= ph_scrub_completed_round(rows, row->operation);
+    }
+    for (const struct ph_task_row *other = rows; other != NULL; other = other->next) {
+        if (other->state == PH_TASK_COMPLETED && ph_bytes_eq(other->operation, row->operation) &&
+            ph_bytes_eq(other->arguments, row->arguments) && other->ended_ms > row->ended_ms) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Adds to PLAN that what is too old or too much of the history goes. PH_ELIMIT: too much waits. */
+static int make_room(struct ph_tasks *tasks, struct ph_plan *plan, struct ph_error *err)
+{
+    struct ph_task_row *rows = NULL;
+    int result = ph_store_task_list(tasks->db, plan->arena, &rows, err);
+    unsigned open = 0;
+    unsigned ended = 0;
+    for (const struct ph_task_row *row = rows; row != NULL; row = row->next) {
+        open += ph_task_row_has_ended(row) ? 0 : 1;
+        ended += ph_task_row_has_ended(row) ? 1 : 0;
+    }
+    if (result == PH_OK && open >= OPEN_MAX) {
+        return ph_fail(err, PH_ELIMIT, "too many tasks: %u are already queued", open);
+    }
+    for (const struct ph_task_row *row = rows; result == PH_OK && row != NULL; row = row->next) {
+        bool is_old = ph_tasks_now_ms(tasks) - row->ended_ms > HISTORY_MS;
+        if (ph_task_row_has_ended(row) && (is_old || ended >= HISTORY_MAX) &&
+            !is_last_of_its_kind(rows, row)) {
+            ph_store_task_remove(plan, &row->id);
+            ended--;
+        }
+    }
+    return result;
+}
+
+int ph_tasks_submit(struct ph_tasks *tasks, const char *operation, const json_t *arguments,
+                    struct ph_uuid *out_id, struct ph_error *err)
+{
+    int result = ph_admin_rehearse(tasks->options.admin, operation, arguments, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    char *text = json_dumps(arguments, JSON_COMPACT);
+    if (text == NULL) {
+        return ph_fail(err, PH_EINVALID, "expected an object of arguments");
+    }
+    struct ph_scrub_part part;
+    const bool is_for_any_server = ph_scrub_part_parse(ph_bytes_str(text), &part);
+    const struct ph_task_row row = {
+        .id = ph_uuid_gen_next(tasks->options.ids),
+        .operation = ph_bytes_str(operation),
+        .arguments = ph_bytes_str(text),
+        .submitted_from = ph_bytes_str(tasks->options.hostname),
+        .state = PH_TASK_WAITING,
+        .node = tasks->node.id,
+        .heartbeat_ms = is_for_any_server ? 0 : ph_tasks_now_ms(tasks),
+    };
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    result = make_room(tasks, &plan, err);
+    if (result == PH_OK) {
+        ph_store_task_put(&plan, &row);
+        result = ph_db_apply(tasks->db, &plan, err);
+    }
+    ph_arena_fini(&arena);
+    free(text);
+    if (result == PH_OK) {
+        *out_id = row.id;
+        ph_tasks_look(tasks);
+    }
+    return result;
+}
+
+int ph_tasks_forget(struct ph_tasks *tasks, int64_t age_ms, uint64_t *out_count, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct ph_task_row *rows = NULL;
+    const int64_t before_ms = ph_tasks_now_ms(tasks) - age_ms;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    int result = ph_store_task_list(tasks->db, &arena, &rows, err);
+    *out_count = 0;
+    for (const struct ph_task_row *row = rows; result == PH_OK && row != NULL; row = row->next) {
+        if (ph_task_row_has_ended(row) && (int64_t)(ph_uuid_unix_us(&row->id) / 1000) < before_ms &&
+            !is_last_of_its_kind(rows, row)) {
+            ph_store_task_remove(&plan, &row->id);
+            ++*out_count;
+        }
+    }
+    if (result == PH_OK && *out_count > 0) {
+        result = ph_db_apply(tasks->db, &plan, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+char *ph_tasks_information(struct ph_tasks *tasks, const struct ph_uuid *id)
+{
+    char *information = NULL;
+    pthread_mutex_lock(&tasks->lock);
+    for (unsigned i = 0; i < tasks->options.running_max; i++) {
+        const struct ph_task_slot *slot = &tasks->slots[i];
+        if (slot->run != NULL && ph_uuid_eq(&slot->row.id, id)) {
+            information = ph_task_run_information(slot->run);
+        }
+    }
+    pthread_mutex_unlock(&tasks->lock);
+    return information;
+}
+
+const char *ph_tasks_hostname(const struct ph_tasks *tasks)
+{
+    return tasks->options.hostname;
+}
+
+const struct ph_uuid *ph_tasks_process(const struct ph_tasks *tasks)
+{
+    return &tasks->node.id;
+}

@@ -1,0 +1,399 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/cli/output/output.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "app/cli/output/output_account.h"
+#include "app/cli/output/output_overview.h"
+#include "app/cli/output/output_queue.h"
+#include "app/cli/output/output_reports.h"
+#include "app/cli/output/output_sieve.h"
+#include "app/cli/output/output_status.h"
+#include "app/cli/output/output_trace.h"
+#include "app/cli/output/terminal.h"
+#include "base/plural.h"
+
+static bool is_list_of(const struct ph_cli_command *command)
+{
+    return command->output == PH_CLI_OUTPUT_LIST || command->output == PH_CLI_OUTPUT_FINDINGS ||
+           command->output == PH_CLI_OUTPUT_HEALTH || command->output == PH_CLI_OUTPUT_QUEUE ||
+           command->output == PH_CLI_OUTPUT_FILTERED;
+}
+
+void ph_output_begin(struct ph_output *output, const struct ph_cli_call *call, FILE *out, bool is_terminal)
+{
+    bool is_queue = call->command->output == PH_CLI_OUTPUT_QUEUE;
+    bool is_for_people = is_list_of(call->command) && is_terminal && !ph_cli_has(call, PH_CLI_JSON);
+    *output = (struct ph_output){
+        .call = call,
+        .out = out,
+        .is_terminal = is_terminal,
+        .is_table = is_for_people && !is_queue,
+        .is_mailq = is_for_people && is_queue,
+    };
+    output->rows = output->is_table ? json_array() : NULL;
+}
+
+static bool is_json(const struct ph_output *output)
+{
+    return ph_cli_has(output->call, PH_CLI_JSON);
+}
+
+/* Queued mail has text from strangers. Escaping keeps its C1 controls from a terminal. */
+static size_t json_flags(const struct ph_output *output)
+{
+    enum ph_cli_output kind = output->call->command->output;
+    return kind == PH_CLI_OUTPUT_QUEUE || kind == PH_CLI_OUTPUT_QUEUED || kind == PH_CLI_OUTPUT_TRACE ||
+                   kind == PH_CLI_OUTPUT_EVENTS || kind == PH_CLI_OUTPUT_REPORTS
+               ? JSON_ENSURE_ASCII
+               : 0;
+}
+
+/* ---- Released names and values that a terminal shows in plainer words ---- */
+
+const char *ph_output_label(const char *name, char space[PH_OUTPUT_LABEL_BYTES])
+{
+    const char *octets = strstr(name, "octets");
+    if (octets == NULL) {
+        return strcmp(name, "made") == 0 ? "indexed" : name;
+    }
+    (void)snprintf(space, PH_OUTPUT_LABEL_BYTES, "%.*sbytes%s", (int)(octets - name), name,
+                   octets + strlen("octets"));
+    return space;
+}
+
+static void reword_event(json_t *row)
+{
+    static const char *const events[][2] = {
+        {"is there", "present"},
+        {"is there, but POP3 does not show it", "present, but not listed in POP3"},
+        {"is there, but IMAP does not show it", "present, but not listed in IMAP"},
+        {"is not there", "not found"},
+        {"server does not say", "no answer from server"},
+    };
+    for (size_t i = 0; i < sizeof events / sizeof events[0]; i++) {
+        if (ph_bytes_eq(ph_bytes_str(json_string_value(json_object_get(row, "event"))),
+                        ph_bytes_str(events[i][0]))) {
+            json_object_set_new(row, "event", json_string(events[i][1]));
+        }
+    }
+}
+
+/* ---- Lists ---- */
+
+/* The cell of COLUMN as text; NUMBER has room for a number. */
+static const char *cell(const json_t *item, struct ph_bytes column, char number[24])
+{
+    const json_t *value = json_object_getn(item, (const char *)column.ptr, column.len);
+    if (json_is_integer(value)) {
+        snprintf(number, 24, "%lld", (long long)json_integer_value(value));
+        return number;
+    }
+    if (json_is_boolean(value)) {
+        return json_is_true(value) ? "yes" : "no";
+    }
+    const char *text = json_string_value(value);
+    return text == NULL ? "" : text;
+}
+
+static void print_line(const struct ph_output *output, const json_t *item)
+{
+    struct ph_bytes rest = ph_bytes_str(output->call->command->columns);
+    const char *before = "";
+    while (rest.len > 0) {
+        char number[24];
+        const struct ph_bytes text = ph_bytes_str(cell(item, ph_bytes_next_word(&rest), number));
+        fputs(before, output->out);
+        if (rest.len == 0 && output->call->command->ends_with_text) {
+            ph_terminal_put_lines(output->out, text);
+        } else {
+            ph_terminal_put(output->out, text);
+        }
+        before = "\t";
+    }
+    fputc('\n', output->out);
+}
+
+/* How far a long task is: for people, on one line that is written again and again. */
+static void clear_progress(struct ph_output *output)
+{
+    if (output->has_progress) {
+        ph_terminal_clear_line();
+    }
+    output->has_progress = false;
+}
+
+static int print_progress(struct ph_output *output, const json_t *progress)
+{
+    if (isatty(STDERR_FILENO) == 0) {
+        return PH_OK;
+    }
+    const char *name = NULL;
+    json_t *value = NULL;
+    clear_progress(output);
+    output->has_progress = true;
+    json_object_foreach((json_t *)progress, name, value)
+    {
+        char label[PH_OUTPUT_LABEL_BYTES];
+        fprintf(stderr, "%s %lld  ", ph_output_label(name, label), (long long)json_integer_value(value));
+    }
+    return PH_OK;
+}
+
+static int print_item(void *ctx, json_t *item, struct ph_error *err)
+{
+    struct ph_output *output = ctx;
+    const json_t *progress = json_object_get(item, "progress");
+    if (progress != NULL) {
+        return print_progress(output, progress);
+    }
+    clear_progress(output);
+    if (output->is_table) {
+        json_t *row = json_copy(item);
+        reword_event(row);
+        json_array_append_new(output->rows, row);
+        return PH_OK;
+    }
+    if (is_json(output)) {
+        fputs(output->count == 0 ? "[\n" : ",\n", output->out);
+        json_dumpf(item, output->out, JSON_COMPACT | json_flags(output));
+    } else if (output->is_mailq) {
+        ph_output_queue_entry(output->out, item, output->count == 0);
+    } else if (output->call->command->output == PH_CLI_OUTPUT_QUEUE) {
+        ph_output_queue_line(output->out, item);
+    } else {
+        print_line(output, item);
+    }
+    output->count++;
+    return ferror(output->out) == 0
+               ? PH_OK
+               : ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot write to standard output");
+}
+
+/* Characters, as far as a terminal is concerned: octets that do not continue one in UTF-8. */
+static int width_of(const char *text)
+{
+    int width = 0;
+    for (; *text != '\0'; text++) {
+        width += ((unsigned char)*text & 0xC0) != 0x80;
+    }
+    return width;
+}
+
+static void print_padded(FILE *out, const char *text, int width, bool is_last)
+{
+    ph_terminal_put(out, ph_bytes_str(text));
+    if (!is_last) {
+        fprintf(out, "%*s", width - width_of(text) + 2, "");
+    }
+}
+
+static void write_title(struct ph_bytes key, char out[PH_OUTPUT_LABEL_BYTES])
+{
+    char name[PH_OUTPUT_LABEL_BYTES];
+    char label[PH_OUTPUT_LABEL_BYTES];
+    (void)snprintf(name, sizeof name, "%.*s", (int)key.len, (const char *)key.ptr);
+    (void)snprintf(out, PH_OUTPUT_LABEL_BYTES, "%s", ph_output_label(name, label));
+    for (char *at = out; *at != '\0'; at++) {
+        *at = (char)(*at >= 'a' && *at <= 'z' ? *at - ('a' - 'A') : *at);
+    }
+}
+
+void ph_output_table(FILE *out, const char *keys, const json_t *rows)
+{
+    enum { COLUMNS_MAX = 16 };
+    struct ph_bytes names[COLUMNS_MAX];
+    char titles[COLUMNS_MAX][PH_OUTPUT_LABEL_BYTES];
+    int widths[COLUMNS_MAX];
+    size_t columns = 0;
+    struct ph_bytes rest = ph_bytes_str(keys);
+    while (rest.len > 0 && columns < COLUMNS_MAX) {
+        names[columns] = ph_bytes_next_word(&rest);
+        write_title(names[columns], titles[columns]);
+        widths[columns] = width_of(titles[columns]);
+        columns++;
+    }
+    size_t index = 0;
+    const json_t *item = NULL;
+    char number[24];
+    json_array_foreach(rows, index, item)
+    {
+        for (size_t i = 0; i < columns; i++) {
+            int width = width_of(cell(item, names[i], number));
+            widths[i] = width > widths[i] ? width : widths[i];
+        }
+    }
+    for (size_t i = 0; i < columns; i++) {
+        print_padded(out, titles[i], widths[i], i + 1 == columns);
+    }
+    fputc('\n', out);
+    json_array_foreach(rows, index, item)
+    {
+        for (size_t i = 0; i < columns; i++) {
+            print_padded(out, cell(item, names[i], number), widths[i], i + 1 == columns);
+        }
+        fputc('\n', out);
+    }
+}
+
+/* ---- Octets ---- */
+
+static int print_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
+{
+    const struct ph_output *output = ctx;
+    if (fwrite(octets.ptr, 1, octets.len, output->out) != octets.len) {
+        return ph_fail_errno(err, PH_EUNAVAILABLE, errno, "cannot write to standard output");
+    }
+    return PH_OK;
+}
+
+/* ---- Findings ---- */
+
+static json_int_t number_of(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static void print_counts(const json_t *result, const char *key, const char *noun, const char *next_key,
+                         const char *next_noun)
+{
+    fprintf(stderr, "%s, %s", PH_PLURAL(number_of(result, key), noun),
+            PH_PLURAL(number_of(result, next_key), next_noun));
+}
+
+/* Prints the totals of a check on standard error, so that the list alone goes to a pipe. */
+static void print_sum(const json_t *result)
+{
+    if (json_is_string(json_object_get(result, "summary"))) {
+        fprintf(stderr, "%s\n", json_string_value(json_object_get(result, "summary")));
+        return;
+    }
+    const char *resumed =
+        json_is_true(json_object_get(result, "resumed")) ? ", resumed from an interrupted run" : "";
+    const long long repaired = number_of(result, "repaired");
+    if (json_object_get(result, "maildrop_rows") != NULL) {
+        print_counts(result, "maildrop_rows", "maildrop row", "message_rows", "message");
+    } else if (json_object_get(result, "names") != NULL) {
+        print_counts(result, "names", "name", "mailboxes", "mailbox");
+    } else if (json_object_get(result, "listed") != NULL) {
+        print_counts(result, "listed", "list row", "messages", "message");
+    } else if (json_object_get(result, "blobs") != NULL) {
+        print_counts(result, "message_rows", "message row", "blobs", "blob");
+        fprintf(stderr, "%s: %lld orphaned, %lld removed\n", resumed, (long long)number_of(result, "found"),
+                repaired);
+        return;
+    } else {
+        print_counts(result, "mailboxes", "mailbox", "messages", "message");
+        if (json_object_get(result, "contents") != NULL) {
+            fprintf(stderr, ", %s", PH_PLURAL(number_of(result, "contents"), "blob"));
+        }
+    }
+    fprintf(stderr, "%s: %s, %lld repaired\n", resumed, PH_PLURAL(number_of(result, "found"), "finding"),
+            repaired);
+}
+
+/* ---- What was done ---- */
+
+static void print_result(const struct ph_output *output, const json_t *result)
+{
+    bool is_named = output->call->command->output != PH_CLI_OUTPUT_VALUE;
+    const char *name = NULL;
+    json_t *value = NULL;
+    json_object_foreach((json_t *)result, name, value)
+    {
+        char number[24];
+        char label[PH_OUTPUT_LABEL_BYTES];
+        if (is_named) {
+            fprintf(output->out, "%-13s ", output->is_terminal ? ph_output_label(name, label) : name);
+        }
+        for (size_t i = 0; json_is_string(json_array_get(value, i)); i++) {
+            ph_terminal_printf(output->out, "%s%s", i == 0 ? "" : " ",
+                               json_string_value(json_array_get(value, i)));
+        }
+        ph_terminal_printf(output->out, "%s\n", cell(result, ph_bytes_str(name), number));
+    }
+}
+
+static void print_status(const struct ph_output *output, const json_t *status)
+{
+    const bool is_full = ph_cli_has(output->call, PH_CLI_FULL);
+    if (output->is_terminal && !is_full) {
+        ph_output_status_summary(output->out, status);
+    } else {
+        ph_output_status_details(output->out, status, is_full);
+    }
+}
+
+static void print_dkim_key(FILE *out, const json_t *key)
+{
+    const char *state = json_string_value(json_object_get(key, "state"));
+    fprintf(out, "%s\n", json_string_value(json_object_get(key, "record")));
+    if (state != NULL && strcmp(state, "active") == 0) {
+        fputs("; This key is active. Receivers need the record above to verify its signatures.\n", out);
+        return;
+    }
+    fprintf(out,
+            "; This key is pending, and the previous key still signs.\n"
+            "; Publish the record above, then run: posthouse dkim activate %s %s\n",
+            json_string_value(json_object_get(key, "domain")),
+            json_string_value(json_object_get(key, "selector")));
+}
+
+/* ---- The end ---- */
+
+struct ph_admin_sink ph_output_sink(struct ph_output *output)
+{
+    return (struct ph_admin_sink){output, print_item, print_octets};
+}
+
+void ph_output_end(struct ph_output *output, const json_t *result)
+{
+    enum ph_cli_output kind = output->call->command->output;
+    clear_progress(output);
+    if (is_list_of(output->call->command) && is_json(output)) {
+        fputs(output->count > 0 ? "\n]\n" : result != NULL ? "[]\n" : "", output->out);
+    } else if (output->is_table && json_array_size(output->rows) > 0) {
+        ph_output_table(output->out, output->call->command->columns, output->rows);
+    } else if (result != NULL && is_json(output) && kind != PH_CLI_OUTPUT_OCTETS) {
+        json_dumpf(result, output->out, JSON_INDENT(2) | json_flags(output));
+        fputc('\n', output->out);
+    } else if (result != NULL && output->is_mailq) {
+        ph_output_queue_total(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_QUEUED) {
+        ph_output_queue_message(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_EVENTS) {
+        ph_output_trace(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_REPORTS) {
+        ph_output_reports(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_REMEDIES) {
+        ph_output_attention(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_PERIODS) {
+        ph_output_statistics(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_DKIM_KEY) {
+        print_dkim_key(output->out, result);
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_TRACE) {
+        ph_output_sieve_trace(output->out, result);
+    } else if (result != NULL && (kind == PH_CLI_OUTPUT_ACCOUNT || kind == PH_CLI_OUTPUT_REMOVED)) {
+        ph_output_account(output->out, result,
+                          kind == PH_CLI_OUTPUT_REMOVED ? "Removed from the account:\n" : "");
+    } else if (result != NULL && kind == PH_CLI_OUTPUT_STATUS) {
+        print_status(output, result);
+    } else if (result != NULL && (kind == PH_CLI_OUTPUT_RESULT || kind == PH_CLI_OUTPUT_VALUE)) {
+        print_result(output, result);
+    } else if (json_is_string(json_object_get(result, "notice"))) {
+        ph_terminal_put_lines(output->out,
+                              ph_bytes_str(json_string_value(json_object_get(result, "notice"))));
+        fputc('\n', output->out);
+    }
+    if (result != NULL && kind == PH_CLI_OUTPUT_FINDINGS && !is_json(output)) {
+        print_sum(result);
+    }
+    if (result != NULL && kind == PH_CLI_OUTPUT_FILTERED && !is_json(output)) {
+        (void)fflush(output->out);
+        ph_output_sieve_totals(stderr, result);
+    }
+    json_decref(output->rows);
+    output->rows = NULL;
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/cli/output/output_account.h"
+
+#include <string.h>
+
+#include "app/cli/output/terminal.h"
+
+static void print_scalar(FILE *out, const json_t *value)
+{
+    if (json_is_integer(value)) {
+        fprintf(out, "%lld", (long long)json_integer_value(value));
+    } else if (json_is_boolean(value)) {
+        fputs(json_is_true(value) ? "yes" : "no", out);
+    } else {
+        ph_terminal_put(out, ph_bytes_of(json_string_value(value), json_string_length(value)));
+    }
+}
+
+static void print_line(FILE *out, const char *name, json_t *value)
+{
+    const char *before = "";
+    fprintf(out, "%-13s ", name);
+    print_scalar(out, value);
+    for (void *at = json_object_iter(value); at != NULL; at = json_object_iter_next(value, at)) {
+        ph_terminal_printf(out, "%s%s: ", before, json_object_iter_key(at));
+        print_scalar(out, json_object_iter_value(at));
+        before = ", ";
+    }
+    fputc('\n', out);
+}
+
+/* `active` is left out, because it is the state before the command. */
+static void print_stopped_redirects(FILE *out, const json_t *redirects)
+{
+    fputs("Sieve scripts are kept but deactivated, because of:\n", out);
+    for (size_t i = 0; i < json_array_size(redirects); i++) {
+        json_t *redirect = json_copy(json_array_get(redirects, i));
+        json_object_del(redirect, "active");
+        print_line(out, "redirects", redirect);
+        json_decref(redirect);
+    }
+}
+
+void ph_output_account(FILE *out, const json_t *result, const char *heading)
+{
+    const char *notice = json_string_value(json_object_get(result, "notice"));
+    json_t *held = json_object_get(result, "held_messages");
+    const json_t *stopped =
+        notice == NULL ? NULL : json_object_get(result, "redirects"); /* `user show` has no notice */
+    const char *name;
+    json_t *value;
+    if (notice != NULL) {
+        ph_terminal_put_lines(out, ph_bytes_str(notice));
+        fputc('\n', out);
+    }
+    json_object_foreach((json_t *)result, name, value)
+    {
+        const bool is_empty = json_is_null(value) || (json_is_object(value) && json_object_size(value) == 0);
+        if (is_empty || value == held || value == stopped || strcmp(name, "notice") == 0 ||
+            strcmp(name, "warning") == 0) {
+            continue;
+        }
+        const size_t count = json_is_array(value) ? json_array_size(value) : 1;
+        for (size_t i = 0; i < count; i++) {
+            fputs(heading, out);
+            heading = "";
+            print_line(out, name, json_is_array(value) ? json_array_get(value, i) : value);
+        }
+    }
+    if (json_array_size(stopped) > 0) {
+        print_stopped_redirects(out, stopped);
+    }
+    if (held != NULL) {
+        fputs("Kept in the outbound queue until `queue delete` or `queue release`:\n", out);
+        print_line(out, "held_messages", held);
+    }
+}

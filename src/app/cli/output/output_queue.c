@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/cli/output/output_queue.h"
+
+#include "app/cli/output/terminal.h"
+#include "base/plural.h"
+
+static struct ph_bytes text_of(const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+    return ph_bytes_of(json_string_value(value), json_string_length(value));
+}
+
+/* Prints PREFIX and the member KEY, or FALLBACK if that is empty. */
+static void print_member(FILE *out, const char *prefix, const json_t *object, const char *key,
+                         const char *fallback)
+{
+    struct ph_bytes text = text_of(object, key);
+    fputs(prefix, out);
+    ph_terminal_put(out, text.len == 0 ? ph_bytes_str(fallback) : text);
+}
+
+static void print_optional(FILE *out, const char *prefix, const json_t *object, const char *key)
+{
+    if (text_of(object, key).len > 0) {
+        print_member(out, prefix, object, key, "");
+    }
+}
+
+static long long number_of(const json_t *object, const char *key)
+{
+    return (long long)json_integer_value(json_object_get(object, key));
+}
+
+static bool is_pending(const json_t *recipient)
+{
+    return ph_bytes_eq(text_of(recipient, "state"), PH_BYTES("pending"));
+}
+
+/* Prints "(host mx.example.net said: 450 ...)" after PREFIX, or nothing before the first attempt. */
+static void print_reply(FILE *out, const char *prefix, const json_t *recipient)
+{
+    if (text_of(recipient, "reply").len == 0) {
+        return;
+    }
+    fprintf(out, "%s(", prefix);
+    if (text_of(recipient, "remote_host").len > 0) {
+        print_member(out, "host ", recipient, "remote_host", "");
+        fputs(json_is_true(json_object_get(recipient, "is_remote_reply")) ? " said: " : ": ", out);
+    }
+    print_member(out, "", recipient, "reply", "");
+    fputc(')', out);
+}
+
+void ph_output_queue_entry(FILE *out, const json_t *message, bool is_first)
+{
+    const json_t *recipients = json_object_get(message, "recipients");
+    if (is_first) {
+        fprintf(out, "%-36s  %-9s  %9s  %-20s  SENDER\n", "ID", "STATE", "SIZE", "QUEUED");
+    }
+    print_member(out, "", message, "id", "");
+    fprintf(out, "  %-9s  %9lld", json_string_value(json_object_get(message, "state")),
+            number_of(message, "size"));
+    print_member(out, "  ", message, "queued", "");
+    print_member(out, "  ", message, "sender", "<>");
+    print_optional(out, "\n    ", message, "hold_reason");
+    for (size_t i = 0; i < json_array_size(recipients); i++) {
+        const json_t *recipient = json_array_get(recipients, i);
+        if (is_pending(recipient)) {
+            print_member(out, "\n    ", recipient, "address", "");
+            print_reply(out, "\n        ", recipient);
+        }
+    }
+    fputs("\n\n", out);
+}
+
+void ph_output_queue_total(FILE *out, const json_t *result)
+{
+    long long messages = number_of(result, "messages");
+    if (messages == 0) {
+        fputs("No queued messages.\n", out);
+        return;
+    }
+    fprintf(out, "%s, %lld KiB.\n", PH_PLURAL(messages, "message"),
+            (number_of(result, "bytes") + 1023) / 1024);
+}
+
+void ph_output_queue_line(FILE *out, const json_t *message)
+{
+    const json_t *recipients = json_object_get(message, "recipients");
+    const bool is_held_by_rule = ph_bytes_has_word(PH_BYTES("limit quarantine"), text_of(message, "hold"));
+    print_member(out, "", message, "id", "");
+    print_member(out, "\t", message, "state", "");
+    fprintf(out, "\t%lld", number_of(message, "size"));
+    print_member(out, "\t", message, "queued", "");
+    print_member(out, "\t", message, "sender", "<>");
+    for (size_t i = 0; i < json_array_size(recipients); i++) {
+        const json_t *recipient = json_array_get(recipients, i);
+        if (is_pending(recipient)) {
+            print_member(out, "\t", recipient, "address", "");
+            print_reply(out, " ", recipient);
+            if (is_held_by_rule && text_of(recipient, "reply").len == 0) {
+                print_member(out, " (", message, "hold_reason", "");
+                fputc(')', out);
+            }
+        }
+    }
+    fputc('\n', out);
+}
+
+void ph_output_queue_message(FILE *out, const json_t *message)
+{
+    const json_t *recipients = json_object_get(message, "recipients");
+    print_member(out, "id            ", message, "id", "");
+    print_member(out, "\nstate         ", message, "state", "");
+    print_optional(out, "\nreason        ", message, "hold_reason");
+    print_optional(out, "\norigin        ", message, "origin");
+    print_optional(out, "\ntrace         ", message, "trace");
+    print_member(out, "\nsender        ", message, "sender", "<>");
+    print_member(out, "\nuser          ", message, "user", "-");
+    print_member(out, "\nserver        ", message, "server", "-");
+    fprintf(out, "\nsize          %lld", number_of(message, "size"));
+    print_member(out, "\nqueued        ", message, "queued", "");
+    fprintf(out, "\nattempts      %lld", number_of(message, "attempts"));
+    print_member(out, "\nnext attempt  ", message, "next_attempt", "-");
+    for (size_t i = 0; i < json_array_size(recipients); i++) {
+        const json_t *recipient = json_array_get(recipients, i);
+        print_member(out, "\nrecipient     ", recipient, "address", "");
+        print_member(out, ": ", recipient, "state", "");
+        print_reply(out, " ", recipient);
+    }
+    fputs("\n\n", out);
+    for (struct ph_bytes rest = text_of(message, "header"); rest.len > 0;) {
+        size_t end = ph_bytes_find_crlf(rest);
+        ph_terminal_put_lines(out, ph_bytes_first(rest, end));
+        fputc('\n', out);
+        rest = ph_bytes_from(rest, end + 2);
+    }
+}

@@ -1,0 +1,118 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/cli/output/output_reports.h"
+
+#include "app/cli/output/output.h"
+#include "app/cli/output/terminal.h"
+
+static long long number_of(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+/* Returns a text, or the texts of an array separated by commas, as a new string. It is "-" if there is no text. */
+static json_t *joined(const json_t *value)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    ph_buf_bytes(&text, ph_bytes_str(json_string_value(value)));
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        ph_buf_printf(&text, "%s%s", i == 0 ? "" : ",", json_string_value(json_array_get(value, i)));
+    }
+    json_t *string = json_string(text.len == 0 ? "-" : ph_buf_cstr(&text));
+    ph_buf_fini(&text);
+    return string;
+}
+
+/* Prints PREFIX and the member KEY, unless that is null. */
+static void print_member(FILE *out, const char *prefix, const json_t *object, const char *key)
+{
+    const json_t *value = json_object_get(object, key);
+    if (!json_is_null(value)) {
+        json_t *text = joined(value);
+        fputs(prefix, out);
+        ph_terminal_put(out, ph_bytes_str(json_string_value(text)));
+        json_decref(text);
+    }
+}
+
+static void print_list(FILE *out, const json_t *object, const char *key, const char *columns)
+{
+    json_t *rows = json_deep_copy(json_object_get(object, key));
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        json_t *row = json_array_get(rows, i);
+        for (void *at = json_object_iter(row); at != NULL; at = json_object_iter_next(row, at)) {
+            if (!json_is_integer(json_object_iter_value(at))) {
+                json_object_iter_set_new(row, at, joined(json_object_iter_value(at)));
+            }
+        }
+    }
+    if (json_array_size(rows) > 0) {
+        fputc('\n', out);
+        ph_output_table(out, columns, rows);
+    }
+    json_decref(rows);
+}
+
+/* Returns false if there are no reports of this kind. */
+static bool print_totals(FILE *out, const char *title, const char *unit, const json_t *kind)
+{
+    const long long reports = number_of(kind, "reports");
+    if (reports == 0) {
+        fprintf(out, "\n%s: no reports\n", title);
+        return false;
+    }
+    fprintf(out, "\n%s: %lld %s", title, reports, reports == 1 ? "report" : "reports");
+    print_member(out, " from ", kind, "begin");
+    print_member(out, " to ", kind, "end");
+    const long long passed = number_of(kind, "passed");
+    const long long failed = number_of(kind, "failed");
+    fprintf(out, "\n%s: %lld passed, %lld failed", unit, passed, failed);
+    if (failed > 0) {
+        fprintf(out, " (%.1f%%)", 100 * (double)failed / ((double)passed + (double)failed));
+    }
+    fputc('\n', out);
+    return true;
+}
+
+static void print_dmarc(FILE *out, const json_t *dmarc)
+{
+    if (!print_totals(out, "DMARC", "Messages", dmarc)) {
+        return;
+    }
+    const char *policy = json_string_value(json_object_get(dmarc, "policy"));
+    if (policy != NULL) {
+        print_member(out, "Policy in the newest report: p=", dmarc, "policy");
+        fputc('\n', out);
+    }
+    if (number_of(dmarc, "failed") > 0) {
+        fputs("An enforced policy applies to the failed messages. Fix each failing source that is yours.\n",
+              out);
+    } else if (number_of(dmarc, "passed") > 0 && policy != NULL && strcasecmp(policy, "none") == 0) {
+        fputs("With p=quarantine, none of these messages would have been affected.\n", out);
+    }
+    print_list(out, dmarc, "sources",
+               "failed passed by_spf by_dkim quarantined rejected address from spf_domain dkim_domains");
+    print_list(out, dmarc, "reporters", "failed passed reports begin end reporter");
+}
+
+void ph_output_reports(FILE *out, const json_t *result)
+{
+    print_member(out, "Reports about ", result, "domain");
+    print_member(out, " in the mail of ", result, "users");
+    print_member(out, ", received since ", result, "since");
+    print_member(out, " until ", result, "until");
+    fputc('\n', out);
+    print_dmarc(out, json_object_get(result, "dmarc"));
+    const json_t *tls = json_object_get(result, "tls");
+    if (print_totals(out, "TLS", "Sessions", tls)) {
+        print_list(out, tls, "policies", "failed passed policy domain");
+        print_list(out, tls, "failures", "failed policy type mx_host");
+        print_list(out, tls, "reporters", "failed passed reports begin end reporter");
+    }
+    fprintf(out, "\nNot counted: %lld duplicate, %lld about other domains, %zu unreadable\n",
+            number_of(result, "duplicates"), number_of(result, "other_domains"),
+            json_array_size(json_object_get(result, "unreadable")));
+    print_list(out, result, "unreadable", "received user mailbox id file reason");
+    if (json_is_true(json_object_get(result, "truncated"))) {
+        fputs("\nThere are too many rows or reports, so some were left out. Choose a shorter period.\n", out);
+    }
+}

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/cli/output/output_status.h"
+
+#include "base/plural.h"
+
+static json_int_t number_of(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static const char *text_of(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+static void print_queue(FILE *out, const json_t *status)
+{
+    const json_t *queue = json_object_get(status, "queue");
+    const char *where = json_object_get(status, "cassandra") == NULL ? "" : " on this server";
+    if (queue == NULL) {
+        fputs("queue         not in use: this server sends no mail\n", out);
+    } else if (number_of(queue, "messages") == 0) {
+        fprintf(out, "queue         empty%s\n", where);
+    } else {
+        fprintf(out, "queue         %s%s: %lld deferred, %lld held\n",
+                PH_PLURAL(number_of(queue, "messages"), "message"), where,
+                (long long)number_of(queue, "deferred"), (long long)number_of(queue, "held"));
+    }
+}
+
+/* ---- The summary ---- */
+
+static void print_uptime(FILE *out, json_int_t seconds)
+{
+    static const struct {
+        const char *name;
+        json_int_t seconds;
+    } units[] = {{"day", 86400}, {"hour", 3600}, {"minute", 60}, {"second", 1}};
+    size_t i = 0;
+    while (units[i].seconds > 1 && seconds < 2 * units[i].seconds) {
+        i++;
+    }
+    fputs(PH_PLURAL(seconds / units[i].seconds, units[i].name), out);
+}
+
+static void print_local_store(FILE *out, const json_t *status)
+{
+    const json_t *content = json_object_get(status, "content");
+    const double mib = (double)number_of(status, "store_octets") / (1 << 20);
+    fprintf(out, "store         %.1f %s in %s\n", mib < 1024 ? mib : mib / 1024, mib < 1024 ? "MiB" : "GiB",
+            text_of(status, "data_dir"));
+    if (json_is_true(json_object_get(content, "is_broken"))) {
+        fputs("PROBLEM       writes are refused because a sync failed\n", out);
+    }
+    if (number_of(content, "away_segments") > 0) {
+        fprintf(out, "PROBLEM       %s missing: that mail cannot be read until the files are restored\n",
+                PH_PLURAL(number_of(content, "away_segments"), "segment"));
+    }
+}
+
+static void print_cluster_store(FILE *out, const json_t *cassandra)
+{
+    const json_t *nodes = json_object_get(cassandra, "nodes");
+    fprintf(out, "store         Cassandra keyspace %s, profile %s\n", text_of(cassandra, "keyspace"),
+            text_of(cassandra, "profile"));
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (json_is_false(json_object_get(json_array_get(nodes, i), "up"))) {
+            fprintf(out, "PROBLEM       node %s is DOWN\n", text_of(json_array_get(nodes, i), "address"));
+        }
+    }
+}
+
+void ph_output_status_summary(FILE *out, const json_t *status)
+{
+    const json_t *server = json_object_get(status, "server");
+    const json_t *cassandra = json_object_get(status, "cassandra");
+    if (server == NULL) {
+        ph_output_status_details(out, status, false);
+        return;
+    }
+    fputs("server        running for ", out);
+    print_uptime(out, number_of(server, "uptime_seconds"));
+    fprintf(out, ", version %s, process %lld\n", text_of(status, "version"),
+            (long long)number_of(server, "pid"));
+    fprintf(out, "connections   %lld now, %lld accepted, %lld refused\n",
+            (long long)number_of(server, "connections"), (long long)number_of(server, "accepted"),
+            (long long)number_of(server, "refused"));
+    print_queue(out, status);
+    if (cassandra == NULL) {
+        print_local_store(out, status);
+    } else {
+        print_cluster_store(out, cassandra);
+    }
+    if (text_of(status, "encryption_key") != NULL) {
+        fputs("encryption    on\n", out);
+    }
+    fputs("\nFor more, run `posthouse status --full` or `posthouse health`.\n", out);
+}
+
+/* ---- The details ---- */
+
+static void print_content(FILE *out, const json_t *content)
+{
+    json_int_t away = number_of(content, "away_segments");
+    fprintf(out, "content       %lld segments, %lld bytes, %lld of them live%s\n",
+            (long long)number_of(content, "segments"), (long long)number_of(content, "octets"),
+            (long long)number_of(content, "live_octets"),
+            json_is_true(json_object_get(content, "is_broken")) ? "; WRITES ARE REFUSED because a sync failed"
+                                                                : "");
+    if (away > 0) {
+        fprintf(out,
+                "missing       %lld segments: their content cannot be read until the files are restored\n",
+                (long long)away);
+    }
+}
+
+static void print_cassandra(FILE *out, const json_t *cassandra)
+{
+    fprintf(out, "keyspace      %s, profile %s%s\n",
+            json_string_value(json_object_get(cassandra, "keyspace")),
+            json_string_value(json_object_get(cassandra, "profile")),
+            json_is_true(json_object_get(cassandra, "shared_with_james")) ? ", shared with James" : "");
+    fprintf(out,
+            "requests      %lld, %lld in flight, %lld waiting, %lld refused, %lld timeouts, "
+            "%lld LWT timeouts\n",
+            (long long)number_of(cassandra, "requests"), (long long)number_of(cassandra, "under_way"),
+            (long long)number_of(cassandra, "queued"), (long long)number_of(cassandra, "refused"),
+            (long long)number_of(cassandra, "timeouts"), (long long)number_of(cassandra, "serial_timeouts"));
+    size_t index = 0;
+    json_t *node = NULL;
+    json_array_foreach(json_object_get(cassandra, "nodes"), index, node)
+    {
+        const json_t *is_up = json_object_get(node, "up");
+        if (json_is_null(is_up)) {
+            continue; /* of another datacenter, which this server does not use */
+        }
+        fprintf(out, "node          %s in %s, %s: %lld requests, %lld errors, mean %lld us",
+                json_string_value(json_object_get(node, "address")),
+                json_string_value(json_object_get(node, "datacenter")), json_is_true(is_up) ? "up" : "DOWN",
+                (long long)number_of(node, "requests"), (long long)number_of(node, "errors"),
+                (long long)number_of(node, "mean_us"));
+        if (json_object_get(node, "disk_octets") != NULL) {
+            fprintf(out, ", %lld MiB on disk", (long long)(number_of(node, "disk_octets") >> 20));
+        }
+        fputc('\n', out);
+    }
+}
+
+void ph_output_status_details(FILE *out, const json_t *status, bool with_queue)
+{
+    const json_t *server = json_object_get(status, "server");
+    fprintf(out, "version       %s\n", json_string_value(json_object_get(status, "version")));
+    fprintf(out, "engine        %s\n", json_string_value(json_object_get(status, "engine")));
+    fprintf(out, "data_dir      %s\n", json_string_value(json_object_get(status, "data_dir")));
+    if (json_object_get(status, "cassandra") == NULL) {
+        fprintf(out, "store         %lld bytes\n", (long long)number_of(status, "store_octets"));
+    }
+    const char *key = json_string_value(json_object_get(status, "encryption_key"));
+    if (key != NULL) {
+        fprintf(out, "encryption    on, with the key %s\n", key);
+    }
+    if (server == NULL) {
+        fprintf(out, "server        not running\n");
+        return;
+    }
+    fprintf(out, "server        running, process %lld, for %lld s\n", (long long)number_of(server, "pid"),
+            (long long)number_of(server, "uptime_seconds"));
+    fprintf(out, "connections   %lld now, %lld accepted, %lld refused\n",
+            (long long)number_of(server, "connections"), (long long)number_of(server, "accepted"),
+            (long long)number_of(server, "refused"));
+    fprintf(out, "threads       %lld\n", (long long)number_of(server, "threads"));
+    const json_t *waiting = json_object_get(status, "waiting");
+    fprintf(out, "waiting       %lld writes, %lld password checks\n", (long long)number_of(waiting, "plans"),
+            (long long)number_of(waiting, "hashes"));
+    if (with_queue) {
+        print_queue(out, status);
+    }
+    const json_t *cassandra = json_object_get(status, "cassandra");
+    if (cassandra != NULL) {
+        print_cassandra(out, cassandra);
+    } else {
+        print_content(out, json_object_get(status, "content"));
+    }
+    fprintf(out, "\n%-40s %12s %10s %12s\n", "STATEMENT", "COUNT", "FAILURES", "MEAN US");
+    const char *name = NULL;
+    json_t *stats = NULL;
+    json_object_foreach(json_object_get(status, "statements"), name, stats)
+    {
+        json_int_t count = number_of(stats, "count");
+        fprintf(out, "%-40s %12lld %10lld %12lld\n", name, (long long)count,
+                (long long)number_of(stats, "failures"),
+                (long long)(count == 0 ? 0 : number_of(stats, "total_us") / count));
+    }
+}

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "app/cli/transfer/remote.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "app/cli/input.h"
+#include "app/cli/output/terminal.h"
+#include "base/mem.h"
+
+enum { TIMEOUT_S = 120, TIMEOUT_MAX_S = 86400 };
+
+static const size_t MAP_BYTES_MAX = (size_t)64 << 20;
+
+static int find_timeout(const struct ph_cli_call *call, unsigned *out_ms, struct ph_error *err)
+{
+    const char *text = call->values[PH_CLI_TIMEOUT];
+    uint64_t seconds = TIMEOUT_S;
+    if (text != NULL &&
+        (!ph_bytes_to_u64(ph_bytes_str(text), &seconds) || seconds == 0 || seconds > TIMEOUT_MAX_S)) {
+        return ph_fail(err, PH_EINVALID, "--timeout: expected at most %d seconds, found \"%.60s\"",
+                       TIMEOUT_MAX_S, text);
+    }
+    *out_ms = (unsigned)seconds * 1000;
+    return PH_OK;
+}
+
+static int check_secret(FILE *file, const char *path, struct ph_error *err)
+{
+    struct stat info;
+    if (fstat(fileno(file), &info) != 0) {
+        return ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
+    }
+    return (info.st_mode & S_IROTH) == 0
+               ? PH_OK
+               : ph_fail(err, PH_EDENIED, "%.180s: contains passwords and is world-readable: run chmod o-r",
+                         path);
+}
+
+static int find_password(const struct ph_cli_call *call, struct ph_buf *password, struct ph_error *err)
+{
+    const char *path = call->values[PH_CLI_PASSWORD_FILE];
+    if (path == NULL) {
+        int result = ph_input_password(call, password, err);
+        return result == PH_OK && password->len == 0
+                   ? ph_fail(err, PH_EINVALID, "expected a password, found none")
+                   : result;
+    }
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
+    }
+    setvbuf(file, NULL, _IONBF, 0);
+    int result = check_secret(file, path, err);
+    int c = 0;
+    while (result == PH_OK && (c = fgetc(file)) != EOF && c != '\n') {
+        ph_buf_byte(password, (uint8_t)c);
+    }
+    fclose(file);
+    password->len -= password->len > 0 && password->ptr[password->len - 1] == '\r' ? 1 : 0;
+    if (result == PH_OK && (password->len == 0 || password->has_overflowed)) {
+        result =
+            ph_fail(err, PH_EINVALID, "%.180s: the first line is empty or too long for a password", path);
+    }
+    return result;
+}
+
+/* Expands %u in the argument of --token-file to the local user. */
+static int find_token_file(const struct ph_cli_call *call, const struct ph_cli_account *account,
+                           char out[PATH_MAX], struct ph_error *err)
+{
+    const char *path = call->values[PH_CLI_TOKEN_FILE];
+    const char *mark = strstr(path, "%u");
+    if (ph_cli_has(call, PH_CLI_MASTER) || ph_cli_has(call, PH_CLI_PASSWORD_FILE) ||
+        ph_cli_has(call, PH_CLI_PASSWORD_STDIN)) {
+        return ph_fail(err, PH_EINVALID, "--token-file cannot be used with --master or a password option");
+    }
+    int len = mark == NULL
+                  ? snprintf(out, PATH_MAX, "%s", path)
+                  : snprintf(out, PATH_MAX, "%.*s%s%s", (int)(mark - path), path, account->user, mark + 2);
+    return len < PATH_MAX ? PH_OK : ph_fail(err, PH_EINVALID, "--token-file: the path is too long");
+}
+
+static void print_notice(void *ctx, const char *text)
+{
+    const struct ph_cli_remote *remote = ctx;
+    ph_terminal_clear_line();
+    ph_terminal_printf(stderr, "posthouse: %s: %s\n", remote->url.host, text);
+}
+
+int ph_cli_remote_fill(const struct ph_cli_call *call, const struct ph_cli_account *account,
+                       struct ph_buf *password, struct ph_cli_remote *out, struct ph_error *err)
+{
+    int result = ph_remote_url_parse(account->path, &out->url, err);
+    bool is_plain = ph_cli_has(call, PH_CLI_NO_TLS);
+    if (result == PH_OK && is_plain && out->url.has_tls) {
+        result = ph_fail(err, PH_EINVALID, "--no-tls cannot be used with imaps://");
+    }
+    const bool has_token = ph_cli_has(call, PH_CLI_TOKEN_FILE) && account->password.len == 0;
+    if (result == PH_OK && has_token) {
+        result = find_token_file(call, account, out->token_file, err);
+    } else if (result == PH_OK && account->password.len == 0 && password->len == 0) {
+        result = find_password(call, password, err);
+    }
+    out->options = (struct ph_remote_options){
+        .link = {.host = out->url.host, .port = out->url.port, .authorities = call->values[PH_CLI_CA]},
+        .tls = out->url.has_tls ? PH_REMOTE_TLS_IMPLICIT
+               : is_plain       ? PH_REMOTE_TLS_NONE
+                                : PH_REMOTE_TLS_STARTTLS,
+        .user = ph_bytes_str(out->url.user[0] == '\0' ? account->user : out->url.user),
+        .master = ph_bytes_str(call->values[PH_CLI_MASTER]),
+        .password = account->password.len == 0 ? ph_buf_view(password) : account->password,
+        .token_file = has_token ? out->token_file : NULL,
+        .notify = print_notice,
+        .notify_ctx = out,
+    };
+    /* A server that ends the connection while we write is no reason to die. */
+    (void)signal(SIGPIPE, SIG_IGN);
+    return result == PH_OK ? find_timeout(call, &out->options.link.timeout_ms, err) : result;
+}
+
+/* ---- Texts of others ---- */
+
+json_t *ph_cli_text(const char *text)
+{
+    json_t *value = json_string(text);
+    if (value != NULL) {
+        return value;
+    }
+    char *plain = ph_strdup(text);
+    for (char *at = plain; *at != '\0'; at++) {
+        *at = (char)((unsigned char)*at < 0x80 ? *at : '?');
+    }
+    value = json_string(plain);
+    free(plain);
+    return value;
+}
+
+/* ---- Many accounts ---- */
+
+static int read_map(const char *path, struct ph_buf *out, bool *out_is_secret, struct ph_error *err)
+{
+    FILE *in = fopen(path, "re");
+    if (in == NULL) {
+        return ph_fail_errno(err, PH_EINVALID, errno, "%.180s", path);
+    }
+    *out_is_secret = check_secret(in, path, NULL) == PH_OK;
+    uint8_t piece[8192];
+    size_t got;
+    while ((got = fread(piece, 1, sizeof piece, in)) > 0) {
+        ph_buf_append(out, piece, got);
+    }
+    bool is_whole = ferror(in) == 0 && !out->has_overflowed;
+    fclose(in);
+    return is_whole ? PH_OK : ph_fail(err, PH_EINVALID, "%.180s: the file is unreadable or too large", path);
+}
+
+/* One account of LINE; *OUT_MEMORY is its texts. False: a comment, or nothing. */
+static bool parse_line(struct ph_bytes line, struct ph_cli_account *out, char *out_memory[2])
+{
+    struct ph_bytes user = ph_bytes_next_word(&line);
+    if (user.len == 0 || user.ptr[0] == '#') {
+        return false;
+    }
+    out_memory[0] = ph_bytes_dup(user);
+    out_memory[1] = ph_bytes_dup(ph_bytes_trim(line));
+    *out = (struct ph_cli_account){.user = out_memory[0], .path = out_memory[1]};
+    if (ph_remote_url_is(out->path)) {
+        out_memory[1][ph_bytes_next_word(&line).len] = '\0';
+        out->password = ph_bytes_trim(line);
+    }
+    return true;
+}
+
+int ph_cli_map_each(const char *file, int (*each)(void *ctx, const struct ph_cli_account *account), void *ctx,
+                    struct ph_error *err)
+{
+    struct ph_buf map = PH_BUF(MAP_BYTES_MAX);
+    bool is_secret = false;
+    int worst = read_map(file, &map, &is_secret, err);
+    struct ph_bytes rest = ph_buf_view(&map);
+    int ended = worst;
+    for (size_t number = 1; ended == PH_OK && rest.len > 0; number++) {
+        size_t end = ph_bytes_find(rest, '\n');
+        struct ph_bytes line = ph_bytes_first(rest, end);
+        line.len -= line.len > 0 && line.ptr[line.len - 1] == '\r' ? 1 : 0;
+        rest = ph_bytes_from(rest, end + 1);
+        struct ph_cli_account account;
+        char *memory[2] = {NULL, NULL};
+        const char *trouble = NULL;
+        if (parse_line(line, &account, memory)) {
+            trouble = account.path[0] == '\0' ? "expected a user and a path"
+                      : account.password.len > 0 && !is_secret
+                          ? "contains a password, but the file is world-readable: run chmod o-r"
+                          : NULL;
+            if (trouble == NULL) {
+                ended = each(ctx, &account);
+            }
+        }
+        if (trouble != NULL) {
+            ph_terminal_printf(stderr, "posthouse: %s: line %zu: %s\n", file, number, trouble);
+            worst = worst == PH_OK ? PH_EINVALID : worst;
+        }
+        free(memory[0]);
+        free(memory[1]);
+    }
+    ph_buf_wipe(&map);
+    return worst;
+}
