@@ -151,6 +151,7 @@ layers = [
   'blob',
   'store',
   'directory',
+  'account',
   'auth',
   'mailbox',
   'mailauth',

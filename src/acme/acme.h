@@ -12,8 +12,8 @@
 #ifndef PH_ACME_ACME_H
 #define PH_ACME_ACME_H
 
+#include "account/accounts.h"
 #include "acme/state.h"
-#include "auth/accounts.h"
 #include "base/buf.h"
 #include "base/clock.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains and users. */
+#include "account/user_name.h"
 #include "api/api-private.h"
 #include "api/search.h"
-#include "auth/user_name.h"
 
 /* RESULT of something that may be repeated: what is so already is well. */
 static int repeated(struct ph_api_call *call, int result, int harmless)

@@ -2,8 +2,8 @@
 /*
  * Groups, forwards and aliases. The store names a mapping by its source; James's paths name an alias by its target.
  */
+#include "account/address.h"
 #include "api/api-private.h"
-#include "auth/address.h"
 
 int ph_api_change_mapping(struct ph_api_call *call, const char *operation, const char *type, int harmless)
 {

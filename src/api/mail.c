@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Mailboxes of a user, and what is in them. */
+#include "account/user_name.h"
 #include "api/api-private.h"
-#include "auth/user_name.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 

@@ -3,8 +3,8 @@
  * Mappings as James has them beside its groups, forwards and aliases: all of them in one list, between addresses whose kind nobody
  * says, and between domains. Here an address of a user forwards, any other is an alias, and a mapping of a domain is an alias of it.
  */
+#include "account/address.h"
 #include "api/api-private.h"
-#include "auth/address.h"
 
 /* ---- All of them ---- */
 

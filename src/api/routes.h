@@ -5,7 +5,7 @@
 #ifndef PH_API_ROUTES_H
 #define PH_API_ROUTES_H
 
-#include "auth/tokens.h"
+#include "auth/credential/tokens.h"
 #include "base/arena.h"
 
 /* What may stand behind the "?". X(NAME, "name", "type", "what it means"); a "list" may stand there several times. */

@@ -3,15 +3,15 @@
  * A user's own second factor, on either page. Nothing is stored before it is confirmed: the page gets a new secret, and sends it
  * back with a code and the password.
  */
-#include "auth/second_factor.h"
+#include "auth/credential/second_factor.h"
 
 #include <qrencode.h>
 
 #include "admin/account/account_data.h"
 #include "admin/audit/audit.h"
 #include "api/sign_in.h"
+#include "auth/credential/totp.h"
 #include "auth/grant.h"
-#include "auth/totp.h"
 #include "base/mem.h"
 
 static void put_escaped(struct ph_buf *out, struct ph_bytes text)

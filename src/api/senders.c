@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The addresses that a user may send from. Catch-alls, subaddresses and alias domains are allowed too, but not listed. */
+#include "account/user_name.h"
 #include "api/api-private.h"
-#include "auth/user_name.h"
 #include "delivery/intake/sender.h"
 #include "delivery/policy/policy.h"
 

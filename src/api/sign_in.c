@@ -2,11 +2,11 @@
 /* Every password check is an ordinary login, with its throttling. */
 #include "api/sign_in.h"
 
+#include "account/directory/directory.h"
+#include "account/user_name.h"
 #include "auth/access.h"
 #include "auth/conn_login.h"
-#include "auth/directory.h"
-#include "auth/second_factor.h"
-#include "auth/user_name.h"
+#include "auth/credential/second_factor.h"
 #include "base/wait.h"
 
 int ph_page_text(const struct ph_page_call *call, const char *name, struct ph_bytes *out_text)

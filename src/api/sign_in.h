@@ -9,7 +9,7 @@
 #define PH_API_SIGN_IN_H
 
 #include "admin/operations/operations.h"
-#include "auth/web_sessions.h"
+#include "auth/credential/web_sessions.h"
 #include "http/http.h"
 
 /* A view of one request. All pointers are borrowed. ph_account_page_call and ph_api_page_call return one. */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "auth/access.h"
 
-#include "auth/account_state.h"
-#include "auth/app_passwords.h"
+#include "account/account_state.h"
 #include "auth/auth-private.h"
+#include "auth/credential/app_passwords.h"
+#include "auth/credential/web_sessions.h"
 #include "auth/roles.h"
-#include "auth/web_sessions.h"
 
 enum { LIST_BYTES_MAX = 4096 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The contract of auth/accounts.h, on the real engine. */
-#include "auth/accounts.h"
+/* The contract of account/accounts.h, on the real engine. */
+#include "account/accounts.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "auth/password.h"
-#include "auth/scram.h"
+#include "auth/password/password.h"
+#include "auth/sasl/scram.h"
 #include "store/account/user.h"
 #include "store/store_fixture.h"
 

@@ -9,10 +9,10 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "auth/accounts-private.h"
-#include "auth/james_password.h"
-#include "auth/sasl.h"
-#include "auth/user_name.h"
+#include "account/accounts-private.h"
+#include "account/user_name.h"
+#include "auth/password/james_password.h"
+#include "auth/sasl/sasl.h"
 #include "base/mem.h"
 #include "store/account/secret.h"
 

@@ -18,7 +18,7 @@
 #ifndef PH_AUTH_AUTH_H
 #define PH_AUTH_AUTH_H
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "base/jobs.h"
 #include "net/address.h"
 

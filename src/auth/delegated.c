@@ -3,14 +3,14 @@
 
 #include <stdlib.h>
 
-#include "auth/address.h"
-#include "auth/app_passwords.h"
+#include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/identity.h"
+#include "account/user_name.h"
 #include "auth/auth-private.h"
-#include "auth/directory.h"
-#include "auth/identity.h"
+#include "auth/credential/app_passwords.h"
+#include "auth/credential/tokens.h"
 #include "auth/subject.h"
-#include "auth/tokens.h"
-#include "auth/user_name.h"
 #include "base/mem.h"
 
 void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * What an API token or a named administrator may do: scopes (auth/tokens.h), in all domains or in some. A NULL grant allows
+ * What an API token or a named administrator may do: scopes (auth/credential/tokens.h), in all domains or in some. A NULL grant allows
  * everything. Threads: any.
  */
 #ifndef PH_AUTH_GRANT_H

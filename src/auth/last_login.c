@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "auth/account_notes.h"
-#include "auth/accounts-private.h"
-#include "auth/identity.h"
+#include "account/account_notes.h"
+#include "account/accounts-private.h"
+#include "account/identity.h"
 #include "auth/support.h"
 #include "base/map.h"
 #include "base/mem.h"

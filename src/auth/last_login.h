@@ -9,7 +9,7 @@
 #ifndef PH_AUTH_LAST_LOGIN_H
 #define PH_AUTH_LAST_LOGIN_H
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "auth/login_list.h"
 
 enum { PH_LAST_LOGIN_FLUSH_SECONDS = 300, PH_RECENT_LOGINS_DAYS = 30 };

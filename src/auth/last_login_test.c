@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "auth/identity.h"
+#include "account/identity.h"
 #include "auth/last_login.h"
 #include "auth/test_logins.h"
 #include "store/mailbox/annotation.h"

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "auth/accounts-private.h"
-#include "auth/james_password.h"
-#include "auth/scram.h"
+#include "account/accounts-private.h"
+#include "auth/password/james_password.h"
+#include "auth/sasl/scram.h"
 #include "auth/test_logins.h"
 
 static struct ph_test_logins t;

@@ -2,9 +2,9 @@
 /* The value of the state PH_RULE_ADMINISTRATOR is the role's name and then its domains, separated by spaces. */
 #include "auth/roles.h"
 
-#include "auth/identity.h"
+#include "account/identity.h"
+#include "auth/credential/tokens.h"
 #include "auth/support.h"
-#include "auth/tokens.h"
 
 static const struct {
     const char *name;

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Named administrators: users with a role, which is a fixed set of scopes, for all domains or some. A role is stored under the
- * account's key (auth/identity.h), so a rename keeps it and the next holder of the address does not get it.
+ * account's key (account/identity.h), so a rename keeps it and the next holder of the address does not get it.
  *
  * Users and domains are canonical. Threads: any. Lookups answer from memory; changes block on the store.
  */
 #ifndef PH_AUTH_ROLES_H
 #define PH_AUTH_ROLES_H
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "auth/grant.h"
 
 struct ph_role {

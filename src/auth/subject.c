@@ -3,10 +3,10 @@
 
 #include <time.h>
 
-#include "auth/accounts-private.h"
-#include "auth/identity.h"
+#include "account/accounts-private.h"
+#include "account/identity.h"
+#include "auth/credential/second_factor.h"
 #include "auth/roles.h"
-#include "auth/second_factor.h"
 #include "auth/subject_rows.h"
 
 enum { LOCK_SECONDS = 10 };

@@ -16,7 +16,7 @@
 
 #include <stdatomic.h>
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "directory/oidc.h"
 
 /* Returns PH_EDENIED, with the reason, if TOKEN may not open the account. */

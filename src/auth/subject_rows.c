@@ -2,9 +2,9 @@
 /* The index is in the table annotation, with one partition for each subject: "/KEY" -> "1". */
 #include "auth/subject_rows.h"
 
-#include "auth/account_notes.h"
-#include "auth/accounts-private.h"
-#include "auth/identity.h"
+#include "account/account_notes.h"
+#include "account/accounts-private.h"
+#include "account/identity.h"
 #include "store/mailbox/annotation.h"
 
 static const char NOTE[] = "/oidc"; /* the issuer, a newline and the subject */

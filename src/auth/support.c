@@ -2,7 +2,7 @@
 /* The name of the state PH_RULE_SUPPORT is "USER-KEY\tADMINISTRATOR-KEY", and its value is "MILLISECONDS REASON". */
 #include "auth/support.h"
 
-#include "auth/identity.h"
+#include "account/identity.h"
 #include "auth/roles.h"
 
 struct row {

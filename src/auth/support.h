@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Support grants: each lets one named administrator log in as one user, until a set time. A grant is stored under both accounts' keys
- * (auth/identity.h), so renames keep it and the next holder of an address does not get it.
+ * (account/identity.h), so renames keep it and the next holder of an address does not get it.
  *
  * Names are canonical. Threads: any. Lookups answer from memory; changes block on the store.
  */
 #ifndef PH_AUTH_SUPPORT_H
 #define PH_AUTH_SUPPORT_H
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 
 /* The credential of such a session, followed by the administrator's name (auth/access.h). */
 #define PH_CREDENTIAL_SUPPORT "support:"

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "auth/support_login.h"
 
+#include "account/account_state.h"
+#include "account/address.h"
 #include "auth/access.h"
-#include "auth/account_state.h"
-#include "auth/address.h"
 #include "auth/auth-private.h"
 #include "auth/delegated.h"
 #include "auth/support.h"

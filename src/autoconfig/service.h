@@ -13,7 +13,7 @@
 #ifndef PH_AUTOCONFIG_SERVICE_H
 #define PH_AUTOCONFIG_SERVICE_H
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "autoconfig/settings.h"
 #include "db/db.h"
 #include "http/http.h"

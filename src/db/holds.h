@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* What legal holds (auth/holds.h) need from the engines. Threads: any. Blocking. */
+/* What legal holds (account/holds.h) need from the engines. Threads: any. Blocking. */
 #ifndef PH_DB_HOLDS_H
 #define PH_DB_HOLDS_H
 

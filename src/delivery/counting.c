@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "auth/address.h"
-#include "auth/domain_tenure.h"
+#include "account/address.h"
+#include "account/domain_tenure.h"
 #include "base/hash.h"
 #include "delivery/delivery-private.h"
 

@@ -11,7 +11,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "auth/account_state.h"
+#include "account/account_state.h"
 #include "base/mem.h"
 #include "blob/spool_pool.h"
 #include "delivery/counting.h"

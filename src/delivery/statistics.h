@@ -32,7 +32,7 @@ int ph_statistics_start(struct ph_statistics *statistics, struct ph_error *err) 
 int ph_statistics_write(struct ph_statistics *statistics, struct ph_error *err) PH_MUST_USE;
 
 /* Adds COUNT for the site, and for DOMAIN unless it is empty. DOMAIN is canonical and local: a client must not be able to invent it.
- * The key of a tenure (auth/domain_tenure.h) counts both for itself and for its domain. */
+ * The key of a tenure (account/domain_tenure.h) counts both for itself and for its domain. */
 void ph_statistics_count(struct ph_statistics *statistics, struct ph_bytes domain,
                          enum ph_statistic statistic, unsigned count);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "imap/place.h"
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/james_names.h"

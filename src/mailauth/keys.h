@@ -6,7 +6,7 @@
  * ones are pending until they are activated, which retires the previous one. No change uses a conditional statement.
  * If concurrent changes leave two keys of one algorithm active, every reader treats the older one as retired.
  *
- * Domains are canonical (auth/address.h). Make changes between ph_signer_begin_change and ph_signer_end_change.
+ * Domains are canonical (account/address.h). Make changes between ph_signer_begin_change and ph_signer_end_change.
  * Threads: any. Blocking: the store.
  */
 #ifndef PH_MAILAUTH_KEYS_H

@@ -11,7 +11,7 @@
 
 enum { PH_DKIM_RECORD_MAX = 4096, PH_DKIM_NAME_MAX = 253 };
 
-/* Converts a canonical domain (auth/address.h) to A-labels. */
+/* Converts a canonical domain (account/address.h) to A-labels. */
 int ph_dkim_ascii_domain(struct ph_bytes domain, struct ph_arena *arena, const char **out_ascii,
                          struct ph_error *err) PH_MUST_USE;
 

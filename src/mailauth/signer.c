@@ -9,7 +9,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "base/cache.h"
 #include "base/jobs.h"
 #include "base/mem.h"

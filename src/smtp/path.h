@@ -13,7 +13,7 @@
 #ifndef PH_SMTP_PATH_H
 #define PH_SMTP_PATH_H
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "base/error.h"
 
 /* RFC 5321 section 4.5.3.1; in octets, as RFC 6531 counts too. */

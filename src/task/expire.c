@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Walks the users. The checkpoint is the name of the last one who was finished, in the order in which the store lists them. */
-#include "auth/listing.h"
+#include "account/listing.h"
 #include "task/expire-private.h"
 
 enum { OUT_OF_BUDGET = 1, BUDGET_PER_MAILBOX = 20, NAME_BYTES_MAX = 4096 };

@@ -4,11 +4,11 @@
 #include <errno.h>
 #include <time.h>
 
-#include "auth/identity.h"
-#include "auth/james_mappings.h"
+#include "account/identity.h"
+#include "account/mapping/james_mappings.h"
 #include "store/account/user.h"
 
-/* Data that stays as it is, because it is found by the account's key, or by its name and a time (auth/identity.h). */
+/* Data that stays as it is, because it is found by the account's key, or by its name and a time (account/identity.h). */
 static const struct ph_account_kind records = {
     .name = "records",
     .tables = "auditlog auditbuckets outboundqueue outboundmessage outboundlog outboundsentcount"};

@@ -3,8 +3,8 @@
 #ifndef PH_ADMIN_ACCOUNT_KIND_PRIVATE_H
 #define PH_ADMIN_ACCOUNT_KIND_PRIVATE_H
 
+#include "account/mapping/references.h"
 #include "admin/account/account_data.h"
-#include "auth/references.h"
 #include "mailbox/user/move.h"
 
 struct ph_kind_run {

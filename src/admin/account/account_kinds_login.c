@@ -1,19 +1,19 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that concern logins and addresses. */
+#include "account/account_state.h"
+#include "account/directory/directory.h"
+#include "account/user_move.h"
+#include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/operations/accounts/support.h"
 #include "admin/operations/operations-private.h"
 #include "auth/access.h"
-#include "auth/account_state.h"
-#include "auth/app_passwords.h"
-#include "auth/directory.h"
+#include "auth/credential/app_passwords.h"
+#include "auth/credential/tokens.h"
+#include "auth/credential/user_tokens.h"
+#include "auth/credential/web_sessions.h"
 #include "auth/last_login.h"
 #include "auth/subject.h"
-#include "auth/tokens.h"
-#include "auth/user_move.h"
-#include "auth/user_name.h"
-#include "auth/user_tokens.h"
-#include "auth/web_sessions.h"
 
 enum {
     SETTING = PH_ACCOUNT_SHOW | PH_ACCOUNT_PURGE | PH_ACCOUNT_RENAME_FIRST,

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that are policy rules. The variant is a kind of rule, and the part of it that names the user. */
+#include "account/identity.h"
+#include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/account/rule_cleanup.h"
-#include "auth/identity.h"
-#include "auth/user_name.h"
 
 #define VARIANT(kind, part) (((kind)*PH_RULE_PARTS) + (part))
 

@@ -2,7 +2,7 @@
 /* An account's role and second factor. Both are stored under its key, so a rename does not touch them. */
 #include "admin/account/account_kind-private.h"
 #include "admin/operations/accounts/administrators.h"
-#include "auth/second_factor.h"
+#include "auth/credential/second_factor.h"
 
 /* ---- Role ---- */
 

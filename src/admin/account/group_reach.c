@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/account/group_reach.h"
 
+#include "account/address.h"
+#include "account/mapping/references.h"
 #include "admin/account/rule_cleanup.h"
-#include "auth/address.h"
-#include "auth/references.h"
 #include "mailbox/acl/group_rights.h"
 
 static void add_name(struct ph_bytes name, void *names)

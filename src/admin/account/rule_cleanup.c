@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/account/rule_cleanup.h"
 
+#include "account/domain_settings.h"
 #include "admin/account/account_data.h"
-#include "auth/domain_settings.h"
 #include "auth/roles.h"
 
 typedef bool term_test(struct ph_bytes term, struct ph_bytes wanted);

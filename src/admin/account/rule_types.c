@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/account/rule_types.h"
 
+#include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/identity.h"
+#include "account/user_name.h"
 #include "admin/operations/operations-private.h"
-#include "auth/address.h"
-#include "auth/directory.h"
-#include "auth/identity.h"
-#include "auth/user_name.h"
 #include "base/array.h"
 #include "base/quantity.h"
 #include "delivery/expand/recipient.h"
@@ -400,7 +400,7 @@ struct ph_bytes ph_rule_name_of(const struct ph_rule_job *job, struct ph_bytes t
     return ph_bytes_starts(term, PH_BYTES("@")) ? ph_bytes_from(term, 1) : name;
 }
 
-/* No name was given up at the time 0, so no account has this key (auth/identity.h). */
+/* No name was given up at the time 0, so no account has this key (account/identity.h). */
 struct ph_bytes ph_rule_removed_term(const struct ph_rule_job *job, struct ph_bytes name)
 {
     return ph_bytes_str(ph_arena_printf(job->arena, "u:%s#0", text_of(job, name)));

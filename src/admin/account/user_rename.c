@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The account states (auth/account_state.h) are the journal of a rename:
+ * The account states (account/account_state.h) are the journal of a rename:
  *
  *     MOVING_FROM, MOVING_TO   sessions end; logins and deliveries are deferred; the new user is added and everything moves
  *     ID_SALT                  the old name derives other mailbox ids; nodes drop their caches; a second pass moves late mailboxes
@@ -10,9 +10,9 @@
  */
 #include "admin/account/user_rename.h"
 
+#include "account/identity.h"
+#include "account/user_move.h"
 #include "admin/account/account_data.h"
-#include "auth/identity.h"
-#include "auth/user_move.h"
 #include "mailbox/user/move.h"
 #include "store/account/user.h"
 

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "account/user_name.h"
 #include "admin/operations/operations-private.h"
-#include "auth/user_name.h"
 #include "base/mem.h"
 #include "store/audit_record.h"
 

@@ -7,12 +7,12 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "account/directory/directory.h"
 #include "acme/acme.h"
 #include "admin/health/erasure_state.h"
 #include "admin/health/health-private.h"
 #include "admin/health/mirrors.h"
 #include "admin/operations/operations.h"
-#include "auth/directory.h"
 #include "mailbox/notify/notifier.h"
 #include "net/client_ca.h"
 #include "net/tls.h"

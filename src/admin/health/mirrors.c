@@ -7,7 +7,7 @@
 
 #include "admin/audit/audit.h"
 #include "admin/operations/operations-private.h"
-#include "auth/tokens.h"
+#include "auth/credential/tokens.h"
 #include "base/array.h"
 #include "base/mem.h"
 #include "migrate/store/standby.h"

@@ -18,7 +18,7 @@
 #include "admin/operations/store/erase.h"
 #include "admin/operations/store/key.h"
 #include "admin/operations/store/store_read.h"
-#include "auth/tokens.h"
+#include "auth/credential/tokens.h"
 
 /* Short names for the table. */
 enum {

@@ -39,7 +39,7 @@ struct ph_operation;
 struct ph_op_declaration {
     const char *name;
     int (*run)(struct ph_operation *op);
-    unsigned scopes; /* of auth/tokens.h; any one of them is enough */
+    unsigned scopes; /* of auth/credential/tokens.h; any one of them is enough */
     unsigned flags;
     /*
      * The only arguments that a task, or a caller with limited domains, may give. Those with a leading "@" name users, addresses

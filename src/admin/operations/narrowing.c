@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/narrowing.h"
 
+#include "account/listing.h"
 #include "auth/grant.h"
-#include "auth/listing.h"
 
 int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domain, void *ctx))
 {

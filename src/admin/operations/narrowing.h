@@ -7,7 +7,7 @@
 
 /* EACH gets OP as its context. A result other than PH_OK ends the list and is returned. */
 int ph_op_each_domain(struct ph_operation *op, int (*each)(struct ph_bytes domain, void *ctx)) PH_MUST_USE;
-/* Lists the users of DOMAIN, or if that is empty, all that the caller may see. AFTER is as in auth/listing.h. */
+/* Lists the users of DOMAIN, or if that is empty, all that the caller may see. AFTER is as in account/listing.h. */
 int ph_op_each_user(struct ph_operation *op, struct ph_bytes domain, struct ph_bytes after,
                     int (*each)(struct ph_bytes user, void *ctx)) PH_MUST_USE;
 /* The same, for the operation's optional arguments "domain", which must exist, and "after". */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/operations.h"
 
+#include "account/user_name.h"
 #include "admin/audit/audit.h"
 #include "admin/operations/declaration.h"
 #include "admin/operations/empty_arguments.h"
@@ -8,7 +9,6 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/redaction.h"
 #include "admin/tasks/tasks.h"
-#include "auth/user_name.h"
 #include "base/rfc3339.h"
 
 enum { TELL_MS = 1000 };

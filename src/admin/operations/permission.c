@@ -1,18 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/permission.h"
 
+#include "account/address.h"
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
+#include "account/identity.h"
+#include "account/user_name.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/address_pattern.h"
 #include "admin/operations/declaration.h"
 #include "admin/operations/permission_limits.h"
-#include "auth/address.h"
-#include "auth/domain_settings.h"
-#include "auth/domain_tenure.h"
-#include "auth/identity.h"
+#include "auth/credential/second_factor.h"
+#include "auth/credential/tokens.h"
 #include "auth/roles.h"
-#include "auth/second_factor.h"
-#include "auth/tokens.h"
-#include "auth/user_name.h"
 #include "delivery/policy/policy.h"
 
 int ph_admin_check_scopes(const struct ph_grant *grant, const char *operation, struct ph_error *err)

@@ -33,7 +33,7 @@ const char *ph_admin_mail_refusal(const struct ph_admin *admin, const struct ph_
 bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name);
 /* Like ph_grant_covers, for an address or a domain in any spelling. */
 bool ph_grant_covers_text(const struct ph_grant *grant, struct ph_bytes text);
-/* The same for a record of the Unix time AT_US, which must not be from an earlier customer of the domain (auth/domain_tenure.h). */
+/* The same for a record of the Unix time AT_US, which must not be from an earlier customer of the domain (account/domain_tenure.h). */
 bool ph_grant_covers_at(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_bytes text,
                         uint64_t at_us);
 /* The same where USER names an account. An earlier customer's user can also occur in later records, such as those of queued mail. */

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/permission_limits.h"
 
+#include "account/address.h"
 #include "admin/account/group_reach.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
-#include "auth/address.h"
 #include "delivery/policy/policy.h"
 
 struct check {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/subject.h"
 
-#include "auth/address.h"
-#include "auth/identity.h"
+#include "account/address.h"
+#include "account/identity.h"
 
 /* Besides addresses there are labels such as a Unix user, and names of James without a domain. */
 static struct ph_bytes canonical(struct ph_bytes text, struct ph_arena *arena)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The account that a filter such as --user means, in records that have a name and a time (auth/identity.h).
+ * The account that a filter such as --user means, in records that have a name and a time (account/identity.h).
  */
 #ifndef PH_ADMIN_OPERATIONS_SUBJECT_H
 #define PH_ADMIN_OPERATIONS_SUBJECT_H

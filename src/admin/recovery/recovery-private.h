@@ -3,8 +3,8 @@
 #ifndef PH_ADMIN_RECOVERY_PRIVATE_H
 #define PH_ADMIN_RECOVERY_PRIVATE_H
 
+#include "account/account_state.h"
 #include "admin/recovery/recovery.h"
-#include "auth/account_state.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/source_info.h"
 
@@ -36,7 +36,7 @@ struct ph_recovery_account {
     bool is_new;      /* the live store has never had it, and its name is free */
 };
 
-/* Finds the live account of the old account KEY (auth/identity.h). */
+/* Finds the live account of the old account KEY (account/identity.h). */
 int ph_recovery_locate(struct ph_recovery_run *run, struct ph_bytes key,
                        struct ph_recovery_account *out_account) PH_MUST_USE;
 /* The same, but adds a new account. */

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Finds the live account of an old one. The step "account" (admin/operations/mail/recover.h) decides who is the same person. */
+#include "account/address.h"
+#include "account/identity.h"
 #include "admin/account/account_restore.h"
 #include "admin/recovery/recovery-private.h"
-#include "auth/address.h"
-#include "auth/identity.h"
 #include "store/account/user.h"
 
 const char *ph_recovery_text(struct ph_recovery_run *run, const json_t *object, const char *name)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the changes that are not recovered in the terms of the commands that make them. */
+#include "account/account_state_rows.h"
+#include "account/holds.h"
+#include "account/identity.h"
 #include "admin/account/rule_types.h"
 #include "admin/recovery/recovery-private.h"
-#include "auth/account_state_rows.h"
-#include "auth/holds.h"
-#include "auth/identity.h"
 #include "store/account/user.h"
 
 struct describing {

@@ -7,9 +7,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "account/identity.h"
 #include "admin/account/account_restore.h"
 #include "admin/recovery/recovery-private.h"
-#include "auth/identity.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/name.h"
 #include "mailbox/separator.h"

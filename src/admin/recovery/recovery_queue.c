@@ -5,9 +5,9 @@
  */
 #include <stdlib.h>
 
+#include "account/address.h"
+#include "account/identity.h"
 #include "admin/recovery/recovery-private.h"
-#include "auth/address.h"
-#include "auth/identity.h"
 #include "jmap/account/submission_track.h"
 #include "migrate/store/queued.h"
 #include "store/account/submission.h"

@@ -6,8 +6,8 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "account/account_state.h"
 #include "admin/health/erasure_state.h"
-#include "auth/account_state.h"
 #include "base/mem.h"
 #include "delivery/policy/rules.h"
 #include "store/task_row.h"

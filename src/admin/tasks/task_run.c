@@ -8,7 +8,7 @@
 
 #include "admin/tasks/task_item.h"
 #include "admin/tasks/tasks.h"
-#include "auth/tokens.h"
+#include "auth/credential/tokens.h"
 #include "base/mem.h"
 
 enum { FINDINGS_KEPT = 20 };

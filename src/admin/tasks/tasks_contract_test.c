@@ -14,8 +14,8 @@
 
 #include <cmocka.h>
 
+#include "account/account_state.h"
 #include "admin/tasks/task_item.h"
-#include "auth/account_state.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/test_mail.h"
 #include "store/cluster/node_list.h"

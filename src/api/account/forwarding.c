@@ -3,10 +3,10 @@
  * Forwarding: the mappings of type `forward` from the user's address. To keep a copy, the address is its own target.
  * Sets of addresses are the keys of JSON objects.
  */
+#include "account/listing.h"
+#include "account/mapping/james_mappings.h"
+#include "account/user_name.h"
 #include "api/account/call-private.h"
-#include "auth/james_mappings.h"
-#include "auth/listing.h"
-#include "auth/user_name.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/outgoing/sending.h"
 #include "delivery/policy/policy.h"

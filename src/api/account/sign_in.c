@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Sessions and the password, on top of api/sign_in.h. */
+#include "account/directory/directory.h"
 #include "api/account/call-private.h"
-#include "auth/directory.h"
-#include "auth/second_factor.h"
+#include "auth/credential/second_factor.h"
 #include "base/utf8.h"
 
 struct ph_page_call ph_account_page_call(struct ph_account_call *call)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/un.h>
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "dns/endpoint.h"
 #include "mailauth/dnsbl.h"
 #include "mailbox/tree/defaults.h"

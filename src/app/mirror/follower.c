@@ -7,12 +7,12 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "account/account_state.h"
+#include "account/user_move.h"
 #include "admin/health/erasure_state.h"
 #include "admin/health/mirrors.h"
 #include "app/mirror/pass.h"
 #include "app/mirror/site.h"
-#include "auth/account_state.h"
-#include "auth/user_move.h"
 #include "base/mem.h"
 #include "mailauth/signer.h"
 #include "mailbox/user/move.h"

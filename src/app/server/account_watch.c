@@ -9,14 +9,14 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "account/domain_settings.h"
+#include "account/identity.h"
+#include "account/listing.h"
+#include "account/user_move.h"
 #include "admin/operations/permission.h"
 #include "app/server/support_watch.h"
 #include "auth/access.h"
-#include "auth/domain_settings.h"
-#include "auth/identity.h"
-#include "auth/listing.h"
 #include "auth/throttle.h"
-#include "auth/user_move.h"
 #include "base/array.h"
 #include "base/mem.h"
 #include "mailbox/user/move.h"

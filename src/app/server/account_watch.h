@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Applies account states (auth/account_state.h) to a running server: it closes the connections of a user who is suspended or
+ * Applies account states (account/account_state.h) to a running server: it closes the connections of a user who is suspended or
  * renamed, and drops the cached data. In a cluster, its thread polls for the changes of other nodes.
  */
 #ifndef PH_APP_ACCOUNT_WATCH_H

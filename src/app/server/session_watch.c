@@ -10,8 +10,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "account/directory/directory.h"
 #include "auth/delegated.h"
-#include "auth/directory.h"
 #include "auth/last_login.h"
 #include "base/mem.h"
 

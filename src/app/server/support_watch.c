@@ -14,8 +14,8 @@
 
 #include "admin/audit/audit.h"
 #include "app/config/config.h"
+#include "auth/credential/second_factor.h"
 #include "auth/delegated.h"
-#include "auth/second_factor.h"
 #include "auth/support.h"
 #include "auth/support_login.h"
 #include "base/array.h"

@@ -6,9 +6,9 @@
 
 #include <stdio.h>
 
-#include "auth/address.h"
-#include "auth/james_mappings.h"
-#include "auth/james_regex.h"
+#include "account/address.h"
+#include "account/mapping/james_mappings.h"
+#include "account/mapping/james_regex.h"
 
 struct survey {
     struct ph_doctor_james *james;

@@ -5,11 +5,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "account/accounts.h"
+#include "account/address.h"
+#include "account/unicode.h"
 #include "app/setup/doctor_james.h"
-#include "auth/accounts.h"
-#include "auth/address.h"
-#include "auth/james_password.h"
-#include "auth/unicode.h"
+#include "auth/password/james_password.h"
 
 enum { TEXT_BYTES = 512 };
 

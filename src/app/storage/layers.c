@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "account/account_state.h"
 #include "admin/audit/audit.h"
 #include "app/config/sender_auth.h"
 #include "app/server/router.h"
@@ -18,7 +19,6 @@
 #include "app/storage/oidc.h"
 #include "app/storage/s3.h"
 #include "app/storage/site_files.h"
-#include "auth/account_state.h"
 #include "auth/delegated.h"
 #include "base/mem.h"
 #include "base/path_error.h"

@@ -3,8 +3,8 @@
 #ifndef PH_APP_LDAP_H
 #define PH_APP_LDAP_H
 
+#include "account/directory/directory.h"
 #include "app/storage/layers.h"
-#include "auth/directory.h"
 
 /* Returns the section with the defaults for OpenLDAP or Active Directory filled in. It borrows from CONFIG and has no log. */
 struct ph_ldap_options ph_app_ldap_options(const struct ph_config *config);

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/expand/queued_names.h"
 
-#include "auth/address.h"
-#include "auth/directory.h"
-#include "auth/domain_settings.h"
-#include "auth/identity.h"
+#include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/domain_settings.h"
+#include "account/identity.h"
 #include "delivery/delivery-private.h"
 #include "delivery/expand/recipient.h"
 

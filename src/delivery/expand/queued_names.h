@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The names in a queued message mean the accounts that had them when it was queued (auth/identity.h).
+ * The names in a queued message mean the accounts that had them when it was queued (account/identity.h).
  *
  * Threads: any.
  */

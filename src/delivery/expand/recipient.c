@@ -17,15 +17,15 @@
  * Expansion has no limit on depth or width, because a limit here would refuse mail for mappings that were accepted. Its
  * cost is bounded by the stored mappings, and their number per address is limited when they are added.
  *
- * A keyspace shared with James follows the rules in auth/james_mappings.h instead.
+ * A keyspace shared with James follows the rules in account/mapping/james_mappings.h instead.
  */
 #include "delivery/expand/recipient.h"
 
-#include "auth/account_state.h"
-#include "auth/address.h"
-#include "auth/directory.h"
-#include "auth/james_mappings.h"
-#include "auth/user_name.h"
+#include "account/account_state.h"
+#include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/mapping/james_mappings.h"
+#include "account/user_name.h"
 #include "base/map.h"
 #include "delivery/policy/policy.h"
 

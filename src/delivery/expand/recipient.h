@@ -5,7 +5,7 @@
 #ifndef PH_DELIVERY_RECIPIENT_H
 #define PH_DELIVERY_RECIPIENT_H
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 
 /* A mailbox to deliver to. */
 struct ph_target {
@@ -43,7 +43,7 @@ struct ph_expansion_gate {
 
 /* Expands ADDRESS, to any depth and width. Errors as ph_delivery_add_recipient says. A loop among aliases is passed over
  * where another way leads to a user or an outside address, else PH_ENOTFOUND. A keyspace shared with James follows
- * auth/james_mappings.h instead. */
+ * account/mapping/james_mappings.h instead. */
 int ph_recipient_expand(struct ph_accounts *accounts, char subaddress_separator, struct ph_bytes address,
                         struct ph_arena *arena, struct ph_targets *out_targets,
                         struct ph_error *err) PH_MUST_USE;

@@ -7,7 +7,7 @@
  * A forwarded copy has an X-Loop field for each recipient that forwarded it. The field holds a keyed hash, because Delivered-To
  * would show the recipients of one message to each other.
  */
-#include "auth/address.h"
+#include "account/address.h"
 #include "delivery/intake/intake.h"
 #include "delivery/policy/policy.h"
 

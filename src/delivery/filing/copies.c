@@ -7,7 +7,7 @@
  * A delivery to very many mailboxes is stored in batches, one plan after the other. Each batch has its own copy of the
  * body, because a plan that fails removes the content that it wrote.
  */
-#include "auth/identity.h"
+#include "account/identity.h"
 #include "delivery/filing/filing.h"
 #include "delivery/intake/intake.h"
 #include "delivery/trace.h"

@@ -5,8 +5,8 @@
  */
 #include "delivery/filing/filing.h"
 
+#include "account/address.h"
 #include "auth/access.h"
-#include "auth/address.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/filing/folders.h"
 #include "delivery/header_text.h"

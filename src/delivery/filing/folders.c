@@ -5,7 +5,7 @@
  */
 #include "delivery/filing/folders.h"
 
-#include "auth/account_state.h"
+#include "account/account_state.h"
 #include "delivery/delivery-private.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/acl/rights.h"

@@ -2,7 +2,7 @@
 /* New content is written through ph_delivery_write, so the limits and the summary apply as for received content. */
 #include "delivery/filter/edit.h"
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "delivery/delivery-private.h"
 
 enum { PIECE_BYTES = 32768 };

@@ -9,7 +9,7 @@
  * An entry that users make themselves (PH_SENDER_NOT_SPAM) is an exception to their own blocks, and keeps mail out of their Junk.
  * Everything else is decided as if it did not exist: the blocks of the domain and the site, sender checks, and spam forwarding.
  */
-#include "auth/address.h"
+#include "account/address.h"
 #include "delivery/intake/from.h"
 #include "delivery/intake/intake.h"
 #include "delivery/policy/policy.h"

@@ -5,7 +5,7 @@
  */
 #include "delivery/intake/auth_results.h"
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "delivery/delivery-private.h"
 #include "mime/encoded_word.h"
 

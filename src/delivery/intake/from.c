@@ -5,7 +5,7 @@
  */
 #include "delivery/intake/from.h"
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "delivery/newline.h"
 #include "mime/encoded_word.h"
 #include "mime/header.h"

@@ -5,7 +5,7 @@
 #ifndef PH_DELIVERY_FROM_H
 #define PH_DELIVERY_FROM_H
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "mime/address.h"
 
 /* Returns the canonical domain of the first From address, in ARENA, or NULL. */

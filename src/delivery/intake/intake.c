@@ -2,7 +2,7 @@
 /* Loops are known by the number of Received fields (RFC 5321 section 6.3) and, mailbox by mailbox, by our own Delivered-To. */
 #include "delivery/intake/intake.h"
 
-#include "auth/domain_settings.h"
+#include "account/domain_settings.h"
 #include "delivery/filter/spam_header.h"
 #include "delivery/intake/sender.h"
 #include "delivery/trace.h"

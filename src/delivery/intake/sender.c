@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/intake/sender.h"
 
-#include "auth/address.h"
-#include "auth/directory.h"
-#include "auth/domain_settings.h"
+#include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/domain_settings.h"
 #include "delivery/delivery-private.h"
 #include "delivery/intake/from.h"
 #include "delivery/policy/policy.h"

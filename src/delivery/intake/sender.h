@@ -2,7 +2,7 @@
 /*
  * Who may use a sender address: the user whose name it is, with or without a subaddress; the only user to whom it leads as an alias
  * or through the catch-all of its own domain; and users who were granted it. Forwards change nothing, and a group is nobody's. No
- * setting opens an address of a domain that is isolated from the user's (auth/domain_settings.h).
+ * setting opens an address of a domain that is isolated from the user's (account/domain_settings.h).
  */
 #ifndef PH_DELIVERY_SENDER_H
 #define PH_DELIVERY_SENDER_H

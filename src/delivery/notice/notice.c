@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "auth/auth.h"
 #include "base/mem.h"
 #include "base/utf8.h"

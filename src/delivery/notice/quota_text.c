@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/notice/quota_text.h"
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "base/utf8.h"
 #include "delivery/header_text.h"
 #include "delivery/intake/from.h"

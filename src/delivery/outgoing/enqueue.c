@@ -6,7 +6,7 @@
  */
 #include <stdio.h>
 
-#include "auth/address.h"
+#include "account/address.h"
 #include "base/utf8.h"
 #include "delivery/notice/notice.h"
 #include "delivery/policy/rules.h"

@@ -4,7 +4,7 @@
  */
 #include <stdlib.h>
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "delivery/outgoing/srs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

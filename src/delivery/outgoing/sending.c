@@ -2,8 +2,8 @@
 #include <openssl/crypto.h>
 #include <stdlib.h>
 
-#include "auth/address.h"
-#include "auth/identity.h"
+#include "account/address.h"
+#include "account/identity.h"
 #include "base/mem.h"
 #include "delivery/delivery-private.h"
 #include "delivery/outgoing/sending_limits.h"

@@ -8,8 +8,8 @@
 #include <openssl/hmac.h>
 #include <stdlib.h>
 
-#include "auth/accounts.h"
-#include "auth/address.h"
+#include "account/accounts.h"
+#include "account/address.h"
 #include "base/mem.h"
 
 enum { TAG_LEN = 4, HASH_LEN = 8, STAMP_LEN = 2, BASE = 32, STAMP_DAYS = BASE * BASE };

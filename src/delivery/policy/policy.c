@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/policy/policy.h"
 
-#include "auth/address.h"
-#include "auth/domain_settings.h"
-#include "auth/user_name.h"
+#include "account/address.h"
+#include "account/domain_settings.h"
+#include "account/user_name.h"
 
 const struct ph_setting_info ph_settings[PH_SETTING_COUNT] = {
     [PH_SETTING_SPAM] = {"spam", "file tag"},

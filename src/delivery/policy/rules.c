@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/policy/rules.h"
 
-#include "auth/groups.h"
-#include "auth/identity.h"
-#include "auth/user_name.h"
+#include "account/identity.h"
+#include "account/mapping/groups.h"
+#include "account/user_name.h"
 
 enum { PREFIX_BYTES = 2, MAPPED_BITS = 96 };
 

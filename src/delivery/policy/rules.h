@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The stored rules of the mail policy. They are account states (auth/account_state.h), so every process has them in memory, a
+ * The stored rules of the mail policy. They are account states (account/account_state.h), so every process has them in memory, a
  * delivery reads them without a statement, and a change reaches the other servers of a cluster at their next poll.
  *
  * A rule has a subject, a key and a value. Subjects and keys are these terms, in canonical form:
@@ -24,7 +24,7 @@
 #ifndef PH_DELIVERY_POLICY_RULES_H
 #define PH_DELIVERY_POLICY_RULES_H
 
-#include "auth/account_state.h"
+#include "account/account_state.h"
 #include "net/address.h"
 
 #define PH_RULE_SITE "*"

@@ -5,7 +5,7 @@
  */
 #include "mailbox/user/quota.h"
 
-#include "auth/domain_settings.h"
+#include "account/domain_settings.h"
 #include "imap/format.h"
 #include "imap/parse/parse.h"
 #include "imap/place.h"

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "auth/user_name.h"
+#include "account/user_name.h"
 #include "base/array.h"
 #include "delivery/intake/sender.h"
 #include "delivery/policy/policy.h"

@@ -9,7 +9,7 @@
 
 #include <jansson.h>
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "db/db.h"
 #include "queue/queue.h"
 

@@ -6,12 +6,12 @@
 #include <sodium.h>
 
 #include "auth/access.h"
-#include "auth/app_passwords.h"
 #include "auth/conn_login.h"
+#include "auth/credential/app_passwords.h"
+#include "auth/credential/second_factor.h"
+#include "auth/credential/tokens.h"
 #include "auth/delegated.h"
 #include "auth/last_login.h"
-#include "auth/second_factor.h"
-#include "auth/tokens.h"
 #include "base/wait.h"
 #include "jmap/jmap-private.h"
 #include "store/account/user.h"

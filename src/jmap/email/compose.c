@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "auth/user_name.h"
+#include "account/user_name.h"
 #include "base/utf8.h"
 #include "delivery/newline.h"
 #include "jmap/blob/blobs.h"

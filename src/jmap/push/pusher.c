@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "auth/domain_settings.h"
-#include "auth/identity.h"
+#include "account/domain_settings.h"
+#include "account/identity.h"
 #include "base/array.h"
 #include "base/jobs.h"
 #include "base/map.h"

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "auth/account_state.h"
-#include "auth/domain_settings.h"
-#include "auth/groups.h"
+#include "account/account_state.h"
+#include "account/domain_settings.h"
+#include "account/mapping/groups.h"
 #include "base/mem.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/acl/shares.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/acl/group_rights.h"
 
-#include "auth/account_state.h"
-#include "auth/groups.h"
+#include "account/account_state.h"
+#include "account/mapping/groups.h"
 #include "base/array.h"
 #include "mailbox/mailbox-private.h"
 #include "store/mailbox/acl.h"

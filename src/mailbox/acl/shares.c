@@ -7,8 +7,8 @@
 
 #include <stdlib.h>
 
-#include "auth/domain_settings.h"
-#include "auth/groups.h"
+#include "account/domain_settings.h"
+#include "account/mapping/groups.h"
 #include "base/array.h"
 #include "base/cache.h"
 #include "base/mem.h"

@@ -6,7 +6,7 @@
  */
 #include "mailbox/message/removal.h"
 
-#include "auth/holds.h"
+#include "account/holds.h"
 #include "mailbox/hidden.h"
 #include "mailbox/message/transfer.h"
 #include "mailbox/message/vault.h"

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The only way from the shared code to the backends' removal of messages, and so the one place that enforces legal holds
- * (auth/holds.h). Two rules keep the mail of a held account:
+ * (account/holds.h). Two rules keep the mail of a held account:
  *
  *     A message leaves a mailbox only if the vault has it, or if it moves to another mailbox of the same account.
  *     Nothing leaves the vault.

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "auth/holds.h"
+#include "account/holds.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/message/removal.h"
 #include "mailbox/message/vault.h"

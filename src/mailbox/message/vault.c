@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "auth/holds.h"
+#include "account/holds.h"
 #include "base/mem.h"
 #include "db/reserve.h"
 #include "mailbox/deleter/deleter.h"

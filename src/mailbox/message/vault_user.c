@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The vault from a user's point of view: a replaced draft is not a deletion, and a legal hold is invisible. */
-#include "auth/holds.h"
+#include "account/holds.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/message/removal.h"
 #include "mailbox/message/vault.h"

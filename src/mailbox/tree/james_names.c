@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/tree/james_names.h"
 
-#include "auth/accounts.h"
+#include "account/accounts.h"
 #include "mailbox/acl/other_users.h"
 #include "mailbox/name.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/tree/subscriptions.h"
 
-#include "auth/account_state.h"
+#include "account/account_state.h"
 #include "base/array.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/other_users.h"

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#include "auth/account_state.h"
+#include "account/account_state.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/counts/counts.h"

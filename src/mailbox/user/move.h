@@ -3,7 +3,7 @@
  * The steps of a user's rename that concern mail; admin/account/user_rename.h orders them. Each can be repeated.
  *
  * A mailbox keeps its id, so its messages, UIDs, UIDLs and ACL are not touched. Since a new mailbox's id is a hash of its owner and
- * name, a later user of the old name would derive the same ids. A salt for that name (auth/account_state.h) prevents this.
+ * name, a later user of the old name would derive the same ids. A salt for that name (account/account_state.h) prevents this.
  * Threads: any. Blocking: the store.
  */
 #ifndef PH_MAILBOX_USER_MOVE_H

@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-#include "auth/domain_settings.h"
+#include "account/domain_settings.h"
 #include "base/jobs.h"
 #include "base/mem.h"
 #include "mailbox/user/quotas.h"

@@ -2,7 +2,7 @@
 /* Each entry shows its own format: in aliases(5) a colon follows the name. */
 #include "migrate/format/alias_list.h"
 
-#include "auth/alias_target.h"
+#include "account/mapping/alias_target.h"
 #include "migrate/format/account_text.h"
 
 static bool is_among(uint8_t c, const char *set)

@@ -3,7 +3,7 @@
  * Users in CSV. The header is the first row that names a user column and another known one; it also determines the delimiter.
  * A cell that could mean two things is an error, never a guess.
  */
-#include "auth/address.h"
+#include "account/address.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/csv.h"
 #include "migrate/format/user_list.h"

@@ -3,7 +3,7 @@
  * Lines with colons. A passwd-file has user:password:uid:gid:gecos:home:shell:extra_fields, of which the last may contain colons.
  * /etc/shadow has nine fields, of which the last seven are numbers or empty.
  */
-#include "auth/foreign_hash.h"
+#include "auth/password/foreign_hash.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/user_list.h"
 

@@ -2,7 +2,7 @@
 /* The accounts and settings in a baseline. A row of the source that the baseline lacks was written after the last pass. */
 #include <stdlib.h>
 
-#include "auth/account_state_rows.h"
+#include "account/account_state_rows.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "auth/holds.h"
+#include "account/holds.h"
 #include "mailbox/cluster/backend.h"
 #include "migrate/store/pass.h"
 #include "migrate/store/selection.h"

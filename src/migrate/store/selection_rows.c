@@ -5,8 +5,8 @@
  */
 #include <stdlib.h>
 
-#include "auth/account_state_rows.h"
-#include "auth/identity.h"
+#include "account/account_state_rows.h"
+#include "account/identity.h"
 #include "base/mem.h"
 #include "delivery/policy/rule_owner.h"
 #include "mailbox/hidden.h"

@@ -2,7 +2,7 @@
 /*
  * What an operator sees of the runner: log events, the message history, and counters.
  */
-#include "auth/identity.h"
+#include "account/identity.h"
 #include "mailbox/history.h"
 #include "outbound/runner/runner-private.h"
 

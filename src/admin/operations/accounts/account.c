@@ -1,5 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Domains, users and aliases. */
+#include "account/address.h"
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
+#include "account/listing.h"
 #include "admin/account/account_data.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/accounts/lifecycle.h"
@@ -9,10 +13,6 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/access.h"
-#include "auth/address.h"
-#include "auth/domain_settings.h"
-#include "auth/domain_tenure.h"
-#include "auth/listing.h"
 #include "base/mem.h"
 
 enum { PASSWORD_MAX = 4096 };

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes that an administrator may make, but probably did not intend. */
+#include "account/mapping/groups.h"
+#include "account/mapping/james_mappings.h"
+#include "account/mapping/references.h"
 #include "admin/operations/operations-private.h"
-#include "auth/groups.h"
-#include "auth/james_mappings.h"
-#include "auth/references.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/acl/group_rights.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/accounts/address_pattern.h"
 
+#include "account/address.h"
 #include "admin/operations/accounts/account_list-private.h"
-#include "auth/address.h"
 
 struct ph_bytes ph_without_brackets(struct ph_bytes text)
 {

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/accounts/administrators.h"
 
+#include "account/account_state.h"
+#include "account/domain_settings.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
-#include "auth/account_state.h"
+#include "auth/credential/second_factor.h"
 #include "auth/delegated.h"
-#include "auth/domain_settings.h"
-#include "auth/second_factor.h"
 
 /* Another server may have changed the user less than a poll ago. */
 static int take_user(struct ph_operation *op, struct ph_bytes *out_user)

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The operations on roles (auth/roles.h) and second factors (auth/second_factor.h). */
+/* The operations on roles (auth/roles.h) and second factors (auth/credential/second_factor.h). */
 #ifndef PH_ADMIN_OPERATIONS_ADMINISTRATORS_H
 #define PH_ADMIN_OPERATIONS_ADMINISTRATORS_H
 

@@ -6,7 +6,7 @@
  */
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/missing_target.h"
-#include "auth/user_import.h"
+#include "auth/password/user_import.h"
 
 struct alias {
     struct ph_operation *op;

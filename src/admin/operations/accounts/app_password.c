@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The app passwords of a user: auth/app_passwords.h. */
+/* The app passwords of a user: auth/credential/app_passwords.h. */
 #include "admin/operations/operations-private.h"
 #include "auth/access.h"
-#include "auth/app_passwords.h"
+#include "auth/credential/app_passwords.h"
 #include "base/mem.h"
 
 int ph_op_app_password_create(struct ph_operation *op)

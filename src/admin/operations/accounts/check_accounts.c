@@ -4,10 +4,10 @@
  * mailboxes without an owner. Also finds the rights of a removed group.
  * A repair deletes only the mailboxes of a name whose removal is on record.
  */
+#include "account/identity.h"
+#include "account/mapping/james_mappings.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"
-#include "auth/identity.h"
-#include "auth/james_mappings.h"
 #include "mailbox/acl/group_rights.h"
 #include "mailbox/hidden.h"
 #include "store/account/user.h"

@@ -1,14 +1,14 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands that end an account's use: `user remove`, `user leave` and `user lockdown`. Their result lists what was removed. */
+#include "account/account_state.h"
+#include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/holds.h"
+#include "account/user_name.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/accounts/missing_target.h"
 #include "admin/operations/policy/rules.h"
-#include "auth/account_state.h"
-#include "auth/address.h"
-#include "auth/directory.h"
-#include "auth/holds.h"
-#include "auth/user_import.h"
-#include "auth/user_name.h"
+#include "auth/password/user_import.h"
 #include "delivery/expand/recipient.h"
 
 static const char *text_of(struct ph_operation *op, struct ph_bytes text)

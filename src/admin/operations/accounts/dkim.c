@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* DKIM keys, and what else `posthouse dns` and `doctor` need to know about a domain. No output has a private key. */
+#include "account/address.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/narrowing.h"
 #include "admin/operations/operations-private.h"
-#include "auth/address.h"
 #include "base/mem.h"
 #include "db/sending.h"
 #include "delivery/outcome.h"

@@ -2,10 +2,10 @@
 /* The state, limits and usage of domains. */
 #include "admin/operations/accounts/domain.h"
 
+#include "account/domain_settings.h"
 #include "admin/account/account_data.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
-#include "auth/domain_settings.h"
 #include "mailbox/counts/counts.h"
 
 static const struct {

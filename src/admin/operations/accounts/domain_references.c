@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * `user remove` finds one user's references (auth/references.h) by reading all mappings. The prediction covers all users with one
+ * `user remove` finds one user's references (account/mapping/references.h) by reading all mappings. The prediction covers all users with one
  * reading, and includes an alias that loses its several targets one after the other.
  */
 #include "admin/operations/accounts/domain_references.h"
 
-#include "auth/address.h"
-#include "auth/domain_settings.h"
+#include "account/address.h"
+#include "account/domain_settings.h"
 
 enum { WARNING_NAMES_MAX = 10 };
 

@@ -3,14 +3,14 @@
  * `domain remove`. With its users, everything is checked before anything is deleted. The domain is then suspended, each user is
  * removed by `user remove`, and the domain's row goes last. So a repeated command completes an interrupted one.
  */
+#include "account/address.h"
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
+#include "account/holds.h"
 #include "admin/operations/accounts/domain_references.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/policy/rules.h"
-#include "auth/address.h"
-#include "auth/domain_settings.h"
-#include "auth/domain_tenure.h"
-#include "auth/holds.h"
-#include "auth/tokens.h"
+#include "auth/credential/tokens.h"
 #include "base/array.h"
 #include "delivery/expand/recipient.h"
 #include "mailbox/counts/counts.h"

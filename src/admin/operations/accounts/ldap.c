@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The commands and metrics of the directory. */
+#include "account/directory/directory.h"
 #include "admin/metrics-private.h"
-#include "auth/directory.h"
 #include "store/account/user.h"
 
 void ph_scrape_ldap(struct ph_scrape *scrape, enum ph_metric metric)

@@ -4,16 +4,16 @@
 
 #include <stdlib.h>
 
+#include "account/address.h"
+#include "account/directory/directory.h"
+#include "account/domain_settings.h"
+#include "account/domain_tenure.h"
+#include "account/identity.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/queue/queue-private.h"
 #include "auth/access.h"
-#include "auth/address.h"
 #include "auth/delegated.h"
-#include "auth/directory.h"
-#include "auth/domain_settings.h"
-#include "auth/domain_tenure.h"
 #include "auth/grant.h"
-#include "auth/identity.h"
 #include "auth/subject.h"
 #include "store/account/user.h"
 

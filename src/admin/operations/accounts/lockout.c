@@ -2,10 +2,10 @@
 /* `lockout list` and `lockout clear`: the users and addresses that this server refuses after too many failed logins. */
 #include <stdlib.h>
 
+#include "account/user_name.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
 #include "auth/throttle.h"
-#include "auth/user_name.h"
 
 static int check_server(struct ph_operation *op)
 {

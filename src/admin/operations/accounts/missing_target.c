@@ -2,9 +2,9 @@
 /* The catch-all's own targets are named, and not where they lead: that may be private to a user or to another domain. */
 #include "admin/operations/accounts/missing_target.h"
 
+#include "account/mapping/james_mappings.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
-#include "auth/james_mappings.h"
 #include "delivery/expand/recipient.h"
 #include "delivery/policy/rules.h"
 

@@ -2,9 +2,9 @@
 /* How much mail accounts may have, and have. */
 #include "admin/operations/accounts/quota.h"
 
+#include "account/address.h"
 #include "admin/operations/narrowing.h"
 #include "admin/operations/permission.h"
-#include "auth/address.h"
 #include "base/quantity.h"
 #include "mailbox/counts/counts.h"
 #include "mailbox/user/quota.h"

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `shared-mailbox create`: an account without a password, in which a group works. A repeated command adds what is missing. */
+#include "account/domain_settings.h"
+#include "account/mapping/groups.h"
 #include "admin/operations/accounts/lifecycle.h"
-#include "auth/domain_settings.h"
-#include "auth/foreign_hash.h"
-#include "auth/groups.h"
-#include "auth/user_import.h"
+#include "auth/password/foreign_hash.h"
+#include "auth/password/user_import.h"
 #include "base/array.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/acl/acl.h"

@@ -3,7 +3,7 @@
 #include "admin/operations/operations-private.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/time_range.h"
-#include "auth/tokens.h"
+#include "auth/credential/tokens.h"
 
 enum { DAYS = 365, DAYS_MAX = 36500 };
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/accounts/user_details.h"
 
+#include "account/account_state.h"
 #include "admin/account/account_data.h"
 #include "admin/operations/narrowing.h"
-#include "auth/account_state.h"
 #include "auth/last_login.h"
 #include "mailbox/counts/counts.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `user export`: one item for each user, with what `user import` reads. Users of an LDAP directory are only counted. */
 #include "admin/operations/operations-private.h"
-#include "auth/user_import.h"
+#include "auth/password/user_import.h"
 
 struct listing {
     struct ph_operation *op;

@@ -5,14 +5,14 @@
  *
  * Without "update", an existing user only gets the display name and limits that are not set yet. Other differences are reported.
  */
-#include "auth/user_import.h"
+#include "auth/password/user_import.h"
+#include "account/account_state.h"
+#include "account/address.h"
+#include "account/domain_settings.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "auth/access.h"
-#include "auth/account_state.h"
-#include "auth/address.h"
-#include "auth/domain_settings.h"
-#include "auth/foreign_hash.h"
+#include "auth/password/foreign_hash.h"
 #include "base/crew.h"
 #include "delivery/expand/recipient.h"
 #include "mailbox/user/quota.h"

@@ -3,8 +3,8 @@
  * A message from standard input into local mailboxes. All recipients get it, or none, so that whoever failed may
  * simply try again.
  */
+#include "account/unicode.h"
 #include "admin/operations/operations-private.h"
-#include "auth/unicode.h"
 #include "delivery/newline.h"
 #include "mime/charset.h"
 #include "smtp/path.h"

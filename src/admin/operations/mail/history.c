@@ -5,12 +5,12 @@
  * A single server lists events as it reads them. In a cluster each server knows what happened on it, so the answers are held and
  * sorted (docs/adr/0010-history-of-a-cluster.md).
  */
+#include "account/account_state.h"
 #include "admin/operations/mail/history_collect.h"
 #include "admin/operations/mail/history_links.h"
 #include "admin/operations/mail/history_visible.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/subject.h"
-#include "auth/account_state.h"
 #include "http/uri.h"
 #include "mailbox/message/vault.h"
 

@@ -15,13 +15,13 @@
  *     import subscribe {user, mailbox}
  *     import user {user, dry_run}, password hashes (admin/account/user_record.h) as content -> {exists}: adds the user if it is missing
  */
+#include "account/address.h"
+#include "account/domain_settings.h"
+#include "account/identity.h"
 #include "admin/account/user_record.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/operations-private.h"
-#include "auth/address.h"
-#include "auth/domain_settings.h"
-#include "auth/identity.h"
-#include "auth/user_import.h"
+#include "auth/password/user_import.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/adopt.h"
 #include "mailbox/tree/defaults.h"

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "admin/operations/mail/import_setting.h"
 
+#include "account/address.h"
 #include "admin/account/account_data.h"
 #include "admin/account/rule_types.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/operations-private.h"
-#include "auth/address.h"
 #include "base/mem.h"
 #include "mailauth/keys.h"
 #include "mailauth/signer.h"

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
+#include "account/identity.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/store/store_read.h"
-#include "auth/identity.h"
 #include "delivery/expand/queued_names.h"
 #include "jmap/account/submission_track.h"
 #include "migrate/store/baseline.h"

@@ -3,9 +3,9 @@
  * `reports`: summarizes the DMARC and TLS reports that arrived in a period. The postmaster often has ordinary mail too, so the
  * email index finds the messages of the period, and their stored structure decides which ones are opened.
  */
+#include "account/domain_tenure.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/time_range.h"
-#include "auth/domain_tenure.h"
 #include "delivery/expand/recipient.h"
 #include "mailauth/feedback/message.h"
 #include "mailauth/feedback/totals.h"

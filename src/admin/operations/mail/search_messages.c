@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `search show`, `search export` and `search delete`: they act on messages that a search has found, by their ids. */
+#include "account/holds.h"
 #include "admin/operations/mail/search.h"
 #include "admin/operations/mail/search_match.h"
-#include "auth/holds.h"
 #include "mailbox/hidden.h"
 #include "store/message/state.h"
 

@@ -2,11 +2,11 @@
 /* A removal must name the hold's id, so that a repeated command cannot release somebody else's hold on the same account. */
 #include "admin/operations/policy/hold.h"
 
+#include "account/address.h"
 #include "admin/account/account_data.h"
 #include "admin/audit/audit.h"
 #include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/permission.h"
-#include "auth/address.h"
 #include "base/clock.h"
 
 enum { REASON_BYTES_MAX = 1000, ID_BITS = 48 };

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The commands for legal holds (auth/holds.h). */
+/* The commands for legal holds (account/holds.h). */
 #ifndef PH_ADMIN_OPERATIONS_HOLD_H
 #define PH_ADMIN_OPERATIONS_HOLD_H
 
+#include "account/holds.h"
 #include "admin/operations/operations-private.h"
-#include "auth/holds.h"
 
 ph_operation_run ph_op_hold_add, ph_op_hold_remove, ph_op_hold_list;
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Changes retention rules. Each change first counts what it would delete, because removing an exemption deletes mail too. */
+#include "account/holds.h"
 #include "admin/account/user_rename.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/policy/rules.h"
-#include "auth/holds.h"
 #include "mailbox/separator.h"
 #include "task/expire_folders.h"
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `route test`: passes a small message through the pipeline as a dry run, and lists its outcomes. */
+#include "account/unicode.h"
+#include "account/user_name.h"
 #include "admin/operations/operations-private.h"
-#include "auth/unicode.h"
-#include "auth/user_name.h"
 #include "delivery/filter/edit.h"
 #include "delivery/outcome.h"
 

@@ -7,10 +7,10 @@
  */
 #include "admin/operations/policy/rules.h"
 
+#include "account/domain_settings.h"
 #include "admin/account/account_data.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
-#include "auth/domain_settings.h"
 #include "delivery/policy/retention.h"
 
 enum { SUBJECTS_MAX = 4096 };

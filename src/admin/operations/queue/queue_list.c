@@ -2,9 +2,9 @@
 /* `queue list` and `queue show`. A page is collected before it is written, so a slow reader does not hold up the queue. */
 #include <limits.h>
 
+#include "account/domain_settings.h"
 #include "admin/operations/permission.h"
 #include "admin/operations/queue/queue-private.h"
-#include "auth/domain_settings.h"
 #include "delivery/expand/queued_names.h"
 #include "mime/header.h"
 

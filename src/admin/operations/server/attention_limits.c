@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The domains that are at or near their user limit or total quota. Without such a domain, nothing is read. */
+#include "account/directory/directory.h"
+#include "account/domain_settings.h"
 #include "admin/operations/accounts/domain.h"
 #include "admin/operations/server/attention-private.h"
-#include "auth/directory.h"
-#include "auth/domain_settings.h"
 #include "mailbox/user/quota_total.h"
 
 enum { NEAR_PERCENT = 90, SUMS_WAIT_US = 3000 * 1000 };

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The queued mail that needs attention, counted by domain. Only the oldest messages are read, so that the cost is bounded. */
+#include "account/address.h"
 #include "admin/operations/queue/queue-private.h"
 #include "admin/operations/server/attention-private.h"
-#include "auth/address.h"
 #include "outbound/runner.h"
 #include "queue/queue.h"
 

@@ -2,8 +2,8 @@
 /* `statistics`: the counts of one domain, of the caller's domains, or of the site. */
 #include "delivery/statistics.h"
 
+#include "account/domain_tenure.h"
 #include "admin/operations/operations-private.h"
-#include "auth/domain_tenure.h"
 #include "auth/grant.h"
 
 static json_t *describe(const struct ph_statistics_period *periods, size_t count)

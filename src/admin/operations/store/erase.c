@@ -10,10 +10,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "account/holds.h"
 #include "admin/account/account_data.h"
 #include "admin/health/erasure_state.h"
 #include "admin/operations/time_range.h"
-#include "auth/holds.h"
 #include "mailbox/user/uploads.h"
 #include "net/stopping.h"
 #include "task/backup/backup.h"

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Reports the mail that removed users still have in the outbound queue. An erasure deletes none of it. */
+#include "account/identity.h"
 #include "admin/operations/queue/queue-private.h"
 #include "admin/operations/store/erase.h"
-#include "auth/identity.h"
 #include "delivery/expand/queued_names.h"
 
 struct tally {

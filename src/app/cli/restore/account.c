@@ -2,13 +2,13 @@
 /* Restores one account: finds it in both stores (docs/adr/0021-account-identity.md), and adds its login, mail and scripts. */
 #include <inttypes.h>
 
+#include "account/domain_settings.h"
+#include "account/identity.h"
 #include "admin/account/account_data.h"
 #include "admin/account/script_import.h"
 #include "app/cli/output/terminal.h"
 #include "app/cli/restore/restore-private.h"
 #include "app/cli/transfer/remote.h"
-#include "auth/domain_settings.h"
-#include "auth/identity.h"
 #include "mailbox/user/scripts.h"
 #include "store/account/user.h"
 
@@ -16,8 +16,8 @@ struct account {
     struct ph_restore *r;
     const char *user;        /* canonical, in the live store */
     const char *backup_user; /* the account's name in the backup */
-    const char *key;         /* of the account (auth/identity.h); empty if the destination is another one */
-    const char *live_key;    /* the same, unless a directory entry got a new account */
+    const char *key;      /* of the account (account/identity.h); empty if the destination is another one */
+    const char *live_key; /* the same, unless a directory entry got a new account */
     struct ph_user_row row;
     bool is_missing;
     struct ph_arena arena;

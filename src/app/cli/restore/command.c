@@ -3,13 +3,13 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "account/address.h"
 #include "app/cli/backup/backup.h"
 #include "app/cli/output/preview.h"
 #include "app/cli/restore/key.h"
 #include "app/cli/restore/restore-private.h"
 #include "app/cli/side_store.h"
 #include "app/config/check_config.h"
-#include "auth/address.h"
 #include "task/backup/unpack.h"
 
 /* A segment that became full while the backup was made is still open in its database. The store must then write to it, so it

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Keeps the backup of an earlier customer out of a domain that has been removed and added again (auth/domain_tenure.h). */
+/* Keeps the backup of an earlier customer out of a domain that has been removed and added again (account/domain_tenure.h). */
+#include "account/domain_tenure.h"
+#include "account/identity.h"
 #include "app/cli/restore/restore-private.h"
-#include "auth/domain_tenure.h"
-#include "auth/identity.h"
 #include "base/rfc3339.h"
 #include "store/account/user.h"
 

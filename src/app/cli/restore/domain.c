@@ -3,9 +3,9 @@
  * `restore --domain`: the domain, its accounts, and then its settings. Rules precede mappings, so that a restored group is never
  * open to senders whom it excluded.
  */
+#include "account/address.h"
+#include "account/domain_settings.h"
 #include "app/cli/restore/restore-private.h"
-#include "auth/address.h"
-#include "auth/domain_settings.h"
 #include "mailauth/keys.h"
 #include "store/account/quota_limit.h"
 

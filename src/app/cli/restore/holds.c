@@ -5,11 +5,11 @@
  */
 #include "app/cli/restore/holds.h"
 
+#include "account/account_state_rows.h"
+#include "account/holds.h"
 #include "app/cli/output/terminal.h"
 #include "app/cli/transfer/old_store.h"
 #include "app/cli/transfer/remote.h"
-#include "auth/account_state_rows.h"
-#include "auth/holds.h"
 #include "db/sqlite/peek.h"
 
 static const char PREFIX[] = {PH_RULE_HOLD, '/', '\0'};

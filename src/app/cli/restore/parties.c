@@ -5,8 +5,8 @@
  * An account is followed by its key. An alias or a group counts as the same while it has no other targets; a group may also have
  * gained members. Any other local address is unknown.
  */
+#include "account/identity.h"
 #include "app/cli/restore/restore-private.h"
-#include "auth/identity.h"
 #include "store/account/user.h"
 
 /* Deeper nesting than this is not followed. */

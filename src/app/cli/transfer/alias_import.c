@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `posthouse alias import`: turns a virtual map or /etc/aliases into entries for the operation of the same name. */
+#include "account/accounts.h"
+#include "account/address.h"
 #include "app/cli/transfer/list_import.h"
-#include "auth/accounts.h"
-#include "auth/address.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/alias_list.h"
 

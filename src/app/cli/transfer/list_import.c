@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "account/address.h"
 #include "app/cli/output/terminal.h"
 #include "app/cli/transfer/remote.h"
 #include "app/config/check_config.h"
-#include "auth/address.h"
 #include "base/mem.h"
 #include "migrate/format/account_text.h"
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `posthouse user import`: turns the lines of a list of users into entries for the operation of the same name. */
 #include "app/cli/transfer/list_import.h"
-#include "auth/foreign_hash.h"
+#include "auth/password/foreign_hash.h"
 #include "migrate/format/account_text.h"
 #include "migrate/format/user_list.h"
 

@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What the files of accounts share. Reading goes through the cache, changing asks the store and drops what is cached.
+ */
+#ifndef PH_AUTH_ACCOUNTS_PRIVATE_H
+#define PH_AUTH_ACCOUNTS_PRIVATE_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "account/accounts.h"
+#include "account/name_cache.h"
+#include "auth/password/james_password.h"
+#include "auth/password/password.h"
+#include "store/account/user.h"
+
+struct ph_accounts {
+    struct ph_db *db;
+    const struct ph_rand *rand;
+    struct ph_password_cost cost;
+    char james_algorithm[PH_JAMES_PASSWORD_ALGORITHM_MAX];
+    char *default_domain; /* canonical, or NULL */
+    bool is_shared_with_james;
+    bool can_send;
+    struct ph_name_cache *names;
+    struct ph_directory *directory; /* NULL: none is configured */
+    struct ph_account_states *states;
+    struct ph_last_logins *last_logins;
+    pthread_mutex_t rename_lock;
+    pthread_mutex_t user_limit_lock; /* held from counting a domain's users until one is added */
+    pthread_mutex_t subject_lock;    /* held while an OIDC subject is bound, or their index is filled */
+    bool has_subject_index;          /* under that lock */
+    atomic_uint_fast64_t domain_setting_uses; /* a cache of account/domain_settings.c */
+};
+
+/* account_state.c. Returns the value of ph_account_states_mark at the last change of STATE, or 0. */
+uint64_t ph_account_state_mark_of(struct ph_account_states *states, int state);
+
+/* Of canonical names: PH_OK or PH_ENOTFOUND, from the cache or the store. */
+int ph_accounts_check_domain(struct ph_accounts *accounts, struct ph_bytes domain,
+                             struct ph_error *err) PH_MUST_USE;
+int ph_accounts_check_user(struct ph_accounts *accounts, struct ph_bytes user,
+                           struct ph_error *err) PH_MUST_USE;
+
+/* Hashes PREPARED anew for the user of SEEN, whose password it is: with the hash and keys that a password set now gets.
+ * A password that was set meanwhile stays. SEEN_US: when SEEN was read, of Unix time. */
+int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *seen, uint64_t seen_us,
+                      struct ph_bytes prepared, struct ph_error *err) PH_MUST_USE;
+
+/* Checks that the canonical USER can be a login name. */
+int ph_accounts_check_name(struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+
+/* Whether the canonical address SOURCE is an alias or a group. */
+int ph_accounts_has_alias(struct ph_accounts *accounts, struct ph_bytes source, bool *out_has_alias,
+                          struct ph_error *err) PH_MUST_USE;
+
+/* Reads all stored mappings of the canonical SOURCE ("@domain" too) as one text, with a NUL after each. */
+int ph_accounts_read_mappings(struct ph_accounts *accounts, struct ph_bytes source, struct ph_arena *arena,
+                              struct ph_bytes *out_text, struct ph_error *err) PH_MUST_USE;
+
+/* Reports whether ROWS, the mappings of an "@domain", are a catch-all as Posthouse writes it. */
+bool ph_james_is_catch_all(struct ph_bytes rows);
+/* Adds or removes the mappings that keep James from applying a catch-all to the users of DOMAIN. */
+int ph_james_exempt_users(struct ph_accounts *accounts, struct ph_bytes domain, bool is_exempt,
+                          struct ph_error *err) PH_MUST_USE;
+/* Adds that mapping for the canonical USER, if the keyspace is shared and the domain has a catch-all. */
+int ph_james_exempt_new_user(struct ph_accounts *accounts, struct ph_bytes user,
+                             struct ph_error *err) PH_MUST_USE;
+
+/* "*" stands for all other addresses of a domain in the table of mappings, and so for none by itself. */
+bool ph_accounts_is_reserved(struct ph_bytes address);
+
+#endif

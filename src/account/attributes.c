@@ -1,0 +1,133 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The attributes of an account. They are not columns of the user's row, so a keyspace shared with James has them too. The display
+ * name is an annotation under an id of the user; suspension is a state (account/account_state.h).
+ */
+#include "account/account_state.h"
+#include "account/accounts-private.h"
+#include "account/domain_settings.h"
+#include "auth/credential/web_sessions.h"
+#include "base/utf8.h"
+#include "store/mailbox/annotation.h"
+
+static const char DISPLAY_NAME[] = "/display-name";
+
+static struct ph_uuid id_of(struct ph_bytes user)
+{
+    return ph_uuid_from_name(PH_BYTES("#account"), user, PH_BYTES("attributes"));
+}
+
+struct ph_account_states *ph_accounts_states(struct ph_accounts *accounts)
+{
+    return accounts->states;
+}
+
+bool ph_user_is_suspended(struct ph_accounts *accounts, struct ph_bytes user)
+{
+    return ph_account_state_get(accounts->states, PH_ACCOUNT_SUSPENDED, user, NULL, NULL);
+}
+
+int ph_user_check_active(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    if (ph_user_is_suspended(accounts, user)) {
+        return ph_fail(err, PH_EDENIED, "the account is suspended");
+    }
+    if (ph_domain_is_suspended(accounts, ph_domain_of(user))) {
+        return ph_fail(err, PH_EDENIED, "the domain is suspended");
+    }
+    if (ph_account_check_not_moving(accounts->states, user, NULL) != PH_OK) {
+        return ph_fail(err, PH_EUNAVAILABLE, "the account is being renamed");
+    }
+    if (ph_account_state_get(accounts->states, PH_ACCOUNT_RENAMED, user, NULL, NULL)) {
+        return ph_fail(err, PH_EDENIED, "the user has been renamed");
+    }
+    return PH_OK;
+}
+
+static int end_web_sessions(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_web_sessions_remove_user(user, &plan);
+    const int result = ph_db_apply(accounts->db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bool is_suspended,
+                          struct ph_error *err)
+{
+    /* Resuming removes them too: another node may have begun one before it saw the suspension. */
+    const int result =
+        is_suspended || ph_user_is_suspended(accounts, user) ? end_web_sessions(accounts, user, err) : PH_OK;
+    return result == PH_OK ? ph_account_state_set(accounts->states, PH_ACCOUNT_SUSPENDED, user,
+                                                  is_suspended ? PH_BYTES("1") : PH_BYTES(""), err)
+                           : result;
+}
+
+struct reading {
+    struct ph_arena *arena;
+    struct ph_bytes *name;
+};
+
+static int take_name(const struct ph_annotation *entry, void *ctx)
+{
+    const struct reading *reading = ctx;
+    *reading->name = ph_arena_bytes(reading->arena, entry->value);
+    return 1;
+}
+
+int ph_user_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+                         struct ph_bytes *out_name, struct ph_error *err)
+{
+    const struct ph_uuid id = id_of(user);
+    struct reading reading = {arena, out_name};
+    *out_name = PH_BYTES("");
+    return ph_store_annotation_list(accounts->db, &id, ph_bytes_str(DISPLAY_NAME), take_name, &reading, err);
+}
+
+int ph_display_name_check(struct ph_bytes name, struct ph_error *err)
+{
+    if (name.len > PH_DISPLAY_NAME_MAX) {
+        return ph_fail(err, PH_EINVALID, "the display name is longer than %d bytes", PH_DISPLAY_NAME_MAX);
+    }
+    while (name.len > 0) {
+        uint32_t code = 0;
+        if (!ph_utf8_next(&name, &code)) {
+            return ph_fail(err, PH_EINVALID, "the display name is not valid UTF-8");
+        }
+        if (code < 0x20 || (code >= 0x7F && code < 0xA0)) {
+            return ph_fail(err, PH_EINVALID, "the display name contains a control character");
+        }
+    }
+    return PH_OK;
+}
+
+void ph_user_plan_display_name(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes name)
+{
+    const struct ph_uuid id = id_of(user);
+    if (name.len > 0) {
+        ph_store_annotation_put(plan, &id, &(struct ph_annotation){ph_bytes_str(DISPLAY_NAME), name});
+    } else {
+        ph_store_annotation_remove(plan, &id, ph_bytes_str(DISPLAY_NAME));
+    }
+}
+
+int ph_user_set_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes name,
+                             struct ph_error *err)
+{
+    int result = ph_display_name_check(name, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_user_plan_display_name(&plan, user, ph_bytes_trim(name));
+    result = ph_db_apply(accounts->db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}

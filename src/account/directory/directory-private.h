@@ -1,0 +1,105 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What the directory's files share: directory_search.c reads entries, directory_group.c expands groups,
+ * directory_account.c updates accounts, and directory.c decides what to look up and caches the results.
+ */
+#ifndef PH_AUTH_DIRECTORY_PRIVATE_H
+#define PH_AUTH_DIRECTORY_PRIVATE_H
+
+#include <pthread.h>
+
+#include "account/accounts-private.h"
+#include "account/directory/directory.h"
+#include "auth/credential_cache.h"
+#include "base/jobs.h"
+
+/* The `alg` of a directory user's row. */
+#define PH_DIRECTORY_ALG PH_BYTES("ldap")
+
+struct ph_directory {
+    struct ph_accounts *accounts;
+    struct ph_ldap_options options;
+    struct ph_directory_hooks hooks;
+    struct ph_ldap_client *client;
+    struct ph_name_cache *found;
+    struct ph_name_cache *missing;
+    struct ph_jobs *logins;       /* so that a slow directory does not occupy the hash threads */
+    pthread_mutex_t account_lock; /* for creating and renaming accounts */
+};
+
+/* One lookup. All results are in its arena. */
+struct ph_directory_lookup {
+    struct ph_directory *directory;
+    struct ph_arena *arena;
+    struct ph_error *err;
+};
+
+/* ---- directory_search.c ---- */
+
+/* Reports whether the canonical ADDRESS is in a local domain that the directory serves: PH_OK or PH_ENOTFOUND. */
+int ph_directory_check_domain(const struct ph_directory_lookup *lookup, struct ph_bytes address) PH_MUST_USE;
+/* Finds the entries of KIND_FILTER that have ADDRESS as their address or an alias. */
+int ph_directory_search_address(const struct ph_directory_lookup *lookup, const char *kind_filter,
+                                struct ph_bytes address, struct ph_ldap_names attributes,
+                                struct ph_ldap_entry **out_entries) PH_MUST_USE;
+/* Returns the attributes that describe a user, followed by MORE. */
+struct ph_ldap_names ph_directory_user_attributes(const struct ph_directory_lookup *lookup,
+                                                  struct ph_ldap_names more);
+struct ph_bytes ph_directory_first_value(const struct ph_ldap_entry *entry, const char *attribute);
+/* Returns an entry's canonical address: the name of its account, else the first in a served domain, else the first. Empty if it has
+ * none. */
+int ph_directory_address_of(const struct ph_directory_lookup *lookup, const struct ph_ldap_entry *entry,
+                            struct ph_bytes *out_address) PH_MUST_USE;
+/* Finds the user whose own address is ADDRESS, or else the users who have it as an alias. Both results may be empty. */
+int ph_directory_find_address(const struct ph_directory_lookup *lookup, struct ph_bytes address,
+                              struct ph_directory_user *out_user, struct ph_bytes *out_targets) PH_MUST_USE;
+/* Finds the user who logs in as NAME. The id is empty if there is none. */
+int ph_directory_find_login(const struct ph_directory_lookup *lookup, struct ph_bytes name,
+                            struct ph_directory_user *out_user) PH_MUST_USE;
+/* Finds the user with this permanent ID. The id of the result is empty if there is none, or if it has no address. */
+int ph_directory_find_id(const struct ph_directory_lookup *lookup, struct ph_bytes id,
+                         struct ph_directory_user *out_user) PH_MUST_USE;
+/* Returns PH_ENOTFOUND unless the entry at USER's DN still has USER's id. */
+int ph_directory_check_dn(const struct ph_directory_lookup *lookup,
+                          const struct ph_directory_user *user) PH_MUST_USE;
+void ph_directory_add_target(struct ph_buf *rows, struct ph_bytes target);
+
+/* ---- directory_group.c ---- */
+
+/* The members of a group are followed by an empty row, and by the addresses of the group and its nested groups. Removes those from
+ * *ROWS, and returns them. */
+struct ph_bytes ph_directory_take_names(struct ph_bytes *rows);
+/* Finds the members' addresses of the groups with ADDRESS, including those of nested groups. */
+int ph_directory_find_members(const struct ph_directory_lookup *lookup, struct ph_bytes address,
+                              struct ph_bytes *out_targets) PH_MUST_USE;
+
+/* ---- directory_account.c ---- */
+
+enum ph_account_kind { PH_NO_ACCOUNT, PH_LOCAL_ACCOUNT, PH_DIRECTORY_ACCOUNT };
+struct ph_stored_account {
+    enum ph_account_kind kind;
+    struct ph_bytes id; /* of a directory account */
+};
+/* Reads the account USER from the name cache or the store. */
+int ph_directory_stored(const struct ph_directory_lookup *lookup, struct ph_bytes user,
+                        struct ph_stored_account *out_account) PH_MUST_USE;
+/* Creates or renames the account of USER, and copies the attributes. PH_ENOTFOUND: the entry cannot have an account. */
+int ph_directory_sync(const struct ph_directory_lookup *lookup,
+                      const struct ph_directory_user *user) PH_MUST_USE;
+/* Adds the removal of USER's link to PLAN. Does nothing without a directory. */
+int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+                             struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
+
+/* ---- directory.c ---- */
+
+/* Finds the entry that logs in as NAME, which is canonical and may lack a domain. The id is empty if NAME is a local user
+ * or unknown. Returns PH_ENOTFOUND, with the reason, if the entry is disabled or gone. */
+int ph_directory_login(const struct ph_directory_lookup *lookup, struct ph_bytes name,
+                       struct ph_directory_user *out_user) PH_MUST_USE;
+/* Verifies PASSWORD by binding as USER. Returns PH_OK, PH_EDENIED or PH_EUNAVAILABLE. */
+int ph_directory_verify(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
+                        struct ph_bytes password) PH_MUST_USE;
+/* Ties a cached password to USER's id, if any, so that it is not valid for a later entry with the same address. */
+void ph_directory_bind_credential(const struct ph_directory_user *user, struct ph_credential *credential);
+
+#endif

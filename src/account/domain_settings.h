@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * What a host sets for a domain as a whole: isolation, limits and suspension (docs/tasks/hosting.md). They are account states
+ * (account/account_state.h), so checks answer from memory. The settings are stored like those of the mail policy, and so are backed up,
+ * restored and removed with the domain's rules. The policy commands neither list nor change them.
+ *
+ * Names are canonical. A NAME is an address or "@domain". Threads: any. Only the functions that take ERR block.
+ */
+#ifndef PH_AUTH_DOMAIN_SETTINGS_H
+#define PH_AUTH_DOMAIN_SETTINGS_H
+
+#include "account/accounts.h"
+
+enum ph_domain_setting {
+    PH_DOMAIN_ISOLATION, /* 1 or 0 */
+    PH_DOMAIN_USER_LIMIT,
+    PH_DOMAIN_MESSAGES_LIMIT,
+    PH_DOMAIN_BYTES_LIMIT,
+    PH_DOMAIN_SETTING_COUNT
+};
+
+#define PH_DOMAIN_UNSET UINT64_MAX
+
+/* Returns what follows the last "@" of NAME. It is empty for a user of James who has no domain. */
+struct ph_bytes ph_domain_of(struct ph_bytes name);
+
+/* An empty DOMAIN stands for the site. Returns PH_DOMAIN_UNSET if that very DOMAIN has no value. */
+uint64_t ph_domain_setting_get(struct ph_accounts *accounts, struct ph_bytes domain,
+                               enum ph_domain_setting setting);
+int ph_domain_setting_set(struct ph_accounts *accounts, struct ph_bytes domain,
+                          enum ph_domain_setting setting, uint64_t value, struct ph_error *err) PH_MUST_USE;
+/* Reports whether any domain, or the site, has SETTING. For isolation, whether it is on anywhere. */
+bool ph_domain_setting_is_used(struct ph_accounts *accounts, enum ph_domain_setting setting);
+/* Reports whether KEY, of a PH_RULE_SETTING, is one of these settings. */
+bool ph_domain_setting_is_key(struct ph_bytes key);
+/* Returns a number that changes whenever a setting may have changed. */
+uint64_t ph_domain_settings_mark(struct ph_accounts *accounts);
+
+bool ph_domain_is_isolated(struct ph_accounts *accounts, struct ph_bytes domain);
+/* Reports whether two names are in different domains, of which at least one is isolated. */
+bool ph_domains_are_apart(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes other);
+/* The same as PH_EDENIED. It does not look up either name, so the error says nothing about who exists. */
+int ph_domains_check_together(struct ph_accounts *accounts, struct ph_bytes name, struct ph_bytes other,
+                              struct ph_error *err) PH_MUST_USE;
+
+/* Counts how many more users DOMAIN may have. Without a limit it reads nothing, and the count is PH_DOMAIN_UNSET. */
+int ph_domain_count_free_places(struct ph_accounts *accounts, struct ph_bytes domain, uint64_t *out_count,
+                                struct ph_error *err) PH_MUST_USE;
+/* Returns the PH_EDENIED of a domain that has no free place. */
+int ph_domain_refuse_user(struct ph_accounts *accounts, struct ph_bytes domain, struct ph_error *err);
+/* Both together, for the domain of the new USER. */
+int ph_domain_check_free_place(struct ph_accounts *accounts, struct ph_bytes user,
+                               struct ph_error *err) PH_MUST_USE;
+
+bool ph_domain_is_suspended(struct ph_accounts *accounts, struct ph_bytes domain);
+/* Suspending also ends the sessions of its users on every running server. */
+int ph_domain_set_suspended(struct ph_accounts *accounts, struct ph_bytes domain, bool is_suspended,
+                            struct ph_error *err) PH_MUST_USE;
+/* Reports whether USER is suspended, individually or with their domain. */
+bool ph_user_is_blocked(struct ph_accounts *accounts, struct ph_bytes user);
+
+#endif

@@ -1,0 +1,278 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The name of the state PH_RULE_HOLD is "SUBJECT\tID", and its value is "MILLISECONDS\tAUTHOR\tORIGIN\tREASON".
+ * DELEGATED_MARK follows the milliseconds of a delegated hold.
+ *
+ * Servers do not acknowledge a hold. Instead, a process trusts its cache only for PH_ACCOUNT_FRESH_MS after the start of its last
+ * successful poll, and otherwise reads the store. So that time after the write, no process can miss the hold.
+ */
+#include "account/holds.h"
+
+#include "account/account_state_rows.h"
+#include "account/accounts-private.h"
+#include "account/identity.h"
+#include "store/mailbox/annotation.h"
+
+#define ACCOUNT_PREFIX "u:"
+#define DELEGATED_MARK "delegated"
+
+/* ---- Subjects ---- */
+
+static struct ph_bytes prefixed(const char *prefix, struct ph_bytes text, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "%s%s", prefix, ph_arena_strdup(arena, text)));
+}
+
+static struct ph_bytes domain_of(struct ph_bytes name)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    return ph_address_split(name, &local, &domain) ? domain : name;
+}
+
+struct ph_bytes ph_hold_subject(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
+{
+    return domain_of(name).len == name.len
+               ? prefixed("@", name, arena)
+               : prefixed(ACCOUNT_PREFIX, ph_identity_key(accounts->states, name, arena), arena);
+}
+
+struct ph_bytes ph_hold_name(struct ph_account_states *states, struct ph_bytes subject,
+                             struct ph_arena *arena)
+{
+    struct ph_bytes name = ph_bytes_from(subject, 1);
+    if (ph_bytes_starts(subject, PH_BYTES(ACCOUNT_PREFIX))) {
+        (void)ph_identity_find(states, ph_bytes_from(subject, sizeof ACCOUNT_PREFIX - 1), arena, &name);
+    }
+    return name;
+}
+
+struct subjects {
+    struct ph_bytes list[4];
+    unsigned count;
+};
+
+static void add_subject(struct subjects *subjects, struct ph_bytes subject)
+{
+    for (unsigned i = 0; i < subjects->count; i++) {
+        if (ph_bytes_eq(subjects->list[i], subject)) {
+            return;
+        }
+    }
+    subjects->list[subjects->count++] = subject;
+}
+
+/* During a rename the mail is under both names, so the holds of both apply. */
+static struct subjects subjects_of(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
+{
+    struct subjects subjects = {0};
+    struct ph_bytes names[] = {name, name};
+    if (!ph_account_state_get(accounts->states, PH_ACCOUNT_MOVING_TO, name, arena, &names[1])) {
+        (void)ph_account_state_get(accounts->states, PH_ACCOUNT_MOVING_FROM, name, arena, &names[1]);
+    }
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        add_subject(&subjects, ph_hold_subject(accounts, names[i], arena));
+        add_subject(&subjects, prefixed("@", domain_of(names[i]), arena));
+    }
+    return subjects;
+}
+
+/* ---- The cache ---- */
+
+struct listing {
+    struct ph_arena *arena;
+    struct ph_legal_hold *first;
+};
+
+static struct ph_bytes take_field(struct ph_bytes *rest)
+{
+    const struct ph_bytes field = ph_bytes_first(*rest, ph_bytes_find(*rest, '\t'));
+    *rest = ph_bytes_from(*rest, field.len + 1);
+    return field;
+}
+
+/* A row with a malformed value is still a hold. */
+static void list_hold(struct ph_bytes name, struct ph_bytes value, void *ctx)
+{
+    struct listing *listing = ctx;
+    struct ph_legal_hold *hold = ph_arena_zalloc(listing->arena, sizeof *hold);
+    hold->id = ph_arena_bytes(listing->arena, name);
+    hold->subject = take_field(&hold->id);
+    hold->reason = ph_arena_bytes(listing->arena, value);
+    struct ph_bytes words = take_field(&hold->reason);
+    (void)ph_bytes_to_u64(ph_bytes_next_word(&words), &hold->since_ms);
+    hold->is_delegated = ph_bytes_has_word(words, PH_BYTES(DELEGATED_MARK));
+    hold->author = take_field(&hold->reason);
+    hold->origin = take_field(&hold->reason);
+    struct ph_legal_hold **link = &listing->first;
+    while (*link != NULL && (*link)->since_ms <= hold->since_ms) {
+        link = &(*link)->next;
+    }
+    hold->next = *link;
+    *link = hold;
+}
+
+struct ph_legal_hold *ph_holds_of(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
+{
+    struct listing listing = {.arena = arena};
+    const struct subjects subjects =
+        name.len == 0 ? (struct subjects){{name}, 1} : subjects_of(accounts, name, arena);
+    for (unsigned i = 0; i < subjects.count; i++) {
+        ph_account_state_each(accounts->states, PH_RULE_HOLD, subjects.list[i], list_hold, &listing);
+    }
+    return listing.first;
+}
+
+/* ---- Is a user held ---- */
+
+static bool needs_store(struct ph_accounts *accounts, enum ph_db_reach reach)
+{
+    const struct ph_db_traits *traits = ph_db_traits(accounts->db);
+    return !traits->is_local && !traits->is_shared &&
+           (reach != PH_DB_THIS_DATACENTER || !ph_account_states_are_fresh(accounts->states));
+}
+
+/* A poll updates the cache before it marks it fresh, so the order of the two tests matters. */
+bool ph_holds_may_exist(struct ph_accounts *accounts)
+{
+    return needs_store(accounts, PH_DB_THIS_DATACENTER) ||
+           ph_account_state_is_used(accounts->states, PH_RULE_HOLD);
+}
+
+static int find_stored(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
+                       struct ph_arena *arena, bool *out_is_held, struct ph_error *err)
+{
+    const struct ph_uuid id = ph_account_state_rows_id();
+    const struct subjects subjects = subjects_of(accounts, name, arena);
+    const char *all = ph_arena_printf(arena, "%c/", PH_RULE_HOLD);
+    bool has_any = false;
+    int result = ph_db_find_annotation(accounts->db, &id, ph_bytes_str(all), reach, &has_any, err);
+    for (unsigned i = 0; result == PH_OK && has_any && !*out_is_held && i < subjects.count; i++) {
+        const char *prefix = ph_arena_printf(arena, "%s%s\t", all, ph_arena_strdup(arena, subjects.list[i]));
+        result = ph_db_find_annotation(accounts->db, &id, ph_bytes_str(prefix), reach, out_is_held, err);
+    }
+    return result;
+}
+
+int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
+                   bool *out_is_held, struct ph_error *err)
+{
+    struct ph_arena arena;
+    int result = PH_OK;
+    *out_is_held = false;
+    ph_arena_init(&arena, 0);
+    if (needs_store(accounts, reach)) {
+        result = find_stored(accounts, name, reach, &arena, out_is_held, err);
+    } else if (ph_account_state_is_used(accounts->states, PH_RULE_HOLD)) {
+        *out_is_held = ph_holds_of(accounts, name, &arena) != NULL;
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static int check_free(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
+                      struct ph_error *err)
+{
+    bool is_held = false;
+    const int result = ph_holds_apply(accounts, name, reach, &is_held, err);
+    if (result != PH_OK && err != NULL) {
+        const struct ph_error cause = *err;
+        return ph_fail(err, result, "cannot read the legal holds from every datacenter: %.160s", cause.text);
+    }
+    return is_held ? ph_fail(err, PH_EDENIED, "%.*s is under a legal hold: see `posthouse hold list`",
+                             (int)name.len, (const char *)name.ptr)
+                   : result;
+}
+
+int ph_holds_check_free(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+{
+    return check_free(accounts, name, PH_DB_EVERY_DATACENTER_IF_USED, err);
+}
+
+int ph_holds_check_free_everywhere(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+{
+    return check_free(accounts, name, PH_DB_EVERY_DATACENTER, err);
+}
+
+/* ---- Changes ---- */
+
+static int store(struct ph_accounts *accounts, const struct ph_legal_hold *hold, bool is_set,
+                 struct ph_error *err)
+{
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    const char *name = ph_arena_printf(&arena, "%s\t%s", ph_arena_strdup(&arena, hold->subject),
+                                       ph_arena_strdup(&arena, hold->id));
+    const char *value =
+        ph_arena_printf(&arena, "%llu%s\t%s\t%s\t%s", (unsigned long long)hold->since_ms,
+                        hold->is_delegated ? " " DELEGATED_MARK : "", ph_arena_strdup(&arena, hold->author),
+                        ph_arena_strdup(&arena, hold->origin), ph_arena_strdup(&arena, hold->reason));
+    const int result = ph_account_state_set(accounts->states, PH_RULE_HOLD, ph_bytes_str(name),
+                                            ph_bytes_str(is_set ? value : ""), err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_hold_add(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
+{
+    const int result = ph_db_admit_holds(accounts->db, err);
+    return result == PH_OK ? store(accounts, hold, true, err) : result;
+}
+
+static int release(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
+{
+    const int result =
+        ph_account_state_set(accounts->states, PH_ACCOUNT_HOLD_ENDED, hold->subject, PH_BYTES("1"), err);
+    return result == PH_OK ? store(accounts, hold, false, err) : result;
+}
+
+/* HOLD itself goes last, so that an interrupted removal can be repeated. */
+int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hold, struct ph_error *err)
+{
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    for (const struct ph_legal_hold *other = ph_holds_of(accounts, PH_BYTES(""), &arena);
+         result == PH_OK && other != NULL; other = other->next) {
+        if (ph_bytes_eq(other->id, hold->id) &&
+            ph_bytes_eq(prefixed("@", other->origin, &arena), hold->subject)) {
+            result = release(accounts, other, err);
+        }
+    }
+    ph_arena_fini(&arena);
+    return result == PH_OK ? release(accounts, hold, err) : result;
+}
+
+int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                           struct ph_error *err)
+{
+    const struct ph_bytes domain = domain_of(from);
+    struct ph_arena arena;
+    int result = PH_OK;
+    ph_arena_init(&arena, 0);
+    struct ph_legal_hold *hold =
+        ph_bytes_eq(domain, domain_of(to)) ? NULL : ph_holds_of(accounts, domain, &arena);
+    for (; result == PH_OK && hold != NULL; hold = hold->next) {
+        hold->subject = ph_hold_subject(accounts, to, &arena);
+        hold->origin = domain;
+        result = store(accounts, hold, true, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static int note_row(const struct ph_annotation *row, void *ctx)
+{
+    (void)row;
+    *(bool *)ctx = true;
+    return 1;
+}
+
+int ph_holds_protect_copy(struct ph_db *db, struct ph_error *err)
+{
+    static const char prefix[] = {PH_RULE_HOLD, '/', '\0'};
+    const struct ph_uuid id = ph_account_state_rows_id();
+    bool has_any = false;
+    const int result = ph_store_annotation_list(db, &id, ph_bytes_str(prefix), note_row, &has_any, err);
+    return result == PH_OK && has_any ? ph_db_admit_holds(db, err) : result;
+}

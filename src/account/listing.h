@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Lists of users and mappings that resume after a name, so that a late page costs as much as the first.
+ *
+ * The order is the store's: by name on SQLite, by token on Cassandra. AFTER is a name that an earlier call listed, or
+ * empty for the start. It does not have to exist any more. A result of EACH other than PH_OK ends the list and is returned.
+ */
+#ifndef PH_AUTH_LISTING_H
+#define PH_AUTH_LISTING_H
+
+#include "account/accounts.h"
+
+int ph_user_list_after(struct ph_accounts *accounts, struct ph_bytes domain_or_empty, struct ph_bytes after,
+                       int (*each)(struct ph_bytes user, void *ctx), void *ctx,
+                       struct ph_error *err) PH_MUST_USE;
+
+/* Lists the mappings of the sources that follow the source AFTER. The mappings of one source are adjacent. */
+int ph_mapping_list_after(struct ph_accounts *accounts, struct ph_bytes after,
+                          int (*each)(const struct ph_mapping *mapping, void *ctx), void *ctx,
+                          struct ph_error *err) PH_MUST_USE;
+
+/* Drops the cached mappings of the canonical SOURCE, so that the next ph_mapping_list shows other nodes' changes. */
+void ph_mapping_uncache(struct ph_accounts *accounts, struct ph_bytes source);
+
+#endif

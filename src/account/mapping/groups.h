@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * Who belongs to a group. A member is a user whom the group's mail reaches through groups and aliases, stored or in the directory.
+ * Forwards and catch-alls make nobody a member.
+ *
+ * Names are canonical. Threads: any. Blocking: the store and the directory.
+ */
+#ifndef PH_AUTH_GROUPS_H
+#define PH_AUTH_GROUPS_H
+
+#include "account/accounts.h"
+
+/* Returns PH_OK for a member, PH_ENOTFOUND for anyone else, or an error of the store. */
+int ph_group_has_member(struct ph_accounts *accounts, struct ph_bytes group, struct ph_bytes user,
+                        struct ph_error *err) PH_MUST_USE;
+/* Returns PH_OK if GROUP is a group or an alias with at least one target, otherwise PH_ENOTFOUND. */
+int ph_group_check(struct ph_accounts *accounts, struct ph_bytes group, struct ph_error *err) PH_MUST_USE;
+
+/* For callers that cache memberships. Neither blocks. The mark grows whenever this process learns of a change to the accounts. A
+ * directory announces no changes, so a result also expires after ph_groups_cache_ms, which is at most MAX_MS. */
+uint64_t ph_groups_mark(struct ph_accounts *accounts);
+unsigned ph_groups_cache_ms(const struct ph_accounts *accounts, unsigned max_ms);
+
+#endif

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * James applies "*@domain" to every address without a mapping of its own, so a catch-all would take the mail of the domain's
+ * users. To prevent that, each user gets a regex mapping that matches no address and therefore rewrites nothing.
+ */
+#include "account/accounts-private.h"
+#include "store/account/mapping.h"
+
+static const char EXEMPTION[] = "regex:^$:exempt-from-catch-all";
+
+struct change {
+    struct ph_accounts *accounts;
+    bool is_exempt;
+    struct ph_error *err;
+};
+
+static int change_user(struct ph_bytes user, void *ctx)
+{
+    const struct change *change = ctx;
+    struct ph_mapping_row row = {.mapping = ph_bytes_str(EXEMPTION)};
+    if (!ph_address_split(user, &row.user, &row.domain)) {
+        return PH_OK;
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    if (change->is_exempt) {
+        ph_store_mapping_add(&plan, &row);
+    } else {
+        ph_store_mapping_remove(&plan, &row);
+    }
+    const int result = ph_db_apply(change->accounts->db, &plan, change->err);
+    ph_name_cache_drop(change->accounts->names, PH_NAME_MAPPINGS, user);
+    ph_arena_fini(&arena);
+    return result == PH_ECONFLICT || result == PH_ENOTFOUND ? PH_OK : result;
+}
+
+int ph_james_exempt_users(struct ph_accounts *accounts, struct ph_bytes domain, bool is_exempt,
+                          struct ph_error *err)
+{
+    struct change change = {accounts, is_exempt, err};
+    return ph_user_list(accounts, domain, change_user, &change, err);
+}
+
+int ph_james_exempt_new_user(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    struct ph_bytes rows;
+    struct ph_arena arena;
+    if (!accounts->is_shared_with_james || !ph_address_split(user, &local, &domain)) {
+        return PH_OK;
+    }
+    ph_arena_init(&arena, 0);
+    int result = ph_accounts_read_mappings(accounts, ph_bytes_from(user, local.len), &arena, &rows, err);
+    if (result == PH_OK && ph_james_is_catch_all(rows)) {
+        result = change_user(user, &(struct change){accounts, true, err});
+    }
+    ph_arena_fini(&arena);
+    return result;
+}

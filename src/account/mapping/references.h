@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The mappings that lead to a user: aliases, groups, catch-alls and other users' forwards.
+ *
+ * USER is canonical. Results are in ARENA. Threads: any. Blocking: the store.
+ */
+#ifndef PH_AUTH_REFERENCES_H
+#define PH_AUTH_REFERENCES_H
+
+#include "account/accounts.h"
+
+struct ph_reference {
+    struct ph_mapping mapping;
+    struct ph_reference *next;
+};
+
+/* Finds those whose target is USER or a subaddress of USER. Reads all mappings. */
+int ph_references_find(struct ph_accounts *accounts, struct ph_bytes user, char subaddress_separator,
+                       struct ph_arena *arena, struct ph_reference **out_first,
+                       struct ph_error *err) PH_MUST_USE;
+/* Finds only those whose target is USER, with one round trip. */
+int ph_references_find_exact(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+                             struct ph_reference **out_first, struct ph_error *err) PH_MUST_USE;
+/* Extends the list at FIRST by the mappings that lead to USER through an alias with no other target. */
+int ph_references_add_indirect(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
+                               struct ph_reference *first, struct ph_error *err) PH_MUST_USE;
+/* Removes MAPPING unless it is gone. A forward that is left with only its user's own copy goes too. */
+int ph_reference_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                        struct ph_error *err) PH_MUST_USE;
+
+#endif

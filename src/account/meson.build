@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+
+unistring = cc.find_library('unistring', has_headers: ['uninorm.h', 'unistr.h']) # libidn2 stands on it; no pkg-config file
+
+sources = files(
+  'account_notes.c',
+  'account_state.c',
+  'accounts.c',
+  'address.c',
+  'attributes.c',
+  'directory/directory.c',
+  'directory/directory_account.c',
+  'directory/directory_group.c',
+  'directory/directory_search.c',
+  'domain_settings.c',
+  'domain_tenure.c',
+  'holds.c',
+  'identity.c',
+  'mapping/alias_target.c',
+  'mapping/groups.c',
+  'mapping/james_catch_all.c',
+  'mapping/james_mappings.c',
+  'mapping/james_regex.c',
+  'mapping/mappings.c',
+  'mapping/references.c',
+  'name_cache.c',
+  'unicode.c',
+  'user_move.c',
+  'user_name.c',
+  'users.c',
+)
+needs = [sodium, idn, idn2, unistring, pcre2]
+unit_tests = files(
+  'address_test.c',
+  'name_cache_test.c',
+)
+fuzzers = files(
+  'fuzz_address.c',
+  'mapping/fuzz_james_regex.c',
+)

@@ -1,0 +1,331 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* Every step writes the new row before it removes the old one, so an interrupted step loses nothing. */
+#include "account/user_move.h"
+
+#include "account/account_state.h"
+#include "account/accounts-private.h"
+#include "account/address.h"
+#include "account/domain_settings.h"
+#include "auth/password/james_password.h"
+#include "base/array.h"
+#include "store/account/mapping.h"
+#include "store/mailbox/path.h"
+
+#define ALIAS "alias:"
+#define FORWARD "forward:"
+
+void ph_user_move_lock(struct ph_accounts *accounts)
+{
+    pthread_mutex_lock(&accounts->rename_lock);
+}
+
+void ph_user_move_unlock(struct ph_accounts *accounts)
+{
+    pthread_mutex_unlock(&accounts->rename_lock);
+}
+
+void ph_accounts_clear_cache(struct ph_accounts *accounts)
+{
+    ph_name_cache_clear(accounts->names);
+}
+
+static struct ph_bytes join(struct ph_bytes type, struct ph_bytes target, struct ph_arena *arena)
+{
+    return ph_bytes_str(ph_arena_printf(arena, "%.*s%.*s", (int)type.len, (const char *)type.ptr,
+                                        (int)target.len, (const char *)target.ptr));
+}
+
+static struct ph_mapping_row row_of(struct ph_bytes source, struct ph_bytes mapping)
+{
+    struct ph_mapping_row row = {.mapping = mapping};
+    (void)ph_address_split(source, &row.user, &row.domain);
+    return row;
+}
+
+/* ---- Reusing a name ---- */
+
+struct paths {
+    struct ph_arena arena;
+    PH_ARRAY(struct ph_mailbox_row) list;
+};
+
+static int add_path(const struct ph_mailbox_row *row, void *ctx)
+{
+    struct paths *paths = ctx;
+    struct ph_mailbox_row copy = *row;
+    copy.name = ph_arena_bytes(&paths->arena, row->name);
+    ph_array_push(&paths->list, copy);
+    return 0;
+}
+
+/* A write that outlasted a rename can list a moved mailbox under the old name again. The next user must not see it. */
+static int remove_stale_paths(struct ph_db *db, struct ph_bytes user, struct ph_error *err)
+{
+    struct paths paths = {0};
+    struct ph_plan plan;
+    ph_arena_init(&paths.arena, 0);
+    ph_plan_init(&plan, &paths.arena);
+    int result = ph_store_mailbox_list(db, user, add_path, &paths, err);
+    for (size_t i = 0; result == PH_OK && i < paths.list.count; i++) {
+        ph_store_mailbox_remove_name(&plan, &paths.list.items[i]);
+    }
+    if (result == PH_OK && plan.count > 0) {
+        result = ph_db_apply(db, &plan, err);
+    }
+    ph_array_fini(&paths.list);
+    ph_arena_fini(&paths.arena);
+    return result;
+}
+
+int ph_account_claim_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    int result = ph_account_check_not_moving(accounts->states, user, err);
+    if (result != PH_OK || !ph_account_state_get(accounts->states, PH_ACCOUNT_RENAMED, user, NULL, NULL)) {
+        return result;
+    }
+    result = ph_store_user_check(accounts->db, user, err);
+    if (result ==
+        PH_ENOTFOUND) { /* otherwise the mailboxes are those of a user that another node has just added */
+        result = remove_stale_paths(accounts->db, user, err);
+    }
+    return result == PH_OK
+               ? ph_account_state_set(accounts->states, PH_ACCOUNT_RENAMED, user, PH_BYTES(""), err)
+               : result;
+}
+
+/* ---- Checking ---- */
+
+/* James salts PBKDF2 with the user name, and single digests too unless their mode is "plain". */
+static bool depends_on_name(struct ph_bytes algorithm)
+{
+    const struct ph_bytes mode = ph_bytes_from(algorithm, ph_bytes_find(algorithm, '/'));
+    return ph_james_password_knows(algorithm) &&
+           (ph_bytes_istarts(algorithm, PH_BYTES("PBKDF2")) ||
+            !(ph_bytes_ieq(mode, PH_BYTES("/plain")) || ph_bytes_ieq(mode, PH_BYTES("/legacy"))));
+}
+
+static int find_other_mapping(struct ph_bytes mapping, void *ctx)
+{
+    const struct ph_bytes *allowed = ctx;
+    return ph_bytes_eq(mapping, *allowed) ? 0 : PH_ECONFLICT;
+}
+
+static int check_is_free(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                         struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_mapping_row alias = row_of(to, join(PH_BYTES(ALIAS), from, arena));
+    int result = ph_accounts_check_name(to, err);
+    result = result == PH_OK ? ph_accounts_check_domain(accounts, alias.domain, err) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    result = ph_store_user_check(accounts->db, to, err);
+    if (result == PH_OK) {
+        return ph_fail(err, PH_ECONFLICT, "user %.*s already exists", (int)to.len, (const char *)to.ptr);
+    }
+    if (result == PH_ENOTFOUND) {
+        result = ph_store_mapping_get(accounts->db, alias.user, alias.domain, find_other_mapping,
+                                      &alias.mapping, err);
+    }
+    return result == PH_ECONFLICT
+               ? ph_fail(err, result, "%.*s is a group or an alias of another address: remove that first",
+                         (int)to.len, (const char *)to.ptr)
+               : result;
+}
+
+int ph_user_move_check(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                       struct ph_error *err)
+{
+    if (accounts->is_shared_with_james) {
+        return ph_fail(
+            err, PH_EINVALID,
+            "cannot rename a user in a keyspace shared with James: use James's username change task");
+    }
+    struct ph_arena arena;
+    struct ph_user_row row = {0};
+    ph_arena_init(&arena, 0);
+    int result = ph_store_user_get(accounts->db, from, &arena, &row, err);
+    if (result == PH_OK && depends_on_name(row.alg)) {
+        result =
+            ph_fail(err, PH_EINVALID,
+                    "the password hash is from James and depends on the user name: let the user log in once, "
+                    "or run `posthouse user passwd`, before the rename");
+    }
+    result = result == PH_OK ? check_is_free(accounts, from, to, &arena, err) : result;
+    if (result == PH_OK && !ph_bytes_eq(ph_domain_of(from), ph_domain_of(to))) {
+        result = ph_domain_check_free_place(accounts, to, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* ---- Moving ---- */
+
+int ph_user_move_row(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                     struct ph_error *err)
+{
+    int result = ph_store_user_check(accounts->db, to, err);
+    if (result != PH_ENOTFOUND) {
+        return result;
+    }
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct ph_user_row row = {0};
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    result = ph_store_user_get(accounts->db, from, &arena, &row, err);
+    if (result == PH_OK) {
+        row.name = to;
+        ph_store_user_add(&plan, &row, row_of(to, PH_BYTES("")).domain);
+        result = ph_db_apply(accounts->db, &plan, err);
+    }
+    ph_name_cache_clear(accounts->names);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* Adds or removes ROW, unless that is done already. */
+static int set_mapping(struct ph_db *db, const struct ph_mapping_row *row, bool is_present,
+                       struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    (is_present ? ph_store_mapping_add : ph_store_mapping_remove)(&plan, row);
+    const int result = ph_db_apply(db, &plan, err);
+    ph_arena_fini(&arena);
+    return result == (is_present ? PH_ECONFLICT : PH_ENOTFOUND) ? PH_OK : result;
+}
+
+static bool has_source(const struct ph_mapping_row *row, struct ph_bytes address)
+{
+    const struct ph_mapping_row source = row_of(address, row->mapping);
+    return ph_bytes_eq(row->user, source.user) && ph_bytes_eq(row->domain, source.domain);
+}
+
+struct mapping_move {
+    struct ph_db *db;
+    struct ph_bytes from;
+    struct ph_bytes to;
+    char subaddress_separator;
+    struct ph_error *err;
+};
+
+static int find_any_mapping(struct ph_bytes mapping, void *ctx)
+{
+    (void)mapping;
+    (void)ctx;
+    return PH_ECONFLICT;
+}
+
+/* Returns PH_ECONFLICT if ADDRESS is a user or has mappings, so that it is not a subaddress. */
+static int check_unused(const struct mapping_move *move, struct ph_bytes address)
+{
+    const struct ph_mapping_row source = row_of(address, PH_BYTES(""));
+    const int result = ph_store_user_check(move->db, address, move->err);
+    if (result == PH_ENOTFOUND) {
+        return ph_store_mapping_get(move->db, source.user, source.domain, find_any_mapping, NULL, move->err);
+    }
+    return result == PH_OK ? PH_ECONFLICT : result;
+}
+
+/* Finds what TARGET becomes if it is the old name or a subaddress of it. Otherwise *OUT_TARGET is empty. */
+static int find_new_target(const struct mapping_move *move, struct ph_bytes target, struct ph_arena *arena,
+                           struct ph_bytes *out_target)
+{
+    const struct ph_mapping_row old = row_of(target, PH_BYTES(""));
+    const struct ph_bytes base =
+        ph_bytes_first(old.user, ph_bytes_find(old.user, (uint8_t)move->subaddress_separator));
+    *out_target = ph_bytes_eq(target, move->from) ? move->to : PH_BYTES("");
+    if (out_target->len > 0 || base.len == old.user.len ||
+        !has_source(&(struct ph_mapping_row){.user = base, .domain = old.domain}, move->from)) {
+        return PH_OK;
+    }
+    int result = check_unused(move, target);
+    if (result != PH_OK) {
+        return result == PH_ECONFLICT ? PH_OK : result;
+    }
+    /* The tag is dropped if the new name with it would not lead to the user. */
+    const struct ph_mapping_row to = row_of(move->to, PH_BYTES(""));
+    const struct ph_bytes local = join(to.user, ph_bytes_from(old.user, base.len), arena);
+    const bool may_have_tag =
+        ph_bytes_find(to.user, (uint8_t)move->subaddress_separator) == to.user.len &&
+        ph_address_canonical(ph_address_join(local, to.domain, arena), arena, out_target, NULL) == PH_OK;
+    result = may_have_tag ? check_unused(move, *out_target) : PH_ECONFLICT;
+    *out_target = result == PH_OK ? *out_target : move->to;
+    return result == PH_ECONFLICT ? PH_OK : result;
+}
+
+static int move_mapping(const struct mapping_move *move, const struct ph_mapping_row *row,
+                        struct ph_arena *arena)
+{
+    const struct ph_bytes type = ph_bytes_first(row->mapping, ph_bytes_find(row->mapping, ':') + 1);
+    const bool is_forward = ph_bytes_eq(type, PH_BYTES(FORWARD));
+    const bool moves_source = is_forward && has_source(row, move->from);
+    struct ph_bytes target = {0};
+    int result = find_new_target(move, ph_bytes_from(row->mapping, type.len), arena, &target);
+    if (result != PH_OK || (!moves_source && target.len == 0)) {
+        return result;
+    }
+    struct ph_mapping_row moved = moves_source ? row_of(move->to, row->mapping) : *row;
+    if (target.len > 0) {
+        moved.mapping = join(type, target, arena);
+    }
+    /* If the new name was an alias of the user, that alias ends. */
+    result =
+        is_forward || !has_source(row, move->to) ? set_mapping(move->db, &moved, true, move->err) : PH_OK;
+    return result == PH_OK ? set_mapping(move->db, row, false, move->err) : result;
+}
+
+/* No index leads from a target to its sources on every engine, so this reads all mappings. */
+static int move_mappings(const struct mapping_move *move)
+{
+    struct ph_mapping_rows page;
+    struct ph_mapping_row after = {0};
+    struct ph_arena arenas[2]; /* of this page, and of the previous one, which holds AFTER */
+    unsigned turn = 0;
+    int result;
+    ph_arena_init(&arenas[0], 0);
+    ph_arena_init(&arenas[1], 0);
+    do {
+        ph_arena_reset(&arenas[turn]);
+        result = ph_store_mapping_page(move->db, &after, &arenas[turn], &page, move->err);
+        for (size_t i = 0; result == PH_OK && i < page.count; i++) {
+            after = page.list[i];
+            result = move_mapping(move, &after, &arenas[turn]);
+        }
+        turn = 1 - turn;
+    } while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS);
+    ph_arena_fini(&arenas[0]);
+    ph_arena_fini(&arenas[1]);
+    return result;
+}
+
+int ph_user_move_mappings(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                          char subaddress_separator, struct ph_error *err)
+{
+    const int result =
+        move_mappings(&(struct mapping_move){accounts->db, from, to, subaddress_separator, err});
+    ph_name_cache_clear(accounts->names);
+    return result;
+}
+
+int ph_user_move_finish(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
+                        bool keeps_address, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    const struct ph_mapping_row alias = row_of(from, join(PH_BYTES(ALIAS), to, &arena));
+    int result = set_mapping(accounts->db, &alias, keeps_address, err);
+    ph_name_cache_clear(accounts->names);
+    if (result == PH_OK) {
+        ph_store_user_remove(&plan, from);
+        result = ph_db_apply(accounts->db, &plan, err);
+    }
+    ph_name_cache_clear(accounts->names);
+    ph_arena_fini(&arena);
+    return result == PH_ENOTFOUND ? PH_OK : result;
+}

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+#include "account/user_name.h"
+
+#include "account/accounts-private.h"
+#include "account/address.h"
+#include "account/directory/directory.h"
+
+static bool has_domain(struct ph_bytes name)
+{
+    return ph_bytes_find(name, '@') < name.len;
+}
+
+int ph_user_canonical(const struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
+                      struct ph_bytes *out_user, struct ph_error *err)
+{
+    return accounts->is_shared_with_james && !has_domain(name)
+               ? ph_local_part_canonical(name, arena, out_user, err)
+               : ph_address_canonical(name, arena, out_user, err);
+}
+
+int ph_user_of_address(struct ph_accounts *accounts, struct ph_bytes address, struct ph_bytes *out_user,
+                       struct ph_error *err)
+{
+    struct ph_bytes local;
+    struct ph_bytes domain;
+    *out_user = address;
+    int result = ph_user_check_current(accounts, address, err);
+    if (result == PH_ENOTFOUND && accounts->is_shared_with_james &&
+        ph_address_split(address, &local, &domain) && local.len > 0 && !has_domain(local)) {
+        *out_user = local;
+        result = ph_accounts_check_user(accounts, local, err);
+    }
+    return result;
+}
+
+struct ph_bytes ph_user_address(const struct ph_accounts *accounts, struct ph_bytes user,
+                                struct ph_arena *arena)
+{
+    return has_domain(user) || accounts->default_domain == NULL
+               ? user
+               : ph_address_join(user, ph_bytes_str(accounts->default_domain), arena);
+}
+
+/* ---- The only user with a local part ---- */
+
+struct candidates {
+    struct ph_bytes local;
+    struct ph_arena *arena;
+    struct ph_bytes list[PH_LOGIN_DOMAINS_MAX];
+    unsigned count;
+};
+
+static int add_candidate(struct ph_bytes domain, void *ctx)
+{
+    struct candidates *candidates = ctx;
+    if (candidates->count == PH_LOGIN_DOMAINS_MAX) {
+        return PH_ENOTFOUND;
+    }
+    candidates->list[candidates->count++] = ph_address_join(candidates->local, domain, candidates->arena);
+    return PH_OK;
+}
+
+static int search_domains(struct ph_accounts *accounts, struct ph_bytes local, struct ph_arena *arena,
+                          struct ph_bytes *out_user, struct ph_error *err)
+{
+    struct candidates candidates = {.local = local, .arena = arena};
+    unsigned found = 0;
+    int result = ph_domain_list(accounts, add_candidate, &candidates, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    ph_accounts_prefetch(accounts, candidates.list, candidates.count);
+    for (unsigned i = 0; i < candidates.count; i++) {
+        result = ph_accounts_check_user(accounts, candidates.list[i], err);
+        if (result == PH_OK) {
+            *out_user = candidates.list[i];
+            found++;
+        } else if (result != PH_ENOTFOUND) {
+            return result;
+        }
+    }
+    return found == 1 ? PH_OK : PH_ENOTFOUND;
+}
+
+/* Caches the result, because JMAP clients log in with every request. */
+static int find_only_user(struct ph_accounts *accounts, struct ph_bytes local, struct ph_arena *arena,
+                          struct ph_bytes *out_user, struct ph_error *err)
+{
+    bool is_there = false;
+    if (ph_name_cache_get(accounts->names, PH_NAME_LOGIN, local, arena, &is_there, out_user) && is_there) {
+        return PH_OK;
+    }
+    const uint64_t mark = ph_name_cache_mark(accounts->names);
+    const int result = search_domains(accounts, local, arena, out_user, err);
+    if (result == PH_OK) {
+        ph_name_cache_put(accounts->names, mark, PH_NAME_LOGIN, local, true, *out_user);
+    }
+    return result;
+}
+
+int ph_user_of_login(struct ph_accounts *accounts, struct ph_bytes local, struct ph_arena *arena,
+                     struct ph_bytes *out_user, struct ph_error *err)
+{
+    *out_user = local;
+    int result = accounts->is_shared_with_james ? ph_accounts_check_user(accounts, local, err) : PH_ENOTFOUND;
+    if (result == PH_ENOTFOUND && accounts->default_domain != NULL) {
+        *out_user = ph_user_address(accounts, local, arena);
+        result = PH_OK;
+    } else if (result == PH_ENOTFOUND && accounts->is_shared_with_james) {
+        result = find_only_user(accounts, local, arena, out_user, err);
+    }
+    return result == PH_ENOTFOUND ? ph_fail(err, result, "the user name has no domain") : result;
+}

@@ -1,0 +1,328 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The state PH_ACCOUNT_SECOND_FACTOR has the factor's name, so a login decides from memory. The rest is in notes of the account
+ * (account/account_notes.h), which are read only when someone with the right password gives a code.
+ */
+#include "auth/credential/second_factor.h"
+
+#include <sodium.h>
+#include <stdio.h>
+
+#include "account/account_notes.h"
+#include "account/accounts-private.h"
+#include "account/identity.h"
+#include "auth/access.h"
+#include "auth/auth-private.h"
+#include "auth/credential/totp.h"
+#include "auth/credential/web_sessions.h"
+#include "base/mem.h"
+#include "store/mailbox/annotation.h"
+
+#define NOTES "/second-factor/"
+#define SECRET_NOTE NOTES "secret"
+#define USE_NOTE NOTES "use"             /* the members of struct use, separated by spaces */
+#define RECOVERY_NOTES NOTES "recovery/" /* and the hash of a code */
+
+enum {
+    RECOVERY_CHARS = 16, /* 80 bits, which need no slow hash */
+    FREE_FAILURES = 5,
+    DOUBLINGS_MAX = 7, /* of the wait, from one step to about an hour */
+};
+
+static const char *const names[] = {"none", "totp", "oidc"};
+
+const char *ph_second_factor_name(enum ph_second_factor factor)
+{
+    return names[factor];
+}
+
+enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct ph_bytes user)
+{
+    if (!ph_account_state_is_used(accounts->states, PH_ACCOUNT_SECOND_FACTOR)) {
+        return PH_SECOND_FACTOR_NONE;
+    }
+    struct ph_arena arena;
+    struct ph_bytes name = {0};
+    enum ph_second_factor factor = PH_SECOND_FACTOR_NONE;
+    ph_arena_init(&arena, 0);
+    if (ph_account_state_get(accounts->states, PH_ACCOUNT_SECOND_FACTOR,
+                             ph_identity_key(accounts->states, user, &arena), &arena, &name)) {
+        /* The factor of a later release turns the password off too. */
+        factor = ph_bytes_eq(name, ph_bytes_str(names[PH_SECOND_FACTOR_TOTP])) ? PH_SECOND_FACTOR_TOTP
+                                                                               : PH_SECOND_FACTOR_OIDC;
+    }
+    ph_arena_fini(&arena);
+    return factor;
+}
+
+const char *ph_second_factor_refusal(struct ph_accounts *accounts, struct ph_bytes user, const char *protocol)
+{
+    const enum ph_second_factor factor = ph_second_factor_of(accounts, user);
+    /* `user verify` logs in as "admin", and opens nothing. */
+    if (factor == PH_SECOND_FACTOR_NONE || strcmp(protocol, "admin") == 0) {
+        return NULL;
+    }
+    if (factor == PH_SECOND_FACTOR_OIDC) {
+        return "the account signs in by OIDC, so its password is off";
+    }
+    return ph_is_web_protocol(protocol)
+               ? NULL
+               : "the account has a second factor, so it needs an app password or OAuth";
+}
+
+/* ---- Changes ---- */
+
+struct job {
+    struct ph_accounts *accounts;
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct ph_bytes key;
+    unsigned count; /* of the notes that were listed */
+    struct ph_error *err;
+};
+
+static void begin(struct job *job, struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    *job = (struct job){.accounts = accounts, .err = err};
+    ph_arena_init(&job->arena, 0);
+    ph_plan_init(&job->plan, &job->arena);
+    job->key = ph_identity_key(accounts->states, user, &job->arena);
+}
+
+static int end(struct job *job, int result)
+{
+    ph_arena_fini(&job->arena);
+    return result;
+}
+
+static int apply(struct job *job)
+{
+    return job->plan.count > 0 ? ph_db_apply(job->accounts->db, &job->plan, job->err) : PH_OK;
+}
+
+static int plan_removal(const struct ph_annotation *row, void *ctx)
+{
+    struct job *job = ctx;
+    job->count++;
+    ph_account_note_plan(&job->plan, job->key, ph_arena_strdup(&job->arena, row->key), PH_BYTES(""));
+    return 0;
+}
+
+/* Counts the notes that start with PREFIX, and adds their removal to the plan. */
+static int list_notes(struct job *job, const char *prefix)
+{
+    const struct ph_uuid id = ph_identity_id(job->key);
+    return ph_store_annotation_list(job->accounts->db, &id, ph_bytes_str(prefix), plan_removal, job,
+                                    job->err);
+}
+
+static int set_state(struct job *job, enum ph_second_factor factor)
+{
+    return ph_account_state_set(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key,
+                                ph_bytes_str(factor == PH_SECOND_FACTOR_NONE ? "" : names[factor]), job->err);
+}
+
+static int replace(struct job *job, enum ph_second_factor factor)
+{
+    int result = list_notes(job, NOTES);
+    /* The notes show a factor that this server has not heard of yet. */
+    if (result == PH_OK &&
+        (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
+         ph_account_state_get(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL))) {
+        result = set_state(job, factor);
+    }
+    return result == PH_OK ? apply(job) : result;
+}
+
+int ph_second_factor_set(struct ph_accounts *accounts, struct ph_bytes user, enum ph_second_factor factor,
+                         struct ph_error *err)
+{
+    struct job job;
+    begin(&job, accounts, user, err);
+    return end(&job, replace(&job, factor));
+}
+
+int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name, struct ph_error *err)
+{
+    struct job job;
+    begin(&job, accounts, name, err);
+    job.key = ph_identity_latest(accounts->states, name, &job.arena);
+    return end(&job, ph_identity_was_removed(accounts->states, job.key, &job.arena)
+                         ? replace(&job, PH_SECOND_FACTOR_NONE)
+                         : PH_OK);
+}
+
+int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_bytes user, struct ph_error *err)
+{
+    struct job job;
+    begin(&job, auth->options.accounts, user, err);
+    ph_web_sessions_remove_user(user, &job.plan);
+    const int result = end(&job, apply(&job));
+    return result == PH_OK ? ph_access_end_sessions(auth, user, PH_CREDENTIAL_PASSWORD, err) : result;
+}
+
+/* Letter case, spaces and hyphens do not matter. */
+static struct ph_bytes normalize(struct ph_bytes code, struct ph_arena *arena)
+{
+    char *text = ph_arena_alloc(arena, code.len + 1);
+    size_t len = 0;
+    for (size_t i = 0; i < code.len; i++) {
+        if (code.ptr[i] != ' ' && code.ptr[i] != '-') {
+            text[len++] = ph_ascii_lower((char)code.ptr[i]);
+        }
+    }
+    return ph_bytes_of(text, len);
+}
+
+static const char *recovery_note(struct job *job, struct ph_bytes code)
+{
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    char text[(2 * sizeof hash) + 1];
+    code = normalize(code, &job->arena);
+    crypto_hash_sha256(hash, code.ptr, code.len);
+    return ph_arena_printf(&job->arena, RECOVERY_NOTES "%s",
+                           sodium_bin2hex(text, sizeof text, hash, sizeof hash));
+}
+
+static int plan_recovery_codes(struct job *job, struct ph_recovery_codes *out_codes)
+{
+    char raw[RECOVERY_CHARS + 1];
+    for (size_t i = 0; i < PH_RECOVERY_CODES; i++) {
+        ph_totp_random(raw, RECOVERY_CHARS);
+        (void)snprintf(out_codes->text[i], PH_RECOVERY_CODE_BYTES, "%.4s-%.4s-%.4s-%.4s", raw, raw + 4,
+                       raw + 8, raw + 12);
+        ph_account_note_plan(&job->plan, job->key, recovery_note(job, ph_bytes_str(raw)), PH_BYTES("1"));
+    }
+    ph_wipe(raw, sizeof raw);
+    return list_notes(job, RECOVERY_NOTES);
+}
+
+struct use {
+    uint64_t step;     /* of the last accepted code */
+    uint64_t failures; /* since then */
+    uint64_t until_s;  /* no code of the app is checked before this Unix time */
+};
+
+static void plan_use(struct job *job, struct use use)
+{
+    const char *text = ph_arena_printf(&job->arena, "%llu %llu %llu", (unsigned long long)use.step,
+                                       (unsigned long long)use.failures, (unsigned long long)use.until_s);
+    ph_account_note_plan(&job->plan, job->key, USE_NOTE, ph_bytes_str(text));
+}
+
+static uint64_t now_s(const struct job *job)
+{
+    return ph_account_states_now_us(job->accounts->states) / 1000000;
+}
+
+/* The state comes last: without the notes, it would lock the user out. */
+int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes secret,
+                           struct ph_bytes code, struct ph_recovery_codes *out_codes, struct ph_error *err)
+{
+    if (!ph_totp_is_secret(secret)) {
+        return ph_fail(err, PH_EINVALID, "secret: expected %d characters of base32", PH_TOTP_SECRET_CHARS);
+    }
+    struct job job;
+    begin(&job, accounts, user, err);
+    const uint64_t step = ph_totp_match(secret, normalize(code, &job.arena), now_s(&job));
+    if (step == 0) {
+        return end(&job, ph_fail(err, PH_EINVALID, "the code is wrong; check the clock of your phone"));
+    }
+    ph_account_note_plan(&job.plan, job.key, SECRET_NOTE, secret);
+    plan_use(&job, (struct use){.step = step});
+    int result = plan_recovery_codes(&job, out_codes);
+    result = result == PH_OK ? apply(&job) : result;
+    return end(&job, result == PH_OK ? set_state(&job, PH_SECOND_FACTOR_TOTP) : result);
+}
+
+int ph_recovery_codes_renew(struct ph_accounts *accounts, struct ph_bytes user,
+                            struct ph_recovery_codes *out_codes, struct ph_error *err)
+{
+    struct job job;
+    begin(&job, accounts, user, err);
+    const int result = plan_recovery_codes(&job, out_codes);
+    return end(&job, result == PH_OK ? apply(&job) : result);
+}
+
+int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_bytes user, unsigned *out_count,
+                            struct ph_error *err)
+{
+    struct job job;
+    begin(&job, accounts, user, err);
+    const int result = list_notes(&job, RECOVERY_NOTES);
+    *out_count = job.count;
+    return end(&job, result);
+}
+
+/* ---- Checking a code ---- */
+
+static int get_note(struct job *job, const char *name, struct ph_bytes *out_value)
+{
+    return ph_account_note_get(job->accounts->db, job->key, name, &job->arena, out_value, job->err);
+}
+
+/* These two plan what is to be recorded, and return the verdict. A recovery code needs no wait, so the owner can always get in. */
+
+static int judge_recovery_code(struct job *job, struct ph_bytes code, struct use use)
+{
+    const char *note = recovery_note(job, code);
+    struct ph_bytes value = {0};
+    const int result = get_note(job, note, &value);
+    if (result != PH_OK || value.len == 0) {
+        return result != PH_OK ? result
+                               : ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
+    }
+    ph_account_note_plan(&job->plan, job->key, note, PH_BYTES(""));
+    plan_use(job, (struct use){.step = use.step});
+    return PH_OK;
+}
+
+static int judge_app_code(struct job *job, struct ph_bytes code, struct use use)
+{
+    const uint64_t now = now_s(job);
+    struct ph_bytes secret = {0};
+    if (now < use.until_s) {
+        return ph_fail(job->err, PH_ELIMIT,
+                       "too many codes were wrong; wait %llu seconds, or use a recovery code",
+                       (unsigned long long)(use.until_s - now));
+    }
+    const int result = get_note(job, SECRET_NOTE, &secret);
+    if (result != PH_OK) {
+        return result;
+    }
+    const uint64_t step = ph_totp_match(secret, code, now);
+    if (step > use.step) {
+        plan_use(job, (struct use){.step = step});
+        return PH_OK;
+    }
+    if (++use.failures >= FREE_FAILURES) {
+        const uint64_t doublings = use.failures - FREE_FAILURES;
+        use.until_s =
+            now + ((uint64_t)PH_TOTP_STEP_SECONDS << (doublings < DOUBLINGS_MAX ? doublings : DOUBLINGS_MAX));
+    }
+    plan_use(job, use);
+    return ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
+}
+
+int ph_second_factor_check(struct ph_auth *auth, struct ph_bytes user, struct ph_bytes code,
+                           struct ph_error *err)
+{
+    struct job job;
+    struct use use = {0};
+    struct ph_bytes text = {0};
+    begin(&job, auth->options.accounts, user, err);
+    code = normalize(code, &job.arena);
+    pthread_mutex_lock(&auth->code_lock);
+    int verdict = get_note(&job, USE_NOTE, &text);
+    if (verdict == PH_OK) {
+        (void)ph_bytes_to_u64(ph_bytes_next_word(&text), &use.step);
+        (void)ph_bytes_to_u64(ph_bytes_next_word(&text), &use.failures);
+        (void)ph_bytes_to_u64(ph_bytes_next_word(&text), &use.until_s);
+        verdict = code.len == PH_TOTP_DIGITS ? judge_app_code(&job, code, use)
+                                             : judge_recovery_code(&job, code, use);
+    }
+    /* A verdict that cannot be recorded is not given. */
+    const int result = apply(&job);
+    pthread_mutex_unlock(&auth->code_lock);
+    return end(&job, result == PH_OK ? verdict : result);
+}

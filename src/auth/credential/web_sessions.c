@@ -1,0 +1,149 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/* A session is an expiring mark in the annotation table, which every store and every keyspace of James already has. */
+#include "auth/credential/web_sessions.h"
+
+#include <sodium.h>
+
+#include "auth/auth.h"
+#include "base/utf8.h"
+#include "store/account/user.h"
+#include "store/mailbox/annotation.h"
+
+enum { RANDOM_BYTES = 32, TOKEN_BYTES_MAX = 2048 };
+
+static struct ph_uuid id_of(struct ph_bytes user)
+{
+    return ph_uuid_from_name(PH_BYTES("#web-sessions"), user, PH_BYTES(""));
+}
+
+static struct ph_bytes mark_of(const struct ph_web_session *session, struct ph_arena *arena)
+{
+    crypto_hash_sha256_state state;
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    char text[(2 * sizeof hash) + 1];
+    crypto_hash_sha256_init(&state);
+    crypto_hash_sha256_update(&state, session->stamp.hash, sizeof session->stamp.hash);
+    crypto_hash_sha256_update(&state, session->token.ptr, session->token.len);
+    crypto_hash_sha256_final(&state, hash);
+    return ph_bytes_str(ph_arena_printf(arena, "#%s", sodium_bin2hex(text, sizeof text, hash, sizeof hash)));
+}
+
+static int64_t now_ms(const struct ph_clock *clock)
+{
+    return (int64_t)(ph_real_us(clock) / 1000);
+}
+
+int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_password_stamp *out_stamp,
+                          struct ph_error *err)
+{
+    _Static_assert(sizeof out_stamp->hash == crypto_hash_sha256_BYTES, "a stamp is a SHA-256 hash");
+    struct ph_arena arena;
+    struct ph_user_row row = {0};
+    *out_stamp = (struct ph_password_stamp){0};
+    ph_arena_init(&arena, 0);
+    const int result = ph_store_user_get(db, user, &arena, &row, err);
+    if (result == PH_OK) {
+        const struct ph_bytes stored = row.password.len > 0 ? row.password : PH_BYTES("");
+        crypto_hash_sha256(out_stamp->hash, stored.ptr, stored.len);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* The stored hash covers the prefix too, so a token cannot be taken to the other page. */
+static struct ph_bytes prefix_of(enum ph_web_page page)
+{
+    return page == PH_WEB_CONSOLE ? PH_BYTES("console_") : PH_BYTES("");
+}
+
+enum ph_web_page ph_web_token_page(struct ph_bytes token)
+{
+    return ph_bytes_starts(token, prefix_of(PH_WEB_CONSOLE)) ? PH_WEB_CONSOLE : PH_WEB_SELF_SERVICE;
+}
+
+static struct ph_bytes make_token(const struct ph_web_session *session, struct ph_arena *arena)
+{
+    struct ph_buf raw = PH_BUF(SIZE_MAX);
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    randombytes_buf(ph_buf_reserve(&raw, TOKEN_BYTES_MAX), RANDOM_BYTES);
+    raw.len = RANDOM_BYTES;
+    ph_buf_bytes(&raw, session->user);
+    ph_buf_str(&raw, session->via.len > 0 ? "\n" : "");
+    ph_buf_bytes(&raw, session->via);
+    (void)ph_buf_reserve(&text, TOKEN_BYTES_MAX);
+    ph_buf_bytes(&text, prefix_of(session->page));
+    ph_base64_encode(ph_buf_view(&raw), &text);
+    const struct ph_bytes token = ph_arena_bytes(arena, ph_buf_view(&text));
+    ph_buf_wipe(&raw);
+    ph_buf_wipe(&text);
+    return token;
+}
+
+int ph_web_session_begin(struct ph_db *db, const struct ph_clock *clock, struct ph_web_session *session,
+                         unsigned seconds, struct ph_arena *arena, struct ph_error *err)
+{
+    const struct ph_uuid id = id_of(session->user);
+    struct ph_plan plan;
+    ph_plan_init(&plan, arena);
+    session->token = make_token(session, arena);
+    ph_store_mark_set(db, &plan, &id, mark_of(session, arena), now_ms(clock), seconds);
+    return ph_db_apply(db, &plan, err);
+}
+
+/* Returns the text after the random bytes of TOKEN, or nothing if it is malformed. */
+static struct ph_bytes claim_of(struct ph_bytes token, struct ph_arena *arena)
+{
+    struct ph_buf raw = PH_BUF(TOKEN_BYTES_MAX);
+    struct ph_bytes user = {0};
+    if (token.len <= TOKEN_BYTES_MAX && ph_base64_decode(token, &raw) == PH_OK && raw.len > RANDOM_BYTES) {
+        user = ph_arena_bytes(arena, ph_bytes_from(ph_buf_view(&raw), RANDOM_BYTES));
+    }
+    ph_buf_wipe(&raw);
+    return ph_utf8_is_valid(user) ? user : (struct ph_bytes){0};
+}
+
+int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct ph_bytes token,
+                        struct ph_arena *arena, struct ph_web_session *out_session, struct ph_error *err)
+{
+    struct ph_web_session session = {.token = token, .page = ph_web_token_page(token)};
+    const struct ph_bytes claim = claim_of(ph_bytes_from(token, prefix_of(session.page).len), arena);
+    session.user = ph_bytes_first(claim, ph_bytes_find(claim, '\n'));
+    session.via = ph_bytes_from(claim, session.user.len + 1);
+    if (session.user.len == 0) {
+        return ph_fail(err, PH_EDENIED, "malformed session token");
+    }
+    const struct ph_uuid id = id_of(session.user);
+    bool is_set = false;
+    int result = ph_password_stamp_get(db, session.user, &session.stamp, err);
+    /* An unknown user costs the same two reads, so the response time does not reveal who exists. */
+    if (result == PH_OK || result == PH_ENOTFOUND) {
+        result = ph_store_mark_is_set(db, &id, mark_of(&session, arena), now_ms(clock), &is_set, err);
+    }
+    if (result != PH_OK) {
+        return result;
+    }
+    if (!is_set) {
+        return ph_fail(err, PH_EDENIED, "the session has ended");
+    }
+    *out_session = session;
+    return PH_OK;
+}
+
+int ph_web_session_end(struct ph_db *db, const struct ph_web_session *session, struct ph_error *err)
+{
+    const struct ph_uuid id = id_of(session->user);
+    struct ph_arena arena;
+    struct ph_plan plan;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_store_annotation_remove(&plan, &id, mark_of(session, &arena));
+    const int result = ph_db_apply(db, &plan, err);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+void ph_web_sessions_remove_user(struct ph_bytes user, struct ph_plan *plan)
+{
+    const struct ph_uuid id = id_of(user);
+    ph_store_annotation_remove_all(plan, &id);
+}
