@@ -12,7 +12,7 @@
 
 #include "account/account_state.h"
 #include "account/address.h"
-#include "auth/last_login.h"
+#include "account/last_login.h"
 #include "base/mem.h"
 #include "db/sending.h"
 #include "store/account/dkim_key.h"

@@ -16,6 +16,8 @@ sources = files(
   'domain_tenure.c',
   'holds.c',
   'identity.c',
+  'last_login.c',
+  'login_list.c',
   'mapping/alias_target.c',
   'mapping/groups.c',
   'mapping/james_catch_all.c',
@@ -24,6 +26,8 @@ sources = files(
   'mapping/mappings.c',
   'mapping/references.c',
   'name_cache.c',
+  'subject.c',
+  'subject_rows.c',
   'unicode.c',
   'user_move.c',
   'user_name.c',
@@ -36,5 +40,6 @@ unit_tests = files(
 )
 fuzzers = files(
   'fuzz_address.c',
+  'fuzz_login_list.c',
   'mapping/fuzz_james_regex.c',
 )

@@ -6,11 +6,11 @@
 #include "account/address.h"
 #include "account/directory/directory.h"
 #include "account/identity.h"
+#include "account/subject.h"
 #include "account/user_name.h"
 #include "auth/auth-private.h"
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/tokens.h"
-#include "auth/subject.h"
 #include "base/mem.h"
 
 void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc)

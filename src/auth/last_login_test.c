@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "account/identity.h"
-#include "auth/last_login.h"
+#include "account/last_login.h"
 #include "auth/test_logins.h"
 #include "store/mailbox/annotation.h"
 

@@ -14,9 +14,7 @@ sources = files(
   'delay.c',
   'delegated.c',
   'grant.c',
-  'last_login.c',
   'login.c',
-  'login_list.c',
   'password/crypt_hash.c',
   'password/foreign_hash.c',
   'password/james_password.c',
@@ -27,8 +25,6 @@ sources = files(
   'sasl/sasl.c',
   'sasl/sasl_bearer.c',
   'sasl/scram.c',
-  'subject.c',
-  'subject_rows.c',
   'support.c',
   'support_login.c',
   'throttle.c',
@@ -54,7 +50,6 @@ contract_tests = files(
 test_support = files('test_logins.c')
 fuzzers = files(
   'credential/fuzz_totp.c',
-  'fuzz_login_list.c',
   'password/fuzz_foreign_hash.c',
   'password/fuzz_james_password.c',
   'sasl/fuzz_sasl.c',

@@ -2,6 +2,8 @@
 /* The kinds of account data that concern logins and addresses. */
 #include "account/account_state.h"
 #include "account/directory/directory.h"
+#include "account/last_login.h"
+#include "account/subject.h"
 #include "account/user_move.h"
 #include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
@@ -12,8 +14,6 @@
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
 #include "auth/credential/web_sessions.h"
-#include "auth/last_login.h"
-#include "auth/subject.h"
 
 enum {
     SETTING = PH_ACCOUNT_SHOW | PH_ACCOUNT_PURGE | PH_ACCOUNT_RENAME_FIRST,
@@ -159,7 +159,7 @@ static int restore_subject(struct ph_kind_run *run, const json_t *value)
                : result;
 }
 
-/* It outlives the account: see auth/subject.h. */
+/* It outlives the account: see account/subject.h. */
 const struct ph_account_kind ph_kind_oidc_subject = {"oidc_subject", "annotation", PH_ACCOUNT_SHOW,
                                                      .list = list_subject, .restore = restore_subject};
 

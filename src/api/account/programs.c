@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The user's mail programs: the server settings, app passwords and recent logins. */
+#include "account/last_login.h"
 #include "api/account/call-private.h"
-#include "auth/last_login.h"
 
 int ph_account_mail_program(struct ph_account_call *call)
 {

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "account/directory/directory.h"
+#include "account/last_login.h"
 #include "auth/delegated.h"
-#include "auth/last_login.h"
 #include "base/mem.h"
 
 enum { CHECKS_PER_CACHE_TIME = 10 };

@@ -5,13 +5,13 @@
  */
 #include <sodium.h>
 
+#include "account/last_login.h"
 #include "auth/access.h"
 #include "auth/conn_login.h"
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/second_factor.h"
 #include "auth/credential/tokens.h"
 #include "auth/delegated.h"
-#include "auth/last_login.h"
 #include "base/wait.h"
 #include "jmap/jmap-private.h"
 #include "store/account/user.h"

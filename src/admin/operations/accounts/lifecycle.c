@@ -9,12 +9,12 @@
 #include "account/domain_settings.h"
 #include "account/domain_tenure.h"
 #include "account/identity.h"
+#include "account/subject.h"
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/queue/queue-private.h"
 #include "auth/access.h"
 #include "auth/delegated.h"
 #include "auth/grant.h"
-#include "auth/subject.h"
 #include "store/account/user.h"
 
 struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_bytes user)

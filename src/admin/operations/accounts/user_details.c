@@ -2,9 +2,9 @@
 #include "admin/operations/accounts/user_details.h"
 
 #include "account/account_state.h"
+#include "account/last_login.h"
 #include "admin/account/account_data.h"
 #include "admin/operations/narrowing.h"
-#include "auth/last_login.h"
 #include "mailbox/counts/counts.h"
 
 /* Returns the first state that applies. A closed account is suspended too. */

@@ -5,8 +5,8 @@
  */
 #include <stdlib.h>
 
+#include "account/last_login.h"
 #include "admin/operations/operations-private.h"
-#include "auth/last_login.h"
 #include "delivery/policy/policy.h"
 #include "mailbox/maildrop/listing.h"
 #include "mailbox/tree/uses.h"

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "auth/login_list.h"
+#include "account/login_list.h"
 
 #include <stdio.h>
 

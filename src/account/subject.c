@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "auth/subject.h"
+#include "account/subject.h"
 
 #include <time.h>
 
 #include "account/accounts-private.h"
 #include "account/identity.h"
+#include "account/subject_rows.h"
 #include "auth/credential/second_factor.h"
 #include "auth/roles.h"
-#include "auth/subject_rows.h"
 
 enum { LOCK_SECONDS = 10 };
 

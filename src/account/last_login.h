@@ -10,7 +10,7 @@
 #define PH_AUTH_LAST_LOGIN_H
 
 #include "account/accounts.h"
-#include "auth/login_list.h"
+#include "account/login_list.h"
 
 enum { PH_LAST_LOGIN_FLUSH_SECONDS = 300, PH_RECENT_LOGINS_DAYS = 30 };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The stored form of OIDC bindings, for auth/subject.c: a note of the account, and an index from a subject to account keys.
+ * The stored form of OIDC bindings, for account/subject.c: a note of the account, and an index from a subject to account keys.
  *
  * The note is the source of truth. An index row only says that the account may be bound to the subject, so it is written before the
  * note and never removed. Release 0.2.0 and partial backups have notes without index rows.
@@ -12,7 +12,7 @@
 
 #include <stdatomic.h>
 
-#include "auth/subject.h"
+#include "account/subject.h"
 
 /* Reads the binding of the account KEY, through the name cache. */
 int ph_subject_row_get(struct ph_accounts *accounts, struct ph_bytes key, struct ph_arena *arena,

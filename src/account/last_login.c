@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-#include "auth/last_login.h"
+#include "account/last_login.h"
 
 #include <stdlib.h>
 
@@ -13,7 +13,7 @@
 
 enum { WRITE_INTERVAL_MS = 3600 * 1000, DAY_SECONDS = 86400, ACCOUNTS_PER_PLAN = 125 };
 static const char LAST_NOTE[] = "/last-login"; /* "MILLISECONDS PROTOCOL" */
-static const char LIST_NOTES[] = "/logins/";   /* and a server's id; auth/login_list.h */
+static const char LIST_NOTES[] = "/logins/";   /* and a server's id; account/login_list.h */
 
 struct entry {
     struct ph_map_node node;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The index is in the table annotation, with one partition for each subject: "/KEY" -> "1". */
-#include "auth/subject_rows.h"
+#include "account/subject_rows.h"
 
 #include "account/account_notes.h"
 #include "account/accounts-private.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* A stored list of logins: no crash, and what is read from it survives being written and read again. */
-#include "auth/login_list.h"
+#include "account/login_list.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
