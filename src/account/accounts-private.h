@@ -10,18 +10,13 @@
 
 #include "account/accounts.h"
 #include "account/name_cache.h"
-#include "auth/password/james_password.h"
-#include "auth/password/password.h"
 #include "store/account/user.h"
 
 struct ph_accounts {
+    struct ph_accounts_options options;
     struct ph_db *db;
-    const struct ph_rand *rand;
-    struct ph_password_cost cost;
-    char james_algorithm[PH_JAMES_PASSWORD_ALGORITHM_MAX];
     char *default_domain; /* canonical, or NULL */
     bool is_shared_with_james;
-    bool can_send;
     struct ph_name_cache *names;
     struct ph_directory *directory; /* NULL: none is configured */
     struct ph_account_states *states;
@@ -41,11 +36,6 @@ int ph_accounts_check_domain(struct ph_accounts *accounts, struct ph_bytes domai
                              struct ph_error *err) PH_MUST_USE;
 int ph_accounts_check_user(struct ph_accounts *accounts, struct ph_bytes user,
                            struct ph_error *err) PH_MUST_USE;
-
-/* Hashes PREPARED anew for the user of SEEN, whose password it is: with the hash and keys that a password set now gets.
- * A password that was set meanwhile stays. SEEN_US: when SEEN was read, of Unix time. */
-int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *seen, uint64_t seen_us,
-                      struct ph_bytes prepared, struct ph_error *err) PH_MUST_USE;
 
 /* Checks that the canonical USER can be a login name. */
 int ph_accounts_check_name(struct ph_bytes user, struct ph_error *err) PH_MUST_USE;

@@ -53,12 +53,9 @@ int ph_accounts_new(const struct ph_accounts_options *options, struct ph_account
     struct ph_accounts *accounts = ph_zalloc(sizeof *accounts);
     accounts->default_domain = default_domain;
     accounts->db = options->db;
-    accounts->rand = options->rand;
-    accounts->cost.memory_kib = options->argon2_memory_kib;
-    accounts->cost.passes = options->argon2_passes;
-    ph_james_password_algorithm(options->pbkdf2_iterations, accounts->james_algorithm);
     accounts->is_shared_with_james = options->is_shared_with_james;
-    accounts->can_send = options->can_send;
+    accounts->options = *options;
+    accounts->options.default_domain = default_domain;
     accounts->names = ph_name_cache_new(options->clock, options->rand, CACHE_ENTRIES, CACHE_SECONDS);
     accounts->states = ph_account_states_new(options->db, options->clock);
     accounts->last_logins = ph_last_logins_new();
@@ -69,9 +66,19 @@ int ph_accounts_new(const struct ph_accounts_options *options, struct ph_account
     return PH_OK;
 }
 
+const struct ph_accounts_options *ph_accounts_options(const struct ph_accounts *accounts)
+{
+    return &accounts->options;
+}
+
+struct ph_db *ph_accounts_db(const struct ph_accounts *accounts)
+{
+    return accounts->db;
+}
+
 bool ph_accounts_can_send(const struct ph_accounts *accounts)
 {
-    return accounts->can_send;
+    return accounts->options.can_send;
 }
 
 void ph_accounts_free(struct ph_accounts **accounts)

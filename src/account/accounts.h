@@ -30,6 +30,9 @@ struct ph_accounts_options {
 int ph_accounts_new(const struct ph_accounts_options *options, struct ph_accounts **out_accounts,
                     struct ph_error *err) PH_MUST_USE;
 void ph_accounts_free(struct ph_accounts **accounts);
+/* Returns the options, with the default domain in canonical form, or NULL in its place. */
+const struct ph_accounts_options *ph_accounts_options(const struct ph_accounts *accounts);
+struct ph_db *ph_accounts_db(const struct ph_accounts *accounts);
 /* Reports whether sending is configured, also in a process that runs no server. */
 bool ph_accounts_can_send(const struct ph_accounts *accounts);
 
@@ -47,15 +50,18 @@ int ph_domain_check(struct ph_accounts *accounts, struct ph_bytes domain, struct
 int ph_domain_list(struct ph_accounts *accounts, int (*each)(struct ph_bytes domain, void *ctx), void *ctx,
                    struct ph_error *err) PH_MUST_USE;
 
-/* Passwords are hashed on the calling thread: tens of milliseconds. */
-int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
-                struct ph_error *err) PH_MUST_USE;
 /* Adds a user with the password hashes of ROW, whose name is canonical. */
 struct ph_user_row;
 int ph_user_add_row(struct ph_accounts *accounts, const struct ph_user_row *row,
                     struct ph_error *err) PH_MUST_USE;
-int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
-                         struct ph_error *err) PH_MUST_USE;
+/* Runs the checks of ph_user_add_row for a canonical USER, and changes nothing. */
+int ph_user_check_new(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
+/* Adds a checked user to PLAN. Call ph_user_added after the plan has run. */
+int ph_user_plan_add(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_plan *plan,
+                     struct ph_error *err) PH_MUST_USE;
+void ph_user_added(struct ph_accounts *accounts, struct ph_bytes user);
+/* Adds a checked user. */
+int ph_user_insert(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err) PH_MUST_USE;
 /* Removes the user's row, forwards and directory link. admin/account/account_data.h removes the whole account. */
 int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
@@ -100,6 +106,9 @@ enum { PH_MAPPING_TARGETS_MAX = 10000 }; /* of one source */
  * Returns PH_ELIMIT if the source already has PH_MAPPING_TARGETS_MAX other targets. */
 int ph_mapping_add(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                    struct ph_error *err) PH_MUST_USE;
+/* Runs the checks of ph_mapping_add, and changes nothing. */
+int ph_mapping_check(struct ph_accounts *accounts, const struct ph_mapping *mapping,
+                     struct ph_error *err) PH_MUST_USE;
 int ph_mapping_remove(struct ph_accounts *accounts, const struct ph_mapping *mapping,
                       struct ph_error *err) PH_MUST_USE;
 /* Of one source address, or of all with an empty SOURCE. */

@@ -6,7 +6,6 @@
 #include "account/account_notes.h"
 #include "account/accounts-private.h"
 #include "account/identity.h"
-#include "auth/support.h"
 #include "base/map.h"
 #include "base/mem.h"
 #include "store/mailbox/annotation.h"

@@ -12,6 +12,9 @@
 #include "account/accounts.h"
 #include "account/login_list.h"
 
+/* The credential of an administrator's session as a user, followed by the administrator's name (auth/access.h). */
+#define PH_CREDENTIAL_SUPPORT "support:"
+
 enum { PH_LAST_LOGIN_FLUSH_SECONDS = 300, PH_RECENT_LOGINS_DAYS = 30 };
 
 struct ph_last_logins;

@@ -6,8 +6,6 @@
 #include "account/accounts-private.h"
 #include "account/identity.h"
 #include "account/subject_rows.h"
-#include "auth/credential/second_factor.h"
-#include "auth/roles.h"
 
 enum { LOCK_SECONDS = 10 };
 
@@ -195,9 +193,8 @@ static int check_former_holders(struct job *job, const struct ph_oidc_verdict *t
 /* Checks that the address in TOKEN is enough to open an account without a binding. */
 static int check_unbound(struct job *job, const struct ph_oidc_verdict *token)
 {
-    struct ph_role role;
-    if (ph_role_get(job->accounts, job->user, &job->arena, &role) ||
-        ph_second_factor_of(job->accounts, job->user) != PH_SECOND_FACTOR_NONE) {
+    if (ph_account_state_get(job->accounts->states, PH_RULE_ADMINISTRATOR, job->key, NULL, NULL) ||
+        ph_account_state_get(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL)) {
         return ph_fail(job->err, PH_EDENIED,
                        "an account with a role or a second factor must be bound with user set "
                        "--oidc-subject; the token's subject is \"%s\"",

@@ -6,7 +6,6 @@
 #include "account/accounts-private.h"
 #include "account/address.h"
 #include "account/domain_settings.h"
-#include "auth/password/james_password.h"
 #include "base/array.h"
 #include "store/account/mapping.h"
 #include "store/mailbox/path.h"
@@ -95,15 +94,6 @@ int ph_account_claim_name(struct ph_accounts *accounts, struct ph_bytes user, st
 
 /* ---- Checking ---- */
 
-/* James salts PBKDF2 with the user name, and single digests too unless their mode is "plain". */
-static bool depends_on_name(struct ph_bytes algorithm)
-{
-    const struct ph_bytes mode = ph_bytes_from(algorithm, ph_bytes_find(algorithm, '/'));
-    return ph_james_password_knows(algorithm) &&
-           (ph_bytes_istarts(algorithm, PH_BYTES("PBKDF2")) ||
-            !(ph_bytes_ieq(mode, PH_BYTES("/plain")) || ph_bytes_ieq(mode, PH_BYTES("/legacy"))));
-}
-
 static int find_other_mapping(struct ph_bytes mapping, void *ctx)
 {
     const struct ph_bytes *allowed = ctx;
@@ -145,12 +135,6 @@ int ph_user_move_check(struct ph_accounts *accounts, struct ph_bytes from, struc
     struct ph_user_row row = {0};
     ph_arena_init(&arena, 0);
     int result = ph_store_user_get(accounts->db, from, &arena, &row, err);
-    if (result == PH_OK && depends_on_name(row.alg)) {
-        result =
-            ph_fail(err, PH_EINVALID,
-                    "the password hash is from James and depends on the user name: let the user log in once, "
-                    "or run `posthouse user passwd`, before the rename");
-    }
     result = result == PH_OK ? check_is_free(accounts, from, to, &arena, err) : result;
     if (result == PH_OK && !ph_bytes_eq(ph_domain_of(from), ph_domain_of(to))) {
         result = ph_domain_check_free_place(accounts, to, err);

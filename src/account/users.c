@@ -2,10 +2,6 @@
 /*
  * Users. A name that SASLprep changes is refused: its owner could never log in, because clients prepare names so
  * (RFC 4616 section 2, RFC 5802 section 5.1).
- *
- * Beside the Argon2id hash stand the keys of SCRAM, which is PBKDF2: whoever steals the store attacks the weaker of
- * the two. That is the price of SCRAM, and why its iterations are eight times the minimum. Where James shares the
- * store there is neither, but a hash that James verifies.
  */
 #include "account/accounts-private.h"
 
@@ -16,12 +12,9 @@
 #include "account/identity.h"
 #include "account/listing.h"
 #include "account/user_name.h"
-#include "auth/password/james_password.h"
-#include "auth/password/user_import.h"
-#include "auth/sasl/scram.h"
-#include "base/mem.h"
 #include "net/pool.h"
 #include "store/account/mapping.h"
+#include "account/unicode.h"
 
 enum { PREPARED_NAME_MAX = 4 * PH_ADDRESS_MAX };
 
@@ -55,78 +48,6 @@ int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_
         /* This settles who has the address. An account that exists can be managed whatever the directory says. */
         result = ph_user_check_current(accounts, user, err);
         result = result == PH_OK || ph_accounts_check_user(accounts, user, NULL) == PH_OK ? PH_OK : result;
-    }
-    ph_arena_fini(&arena);
-    return result;
-}
-
-/* The keys of SCRAM beside a hash of our own: James would not change them with the password. */
-static void derive_scram(struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
-                         struct ph_user_row *row)
-{
-    uint8_t salt[PH_SCRAM_SALT_BYTES];
-    struct ph_scram_keys keys;
-    ph_rand_fill(accounts->rand, salt, sizeof salt);
-    ph_scram_derive(prepared, ph_bytes_of(salt, sizeof salt), PH_SCRAM_ITERATIONS, &keys);
-    row->has_scram = true;
-    row->scram_salt = ph_arena_bytes(arena, ph_bytes_of(salt, sizeof salt));
-    row->scram_iterations = PH_SCRAM_ITERATIONS;
-    row->scram_stored_key = ph_arena_bytes(arena, ph_bytes_of(keys.stored_key, sizeof keys.stored_key));
-    row->scram_server_key = ph_arena_bytes(arena, ph_bytes_of(keys.server_key, sizeof keys.server_key));
-    ph_wipe(&keys, sizeof keys);
-}
-
-/* Fills what proves ROW's user; the views are the arena's. */
-static int hash_prepared(struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
-                         struct ph_user_row *row, struct ph_error *err)
-{
-    char hash[PH_PASSWORD_HASH_MAX];
-    int result = accounts->is_shared_with_james
-                     ? ph_james_password_hash(accounts->james_algorithm, row->name, prepared, hash, err)
-                     : ph_password_hash(prepared, &accounts->cost, hash, err);
-    if (result != PH_OK) {
-        return result;
-    }
-    row->password = ph_bytes_str(ph_arena_strdup(arena, ph_bytes_str(hash)));
-    if (accounts->is_shared_with_james) {
-        row->alg = ph_bytes_str(accounts->james_algorithm);
-    } else {
-        row->alg = ph_bytes_str(ph_password_alg);
-        derive_scram(accounts, prepared, arena, row);
-    }
-    return PH_OK;
-}
-
-static int hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
-                         struct ph_user_row *row, struct ph_error *err)
-{
-    if (accounts->is_shared_with_james) { /* James hashes the bytes that the client sends */
-        int result = ph_james_password_check_new(password, err);
-        return result == PH_OK ? hash_prepared(accounts, password, arena, row, err) : result;
-    }
-    struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
-    int result = ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err);
-    if (result == PH_OK) {
-        result = hash_prepared(accounts, ph_buf_view(&prepared), arena, row, err);
-    }
-    ph_buf_wipe(&prepared);
-    return result;
-}
-
-int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *seen, uint64_t seen_us,
-                      struct ph_bytes prepared, struct ph_error *err)
-{
-    struct ph_arena arena;
-    struct ph_plan plan;
-    struct ph_user_row row = {.name = seen->name};
-    ph_arena_init(&arena, 0);
-    int result = hash_prepared(accounts, prepared, &arena, &row, err);
-    if (result == PH_OK) {
-        ph_plan_init(&plan, &arena);
-        /* Another datacenter may have had a new password for hours. Two who renew at once differ, or their keys would mix. */
-        const uint64_t sure_us = seen->written_us + 1 + seen_us % 1000000;
-        ph_store_user_renew(&plan, &row, seen->password, sure_us < seen_us ? sure_us : seen_us);
-        result = ph_db_apply(accounts->db, &plan, err);
     }
     ph_arena_fini(&arena);
     return result;
@@ -220,7 +141,7 @@ static int insert_user(struct ph_accounts *accounts, const struct ph_user_row *r
     return result;
 }
 
-static int store_user(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err)
+int ph_user_insert(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err)
 {
     if (ph_domain_setting_get(accounts, ph_domain_of(row->name), PH_DOMAIN_USER_LIMIT) == PH_DOMAIN_UNSET) {
         return insert_user(accounts, row, err);
@@ -232,12 +153,6 @@ static int store_user(struct ph_accounts *accounts, const struct ph_user_row *ro
     pthread_mutex_unlock(&accounts->user_limit_lock);
     ph_pool_blocking_end();
     return result;
-}
-
-int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
-                          struct ph_user_row *row, struct ph_error *err)
-{
-    return hash_password(accounts, password, arena, row, err);
 }
 
 int ph_user_check_new(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
@@ -254,61 +169,7 @@ int ph_user_add_row(struct ph_accounts *accounts, const struct ph_user_row *row,
     struct ph_bytes domain;
     (void)ph_address_split(row->name, &local, &domain);
     int result = may_add(accounts, row->name, domain, err);
-    return result == PH_OK ? store_user(accounts, row, err) : result;
-}
-
-int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
-                struct ph_error *err)
-{
-    struct ph_arena arena;
-    struct ph_user_row row = {0};
-    struct ph_bytes local;
-    struct ph_bytes domain;
-    ph_arena_init(&arena, 0);
-    int result = ph_address_canonical(user, &arena, &row.name, err);
-    if (result == PH_OK) {
-        (void)ph_address_split(row.name, &local, &domain);
-        result = may_add(accounts, row.name, domain, err);
-    }
-    if (result == PH_OK) {
-        result = hash_password(accounts, password, &arena, &row, err);
-    }
-    if (result == PH_OK) {
-        result = store_user(accounts, &row, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
-}
-
-static int check_has_local_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
-{
-    bool is_in_directory = false;
-    const int result = ph_user_is_in_directory(accounts, user, &is_in_directory, err);
-    return is_in_directory
-               ? ph_fail(err, PH_EDENIED, "the password of %.*s is in the directory: change it there",
-                         (int)user.len, (const char *)user.ptr)
-               : result;
-}
-
-int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
-                         struct ph_error *err)
-{
-    struct ph_arena arena;
-    struct ph_user_row row = {0};
-    ph_arena_init(&arena, 0);
-    int result = ph_user_canonical(accounts, user, &arena, &row.name, err);
-    if (result == PH_OK) {
-        result = accounts->directory == NULL ? ph_store_user_check(accounts->db, row.name, err)
-                                             : check_has_local_password(accounts, row.name, err);
-    }
-    if (result == PH_OK) {
-        result = hash_password(accounts, password, &arena, &row, err);
-    }
-    if (result == PH_OK) {
-        result = ph_store_user_set_password(accounts->db, &row, &arena, err);
-    }
-    ph_arena_fini(&arena);
-    return result;
+    return result == PH_OK ? ph_user_insert(accounts, row, err) : result;
 }
 
 int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)

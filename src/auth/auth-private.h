@@ -18,6 +18,7 @@
 #include "auth/throttle.h"
 #include "directory/oidc.h"
 #include "store/account/user.h"
+#include "auth/password/james_password.h"
 
 enum { PH_AUTH_SECRET_BYTES = 32, PH_AUTH_GENERATIONS = 1024 };
 
@@ -37,6 +38,7 @@ struct ph_auth {
     atomic_uint generations[PH_AUTH_GENERATIONS]; /* of users, by a hash of the name */
     atomic_uint_fast64_t unavailable_us;    /* monotonic: when the store last gave a hash thread no answer */
     struct ph_bytes nobody_alg;             /* of what new passwords have */
+    char nobody_alg_text[PH_JAMES_PASSWORD_ALGORITHM_MAX];
     char nobody_hash[PH_PASSWORD_HASH_MAX]; /* of a password that nobody has */
     uint8_t nobody_secret[PH_AUTH_SECRET_BYTES];
 };

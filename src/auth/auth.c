@@ -9,12 +9,13 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#include "account/accounts-private.h"
 #include "account/user_name.h"
 #include "auth/password/james_password.h"
 #include "auth/sasl/sasl.h"
 #include "base/mem.h"
 #include "store/account/secret.h"
+#include "auth/password/user_password.h"
+#include "account/directory/directory.h"
 
 enum { DEFAULT_HASH_THREADS = 2, DEFAULT_HASH_QUEUE = 1000 };
 
@@ -27,11 +28,12 @@ static int start(struct ph_auth *auth, struct ph_error *err)
     uint8_t password[NOBODY_PASSWORD_BYTES];
     ph_rand_fill(options->rand, password, sizeof password);
     struct ph_bytes nobody = ph_bytes_of(password, sizeof password);
-    bool is_shared = options->accounts->is_shared_with_james;
-    auth->nobody_alg = ph_bytes_str(is_shared ? options->accounts->james_algorithm : ph_password_alg);
-    int result = is_shared ? ph_james_password_hash(options->accounts->james_algorithm, (struct ph_bytes){0},
-                                                    nobody, auth->nobody_hash, err)
-                           : ph_password_hash(nobody, &options->accounts->cost, auth->nobody_hash, err);
+    struct ph_arena arena;
+    struct ph_bytes alg;
+    ph_arena_init(&arena, 0);
+    int result = ph_accounts_hash(options->accounts, (struct ph_bytes){0}, nobody, &arena, &alg, auth->nobody_hash, err);
+    auth->nobody_alg = ph_bytes_of(memcpy(auth->nobody_alg_text, alg.ptr, alg.len), alg.len);
+    ph_arena_fini(&arena);
     _Static_assert(sizeof auth->nobody_secret == PH_STORE_FIRST_SECRET_BYTES, "backups read it too");
     if (result == PH_OK) {
         result = ph_store_secret_get(options->db, options->rand, PH_STORE_FIRST_SECRET, auth->nobody_secret,
@@ -108,7 +110,7 @@ void ph_auth_hurry(struct ph_auth *auth)
 static const char *password_mechanisms(const struct ph_auth *auth, bool may_plaintext)
 {
     /* Directory users have no SCRAM keys, and clients do not fall back after a failure. */
-    if (auth->options.accounts->is_shared_with_james || auth->options.accounts->directory != NULL) {
+    if (ph_accounts_options(auth->options.accounts)->is_shared_with_james || ph_accounts_directory(auth->options.accounts) != NULL) {
         return may_plaintext ? "PLAIN LOGIN" : "";
     }
     return ph_sasl_names(may_plaintext);
@@ -244,7 +246,7 @@ static void renew(struct ph_auth *auth, const char *protocol, const struct ph_us
 {
     struct ph_accounts *accounts = auth->options.accounts;
     struct ph_error err = {0};
-    if (accounts->is_shared_with_james || ph_bytes_eq(seen->alg, ph_bytes_str(ph_password_alg))) {
+    if (ph_accounts_options(accounts)->is_shared_with_james || ph_bytes_eq(seen->alg, ph_bytes_str(ph_password_alg))) {
         return;
     }
     struct ph_log_line line;

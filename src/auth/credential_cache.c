@@ -83,6 +83,15 @@ static bool has_user(const void *item, const void *key)
     return memcmp(entry->credential.user, key, sizeof entry->credential.user) == 0;
 }
 
+void ph_credential_bind(struct ph_credential *credential, struct ph_bytes id)
+{
+    if (id.len > 0) {
+        const struct ph_credential key = *credential;
+        crypto_generichash(credential->proof, sizeof credential->proof, id.ptr, id.len, key.proof,
+                           sizeof key.proof);
+    }
+}
+
 bool ph_credential_cache_has(struct ph_credential_cache *cache, const struct ph_credential *credential)
 {
     uint64_t now_ms = ph_mono_ms(cache->clock);

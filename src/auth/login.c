@@ -21,9 +21,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "account/accounts-private.h"
 #include "account/address.h"
-#include "account/directory/directory-private.h"
 #include "account/last_login.h"
 #include "account/user_name.h"
 #include "auth/access.h"
@@ -37,6 +35,7 @@
 #include "auth/support.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "account/directory/directory.h"
 
 enum { CLAIMED_NAME_MAX = 1024, PREPARED_NAME_MAX = 4 * PH_ADDRESS_MAX };
 
@@ -297,7 +296,7 @@ static int complete_name(struct ph_login *login)
 static int find_in_directory(struct ph_login *login)
 {
     struct ph_error err = {0};
-    const struct ph_directory_lookup lookup = {login->auth->options.accounts->directory, &login->arena, &err};
+    const struct ph_directory_lookup lookup = {ph_accounts_directory(login->auth->options.accounts), &login->arena, &err};
     const int result =
         lookup.directory == NULL ? PH_OK : ph_directory_login(&lookup, login->user, &login->entry);
     if (result == PH_ENOTFOUND) {
@@ -358,7 +357,7 @@ static bool has_waited_in_vain(const struct ph_login *login)
 /* Verifies the password of a directory user. */
 static int bind_as_user(struct ph_login *login)
 {
-    const struct ph_directory_lookup lookup = {login->auth->options.accounts->directory, &login->arena,
+    const struct ph_directory_lookup lookup = {ph_accounts_directory(login->auth->options.accounts), &login->arena,
                                                &login->error};
     return ph_directory_verify(&lookup, &login->entry, ph_buf_view(&login->password));
 }
@@ -441,7 +440,7 @@ static void hash(struct ph_job *job)
     if (result == PH_EDENIED) {
         if (login->refusal != NULL) {
             ph_fail(&login->error, result, "%s", login->refusal);
-        } else if (!is_bind && password.prepared.len == 0 && !auth->options.accounts->is_shared_with_james) {
+        } else if (!is_bind && password.prepared.len == 0 && !ph_accounts_options(auth->options.accounts)->is_shared_with_james) {
             ph_fail(&login->error, result, "the password contains characters that SASLprep prohibits");
         }
         ph_throttle_failed(auth->throttle, &login->attempt);
@@ -456,7 +455,7 @@ static void submit(struct ph_login *login)
     login->job.run = hash;
     login->submitted_us = ph_mono_us(login->auth->options.clock);
     struct ph_jobs *jobs =
-        login->entry.id.len > 0 ? login->auth->options.accounts->directory->logins : login->auth->jobs;
+        login->entry.id.len > 0 ? ph_directory_logins(login->auth->options.accounts) : login->auth->jobs;
     if (ph_jobs_submit(jobs, &login->job) != PH_OK) {
         login->delay_ms = 0;
         fail(login, PH_EBUSY, "too many concurrent logins");
@@ -483,7 +482,7 @@ static void check_password(struct ph_login *login, struct ph_bytes user, struct 
     if (login->is_name && login->password.len > 0) {
         ph_credential_hash(login->auth->credentials, login->user, ph_buf_view(&login->password),
                            &login->credential);
-        ph_directory_bind_credential(&login->entry, &login->credential);
+        ph_credential_bind(&login->credential, login->entry.id);
         login->refusal = password_refusal(login);
         /* The web pages can change credentials, so they must not accept a password that another node has replaced. */
         if (login->refusal == NULL && !ph_is_web_protocol(login->protocol) &&
@@ -655,7 +654,7 @@ static bool is_offered(const struct ph_login *login, const struct ph_sasl_mechan
         return login->certified.len > 0;
     }
     return (!ph_sasl_carries_token(mechanism) || ph_auth_has_oidc(login->auth)) &&
-           (ph_sasl_shows_password(mechanism) || !login->auth->options.accounts->is_shared_with_james);
+           (ph_sasl_shows_password(mechanism) || !ph_accounts_options(login->auth->options.accounts)->is_shared_with_james);
 }
 
 void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_initial,
@@ -672,7 +671,7 @@ void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_i
         return;
     }
     ph_sasl_init(&login->sasl, found);
-    login->sasl.default_domain = login->auth->options.accounts->default_domain;
+    login->sasl.default_domain = ph_accounts_options(login->auth->options.accounts)->default_domain;
     login->sasl.allows_other_user = ph_support_is_offered(login->protocol);
     proceed(login, ph_sasl_start(&login->sasl, has_initial, initial, &login->error));
 }

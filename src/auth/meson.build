@@ -20,6 +20,7 @@ sources = files(
   'password/james_password.c',
   'password/password.c',
   'password/user_import.c',
+  'password/user_password.c',
   'roles.c',
   'sasl/base64.c',
   'sasl/sasl.c',

@@ -9,9 +9,7 @@
 #define PH_AUTH_SUPPORT_H
 
 #include "account/accounts.h"
-
-/* The credential of such a session, followed by the administrator's name (auth/access.h). */
-#define PH_CREDENTIAL_SUPPORT "support:"
+#include "account/last_login.h"
 
 struct ph_support_grant {
     struct ph_bytes user;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "auth/test_logins.h"
 
+#include "auth/password/user_password.h"
+
 #include <openssl/evp.h>
 #include <setjmp.h>
 #include <sodium.h>

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/test_delivery.h"
 
+#include "auth/password/user_password.h"
+
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

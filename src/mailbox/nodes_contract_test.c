@@ -23,6 +23,7 @@
 #include "store/message/id.h"
 #include "store/message/imap_uid.h"
 #include "store/message/pop3_metadata.h"
+#include "auth/password/user_password.h"
 
 enum { NODES = 4 };
 

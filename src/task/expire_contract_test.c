@@ -18,6 +18,7 @@
 #include "mailbox/user/quota.h"
 #include "migrate/import_store.h"
 #include "migrate/import_wire.h"
+#include "auth/password/user_password.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"

@@ -10,7 +10,6 @@
 
 #include "account/accounts-private.h"
 #include "account/directory/directory.h"
-#include "auth/credential_cache.h"
 #include "base/jobs.h"
 
 /* The `alg` of a directory user's row. */
@@ -25,13 +24,6 @@ struct ph_directory {
     struct ph_name_cache *missing;
     struct ph_jobs *logins;       /* so that a slow directory does not occupy the hash threads */
     pthread_mutex_t account_lock; /* for creating and renaming accounts */
-};
-
-/* One lookup. All results are in its arena. */
-struct ph_directory_lookup {
-    struct ph_directory *directory;
-    struct ph_arena *arena;
-    struct ph_error *err;
 };
 
 /* ---- directory_search.c ---- */
@@ -89,17 +81,5 @@ int ph_directory_sync(const struct ph_directory_lookup *lookup,
 /* Adds the removal of USER's link to PLAN. Does nothing without a directory. */
 int ph_directory_forget_user(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                              struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
-
-/* ---- directory.c ---- */
-
-/* Finds the entry that logs in as NAME, which is canonical and may lack a domain. The id is empty if NAME is a local user
- * or unknown. Returns PH_ENOTFOUND, with the reason, if the entry is disabled or gone. */
-int ph_directory_login(const struct ph_directory_lookup *lookup, struct ph_bytes name,
-                       struct ph_directory_user *out_user) PH_MUST_USE;
-/* Verifies PASSWORD by binding as USER. Returns PH_OK, PH_EDENIED or PH_EUNAVAILABLE. */
-int ph_directory_verify(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
-                        struct ph_bytes password) PH_MUST_USE;
-/* Ties a cached password to USER's id, if any, so that it is not valid for a later entry with the same address. */
-void ph_directory_bind_credential(const struct ph_directory_user *user, struct ph_credential *credential);
 
 #endif

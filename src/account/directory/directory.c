@@ -271,13 +271,14 @@ int ph_directory_verify(const struct ph_directory_lookup *lookup, const struct p
     return result == PH_OK ? bound : result;
 }
 
-void ph_directory_bind_credential(const struct ph_directory_user *user, struct ph_credential *credential)
+struct ph_directory *ph_accounts_directory(const struct ph_accounts *accounts)
 {
-    if (user->id.len > 0) {
-        const struct ph_credential key = *credential;
-        crypto_generichash(credential->proof, sizeof credential->proof, user->id.ptr, user->id.len, key.proof,
-                           sizeof key.proof);
-    }
+    return accounts->directory;
+}
+
+struct ph_jobs *ph_directory_logins(const struct ph_accounts *accounts)
+{
+    return accounts->directory->logins;
 }
 
 int ph_user_for_login(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena,
@@ -344,9 +345,9 @@ int ph_directory_open(struct ph_accounts *accounts, const struct ph_ldap_options
     directory->accounts = accounts;
     directory->options = *options;
     directory->hooks = *hooks;
-    directory->found = ph_name_cache_new(options->clock, accounts->rand, entries, options->cache_seconds);
+    directory->found = ph_name_cache_new(options->clock, accounts->options.rand, entries, options->cache_seconds);
     directory->missing =
-        ph_name_cache_new(options->clock, accounts->rand, entries, options->negative_cache_seconds);
+        ph_name_cache_new(options->clock, accounts->options.rand, entries, options->negative_cache_seconds);
     pthread_mutex_init(&directory->account_lock, NULL);
     accounts->directory = directory;
     int result = ph_ldap_client_new(options, &directory->client, err);

@@ -90,4 +90,26 @@ int ph_directory_note_name(struct ph_accounts *accounts, struct ph_bytes user,
 /* Gives the existing account USER to the entry with that address, and removes its local password. */
 int ph_directory_link(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 
+/* ---- Logins with a password ---- */
+
+/* Returns NULL if no directory is configured. */
+struct ph_directory *ph_accounts_directory(const struct ph_accounts *accounts);
+/* Returns the queue for password checks. Needs a directory. */
+struct ph_jobs *ph_directory_logins(const struct ph_accounts *accounts);
+
+/* One lookup. All results are in its arena. */
+struct ph_directory_lookup {
+    struct ph_directory *directory;
+    struct ph_arena *arena;
+    struct ph_error *err;
+};
+
+/* Finds the entry that logs in as NAME, which is canonical and may lack a domain. The id is empty if NAME is a local user
+ * or unknown. Returns PH_ENOTFOUND, with the reason, if the entry is disabled or gone. */
+int ph_directory_login(const struct ph_directory_lookup *lookup, struct ph_bytes name,
+                       struct ph_directory_user *out_user) PH_MUST_USE;
+/* Verifies PASSWORD by binding as USER. Returns PH_OK, PH_EDENIED or PH_EUNAVAILABLE. */
+int ph_directory_verify(const struct ph_directory_lookup *lookup, const struct ph_directory_user *user,
+                        struct ph_bytes password) PH_MUST_USE;
+
 #endif

@@ -18,7 +18,6 @@
 #include "account/listing.h"
 #include "account/mapping/alias_target.h"
 #include "account/mapping/james_mappings.h"
-#include "auth/password/user_import.h"
 #include "store/account/mapping.h"
 
 static const struct {
@@ -393,7 +392,7 @@ static int check_target(struct ph_accounts *accounts, const struct ph_mapping *m
     int result = ph_accounts_check_domain(accounts, domain, err);
     if (result == PH_ENOTFOUND) {
         const bool is_address = !is_domain(mapping->target);
-        return is_address && accounts->can_send
+        return is_address && accounts->options.can_send
                    ? PH_OK
                    : ph_fail(err, PH_EDENIED, "%.*s is not a local address or domain%s",
                              (int)mapping->target.len, (const char *)mapping->target.ptr,

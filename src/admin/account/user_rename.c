@@ -15,6 +15,7 @@
 #include "admin/account/account_data.h"
 #include "mailbox/user/move.h"
 #include "store/account/user.h"
+#include "auth/password/user_password.h"
 
 struct renaming {
     const struct ph_admin *admin;
@@ -48,6 +49,7 @@ static int check(struct renaming *r)
 {
     int result = ph_account_check_not_moving(r->states, r->from, r->err);
     result = result == PH_OK ? ph_user_move_check(r->admin->accounts, r->from, r->to, r->err) : result;
+    result = result == PH_OK ? ph_user_check_hash_moves(r->admin->accounts, r->from, r->err) : result;
     const struct ph_account_job target = job_of(r, r->to);
     result = result == PH_OK ? ph_account_prepare_name(&target) : result;
     result = result == PH_OK ? ph_account_claim_name(r->admin->accounts, r->to, r->err) : result;

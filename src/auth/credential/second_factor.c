@@ -9,7 +9,6 @@
 #include <stdio.h>
 
 #include "account/account_notes.h"
-#include "account/accounts-private.h"
 #include "account/identity.h"
 #include "auth/access.h"
 #include "auth/auth-private.h"
@@ -38,15 +37,15 @@ const char *ph_second_factor_name(enum ph_second_factor factor)
 
 enum ph_second_factor ph_second_factor_of(struct ph_accounts *accounts, struct ph_bytes user)
 {
-    if (!ph_account_state_is_used(accounts->states, PH_ACCOUNT_SECOND_FACTOR)) {
+    if (!ph_account_state_is_used(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR)) {
         return PH_SECOND_FACTOR_NONE;
     }
     struct ph_arena arena;
     struct ph_bytes name = {0};
     enum ph_second_factor factor = PH_SECOND_FACTOR_NONE;
     ph_arena_init(&arena, 0);
-    if (ph_account_state_get(accounts->states, PH_ACCOUNT_SECOND_FACTOR,
-                             ph_identity_key(accounts->states, user, &arena), &arena, &name)) {
+    if (ph_account_state_get(ph_accounts_states(accounts), PH_ACCOUNT_SECOND_FACTOR,
+                             ph_identity_key(ph_accounts_states(accounts), user, &arena), &arena, &name)) {
         /* The factor of a later release turns the password off too. */
         factor = ph_bytes_eq(name, ph_bytes_str(names[PH_SECOND_FACTOR_TOTP])) ? PH_SECOND_FACTOR_TOTP
                                                                                : PH_SECOND_FACTOR_OIDC;
@@ -86,7 +85,7 @@ static void begin(struct job *job, struct ph_accounts *accounts, struct ph_bytes
     *job = (struct job){.accounts = accounts, .err = err};
     ph_arena_init(&job->arena, 0);
     ph_plan_init(&job->plan, &job->arena);
-    job->key = ph_identity_key(accounts->states, user, &job->arena);
+    job->key = ph_identity_key(ph_accounts_states(accounts), user, &job->arena);
 }
 
 static int end(struct job *job, int result)
@@ -97,7 +96,7 @@ static int end(struct job *job, int result)
 
 static int apply(struct job *job)
 {
-    return job->plan.count > 0 ? ph_db_apply(job->accounts->db, &job->plan, job->err) : PH_OK;
+    return job->plan.count > 0 ? ph_db_apply(ph_accounts_db(job->accounts), &job->plan, job->err) : PH_OK;
 }
 
 static int plan_removal(const struct ph_annotation *row, void *ctx)
@@ -112,13 +111,13 @@ static int plan_removal(const struct ph_annotation *row, void *ctx)
 static int list_notes(struct job *job, const char *prefix)
 {
     const struct ph_uuid id = ph_identity_id(job->key);
-    return ph_store_annotation_list(job->accounts->db, &id, ph_bytes_str(prefix), plan_removal, job,
+    return ph_store_annotation_list(ph_accounts_db(job->accounts), &id, ph_bytes_str(prefix), plan_removal, job,
                                     job->err);
 }
 
 static int set_state(struct job *job, enum ph_second_factor factor)
 {
-    return ph_account_state_set(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key,
+    return ph_account_state_set(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->key,
                                 ph_bytes_str(factor == PH_SECOND_FACTOR_NONE ? "" : names[factor]), job->err);
 }
 
@@ -128,7 +127,7 @@ static int replace(struct job *job, enum ph_second_factor factor)
     /* The notes show a factor that this server has not heard of yet. */
     if (result == PH_OK &&
         (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
-         ph_account_state_get(job->accounts->states, PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL))) {
+         ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL))) {
         result = set_state(job, factor);
     }
     return result == PH_OK ? apply(job) : result;
@@ -146,8 +145,8 @@ int ph_second_factor_purge(struct ph_accounts *accounts, struct ph_bytes name, s
 {
     struct job job;
     begin(&job, accounts, name, err);
-    job.key = ph_identity_latest(accounts->states, name, &job.arena);
-    return end(&job, ph_identity_was_removed(accounts->states, job.key, &job.arena)
+    job.key = ph_identity_latest(ph_accounts_states(accounts), name, &job.arena);
+    return end(&job, ph_identity_was_removed(ph_accounts_states(accounts), job.key, &job.arena)
                          ? replace(&job, PH_SECOND_FACTOR_NONE)
                          : PH_OK);
 }
@@ -212,7 +211,7 @@ static void plan_use(struct job *job, struct use use)
 
 static uint64_t now_s(const struct job *job)
 {
-    return ph_account_states_now_us(job->accounts->states) / 1000000;
+    return ph_account_states_now_us(ph_accounts_states(job->accounts)) / 1000000;
 }
 
 /* The state comes last: without the notes, it would lock the user out. */
@@ -258,7 +257,7 @@ int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_bytes user, 
 
 static int get_note(struct job *job, const char *name, struct ph_bytes *out_value)
 {
-    return ph_account_note_get(job->accounts->db, job->key, name, &job->arena, out_value, job->err);
+    return ph_account_note_get(ph_accounts_db(job->accounts), job->key, name, &job->arena, out_value, job->err);
 }
 
 /* These two plan what is to be recorded, and return the verdict. A recovery code needs no wait, so the owner can always get in. */

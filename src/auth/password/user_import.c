@@ -3,10 +3,10 @@
 
 #include <sodium.h>
 
-#include "account/accounts-private.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/james_password.h"
 #include "base/utf8.h"
+#include "auth/password/password.h"
 
 #define JAMES_PREFIX "{JAMES}"
 
@@ -38,7 +38,7 @@ static int parse_james(struct ph_bytes text, struct ph_arena *arena, struct ph_u
 static int check_plain(const struct ph_accounts *accounts, struct ph_bytes password, struct ph_error *err)
 {
     struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
-    const int result = accounts->is_shared_with_james
+    const int result = ph_accounts_options(accounts)->is_shared_with_james
                            ? ph_james_password_check_new(password, err)
                            : ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err);
     ph_buf_wipe(&prepared);
@@ -88,7 +88,7 @@ int ph_credential_parse(const struct ph_accounts *accounts, const struct ph_cred
         *out_plain = hash.value;
         return check_plain(accounts, hash.value, err);
     }
-    if (accounts->is_shared_with_james) {
+    if (ph_accounts_options(accounts)->is_shared_with_james) {
         return ph_fail(err, PH_EINVALID,
                        "James cannot verify this hash: a keyspace shared with James needs plain passwords");
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Credentials as text, for `user import` and `user export`, and adding many users with one sync.
+ * Credentials as text, for `user import` and `user export`.
  *
  * The text is that of foreign_hash.h, or "{JAMES}algorithm$hash" for a hash of Apache James. An Argon2id hash that comes with its
  * SCRAM keys is stored as Posthouse's own, so an export imports to the same rows. Threads: any.
@@ -26,19 +26,5 @@ struct ph_credential_text ph_credential_format(const struct ph_user_row *row, st
 /* Checks whether STORED has the credential that ph_credential_parse returned. A plain password costs one hash. */
 bool ph_credential_matches(const struct ph_user_row *stored, const struct ph_user_row *row,
                            struct ph_bytes plain);
-
-/* Fills the hashes of ROW, whose name is set, as ph_user_add does. */
-int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
-                          struct ph_user_row *row, struct ph_error *err) PH_MUST_USE;
-/* Runs the checks of ph_user_add for a canonical USER, and changes nothing. */
-int ph_user_check_new(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
-/* Adds a checked user to PLAN. Call ph_user_added after the plan has run. */
-int ph_user_plan_add(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_plan *plan,
-                     struct ph_error *err) PH_MUST_USE;
-void ph_user_added(struct ph_accounts *accounts, struct ph_bytes user);
-
-/* Runs the checks of ph_mapping_add, and changes nothing. */
-int ph_mapping_check(struct ph_accounts *accounts, const struct ph_mapping *mapping,
-                     struct ph_error *err) PH_MUST_USE;
 
 #endif

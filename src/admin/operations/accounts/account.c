@@ -14,6 +14,7 @@
 #include "admin/operations/policy/rules.h"
 #include "auth/access.h"
 #include "base/mem.h"
+#include "auth/password/user_password.h"
 
 enum { PASSWORD_MAX = 4096 };
 

@@ -17,6 +17,7 @@
 #include "delivery/expand/recipient.h"
 #include "mailbox/user/quota.h"
 #include "store/account/james_limit.h"
+#include "auth/password/user_password.h"
 
 enum { HASH_HELPERS = 3 };
 

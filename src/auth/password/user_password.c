@@ -1,0 +1,158 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The keys of SCRAM, which uses PBKDF2, are stored with the Argon2id hash, so a thief of the store attacks the weaker of the two.
+ * That is why SCRAM's iterations are eight times the minimum. A keyspace shared with James has only a hash that James can verify.
+ */
+#include "auth/password/user_password.h"
+
+#include "account/directory/directory.h"
+#include "account/user_name.h"
+#include "auth/password/james_password.h"
+#include "auth/sasl/scram.h"
+#include "base/mem.h"
+
+int ph_accounts_hash(const struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes bytes,
+                     struct ph_arena *arena, struct ph_bytes *out_alg, char out_hash[PH_PASSWORD_HASH_MAX],
+                     struct ph_error *err)
+{
+    const struct ph_accounts_options *options = ph_accounts_options(accounts);
+    if (!options->is_shared_with_james) {
+        const struct ph_password_cost cost = {.memory_kib = options->argon2_memory_kib,
+                                              .passes = options->argon2_passes};
+        *out_alg = ph_bytes_str(ph_password_alg);
+        return ph_password_hash(bytes, &cost, out_hash, err);
+    }
+    char *algorithm = ph_arena_alloc(arena, PH_JAMES_PASSWORD_ALGORITHM_MAX);
+    ph_james_password_algorithm(options->pbkdf2_iterations, algorithm);
+    *out_alg = ph_bytes_str(algorithm);
+    return ph_james_password_hash(algorithm, user, bytes, out_hash, err);
+}
+
+static void derive_scram(const struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
+                         struct ph_user_row *row)
+{
+    uint8_t salt[PH_SCRAM_SALT_BYTES];
+    struct ph_scram_keys keys;
+    ph_rand_fill(ph_accounts_options(accounts)->rand, salt, sizeof salt);
+    ph_scram_derive(prepared, ph_bytes_of(salt, sizeof salt), PH_SCRAM_ITERATIONS, &keys);
+    row->has_scram = true;
+    row->scram_salt = ph_arena_bytes(arena, ph_bytes_of(salt, sizeof salt));
+    row->scram_iterations = PH_SCRAM_ITERATIONS;
+    row->scram_stored_key = ph_arena_bytes(arena, ph_bytes_of(keys.stored_key, sizeof keys.stored_key));
+    row->scram_server_key = ph_arena_bytes(arena, ph_bytes_of(keys.server_key, sizeof keys.server_key));
+    ph_wipe(&keys, sizeof keys);
+}
+
+/* James would not change the keys of SCRAM with the password, so a shared keyspace has none. */
+static int hash_prepared(const struct ph_accounts *accounts, struct ph_bytes prepared, struct ph_arena *arena,
+                         struct ph_user_row *row, struct ph_error *err)
+{
+    char hash[PH_PASSWORD_HASH_MAX];
+    const int result = ph_accounts_hash(accounts, row->name, prepared, arena, &row->alg, hash, err);
+    if (result != PH_OK) {
+        return result;
+    }
+    row->password = ph_bytes_str(ph_arena_strdup(arena, ph_bytes_str(hash)));
+    if (!ph_accounts_options(accounts)->is_shared_with_james) {
+        derive_scram(accounts, prepared, arena, row);
+    }
+    return PH_OK;
+}
+
+int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
+                          struct ph_user_row *row, struct ph_error *err)
+{
+    if (ph_accounts_options(accounts)->is_shared_with_james) { /* James hashes the bytes that the client sends */
+        const int result = ph_james_password_check_new(password, err);
+        return result == PH_OK ? hash_prepared(accounts, password, arena, row, err) : result;
+    }
+    struct ph_buf prepared = PH_BUF(PH_PASSWORD_MAX);
+    int result = ph_password_prepare(password, PH_SASLPREP_STORED, &prepared, err);
+    result = result == PH_OK ? hash_prepared(accounts, ph_buf_view(&prepared), arena, row, err) : result;
+    ph_buf_wipe(&prepared);
+    return result;
+}
+
+int ph_accounts_renew(struct ph_accounts *accounts, const struct ph_user_row *seen, uint64_t seen_us,
+                      struct ph_bytes prepared, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    struct ph_user_row row = {.name = seen->name};
+    ph_arena_init(&arena, 0);
+    int result = hash_prepared(accounts, prepared, &arena, &row, err);
+    if (result == PH_OK) {
+        ph_plan_init(&plan, &arena);
+        /* Another datacenter may have had a new password for hours. Concurrent renewals need different times, or their keys would mix. */
+        const uint64_t sure_us = seen->written_us + 1 + (seen_us % 1000000);
+        ph_store_user_renew(&plan, &row, seen->password, sure_us < seen_us ? sure_us : seen_us);
+        result = ph_db_apply(ph_accounts_db(accounts), &plan, err);
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_user_add(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
+                struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_user_row row = {0};
+    ph_arena_init(&arena, 0);
+    int result = ph_address_canonical(user, &arena, &row.name, err);
+    result = result == PH_OK ? ph_user_check_new(accounts, row.name, err) : result;
+    result = result == PH_OK ? ph_user_hash_password(accounts, password, &arena, &row, err) : result;
+    result = result == PH_OK ? ph_user_insert(accounts, &row, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+static int check_has_local_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    if (ph_accounts_directory(accounts) == NULL) {
+        return ph_store_user_check(ph_accounts_db(accounts), user, err);
+    }
+    bool is_in_directory = false;
+    const int result = ph_user_is_in_directory(accounts, user, &is_in_directory, err);
+    return is_in_directory
+               ? ph_fail(err, PH_EDENIED, "the password of %.*s is in the directory: change it there",
+                         (int)user.len, (const char *)user.ptr)
+               : result;
+}
+
+int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes password,
+                         struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_user_row row = {0};
+    ph_arena_init(&arena, 0);
+    int result = ph_user_canonical(accounts, user, &arena, &row.name, err);
+    result = result == PH_OK ? check_has_local_password(accounts, row.name, err) : result;
+    result = result == PH_OK ? ph_user_hash_password(accounts, password, &arena, &row, err) : result;
+    result = result == PH_OK ? ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err) : result;
+    ph_arena_fini(&arena);
+    return result;
+}
+
+/* James salts PBKDF2 with the user name, and single digests too unless their mode is "plain". */
+static bool depends_on_name(struct ph_bytes algorithm)
+{
+    const struct ph_bytes mode = ph_bytes_from(algorithm, ph_bytes_find(algorithm, '/'));
+    return ph_james_password_knows(algorithm) &&
+           (ph_bytes_istarts(algorithm, PH_BYTES("PBKDF2")) ||
+            !(ph_bytes_ieq(mode, PH_BYTES("/plain")) || ph_bytes_ieq(mode, PH_BYTES("/legacy"))));
+}
+
+int ph_user_check_hash_moves(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_user_row row = {0};
+    ph_arena_init(&arena, 0);
+    int result = ph_store_user_get(ph_accounts_db(accounts), user, &arena, &row, err);
+    if (result == PH_OK && depends_on_name(row.alg)) {
+        result = ph_fail(err, PH_EINVALID,
+                    "the password hash is from James and depends on the user name: let the user log in once, "
+                    "or run `posthouse user passwd`, before the rename");
+    }
+    ph_arena_fini(&arena);
+    return result;
+}
