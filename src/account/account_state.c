@@ -14,42 +14,33 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "account/account_state_rows.h"
+#include "account/record_rows.h"
 #include "account/accounts-private.h"
 #include "base/array.h"
-#include "base/map.h"
 #include "base/mem.h"
 #include "store/mailbox/annotation.h"
+#include "account/state_cache.h"
 
 enum { WINDOW_SECONDS = 60, CHANGE_TTL_SECONDS = 600, RELOAD_SECONDS = 300, TIME_DIGITS = 17 };
 static const uint64_t SECOND_US = 1000000;
 
 struct key {
-    int state; /* 0 for a change that was applied */
+    int state;
     struct ph_bytes name;
-};
-
-struct item {
-    struct ph_map_node node;
-    struct key key;
-    struct ph_bytes value;
-    uint64_t epoch; /* of the last read or write that confirmed it */
-    uint64_t mark;  /* of its last change */
-    uint8_t bytes[];
 };
 
 struct ph_account_states {
     struct ph_db *db;
     const struct ph_clock *clock;
     pthread_mutex_t lock; /* of `items`; never held across a statement */
-    struct ph_map items;
+    struct ph_state_cache items;
     atomic_size_t counts[UINT8_MAX + 1]; /* by state */
     atomic_uint_fast64_t mark;
     atomic_uint_fast64_t marks[UINT8_MAX + 1]; /* by state */
     atomic_uint_fast64_t fresh_until_us;       /* monotonic */
     uint64_t started_us;                       /* Unix time */
     pthread_mutex_t update_lock; /* of the rest; orders each statement with its effect on `items` */
-    struct ph_map applied;
+    struct ph_state_cache applied; /* the recent changes, as the state 0 */
     uint64_t epoch;
     uint64_t loaded_us; /* monotonic */
     uint64_t polled_us;
@@ -71,8 +62,8 @@ struct ph_account_states *ph_account_states_new(struct ph_db *db, const struct p
 void ph_account_states_free(struct ph_account_states **states)
 {
     if (*states != NULL) {
-        ph_map_fini(&(*states)->items, free);
-        ph_map_fini(&(*states)->applied, free);
+        ph_state_cache_fini(&(*states)->items);
+        ph_state_cache_fini(&(*states)->applied);
         pthread_mutex_destroy(&(*states)->lock);
         pthread_mutex_destroy(&(*states)->update_lock);
         free(*states);
@@ -91,62 +82,38 @@ void ph_account_states_observe(struct ph_account_states *states, ph_account_stat
 
 /* ---- In memory ---- */
 
-static bool has_key(const void *item, const void *wanted)
-{
-    const struct key *a = &((const struct item *)item)->key;
-    const struct key *b = wanted;
-    return a->state == b->state && ph_bytes_eq(a->name, b->name);
-}
-
-static struct ph_bytes subject_of(struct ph_bytes name)
-{
-    return ph_bytes_first(name, ph_bytes_find(name, '\t'));
-}
-
-static struct item *find(const struct ph_map *map, struct key key)
-{
-    return ph_map_find(map, ph_hash_bytes(subject_of(key.name)), has_key, &key);
-}
-
-/* Replaces the item with KEY; an empty VALUE removes it. Reports whether the value changed. */
-static bool replace(struct ph_map *map, struct key key, struct ph_bytes value, uint64_t epoch)
-{
-    struct item *old = find(map, key);
-    const bool is_changed = old == NULL ? value.len > 0 : !ph_bytes_eq(old->value, value);
-    if (value.len > 0) {
-        struct item *item = ph_zalloc(sizeof *item + key.name.len + value.len);
-        memcpy(item->bytes, key.name.ptr, key.name.len);
-        memcpy(item->bytes + key.name.len, value.ptr, value.len);
-        item->key = (struct key){key.state, ph_bytes_of(item->bytes, key.name.len)};
-        item->value = ph_bytes_of(item->bytes + key.name.len, value.len);
-        item->epoch = epoch;
-        item->mark = old == NULL ? 0 : old->mark;
-        ph_map_add(map, &item->node, ph_hash_bytes(subject_of(key.name)));
-    }
-    if (old != NULL) {
-        ph_map_remove(map, &old->node);
-        free(old);
-    }
-    return is_changed;
-}
-
+/* An empty VALUE removes the item. Reports whether the value changed. */
 static bool remember(struct ph_account_states *states, struct key key, struct ph_bytes value)
 {
     pthread_mutex_lock(&states->lock);
-    const size_t before = states->items.count;
-    const bool is_changed = replace(&states->items, key, value, states->epoch);
-    struct item *item = find(&states->items, key);
-    const uint64_t mark = atomic_fetch_add(&states->mark, is_changed ? 1 : 0) + 1;
-    if (is_changed && item != NULL) {
-        item->mark = mark;
-    }
-    atomic_fetch_add(&states->counts[(uint8_t)key.state],
-                     states->items.count - before); /* wraps to subtract */
+    struct ph_state_item *item = ph_state_cache_find(&states->items, key.state, key.name);
+    const bool is_changed = item == NULL ? value.len > 0 : !ph_bytes_eq(item->value, value);
     if (is_changed) {
+        const uint64_t mark = atomic_fetch_add(&states->mark, 1) + 1;
+        const bool was_set = item != NULL;
+        if (was_set) {
+            ph_state_cache_remove(&states->items, item);
+        }
+        item = value.len > 0 ? ph_state_cache_add(&states->items, key.state, key.name, value) : NULL;
+        if (item != NULL) {
+            item->mark = mark;
+        }
+        /* In one step, because readers test the count without the lock. It wraps to subtract. */
+        atomic_fetch_add(&states->counts[(uint8_t)key.state], (size_t)(item != NULL) - (size_t)was_set);
         atomic_store(&states->marks[(uint8_t)key.state], mark);
+    }
+    if (item != NULL) {
+        item->epoch = states->epoch;
     }
     pthread_mutex_unlock(&states->lock);
     return is_changed;
+}
+
+static void note_applied(struct ph_account_states *states, struct ph_bytes change)
+{
+    if (ph_state_cache_find(&states->applied, 0, change) == NULL) {
+        (void)ph_state_cache_add(&states->applied, 0, change, PH_BYTES(""));
+    }
 }
 
 static void notify(const struct ph_account_states *states, struct key key, bool is_set)
@@ -163,7 +130,7 @@ bool ph_account_state_get(struct ph_account_states *states, enum ph_account_stat
         return false;
     }
     pthread_mutex_lock(&states->lock);
-    const struct item *item = find(&states->items, (struct key){(int)state, user});
+    const struct ph_state_item *item = ph_state_cache_find(&states->items, (int)state, user);
     if (item != NULL && arena != NULL) {
         *out_value = ph_arena_bytes(arena, item->value);
     }
@@ -176,24 +143,42 @@ bool ph_account_state_is_used(struct ph_account_states *states, enum ph_account_
     return atomic_load(&states->counts[(uint8_t)state]) > 0;
 }
 
-void ph_account_state_each(struct ph_account_states *states, enum ph_account_state state,
-                           struct ph_bytes subject,
-                           void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx)
+static void each_in(struct ph_account_states *states, enum ph_account_state state, enum ph_state_index index,
+                    struct ph_bytes text, void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx)
 {
-    const struct ph_map *map = &states->items;
-    const bool is_all = subject.len == 0;
     if (!ph_account_state_is_used(states, state)) {
         return;
     }
     pthread_mutex_lock(&states->lock);
-    for (const struct item *item = is_all ? ph_map_first(map)
-                                          : (void *)ph_map_bucket(map, ph_hash_bytes(subject));
-         item != NULL; item = is_all ? ph_map_next(map, &item->node) : (void *)item->node.next) {
-        if (item->key.state == (int)state && (is_all || ph_bytes_eq(subject_of(item->key.name), subject))) {
-            each(item->key.name, item->value, ctx);
-        }
+    for (const struct ph_state_item *item = ph_state_cache_first(&states->items, (int)state, index, text);
+         item != NULL; item = LIST_NEXT(item, links[index])) {
+        each(item->name, item->value, ctx);
     }
     pthread_mutex_unlock(&states->lock);
+}
+
+void ph_account_state_each(struct ph_account_states *states, enum ph_account_state state,
+                           struct ph_bytes subject,
+                           void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx)
+{
+    each_in(states, state, subject.len == 0 ? PH_STATES_ALL : PH_STATES_BY_SUBJECT, subject, each, ctx);
+}
+
+void ph_account_state_each_with_key(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes key,
+                           void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx)
+{
+    each_in(states, state, PH_STATES_BY_KEY, key, each, ctx);
+}
+
+bool ph_account_state_has_subject(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes subject, struct ph_bytes value)
+{
+    pthread_mutex_lock(&states->lock);
+    const struct ph_state_item *item = ph_state_cache_first(&states->items, (int)state, PH_STATES_BY_SUBJECT, subject);
+    while (item != NULL && value.len > 0 && !ph_bytes_eq(item->value, value)) {
+        item = LIST_NEXT(item, links[PH_STATES_BY_SUBJECT]);
+    }
+    pthread_mutex_unlock(&states->lock);
+    return item != NULL;
 }
 
 uint64_t ph_account_states_mark(struct ph_account_states *states)
@@ -213,7 +198,7 @@ bool ph_account_state_is_newer(struct ph_account_states *states, enum ph_account
         return false;
     }
     pthread_mutex_lock(&states->lock);
-    const struct item *item = find(&states->items, (struct key){(int)state, user});
+    const struct ph_state_item *item = ph_state_cache_find(&states->items, (int)state, user);
     const bool is_newer = item != NULL && item->mark > mark;
     pthread_mutex_unlock(&states->lock);
     return is_newer;
@@ -244,23 +229,13 @@ int ph_account_check_not_moving(struct ph_account_states *states, struct ph_byte
 
 /* ---- In the store ---- */
 
-static struct ph_uuid id_of(const char *partition)
-{
-    return ph_uuid_from_name(PH_BYTES("#account"), PH_BYTES(""), ph_bytes_str(partition));
-}
-
 static bool parse_key(struct ph_bytes text, struct key *out_key)
 {
-    if (text.len < 3 || text.ptr[1] != '/') {
+    if (text.len < 3 || text.ptr[0] > PH_RECORD_LAST_LETTER || text.ptr[1] != '/') {
         return false;
     }
     *out_key = (struct key){text.ptr[0], ph_bytes_from(text, 2)};
     return true;
-}
-
-struct ph_uuid ph_account_state_rows_id(void)
-{
-    return id_of("states");
 }
 
 bool ph_account_state_row_parse(struct ph_bytes key, enum ph_account_state *out_state,
@@ -298,8 +273,8 @@ static int publish(struct ph_account_states *states, enum ph_account_state state
                    const struct ph_bytes *value, struct ph_error *err)
 {
     const bool is_set = value == NULL || value->len > 0;
-    const struct ph_uuid id = id_of("states");
-    const struct ph_uuid changes = id_of("changes");
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
+    const struct ph_uuid changes = ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES(""));
     const struct key key = {(int)state, user};
     struct ph_arena arena;
     struct ph_plan plan;
@@ -324,7 +299,7 @@ static int publish(struct ph_account_states *states, enum ph_account_state state
     }
     const int result = apply(states->db, state, &plan, &notice, err);
     if (result == PH_OK && is_shared) {
-        (void)replace(&states->applied, (struct key){0, change}, PH_BYTES("1"), states->epoch);
+        note_applied(states, change);
     }
     if (result == PH_OK && value != NULL) {
         (void)remember(states, key, *value);
@@ -365,11 +340,11 @@ static int copy_row(const struct ph_annotation *row, void *ctx)
 
 static void remove_unconfirmed(struct ph_account_states *states, struct ph_arena *arena)
 {
-    struct item *next;
-    for (struct item *item = ph_map_first(&states->items); item != NULL; item = next) {
-        next = ph_map_next(&states->items, &item->node);
+    struct ph_state_item *next;
+    for (struct ph_state_item *item = ph_map_first(&states->items.items); item != NULL; item = next) {
+        next = ph_map_next(&states->items.items, &item->node);
         if (item->epoch != states->epoch) {
-            const struct key key = {item->key.state, ph_arena_bytes(arena, item->key.name)};
+            const struct key key = {item->state, ph_arena_bytes(arena, item->name)};
             (void)remember(states, key, (struct ph_bytes){0});
             notify(states, key, false);
         }
@@ -378,7 +353,7 @@ static void remove_unconfirmed(struct ph_account_states *states, struct ph_arena
 
 static int reload(struct ph_account_states *states, struct ph_error *err)
 {
-    const struct ph_uuid id = id_of("states");
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
     struct rows rows = {0};
     ph_arena_init(&rows.arena, 0);
     int result = ph_store_annotation_list(states->db, &id, PH_BYTES(""), copy_row, &rows, err);
@@ -401,7 +376,7 @@ static int reload(struct ph_account_states *states, struct ph_error *err)
 /* Reads the state that CHANGE names. The observer is told of a state that was set even if it has been cleared since. */
 static int apply_change(struct ph_account_states *states, struct ph_bytes change, struct ph_error *err)
 {
-    const struct ph_uuid id = id_of("states");
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
     const struct ph_bytes text = ph_bytes_from(change, TIME_DIGITS + 3);
     struct ph_bytes value = {0};
     struct ph_rows *rows;
@@ -436,17 +411,16 @@ static int apply_change(struct ph_account_states *states, struct ph_bytes change
 /* Reads the changes of the last WINDOW_SECONDS, and forgets older ones. */
 static int read_changes(struct ph_account_states *states, struct rows *out_rows, struct ph_error *err)
 {
-    const struct ph_uuid id = id_of("changes");
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES(""));
     const uint64_t now_us = ph_real_us(states->clock);
     const uint64_t window_us = WINDOW_SECONDS * SECOND_US;
     const char *from = ph_arena_printf(&out_rows->arena, "#%0*llu", TIME_DIGITS,
                                        (unsigned long long)(now_us > window_us ? now_us - window_us : 0));
-    struct item *next;
-    for (struct item *item = ph_map_first(&states->applied); item != NULL; item = next) {
-        next = ph_map_next(&states->applied, &item->node);
-        if (item->key.name.len <= TIME_DIGITS || memcmp(item->key.name.ptr, from, TIME_DIGITS + 1) < 0) {
-            ph_map_remove(&states->applied, &item->node);
-            free(item);
+    struct ph_state_item *next;
+    for (struct ph_state_item *item = ph_map_first(&states->applied.items); item != NULL; item = next) {
+        next = ph_map_next(&states->applied.items, &item->node);
+        if (item->name.len <= TIME_DIGITS || memcmp(item->name.ptr, from, TIME_DIGITS + 1) < 0) {
+            ph_state_cache_remove(&states->applied, item);
         }
     }
     struct ph_rows *rows;
@@ -465,13 +439,13 @@ static int apply_changes(struct ph_account_states *states, struct ph_error *err)
     ph_arena_init(&rows.arena, 0);
     int result = read_changes(states, &rows, err);
     for (size_t i = 0; result == PH_OK && i < rows.list.count; i++) {
-        const struct key change = {0, rows.list.items[i].key};
-        if (find(&states->applied, change) != NULL) {
+        const struct ph_bytes change = rows.list.items[i].key;
+        if (ph_state_cache_find(&states->applied, 0, change) != NULL) {
             continue;
         }
-        result = apply_change(states, change.name, err);
+        result = apply_change(states, change, err);
         if (result == PH_OK) {
-            (void)replace(&states->applied, change, PH_BYTES("1"), 0);
+            note_applied(states, change);
         }
     }
     ph_array_fini(&rows.list);

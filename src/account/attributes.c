@@ -1,21 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The attributes of an account. They are not columns of the user's row, so a keyspace shared with James has them too. The display
- * name is an annotation under an id of the user; suspension is a state (account/account_state.h).
+ * name is a record (account/records.h); suspension is a state (account/account_state.h).
  */
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "account/domain_settings.h"
-#include "auth/credential/web_sessions.h"
 #include "base/utf8.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 static const char DISPLAY_NAME[] = "/display-name";
-
-static struct ph_uuid id_of(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#account"), user, PH_BYTES("attributes"));
-}
 
 struct ph_account_states *ph_accounts_states(struct ph_accounts *accounts)
 {
@@ -50,7 +44,7 @@ static int end_web_sessions(struct ph_accounts *accounts, struct ph_bytes user, 
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_web_sessions_remove_user(user, &plan);
+    ph_records_remove(&plan, PH_RECORD_WEB_SESSIONS, user);
     const int result = ph_db_apply(accounts->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
@@ -67,25 +61,10 @@ int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bo
                            : result;
 }
 
-struct reading {
-    struct ph_arena *arena;
-    struct ph_bytes *name;
-};
-
-static int take_name(const struct ph_annotation *entry, void *ctx)
-{
-    const struct reading *reading = ctx;
-    *reading->name = ph_arena_bytes(reading->arena, entry->value);
-    return 1;
-}
-
 int ph_user_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                          struct ph_bytes *out_name, struct ph_error *err)
 {
-    const struct ph_uuid id = id_of(user);
-    struct reading reading = {arena, out_name};
-    *out_name = PH_BYTES("");
-    return ph_store_annotation_list(accounts->db, &id, ph_bytes_str(DISPLAY_NAME), take_name, &reading, err);
+    return ph_record_get(accounts->db, PH_RECORD_DISPLAY_NAME, user, ph_bytes_str(DISPLAY_NAME), arena, out_name, err);
 }
 
 int ph_display_name_check(struct ph_bytes name, struct ph_error *err)
@@ -107,12 +86,7 @@ int ph_display_name_check(struct ph_bytes name, struct ph_error *err)
 
 void ph_user_plan_display_name(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes name)
 {
-    const struct ph_uuid id = id_of(user);
-    if (name.len > 0) {
-        ph_store_annotation_put(plan, &id, &(struct ph_annotation){ph_bytes_str(DISPLAY_NAME), name});
-    } else {
-        ph_store_annotation_remove(plan, &id, ph_bytes_str(DISPLAY_NAME));
-    }
+    ph_record_set(plan, PH_RECORD_DISPLAY_NAME, user, ph_bytes_str(DISPLAY_NAME), name);
 }
 
 int ph_user_set_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes name,

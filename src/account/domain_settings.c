@@ -7,7 +7,7 @@
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "account/address.h"
-#include "auth/credential/web_sessions.h"
+#include "account/records.h"
 
 enum { NAME_BYTES = 4 * PH_ADDRESS_MAX, USERS_PER_PLAN = 100 };
 
@@ -206,7 +206,7 @@ static int flush(struct ending *ending)
 static int end_sessions_of(struct ph_bytes user, void *ctx)
 {
     struct ending *ending = ctx;
-    ph_web_sessions_remove_user(ph_arena_bytes(&ending->arena, user), &ending->plan);
+    ph_records_remove(&ending->plan, PH_RECORD_WEB_SESSIONS, user);
     return ++ending->count % USERS_PER_PLAN == 0 ? flush(ending) : PH_OK;
 }
 

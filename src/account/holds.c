@@ -8,10 +8,13 @@
  */
 #include "account/holds.h"
 
-#include "account/account_state_rows.h"
+#include <stdlib.h>
+
+#include "account/record_rows.h"
 #include "account/accounts-private.h"
 #include "account/identity.h"
 #include "store/mailbox/annotation.h"
+#include "base/array.h"
 
 #define ACCOUNT_PREFIX "u:"
 #define DELEGATED_MARK "delegated"
@@ -81,7 +84,7 @@ static struct subjects subjects_of(struct ph_accounts *accounts, struct ph_bytes
 
 struct listing {
     struct ph_arena *arena;
-    struct ph_legal_hold *first;
+    PH_ARRAY(struct ph_legal_hold) holds;
 };
 
 static struct ph_bytes take_field(struct ph_bytes *rest)
@@ -95,7 +98,8 @@ static struct ph_bytes take_field(struct ph_bytes *rest)
 static void list_hold(struct ph_bytes name, struct ph_bytes value, void *ctx)
 {
     struct listing *listing = ctx;
-    struct ph_legal_hold *hold = ph_arena_zalloc(listing->arena, sizeof *hold);
+    ph_array_push(&listing->holds, (struct ph_legal_hold){0});
+    struct ph_legal_hold *hold = &listing->holds.items[listing->holds.count - 1];
     hold->id = ph_arena_bytes(listing->arena, name);
     hold->subject = take_field(&hold->id);
     hold->reason = ph_arena_bytes(listing->arena, value);
@@ -104,12 +108,17 @@ static void list_hold(struct ph_bytes name, struct ph_bytes value, void *ctx)
     hold->is_delegated = ph_bytes_has_word(words, PH_BYTES(DELEGATED_MARK));
     hold->author = take_field(&hold->reason);
     hold->origin = take_field(&hold->reason);
-    struct ph_legal_hold **link = &listing->first;
-    while (*link != NULL && (*link)->since_ms <= hold->since_ms) {
-        link = &(*link)->next;
+}
+
+static int compare_holds(const void *a, const void *b)
+{
+    const struct ph_legal_hold *one = a;
+    const struct ph_legal_hold *other = b;
+    if (one->since_ms != other->since_ms) {
+        return one->since_ms < other->since_ms ? -1 : 1;
     }
-    hold->next = *link;
-    *link = hold;
+    const int order = ph_bytes_compare(one->id, other->id);
+    return order != 0 ? order : ph_bytes_compare(one->subject, other->subject);
 }
 
 struct ph_legal_hold *ph_holds_of(struct ph_accounts *accounts, struct ph_bytes name, struct ph_arena *arena)
@@ -120,7 +129,17 @@ struct ph_legal_hold *ph_holds_of(struct ph_accounts *accounts, struct ph_bytes 
     for (unsigned i = 0; i < subjects.count; i++) {
         ph_account_state_each(accounts->states, PH_RULE_HOLD, subjects.list[i], list_hold, &listing);
     }
-    return listing.first;
+    const size_t count = listing.holds.count;
+    if (count == 0) {
+        return NULL;
+    }
+    struct ph_legal_hold *holds = ph_arena_copy(arena, listing.holds.items, count * sizeof *holds);
+    ph_array_fini(&listing.holds);
+    qsort(holds, count, sizeof *holds, compare_holds);
+    for (size_t i = 1; i < count; i++) {
+        holds[i - 1].next = &holds[i];
+    }
+    return holds;
 }
 
 /* ---- Is a user held ---- */
@@ -142,7 +161,7 @@ bool ph_holds_may_exist(struct ph_accounts *accounts)
 static int find_stored(struct ph_accounts *accounts, struct ph_bytes name, enum ph_db_reach reach,
                        struct ph_arena *arena, bool *out_is_held, struct ph_error *err)
 {
-    const struct ph_uuid id = ph_account_state_rows_id();
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
     const struct subjects subjects = subjects_of(accounts, name, arena);
     const char *all = ph_arena_printf(arena, "%c/", PH_RULE_HOLD);
     bool has_any = false;
@@ -164,7 +183,10 @@ int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_d
     if (needs_store(accounts, reach)) {
         result = find_stored(accounts, name, reach, &arena, out_is_held, err);
     } else if (ph_account_state_is_used(accounts->states, PH_RULE_HOLD)) {
-        *out_is_held = ph_holds_of(accounts, name, &arena) != NULL;
+        const struct subjects subjects = subjects_of(accounts, name, &arena);
+        for (unsigned i = 0; i < subjects.count && !*out_is_held; i++) {
+            *out_is_held = ph_account_state_has_subject(accounts->states, PH_RULE_HOLD, subjects.list[i], PH_BYTES(""));
+        }
     }
     ph_arena_fini(&arena);
     return result;
@@ -271,7 +293,7 @@ static int note_row(const struct ph_annotation *row, void *ctx)
 int ph_holds_protect_copy(struct ph_db *db, struct ph_error *err)
 {
     static const char prefix[] = {PH_RULE_HOLD, '/', '\0'};
-    const struct ph_uuid id = ph_account_state_rows_id();
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
     bool has_any = false;
     const int result = ph_store_annotation_list(db, &id, ph_bytes_str(prefix), note_row, &has_any, err);
     return result == PH_OK && has_any ? ph_db_admit_holds(db, err) : result;

@@ -1,18 +1,16 @@
 /* SPDX-License-Identifier: Apache-2.0 */
+/* The last login is "MILLISECONDS PROTOCOL". The recent logins are one list (account/login_list.h) under each server's id. */
 #include "account/last_login.h"
 
 #include <stdlib.h>
 
-#include "account/account_notes.h"
 #include "account/accounts-private.h"
 #include "account/identity.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 enum { WRITE_INTERVAL_MS = 3600 * 1000, DAY_SECONDS = 86400, ACCOUNTS_PER_PLAN = 125 };
-static const char LAST_NOTE[] = "/last-login"; /* "MILLISECONDS PROTOCOL" */
-static const char LIST_NOTES[] = "/logins/";   /* and a server's id; account/login_list.h */
 
 struct entry {
     struct ph_map_node node;
@@ -166,10 +164,11 @@ static struct ph_bytes merge(const struct ph_accounts *accounts, struct ph_bytes
     return text;
 }
 
-static int write_some(struct ph_accounts *accounts, const char *note, const struct due *dues, size_t count,
+static int write_some(struct ph_accounts *accounts, const char *server, const struct due *dues, size_t count,
                       struct ph_error *err)
 {
     struct ph_bytes keys[ACCOUNTS_PER_PLAN];
+    struct ph_bytes servers[ACCOUNTS_PER_PLAN];
     struct ph_bytes stored[ACCOUNTS_PER_PLAN];
     struct ph_arena arena;
     struct ph_plan plan;
@@ -177,18 +176,18 @@ static int write_some(struct ph_accounts *accounts, const char *note, const stru
     ph_plan_init(&plan, &arena);
     for (size_t i = 0; i < count; i++) {
         keys[i] = dues[i].key;
+        servers[i] = ph_bytes_str(server);
     }
-    int result = ph_account_notes_get(accounts->db, keys, count, note, &arena, stored, err);
+    int result = ph_records_get(accounts->db, PH_RECORD_RECENT_LOGINS, keys, servers, count, &arena, stored, err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         struct ph_bytes name;
         if (ph_identity_find(accounts->states, keys[i], &arena, &name)) {
-            const struct ph_uuid id = ph_identity_id(keys[i]);
-            const struct ph_annotation list = {ph_bytes_str(note),
+            const struct ph_record_entry list = {servers[i],
                                                merge(accounts, stored[i], dues[i].list, &arena)};
             if (dues[i].last.len > 0) {
-                ph_account_note_plan(&plan, keys[i], LAST_NOTE, dues[i].last);
+                ph_record_put(&plan, PH_RECORD_LAST_LOGIN, keys[i], PH_BYTES(""), dues[i].last);
             }
-            ph_store_annotation_put_expiring(accounts->db, &plan, &id, &list,
+            ph_record_put_expiring(accounts->db, &plan, PH_RECORD_RECENT_LOGINS, keys[i], &list,
                                              PH_RECENT_LOGINS_DAYS * DAY_SECONDS);
         }
     }
@@ -206,11 +205,10 @@ int ph_last_logins_flush(struct ph_accounts *accounts, const struct ph_uuid *ser
     int result = PH_OK;
     ph_arena_init(&arena, 0);
     ph_uuid_format(server, id);
-    const char *note = ph_arena_printf(&arena, "%s%s", LIST_NOTES, id);
     take_due(accounts, is_final, &arena, &list);
     for (size_t at = 0; result == PH_OK && at < list.count; at += ACCOUNTS_PER_PLAN) {
         const size_t left = list.count - at;
-        result = write_some(accounts, note, list.items + at,
+        result = write_some(accounts, id, list.items + at,
                             left < ACCOUNTS_PER_PLAN ? left : ACCOUNTS_PER_PLAN, err);
         if (result != PH_OK) {
             put_back(accounts->last_logins, list.items + at, left);
@@ -231,37 +229,28 @@ struct visit {
     struct ph_plan *plan;       /* of a writer */
 };
 
-static int each_row(struct visit *visit, int (*each)(const struct ph_annotation *row, void *ctx))
+static int each_row(struct visit *visit, ph_record_visitor *each)
 {
-    const struct ph_uuid id = ph_identity_id(visit->key);
-    return ph_store_annotation_list(visit->accounts->db, &id, ph_bytes_str(LIST_NOTES), each, visit,
-                                    visit->err);
+    return ph_records_list(visit->accounts->db, PH_RECORD_RECENT_LOGINS, visit->key, PH_BYTES(""), each, visit, visit->err);
 }
 
-/* An empty VALUE deletes the row. */
-static void plan_row(const struct visit *visit, const struct ph_annotation *row, struct ph_bytes value)
-{
-    struct ph_arena *arena = visit->plan->arena;
-    ph_account_note_plan(visit->plan, visit->key, ph_arena_strdup(arena, row->key),
-                         ph_arena_bytes(arena, value));
-}
-
-static int expire_row(const struct ph_annotation *row, void *ctx)
+static int expire_row(const struct ph_record_entry *row, void *ctx)
 {
     const struct visit *visit = ctx;
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     const struct ph_bytes kept = merge(visit->accounts, row->value, PH_BYTES(""), &arena);
     if (kept.len != row->value.len) {
-        plan_row(visit, row, kept);
+        ph_record_set(visit->plan, PH_RECORD_RECENT_LOGINS, visit->key, row->key, kept);
     }
     ph_arena_fini(&arena);
     return PH_OK;
 }
 
-static int delete_row(const struct ph_annotation *row, void *ctx)
+static int delete_row(const struct ph_record_entry *row, void *ctx)
 {
-    plan_row(ctx, row, PH_BYTES(""));
+    const struct visit *visit = ctx;
+    ph_record_remove(visit->plan, PH_RECORD_RECENT_LOGINS, visit->key, row->key);
     return PH_OK;
 }
 
@@ -317,7 +306,7 @@ static int plan_removal(struct visit *visit, struct ph_bytes key)
     }
     pthread_mutex_unlock(&logins->lock);
     visit->key = key;
-    ph_account_note_plan(visit->plan, key, LAST_NOTE, PH_BYTES(""));
+    ph_record_remove(visit->plan, PH_RECORD_LAST_LOGIN, key, PH_BYTES(""));
     return each_row(visit, delete_row);
 }
 
@@ -343,7 +332,7 @@ int ph_last_login_get(struct ph_accounts *accounts, struct ph_bytes user, struct
 {
     const struct ph_bytes key = ph_identity_key(accounts->states, user, arena);
     *out_login = (struct ph_last_login){0};
-    const int result = ph_account_note_get(accounts->db, key, LAST_NOTE, arena, &out_login->protocol, err);
+    const int result = ph_record_get(accounts->db, PH_RECORD_LAST_LOGIN, key, PH_BYTES(""), arena, &out_login->protocol, err);
     (void)ph_bytes_to_u64(ph_bytes_next_word(&out_login->protocol), &out_login->unix_ms);
     out_login->protocol = ph_bytes_trim(out_login->protocol);
     pthread_mutex_lock(&accounts->last_logins->lock);
@@ -355,7 +344,7 @@ int ph_last_login_get(struct ph_accounts *accounts, struct ph_bytes user, struct
     return result;
 }
 
-static int read_row(const struct ph_annotation *row, void *ctx)
+static int read_row(const struct ph_record_entry *row, void *ctx)
 {
     const struct visit *visit = ctx;
     ph_login_list_parse(visit->list, row->value, oldest_ms_of(visit->accounts));

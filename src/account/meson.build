@@ -3,7 +3,6 @@
 unistring = cc.find_library('unistring', has_headers: ['uninorm.h', 'unistr.h']) # libidn2 stands on it; no pkg-config file
 
 sources = files(
-  'account_notes.c',
   'account_state.c',
   'accounts.c',
   'address.c',
@@ -26,6 +25,9 @@ sources = files(
   'mapping/mappings.c',
   'mapping/references.c',
   'name_cache.c',
+  'record_kinds.c',
+  'records.c',
+  'state_cache.c',
   'subject.c',
   'subject_rows.c',
   'unicode.c',
@@ -37,6 +39,7 @@ needs = [sodium, idn, idn2, unistring, pcre2]
 unit_tests = files(
   'address_test.c',
   'name_cache_test.c',
+  'records_test.c',
 )
 fuzzers = files(
   'fuzz_address.c',

@@ -8,7 +8,6 @@ sources = files(
   'account/account_kinds_login.c',
   'account/account_kinds_mail.c',
   'account/account_kinds_rules.c',
-  'account/account_kinds_sign_in.c',
   'account/account_restore.c',
   'account/group_reach.c',
   'account/rule_cleanup.c',

@@ -57,6 +57,14 @@ static inline bool ph_bytes_starts(struct ph_bytes b, struct ph_bytes prefix)
 }
 bool ph_bytes_istarts(struct ph_bytes b, struct ph_bytes prefix);
 
+/* Orders by bytes, as strcmp does. */
+static inline int ph_bytes_compare(struct ph_bytes a, struct ph_bytes b)
+{
+    const size_t len = a.len < b.len ? a.len : b.len;
+    const int order = len == 0 ? 0 : memcmp(a.ptr, b.ptr, len);
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
 /* The index of the first C, or b.len. */
 static inline size_t ph_bytes_find(struct ph_bytes b, uint8_t c)
 {

@@ -228,6 +228,7 @@ static void every_cassandra_column_is_decided(void **state)
         const char *where;
     } items[] = {
 #define TABLE(name, where, options) {#name, "", #where},
+#define ABOUT(holds, advice)
 #define TYPE(name, where)
 #define FIELD(name, type)
 #define THEIRS(name, type)

@@ -104,7 +104,7 @@ int ph_mailbox_choose_id(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *
 /* Adds to PLAN that what is written of a mailbox that goes, and of a user who does, goes too: mailbox/tree/uses.h, mailbox/tree/metadata.h. */
 int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailbox_row *row,
                            struct ph_plan *plan, struct ph_error *err) PH_MUST_USE;
-void ph_uses_forget_user(struct ph_bytes user, struct ph_plan *plan);
+void ph_metadata_forget_mailbox(const struct ph_uuid *mailbox, struct ph_plan *plan);
 /* All entries, of all who have some. */
 int ph_metadata_copy(struct ph_mailboxes *mailboxes, const struct ph_uuid *from, const struct ph_uuid *to,
                      struct ph_error *err) PH_MUST_USE;

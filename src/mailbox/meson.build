@@ -169,7 +169,6 @@ sources = files(
   'user/james_usage.c',
   'user/james_vacation.c',
   'user/move.c',
-  'user/move_annotations.c',
   'user/move_shares.c',
   'user/quota.c',
   'user/quota_account.c',

@@ -37,6 +37,7 @@ sources = files(
   'key/master_key.c',
   'mailbox/acl.c',
   'mailbox/annotation.c',
+  'mailbox/annotation_move.c',
   'mailbox/counter.c',
   'mailbox/expunged.c',
   'mailbox/import_state.c',

@@ -52,8 +52,7 @@ def test_every_table_belongs_to_a_kind_of_account_data_or_to_the_site(site):
     with contextlib.closing(sqlite3.connect(site.server.data_dir / "posthouse.db")) as db:
         tables = [name for (name,) in db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")]
     tables += re.findall(r"^TABLE\((\w+),", (SOURCES / "db/cassandra/schema_tables.def").read_text(), re.MULTILINE)
-    code = "".join(path.read_text() for path in SOURCES.glob("admin/account_*.c"))
-    lists = re.findall(r'struct ph_account_kind \w+ = \{\s*(?:\.name = )?"\w+",\s*(?:\.tables =\s*)?((?:"[\w ]+"\s*)+)', code)
+    lists = re.findall(r'\.tables = ((?:"[\w ]+"\s*)+)', (SOURCES / "account/records.def").read_text())
     assert len(tables) > 60 and {name.lower() for name in tables} == set(re.findall(r"\w+", " ".join(lists)))
 
 

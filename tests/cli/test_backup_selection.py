@@ -20,18 +20,14 @@ PLAIN = {"store": {"compress_headers": False, "compress_bodies": False}, "vault"
 TABLES = ["domains", "user", "rrt", "quotaLimit", "admintoken", "subscription", "annotation", "appPassword", "outboundDkimKey",
           "outboundSubmissions", "aclv2", "mailboxPathV3"]
 
-# Each kind of account data (admin/account/account_data.c) needs a decision in migrate/store/selection_rows.c.
-COPIED_KINDS = """display_name suspended closed login_limits oidc_subject last_login tokens app_passwords push_subscriptions
-    mailboxes special_uses forwards aliases groups metadata shares subscriptions quota retention vacation script_redirects scripts
-    duplicates delegates sender_rules policy may_forward_to route submissions shared_mailbox directory_link holds second_factor"""
-KINDS_OF_OTHERS = "forwarded_by shared_with_user send_as poster_of journal_of"  # copied if their owner is selected
-OMITTED_KINDS = "web_sessions role support_grants"
-# So does each derived id. These are no ids of annotations, or their annotations are left out.
-OMITTED_IDS = {("#task", None), ("#web-sessions", ""), ("#sieve", "james-ids"), ("#sieve-id", None), ("#private", "INBOX"), ("#feed", ""),
-               ("#duty", None), ("counts", None), ("counts", ""), ("thread", None), ("outbound", None), ("#moved", None),
-               ("#queue", None), ("#queue", "all"), ("#oidc-subject", "accounts"), ("server", None)}
-# These have a rule, but their last part is computed.
-COMPUTED_IDS = {("#account", "id"), ("#account", None), ("#devices", None), ("#metadata", None)}
+# The decisions of account/records.def about these kinds must not change by accident. Rules always go with their owners.
+COPIED_KINDS = """display_name suspended closed login_limits oidc_subject last_login tokens app_passwords push mailboxes special_uses
+    forwards aliases groups metadata shares subscriptions quota vacation redirects scripts duplicates submissions shared_mailbox user
+    holds second_factor forwarded_by access_to"""
+OMITTED_KINDS = "web_sessions administrator support_grants script_ids oidc_index logs site"
+# The other derived ids are those of no annotations, or have a rule of their own.
+OTHER_ID_SPACES = {"#task", "#sieve-id", "#private", "#feed", "#duty", "counts", "thread", "outbound", "#moved", "#queue", "server"}
+RULED_ID_SPACES = {"#account", "#metadata"}
 
 
 @pytest.fixture
@@ -77,12 +73,11 @@ def test_every_table_kind_and_derived_id_has_a_decision():
     rules = (SOURCES / "migrate/store/selection_rows.c").read_text()
     tables = re.search(r"ph_store_tables\[\] = (.*?)\n};", (SOURCES / "migrate/store/tables.c").read_text(), re.DOTALL)[1]
     assert set(re.findall(r'^    \{"(\w+)"', tables, re.MULTILINE)) == set(re.findall(r'\{"(\w+)", has_\w+\}', rules))
-    kinds = re.findall(r"&ph_kind_(\w+),", (SOURCES / "admin/account/account_data.c").read_text())
-    assert set(kinds) == set(f"{COPIED_KINDS} {KINDS_OF_OTHERS} {OMITTED_KINDS}".split())
+    copies = dict(re.findall(r'^(?:RECORD|STATE)\([^"]*"(\w+)", \w+, (\w+),', (SOURCES / "account/records.def").read_text(), re.MULTILINE))
+    assert all(copies[kind] != "NEVER" for kind in COPIED_KINDS.split())
+    assert all(copies[kind] == "NEVER" for kind in OMITTED_KINDS.split())
     code = "".join(path.read_text() for path in SOURCES.rglob("*.c") if not path.stem.endswith("_test"))
-    calls = re.findall(r'ph_uuid_from_name\(PH_BYTES\("([^"]+)"\),(.*?);', code, re.DOTALL)
-    ids = {(space, (re.findall(r'^[^;]*?,\s*PH_BYTES\("([^"]*)"\)\)', rest) or [None])[0]) for space, rest in calls}
-    assert ids - set(re.findall(r'"(#[\w-]+)", (?:PH_BYTES\(""\), )?"([\w-]*)"', rules)) - OMITTED_IDS == COMPUTED_IDS
+    assert set(re.findall(r'ph_uuid_from_name\(PH_BYTES\("([^"]+)"\),', code)) == OTHER_ID_SPACES | RULED_ID_SPACES
 
 
 @pytest.mark.asan

@@ -7,65 +7,8 @@
 #include "account/identity.h"
 #include "account/mapping/james_mappings.h"
 #include "store/account/user.h"
-
-/* Data that stays as it is, because it is found by the account's key, or by its name and a time (account/identity.h). */
-static const struct ph_account_kind records = {
-    .name = "records",
-    .tables = "auditlog auditbuckets outboundqueue outboundmessage outboundlog outboundsentcount"};
-/* tests/cli/test_account_data.py fails for a table that is neither here nor in a kind. */
-static const struct ph_account_kind of_no_account = {
-    .name = "site",
-    .tables =
-        "domains secret settings schemaversion acmestate outbounddkimkey outboundstspolicy outboundlane clusternode tasks taskprogress"};
-
-/* Metadata comes before shares, which lead to the user's private entries in other users' mailboxes. */
-static const struct ph_account_kind *const kinds[] = {
-    &ph_kind_display_name,
-    &ph_kind_suspended,
-    &ph_kind_closed,
-    &ph_kind_login_limits,
-    &ph_kind_oidc_subject,
-    &ph_kind_role,
-    &ph_kind_second_factor,
-    &ph_kind_last_login,
-    &ph_kind_tokens,
-    &ph_kind_app_passwords,
-    &ph_kind_web_sessions,
-    &ph_kind_push_subscriptions,
-    &ph_kind_support_grants,
-    &ph_kind_directory_link,
-    &ph_kind_mailboxes,
-    &ph_kind_holds,
-    &ph_kind_special_uses,
-    &ph_kind_forwards,
-    &ph_kind_aliases,
-    &ph_kind_groups,
-    &ph_kind_forwarded_by,
-    &ph_kind_metadata,
-    &ph_kind_shares,
-    &ph_kind_shared_with_user,
-    &ph_kind_subscriptions,
-    &ph_kind_quota,
-    &ph_kind_vacation,
-    &ph_kind_script_redirects,
-    &ph_kind_scripts,
-    &ph_kind_duplicates,
-    &ph_kind_send_as,
-    &ph_kind_delegates,
-    &ph_kind_poster_of,
-    &ph_kind_sender_rules,
-    &ph_kind_policy,
-    /* Retention rules are not about delivery, but are stored like the policy. */
-    &ph_kind_retention,
-    &ph_kind_may_forward_to,
-    &ph_kind_journal_of,
-    &ph_kind_route,
-    &ph_kind_submissions,
-    &ph_kind_shared_mailbox,
-    &records,
-    &of_no_account,
-};
-enum { KIND_COUNT = sizeof kinds / sizeof kinds[0] };
+#include "account/records.h"
+#include "admin/account/rule_types.h"
 
 int ph_kind_put(struct ph_kind_run *run, json_t *value)
 {
@@ -80,6 +23,126 @@ struct ph_bytes ph_kind_text(const json_t *value)
                                  : PH_BYTES("");
 }
 
+/* ---- The generic steps, for a state or a partition that a name or an account's key owns ---- */
+
+/* After the user is gone, the key is that of the removed account. */
+static struct ph_bytes owner_of(const struct ph_kind_run *run)
+{
+    struct ph_account_states *states = ph_accounts_states(run->admin->accounts);
+    if (run->member.kind->owner != PH_OWNER_KEY) {
+        return run->user;
+    }
+    const struct ph_bytes latest = ph_identity_latest(states, run->user, run->arena);
+    return ph_identity_was_removed(states, latest, run->arena) ? latest : ph_identity_key(states, run->user, run->arena);
+}
+
+static bool get_state(const struct ph_kind_run *run, struct ph_bytes *out_value)
+{
+    return ph_account_state_get(ph_accounts_states(run->admin->accounts), (enum ph_account_state)run->member.kind->id, owner_of(run), run->arena, out_value);
+}
+
+static int set_state(const struct ph_kind_run *run, struct ph_bytes owner, struct ph_bytes value)
+{
+    return ph_account_state_set(ph_accounts_states(run->admin->accounts), (enum ph_account_state)run->member.kind->id, owner, value, run->err);
+}
+
+static int list_flag(struct ph_kind_run *run)
+{
+    struct ph_bytes value;
+    return ph_kind_put(run, json_boolean(get_state(run, &value)));
+}
+
+static int remove_state(struct ph_kind_run *run)
+{
+    struct ph_bytes value;
+    return get_state(run, &value) ? set_state(run, owner_of(run), PH_BYTES("")) : PH_OK;
+}
+
+static int move_state(struct ph_kind_run *run)
+{
+    struct ph_bytes value;
+    const int result = get_state(run, &value) ? set_state(run, run->to, value) : PH_OK;
+    return result == PH_OK ? remove_state(run) : result;
+}
+
+static int restore_flag(struct ph_kind_run *run, const json_t *value)
+{
+    return json_is_true(value) ? set_state(run, owner_of(run), PH_BYTES("1")) : PH_OK;
+}
+
+static int remove_partition(struct ph_kind_run *run)
+{
+    ph_records_remove(&run->plan, (enum ph_record)run->member.kind->id, owner_of(run));
+    return PH_OK;
+}
+
+static int move_partition(struct ph_kind_run *run)
+{
+    return run->member.kind->ends_with_name
+               ? remove_partition(run)
+               : ph_records_move(run->admin->db, run->admin->clock, (enum ph_record)run->member.kind->id, run->user, run->to, run->err);
+}
+
+/* ---- Visiting the members ---- */
+
+/* No rule ends with PH_ACCOUNT_PURGE, which also precedes `user add` and would remove a route prepared for the new user. */
+bool ph_account_next_member(size_t *at, struct ph_account_member *out_member)
+{
+    while (*at < ph_record_kind_count * PH_RULE_PARTS) {
+        const struct ph_record_kind *kind = &ph_record_kinds[*at / PH_RULE_PARTS];
+        const unsigned part = (unsigned)(*at % PH_RULE_PARTS);
+        (*at)++;
+        if (kind->is_rule) {
+            const struct ph_rule_field *field = &ph_rule_type_of((enum ph_account_state)kind->id)->fields[part];
+            *out_member = (struct ph_account_member){kind, part, field->member, PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | field->events, field->restore};
+        } else {
+            *out_member = (struct ph_account_member){kind, 0, part == 0 ? kind->name : NULL, kind->events, kind->restore};
+        }
+        if (out_member->name != NULL && out_member->events != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct ph_kind_steps steps_of(const struct ph_record_kind *kind)
+{
+    static const struct ph_kind_steps *const lists[] = {ph_login_steps, ph_mail_steps};
+    static const struct ph_kind_steps of_state = {0, list_flag, remove_state, move_state, NULL, restore_flag};
+    static const struct ph_kind_steps of_partition = {0, NULL, remove_partition, move_partition};
+    struct ph_kind_steps own = {0};
+    if (kind->is_rule) {
+        return ph_rule_steps;
+    }
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (const struct ph_kind_steps *steps = lists[i]; steps->id != 0; steps++) {
+            own = steps->id == kind->id ? *steps : own;
+        }
+    }
+    if (kind->tables != NULL) {
+        return own;
+    }
+    const struct ph_kind_steps *generic = ph_record_is_state(kind) ? &of_state : &of_partition;
+    own.list = own.list != NULL ? own.list : generic->list;
+    own.remove = own.remove != NULL ? own.remove : generic->remove;
+    own.move = own.move != NULL ? own.move : generic->move;
+    own.restore = own.restore != NULL ? own.restore : generic->restore;
+    return own;
+}
+
+/* Makes the next member that takes part in RUN the current one. */
+static bool select_next(struct ph_kind_run *run, size_t *at, struct ph_kind_steps *out_steps)
+{
+    while (ph_account_next_member(at, &run->member)) {
+        if ((run->member.events & run->event) != 0) {
+            *out_steps = steps_of(run->member.kind);
+            ph_plan_init(&run->plan, run->arena);
+            return true;
+        }
+    }
+    return false;
+}
+
 static struct ph_kind_run run_of(const struct ph_account_job *job, enum ph_account_event event)
 {
     return (struct ph_kind_run){.admin = job->admin,
@@ -90,36 +153,26 @@ static struct ph_kind_run run_of(const struct ph_account_job *job, enum ph_accou
                                 .err = job->err};
 }
 
-/* Returns whether the kind number INDEX takes part in RUN, and makes it the current one. */
-static bool select_kind(struct ph_kind_run *run, size_t index)
-{
-    run->kind = kinds[index];
-    ph_plan_init(&run->plan, run->arena);
-    return (run->kind->events & run->event) != 0;
-}
-
 static int apply_plan(struct ph_kind_run *run, int result)
 {
     return result == PH_OK && run->plan.count > 0 ? ph_db_apply(run->admin->db, &run->plan, run->err)
                                                   : result;
 }
 
-static int list_kind(struct ph_kind_run *run, json_t *out)
+static int list_members(struct ph_kind_run *run, json_t *out)
 {
-    run->value = json_array();
-    const int result = run->kind->list(run);
-    if (run->event == PH_ACCOUNT_SHOW || json_array_size(run->value) > 0) {
-        json_object_set(out, run->kind->name, run->value);
-    }
-    json_decref(run->value);
-    return result;
-}
-
-static int list_kinds(struct ph_kind_run *run, json_t *out)
-{
+    struct ph_kind_steps steps;
     int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && out != NULL && i < KIND_COUNT; i++) {
-        result = select_kind(run, i) && run->kind->list != NULL ? list_kind(run, out) : PH_OK;
+    for (size_t at = 0; result == PH_OK && out != NULL && select_next(run, &at, &steps);) {
+        if (steps.list == NULL) {
+            continue;
+        }
+        run->value = json_array();
+        result = steps.list(run);
+        if (run->event == PH_ACCOUNT_SHOW || json_array_size(run->value) > 0) {
+            json_object_set(out, run->member.name, run->value);
+        }
+        json_decref(run->value);
     }
     return result;
 }
@@ -127,18 +180,19 @@ static int list_kinds(struct ph_kind_run *run, json_t *out)
 int ph_account_show(const struct ph_account_job *job, json_t *out)
 {
     struct ph_kind_run run = run_of(job, PH_ACCOUNT_SHOW);
-    return list_kinds(&run, out);
+    return list_members(&run, out);
 }
 
 int ph_account_restore_settings(const struct ph_account_job *job, const json_t *shown, json_t *out_skipped)
 {
     struct ph_kind_run run = run_of(job, PH_ACCOUNT_SHOW);
-    run.value = out_skipped;
+    struct ph_kind_steps steps;
     int result = PH_OK;
-    for (size_t i = 0; result == PH_OK && i < KIND_COUNT; i++) {
-        const json_t *value = json_object_get(shown, kinds[i]->name);
-        if (select_kind(&run, i) && run.kind->restore != NULL && value != NULL && !json_is_null(value)) {
-            result = apply_plan(&run, run.kind->restore(&run, value));
+    run.value = out_skipped;
+    for (size_t at = 0; result == PH_OK && select_next(&run, &at, &steps);) {
+        const json_t *value = json_object_get(shown, run.member.name);
+        if (run.member.restore == PH_RESTORE_SETTING && value != NULL && !json_is_null(value)) {
+            result = apply_plan(&run, steps.restore(&run, value));
         }
     }
     return result;
@@ -147,10 +201,10 @@ int ph_account_restore_settings(const struct ph_account_job *job, const json_t *
 int ph_account_clear(const struct ph_account_job *job, enum ph_account_event event, json_t *out)
 {
     struct ph_kind_run run = run_of(job, event);
-    int result = list_kinds(&run, out);
-    for (size_t i = 0; result == PH_OK && !job->is_dry_run && i < KIND_COUNT; i++) {
-        result = select_kind(&run, i) && run.kind->remove != NULL ? apply_plan(&run, run.kind->remove(&run))
-                                                                  : PH_OK;
+    struct ph_kind_steps steps;
+    int result = list_members(&run, out);
+    for (size_t at = 0; result == PH_OK && !job->is_dry_run && select_next(&run, &at, &steps);) {
+        result = apply_plan(&run, steps.remove(&run));
     }
     return result;
 }
@@ -159,13 +213,12 @@ int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass
 {
     struct ph_kind_run run = run_of(job, pass);
     struct ph_mailboxes *mailboxes = job->admin->mailboxes;
+    struct ph_kind_steps steps;
     int result = PH_OK;
     run.to = to;
-    for (size_t i = 0; result == PH_OK && i < KIND_COUNT; i++) {
-        if (select_kind(&run, i)) {
-            result = run.kind->move != NULL ? apply_plan(&run, run.kind->move(&run))
-                                            : run.kind->move_mail(mailboxes, run.user, to, run.err);
-        }
+    for (size_t at = 0; result == PH_OK && select_next(&run, &at, &steps);) {
+        result = steps.move_mail != NULL ? steps.move_mail(mailboxes, run.user, to, run.err)
+                                         : apply_plan(&run, steps.move(&run));
     }
     ph_mailboxes_forget_user(mailboxes, run.user);
     ph_mailboxes_forget_user(mailboxes, to);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Everything that is stored for an account, as one table of kinds (account_data.c). A new kind of data is added there, and is then
+ * Everything that is stored for an account, as account/records.def declares it. A kind that is added there is
  * shown, removed, renamed and restored with the account.
  *
  * USER is canonical. Every step can be repeated. Threads: any. Blocking: the store.
@@ -9,19 +9,19 @@
 #define PH_ADMIN_ACCOUNT_DATA_H
 
 #include "admin/operations/operations.h"
+#include "account/record_kinds.h"
 
-/* The occasions on which a kind is visited. */
-enum ph_account_event {
-    PH_ACCOUNT_SHOW = 1 << 0,
-    PH_ACCOUNT_REMOVE = 1 << 1, /* while the user exists, so that an interrupted removal can be repeated */
-    PH_ACCOUNT_PURGE =
-        1 << 2, /* when the user is gone: what arrived meanwhile, and what had to last until then */
-    PH_ACCOUNT_RENAME_FIRST = 1 << 3, /* before the other servers drop their caches */
-    PH_ACCOUNT_RENAME_LAST = 1 << 4,
-    PH_ACCOUNT_REVOKE = 1 << 5,
-    PH_ACCOUNT_LEAVE = 1 << 6,
-    PH_ACCOUNT_LOCKDOWN = 1 << 7,
+/* A kind of record of an account, or a field of a rule that can name one. */
+struct ph_account_member {
+    const struct ph_record_kind *kind;
+    unsigned part;    /* of a rule: an enum ph_rule_part */
+    const char *name; /* in `user show` */
+    unsigned events;
+    enum ph_record_restore restore;
 };
+
+/* Gets the next member, in the order of the table. *AT starts at 0. Returns false at the end. */
+bool ph_account_next_member(size_t *at, struct ph_account_member *out_member);
 
 struct ph_account_job {
     const struct ph_admin *admin;

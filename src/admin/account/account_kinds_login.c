@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that concern logins and addresses. */
-#include "account/account_state.h"
 #include "account/directory/directory.h"
 #include "account/last_login.h"
 #include "account/subject.h"
@@ -13,13 +12,8 @@
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
-#include "auth/credential/web_sessions.h"
-
-enum {
-    SETTING = PH_ACCOUNT_SHOW | PH_ACCOUNT_PURGE | PH_ACCOUNT_RENAME_FIRST,
-    CREDENTIAL =
-        PH_ACCOUNT_REMOVE | PH_ACCOUNT_PURGE | PH_ACCOUNT_REVOKE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
-};
+#include "admin/operations/accounts/administrators.h"
+#include "auth/credential/second_factor.h"
 
 /* ---- Display name ---- */
 
@@ -30,73 +24,12 @@ static int list_display_name(struct ph_kind_run *run)
     return result == PH_OK ? ph_kind_put(run, ph_op_string(name)) : result;
 }
 
-static int remove_display_name(struct ph_kind_run *run)
-{
-    ph_user_plan_display_name(&run->plan, run->user, PH_BYTES(""));
-    return PH_OK;
-}
-
-static int move_display_name(struct ph_kind_run *run)
-{
-    struct ph_bytes name = {0};
-    int result = ph_user_display_name(run->admin->accounts, run->user, run->arena, &name, run->err);
-    if (result != PH_OK || name.len == 0) {
-        return result;
-    }
-    result = ph_user_set_display_name(run->admin->accounts, run->to, name, run->err);
-    return result == PH_OK ? remove_display_name(run) : result;
-}
-
 static int restore_display_name(struct ph_kind_run *run, const json_t *value)
 {
     return ph_user_set_display_name(run->admin->accounts, run->user, ph_kind_text(value), run->err);
 }
 
-const struct ph_account_kind ph_kind_display_name = {"display_name",
-                                                     "annotation",
-                                                     SETTING,
-                                                     .list = list_display_name,
-                                                     .remove = remove_display_name,
-                                                     .move = move_display_name,
-                                                     .restore = restore_display_name};
-
-/* ---- States; the variant is the state ---- */
-
-static bool get_state(const struct ph_kind_run *run, struct ph_bytes *out_value)
-{
-    return ph_account_state_get(ph_accounts_states(run->admin->accounts), run->kind->variant, run->user,
-                                run->arena, out_value);
-}
-
-static int set_state(const struct ph_kind_run *run, struct ph_bytes user, struct ph_bytes value)
-{
-    return ph_account_state_set(ph_accounts_states(run->admin->accounts), run->kind->variant, user, value,
-                                run->err);
-}
-
-static int list_flag(struct ph_kind_run *run)
-{
-    struct ph_bytes value;
-    return ph_kind_put(run, json_boolean(get_state(run, &value)));
-}
-
-static int remove_state(struct ph_kind_run *run)
-{
-    struct ph_bytes value;
-    return get_state(run, &value) ? set_state(run, run->user, PH_BYTES("")) : PH_OK;
-}
-
-static int move_state(struct ph_kind_run *run)
-{
-    struct ph_bytes value;
-    const int result = get_state(run, &value) ? set_state(run, run->to, value) : PH_OK;
-    return result == PH_OK ? remove_state(run) : result;
-}
-
-static int restore_flag(struct ph_kind_run *run, const json_t *value)
-{
-    return json_is_true(value) ? set_state(run, run->user, PH_BYTES("1")) : PH_OK;
-}
+/* ---- Login limits ---- */
 
 static int list_limits(struct ph_kind_run *run)
 {
@@ -114,18 +47,6 @@ static int restore_limits(struct ph_kind_run *run, const json_t *value)
                                            ph_kind_text(json_object_get(value, "networks"))};
     return ph_access_set_limits(run->admin->accounts, run->user, &limits, run->err);
 }
-
-const struct ph_account_kind ph_kind_suspended = {
-    "suspended", "annotation", SETTING,    PH_ACCOUNT_SUSPENDED,
-    list_flag,   remove_state, move_state, .restore = restore_flag};
-const struct ph_account_kind ph_kind_closed = {"closed",  "annotation", SETTING,    PH_ACCOUNT_CLOSED,
-                                               list_flag, remove_state, move_state, .restore = restore_flag};
-const struct ph_account_kind ph_kind_shared_mailbox = {
-    "shared_mailbox", "annotation", SETTING,    PH_ACCOUNT_SHARED,
-    list_flag,        remove_state, move_state, .restore = restore_flag};
-const struct ph_account_kind ph_kind_login_limits = {
-    "login_limits", "annotation", SETTING,    PH_ACCOUNT_LIMITS,
-    list_limits,    remove_state, move_state, .restore = restore_limits};
 
 /* ---- What is stored under the account's key ---- */
 
@@ -150,7 +71,7 @@ static int restore_subject(struct ph_kind_run *run, const json_t *value)
     if (result != PH_ECONFLICT) {
         return result;
     }
-    json_array_append_new(run->value, json_sprintf("%s: %s", run->kind->name, run->err->text));
+    json_array_append_new(run->value, json_sprintf("%s: %s", run->member.name, run->err->text));
     /* A restored account has its old key again, and with it the binding that outlived its removal. */
     struct ph_subject present = {0};
     result = ph_subject_get(accounts, run->user, run->arena, &present, run->err);
@@ -158,10 +79,6 @@ static int restore_subject(struct ph_kind_run *run, const json_t *value)
                ? ph_subject_set(accounts, run->user, &(struct ph_subject){0}, run->err)
                : result;
 }
-
-/* It outlives the account: see account/subject.h. */
-const struct ph_account_kind ph_kind_oidc_subject = {"oidc_subject", "annotation", PH_ACCOUNT_SHOW,
-                                                     .list = list_subject, .restore = restore_subject};
 
 static int list_last_login(struct ph_kind_run *run)
 {
@@ -180,10 +97,50 @@ static int remove_last_login(struct ph_kind_run *run)
     return ph_last_login_remove(run->admin->accounts, run->user, run->err);
 }
 
-/* This includes the recent logins, which a server may store while the user is being removed. */
-const struct ph_account_kind ph_kind_last_login = {"last_login", "annotation",
-                                                   PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_PURGE,
-                                                   .list = list_last_login, .remove = remove_last_login};
+/* ---- Role ---- */
+
+static int list_role(struct ph_kind_run *run)
+{
+    struct ph_role role;
+    const bool has_role = ph_role_get(run->admin->accounts, run->user, run->arena, &role);
+    if (run->event == PH_ACCOUNT_SHOW) {
+        return ph_kind_put(run, has_role ? ph_role_item(&role, run->arena) : json_null());
+    }
+    return has_role ? json_array_append_new(run->value, ph_role_item(&role, run->arena)) : PH_OK;
+}
+
+static int remove_role(struct ph_kind_run *run)
+{
+    struct ph_role role;
+    const int result = ph_account_learn_changes(run->admin, run->err);
+    return result == PH_OK && ph_role_get(run->admin->accounts, run->user, run->arena, &role)
+               ? ph_role_set(run->admin->accounts, run->user, NULL, run->err)
+               : result;
+}
+
+/* ---- Second factor ---- */
+
+static int list_second_factor(struct ph_kind_run *run)
+{
+    const enum ph_second_factor factor = ph_second_factor_of(run->admin->accounts, run->user);
+    return ph_kind_put(run, json_string(ph_second_factor_name(factor)));
+}
+
+static int remove_second_factor(struct ph_kind_run *run)
+{
+    return ph_second_factor_purge(run->admin->accounts, run->user, run->err);
+}
+
+/* The secret is a credential, and is not restored. The factor stays on without it, so the password alone opens nothing. */
+static int restore_second_factor(struct ph_kind_run *run, const json_t *value)
+{
+    for (enum ph_second_factor factor = PH_SECOND_FACTOR_TOTP; factor <= PH_SECOND_FACTOR_OIDC; factor++) {
+        if (ph_bytes_eq(ph_kind_text(value), ph_bytes_str(ph_second_factor_name(factor)))) {
+            return ph_second_factor_set(run->admin->accounts, run->user, factor, run->err);
+        }
+    }
+    return PH_OK;
+}
 
 /* ---- Credentials ---- */
 
@@ -211,10 +168,6 @@ static int move_tokens(struct ph_kind_run *run)
     return ph_user_tokens_move(run->admin->db, run->user, run->to, &run->plan, run->err);
 }
 
-const struct ph_account_kind ph_kind_tokens = {
-    "tokens",           "admintoken", SETTING | CREDENTIAL, .list = list_tokens, .remove = remove_tokens,
-    .move = move_tokens};
-
 static int add_app_password(const struct ph_app_password_row *row, void *ctx)
 {
     return json_array_append_new(ctx, ph_op_string(row->name));
@@ -235,24 +188,6 @@ static int move_app_passwords(struct ph_kind_run *run)
     return ph_app_password_rename_user(run->admin->db, run->user, run->to, &run->plan, run->err);
 }
 
-const struct ph_account_kind ph_kind_app_passwords = {"app_passwords",
-                                                      "apppassword",
-                                                      SETTING | CREDENTIAL,
-                                                      .list = list_app_passwords,
-                                                      .remove = remove_app_passwords,
-                                                      .move = move_app_passwords};
-
-/* A session's token has the user's name in it, so a rename ends it too. */
-static int remove_web_sessions(struct ph_kind_run *run)
-{
-    ph_web_sessions_remove_user(run->user, &run->plan);
-    return PH_OK;
-}
-
-const struct ph_account_kind ph_kind_web_sessions = {
-    "web_sessions", "annotation", CREDENTIAL | PH_ACCOUNT_RENAME_LAST, .remove = remove_web_sessions,
-    .move = remove_web_sessions};
-
 static int list_support_grants(struct ph_kind_run *run)
 {
     for (const struct ph_support_grant *grant = ph_support_list(run->admin->accounts, run->user, run->arena);
@@ -269,19 +204,10 @@ static int remove_support_grants(struct ph_kind_run *run)
     return ph_support_forget(run->admin->accounts, run->user, run->err);
 }
 
-const struct ph_account_kind ph_kind_support_grants = {
-    "support_grants", "annotation",
-    PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN, .list = list_support_grants,
-    .remove = remove_support_grants};
-
 static int move_directory_link(struct ph_kind_run *run)
 {
     return ph_directory_note_name(run->admin->accounts, run->to, run->err);
 }
-
-/* The user's row, which has the password or the directory entry's id, is added first and removed last, together with its link. */
-const struct ph_account_kind ph_kind_directory_link = {"user", "user directorylink", PH_ACCOUNT_RENAME_LAST,
-                                                       .move = move_directory_link};
 
 /* ---- Mappings ---- */
 
@@ -318,20 +244,12 @@ static int remove_forwards(struct ph_kind_run *run)
     return result;
 }
 
-/* This moves the mappings of the next three kinds too. */
+/* This also moves the mappings that lead to the user. */
 static int move_mappings(struct ph_kind_run *run)
 {
     return ph_user_move_mappings(run->admin->accounts, run->user, run->to, run->admin->subaddress_separator,
                                  run->err);
 }
-
-const struct ph_account_kind ph_kind_forwards = {
-    "forwards",
-    "rrt",
-    PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_RENAME_FIRST | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
-    .list = list_forwards,
-    .remove = remove_forwards,
-    .move = move_mappings};
 
 /* Only a change reads all mappings, which also finds those that lead to a subaddress. */
 static int find_references(struct ph_kind_run *run)
@@ -352,11 +270,17 @@ static int find_references(struct ph_kind_run *run)
                : result;
 }
 
+static bool is_of_member(const struct ph_kind_run *run, const struct ph_mapping *mapping)
+{
+    static const int kinds[] = {[PH_MAPPING_ALIAS] = PH_RECORD_ALIASES, [PH_MAPPING_GROUP] = PH_RECORD_GROUPS, [PH_MAPPING_FORWARD] = PH_RECORD_FORWARDED_BY};
+    return kinds[mapping->type] == run->member.kind->id;
+}
+
 static int list_references(struct ph_kind_run *run)
 {
     const int result = find_references(run);
     for (const struct ph_reference *at = run->references; result == PH_OK && at != NULL; at = at->next) {
-        if (at->mapping.type == run->kind->variant) {
+        if (is_of_member(run, &at->mapping)) {
             json_array_append_new(run->value, ph_op_string(at->mapping.source));
         }
     }
@@ -367,20 +291,27 @@ static int remove_references(struct ph_kind_run *run)
 {
     int result = find_references(run);
     for (const struct ph_reference *at = run->references; result == PH_OK && at != NULL; at = at->next) {
-        result = at->mapping.type == run->kind->variant
+        result = is_of_member(run, &at->mapping)
                      ? ph_reference_remove(run->admin->accounts, &at->mapping, run->err)
                      : PH_OK;
     }
     return result;
 }
 
-/* A leaver's aliases follow the forward. The mail of groups and colleagues must not. */
-const struct ph_account_kind ph_kind_aliases = {
-    "aliases",        "rrt mappings_sources",  PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE,
-    PH_MAPPING_ALIAS, .list = list_references, .remove = remove_references};
-const struct ph_account_kind ph_kind_groups = {
-    "groups",         "rrt mappings_sources",  PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE,
-    PH_MAPPING_GROUP, .list = list_references, .remove = remove_references};
-const struct ph_account_kind ph_kind_forwarded_by = {
-    "forwarded_by",     "rrt mappings_sources",  PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | PH_ACCOUNT_LEAVE,
-    PH_MAPPING_FORWARD, .list = list_references, .remove = remove_references};
+const struct ph_kind_steps ph_login_steps[] = {
+    {PH_RECORD_DISPLAY_NAME, list_display_name, .restore = restore_display_name},
+    {PH_ACCOUNT_LIMITS, list_limits, .restore = restore_limits},
+    {PH_RECORD_OIDC_SUBJECT, list_subject, .restore = restore_subject},
+    {PH_RULE_ADMINISTRATOR, list_role, remove_role},
+    {PH_ACCOUNT_SECOND_FACTOR, list_second_factor, remove_second_factor, .restore = restore_second_factor},
+    {PH_RECORD_LAST_LOGIN, list_last_login, remove_last_login},
+    {PH_RECORD_TOKENS, list_tokens, remove_tokens, move_tokens},
+    {PH_RECORD_APP_PASSWORDS, list_app_passwords, remove_app_passwords, move_app_passwords},
+    {PH_RULE_SUPPORT, list_support_grants, remove_support_grants},
+    {PH_RECORD_USER, .move = move_directory_link},
+    {PH_RECORD_FORWARDS, list_forwards, remove_forwards, move_mappings},
+    {PH_RECORD_ALIASES, list_references, remove_references},
+    {PH_RECORD_GROUPS, list_references, remove_references},
+    {PH_RECORD_FORWARDED_BY, list_references, remove_references},
+    {0},
+};

@@ -11,15 +11,12 @@
 #include "mailbox/name.h"
 #include "mailbox/separator.h"
 #include "mailbox/user/devices.h"
-#include "mailbox/user/duplicates.h"
 #include "mailbox/user/quota.h"
 #include "mailbox/user/scripts.h"
 #include "mailbox/user/vacation.h"
 #include "sieve/script.h"
 #include "store/account/submission.h"
 #include "store/mailbox/subscription.h"
-
-enum { SETTING = PH_ACCOUNT_REMOVE | PH_ACCOUNT_PURGE | PH_ACCOUNT_RENAME_LAST };
 
 /* ---- Mailboxes; `restore --user` copies their messages with admin/account/account_restore.h ---- */
 
@@ -34,14 +31,6 @@ static int remove_mailboxes(struct ph_kind_run *run)
     return result;
 }
 
-const struct ph_account_kind ph_kind_mailboxes = {
-    "mailboxes",
-    "mailboxpathv3 mailbox messagecounter modseq imapuidtable messageidtable messagev3 pop3metadata blobs blobparts segments content "
-    "contentrefs mailboxindex mailboxstatus recentuid pop3floor pop3late pop3uidl maildroplock mailboxcounters mailboxrecents firstunseen "
-    "messagedeleted applicableflag countpages emailindex emailindexstate emailbydate emailbythread textindex textblock viewsnapshot "
-    "expunged changelog deletions imports imported",
-    SETTING | PH_ACCOUNT_RENAME_FIRST, .remove = remove_mailboxes, .move_mail = ph_user_move_mailboxes};
-
 static int list_holds(struct ph_kind_run *run)
 {
     return ph_kind_put(run, ph_hold_items(run->admin->accounts, run->user, run->arena));
@@ -55,32 +44,11 @@ static int move_holds(struct ph_kind_run *run)
                            : result;
 }
 
-/* A held account cannot be removed. */
-const struct ph_account_kind ph_kind_holds = {"holds", "annotation", PH_ACCOUNT_SHOW | PH_ACCOUNT_RENAME_LAST,
-                                              .list = list_holds, .move = move_holds};
-
-/* They are removed with the mailboxes. */
-const struct ph_account_kind ph_kind_special_uses = {"special_uses", "annotation", PH_ACCOUNT_RENAME_LAST,
-                                                     .move_mail = ph_uses_move_user};
-
-static int remove_metadata(struct ph_kind_run *run)
-{
-    ph_metadata_forget_user(run->user, &run->plan);
-    return PH_OK;
-}
-
-const struct ph_account_kind ph_kind_metadata = {"metadata", "annotation", SETTING, .remove = remove_metadata,
-                                                 .move_mail = ph_metadata_move_user};
-
 static int remove_subscriptions(struct ph_kind_run *run)
 {
     ph_store_subscription_remove_user(&run->plan, run->user);
     return PH_OK;
 }
-
-const struct ph_account_kind ph_kind_subscriptions = {"subscriptions", "subscription", SETTING,
-                                                      .remove = remove_subscriptions,
-                                                      .move_mail = ph_subscriptions_move_user};
 
 /* ---- Shares ---- */
 
@@ -122,9 +90,6 @@ static int list_shares(struct ph_kind_run *run)
     return result;
 }
 
-/* What the user shares belongs to the mailboxes, and goes where they go. */
-const struct ph_account_kind ph_kind_shares = {"shares", "aclv2", PH_ACCOUNT_SHOW, .list = list_shares};
-
 struct received {
     struct ph_kind_run *run;
     struct ph_shares *shares;
@@ -154,10 +119,6 @@ static int remove_received(struct ph_kind_run *run)
 {
     return ph_acl_forget_user(run->admin->mailboxes, run->user, run->err);
 }
-
-const struct ph_account_kind ph_kind_shared_with_user = {
-    "access_to",           "aclv2 usermailboxacl",    SETTING | PH_ACCOUNT_SHOW,
-    .list = list_received, .remove = remove_received, .move_mail = ph_shares_move_user};
 
 /* ---- Quota limits ---- */
 
@@ -199,14 +160,6 @@ static int remove_quota(struct ph_kind_run *run)
     return restore_quota(run, NULL);
 }
 
-const struct ph_account_kind ph_kind_quota = {"quota",
-                                              "quotalimit",
-                                              SETTING | PH_ACCOUNT_SHOW,
-                                              .list = list_quota,
-                                              .remove = remove_quota,
-                                              .move_mail = ph_quota_move_user,
-                                              .restore = restore_quota};
-
 /* ---- Automatic replies and filters; `restore --user` copies scripts with admin/account/script_import.h ---- */
 
 static int list_vacation(struct ph_kind_run *run)
@@ -222,20 +175,10 @@ static int remove_vacation(struct ph_kind_run *run)
     return ph_vacation_forget_user(run->admin->mailboxes, run->user, &run->plan, run->err);
 }
 
-const struct ph_account_kind ph_kind_vacation = {"vacation",
-                                                 "annotation",
-                                                 SETTING | PH_ACCOUNT_SHOW,
-                                                 .list = list_vacation,
-                                                 .remove = remove_vacation,
-                                                 .move_mail = ph_vacation_move_user};
-
 static int remove_scripts(struct ph_kind_run *run)
 {
     return ph_scripts_remove_user(run->admin->mailboxes, run->user, run->err);
 }
-
-const struct ph_account_kind ph_kind_scripts = {"scripts", "annotation", SETTING, .remove = remove_scripts,
-                                                .move_mail = ph_scripts_move_user};
 
 struct redirects {
     const struct ph_script_info *script;
@@ -287,19 +230,6 @@ static int stop_redirects(struct ph_kind_run *run)
     return result;
 }
 
-const struct ph_account_kind ph_kind_script_redirects = {
-    "redirects", "annotation", PH_ACCOUNT_SHOW | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
-    .list = list_redirects, .remove = stop_redirects};
-
-static int remove_duplicates(struct ph_kind_run *run)
-{
-    ph_duplicates_remove_user(run->user, &run->plan);
-    return PH_OK;
-}
-
-const struct ph_account_kind ph_kind_duplicates = {
-    "duplicates", "annotation", SETTING, .remove = remove_duplicates, .move_mail = ph_duplicates_move_user};
-
 /* ---- JMAP ---- */
 
 static int add_device(const struct ph_device_entry *device, void *ctx)
@@ -316,14 +246,6 @@ static int remove_devices(struct ph_kind_run *run)
 {
     return ph_devices_forget_user(run->admin->mailboxes, run->user, &run->plan, run->err);
 }
-
-const struct ph_account_kind ph_kind_push_subscriptions = {"push",
-                                                           "annotation",
-                                                           SETTING | PH_ACCOUNT_SHOW | PH_ACCOUNT_LEAVE |
-                                                               PH_ACCOUNT_LOCKDOWN,
-                                                           .list = list_devices,
-                                                           .remove = remove_devices,
-                                                           .move_mail = ph_devices_move_user};
 
 static int remove_submissions(struct ph_kind_run *run)
 {
@@ -371,5 +293,19 @@ static int move_submissions(struct ph_kind_run *run)
     return has_moved ? remove_submissions(run) : result;
 }
 
-const struct ph_account_kind ph_kind_submissions = {"submissions", "outboundsubmissions", SETTING,
-                                                    .remove = remove_submissions, .move = move_submissions};
+const struct ph_kind_steps ph_mail_steps[] = {
+    {PH_RECORD_MAILBOXES, .remove = remove_mailboxes, .move_mail = ph_user_move_mailboxes},
+    {PH_RULE_HOLD, list_holds, .move = move_holds},
+    {PH_RECORD_USES, .move_mail = ph_uses_move_user},
+    {PH_RECORD_METADATA, .move_mail = ph_metadata_move_user},
+    {PH_RECORD_SHARES, list_shares},
+    {PH_RECORD_ACCESS_TO, list_received, remove_received, .move_mail = ph_shares_move_user},
+    {PH_RECORD_SUBSCRIPTIONS, .remove = remove_subscriptions, .move_mail = ph_subscriptions_move_user},
+    {PH_RECORD_QUOTA, list_quota, remove_quota, .move_mail = ph_quota_move_user, .restore = restore_quota},
+    {PH_RECORD_VACATION, list_vacation, remove_vacation, .move_mail = ph_vacation_move_user},
+    {PH_RECORD_REDIRECTS, list_redirects, stop_redirects},
+    {PH_RECORD_SCRIPTS, .remove = remove_scripts},
+    {PH_RECORD_PUSH, list_devices, remove_devices, .move_mail = ph_devices_move_user},
+    {PH_RECORD_SUBMISSIONS, .remove = remove_submissions, .move = move_submissions},
+    {0},
+};

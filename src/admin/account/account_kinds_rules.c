@@ -1,14 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The kinds of account data that are policy rules. The variant is a kind of rule, and the part of it that names the user. */
+/* The steps for policy rules. A member is a kind of rule, and the part of it that names the user. */
 #include "account/identity.h"
 #include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
 #include "admin/account/rule_cleanup.h"
-
-#define VARIANT(kind, part) (((kind)*PH_RULE_PARTS) + (part))
-
-/* No rule ends with PH_ACCOUNT_PURGE, which also precedes `user add` and would remove a route prepared for the new user. */
-enum { RULE = PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE };
 
 struct selection {
     struct ph_rule_job job;
@@ -20,8 +15,8 @@ struct selection {
 static struct selection selection_of(const struct ph_kind_run *run)
 {
     return (struct selection){{run->admin, run->arena, run->err},
-                              ph_rule_type_of(run->kind->variant / PH_RULE_PARTS),
-                              run->kind->variant % PH_RULE_PARTS,
+                              ph_rule_type_of((enum ph_account_state)run->member.kind->id),
+                              (enum ph_rule_part)run->member.part,
                               ph_term_account(run->admin->accounts, run->user, run->arena)};
 }
 
@@ -104,7 +99,7 @@ static int restore_rules(struct ph_kind_run *run, const json_t *items)
             const struct ph_bytes name =
                 member(&s, item, s.part == PH_RULE_SUBJECT ? PH_RULE_KEY : PH_RULE_SUBJECT);
             json_array_append_new(run->value,
-                                  json_sprintf("%s %s: %s", run->kind->name,
+                                  json_sprintf("%s %s: %s", run->member.name,
                                                ph_arena_strdup(run->arena, name), run->err->text));
             result = PH_OK;
         }
@@ -112,35 +107,16 @@ static int restore_rules(struct ph_kind_run *run, const json_t *items)
     return result;
 }
 
-/* The old address keeps its route, as it keeps its mail. */
-static int copy_route(struct ph_kind_run *run)
+/* For a rule whose subject is an address. The old address keeps its rule, as it keeps its mail. */
+static int copy_rules(struct ph_kind_run *run)
 {
-    struct ph_accounts *accounts = run->admin->accounts;
-    const struct ph_rule route = {run->to, PH_BYTES(""),
-                                  ph_rule_get(accounts, PH_RULE_ROUTE, run->user, PH_BYTES(""), run->arena),
-                                  NULL};
-    return route.value.len == 0 ? PH_OK : ph_rule_set(accounts, PH_RULE_ROUTE, &route, run->err);
+    const struct selection s = selection_of(run);
+    int result = PH_OK;
+    for (struct ph_rule *rule = ph_rules_with(&s.job, s.type->kind, PH_RULE_SUBJECT, run->user); result == PH_OK && rule != NULL; rule = rule->next) {
+        rule->subject = run->to;
+        result = ph_rule_set(run->admin->accounts, s.type->kind, rule, run->err);
+    }
+    return result;
 }
 
-#define RULES(kind, part) .variant = VARIANT(kind, part), .list = list_rules, .remove = remove_rules
-
-const struct ph_account_kind ph_kind_send_as = {"send_as", "annotation",
-                                                RULE | PH_ACCOUNT_LEAVE | PH_ACCOUNT_LOCKDOWN,
-                                                RULES(PH_RULE_SEND_AS, PH_RULE_KEY)};
-const struct ph_account_kind ph_kind_delegates = {"delegates", "annotation", RULE,
-                                                  RULES(PH_RULE_SEND_AS, PH_RULE_SUBJECT)};
-const struct ph_account_kind ph_kind_poster_of = {"poster_of", "annotation", RULE,
-                                                  RULES(PH_RULE_POSTER, PH_RULE_KEY)};
-const struct ph_account_kind ph_kind_sender_rules = {
-    "sender_rules", "annotation", RULE, RULES(PH_RULE_SENDER, PH_RULE_KEY), .restore = restore_rules};
-const struct ph_account_kind ph_kind_policy = {
-    "policy", "annotation", RULE, RULES(PH_RULE_SETTING, PH_RULE_SUBJECT), .restore = restore_rules};
-const struct ph_account_kind ph_kind_retention = {
-    "retention", "annotation", RULE, RULES(PH_RULE_RETENTION, PH_RULE_SUBJECT), .restore = restore_rules};
-const struct ph_account_kind ph_kind_may_forward_to = {"may_forward_to", "annotation", RULE,
-                                                       RULES(PH_RULE_FORWARD_TO, PH_RULE_SUBJECT),
-                                                       .restore = restore_rules};
-const struct ph_account_kind ph_kind_journal_of = {"journal_of", "annotation", RULE,
-                                                   RULES(PH_RULE_SETTING, PH_RULE_VALUE)};
-const struct ph_account_kind ph_kind_route = {"route", "annotation", RULE | PH_ACCOUNT_RENAME_FIRST,
-                                              RULES(PH_RULE_ROUTE, PH_RULE_SUBJECT), .move = copy_route};
+const struct ph_kind_steps ph_rule_steps = {0, list_rules, remove_rules, copy_rules, NULL, restore_rules};

@@ -23,6 +23,9 @@ static struct ph_rule *filter(struct ph_rule *first, enum ph_rule_part part, ter
 struct ph_rule *ph_rules_with(const struct ph_rule_job *job, enum ph_account_state kind,
                               enum ph_rule_part part, struct ph_bytes term)
 {
+    if (part == PH_RULE_KEY) {
+        return ph_rules_with_key(job->admin->accounts, kind, term, job->arena);
+    }
     const struct ph_bytes subject = part == PH_RULE_SUBJECT ? term : PH_BYTES("");
     return filter(ph_rules_of(job->admin->accounts, kind, subject, job->arena), part, ph_bytes_eq, term);
 }

@@ -339,31 +339,10 @@ static const char A_SCOPE[] = "a user, a domain or all";
 static const char A_PATTERN[] = "an address or a domain";
 
 const struct ph_rule_type ph_rule_types[PH_RULE_TYPE_COUNT] = {
-    {"send-as", PH_RULE_SEND_AS,
-     .fields = {{"address", PH_FORM_USER | PH_FORM_ADDRESS | PH_FORM_LOCAL, "an address"},
-                {"user", MEMBERS, "a user or a group"}}},
-    {"sender", PH_RULE_SENDER,
-     .fields = {{"pattern", PATTERN | PH_FORM_NETWORK | PH_FORM_FOREIGN, "an address, a domain or a network"},
-                {"scope", SCOPE, A_SCOPE},
-                {.name = "action"}},
-     .parse_value = parse_action},
-    {"poster", PH_RULE_POSTER,
-     .fields = {{"group", PH_FORM_ADDRESS | PH_FORM_LOCAL | PH_FORM_HAS_MEMBERS, "the address of a group"},
-                {"who", MEMBERS | PH_FORM_DOMAIN | PH_FORM_NETWORK,
-                 "a user, a group, a domain or a network"}}},
-    {"policy", PH_RULE_SETTING,
-     .fields = {{"name", SCOPE, A_SCOPE}, {"key", PH_FORM_SETTING, "a setting"}, {.name = "value"}},
-     .parse_value = parse_setting},
-    /* A mailbox name that looks like an address is none, hence PH_FORM_FOREIGN. */
-    {"retention", PH_RULE_RETENTION,
-     .fields = {{"name", SCOPE, A_SCOPE},
-                {"mailbox", PH_FORM_MAILBOXES | PH_FORM_FOREIGN, "a mailbox or a special use"},
-                {.name = "days"}},
-     .parse_value = parse_days},
-    {"forwarding", PH_RULE_FORWARD_TO, .fields = {{"scope", SCOPE, A_SCOPE}, {"target", OUTSIDE, A_PATTERN}}},
-    {"route", PH_RULE_ROUTE, .fields = {{"pattern", PATTERN, A_PATTERN}, [PH_RULE_VALUE] = {.name = "hop"}},
-     .parse_value = parse_hop, .needs_sending = true},
-    {"relay-recipient", PH_RULE_RELAY, .fields = {{"pattern", OUTSIDE, A_PATTERN}}, .needs_sending = true},
+#define RECORD(...)
+#define STATE(...)
+#define RULE(id, letter, command, owner, what, ...) {command, id, __VA_ARGS__},
+#include "account/records.def"
 };
 
 const struct ph_rule_type *ph_rule_type_of(enum ph_account_state kind)

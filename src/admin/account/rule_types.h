@@ -41,6 +41,10 @@ struct ph_rule_field {
     const char *name; /* of its argument and its JSON member; NULL if the rule has no such field */
     unsigned forms;
     const char *expected; /* for errors */
+    /* If the field can name an account: the member of `user show` that lists those rules. They are removed with the account. */
+    const char *member;
+    enum ph_record_restore restore;
+    unsigned events; /* of enum ph_account_event, besides showing and removing */
 };
 
 struct ph_rule_type {
@@ -52,8 +56,15 @@ struct ph_rule_type {
     bool needs_sending;
 };
 
-enum { PH_RULE_TYPE_COUNT = 8 };
+enum {
+#define RECORD(...)
+#define STATE(...)
+#define RULE(id, ...) PH_TYPE_OF_##id,
+#include "account/records.def"
+    PH_RULE_TYPE_COUNT
+};
 extern const struct ph_rule_type ph_rule_types[PH_RULE_TYPE_COUNT];
+/* KIND is that of a RULE in account/records.def. */
 const struct ph_rule_type *ph_rule_type_of(enum ph_account_state kind);
 
 struct ph_rule_name {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the changes that are not recovered in the terms of the commands that make them. */
-#include "account/account_state_rows.h"
+#include "account/record_rows.h"
 #include "account/holds.h"
 #include "account/identity.h"
 #include "admin/account/rule_types.h"
@@ -156,10 +156,11 @@ static void describe_hold(struct describing *d, struct ph_bytes name, const char
            strcmp(verb, "added") == 0 ? "ADDED; repeat `hold add` now" : verb);
 }
 
-/* The states that are not named here are bookkeeping of renames, removals and ACLs. */
-static int describe_state(struct describing *d, enum ph_account_state state, struct ph_bytes name,
+/* The other states without a label are bookkeeping of renames, removals and ACLs. */
+static int describe_state(struct describing *d, const struct ph_record_kind *kind, struct ph_bytes name,
                           const char *verb)
 {
+    const enum ph_account_state state = (enum ph_account_state)kind->id;
     struct ph_recovery_run *run = d->run;
     struct ph_recovery_account account;
     if (state == PH_DOMAIN_SUSPENDED) {
@@ -168,7 +169,7 @@ static int describe_state(struct describing *d, enum ph_account_state state, str
         return PH_OK;
     }
     const bool is_access = state == PH_ACCOUNT_SUSPENDED || state == PH_ACCOUNT_CLOSED;
-    if (!is_access && state != PH_ACCOUNT_LIMITS && state != PH_ACCOUNT_SHARED) {
+    if (!is_access && kind->label == NULL) {
         return PH_OK;
     }
     int result = ph_store_user_check(run->old.db, name, run->err);
@@ -183,7 +184,7 @@ static int describe_state(struct describing *d, enum ph_account_state state, str
     const bool is_set = ph_account_state_get(run->states, state, name, NULL, NULL);
     const bool has_left = ph_account_state_get(run->states, PH_ACCOUNT_CLOSED, name, NULL, NULL);
     if (!is_access) {
-        report(d, state == PH_ACCOUNT_LIMITS ? "login limits of" : "shared mailbox", user, verb);
+        report(d, kind->label, user, verb);
     } else if (!is_set) {
         report(d, "user", user, "resumed");
     } else if (account.user == NULL) {
@@ -208,20 +209,21 @@ static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
     }
     if (strcmp(table, "rrt") == 0) {
         describe_mapping(d, row, verb_of(old, live));
-    } else if (ph_account_state_row_parse(row->at[1].bytes, &state, &name) && state == PH_RULE_HOLD) {
+        return PH_OK;
+    }
+    const struct ph_record_kind *kind = ph_account_state_row_parse(row->at[1].bytes, &state, &name) ? ph_record_kind((int)state) : NULL;
+    if (kind == NULL) {
+        report(d, "unknown setting", text_of(d->run, row->at[1].bytes), verb_of(old, live));
+    } else if (state == PH_RULE_HOLD) {
         describe_hold(d, name, verb_of(old, live));
-    } else if (state == PH_RULE_SUPPORT) {
+    } else if (kind->is_rule) {
+        describe_rule(d, state, name, verb_of(old, live));
+    } else if (kind->owner == PH_OWNER_KEY && kind->label != NULL) {
         name = ph_bytes_first(name, ph_bytes_find(name, '\t'));
         (void)ph_identity_find(d->run->states, name, d->run->arena, &name);
-        report(d, "support grant on", text_of(d->run, name), verb_of(old, live));
-    } else if (state == PH_RULE_ADMINISTRATOR || state == PH_ACCOUNT_SECOND_FACTOR) {
-        (void)ph_identity_find(d->run->states, name, d->run->arena, &name);
-        report(d, state == PH_RULE_ADMINISTRATOR ? "role of" : "second factor of", text_of(d->run, name),
-               verb_of(old, live));
-    } else if (ph_account_state_is_rule(state)) {
-        describe_rule(d, state, name, verb_of(old, live));
+        report(d, kind->label, text_of(d->run, name), verb_of(old, live));
     } else {
-        return describe_state(d, state, name, verb_of(old, live));
+        return describe_state(d, kind, name, verb_of(old, live));
     }
     return PH_OK;
 }

@@ -124,21 +124,18 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
         end_lockouts(admin, ph_bytes_from(user, 1));
         return;
     }
-    if (ph_account_state_is_rule(state) || state == PH_ACCOUNT_GRANTED_GROUP ||
-        state == PH_ACCOUNT_SECOND_FACTOR) {
-        return;
-    }
-    const bool is_suspension = state == PH_ACCOUNT_SUSPENDED || state == PH_DOMAIN_SUSPENDED;
-    if (!is_suspension) {
+    const struct ph_record_kind *kind = ph_record_kind((int)state);
+    const unsigned effects = kind == NULL ? PH_CLEARS_CACHES : kind->effects;
+    if ((effects & PH_CLEARS_CACHES) != 0) {
         ph_accounts_clear_cache(admin->accounts);
         ph_mailboxes_forget_user(admin->mailboxes, user);
-    } else if (!is_set) {
+    }
+    if ((effects & PH_SUSPENDS) != 0 && !is_set) {
         /* Refused logins cache a correct password too, and another node may have changed it or removed the user since. */
         ph_auth_forget(admin->auth, user);
     }
-    const bool ends_access = is_suspension || state == PH_ACCOUNT_MOVING_TO || state == PH_ACCOUNT_RENAMED ||
-                             state == PH_ACCOUNT_REMOVED ||
-                             (state == PH_ACCOUNT_HOLDERS && ph_identity_is_vacant(watch->states, user));
+    const bool ends_access = (effects & PH_ENDS_SESSIONS) != 0 ||
+                             ((effects & PH_ENDS_SESSIONS_IF_VACANT) != 0 && ph_identity_is_vacant(watch->states, user));
     if (!is_set || !ends_access) {
         return;
     }

@@ -1,26 +1,24 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * The state PH_ACCOUNT_SECOND_FACTOR has the factor's name, so a login decides from memory. The rest is in notes of the account
- * (account/account_notes.h), which are read only when someone with the right password gives a code.
+ * (PH_RECORD_FACTOR_SECRETS), which are read only when someone with the right password gives a code.
  */
 #include "auth/credential/second_factor.h"
 
 #include <sodium.h>
 #include <stdio.h>
 
-#include "account/account_notes.h"
 #include "account/identity.h"
 #include "auth/access.h"
 #include "auth/auth-private.h"
 #include "auth/credential/totp.h"
 #include "auth/credential/web_sessions.h"
 #include "base/mem.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
-#define NOTES "/second-factor/"
-#define SECRET_NOTE NOTES "secret"
-#define USE_NOTE NOTES "use"             /* the members of struct use, separated by spaces */
-#define RECOVERY_NOTES NOTES "recovery/" /* and the hash of a code */
+#define SECRET_NOTE "secret"
+#define USE_NOTE "use"             /* the members of struct use, separated by spaces */
+#define RECOVERY_NOTES "recovery/" /* and the hash of a code */
 
 enum {
     RECOVERY_CHARS = 16, /* 80 bits, which need no slow hash */
@@ -99,19 +97,24 @@ static int apply(struct job *job)
     return job->plan.count > 0 ? ph_db_apply(ph_accounts_db(job->accounts), &job->plan, job->err) : PH_OK;
 }
 
-static int plan_removal(const struct ph_annotation *row, void *ctx)
+/* An empty VALUE removes the note. */
+static void plan_note(struct job *job, const char *name, struct ph_bytes value)
+{
+    ph_record_set(&job->plan, PH_RECORD_FACTOR_SECRETS, job->key, ph_bytes_str(name), value);
+}
+
+static int plan_removal(const struct ph_record_entry *row, void *ctx)
 {
     struct job *job = ctx;
     job->count++;
-    ph_account_note_plan(&job->plan, job->key, ph_arena_strdup(&job->arena, row->key), PH_BYTES(""));
+    plan_note(job, ph_arena_strdup(&job->arena, row->key), PH_BYTES(""));
     return 0;
 }
 
 /* Counts the notes that start with PREFIX, and adds their removal to the plan. */
 static int list_notes(struct job *job, const char *prefix)
 {
-    const struct ph_uuid id = ph_identity_id(job->key);
-    return ph_store_annotation_list(ph_accounts_db(job->accounts), &id, ph_bytes_str(prefix), plan_removal, job,
+    return ph_records_list(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key, ph_bytes_str(prefix), plan_removal, job,
                                     job->err);
 }
 
@@ -123,7 +126,7 @@ static int set_state(struct job *job, enum ph_second_factor factor)
 
 static int replace(struct job *job, enum ph_second_factor factor)
 {
-    int result = list_notes(job, NOTES);
+    int result = list_notes(job, "");
     /* The notes show a factor that this server has not heard of yet. */
     if (result == PH_OK &&
         (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
@@ -155,7 +158,7 @@ int ph_second_factor_end_sessions(struct ph_auth *auth, struct ph_bytes user, st
 {
     struct job job;
     begin(&job, auth->options.accounts, user, err);
-    ph_web_sessions_remove_user(user, &job.plan);
+    ph_records_remove(&job.plan, PH_RECORD_WEB_SESSIONS, user);
     const int result = end(&job, apply(&job));
     return result == PH_OK ? ph_access_end_sessions(auth, user, PH_CREDENTIAL_PASSWORD, err) : result;
 }
@@ -190,7 +193,7 @@ static int plan_recovery_codes(struct job *job, struct ph_recovery_codes *out_co
         ph_totp_random(raw, RECOVERY_CHARS);
         (void)snprintf(out_codes->text[i], PH_RECOVERY_CODE_BYTES, "%.4s-%.4s-%.4s-%.4s", raw, raw + 4,
                        raw + 8, raw + 12);
-        ph_account_note_plan(&job->plan, job->key, recovery_note(job, ph_bytes_str(raw)), PH_BYTES("1"));
+        plan_note(job, recovery_note(job, ph_bytes_str(raw)), PH_BYTES("1"));
     }
     ph_wipe(raw, sizeof raw);
     return list_notes(job, RECOVERY_NOTES);
@@ -206,7 +209,7 @@ static void plan_use(struct job *job, struct use use)
 {
     const char *text = ph_arena_printf(&job->arena, "%llu %llu %llu", (unsigned long long)use.step,
                                        (unsigned long long)use.failures, (unsigned long long)use.until_s);
-    ph_account_note_plan(&job->plan, job->key, USE_NOTE, ph_bytes_str(text));
+    plan_note(job, USE_NOTE, ph_bytes_str(text));
 }
 
 static uint64_t now_s(const struct job *job)
@@ -227,7 +230,7 @@ int ph_second_factor_enrol(struct ph_accounts *accounts, struct ph_bytes user, s
     if (step == 0) {
         return end(&job, ph_fail(err, PH_EINVALID, "the code is wrong; check the clock of your phone"));
     }
-    ph_account_note_plan(&job.plan, job.key, SECRET_NOTE, secret);
+    plan_note(&job, SECRET_NOTE, secret);
     plan_use(&job, (struct use){.step = step});
     int result = plan_recovery_codes(&job, out_codes);
     result = result == PH_OK ? apply(&job) : result;
@@ -257,7 +260,7 @@ int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_bytes user, 
 
 static int get_note(struct job *job, const char *name, struct ph_bytes *out_value)
 {
-    return ph_account_note_get(ph_accounts_db(job->accounts), job->key, name, &job->arena, out_value, job->err);
+    return ph_record_get(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key, ph_bytes_str(name), &job->arena, out_value, job->err);
 }
 
 /* These two plan what is to be recorded, and return the verdict. A recovery code needs no wait, so the owner can always get in. */
@@ -271,7 +274,7 @@ static int judge_recovery_code(struct job *job, struct ph_bytes code, struct use
         return result != PH_OK ? result
                                : ph_fail(job->err, PH_EDENIED, "the code is wrong or was already used");
     }
-    ph_account_note_plan(&job->plan, job->key, note, PH_BYTES(""));
+    plan_note(job, note, PH_BYTES(""));
     plan_use(job, (struct use){.step = use.step});
     return PH_OK;
 }

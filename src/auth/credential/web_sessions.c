@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* A session is an expiring mark in the annotation table, which every store and every keyspace of James already has. */
+/* A session is a mark (account/records.h). */
 #include "auth/credential/web_sessions.h"
 
 #include <sodium.h>
@@ -7,16 +7,11 @@
 #include "auth/auth.h"
 #include "base/utf8.h"
 #include "store/account/user.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 enum { RANDOM_BYTES = 32, TOKEN_BYTES_MAX = 2048 };
 
-static struct ph_uuid id_of(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#web-sessions"), user, PH_BYTES(""));
-}
-
-static struct ph_bytes mark_of(const struct ph_web_session *session, struct ph_arena *arena)
+static struct ph_record_mark mark_of(const struct ph_web_session *session, struct ph_arena *arena)
 {
     crypto_hash_sha256_state state;
     uint8_t hash[crypto_hash_sha256_BYTES];
@@ -25,12 +20,8 @@ static struct ph_bytes mark_of(const struct ph_web_session *session, struct ph_a
     crypto_hash_sha256_update(&state, session->stamp.hash, sizeof session->stamp.hash);
     crypto_hash_sha256_update(&state, session->token.ptr, session->token.len);
     crypto_hash_sha256_final(&state, hash);
-    return ph_bytes_str(ph_arena_printf(arena, "#%s", sodium_bin2hex(text, sizeof text, hash, sizeof hash)));
-}
-
-static int64_t now_ms(const struct ph_clock *clock)
-{
-    return (int64_t)(ph_real_us(clock) / 1000);
+    sodium_bin2hex(text, sizeof text, hash, sizeof hash);
+    return (struct ph_record_mark){PH_RECORD_WEB_SESSIONS, session->user, ph_arena_bytes(arena, ph_bytes_str(text))};
 }
 
 int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_password_stamp *out_stamp,
@@ -82,11 +73,10 @@ static struct ph_bytes make_token(const struct ph_web_session *session, struct p
 int ph_web_session_begin(struct ph_db *db, const struct ph_clock *clock, struct ph_web_session *session,
                          unsigned seconds, struct ph_arena *arena, struct ph_error *err)
 {
-    const struct ph_uuid id = id_of(session->user);
     struct ph_plan plan;
     ph_plan_init(&plan, arena);
     session->token = make_token(session, arena);
-    ph_store_mark_set(db, &plan, &id, mark_of(session, arena), now_ms(clock), seconds);
+    ph_record_mark(db, clock, &plan, mark_of(session, arena), seconds);
     return ph_db_apply(db, &plan, err);
 }
 
@@ -112,18 +102,13 @@ int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct p
     if (session.user.len == 0) {
         return ph_fail(err, PH_EDENIED, "malformed session token");
     }
-    const struct ph_uuid id = id_of(session.user);
-    bool is_set = false;
     int result = ph_password_stamp_get(db, session.user, &session.stamp, err);
     /* An unknown user costs the same two reads, so the response time does not reveal who exists. */
     if (result == PH_OK || result == PH_ENOTFOUND) {
-        result = ph_store_mark_is_set(db, &id, mark_of(&session, arena), now_ms(clock), &is_set, err);
+        result = ph_record_is_marked(db, clock, mark_of(&session, arena), err);
     }
-    if (result != PH_OK) {
-        return result;
-    }
-    if (!is_set) {
-        return ph_fail(err, PH_EDENIED, "the session has ended");
+    if (result != 1) {
+        return result < 0 ? result : ph_fail(err, PH_EDENIED, "the session has ended");
     }
     *out_session = session;
     return PH_OK;
@@ -131,19 +116,12 @@ int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct p
 
 int ph_web_session_end(struct ph_db *db, const struct ph_web_session *session, struct ph_error *err)
 {
-    const struct ph_uuid id = id_of(session->user);
     struct ph_arena arena;
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_store_annotation_remove(&plan, &id, mark_of(session, &arena));
+    ph_record_unmark(&plan, mark_of(session, &arena));
     const int result = ph_db_apply(db, &plan, err);
     ph_arena_fini(&arena);
     return result;
-}
-
-void ph_web_sessions_remove_user(struct ph_bytes user, struct ph_plan *plan)
-{
-    const struct ph_uuid id = id_of(user);
-    ph_store_annotation_remove_all(plan, &id);
 }

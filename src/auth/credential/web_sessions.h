@@ -62,7 +62,5 @@ int ph_web_session_find(struct ph_db *db, const struct ph_clock *clock, struct p
                         struct ph_error *err) PH_MUST_USE;
 int ph_web_session_end(struct ph_db *db, const struct ph_web_session *session,
                        struct ph_error *err) PH_MUST_USE;
-/* Adds the removal of all sessions of USER to PLAN. */
-void ph_web_sessions_remove_user(struct ph_bytes user, struct ph_plan *plan);
 
 #endif

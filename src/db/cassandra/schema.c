@@ -38,6 +38,7 @@ struct part {
 
 static const struct part parts[] = {
 #define TABLE(name, where, options) {TABLE, where, #name, options},
+#define ABOUT(holds, advice)
 #define TYPE(name, where) {TYPE, where, #name, NULL},
 #define PARTITION(name, type) {PARTITION, 0, #name, type},
 #define CLUSTERING(name, type) {CLUSTERING, 0, #name, type},
@@ -49,6 +50,7 @@ static const struct part parts[] = {
 #define FIELD(name, type) {FIELD, 0, #name, type},
 #include "db/cassandra/schema_tables.def"
 #undef TABLE
+#undef ABOUT
 #undef TYPE
 #undef PARTITION
 #undef CLUSTERING

@@ -20,30 +20,33 @@ enum { RANK_DOMAIN = 1000, RANK_BASE_ADDRESS = 2000, RANK_ADDRESS = 2001 };
 
 enum identity { CLIENT, SENDER, AUTHOR };
 
-/* A rule that the message matches, in any scope. */
+/* A pattern that the message matches, and for which any scope has a rule. */
 struct ph_access_match {
-    const struct ph_rule *rule;
+    struct ph_bytes subject;
     enum identity identity;
     size_t rank;
-    bool blocks;
-    bool is_limited; /* PH_SENDER_NOT_SPAM */
     struct ph_access_match *next;
 };
+
+/* The rule of one scope for a match. */
+struct decision {
+    const struct ph_access_match *match; /* NULL: there is none */
+    struct ph_bytes scope;
+    bool blocks;
+    bool is_limited; /* PH_SENDER_NOT_SPAM */
+};
+
+static bool has_rule(const struct ph_delivery *delivery, struct ph_bytes subject, struct ph_bytes value)
+{
+    return ph_account_state_has_subject(ph_accounts_states(delivery->shared->options.accounts), PH_RULE_SENDER, subject, value);
+}
 
 static void add_matches(struct ph_delivery *delivery, struct ph_bytes subject, enum identity identity,
                         size_t rank)
 {
-    struct ph_arena *arena = &delivery->arena;
-    for (const struct ph_rule *rule =
-             ph_rules_of(delivery->shared->options.accounts, PH_RULE_SENDER, subject, arena);
-         rule != NULL; rule = rule->next) {
-        const struct ph_access_match match = {rule,
-                                              identity,
-                                              rank,
-                                              ph_bytes_eq(rule->value, PH_BYTES("block")),
-                                              ph_bytes_eq(rule->value, PH_BYTES(PH_SENDER_NOT_SPAM)),
-                                              delivery->matches};
-        delivery->matches = ph_arena_copy(arena, &match, sizeof match);
+    if (has_rule(delivery, subject, PH_BYTES(""))) {
+        const struct ph_access_match match = {ph_arena_bytes(&delivery->arena, subject), identity, rank, delivery->matches};
+        delivery->matches = ph_arena_copy(&delivery->arena, &match, sizeof match);
     }
 }
 
@@ -122,32 +125,35 @@ static void match_authors(struct ph_delivery *delivery, struct ph_bytes header)
     delivery->verdict.is_author_verified = delivery->verdict.is_author_verified && count == 1;
 }
 
-/* Returns the most specific rule of SCOPE that counts, or NULL. With ONLY_ALLOW, only full allow entries count. */
-static const struct ph_access_match *best_of(const struct ph_delivery *delivery, struct ph_bytes scope,
-                                             bool is_early, bool only_allow)
+/* Returns the most specific rule of SCOPE that counts. With ONLY_ALLOW, only full allow entries count. */
+static struct decision best_of(const struct ph_delivery *delivery, struct ph_bytes scope, bool is_early, bool only_allow)
 {
-    const struct ph_access_match *best = NULL;
+    struct decision best = {0};
+    struct ph_arena arena;
     const bool is_verified[] = {[CLIENT] = true,
                                 [SENDER] = is_early || delivery->verdict.is_sender_verified,
                                 [AUTHOR] = delivery->verdict.is_author_verified};
+    ph_arena_init(&arena, 0);
     for (const struct ph_access_match *match = delivery->matches; match != NULL; match = match->next) {
-        if (ph_bytes_eq(match->rule->key, scope) && (match->blocks || is_verified[match->identity]) &&
-            !(only_allow && (match->blocks || match->is_limited)) &&
-            (best == NULL || match->rank > best->rank || (match->rank == best->rank && match->blocks))) {
-            best = match;
+        const struct ph_bytes value = ph_rule_get(delivery->shared->options.accounts, PH_RULE_SENDER, match->subject, scope, &arena);
+        const struct decision one = {match, scope, ph_bytes_eq(value, PH_BYTES("block")), ph_bytes_eq(value, PH_BYTES(PH_SENDER_NOT_SPAM))};
+        if (value.len > 0 && (one.blocks || is_verified[match->identity]) && !(only_allow && (one.blocks || one.is_limited)) &&
+            (best.match == NULL || match->rank > best.match->rank || (match->rank == best.match->rank && one.blocks))) {
+            best = one;
         }
     }
+    ph_arena_fini(&arena);
     return best;
 }
 
-/* Returns the rule that decides for USER or ADDRESS, or NULL. IS_EARLY: the sender may yet be verified. */
-static const struct ph_access_match *decide(struct ph_delivery *delivery, struct ph_bytes user,
+/* Returns the rule that decides for USER or ADDRESS. IS_EARLY: the sender may yet be verified. */
+static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user,
                                             struct ph_bytes address, bool is_early)
 {
-    const struct ph_access_match *best = NULL;
-    const struct ph_access_match *limited = NULL;
+    struct decision best = {0};
+    struct decision limited = {0};
     if (delivery->matches == NULL) {
-        return NULL;
+        return best;
     }
     const struct ph_deliveries_options *options = &delivery->shared->options;
     /* A user whose address has a route is nobody's target, but has rules. */
@@ -156,14 +162,14 @@ static const struct ph_access_match *decide(struct ph_delivery *delivery, struct
     const struct ph_scope scope = ph_scope_of(options->accounts, user, address, &delivery->lookup);
     const struct ph_bytes terms[] = {scope.terms[PH_SCOPE_USER], ph_term_domain(address),
                                      scope.terms[PH_SCOPE_DOMAIN], scope.terms[PH_SCOPE_SITE]};
-    for (size_t level = 0; level < sizeof terms / sizeof terms[0] && best == NULL; level++) {
+    for (size_t level = 0; level < sizeof terms / sizeof terms[0] && best.match == NULL; level++) {
         best = best_of(delivery, terms[level], is_early, false);
-        if (best != NULL && best->is_limited) {
+        if (best.is_limited) {
             limited = best;
             best = best_of(delivery, terms[level], is_early, true);
         }
     }
-    return best != NULL ? best : limited;
+    return best.match != NULL ? best : limited;
 }
 
 /* Returns the description of the rule that blocks the message for USER or ADDRESS, in the lookup arena, or NULL. */
@@ -171,12 +177,12 @@ static const char *find_block(struct ph_delivery *delivery, struct ph_bytes user
                               bool is_early)
 {
     struct ph_arena *arena = &delivery->lookup;
-    const struct ph_access_match *match = decide(delivery, user, address, is_early);
-    if (match == NULL || !match->blocks) {
+    const struct decision rule = decide(delivery, user, address, is_early);
+    if (!rule.blocks) {
         return NULL;
     }
-    const struct ph_bytes scope = ph_term_name(delivery->shared->options.accounts, match->rule->key, arena);
-    return ph_arena_printf(arena, "%s is blocked for %s", ph_arena_strdup(arena, match->rule->subject),
+    const struct ph_bytes scope = ph_term_name(delivery->shared->options.accounts, rule.scope, arena);
+    return ph_arena_printf(arena, "%s is blocked for %s", ph_arena_strdup(arena, rule.match->subject),
                            ph_bytes_eq(scope, PH_BYTES(PH_RULE_SITE)) ? "the site"
                                                                       : ph_arena_strdup(arena, scope));
 }
@@ -200,9 +206,10 @@ bool ph_access_is_blocked(void *ctx, struct ph_bytes user)
     return delivery->has_all_matches && find_block(delivery, user, PH_BYTES(""), false) != NULL;
 }
 
-static bool has_block(const struct ph_access_match *match)
+static bool has_block(const struct ph_delivery *delivery)
 {
-    while (match != NULL && !match->blocks) {
+    const struct ph_access_match *match = delivery->matches;
+    while (match != NULL && !has_rule(delivery, match->subject, PH_BYTES("block"))) {
         match = match->next;
     }
     return match != NULL;
@@ -217,7 +224,7 @@ int ph_access_apply(struct ph_delivery *delivery)
     }
     match_authors(delivery, delivery->header);
     delivery->has_all_matches = true;
-    if (!has_block(delivery->matches)) {
+    if (!has_block(delivery)) {
         return PH_OK;
     }
     for (unsigned i = 0; result == PH_OK && i < delivery->recipient_count; i++) {
@@ -251,8 +258,8 @@ int ph_access_apply(struct ph_delivery *delivery)
 
 static bool is_allowed(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
 {
-    const struct ph_access_match *match = decide(delivery, user, address, false);
-    return match != NULL && !match->blocks && !match->is_limited;
+    const struct decision rule = decide(delivery, user, address, false);
+    return rule.match != NULL && !rule.blocks && !rule.is_limited;
 }
 
 bool ph_access_is_spam(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address)
@@ -265,8 +272,8 @@ bool ph_access_is_junk(struct ph_delivery *delivery, struct ph_bytes user)
     if (!delivery->verdict.spam.is_spam) {
         return false;
     }
-    const struct ph_access_match *match = decide(delivery, user, user, false);
-    return match == NULL || match->blocks;
+    const struct decision rule = decide(delivery, user, user, false);
+    return rule.match == NULL || rule.blocks;
 }
 
 bool ph_delivery_is_allowed(struct ph_delivery *delivery, unsigned first)

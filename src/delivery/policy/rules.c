@@ -43,6 +43,13 @@ struct ph_rule *ph_rules_of(struct ph_accounts *accounts, enum ph_account_state 
     return listing.first;
 }
 
+struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes key, struct ph_arena *arena)
+{
+    struct listing listing = {.arena = arena};
+    ph_account_state_each_with_key(ph_accounts_states(accounts), kind, key, add_rule, &listing);
+    return listing.first;
+}
+
 struct ph_bytes ph_rule_get(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
                             struct ph_bytes key, struct ph_arena *arena)
 {
@@ -63,6 +70,15 @@ int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const 
                                             join(rule->subject, '\t', rule->key, &arena), rule->value, err);
     ph_arena_fini(&arena);
     return result;
+}
+
+struct ph_bytes ph_rule_owner(enum ph_account_state kind, const struct ph_rule *rule)
+{
+    const enum ph_record_owner owner = ph_record_kind((int)kind)->owner;
+    if (owner == PH_OWNER_SITE) {
+        return PH_BYTES(PH_RULE_SITE);
+    }
+    return owner == PH_OWNER_RULE_KEY ? rule->key : rule->subject;
 }
 
 /* ---- Terms ---- */

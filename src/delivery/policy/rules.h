@@ -43,12 +43,15 @@ bool ph_rules_exist(struct ph_accounts *accounts, enum ph_account_state kind);
 /* Lists the rules of SUBJECT, or all rules of KIND if it is empty, in no order. */
 struct ph_rule *ph_rules_of(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
                             struct ph_arena *arena);
+struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes key, struct ph_arena *arena);
 /* Returns the value, which is empty if there is no such rule. */
 struct ph_bytes ph_rule_get(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
                             struct ph_bytes key, struct ph_arena *arena);
 /* Stores RULE. An empty value removes it. */
 int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                 struct ph_error *err) PH_MUST_USE;
+/* Returns the ACCOUNT, ADDRESS, DOMAIN or PH_RULE_SITE that owns RULE, as account/records.def says. */
+struct ph_bytes ph_rule_owner(enum ph_account_state kind, const struct ph_rule *rule);
 
 struct ph_bytes ph_term_account(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena);
 /* Returns the DOMAIN of ADDRESS, or nothing if it has none. */

@@ -18,7 +18,7 @@
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/move-private.h"
 #include "store/account/created.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 #define MARKER "/default/"
 
@@ -174,7 +174,7 @@ struct account {
     uint32_t uid_validity; /* of new mailboxes in a cluster */
 };
 
-static int take_entry(const struct ph_annotation *entry, void *ctx)
+static int take_entry(const struct ph_record_entry *entry, void *ctx)
 {
     struct account *account = ctx;
     size_t index = index_of_marker(account->defaults, entry->key);
@@ -232,11 +232,10 @@ int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_bytes user
     if (index == count) {
         return PH_OK;
     }
-    const struct ph_uuid id = ph_uses_id(user);
     struct account account = {
         .defaults = mailboxes->defaults, .user = user, .is_applied = ph_zalloc(count * sizeof(bool))};
     ph_arena_init(&account.arena, 0);
-    int result = ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_entry, &account, err);
+    int result = ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_entry, &account, err);
     result =
         result == PH_OK ? ph_store_mailbox_list(mailboxes->db, user, take_mailbox, &account, err) : result;
     *out_will_create = result == PH_OK && !account.is_applied[index] &&
@@ -255,11 +254,10 @@ int ph_defaults_find_pending(struct ph_mailboxes *mailboxes, struct ph_bytes use
         *out_mailbox = mailboxes->defaults->items[i];
         if ((name.len == 0 || ph_bytes_eq(out_mailbox->name, name)) &&
             (use == 0 || out_mailbox->use == use)) {
-            const struct ph_uuid id = ph_uses_id(user);
             struct account account = {.defaults = mailboxes->defaults,
                                       .is_applied = ph_zalloc(count * sizeof(bool))};
             const int result =
-                ph_store_annotation_list(mailboxes->db, &id, PH_BYTES(MARKER), take_entry, &account, err);
+                ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES(MARKER), take_entry, &account, err);
             const bool is_applied = account.is_applied[i];
             free(account.is_applied);
             return result == PH_OK && is_applied ? PH_ENOTFOUND : result;
@@ -343,14 +341,13 @@ static int apply_one(struct account *account, const struct ph_default_mailbox *w
 
 static void add_markers(struct account *account)
 {
-    const struct ph_uuid id = ph_uses_id(account->user);
     for (size_t i = 0; i < account->defaults->count; i++) {
         if (!account->is_applied[i]) {
             struct ph_bytes name = account->defaults->items[i].name;
             char *key =
                 ph_arena_printf(&account->arena, MARKER "%.*s", (int)name.len, (const char *)name.ptr);
-            ph_store_annotation_put(&account->plan, &id,
-                                    &(struct ph_annotation){ph_bytes_str(key), PH_BYTES("1")});
+            ph_record_put(&account->plan, PH_RECORD_USES, account->user,
+                                    ph_bytes_str(key), PH_BYTES("1"));
         }
     }
 }
@@ -396,11 +393,10 @@ static int apply_missing(struct account *account, struct ph_error *err)
 static int attempt(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_error *err)
 {
     const size_t count = mailboxes->defaults->count;
-    const struct ph_uuid id = ph_uses_id(user);
     struct account account = {.mailboxes = mailboxes, .defaults = mailboxes->defaults, .user = user};
     ph_arena_init(&account.arena, 0);
     account.is_applied = ph_zalloc(count * sizeof *account.is_applied);
-    int result = ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_entry, &account, err);
+    int result = ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_entry, &account, err);
     if (result == PH_OK && account.applied_count < count) {
         result = apply_missing(&account, err);
     }

@@ -47,7 +47,7 @@ int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_bytes user
                             bool *out_will_create, struct ph_error *err) PH_MUST_USE;
 
 /* For callers that read the user's special uses anyway: ph_defaults_apply has work to do if fewer than ph_defaults_count
- * of the entries under ph_uses_id satisfy ph_defaults_is_marker. */
+ * of the entries of PH_RECORD_USES satisfy ph_defaults_is_marker. */
 size_t ph_defaults_count(const struct ph_mailboxes *mailboxes);
 bool ph_defaults_is_marker(const struct ph_mailboxes *mailboxes, struct ph_bytes key);
 

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The records are annotations under an id of the user. The key is the time of deletion and the mailbox id; the value is that id. */
+/* The key of a record is the time of deletion and the mailbox id; the value is that id. */
 #include "mailbox/tree/deleted_logs.h"
 
 #include "base/array.h"
 #include "mailbox/hidden.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
-#include "store/mailbox/annotation.h"
 #include "store/mailbox/expunged.h"
+#include "account/records.h"
 
 enum { SECONDS_DIGITS = 12, DAY_SECONDS = 86400 };
 
@@ -26,21 +26,14 @@ static bool keeps_logs(const struct ph_mailboxes *mailboxes)
     return mailboxes->caps.has_expunge_log && !mailboxes->caps.expunge_log_expires;
 }
 
-static struct ph_uuid records_of(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#deleted-logs"), user, PH_BYTES(""));
-}
-
-static struct ph_annotation annotation_of(const struct record *record, struct ph_arena *arena)
+static struct ph_bytes key_of(const struct record *record, struct ph_arena *arena)
 {
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&record->mailbox, id);
-    const struct ph_bytes key = ph_bytes_str(
-        ph_arena_printf(arena, "%0*llu%s", SECONDS_DIGITS, (unsigned long long)record->seconds, id));
-    return (struct ph_annotation){key, ph_bytes_from(key, SECONDS_DIGITS)};
+    return ph_bytes_str(ph_arena_printf(arena, "%0*llu%s", SECONDS_DIGITS, (unsigned long long)record->seconds, id));
 }
 
-static int take_record(const struct ph_annotation *annotation, void *ctx)
+static int take_record(const struct ph_record_entry *annotation, void *ctx)
 {
     struct records *records = ctx;
     struct record record;
@@ -58,8 +51,7 @@ static int take_record(const struct ph_annotation *annotation, void *ctx)
 static int read_records(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct records *records,
                         struct ph_error *err)
 {
-    const struct ph_uuid id = records_of(user);
-    const int result = keeps_logs(mailboxes) ? ph_store_annotation_list(mailboxes->db, &id, PH_BYTES(""),
+    const int result = keeps_logs(mailboxes) ? ph_records_list(mailboxes->db, PH_RECORD_DELETED_LOGS, user, PH_BYTES(""),
                                                                         take_record, records, err)
                                              : PH_OK;
     return result < 0 ? result : PH_OK;
@@ -81,11 +73,10 @@ static int remove_log(struct ph_mailboxes *mailboxes, const struct ph_uuid *mail
 static int remove_before(struct ph_mailboxes *mailboxes, struct ph_bytes user, uint64_t seconds,
                          struct ph_plan *plan, struct ph_error *err)
 {
-    const struct ph_uuid id = records_of(user);
     struct records records = {.before_seconds = seconds};
     int result = read_records(mailboxes, user, &records, err);
     for (size_t i = 0; result == PH_OK && i < records.list.count; i++) {
-        ph_store_annotation_remove(plan, &id, annotation_of(&records.list.items[i], plan->arena).key);
+        ph_record_remove(plan, PH_RECORD_DELETED_LOGS, user, key_of(&records.list.items[i], plan->arena));
         result = remove_log(mailboxes, &records.list.items[i].mailbox, plan, err);
     }
     ph_array_fini(&records.list);
@@ -105,9 +96,8 @@ int ph_deleted_logs_add(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
     }
     const uint64_t kept_seconds = (uint64_t)PH_EXPUNGED_DAYS * DAY_SECONDS;
     const struct record record = {ph_real_us(mailboxes->clock) / 1000000, row->id};
-    const struct ph_annotation annotation = annotation_of(&record, plan->arena);
-    const struct ph_uuid id = records_of(row->user);
-    ph_store_annotation_put(plan, &id, &annotation);
+    const struct ph_bytes key = key_of(&record, plan->arena);
+    ph_record_put(plan, PH_RECORD_DELETED_LOGS, row->user, key, ph_bytes_from(key, SECONDS_DIGITS));
     return remove_before(mailboxes, row->user,
                          record.seconds > kept_seconds ? record.seconds - kept_seconds : 0, plan, err);
 }
@@ -116,8 +106,7 @@ int ph_deleted_logs_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes 
                                 struct ph_error *err)
 {
     if (!keeps_logs(mailboxes)) {
-        const struct ph_uuid id = records_of(user);
-        ph_store_annotation_remove_all(plan, &id); /* `store migrate` may have copied them */
+        ph_records_remove(plan, PH_RECORD_DELETED_LOGS, user); /* `store migrate` may have copied them */
     }
     return remove_before(mailboxes, user, UINT64_MAX, plan, err);
 }

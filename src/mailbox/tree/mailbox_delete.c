@@ -31,10 +31,10 @@
 #include "store/cluster/catch_up.h"
 #include "store/cluster/pop3_floor.h"
 #include "store/mailbox/acl.h"
-#include "store/mailbox/annotation.h"
 #include "store/mailbox/status.h"
 #include "store/mailbox/subscription.h"
 #include "store/message/id.h"
+#include "account/records.h"
 
 enum { REMOVE_TRIES_MAX = 16 };
 
@@ -95,7 +95,7 @@ int ph_mailbox_remove_rows(struct ph_mailboxes *mailboxes, const struct ph_mailb
     ph_store_message_id_remove_mailbox(plan, &row->id);
     ph_store_status_remove(plan, &row->id);
     ph_derived_remove_mailbox(mailboxes, &row->id, plan);
-    ph_store_annotation_remove_all(plan, &row->id);
+    ph_metadata_forget_mailbox(&row->id, plan);
     ph_store_acl_remove_mailbox(plan, &row->id);
     ph_retired_ids_add(mailboxes, row, plan);
     remove_name(plan, row);
@@ -275,9 +275,9 @@ int ph_mailbox_delete_all(struct ph_mailboxes *mailboxes, const struct ph_access
     if (result == PH_OK) {
         struct ph_plan plan;
         ph_plan_init(&plan, &arena);
-        ph_store_annotation_remove_all(&plan, &inbox.id);
-        ph_uses_forget_user(user, &plan);
-        ph_retired_ids_forget_user(user, &plan);
+        ph_metadata_forget_mailbox(&inbox.id, &plan);
+        ph_records_remove(&plan, PH_RECORD_USES, user);
+        ph_records_remove(&plan, PH_RECORD_RETIRED_IDS, user);
         ph_counts_forget_user(mailboxes, user, &plan);
         ph_change_log_remove(mailboxes, user, &plan);
         result = ph_deleted_logs_forget_user(mailboxes, user, &plan, err);

@@ -16,6 +16,8 @@
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/move-private.h"
 #include "store/mailbox/annotation.h"
+#include "account/records.h"
+#include "account/record_rows.h"
 
 static const struct ph_bytes private_scope = {(const uint8_t *)"/private", 8};
 static const struct ph_bytes shared_scope = {(const uint8_t *)"/shared", 7};
@@ -28,24 +30,19 @@ struct place {
     bool exists;
 };
 
-static struct ph_uuid id_of_user(struct ph_bytes user, const char *what)
-{
-    return ph_uuid_from_name(PH_BYTES("#metadata"), user, ph_bytes_str(what));
-}
-
 static struct place find_place(struct ph_mailboxes *mailboxes, const struct ph_access *access,
                                const struct ph_mailbox *mailbox, bool is_private, struct ph_arena *arena)
 {
     struct place place = {.exists = true};
     if (mailbox == NULL) {
-        place.id = id_of_user(access->user, "server");
+        place.id = ph_record_rows_id(PH_RECORD_METADATA, access->user);
         place.exists = is_private;
         return place;
     }
     place.id = mailbox->id;
     if (is_private && !ph_bytes_eq(access->user, mailbox->user)) {
         char text[PH_UUID_TEXT_LEN + 1];
-        struct ph_uuid reader = id_of_user(access->user, "mailbox");
+        struct ph_uuid reader = ph_record_reader_id(access->user);
         ph_uuid_format(&reader, text);
         place.before = ph_bytes_str(ph_arena_printf(arena, "/of/%s", text));
         place.exists = !mailboxes->caps.private_metadata_is_owner_only;
@@ -433,10 +430,9 @@ int ph_metadata_copy(struct ph_mailboxes *mailboxes, const struct ph_uuid *from,
     return result;
 }
 
-void ph_metadata_forget_user(struct ph_bytes user, struct ph_plan *plan)
+void ph_metadata_forget_mailbox(const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
-    struct ph_uuid id = id_of_user(user, "server");
-    ph_store_annotation_remove_all(plan, &id);
+    ph_store_annotation_remove_all(plan, mailbox);
 }
 
 /* ---- Renaming a user ---- */
@@ -468,11 +464,11 @@ int ph_metadata_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, 
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     int result =
-        ph_annotations_move_all(mailboxes, id_of_user(from, "server"), id_of_user(to, "server"), err);
+        ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err);
     result =
         result == PH_OK ? ph_mailbox_list_maybe_shared(mailboxes, from, add_shared_id, &ids, err) : result;
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
-        result = ph_annotations_move(mailboxes, private_range(mailboxes, from, &ids.list.items[i], &arena),
+        result = ph_store_annotation_move(mailboxes->db, mailboxes->clock, private_range(mailboxes, from, &ids.list.items[i], &arena),
                                      private_range(mailboxes, to, &ids.list.items[i], &arena), err);
     }
     ph_array_fini(&ids.list);

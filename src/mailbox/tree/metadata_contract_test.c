@@ -17,6 +17,7 @@
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/move.h"
+#include "account/records.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"
@@ -284,7 +285,7 @@ static void test_of_the_server(void **state)
         ph_mailbox_delete_all(f->mail.mailboxes, &ph_test_mail_administrator, f->alice.user, &f->err), PH_OK);
     struct ph_plan plan;
     ph_plan_init(&plan, &f->mail.arena);
-    ph_metadata_forget_user(f->alice.user, &plan);
+    ph_records_remove(&plan, PH_RECORD_METADATA, f->alice.user);
     assert_int_equal(ph_db_apply(ph_mailboxes_db(f->mail.mailboxes), &plan, &f->err), PH_OK);
     assert_string_equal(get(f, NULL, "/private/vendor/x/y"), "/private/vendor/x/y=NIL ");
     assert_string_equal(get(f, "INBOX", "/private/vendor/x/y"), "/private/vendor/x/y=NIL ");

@@ -4,7 +4,7 @@
 
 #include "mailbox/mailbox-private.h"
 #include "mailbox/tree/uses.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 static struct ph_bytes key_of(enum ph_note_kind kind, const struct ph_uuid *mailbox, struct ph_arena *arena)
 {
@@ -15,9 +15,8 @@ static struct ph_bytes key_of(enum ph_note_kind kind, const struct ph_uuid *mail
 
 void ph_note_put(struct ph_bytes user, const struct ph_note *note, struct ph_plan *plan)
 {
-    const struct ph_uuid id = ph_uses_id(user);
-    const struct ph_annotation entry = {key_of(note->kind, &note->mailbox, plan->arena), note->value};
-    ph_store_annotation_put(plan, &id, &entry);
+    const struct ph_record_entry entry = {key_of(note->kind, &note->mailbox, plan->arena), note->value};
+    ph_record_put(plan, PH_RECORD_USES, user, entry.key, entry.value);
 }
 
 void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *mailbox,
@@ -30,9 +29,8 @@ void ph_note_moved(struct ph_mailboxes *mailboxes, struct ph_bytes user, const s
 
 void ph_notes_remove(struct ph_bytes user, const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
-    const struct ph_uuid id = ph_uses_id(user);
-    ph_store_annotation_remove(plan, &id, key_of(PH_NOTE_HORIZON, mailbox, plan->arena));
-    ph_store_annotation_remove(plan, &id, key_of(PH_NOTE_MOVED, mailbox, plan->arena));
+    ph_record_remove(plan, PH_RECORD_USES, user, key_of(PH_NOTE_HORIZON, mailbox, plan->arena));
+    ph_record_remove(plan, PH_RECORD_USES, user, key_of(PH_NOTE_MOVED, mailbox, plan->arena));
 }
 
 struct listing {
@@ -40,7 +38,7 @@ struct listing {
     void *ctx;
 };
 
-static int take(const struct ph_annotation *entry, void *ctx)
+static int take(const struct ph_record_entry *entry, void *ctx)
 {
     const struct listing *listing = ctx;
     struct ph_note note = {.value = entry->value};
@@ -54,7 +52,6 @@ static int take(const struct ph_annotation *entry, void *ctx)
 int ph_notes_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                   void (*each)(const struct ph_note *note, void *ctx), void *ctx, struct ph_error *err)
 {
-    const struct ph_uuid id = ph_uses_id(user);
     struct listing listing = {each, ctx};
-    return ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("!"), take, &listing, err);
+    return ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("!"), take, &listing, err);
 }

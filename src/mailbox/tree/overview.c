@@ -8,7 +8,7 @@
 #include "mailbox/name.h"
 #include "mailbox/tree/defaults.h"
 #include "mailbox/tree/subscriptions.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 enum { USES, MAILBOXES, SUBSCRIPTIONS, READS };
 
@@ -26,7 +26,7 @@ struct reading {
     bool needs_defaults;
 };
 
-static int take_use(const struct ph_annotation *entry, void *ctx)
+static int take_use(const struct ph_record_entry *entry, void *ctx)
 {
     struct reading *reading = ctx;
     struct ph_uuid mailbox;
@@ -86,7 +86,7 @@ static int take(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *
     }
     switch (index) {
     case USES:
-        result = ph_store_annotation_take(rows, PH_BYTES("/"), take_use, reading, err);
+        result = ph_records_take(rows, PH_BYTES("/"), take_use, reading, err);
         reading->needs_defaults = reading->markers_missing > 0;
         return result;
     case MAILBOXES: return ph_store_mailbox_list_take(rows, reading->user, take_mailbox, reading, err);
@@ -107,11 +107,8 @@ static int read_once(struct ph_mailboxes *mailboxes, const struct ph_access *acc
                               .user = access->user,
                               .mailboxes = mailboxes,
                               .markers_missing = defaults};
-    struct ph_uuid uses = ph_uses_id(access->user);
-    const struct ph_value of_uses[] = {ph_uuid_value(&uses), ph_text(PH_BYTES("/"))};
     const struct ph_value of_user[] = {ph_text(access->user)};
     struct ph_db_read reads[READS + PH_SHARES_READS] = {
-        [USES] = {PH_STMT_ANNOTATION_LIST, 2, of_uses},
         [MAILBOXES] = {reader->is_for_write ? PH_STMT_MAILBOX_PATH_LIST : PH_STMT_MAILBOX_PATH_VIEW, 1,
                        of_user},
         [SUBSCRIPTIONS] = {PH_STMT_SUBSCRIPTION_LIST, 1, of_user},
@@ -121,6 +118,7 @@ static int read_once(struct ph_mailboxes *mailboxes, const struct ph_access *acc
         return ph_fail(err, PH_EINVALID, "a mailbox must have an owner");
     }
     ph_arena_init(&reading.names, 0);
+    reads[USES] = ph_records_read(PH_RECORD_USES, access->user, PH_BYTES("/"), &reading.names);
     reading.shares = ph_shares_begin(mailboxes, access->user, reads + READS);
     int result =
         ph_db_query_each(mailboxes->db, reads, READS + (reading.shares == NULL ? 0 : PH_SHARES_READS), NULL,

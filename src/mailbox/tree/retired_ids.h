@@ -4,7 +4,7 @@
  *
  * A new mailbox's id is a hash of its name, so that nodes that create it concurrently agree without a conditional write. Deleting a
  * mailbox records a successor for its id and for the hash of its name. Every node reads the same successor, so they still agree.
- * The records are annotations under an id of the user, and are removed with the user.
+ * The records are of the kind PH_RECORD_RETIRED_IDS, and are removed with the user.
  */
 #ifndef PH_MAILBOX_RETIRED_IDS_H
 #define PH_MAILBOX_RETIRED_IDS_H
@@ -17,6 +17,5 @@ void ph_retired_ids_add(struct ph_mailboxes *mailboxes, const struct ph_mailbox_
 /* If the id of ROW is retired, replace it with its successor and return 1; otherwise return 0. Negative: failed. */
 int ph_retired_ids_follow(struct ph_mailboxes *mailboxes, struct ph_mailbox_row *row,
                           struct ph_error *err) PH_MUST_USE;
-void ph_retired_ids_forget_user(struct ph_bytes user, struct ph_plan *plan);
 
 #endif

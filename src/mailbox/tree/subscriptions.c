@@ -11,8 +11,8 @@
 #include "mailbox/news.h"
 #include "mailbox/tree/james_names.h"
 #include "mailbox/tree/uses.h"
-#include "store/mailbox/annotation.h"
 #include "store/mailbox/subscription.h"
+#include "account/records.h"
 
 /* Followed by the id of a mailbox of a shared mailbox. It is stored with the user's special uses, and so follows the account. */
 #define UNSUBSCRIBED "/unsubscribed/"
@@ -56,14 +56,13 @@ static int set_automatic(struct ph_mailboxes *mailboxes, struct ph_plan *plan, s
     const struct ph_share *share = ph_shares_find_name(shares, owner, name);
     const bool is_listed = share != NULL && (share->rights & PH_RIGHT_LOOKUP) != 0;
     if (is_listed) {
-        const struct ph_uuid id = ph_uses_id(user);
         char text[PH_UUID_TEXT_LEN + 1];
         ph_uuid_format(&share->mailbox.id, text);
         const struct ph_bytes key = ph_bytes_str(ph_arena_printf(plan->arena, UNSUBSCRIBED "%s", text));
         if (is_subscribed) {
-            ph_store_annotation_remove(plan, &id, key);
+            ph_record_remove(plan, PH_RECORD_USES, user, key);
         } else {
-            ph_store_annotation_put(plan, &id, &(struct ph_annotation){key, PH_BYTES("1")});
+            ph_record_put(plan, PH_RECORD_USES, user, key, PH_BYTES("1"));
         }
     }
     ph_shares_unref(&shares);
@@ -136,7 +135,7 @@ struct automatic {
     PH_ARRAY(struct ph_uuid) unsubscribed;
 };
 
-static int add_unsubscribed(const struct ph_annotation *entry, void *ctx)
+static int add_unsubscribed(const struct ph_record_entry *entry, void *ctx)
 {
     struct automatic *automatic = ctx;
     struct ph_uuid id;
@@ -154,9 +153,8 @@ static int list_automatic(const struct ph_mailbox *mailbox, void *ctx)
         return PH_OK;
     }
     if (!automatic->has_read) {
-        const struct ph_uuid id = ph_uses_id(automatic->reader->user);
         automatic->has_read = true;
-        result = ph_store_annotation_list(automatic->mailboxes->db, &id, PH_BYTES(UNSUBSCRIBED),
+        result = ph_records_list(automatic->mailboxes->db, PH_RECORD_USES, automatic->reader->user, PH_BYTES(UNSUBSCRIBED),
                                           add_unsubscribed, automatic, automatic->err);
     }
     for (size_t i = 0; i < automatic->unsubscribed.count; i++) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * A user's uses are entries of the table annotation under an id that is made of his name: the use -> the mailbox's id, or nothing where
+ * A user's uses are records of the kind PH_RECORD_USES: the use -> the mailbox's id, or nothing where
  * nobody is to have it. So no use can be two mailboxes', whoever writes at the same time, and LIST reads one partition for all of them.
  */
 #include "mailbox/tree/uses.h"
@@ -8,7 +8,7 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/notes.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 static const struct {
     const char *name;
@@ -69,12 +69,7 @@ bool ph_uses_are_possible(unsigned uses)
 
 /* ---- Reading ---- */
 
-struct ph_uuid ph_uses_id(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#uses"), user, PH_BYTES(""));
-}
-
-void ph_uses_take(const struct ph_annotation *entry, struct ph_uses *uses)
+void ph_uses_take(const struct ph_record_entry *entry, struct ph_uses *uses)
 {
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
         if (ph_bytes_eq(entry->key, ph_bytes_str(uses_known[i].key))) {
@@ -86,7 +81,7 @@ void ph_uses_take(const struct ph_annotation *entry, struct ph_uses *uses)
     }
 }
 
-static int take_given(const struct ph_annotation *entry, void *ctx)
+static int take_given(const struct ph_record_entry *entry, void *ctx)
 {
     ph_uses_take(entry, ctx);
     return 0;
@@ -95,9 +90,8 @@ static int take_given(const struct ph_annotation *entry, void *ctx)
 static int read_given(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_uses *out_uses,
                       struct ph_error *err)
 {
-    struct ph_uuid id = ph_uses_id(user);
     *out_uses = (struct ph_uses){0};
-    return ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_given, out_uses, err);
+    return ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_given, out_uses, err);
 }
 
 int ph_uses_read(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_uses *out_uses,
@@ -226,7 +220,6 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     }
     ph_uses_see(&before, mailbox);
     unsigned had = ph_uses_with_roles(&before, &mailbox->id);
-    struct ph_uuid id = ph_uses_id(mailbox->user);
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&mailbox->id, text);
     if (uses != had) {
@@ -236,11 +229,11 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
         bool is_to_have = (uses & uses_known[i].use) != 0;
         if (is_to_have || (had & uses_known[i].use) != 0) {
-            const struct ph_annotation given = {
+            const struct ph_record_entry given = {
                 .key = ph_bytes_str(uses_known[i].key),
                 .value = is_to_have ? ph_bytes_str(text) : PH_BYTES(""),
             };
-            ph_store_annotation_put(plan, &id, &given);
+            ph_record_put(plan, PH_RECORD_USES, mailbox->user, given.key, given.value);
         }
     }
     return PH_OK;
@@ -248,13 +241,12 @@ int ph_uses_set(struct ph_mailboxes *mailboxes, const struct ph_access *access,
 
 void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan)
 {
-    struct ph_uuid id = ph_uses_id(user);
     char text[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(mailbox, text);
     for (unsigned i = 0; i < PH_USE_COUNT; i++) {
         if (uses_known[i].use == use) {
-            const struct ph_annotation given = {ph_bytes_str(uses_known[i].key), ph_bytes_str(text)};
-            ph_store_annotation_put(plan, &id, &given);
+            const struct ph_record_entry given = {ph_bytes_str(uses_known[i].key), ph_bytes_str(text)};
+            ph_record_put(plan, PH_RECORD_USES, user, given.key, given.value);
         }
     }
 }
@@ -334,7 +326,7 @@ static struct ph_bytes key_of_order(const struct ph_uuid *mailbox, struct ph_are
     return ph_bytes_str(ph_arena_printf(arena, "%s%s", ORDER, id));
 }
 
-bool ph_uses_take_order(const struct ph_annotation *entry, struct ph_uuid *out_mailbox, uint32_t *out_order)
+bool ph_uses_take_order(const struct ph_record_entry *entry, struct ph_uuid *out_mailbox, uint32_t *out_order)
 {
     uint64_t order;
     if (!ph_bytes_starts(entry->key, ph_bytes_str(ORDER)) ||
@@ -351,16 +343,15 @@ int ph_uses_set_order(struct ph_mailboxes *mailboxes, const struct ph_access *ac
 {
     struct ph_arena arena;
     struct ph_plan plan;
-    struct ph_uuid id = ph_uses_id(mailbox->user);
     int result = ph_rights_check_owner(access, mailbox->user, err);
     if (result != PH_OK) {
         return result;
     }
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    const struct ph_annotation entry = {key_of_order(&mailbox->id, &arena),
+    const struct ph_record_entry entry = {key_of_order(&mailbox->id, &arena),
                                         ph_bytes_str(ph_arena_printf(&arena, "%u", order))};
-    ph_store_annotation_put(&plan, &id, &entry);
+    ph_record_put(&plan, PH_RECORD_USES, mailbox->user, entry.key, entry.value);
     result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
@@ -384,7 +375,6 @@ int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailb
 {
     static const struct ph_uuid nobody = {{0}};
     struct ph_uses uses;
-    struct ph_uuid id = ph_uses_id(row->user);
     int result = read_given(mailboxes, row->user, &uses, err);
     struct change change = {&row->id, uses, uses};
     bool frees_a_use = has_precedence(row->name);
@@ -392,7 +382,7 @@ int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailb
         bool was_its = ph_uuid_eq(&uses.given[i].id, &row->id);
         bool was_nobodys = ph_uuid_eq(&uses.given[i].id, &nobody) && is_by_name(row->name, uses_known[i].use);
         if (uses.given[i].is_given && (was_its || was_nobodys)) {
-            ph_store_annotation_remove(plan, &id, ph_bytes_str(uses_known[i].key));
+            ph_record_remove(plan, PH_RECORD_USES, row->user, ph_bytes_str(uses_known[i].key));
             change.after.given[i].is_given = false;
             frees_a_use = true;
         }
@@ -400,13 +390,7 @@ int ph_uses_forget_mailbox(struct ph_mailboxes *mailboxes, const struct ph_mailb
     if (result == PH_OK && frees_a_use) {
         result = note_others(mailboxes, row->user, &change, row->name, PH_BYTES(""), plan, err);
     }
-    ph_store_annotation_remove(plan, &id, key_of_order(&row->id, plan->arena));
+    ph_record_remove(plan, PH_RECORD_USES, row->user, key_of_order(&row->id, plan->arena));
     ph_notes_remove(row->user, &row->id, plan);
     return result;
-}
-
-void ph_uses_forget_user(struct ph_bytes user, struct ph_plan *plan)
-{
-    struct ph_uuid id = ph_uses_id(user);
-    ph_store_annotation_remove_all(plan, &id);
 }

@@ -78,13 +78,12 @@ int ph_uses_set_order(struct ph_mailboxes *mailboxes, const struct ph_access *ac
 
 /* ---- For mailbox/tree/overview.h and defaults.h: the entries of the store ---- */
 
-struct ph_annotation;
-struct ph_uuid ph_uses_id(struct ph_bytes user);
-void ph_uses_take(const struct ph_annotation *entry, struct ph_uses *uses);
+struct ph_record_entry;
+void ph_uses_take(const struct ph_record_entry *entry, struct ph_uses *uses);
 /* Reports whether USE was given to an existing mailbox, or explicitly to none. */
 bool ph_uses_is_settled(const struct ph_uses *uses, unsigned use);
 /* Adds to PLAN that MAILBOX has this one USE. Checks nothing, and leaves its other uses alone. */
 void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan);
-bool ph_uses_take_order(const struct ph_annotation *entry, struct ph_uuid *out_mailbox, uint32_t *out_order);
+bool ph_uses_take_order(const struct ph_record_entry *entry, struct ph_uuid *out_mailbox, uint32_t *out_order);
 
 #endif

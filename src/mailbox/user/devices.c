@@ -1,35 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/*
- * Entries of the table annotation under ids that are no mailbox's: one for each user; and SHARDS for all together, which say who has some, so that
- * no partition grows with the number of users alone.
- */
 #include "mailbox/user/devices.h"
-
-#include <xxhash.h>
 
 #include "db/optional.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/move-private.h"
 #include "store/cluster/node_list.h"
-#include "store/mailbox/annotation.h"
-
-enum { SHARDS = 16 };
-
-static struct ph_uuid id_of_user(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#devices"), user, PH_BYTES(""));
-}
-
-static struct ph_uuid id_of_shard(unsigned shard)
-{
-    const uint8_t octet = (uint8_t)('a' + shard);
-    return ph_uuid_from_name(PH_BYTES("#devices"), PH_BYTES(""), ph_bytes_of(&octet, 1));
-}
-
-static struct ph_uuid shard_of(struct ph_bytes user)
-{
-    return id_of_shard((unsigned)(XXH3_64bits(user.ptr, user.len) % SHARDS));
-}
+#include "account/records.h"
 
 static struct ph_bytes key_of(struct ph_bytes name, struct ph_arena *arena)
 {
@@ -47,7 +23,7 @@ struct listing {
     void *ctx;
 };
 
-static int give_device(const struct ph_annotation *entry, void *ctx)
+static int give_device(const struct ph_record_entry *entry, void *ctx)
 {
     const struct listing *listing = ctx;
     const struct ph_device_entry device = {ph_bytes_from(entry->key, 1), entry->value};
@@ -58,27 +34,21 @@ int ph_devices_list(struct ph_mailboxes *mailboxes, struct ph_bytes user,
                     int (*each)(const struct ph_device_entry *device, void *ctx), void *ctx,
                     struct ph_error *err)
 {
-    struct ph_uuid id = id_of_user(user);
     struct listing listing = {.each_device = each, .ctx = ctx};
-    return ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), give_device, &listing, err);
+    return ph_records_list(mailboxes->db, PH_RECORD_PUSH, user, PH_BYTES("/"), give_device, &listing, err);
 }
 
-static int give_user(const struct ph_annotation *entry, void *ctx)
+static int give_user(const struct ph_record_entry *entry, void *ctx)
 {
     const struct listing *listing = ctx;
-    return listing->each_user(ph_bytes_from(entry->key, 1), listing->ctx);
+    return listing->each_user(entry->key, listing->ctx);
 }
 
 int ph_devices_list_users(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
                           void *ctx, struct ph_error *err)
 {
     struct listing listing = {.each_user = each, .ctx = ctx};
-    int result = PH_OK;
-    for (unsigned shard = 0; result == PH_OK && shard < SHARDS; shard++) {
-        struct ph_uuid id = id_of_shard(shard);
-        result = ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), give_user, &listing, err);
-    }
-    return result;
+    return ph_records_list(mailboxes->db, PH_RECORD_PUSH_INDEX, PH_BYTES(""), PH_BYTES(""), give_user, &listing, err);
 }
 
 int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
@@ -104,18 +74,14 @@ static int change(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct p
 {
     struct ph_arena arena;
     struct ph_plan plan;
-    struct ph_uuid own = id_of_user(user);
-    struct ph_uuid shard = shard_of(user);
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     if (text != NULL) {
-        const struct ph_annotation entry = {key_of(id, &arena), *text};
-        const struct ph_annotation owner = {key_of(user, &arena), PH_BYTES("1")};
-        ph_store_annotation_put(&plan, &own, &entry);
-        ph_store_annotation_put(&plan, &shard, &owner);
+        ph_record_put(&plan, PH_RECORD_PUSH, user, key_of(id, &arena), *text);
+        ph_record_put(&plan, PH_RECORD_PUSH_INDEX, user, user, PH_BYTES("1"));
     } else {
-        ph_store_annotation_remove(&plan, &own, key_of(id, &arena));
-        ph_store_annotation_remove(&plan, &own, told_key(id, &arena));
+        ph_record_remove(&plan, PH_RECORD_PUSH, user, key_of(id, &arena));
+        ph_record_remove(&plan, PH_RECORD_PUSH, user, told_key(id, &arena));
     }
     int result = record_change(mailboxes, user, err);
     result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
@@ -137,21 +103,12 @@ int ph_device_remove(struct ph_mailboxes *mailboxes, struct ph_bytes user, struc
 
 /* ---- What they were told ---- */
 
-static int take_told(const struct ph_annotation *entry, void *ctx)
-{
-    (void)ph_bytes_to_u64(entry->value, ctx);
-    return 0;
-}
-
 int ph_device_get_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes id,
                        uint64_t *out_told, struct ph_error *err)
 {
     struct ph_arena arena;
-    struct ph_uuid own = id_of_user(user);
     ph_arena_init(&arena, 0);
-    *out_told = 0;
-    int result =
-        ph_store_annotation_list(mailboxes->db, &own, told_key(id, &arena), take_told, out_told, err);
+    int result = ph_record_get_number(mailboxes->db, PH_RECORD_PUSH, user, told_key(id, &arena), out_told, err);
     ph_arena_fini(&arena);
     return result;
 }
@@ -161,12 +118,9 @@ int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 {
     struct ph_arena arena;
     struct ph_plan plan;
-    struct ph_uuid own = id_of_user(user);
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    const struct ph_annotation entry = {
-        told_key(id, &arena), ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)told))};
-    ph_store_annotation_put(&plan, &own, &entry);
+    ph_record_put(&plan, PH_RECORD_PUSH, user, told_key(id, &arena), ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)told)));
     int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
@@ -174,46 +128,27 @@ int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 
 /* ---- Of a user who goes ---- */
 
-struct search {
-    struct ph_bytes user;
-    bool is_there;
-};
-
-static int compare(struct ph_bytes user, void *ctx)
-{
-    struct search *search = ctx;
-    search->is_there |= ph_bytes_eq(user, search->user);
-    return 0;
-}
-
-/* A row that is removed is read for days: only where there is one. */
 int ph_devices_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
                            struct ph_error *err)
 {
-    struct ph_uuid own = id_of_user(user);
-    struct ph_uuid shard = shard_of(user);
-    struct ph_bytes key = key_of(user, plan->arena);
-    struct search search = {user, false};
-    struct listing listing = {.each_user = compare, .ctx = &search};
-    int result = ph_store_annotation_list(mailboxes->db, &shard, key, give_user, &listing, err);
-    if (result == PH_OK && search.is_there) {
-        ph_store_annotation_remove_all(plan, &own);
-        ph_store_annotation_remove(plan, &shard, key);
+    const int result = ph_record_unlist(mailboxes->db, plan, PH_RECORD_PUSH_INDEX, user, err);
+    if (result == 1) {
+        ph_records_remove(plan, PH_RECORD_PUSH, user);
     }
-    return result;
+    return result < 0 ? result : PH_OK;
 }
 
 /* ---- Renaming a user ---- */
 
 struct moving {
     struct ph_plan plan;
-    struct ph_uuid id;
+    struct ph_bytes to;
 };
 
-static int copy_device(const struct ph_annotation *entry, void *ctx)
+static int copy_device(const struct ph_record_entry *entry, void *ctx)
 {
     struct moving *moving = ctx;
-    ph_store_annotation_put(&moving->plan, &moving->id, entry);
+    ph_record_put(&moving->plan, PH_RECORD_PUSH, moving->to, entry->key, entry->value);
     return 0;
 }
 
@@ -221,16 +156,13 @@ static int copy_device(const struct ph_annotation *entry, void *ctx)
 int ph_devices_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
                          struct ph_error *err)
 {
-    const struct ph_uuid old = id_of_user(from);
-    const struct ph_uuid shard = shard_of(to);
-    struct moving moving = {.id = id_of_user(to)};
+    struct moving moving = {.to = to};
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     ph_plan_init(&moving.plan, &arena);
-    int result = ph_store_annotation_list(mailboxes->db, &old, PH_BYTES("/"), copy_device, &moving, err);
+    int result = ph_records_list(mailboxes->db, PH_RECORD_PUSH, from, PH_BYTES("/"), copy_device, &moving, err);
     if (moving.plan.count > 0) {
-        ph_store_annotation_put(&moving.plan, &shard,
-                                &(struct ph_annotation){key_of(to, &arena), PH_BYTES("1")});
+        ph_record_put(&moving.plan, PH_RECORD_PUSH_INDEX, to, to, PH_BYTES("1"));
         result = result == PH_OK ? record_change(mailboxes, to, err) : result;
     }
     result = result == PH_OK ? ph_devices_forget_user(mailboxes, from, &moving.plan, err) : result;

@@ -14,6 +14,5 @@ int ph_duplicates_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 /* Adds the record to PLAN. It is written only if the rest of the plan is. */
 void ph_duplicates_add(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes key,
                        uint64_t seconds, struct ph_plan *plan);
-void ph_duplicates_remove_user(struct ph_bytes user, struct ph_plan *plan);
 
 #endif

@@ -125,19 +125,3 @@ void ph_james_vacation_record_reply(struct ph_plan *plan, struct ph_bytes user, 
     ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_VACATION_REPLY_PUT, ph_text(user), ph_text(sender),
                 ph_i64(seconds));
 }
-
-int ph_james_vacation_annotations_written(struct ph_db *db, const struct ph_uuid *id, int64_t *out_written_us,
-                                          struct ph_error *err)
-{
-    struct ph_rows *rows;
-    *out_written_us = 0;
-    int result = ph_db_query(db, &rows, err, PH_STMT_ANNOTATION_WRITTEN, ph_uuid_value(id));
-    if (result != PH_OK) {
-        return result;
-    }
-    while ((result = ph_rows_next(rows, err)) == 1) {
-        take_newest(rows, 0, 2, out_written_us);
-    }
-    ph_rows_end(&rows);
-    return result;
-}

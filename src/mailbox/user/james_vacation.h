@@ -27,8 +27,5 @@ int ph_james_vacation_has_replied(struct ph_db *db, struct ph_bytes user, struct
 void ph_james_vacation_record_reply(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes sender,
                                     int64_t seconds);
 
-/* Reads when the annotations of ID last changed, or 0 if there are none. */
-int ph_james_vacation_annotations_written(struct ph_db *db, const struct ph_uuid *id, int64_t *out_written_us,
-                                          struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -13,18 +13,6 @@ struct ph_uuid ph_mailbox_derive_id(const struct ph_mailboxes *mailboxes, struct
 int ph_mailbox_check_owner_name(const struct ph_mailboxes *mailboxes, struct ph_bytes user,
                                 struct ph_error *err) PH_MUST_USE;
 
-/* The annotations of ID whose keys start with PREFIX. */
-struct ph_annotation_range {
-    struct ph_uuid id;
-    struct ph_bytes prefix;
-};
-/* Copies the annotations of FROM to TO, replacing the prefix, and then removes them. Marks keep their expiry. */
-int ph_annotations_move(struct ph_mailboxes *mailboxes, struct ph_annotation_range from,
-                        struct ph_annotation_range to, struct ph_error *err) PH_MUST_USE;
-/* The same for all annotations of an id. */
-int ph_annotations_move_all(struct ph_mailboxes *mailboxes, struct ph_uuid from, struct ph_uuid to,
-                            struct ph_error *err) PH_MUST_USE;
-
 void ph_scripts_forget_cached(struct ph_mailboxes *mailboxes, struct ph_bytes user);
 void ph_scripts_forget_all_cached(struct ph_mailboxes *mailboxes);
 void ph_vacation_forget_cached(struct ph_mailboxes *mailboxes);

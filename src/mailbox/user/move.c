@@ -19,6 +19,7 @@
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/quotas.h"
 #include "store/cluster/catch_up.h"
+#include "account/records.h"
 
 enum { MAILBOXES_PER_PLAN = 64 };
 static const char *const owner_suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};
@@ -238,12 +239,12 @@ int ph_uses_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, stru
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_retired_ids_forget_user(from, &plan);
+    ph_records_remove(&plan, PH_RECORD_RETIRED_IDS, from);
     ph_counts_forget_user(mailboxes, from, &plan);
     ph_change_log_remove(mailboxes, from, &plan);
     int result = ph_deleted_logs_forget_user(mailboxes, from, &plan, err);
     result = result == PH_OK ? ph_db_apply(mailboxes->db, &plan, err) : result;
     ph_arena_fini(&arena);
-    return result == PH_OK ? ph_annotations_move_all(mailboxes, ph_uses_id(from), ph_uses_id(to), err)
+    return result == PH_OK ? ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_USES, from, to, err)
                            : result;
 }

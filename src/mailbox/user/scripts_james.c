@@ -3,24 +3,14 @@
  * Stores scripts in Apache James's tables: sieve, sieve_active, and the counter sieve_space that James checks its quota against.
  *
  * sieve_active decides which script runs, as in James; sieve.is_active is kept for James's LISTSCRIPTS. A script's version is
- * the write time of its content. James has no script ids: those of scripts that Posthouse wrote are annotations ("/NAME" -> id),
+ * the write time of its content. James has no script ids: those of scripts that Posthouse wrote are records (PH_RECORD_SCRIPT_IDS),
  * and the others are derived from the name.
  */
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/scripts-private.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 enum { USAGE_CHECK_SECONDS = 5 };
-
-static struct ph_uuid id_of_ids(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#sieve"), user, PH_BYTES("james-ids"));
-}
-
-static struct ph_bytes key_of(struct ph_script_catalog *catalog, struct ph_bytes name)
-{
-    return ph_bytes_str(ph_arena_printf(catalog->arena, "/%.*s", (int)name.len, (const char *)name.ptr));
-}
 
 /* ---- Reading ---- */
 
@@ -83,13 +73,13 @@ static int read_scripts(struct ph_script_catalog *catalog, struct ph_error *err)
     return result;
 }
 
-static int take_id(const struct ph_annotation *entry, void *ctx)
+static int take_id(const struct ph_record_entry *entry, void *ctx)
 {
     const struct ph_script_catalog *catalog = ctx;
     for (size_t i = 0; i < catalog->scripts.count; i++) {
         struct ph_script_info *script = &catalog->scripts.items[i];
         struct ph_uuid id;
-        if (ph_bytes_eq(script->name, ph_bytes_from(entry->key, 1)) &&
+        if (ph_bytes_eq(script->name, entry->key) &&
             ph_uuid_parse(entry->value, &id) == PH_OK) {
             script->id = id;
         }
@@ -119,10 +109,9 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_error *err)
         return result;
     }
     const struct ph_value user = ph_text(catalog->user);
-    const struct ph_uuid ids = id_of_ids(catalog->user);
     result = read_text(catalog, PH_STMT_SCRIPT_JAMES_ACTIVE_GET, &user, 1, &catalog->active, err);
     if (result == PH_OK || result == PH_ENOTFOUND) {
-        result = ph_store_annotation_list(catalog->mailboxes->db, &ids, PH_BYTES("/"), take_id, catalog, err);
+        result = ph_records_list(catalog->mailboxes->db, PH_RECORD_SCRIPT_IDS, catalog->user, PH_BYTES(""), take_id, catalog, err);
     }
     derive_ids(catalog);
     return result;
@@ -177,22 +166,19 @@ static void put(struct ph_script_catalog *catalog, const struct ph_script_info *
                 struct ph_bytes content, uint64_t old_bytes)
 {
     char id[PH_UUID_TEXT_LEN + 1];
-    const struct ph_uuid ids = id_of_ids(catalog->user);
     ph_uuid_format(&script->id, id);
     ph_plan_add(&catalog->plan, PH_STAGE_CONTENT, PH_STMT_SCRIPT_JAMES_PUT, ph_text(catalog->user),
                 ph_text(script->name), ph_text(content.len > 0 ? content : PH_BYTES("")),
                 ph_bool(script->is_active), ph_i64((int64_t)content.len));
-    ph_store_annotation_put(&catalog->plan, &ids,
-                            &(struct ph_annotation){key_of(catalog, script->name), ph_bytes_str(id)});
+    ph_record_put(&catalog->plan, PH_RECORD_SCRIPT_IDS, catalog->user, script->name, ph_bytes_str(id));
     add_space(catalog, (int64_t)content.len - (int64_t)old_bytes);
 }
 
 static void remove_script(struct ph_script_catalog *catalog, const struct ph_script_info *script)
 {
-    const struct ph_uuid ids = id_of_ids(catalog->user);
     ph_plan_add(&catalog->plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SCRIPT_JAMES_DELETE, ph_text(catalog->user),
                 ph_text(script->name));
-    ph_store_annotation_remove(&catalog->plan, &ids, key_of(catalog, script->name));
+    ph_record_remove(&catalog->plan, PH_RECORD_SCRIPT_IDS, catalog->user, script->name);
     add_space(catalog, -(int64_t)script->size_bytes);
 }
 
@@ -217,7 +203,6 @@ static void activate(struct ph_script_catalog *catalog, const struct ph_script_i
 
 static void remove_all(struct ph_script_catalog *catalog)
 {
-    const struct ph_uuid ids = id_of_ids(catalog->user);
     int64_t bytes = 0;
     for (size_t i = 0; i < catalog->scripts.count; i++) {
         bytes += (int64_t)catalog->scripts.items[i].size_bytes;
@@ -225,7 +210,7 @@ static void remove_all(struct ph_script_catalog *catalog)
     activate(catalog, NULL, NULL);
     ph_plan_add(&catalog->plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_SCRIPT_JAMES_DELETE_ALL,
                 ph_text(catalog->user));
-    ph_store_annotation_remove_all(&catalog->plan, &ids);
+    ph_records_remove(&catalog->plan, PH_RECORD_SCRIPT_IDS, catalog->user);
     add_space(catalog, -bytes);
 }
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * Entries of the table annotation under ids that are no mailbox's:
+ * Three kinds of records (account/records.def):
  *
  *     of the user        /enabled /from /to /subject /text /html
  *     of the user        who was answered -> when, in an id of its own, which goes whenever the user says something else
@@ -19,7 +19,7 @@
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/james_vacation.h"
 #include "mailbox/user/move-private.h"
-#include "store/mailbox/annotation.h"
+#include "account/records.h"
 
 enum { AWAY_MAX = 1000000 };
 /* James's table is scanned again after this long, or after so many times the duration of the last scan. */
@@ -63,21 +63,6 @@ void ph_vacations_free(struct ph_vacations **vacations_ptr)
     }
 }
 
-static struct ph_uuid id_of_user(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#vacation"), user, PH_BYTES(""));
-}
-
-static struct ph_uuid id_of_answered(struct ph_bytes user)
-{
-    return ph_uuid_from_name(PH_BYTES("#vacation"), user, PH_BYTES("answered"));
-}
-
-static struct ph_uuid id_of_all(void)
-{
-    return ph_uuid_from_name(PH_BYTES("#vacation"), PH_BYTES(""), PH_BYTES(""));
-}
-
 static bool uses_james(const struct ph_mailboxes *mailboxes)
 {
     return ph_db_has_james_tables(mailboxes->db, PH_JAMES_VACATION);
@@ -96,7 +81,7 @@ struct reading {
     struct ph_vacation *vacation;
 };
 
-static int take_entry(const struct ph_annotation *entry, void *ctx)
+static int take_entry(const struct ph_record_entry *entry, void *ctx)
 {
     const struct reading *reading = ctx;
     struct ph_vacation *vacation = reading->vacation;
@@ -124,13 +109,12 @@ static int read_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, s
                          struct ph_vacation *out_vacation, bool *out_is_annotated, struct ph_error *err)
 {
     struct reading reading = {arena, out_vacation};
-    struct ph_uuid id = id_of_user(user);
     *out_is_annotated = true;
     if (uses_james(mailboxes)) {
         int64_t james_us = 0;
         int64_t own_us = 0;
         int result = ph_james_vacation_get(mailboxes->db, user, arena, out_vacation, &james_us, err);
-        result = result == PH_OK ? ph_james_vacation_annotations_written(mailboxes->db, &id, &own_us, err)
+        result = result == PH_OK ? ph_records_written(mailboxes->db, PH_RECORD_VACATION, user, &own_us, err)
                                  : result;
         *out_is_annotated = own_us > james_us;
         if (result != PH_OK || !*out_is_annotated) {
@@ -138,7 +122,7 @@ static int read_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user, s
         }
     }
     *out_vacation = (struct ph_vacation){0};
-    return ph_store_annotation_list(mailboxes->db, &id, PH_BYTES("/"), take_entry, &reading, err);
+    return ph_records_list(mailboxes->db, PH_RECORD_VACATION, user, PH_BYTES("/"), take_entry, &reading, err);
 }
 
 int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *access, struct ph_bytes user,
@@ -150,32 +134,18 @@ int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     return result == PH_OK ? read_settings(mailboxes, user, arena, out_vacation, &is_annotated, err) : result;
 }
 
-static void put(struct ph_plan *plan, const struct ph_uuid *id, const char *key, struct ph_bytes value,
-                bool is_there)
+static void put(struct ph_plan *plan, struct ph_bytes user, const char *key, struct ph_bytes value, bool is_there)
 {
-    const struct ph_annotation entry = {ph_bytes_str(key), value};
     if (is_there) {
-        ph_store_annotation_put(plan, id, &entry);
+        ph_record_put(plan, PH_RECORD_VACATION, user, ph_bytes_str(key), value);
     } else {
-        ph_store_annotation_remove(plan, id, entry.key);
+        ph_record_remove(plan, PH_RECORD_VACATION, user, ph_bytes_str(key));
     }
 }
 
-static void put_ms(struct ph_plan *plan, const struct ph_uuid *id, const char *key, int64_t ms)
+static void put_ms(struct ph_plan *plan, struct ph_bytes user, const char *key, int64_t ms)
 {
-    put(plan, id, key, ph_bytes_str(ph_arena_printf(plan->arena, "%lld", (long long)ms)), ms != 0);
-}
-
-struct search {
-    struct ph_bytes key;
-    bool is_there;
-};
-
-static int find_key(const struct ph_annotation *entry, void *ctx)
-{
-    struct search *search = ctx;
-    search->is_there |= ph_bytes_eq(entry->key, search->key);
-    return 0;
+    put(plan, user, key, ph_bytes_str(ph_arena_printf(plan->arena, "%lld", (long long)ms)), ms != 0);
 }
 
 static struct ph_bytes key_of_user(struct ph_bytes user, struct ph_arena *arena)
@@ -183,17 +153,17 @@ static struct ph_bytes key_of_user(struct ph_bytes user, struct ph_arena *arena)
     return ph_bytes_str(ph_arena_printf(arena, "/%.*s", (int)user.len, (const char *)user.ptr));
 }
 
-/* Takes USER off the list of who is away, if he is on it: a row that is removed is read for days, and there may be very many users. */
+static void add_to_list(struct ph_bytes user, const struct ph_vacation *vacation, struct ph_plan *plan)
+{
+    const char *period = ph_arena_printf(plan->arena, "%lld %lld", (long long)vacation->from_ms, (long long)vacation->to_ms);
+    ph_record_put(plan, PH_RECORD_VACATION_INDEX, user, user, ph_bytes_str(period));
+}
+
 static int remove_from_list(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
                             struct ph_error *err)
 {
-    struct ph_uuid all = id_of_all();
-    struct search search = {key_of_user(user, plan->arena), false};
-    int result = ph_store_annotation_list(mailboxes->db, &all, search.key, find_key, &search, err);
-    if (result == PH_OK && search.is_there) {
-        ph_store_annotation_remove(plan, &all, search.key);
-    }
-    return result;
+    const int result = ph_record_unlist(mailboxes->db, plan, PH_RECORD_VACATION_INDEX, user, err);
+    return result < 0 ? result : PH_OK;
 }
 
 static void forget_list(struct ph_vacations *vacations)
@@ -207,10 +177,8 @@ static void forget_list(struct ph_vacations *vacations)
 static int remove_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_plan *plan,
                               struct ph_error *err)
 {
-    struct ph_uuid own = id_of_user(user);
-    struct ph_uuid answered = id_of_answered(user);
-    ph_store_annotation_remove_all(plan, &own);
-    ph_store_annotation_remove_all(plan, &answered);
+    ph_records_remove(plan, PH_RECORD_VACATION, user);
+    ph_records_remove(plan, PH_RECORD_VACATION_REPLIES, user);
     return remove_from_list(mailboxes, user, plan, err);
 }
 
@@ -259,25 +227,17 @@ int ph_vacation_set(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     }
     struct ph_arena arena;
     struct ph_plan plan;
-    struct ph_uuid own = id_of_user(user);
-    struct ph_uuid answered = id_of_answered(user);
-    struct ph_uuid all = id_of_all();
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    put(&plan, &own, "/enabled", PH_BYTES("1"), vacation->is_enabled);
-    put_ms(&plan, &own, "/from", vacation->from_ms);
-    put_ms(&plan, &own, "/to", vacation->to_ms);
-    put(&plan, &own, "/subject", vacation->subject, vacation->subject.ptr != NULL);
-    put(&plan, &own, "/text", vacation->text, vacation->text.ptr != NULL);
-    put(&plan, &own, "/html", vacation->html, vacation->html.ptr != NULL);
-    ph_store_annotation_remove_all(&plan, &answered);
-    struct ph_annotation away = {
-        .key = key_of_user(user, &arena),
-        .value = ph_bytes_str(
-            ph_arena_printf(&arena, "%lld %lld", (long long)vacation->from_ms, (long long)vacation->to_ms)),
-    };
+    put(&plan, user, "/enabled", PH_BYTES("1"), vacation->is_enabled);
+    put_ms(&plan, user, "/from", vacation->from_ms);
+    put_ms(&plan, user, "/to", vacation->to_ms);
+    put(&plan, user, "/subject", vacation->subject, vacation->subject.ptr != NULL);
+    put(&plan, user, "/text", vacation->text, vacation->text.ptr != NULL);
+    put(&plan, user, "/html", vacation->html, vacation->html.ptr != NULL);
+    ph_records_remove(&plan, PH_RECORD_VACATION_REPLIES, user);
     if (vacation->is_enabled) {
-        ph_store_annotation_put(&plan, &all, &away);
+        add_to_list(user, vacation, &plan);
     } else {
         result = remove_from_list(mailboxes, user, &plan, err);
     }
@@ -303,7 +263,7 @@ struct moving {
     int64_t now_ms;
 };
 
-static int move_reply(const struct ph_annotation *entry, void *ctx)
+static int move_reply(const struct ph_record_entry *entry, void *ctx)
 {
     struct moving *moving = ctx;
     const int64_t age_ms = moving->now_ms - take_ms(entry->value);
@@ -324,13 +284,12 @@ int ph_vacation_move_to_james(struct ph_mailboxes *mailboxes, struct ph_bytes us
     struct ph_arena arena;
     struct ph_vacation vacation;
     struct moving moving = {.user = user, .now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000)};
-    const struct ph_uuid answered = id_of_answered(user);
     ph_arena_init(&arena, 0);
     ph_plan_init(&moving.plan, &arena);
     int result = read_settings(mailboxes, user, &arena, &vacation, out_is_found, err);
     if (result == PH_OK && *out_is_found && !is_dry_run) {
         ph_james_vacation_put(&moving.plan, user, &vacation);
-        result = ph_store_annotation_list(mailboxes->db, &answered, PH_BYTES("/"), move_reply, &moving, err);
+        result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, PH_BYTES("/"), move_reply, &moving, err);
         result = result == PH_OK ? ph_db_apply(mailboxes->db, &moving.plan, err) : result;
         ph_plan_init(&moving.plan, &arena); /* the annotations go only after the copy is durable */
         result = result == PH_OK ? remove_annotations(mailboxes, user, &moving.plan, err) : result;
@@ -356,21 +315,18 @@ static void add_away(struct ph_bytes user, const struct ph_vacation *vacation, v
         (struct away){ph_arena_bytes(&vacations->arena, user), vacation->from_ms, vacation->to_ms};
 }
 
-static int take_away(const struct ph_annotation *entry, void *ctx)
+static int take_away(const struct ph_record_entry *entry, void *ctx)
 {
     size_t blank = ph_bytes_find(entry->value, ' ');
     const struct ph_vacation vacation = {.from_ms = take_ms(ph_bytes_first(entry->value, blank)),
                                          .to_ms = take_ms(ph_bytes_from(entry->value, blank + 1))};
-    add_away(ph_bytes_from(entry->key, 1), &vacation, ctx);
+    add_away(entry->key, &vacation, ctx);
     return 0;
 }
 
 static int compare(const void *a, const void *b)
 {
-    struct ph_bytes one = ((const struct away *)a)->user;
-    struct ph_bytes other = ((const struct away *)b)->user;
-    int order = memcmp(one.ptr, other.ptr, one.len < other.len ? one.len : other.len);
-    return order != 0 ? order : (one.len > other.len) - (one.len < other.len);
+    return ph_bytes_compare(((const struct away *)a)->user, ((const struct away *)b)->user);
 }
 
 /* Nobody waits meanwhile. What cannot be read stays as it was known. */
@@ -378,11 +334,10 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
 {
     struct ph_vacations *vacations = mailboxes->vacations;
     struct ph_error ignored = {0};
-    struct ph_uuid all = id_of_all();
     struct ph_vacations fresh = {0};
     const uint64_t started_us = ph_mono_us(mailboxes->clock);
     ph_arena_init(&fresh.arena, 0);
-    int result = ph_store_annotation_list(mailboxes->db, &all, PH_BYTES("/"), take_away, &fresh, &ignored);
+    int result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_INDEX, PH_BYTES(""), PH_BYTES(""), take_away, &fresh, &ignored);
     if (result == PH_OK && uses_james(mailboxes)) {
         result = ph_james_vacation_list(mailboxes->db, add_away, &fresh, &ignored);
     }
@@ -471,29 +426,15 @@ bool ph_vacation_is_on(struct ph_mailboxes *mailboxes, struct ph_bytes user)
 
 /* ---- Who was answered ---- */
 
-struct answered {
-    struct ph_bytes key;
-    int64_t ms;
-};
-
-static int take_time(const struct ph_annotation *entry, void *ctx)
-{
-    struct answered *answered = ctx;
-    answered->ms = ph_bytes_eq(entry->key, answered->key) ? take_ms(entry->value) : answered->ms;
-    return 0;
-}
-
 static int is_due_by_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes reader,
                                  bool *out_is_due, struct ph_error *err)
 {
     struct ph_arena arena;
-    struct ph_uuid answered = id_of_answered(user);
+    struct ph_bytes last;
     int64_t now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000);
-    struct answered last = {.ms = 0};
     ph_arena_init(&arena, 0);
-    last.key = key_of_user(reader, &arena);
-    int result = ph_store_annotation_list(mailboxes->db, &answered, last.key, take_time, &last, err);
-    *out_is_due = result == PH_OK && now_ms - last.ms >= PH_VACATION_ANSWER_DAYS * DAY_MS;
+    int result = ph_record_get(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, key_of_user(reader, &arena), &arena, &last, err);
+    *out_is_due = result == PH_OK && now_ms - take_ms(last) >= PH_VACATION_ANSWER_DAYS * DAY_MS;
     ph_arena_fini(&arena);
     return result;
 }
@@ -530,10 +471,9 @@ static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user
 {
     struct ph_arena arena;
     struct ph_plan plan;
-    struct ph_uuid answered = id_of_answered(user);
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    const struct ph_annotation entry = {
+    const struct ph_record_entry entry = {
         key_of_user(reader, &arena),
         ph_bytes_str(
             ph_arena_printf(&arena, "%llu", (unsigned long long)(ph_real_us(mailboxes->clock) / 1000)))};
@@ -544,35 +484,34 @@ static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user
             ph_james_vacation_record_reply(&plan, user, reader, seconds);
         }
     } else {
-        ph_store_annotation_put(&plan, &answered, &entry);
+        ph_record_put(&plan, PH_RECORD_VACATION_REPLIES, user, entry.key, entry.value);
     }
     int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
 }
 
-static struct ph_bytes mark_of(struct ph_bytes reader, struct ph_bytes handle, struct ph_arena *arena)
+static struct ph_record_mark mark_of(const struct ph_vacation_reply *reply, struct ph_bytes handle, struct ph_arena *arena)
 {
-    return ph_bytes_str(ph_arena_printf(arena, "#%s%s%s", ph_arena_strdup(arena, reader),
-                                        handle.len > 0 ? " " : "", ph_arena_strdup(arena, handle)));
+    const char *name = ph_arena_printf(arena, "%s%s%s", ph_arena_strdup(arena, reply->reader),
+                                        handle.len > 0 ? " " : "", ph_arena_strdup(arena, handle));
+    return (struct ph_record_mark){PH_RECORD_VACATION_REPLIES, reply->user, ph_bytes_str(name)};
 }
 
 int ph_vacation_is_due(struct ph_mailboxes *mailboxes, const struct ph_vacation_reply *reply,
                        bool *out_is_due, struct ph_error *err)
 {
     const bool is_sieve = reply->handle.len > 0;
-    const struct ph_uuid answered = id_of_answered(reply->user);
     struct ph_arena arena;
-    bool is_marked = false;
     *out_is_due = true;
     if (is_sieve && reply->seconds == 0) {
         return PH_OK;
     }
     ph_arena_init(&arena, 0);
-    int result = ph_store_mark_is_set(mailboxes->db, &answered, mark_of(reply->reader, reply->handle, &arena),
-                                      (int64_t)(ph_real_us(mailboxes->clock) / 1000), &is_marked, err);
+    int result = ph_record_is_marked(mailboxes->db, mailboxes->clock, mark_of(reply, reply->handle, &arena), err);
     ph_arena_fini(&arena);
-    *out_is_due = result == PH_OK && !is_marked;
+    *out_is_due = result == 0;
+    result = result < 0 ? result : PH_OK;
     if (*out_is_due && (!is_sieve || ph_vacation_is_on(mailboxes, reply->user))) {
         result = is_due_by_settings(mailboxes, reply->user, reply->reader, reply->address, out_is_due, err);
     }
@@ -588,15 +527,13 @@ int ph_vacation_note(struct ph_mailboxes *mailboxes, const struct ph_vacation_re
     if (reply->seconds == 0) {
         return PH_OK;
     }
-    const struct ph_uuid answered = id_of_answered(reply->user);
-    const int64_t now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000);
     struct ph_arena arena;
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_store_mark_set(mailboxes->db, &plan, &answered, mark_of(reply->reader, reply->handle, &arena), now_ms,
+    ph_record_mark(mailboxes->db, mailboxes->clock, &plan, mark_of(reply, reply->handle, &arena),
                       reply->seconds);
-    ph_store_mark_set(mailboxes->db, &plan, &answered, mark_of(reply->reader, PH_BYTES(""), &arena), now_ms,
+    ph_record_mark(mailboxes->db, mailboxes->clock, &plan, mark_of(reply, PH_BYTES(""), &arena),
                       reply->seconds);
     const int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
@@ -617,19 +554,15 @@ int ph_vacation_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, 
     struct ph_plan plan;
     struct ph_vacation vacation = {0};
     bool is_annotated = false;
-    const struct ph_uuid all = id_of_all();
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    int result = ph_annotations_move_all(mailboxes, id_of_user(from), id_of_user(to), err);
+    int result = ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_VACATION, from, to, err);
     result = result == PH_OK
-                 ? ph_annotations_move_all(mailboxes, id_of_answered(from), id_of_answered(to), err)
+                 ? ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_VACATION_REPLIES, from, to, err)
                  : result;
     result = result == PH_OK ? read_settings(mailboxes, to, &arena, &vacation, &is_annotated, err) : result;
     if (result == PH_OK && vacation.is_enabled) {
-        const char *period =
-            ph_arena_printf(&arena, "%lld %lld", (long long)vacation.from_ms, (long long)vacation.to_ms);
-        ph_store_annotation_put(&plan, &all,
-                                &(struct ph_annotation){key_of_user(to, &arena), ph_bytes_str(period)});
+        add_to_list(to, &vacation, &plan);
     }
     result = result == PH_OK ? remove_from_list(mailboxes, from, &plan, err) : result;
     if (result == PH_OK && plan.count > 0) {

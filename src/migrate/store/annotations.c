@@ -9,6 +9,7 @@
 #include "mailbox/user/vacation.h"
 #include "migrate/store/migration-private.h"
 #include "store/account/user.h"
+#include "account/record_rows.h"
 
 enum { MARK_SECONDS_MAX = 2 * 366 * 86400, MARK_MARGIN_SECONDS = 86400 };
 
@@ -16,11 +17,6 @@ struct annotations {
     const struct ph_table_reading *reading;
     PH_ARRAY(struct ph_uuid) ignored; /* ids whose stored rows are left out */
 };
-
-static struct ph_uuid id_of(const char *kind, struct ph_bytes user, const char *name)
-{
-    return ph_uuid_from_name(ph_bytes_str(kind), user, ph_bytes_str(name));
-}
 
 /* Reports whether ROW is a mark (store/mailbox/annotation.h). */
 static bool find_expiry(const struct ph_value *row, int64_t *out_ms)
@@ -50,8 +46,8 @@ static struct ph_bytes text_of_time(int64_t ms, struct ph_arena *arena)
 static int convert_vacation(struct annotations *a, struct ph_bytes user, struct ph_arena *arena)
 {
     const struct ph_access access = {.user = user, .is_administrator = true};
-    const struct ph_uuid own = id_of("#vacation", user, "");
-    const struct ph_uuid all = id_of("#vacation", PH_BYTES(""), "");
+    const struct ph_uuid own = ph_record_rows_id(PH_RECORD_VACATION, user);
+    const struct ph_uuid all = ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_BYTES(""));
     struct ph_buf *out = a->reading->out;
     struct ph_vacation vacation = {0};
     const int result =
@@ -76,8 +72,8 @@ static int convert_scripts(struct annotations *a, struct ph_bytes user, struct p
     struct ph_plan plan;
     ph_plan_init(&plan, arena);
     const int result = ph_replica_plan_scripts(a->reading->store->mailboxes, user, &plan, a->reading->err);
-    ph_array_push(&a->ignored, id_of("#sieve", user, "scripts"));
-    ph_array_push(&a->ignored, id_of("#sieve", user, "james-ids"));
+    ph_array_push(&a->ignored, ph_record_rows_id(PH_RECORD_SCRIPTS, user));
+    ph_array_push(&a->ignored, ph_record_rows_id(PH_RECORD_SCRIPT_IDS, user));
     for (const struct ph_plan_entry *entry = plan.first; entry != NULL; entry = entry->next) {
         ph_flat_row_put_values(a->reading->out, entry->params, entry->param_count);
     }
@@ -95,7 +91,7 @@ static int convert_users(struct annotations *a)
     int result = PH_OK;
     ph_arena_init(&arena, 0);
     if (has_vacation) {
-        ph_array_push(&a->ignored, id_of("#vacation", PH_BYTES(""), ""));
+        ph_array_push(&a->ignored, ph_record_rows_id(PH_RECORD_VACATION_INDEX, PH_BYTES("")));
     }
     while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS) {
         ph_arena_reset(&arena);
@@ -130,7 +126,7 @@ int ph_annotations_read(const struct ph_table *table, const struct ph_table_read
 {
     struct annotations a = {.reading = reading};
     /* The feed through which the nodes of one keyspace learn of changed account states. */
-    ph_array_push(&a.ignored, id_of("#account", PH_BYTES(""), "changes"));
+    ph_array_push(&a.ignored, ph_record_rows_id(PH_RECORD_CHANGES, PH_BYTES("")));
     int result = convert_users(&a);
     qsort(a.ignored.items, a.ignored.count, sizeof(struct ph_uuid), ph_compare_ids);
     result = result == PH_OK ? ph_table_scan(table, reading, keep_row, &a) : result;

@@ -2,7 +2,7 @@
 /* The accounts and settings in a baseline. A row of the source that the baseline lacks was written after the last pass. */
 #include <stdlib.h>
 
-#include "account/account_state_rows.h"
+#include "account/record_rows.h"
 #include "migrate/store/baseline.h"
 #include "migrate/store/migration-private.h"
 
@@ -115,21 +115,27 @@ static int compare_owners(const void *one, const void *other)
     return memcmp(one, other, sizeof(struct ph_uuid));
 }
 
+static void note_index(struct ph_uuid id, void *ctx)
+{
+    struct comparing *c = ctx;
+    ph_array_push(&c->owners, (struct owner){id});
+}
+
 static void note_owners(struct comparing *c, const struct ph_flat_rows *users)
 {
-    for (size_t i = 0; i < users->list.count; i++) {
-        const struct ph_bytes name = ph_flat_rows_at(users, i).at[0].bytes;
-        const char *user = ph_arena_strdup(&c->arena, name);
-        ph_array_push(&c->owners,
-                      (struct owner){ph_uuid_from_name(PH_BYTES("#sieve"), name, PH_BYTES("scripts")),
-                                     "Sieve scripts", user});
-        ph_array_push(&c->owners, (struct owner){ph_uuid_from_name(PH_BYTES("#vacation"), name, PH_BYTES("")),
-                                                 "vacation reply", user});
+    for (size_t k = 0; k < ph_record_kind_count; k++) {
+        const struct ph_record_kind *kind = &ph_record_kinds[k];
+        if (kind->partition.space == NULL) {
+            continue;
+        }
+        if (kind->owner == PH_OWNER_SITE || kind->owner == PH_OWNER_INDEX) {
+            ph_record_each_site_id(kind, note_index, c);
+        }
+        for (size_t i = 0; kind->owner == PH_OWNER_NAME && kind->label != NULL && i < users->list.count; i++) {
+            const struct ph_bytes name = ph_flat_rows_at(users, i).at[0].bytes;
+            ph_array_push(&c->owners, (struct owner){ph_record_rows_id((enum ph_record)kind->id, name), kind->label, ph_arena_strdup(&c->arena, name)});
+        }
     }
-    ph_array_push(&c->owners,
-                  (struct owner){ph_uuid_from_name(PH_BYTES("#sieve"), PH_BYTES(""), PH_BYTES("in-use"))});
-    ph_array_push(&c->owners,
-                  (struct owner){ph_uuid_from_name(PH_BYTES("#vacation"), PH_BYTES(""), PH_BYTES(""))});
     qsort(c->owners.items, c->owners.count, sizeof c->owners.items[0], compare_owners);
 }
 
@@ -154,7 +160,7 @@ static int compare_row(void *ctx, const struct ph_flat_row *source, const struct
     if (is_known == (source != NULL)) {
         return PH_OK; /* the released store made the change */
     }
-    const struct ph_uuid states = ph_account_state_rows_id();
+    const struct ph_uuid states = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
     if (strcmp(c->subject->table, "annotation") == 0 && !ph_uuid_eq(&row->at[0].uuid, &states)) {
         report_annotation(c, row);
         return PH_OK;

@@ -14,7 +14,7 @@ enum ph_selected {
     PH_SELECTED_FORMER_NAME, /* of an account */
     PH_SELECTED_MAILBOX,     /* an id, like the next three */
     PH_SELECTED_READER,      /* marks an account's private metadata on another's mailbox */
-    PH_SELECTED_ANNOTATIONS, /* all annotations with this id belong to an account */
+    PH_SELECTED_ANNOTATIONS, /* all annotations with this id are selected */
     PH_SELECTED_USER_INDEX,  /* the annotations with this id have the keys "/USER" */
     PH_SELECTED_COUNT,
 };
@@ -24,7 +24,6 @@ struct ph_selection {
     struct ph_map sets[PH_SELECTED_COUNT];
     PH_ARRAY(struct ph_bytes) users; /* the present names, in the order of the options */
     struct ph_uuid states_id;
-    struct ph_uuid scripts_flag_id;
 };
 
 /* ---- selection_rows.c ---- */

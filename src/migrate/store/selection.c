@@ -5,7 +5,7 @@
  * Rows are keyed by name, and a name can pass to another person while a long pass copies mail. The names are therefore resolved
  * after the list of mailboxes was read, and again after the list of users, in both cases before the list is used.
  */
-#include "account/account_state_rows.h"
+#include "account/record_rows.h"
 #include "account/address.h"
 #include "account/identity.h"
 #include "delivery/policy/rules.h"

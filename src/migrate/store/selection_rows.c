@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
  * Decides which rows a partial copy holds. Such a copy may be handed to a customer, so a row is left out unless a rule here
- * selects it. tests/cli/test_backup_selection.py fails for a table, kind of account data or annotation id without a decision.
+ * or in account/records.def selects it. tests/cli/test_backup_selection.py fails for a table without a decision.
  */
 #include <stdlib.h>
 
-#include "account/account_state_rows.h"
-#include "account/identity.h"
+#include "account/record_rows.h"
 #include "base/mem.h"
-#include "delivery/policy/rule_owner.h"
-#include "mailbox/hidden.h"
 #include "migrate/store/selection-private.h"
 #include "store/account/quota_limit.h"
+#include "delivery/policy/rules.h"
 
 /* ---- The sets ---- */
 
@@ -49,20 +47,33 @@ static void add_id(struct ph_selection *s, enum ph_selected set, struct ph_uuid 
     ph_selection_add(s, set, ph_bytes_of(id.b, sizeof id.b));
 }
 
-static struct ph_uuid id_of(const char *name_space, struct ph_bytes user, const char *name)
+static void add_index(struct ph_uuid id, void *ctx)
 {
-    return ph_uuid_from_name(ph_bytes_str(name_space), user, ph_bytes_str(name));
+    add_id(ctx, PH_SELECTED_USER_INDEX, id);
+}
+
+static void add_partition(struct ph_uuid id, void *ctx)
+{
+    add_id(ctx, PH_SELECTED_ANNOTATIONS, id);
+}
+
+static bool is_copied(const struct ph_record_kind *kind, enum ph_record_owner owner)
+{
+    return kind->partition.space != NULL && kind->owner == owner && kind->copy != PH_COPY_NEVER;
 }
 
 struct ph_selection *ph_selection_new(void)
 {
     struct ph_selection *s = ph_zalloc(sizeof *s);
     ph_arena_init(&s->arena, 0);
-    s->states_id = ph_account_state_rows_id();
-    s->scripts_flag_id = id_of("#sieve", PH_BYTES(""), "in-use");
-    add_id(s, PH_SELECTED_USER_INDEX, id_of("#vacation", PH_BYTES(""), ""));
-    for (char shard[] = "a"; shard[0] <= 'z'; shard[0]++) {
-        add_id(s, PH_SELECTED_USER_INDEX, id_of("#devices", PH_BYTES(""), shard));
+    s->states_id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
+    for (size_t i = 0; i < ph_record_kind_count; i++) {
+        const struct ph_record_kind *kind = &ph_record_kinds[i];
+        if (is_copied(kind, PH_OWNER_INDEX)) {
+            ph_record_each_site_id(kind, add_index, s);
+        } else if (is_copied(kind, PH_OWNER_SITE)) {
+            ph_record_each_site_id(kind, add_partition, s);
+        }
     }
     return s;
 }
@@ -89,25 +100,17 @@ bool ph_selection_has_name(const struct ph_selection *s, struct ph_bytes name)
 
 void ph_selection_add_account(struct ph_selection *s, struct ph_bytes name, struct ph_bytes key)
 {
-    /* Web sessions are left out: they are signed with a secret of the site. */
-    static const char *const ids[][2] = {
-        {"#account", "attributes"}, {"#deleted-logs", ""}, {"#devices", ""},      {"#duplicates", ""},
-        {"#metadata", "server"},    {"#retired", ""},      {"#sieve", "scripts"}, {"#uses", ""},
-        {"#vacation", "answered"},  {"#vacation", ""},
-    };
     if (ph_selection_has(s, PH_SELECTED_KEY, key)) {
         return;
     }
     ph_selection_add(s, PH_SELECTED_KEY, key);
-    for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
-        add_id(s, PH_SELECTED_ANNOTATIONS, id_of(ids[i][0], name, ids[i][1]));
+    for (size_t i = 0; i < ph_record_kind_count; i++) {
+        const struct ph_record_kind *kind = &ph_record_kinds[i];
+        if (is_copied(kind, PH_OWNER_NAME) || is_copied(kind, PH_OWNER_KEY)) {
+            add_partition(ph_record_rows_id((enum ph_record)kind->id, kind->owner == PH_OWNER_KEY ? key : name), s);
+        }
     }
-    add_id(s, PH_SELECTED_ANNOTATIONS,
-           id_of("#retired", ph_hidden_user(name, PH_HIDDEN_VAULT, &s->arena), ""));
-    add_id(s, PH_SELECTED_ANNOTATIONS,
-           id_of("#retired", ph_hidden_user(name, PH_HIDDEN_UPLOADS, &s->arena), ""));
-    add_id(s, PH_SELECTED_ANNOTATIONS, ph_identity_id(key));
-    add_id(s, PH_SELECTED_READER, id_of("#metadata", name, "mailbox"));
+    add_id(s, PH_SELECTED_READER, ph_record_reader_id(name));
 }
 
 /* Returns the rest of TEXT after PREFIX, or nothing if it starts otherwise. */
@@ -118,65 +121,36 @@ static struct ph_bytes after(struct ph_bytes text, const char *prefix)
 
 /* ---- Annotations ---- */
 
-static bool has_rule(const struct ph_selection *s, enum ph_account_state kind, struct ph_bytes name)
+static bool has_owner(const struct ph_selection *s, const struct ph_record_kind *kind, const struct ph_rule *state)
 {
-    const size_t tab = ph_bytes_find(name, '\t');
-    const struct ph_rule rule = {.subject = ph_bytes_first(name, tab), .key = ph_bytes_from(name, tab + 1)};
-    const struct ph_bytes owner = ph_rule_owner(kind, &rule);
-    const struct ph_bytes key = after(owner, "u:");
-    return key.len > 0 ? ph_selection_has(s, PH_SELECTED_KEY, key) : ph_selection_has_name(s, owner);
+    if (kind->owner == PH_OWNER_NAME || kind->owner == PH_OWNER_VALUE) {
+        return ph_selection_has_name(s, kind->owner == PH_OWNER_NAME ? state->subject : state->value);
+    }
+    if (kind->owner == PH_OWNER_KEY) {
+        return ph_selection_has(s, PH_SELECTED_KEY, state->subject);
+    }
+    const struct ph_bytes term = ph_rule_owner((enum ph_account_state)kind->id, state);
+    const struct ph_bytes key = after(term, "u:");
+    return key.len > 0 ? ph_selection_has(s, PH_SELECTED_KEY, key) : ph_selection_has_name(s, term);
 }
 
-/* The switch has no default, so the compiler asks for a decision about a new state. */
 static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct ph_bytes value)
 {
-    enum ph_account_state state = PH_ACCOUNT_END_SESSIONS;
+    enum ph_account_state letter = PH_ACCOUNT_END_SESSIONS;
     struct ph_bytes name = {0};
-    if (!ph_account_state_row_parse(key, &state, &name)) {
-        return false;
+    const struct ph_record_kind *kind = ph_account_state_row_parse(key, &letter, &name) ? ph_record_kind((int)letter) : NULL;
+    const size_t tab = ph_bytes_find(name, '\t');
+    const struct ph_rule state = {ph_bytes_first(name, tab), ph_bytes_from(name, tab + 1), value, NULL};
+    bool is_included = false;
+    switch (kind == NULL ? PH_COPY_NEVER : kind->copy) {
+    case PH_COPY_NEVER: return false;
+    case PH_COPY_ALWAYS: return true;
+    case PH_COPY_WITH_OWNER: break;
+    case PH_COPY_WITH_MEMBER: is_included = ph_selection_has(s, PH_SELECTED_HOME, after(state.subject, "@")); break;
+    case PH_COPY_WITH_FORMER: is_included = ph_selection_has(s, PH_SELECTED_FORMER_NAME, name); break;
+    case PH_COPY_WITH_VALUE_DOMAIN: is_included = ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(value), 1)); break;
     }
-    switch (state) {
-    case PH_ACCOUNT_SUSPENDED:
-    case PH_ACCOUNT_MOVING_TO:
-    case PH_ACCOUNT_MOVING_FROM:
-    case PH_ACCOUNT_LIMITS:
-    case PH_ACCOUNT_CLOSED:
-    case PH_ACCOUNT_SHARED:
-    case PH_DOMAIN_SUSPENDED:
-    case PH_ACCOUNT_GRANTED_GROUP: return ph_selection_has_name(s, name);
-    /* The start of a domain's tenure also goes with a single user of it. */
-    case PH_ACCOUNT_REMOVED:
-        return ph_selection_has_name(s, name) || ph_selection_has(s, PH_SELECTED_HOME, after(name, "@"));
-    /* Without these, a new user of a former name would get the account's key and mailbox ids. */
-    case PH_ACCOUNT_HOLDERS:
-    case PH_ACCOUNT_ID_SALT:
-        return ph_selection_has_name(s, name) || ph_selection_has(s, PH_SELECTED_FORMER_NAME, name);
-    case PH_ACCOUNT_RENAMED: return ph_selection_has_name(s, value);
-    case PH_ACCOUNT_SECOND_FACTOR: return ph_selection_has(s, PH_SELECTED_KEY, name);
-    case PH_ACCOUNT_NAME:
-        return ph_selection_has(s, PH_SELECTED_KEY, name) ||
-               ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(value), 1));
-    /* The hold of a domain also goes with a single user of it. */
-    case PH_RULE_HOLD:
-    case PH_ACCOUNT_HOLD_ENDED:
-        return has_rule(s, state, name) ||
-               ph_selection_has(s, PH_SELECTED_HOME,
-                                after(ph_bytes_first(name, ph_bytes_find(name, '\t')), "@"));
-    case PH_RULE_SEND_AS:
-    case PH_RULE_RETENTION:
-    case PH_RULE_FORWARD_TO:
-    case PH_RULE_POSTER:
-    case PH_RULE_RELAY:
-    case PH_RULE_SENDER:
-    case PH_RULE_ROUTE:
-    case PH_RULE_SETTING: return has_rule(s, state, name);
-    /* Rights over the site stay with it. */
-    case PH_RULE_ADMINISTRATOR:
-    case PH_RULE_SUPPORT:
-    case PH_ACCOUNT_MAPPINGS_CHANGED:
-    case PH_ACCOUNT_END_SESSIONS: break;
-    }
-    return false;
+    return is_included || has_owner(s, kind, &state);
 }
 
 /* The private entries of other readers have keys that start with "/of/" and an id (mailbox/tree/metadata.c). */
@@ -200,7 +174,7 @@ static bool has_annotation(const struct ph_selection *s, const struct ph_value *
     if (has_id(s, PH_SELECTED_MAILBOX, id)) {
         return has_metadata(s, row[1].bytes);
     }
-    return has_id(s, PH_SELECTED_ANNOTATIONS, id) || ph_uuid_eq(id, &s->scripts_flag_id);
+    return has_id(s, PH_SELECTED_ANNOTATIONS, id);
 }
 
 /* ---- The other tables ---- */

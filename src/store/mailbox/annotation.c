@@ -44,13 +44,22 @@ int ph_store_annotation_list(struct ph_db *db, const struct ph_uuid *id, struct 
     return result > 0 ? PH_OK : result;
 }
 
+void ph_store_annotation_change(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *id, struct ph_bytes key, const struct ph_bytes *value)
+{
+    if (value == NULL) {
+        ph_plan_add(plan, stage, PH_STMT_ANNOTATION_DELETE, ph_uuid_value(id), ph_text(key));
+        return;
+    }
+    const bool is_text = ph_utf8_is_valid(*value);
+    ph_plan_add(plan, stage, PH_STMT_ANNOTATION_PUT, ph_uuid_value(id), ph_text(key),
+                is_text ? ph_text(value->len > 0 ? *value : PH_BYTES("")) : ph_null(),
+                is_text ? ph_null() : ph_blob(*value));
+}
+
 void ph_store_annotation_put(struct ph_plan *plan, const struct ph_uuid *id,
                              const struct ph_annotation *annotation)
 {
-    bool is_text = ph_utf8_is_valid(annotation->value);
-    ph_plan_add(plan, PH_STAGE_TRUTH, PH_STMT_ANNOTATION_PUT, ph_uuid_value(id), ph_text(annotation->key),
-                is_text ? ph_text(annotation->value) : ph_null(),
-                is_text ? ph_null() : ph_blob(annotation->value));
+    ph_store_annotation_change(plan, PH_STAGE_TRUTH, id, annotation->key, &annotation->value);
 }
 
 void ph_store_annotation_put_expiring(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id,
@@ -66,30 +75,12 @@ void ph_store_annotation_put_expiring(struct ph_db *db, struct ph_plan *plan, co
 
 void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key)
 {
-    ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_ANNOTATION_DELETE, ph_uuid_value(id), ph_text(key));
+    ph_store_annotation_change(plan, PH_STAGE_REMOVE_TRUTH, id, key, NULL);
 }
 
 void ph_store_annotation_remove_all(struct ph_plan *plan, const struct ph_uuid *id)
 {
     ph_plan_add(plan, PH_STAGE_REMOVE_TRUTH, PH_STMT_ANNOTATION_DELETE_ALL, ph_uuid_value(id));
-}
-
-int ph_store_mark_is_set(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes key, int64_t now_ms,
-                         bool *out_is_set, struct ph_error *err)
-{
-    struct ph_rows *rows;
-    struct ph_bytes value;
-    uint64_t expires_ms = 0;
-    *out_is_set = false;
-    int result = ph_db_query(db, &rows, err, PH_STMT_ANNOTATION_GET, ph_uuid_value(id), ph_text(key));
-    if (result != PH_OK) {
-        return result;
-    }
-    result = ph_rows_next(rows, err);
-    *out_is_set = result == 1 && ph_row_bytes(rows, 0, &value) && ph_bytes_to_u64(value, &expires_ms) &&
-                  expires_ms > (uint64_t)now_ms;
-    ph_rows_end(&rows);
-    return result > 0 ? PH_OK : result;
 }
 
 void ph_store_mark_set(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key,

@@ -3,7 +3,7 @@
  * annotation: mailboxId / key -> value. What people note about a mailbox, by the name of the entry. A value that is not UTF-8
  * is in a column of its own, for James's is a text.
  *
- * Ids that are no mailbox's stand for other things that have entries: see mailbox/tree/metadata.h and mailbox/tree/uses.h.
+ * The ids that are no mailbox's hold the records of accounts. Use account/records.h for those.
  */
 #ifndef PH_STORE_ANNOTATION_H
 #define PH_STORE_ANNOTATION_H
@@ -31,12 +31,21 @@ void ph_store_annotation_put(struct ph_plan *plan, const struct ph_uuid *id,
 void ph_store_annotation_put_expiring(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id,
                                       const struct ph_annotation *annotation, unsigned seconds);
 void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key);
+/* Puts VALUE in STAGE, or removes the entry if VALUE is NULL. */
+void ph_store_annotation_change(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *id, struct ph_bytes key, const struct ph_bytes *value);
 void ph_store_annotation_remove_all(struct ph_plan *plan, const struct ph_uuid *id);
 
-/* A mark is an entry that expires. Its key starts with "#", and its value is the Unix time of its expiry in milliseconds. */
-int ph_store_mark_is_set(struct ph_db *db, const struct ph_uuid *id, struct ph_bytes key, int64_t now_ms,
-                         bool *out_is_set, struct ph_error *err) PH_MUST_USE;
-/* Sets the mark for SECONDS, but for a year at most. Without transactions, it is written after the rest of PLAN. */
+/* The annotations of ID whose keys start with PREFIX. */
+struct ph_annotation_range {
+    struct ph_uuid id;
+    struct ph_bytes prefix;
+};
+/* Copies the annotations of FROM to TO, replacing the prefix, and then removes them. Marks keep their expiry. */
+int ph_store_annotation_move(struct ph_db *db, const struct ph_clock *clock, struct ph_annotation_range from,
+                        struct ph_annotation_range to, struct ph_error *err) PH_MUST_USE;
+
+/* A mark is an entry that expires. Its key starts with "#", and its value is the Unix time of its expiry in milliseconds.
+ * Sets the mark for SECONDS, but for a year at most. Without transactions, it is written after the rest of PLAN. */
 void ph_store_mark_set(struct ph_db *db, struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key,
                        int64_t now_ms, uint64_t seconds);
 

@@ -175,13 +175,12 @@ static int select_new(struct request *request)
     return result;
 }
 
-/* A rule belongs to its subject, except that a sender rule belongs to its scope. */
 static bool is_visible(const struct request *request, const struct ph_rule *rule)
 {
     if (request->type->kind == PH_RULE_SETTING && ph_domain_setting_is_key(rule->key)) {
         return false;
     }
-    const struct ph_bytes owner = request->type->kind == PH_RULE_SENDER ? rule->key : rule->subject;
+    const struct ph_bytes owner = ph_rule_owner(request->type->kind, rule);
     return !ph_grant_is_limited(request->op->request->grant) ||
            ph_op_covers(request->op->request, ph_rule_name_of(&request->job, owner));
 }

@@ -4,7 +4,7 @@
  * tools/generate-docs puts its output into the templates under docs/templates.
  *
  *     posthouse-docs config-markdown | config-man | commands-markdown | commands-man | options-markdown |
- *                    options-man | metrics-markdown | bash | zsh
+ *                    options-man | metrics-markdown | origins-markdown | bash | zsh | lifecycle | records | tables | scopes
  */
 #include <stdio.h>
 #include <string.h>
@@ -376,6 +376,10 @@ int main(int argc, char **argv)
         {"commands-markdown", commands_markdown},
         {"options-markdown", options_markdown},
         {"origins-markdown", origins_markdown},
+        {"lifecycle", ph_docs_lifecycle},
+        {"records", ph_docs_records},
+        {"tables", ph_docs_tables},
+        {"scopes", ph_docs_scopes},
     };
     for (size_t i = 0; argc == 2 && i < sizeof kinds / sizeof kinds[0]; i++) {
         if (strcmp(argv[1], kinds[i].name) == 0) {

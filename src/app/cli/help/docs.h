@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /*
- * The two halves of posthouse-docs; see docs.c.
+ * The parts of posthouse-docs; see docs.c.
  */
 #ifndef PH_APP_DOCS_H
 #define PH_APP_DOCS_H
@@ -13,5 +13,9 @@ bool ph_docs_has_options(const struct ph_cli_command *command);
 /* On standard output. */
 void ph_docs_bash(void);
 void ph_docs_zsh(void);
+void ph_docs_lifecycle(void);
+void ph_docs_records(void);
+void ph_docs_tables(void);
+void ph_docs_scopes(void);
 
 #endif

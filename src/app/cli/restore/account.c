@@ -134,26 +134,19 @@ static void report_omitted(struct account *a, const char *kind, const char *name
 /* The addresses of mappings and grants may have other owners by now. A restore of the domain adds or reports its own later. */
 static void report_omissions(struct account *a, const json_t *skipped)
 {
-    enum owner { NOBODY, ACCOUNT, NAMED };
-    static const struct {
-        const char *name;
-        enum owner owner;
-    } kinds[] = {{"aliases", NAMED},      {"groups", NAMED},         {"forwards", ACCOUNT},
-                 {"forwarded_by", NAMED}, {"send_as", NAMED},        {"delegates", ACCOUNT},
-                 {"poster_of", NAMED},    {"journal_of", NAMED},     {"route", ACCOUNT},
-                 {"tokens", NOBODY},      {"app_passwords", NOBODY}, {"access_to", NAMED}};
     const char *domain = a->r->domain;
-    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        const json_t *list = json_object_get(a->settings, kinds[i].name);
+    struct ph_account_member member;
+    for (size_t at = 0; ph_account_next_member(&at, &member);) {
+        const json_t *list = member.restore >= PH_RESTORE_REPORTED ? json_object_get(a->settings, member.name) : NULL;
         for (size_t k = 0; k < json_array_size(list); k++) {
             const json_t *item = json_array_get(list, k);
             const char *name =
                 json_is_string(item) ? json_string_value(item) : ph_restore_text(item, "owner");
-            const bool follows = name == NULL || (domain != NULL && kinds[i].owner != NOBODY &&
-                                                  (kinds[i].owner == ACCOUNT || strcmp(name, domain) == 0 ||
+            const bool follows = name == NULL || (domain != NULL && member.restore != PH_RESTORE_REPORTED &&
+                                                  (member.restore == PH_RESTORE_WITH_DOMAIN || strcmp(name, domain) == 0 ||
                                                    ph_restore_is_in_domain(a->r, name)));
             if (!follows) {
-                report_omitted(a, kinds[i].name, name, item);
+                report_omitted(a, member.name, name, item);
             }
         }
     }

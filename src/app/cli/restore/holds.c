@@ -5,7 +5,7 @@
  */
 #include "app/cli/restore/holds.h"
 
-#include "account/account_state_rows.h"
+#include "account/record_rows.h"
 #include "account/holds.h"
 #include "app/cli/output/terminal.h"
 #include "app/cli/transfer/old_store.h"
@@ -26,7 +26,7 @@ static void remove_key(const char *key, void *ctx)
 
 static int find_dropped(const char *data_dir, const char *generation_dir, json_t *keys, struct ph_error *err)
 {
-    const struct ph_uuid id = ph_account_state_rows_id();
+    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
     const int result = ph_sqlite_peek_annotation_keys(data_dir, &id, PREFIX, add_key, keys, err);
     return result == PH_OK && json_object_size(keys) > 0
                ? ph_sqlite_peek_annotation_keys(generation_dir, &id, PREFIX, remove_key, keys, err)

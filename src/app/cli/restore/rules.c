@@ -2,7 +2,6 @@
 /* Restores the policy rules that belong to a domain, its addresses and its accounts. */
 #include "admin/account/rule_types.h"
 #include "app/cli/restore/restore-private.h"
-#include "delivery/policy/rule_owner.h"
 
 struct restoring {
     struct ph_restore *r;
