@@ -261,8 +261,7 @@ class Trial:
         steps["during"] = result_of(bystanders)
         after = self.snapshot()
         seconds = after.time - before.time
-        usual_cpu_s = steps["usual"]["cassandra_cpu_s"] / steps["usual"]["seconds"] * seconds
-        cpu_ms = (after.cassandra_cpu_s - before.cassandra_cpu_s - usual_cpu_s) * 1000 / max(1, steps["delete"]["messages"])
+        cpu_ms = (after.cassandra_cpu_s - before.cassandra_cpu_s) * 1000 / max(1, steps["delete"]["messages"])
         removal = {"seconds": seconds, "cassandra_cpu_ms": cpu_ms}
         return {"steps": steps, "removal": removal, "failed_sessions": self.failed_sessions, **compare(accepted, found)}
 

@@ -44,10 +44,8 @@ int ph_node_lock_look(struct ph_node_lock *lock, struct ph_rows *rows, struct ph
     return result == PH_ENOTFOUND ? PH_OK : result;
 }
 
-int ph_node_lock_look_alone(struct ph_node_lock *lock, struct ph_error *err)
+static int look_with(struct ph_node_lock *lock, struct ph_db_read read, struct ph_error *err)
 {
-    struct ph_value params[1];
-    struct ph_db_read read = ph_node_lock_read(lock, params);
     struct ph_rows *rows;
     int result = ph_db_query_values(lock->node->db, read.stmt, read.params, read.param_count, &rows, err);
     if (result == PH_OK) {
@@ -55,6 +53,21 @@ int ph_node_lock_look_alone(struct ph_node_lock *lock, struct ph_error *err)
         ph_rows_end(&rows);
     }
     return result;
+}
+
+int ph_node_lock_look_alone(struct ph_node_lock *lock, struct ph_error *err)
+{
+    struct ph_value params[1];
+    return look_with(lock, ph_node_lock_read(lock, params), err);
+}
+
+bool ph_node_lock_is_stale(struct ph_node_lock *lock)
+{
+    struct ph_value params[1];
+    struct ph_error ignored = {0};
+    const struct ph_db_read read =
+        ph_store_maildrop_node_read_everywhere(lock->node->db, &lock->mailbox, params);
+    return look_with(lock, read, &ignored) == PH_OK && !lock->has_other;
 }
 
 static int look_again(struct ph_node_lock *lock, struct ph_error *err)

@@ -49,6 +49,8 @@ int ph_node_lock_look(struct ph_node_lock *lock, struct ph_rows *rows, struct ph
 int ph_node_lock_look_alone(struct ph_node_lock *lock, struct ph_error *err) PH_MUST_USE;
 /* PH_EBUSY: another session has it. Blocks only if a younger session was seen. */
 int ph_node_lock_settle(struct ph_node_lock *lock, struct ph_error *err) PH_MUST_USE;
+/* Call it after PH_EBUSY. Asks every datacenter, and returns true if the other session has ended: then LOCK is held. */
+bool ph_node_lock_is_stale(struct ph_node_lock *lock);
 
 /* Cheap to call at every command; writes if it is time to. */
 void ph_node_lock_renew(struct ph_node_lock *lock);

@@ -82,6 +82,20 @@ def repair(place, command):
     return json.loads(place.cli("--json", command, "--rate", "0", "--wait", "1", timeout=300).stdout)
 
 
+def test_a_lock_whose_release_has_not_arrived_refuses_nobody(cluster, session, accounts):
+    here, there = accounts
+    with contextlib.ExitStack() as first:
+        first.enter_context(here.pop3())
+        assert spread(session, "maildroplock")
+        with pytest.raises(poplib.error_proto, match="IN-USE"), there.pop3():
+            pass
+        with only_arrive(cluster, session):
+            first.close()
+            time.sleep(1)  # nobody waits for the release
+    with there.pop3() as client:
+        assert client.stat()[0] == 1
+
+
 @pytest.mark.parametrize("command", ["fix-pop3-inconsistencies", "solve-message-inconsistencies"])
 def test_a_repair_neither_hides_what_is_coming_nor_lists_what_is_going(cluster, session, accounts, command):
     here, there = accounts

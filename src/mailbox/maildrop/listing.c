@@ -109,6 +109,10 @@ static int take_list(struct ph_listing *listing, struct ph_error *err)
     }
     if (result == PH_OK && listing->lock != NULL) {
         result = ph_node_lock_settle(listing->lock, err);
+        /* A client that has just left another datacenter can arrive here before the release of its lock. */
+        result = result == PH_EBUSY && listing->lock->has_other && ph_node_lock_is_stale(listing->lock)
+                     ? PH_OK
+                     : result;
     }
     if (result == PH_OK && listing->mailboxes->caps.lists_by_uid) {
         result = ph_by_uid_complete(listing->mailboxes->db, &listing->rows, err);

@@ -22,6 +22,15 @@ struct ph_db_read ph_store_maildrop_node_read(const struct ph_uuid *mailbox_id, 
     return (struct ph_db_read){PH_STMT_MAILDROP_NODE_LIST, 1, params};
 }
 
+struct ph_db_read ph_store_maildrop_node_read_everywhere(const struct ph_db *db,
+                                                         const struct ph_uuid *mailbox_id,
+                                                         struct ph_value params[1])
+{
+    struct ph_db_read read = ph_store_maildrop_node_read(mailbox_id, params);
+    read.stmt = ph_db_traits(db)->has_conditions ? read.stmt : PH_STMT_COPY_CLAIM_LIST;
+    return read;
+}
+
 int ph_store_maildrop_node_take(struct ph_rows *rows, const struct ph_uuid *own,
                                 struct ph_maildrop_node *out_other, struct ph_error *err)
 {

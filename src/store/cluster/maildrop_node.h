@@ -27,6 +27,10 @@ void ph_store_maildrop_node_remove(struct ph_plan *plan, const struct ph_uuid *m
 
 /* What to read, for ph_db_query_each: PARAMS lives as long. */
 struct ph_db_read ph_store_maildrop_node_read(const struct ph_uuid *mailbox_id, struct ph_value params[1]);
+/* The same, but it sees the writes of every datacenter. */
+struct ph_db_read ph_store_maildrop_node_read_everywhere(const struct ph_db *db,
+                                                         const struct ph_uuid *mailbox_id,
+                                                         struct ph_value params[1]);
 /* The oldest session of a node other than OWN. PH_ENOTFOUND: there is none. */
 int ph_store_maildrop_node_take(struct ph_rows *rows, const struct ph_uuid *own,
                                 struct ph_maildrop_node *out_other, struct ph_error *err) PH_MUST_USE;
