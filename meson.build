@@ -222,7 +222,9 @@ foreach layer : layers
         name = folder == layer ? fs.stem(file) : folder + '-' + fs.stem(file)
         program = executable(layer + '-' + name, file, c_args: test_args, dependencies: [test_below, below], link_depends: link_needs)
         timeout = suite == 'contract' ? 900 : 120 # on every engine, one behind the other
-        test(layer / name, program, suite: suite, timeout: timeout)
+        # CI runs one half of the programs that use a node.
+        half = suite == 'unit' ? [] : ['half@0@'.format(cassandra_programs.length() % 2)]
+        test(layer / name, program, suite: [suite] + half, timeout: timeout)
         cassandra_programs += suite == 'unit' ? [] : [program]
         if layer / name in encrypted_tests
           # In the suite `unit`, because only a long run repeats these on Cassandra.

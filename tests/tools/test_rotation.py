@@ -135,6 +135,15 @@ def test_a_wrong_override_is_named(name, monkeypatch):
         rotation.find(ROOT)
 
 
+def test_the_turns_together_run_both_halves_of_the_contract_suites_on_both_kinds_of_keyspace():
+    taken = set()
+    for turn in TURNS:
+        tasks = [Task("unit:release", [], [], None)]
+        commands.narrow_for_ci(tasks, Rotation(turn, None), [], False)
+        taken.add((tasks[0].command[-1], tasks[0].env["POSTHOUSE_TEST_KEYSPACES"]))
+    assert taken == {(half, kind) for half in ("half0", "half1") for kind in ("own", "shared")}
+
+
 def test_ci_runs_each_wire_test_on_one_build():
     tasks = commands.make_tasks(suites.select(suites.CI_TIERS, ["wire"]), commands.Depth(), None)
     commands.narrow_for_ci(tasks, Rotation(0, None), list(plan(0).values()), False)

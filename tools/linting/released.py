@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds the C and Rust files that the last release has already passed through the linters. The other linters take only seconds."""
+"""Finds the C and Rust files that had already passed the linters in a baseline commit. The other linters take only seconds."""
 
 import pathlib
 
 from linting import exempt
 from linting.sources import git
 
-RELEASE = "91730eb5"  # 0.2.0. Move it only to a commit on which `make lint` has passed.
+RELEASE = "91730eb5"  # the baseline. Move it only to a commit on which `make lint` has passed.
 RULES = {".clang-tidy", "tools/linting/linters.py"}
 
 

@@ -207,8 +207,10 @@ def narrow_for_ci(tasks: list[Task], rotation: Rotation, shares: list[Share], is
             assert isinstance(task.command, list)
             task.command[task.command.index("-m", task.command.index("pytest")) + 1] += " and not asan"
         if task.name == "unit:release":
-            other = "shared" if rotation.keyspaces == "own" else "own"
-            task.env["POSTHOUSE_TEST_KEYSPACES"] = other if is_inverted else rotation.keyspaces
+            assert isinstance(task.command, list)
+            if not is_inverted:  # the inverse of half of the programs on some keyspaces is most of the suite, so it runs whole
+                task.env["POSTHOUSE_TEST_KEYSPACES"] = rotation.keyspaces
+                task.command += ["--suite", f"half{rotation.turn % 2}"]
         if (share := by_name.get(task.step)) is not None and share.step.rotates:
             changed = [name for name in share.files if f"tests/{share.step.suite}/{name}" in rotation.changed]
             is_divided = task.step in suites.KEYSPACE_STEPS

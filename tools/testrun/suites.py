@@ -25,7 +25,7 @@ class Step:
     tier: str
     budget_s: int  # CPU seconds, with empty caches and without --long or --thorough; an overrun is a warning
     packages: str = ""  # the sections of tools/packages.txt that it needs in addition to build, cassandra and test
-    slot: int | None = None  # CI runs it only in this slot
+    slot: int | None = None  # CI runs it only in this slot, and any further parts in the next slots
     parts: int = 1  # CI divides its files into this many parts, and runs one; must divide SLOTS
     ci_omits: str = ""  # what `--ci` leaves out of it in every turn
     ci_budget_s: int | None = None  # with `--ci`, if that differs; for a step in parts, of the most expensive one
@@ -35,7 +35,7 @@ class Step:
         return self.parts > 1 or self.slot is not None
 
     def is_due(self, turn: int) -> bool:
-        return self.slot in (None, turn % SLOTS)
+        return self.slot is None or 0 <= turn % SLOTS - self.slot < self.parts
 
     def budget_in_turn(self, turn: int) -> int:
         if not self.is_due(turn):
@@ -57,31 +57,31 @@ class Step:
 
 # In the order in which they start. Within a tier the longest come first, so that both processors stay busy to the end.
 STEPS = [
-    Step("build:release", "test", 1000, ci_budget_s=880, ci_omits="the test programs that do not use Cassandra"),
-    Step("unit:release", "test", 850, ci_budget_s=450, ci_omits="the programs that do not use Cassandra, which unit:asan runs"),
-    Step("cassandra:founding", "test", 250),
-    Step("cli:release", "test", 800, parts=2, ci_budget_s=430),
+    Step("build:release", "test", 1000, ci_budget_s=900, ci_omits="the test programs that do not use Cassandra"),
+    Step("unit:release", "test", 1000, ci_budget_s=340, ci_omits="half of the programs that use Cassandra; unit:asan runs all others"),
+    Step("cassandra:founding", "test", 260),
+    Step("cli:release", "test", 850, parts=4, ci_budget_s=300),
     Step("cluster:founding", "test", 160),
-    Step("wire:release", "test", 180, ci_budget_s=70, ci_omits="the tests that wire:asan runs"),
-    Step("compatibility:release", "test", 240),
-    Step("faults:release", "test", 100),
-    Step("build:asan", "ci", 650),
-    Step("cassandra:release", "ci", 1700, "peers", parts=4, ci_budget_s=550),
-    Step("cluster:release", "ci", 500, "peers", slot=0),
-    Step("james:release", "ci", 300, "peers", slot=1),
-    Step("outbound:release", "ci", 300, "peers", slot=2),
-    Step("cli:peers", "ci", 280, "peers", slot=3),
-    Step("clients:release", "ci", 200, "peers", slot=3),
-    Step("lint:sources", "ci", 950, "lint", ci_budget_s=250, ci_omits="the C and Rust files that are the same as in the last release"),
-    Step("unit:asan", "ci", 280),
-    Step("wire:asan", "ci", 220),
-    Step("migration:release", "ci", 100, "peers", slot=1),
-    Step("hostile:release", "ci", 100, slot=2),
-    Step("drills:release", "ci", 90, "peers", slot=1),
-    Step("compatibility:peers", "ci", 40, "peers", slot=2),
-    Step("counts:release", "ci", 30, "peers"),
-    Step("checks:sources", "ci", 60, "lint peers"),
-    Step("tools:sources", "ci", 40, "lint"),
+    Step("wire:release", "test", 220, ci_budget_s=70, ci_omits="the tests that wire:asan runs"),
+    Step("compatibility:release", "test", 340),
+    Step("faults:release", "test", 160, parts=2, ci_budget_s=95),
+    Step("build:asan", "ci", 600),
+    Step("cassandra:release", "ci", 2100, "peers", parts=4, ci_budget_s=600),
+    Step("cluster:release", "ci", 740, "peers", slot=0, parts=2, ci_budget_s=510),
+    Step("wire:asan", "ci", 450),
+    Step("clients:release", "ci", 280, "peers", slot=2),
+    Step("cli:peers", "ci", 260, "peers", slot=3),
+    Step("outbound:release", "ci", 220, "peers", slot=2),
+    Step("lint:sources", "ci", 950, "lint", ci_budget_s=250, ci_omits="the C and Rust files that are the same as in the lint baseline"),
+    Step("unit:asan", "ci", 260),
+    Step("migration:release", "ci", 130, "peers", slot=3),
+    Step("james:release", "ci", 120, "peers", slot=3),
+    Step("hostile:release", "ci", 110, slot=2),
+    Step("drills:release", "ci", 70, "peers", slot=0),
+    Step("compatibility:peers", "ci", 40, "peers", slot=1),
+    Step("counts:release", "ci", 20, "peers"),
+    Step("checks:sources", "ci", 70, "lint peers"),
+    Step("tools:sources", "ci", 30, "lint"),
     Step("build:tsan", "all", 400),
     Step("build:fuzz", "all", 400, "fuzz"),
     Step("build:debian13", "all", 600, "ports"),
