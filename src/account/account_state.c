@@ -14,12 +14,12 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "account/record_rows.h"
 #include "account/accounts-private.h"
+#include "account/record_rows.h"
+#include "account/state_cache.h"
 #include "base/array.h"
 #include "base/mem.h"
 #include "store/mailbox/annotation.h"
-#include "account/state_cache.h"
 
 enum { WINDOW_SECONDS = 60, CHANGE_TTL_SECONDS = 600, RELOAD_SECONDS = 300, TIME_DIGITS = 17 };
 static const uint64_t SECOND_US = 1000000;
@@ -39,7 +39,7 @@ struct ph_account_states {
     atomic_uint_fast64_t marks[UINT8_MAX + 1]; /* by state */
     atomic_uint_fast64_t fresh_until_us;       /* monotonic */
     uint64_t started_us;                       /* Unix time */
-    pthread_mutex_t update_lock; /* of the rest; orders each statement with its effect on `items` */
+    pthread_mutex_t update_lock;   /* of the rest; orders each statement with its effect on `items` */
     struct ph_state_cache applied; /* the recent changes, as the state 0 */
     uint64_t epoch;
     uint64_t loaded_us; /* monotonic */
@@ -144,7 +144,8 @@ bool ph_account_state_is_used(struct ph_account_states *states, enum ph_account_
 }
 
 static void each_in(struct ph_account_states *states, enum ph_account_state state, enum ph_state_index index,
-                    struct ph_bytes text, void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx)
+                    struct ph_bytes text,
+                    void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx)
 {
     if (!ph_account_state_is_used(states, state)) {
         return;
@@ -164,16 +165,20 @@ void ph_account_state_each(struct ph_account_states *states, enum ph_account_sta
     each_in(states, state, subject.len == 0 ? PH_STATES_ALL : PH_STATES_BY_SUBJECT, subject, each, ctx);
 }
 
-void ph_account_state_each_with_key(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes key,
-                           void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx)
+void ph_account_state_each_with_key(struct ph_account_states *states, enum ph_account_state state,
+                                    struct ph_bytes key,
+                                    void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx),
+                                    void *ctx)
 {
     each_in(states, state, PH_STATES_BY_KEY, key, each, ctx);
 }
 
-bool ph_account_state_has_subject(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes subject, struct ph_bytes value)
+bool ph_account_state_has_subject(struct ph_account_states *states, enum ph_account_state state,
+                                  struct ph_bytes subject, struct ph_bytes value)
 {
     pthread_mutex_lock(&states->lock);
-    const struct ph_state_item *item = ph_state_cache_first(&states->items, (int)state, PH_STATES_BY_SUBJECT, subject);
+    const struct ph_state_item *item =
+        ph_state_cache_first(&states->items, (int)state, PH_STATES_BY_SUBJECT, subject);
     while (item != NULL && value.len > 0 && !ph_bytes_eq(item->value, value)) {
         item = LIST_NEXT(item, links[PH_STATES_BY_SUBJECT]);
     }

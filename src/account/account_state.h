@@ -44,10 +44,13 @@ void ph_account_state_each(struct ph_account_states *states, enum ph_account_sta
                            struct ph_bytes subject,
                            void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx);
 /* The same for the names whose text after the first tab is KEY. */
-void ph_account_state_each_with_key(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes key,
-                           void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx), void *ctx);
+void ph_account_state_each_with_key(struct ph_account_states *states, enum ph_account_state state,
+                                    struct ph_bytes key,
+                                    void (*each)(struct ph_bytes name, struct ph_bytes value, void *ctx),
+                                    void *ctx);
 /* Reports whether a name with STATE starts with SUBJECT and a tab, and has VALUE. An empty VALUE stands for any. */
-bool ph_account_state_has_subject(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes subject, struct ph_bytes value);
+bool ph_account_state_has_subject(struct ph_account_states *states, enum ph_account_state state,
+                                  struct ph_bytes subject, struct ph_bytes value);
 /* Stores STATE for USER. An empty VALUE clears it. */
 int ph_account_state_set(struct ph_account_states *states, enum ph_account_state state, struct ph_bytes user,
                          struct ph_bytes value, struct ph_error *err) PH_MUST_USE;

@@ -61,7 +61,8 @@ int ph_user_plan_add(struct ph_accounts *accounts, const struct ph_user_row *row
                      struct ph_error *err) PH_MUST_USE;
 void ph_user_added(struct ph_accounts *accounts, struct ph_bytes user);
 /* Adds a checked user. */
-int ph_user_insert(struct ph_accounts *accounts, const struct ph_user_row *row, struct ph_error *err) PH_MUST_USE;
+int ph_user_insert(struct ph_accounts *accounts, const struct ph_user_row *row,
+                   struct ph_error *err) PH_MUST_USE;
 /* Removes the user's row, forwards and directory link. admin/account/account_data.h removes the whole account. */
 int ph_user_remove(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;
 int ph_user_check(struct ph_accounts *accounts, struct ph_bytes user, struct ph_error *err) PH_MUST_USE;

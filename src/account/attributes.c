@@ -6,8 +6,8 @@
 #include "account/account_state.h"
 #include "account/accounts-private.h"
 #include "account/domain_settings.h"
-#include "base/utf8.h"
 #include "account/records.h"
+#include "base/utf8.h"
 
 static const char DISPLAY_NAME[] = "/display-name";
 
@@ -64,7 +64,8 @@ int ph_user_set_suspended(struct ph_accounts *accounts, struct ph_bytes user, bo
 int ph_user_display_name(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena,
                          struct ph_bytes *out_name, struct ph_error *err)
 {
-    return ph_record_get(accounts->db, PH_RECORD_DISPLAY_NAME, user, ph_bytes_str(DISPLAY_NAME), arena, out_name, err);
+    return ph_record_get(accounts->db, PH_RECORD_DISPLAY_NAME, user, ph_bytes_str(DISPLAY_NAME), arena,
+                         out_name, err);
 }
 
 int ph_display_name_check(struct ph_bytes name, struct ph_error *err)

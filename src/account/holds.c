@@ -10,11 +10,11 @@
 
 #include <stdlib.h>
 
-#include "account/record_rows.h"
 #include "account/accounts-private.h"
 #include "account/identity.h"
-#include "store/mailbox/annotation.h"
+#include "account/record_rows.h"
 #include "base/array.h"
+#include "store/mailbox/annotation.h"
 
 #define ACCOUNT_PREFIX "u:"
 #define DELEGATED_MARK "delegated"
@@ -185,7 +185,8 @@ int ph_holds_apply(struct ph_accounts *accounts, struct ph_bytes name, enum ph_d
     } else if (ph_account_state_is_used(accounts->states, PH_RULE_HOLD)) {
         const struct subjects subjects = subjects_of(accounts, name, &arena);
         for (unsigned i = 0; i < subjects.count && !*out_is_held; i++) {
-            *out_is_held = ph_account_state_has_subject(accounts->states, PH_RULE_HOLD, subjects.list[i], PH_BYTES(""));
+            *out_is_held =
+                ph_account_state_has_subject(accounts->states, PH_RULE_HOLD, subjects.list[i], PH_BYTES(""));
         }
     }
     ph_arena_fini(&arena);

@@ -6,9 +6,9 @@
 
 #include "account/accounts-private.h"
 #include "account/identity.h"
+#include "account/records.h"
 #include "base/map.h"
 #include "base/mem.h"
-#include "account/records.h"
 
 enum { WRITE_INTERVAL_MS = 3600 * 1000, DAY_SECONDS = 86400, ACCOUNTS_PER_PLAN = 125 };
 
@@ -178,17 +178,18 @@ static int write_some(struct ph_accounts *accounts, const char *server, const st
         keys[i] = dues[i].key;
         servers[i] = ph_bytes_str(server);
     }
-    int result = ph_records_get(accounts->db, PH_RECORD_RECENT_LOGINS, keys, servers, count, &arena, stored, err);
+    int result =
+        ph_records_get(accounts->db, PH_RECORD_RECENT_LOGINS, keys, servers, count, &arena, stored, err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         struct ph_bytes name;
         if (ph_identity_find(accounts->states, keys[i], &arena, &name)) {
             const struct ph_record_entry list = {servers[i],
-                                               merge(accounts, stored[i], dues[i].list, &arena)};
+                                                 merge(accounts, stored[i], dues[i].list, &arena)};
             if (dues[i].last.len > 0) {
                 ph_record_put(&plan, PH_RECORD_LAST_LOGIN, keys[i], PH_BYTES(""), dues[i].last);
             }
             ph_record_put_expiring(accounts->db, &plan, PH_RECORD_RECENT_LOGINS, keys[i], &list,
-                                             PH_RECENT_LOGINS_DAYS * DAY_SECONDS);
+                                   PH_RECENT_LOGINS_DAYS * DAY_SECONDS);
         }
     }
     result = result == PH_OK && plan.count > 0 ? ph_db_apply(accounts->db, &plan, err) : result;
@@ -231,7 +232,8 @@ struct visit {
 
 static int each_row(struct visit *visit, ph_record_visitor *each)
 {
-    return ph_records_list(visit->accounts->db, PH_RECORD_RECENT_LOGINS, visit->key, PH_BYTES(""), each, visit, visit->err);
+    return ph_records_list(visit->accounts->db, PH_RECORD_RECENT_LOGINS, visit->key, PH_BYTES(""), each,
+                           visit, visit->err);
 }
 
 static int expire_row(const struct ph_record_entry *row, void *ctx)
@@ -332,7 +334,8 @@ int ph_last_login_get(struct ph_accounts *accounts, struct ph_bytes user, struct
 {
     const struct ph_bytes key = ph_identity_key(accounts->states, user, arena);
     *out_login = (struct ph_last_login){0};
-    const int result = ph_record_get(accounts->db, PH_RECORD_LAST_LOGIN, key, PH_BYTES(""), arena, &out_login->protocol, err);
+    const int result = ph_record_get(accounts->db, PH_RECORD_LAST_LOGIN, key, PH_BYTES(""), arena,
+                                     &out_login->protocol, err);
     (void)ph_bytes_to_u64(ph_bytes_next_word(&out_login->protocol), &out_login->unix_ms);
     out_login->protocol = ph_bytes_trim(out_login->protocol);
     pthread_mutex_lock(&accounts->last_logins->lock);

@@ -23,8 +23,9 @@ struct ph_uuid ph_record_rows_id(enum ph_record kind, struct ph_bytes owner)
     if (row->owner != PH_OWNER_SITE && row->owner != PH_OWNER_INDEX) {
         return ph_uuid_from_name(ph_bytes_str(partition->space), owner, ph_bytes_str(partition->part));
     }
-    return site_id(partition,
-                   partition->shards == 0 ? 0 : (unsigned)(XXH3_64bits(owner.ptr, owner.len) % partition->shards));
+    return site_id(partition, partition->shards == 0
+                                  ? 0
+                                  : (unsigned)(XXH3_64bits(owner.ptr, owner.len) % partition->shards));
 }
 
 void ph_record_each_site_id(const struct ph_record_kind *kind, void (*each)(struct ph_uuid id, void *ctx),
@@ -42,9 +43,8 @@ struct ph_uuid ph_record_reader_id(struct ph_bytes user)
 
 static struct ph_bytes join(const char *prefix, struct ph_bytes key, struct ph_arena *arena)
 {
-    return prefix == NULL
-               ? key
-               : ph_bytes_str(ph_arena_printf(arena, "%s%s", prefix, ph_arena_strdup(arena, key)));
+    return prefix == NULL ? key
+                          : ph_bytes_str(ph_arena_printf(arena, "%s%s", prefix, ph_arena_strdup(arena, key)));
 }
 
 static struct ph_bytes stored_key(enum ph_record kind, struct ph_bytes key, struct ph_arena *arena)
@@ -175,7 +175,8 @@ int ph_record_get_bytes(struct ph_db *db, enum ph_record kind, struct ph_bytes o
     if (result != PH_OK) {
         return result;
     }
-    result = ph_store_annotation_take(rows, PH_BYTES(""), take_bytes, &(struct reading){arena, out_value}, err);
+    result =
+        ph_store_annotation_take(rows, PH_BYTES(""), take_bytes, &(struct reading){arena, out_value}, err);
     ph_rows_end(&rows);
     if (result == 0) {
         return PH_ENOTFOUND;
@@ -207,8 +208,8 @@ int ph_records_written(struct ph_db *db, enum ph_record kind, struct ph_bytes ow
 
 /* ---- Writing ---- */
 
-void ph_record_change(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record kind, struct ph_bytes owner,
-                      struct ph_bytes key, const struct ph_bytes *value)
+void ph_record_change(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record kind,
+                      struct ph_bytes owner, struct ph_bytes key, const struct ph_bytes *value)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     ph_store_annotation_change(plan, stage, &id, stored_key(kind, key, plan->arena), value);
@@ -235,8 +236,8 @@ void ph_record_set(struct ph_plan *plan, enum ph_record kind, struct ph_bytes ow
     }
 }
 
-void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner,
-                            const struct ph_record_entry *entry, unsigned seconds)
+void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record kind,
+                            struct ph_bytes owner, const struct ph_record_entry *entry, unsigned seconds)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     const struct ph_annotation row = {stored_key(kind, entry->key, plan->arena), entry->value};
@@ -264,9 +265,9 @@ int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record kind
 int ph_records_move(struct ph_db *db, const struct ph_clock *clock, enum ph_record kind, struct ph_bytes from,
                     struct ph_bytes to, struct ph_error *err)
 {
-    return ph_store_annotation_move(db, clock,
-                                    (struct ph_annotation_range){ph_record_rows_id(kind, from), PH_BYTES("")},
-                                    (struct ph_annotation_range){ph_record_rows_id(kind, to), PH_BYTES("")}, err);
+    return ph_store_annotation_move(
+        db, clock, (struct ph_annotation_range){ph_record_rows_id(kind, from), PH_BYTES("")},
+        (struct ph_annotation_range){ph_record_rows_id(kind, to), PH_BYTES("")}, err);
 }
 
 /* ---- Marks ---- */

@@ -52,14 +52,14 @@ void ph_record_put(struct ph_plan *plan, enum ph_record kind, struct ph_bytes ow
                    struct ph_bytes value);
 void ph_record_remove(struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key);
 /* One of the two, in STAGE. VALUE is NULL for a removal. */
-void ph_record_change(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record kind, struct ph_bytes owner,
-                      struct ph_bytes key, const struct ph_bytes *value);
+void ph_record_change(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record kind,
+                      struct ph_bytes owner, struct ph_bytes key, const struct ph_bytes *value);
 /* Puts VALUE, or removes the entry if VALUE is empty. */
 void ph_record_set(struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key,
                    struct ph_bytes value);
 /* Puts a value in UTF-8, which Cassandra deletes after SECONDS. */
-void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner,
-                            const struct ph_record_entry *entry, unsigned seconds);
+void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record kind,
+                            struct ph_bytes owner, const struct ph_record_entry *entry, unsigned seconds);
 /* Removes a whole partition, so KIND must not share it with another kind or owner. */
 void ph_records_remove(struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner);
 /* Takes USER out of an index, but only if the user is in it: Cassandra would read the tombstone for days. Returns 1 if so. */

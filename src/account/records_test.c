@@ -43,7 +43,8 @@ static void released_records_stay_where_they_are(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         const struct ph_uuid id = ph_record_rows_id(rows[i].kind, PH_BYTES("a@b"));
-        const struct ph_uuid expected = ph_uuid_from_name(ph_bytes_str(rows[i].space), ph_bytes_str(rows[i].owner), ph_bytes_str(rows[i].part));
+        const struct ph_uuid expected = ph_uuid_from_name(
+            ph_bytes_str(rows[i].space), ph_bytes_str(rows[i].owner), ph_bytes_str(rows[i].part));
         assert_memory_equal(&id, &expected, sizeof id);
     }
 }
@@ -64,7 +65,8 @@ static void every_kind_has_one_place_and_a_name_of_its_own(void **state)
     (void)state;
     for (const struct ph_record_kind *kind = ph_record_kinds; kind < end; kind++) {
         assert_ptr_equal(ph_record_kind(kind->id), kind);
-        assert_int_equal(ph_record_is_state(kind) + (kind->tables != NULL) + (kind->partition.space != NULL), 1);
+        assert_int_equal(ph_record_is_state(kind) + (kind->tables != NULL) + (kind->partition.space != NULL),
+                         1);
         for (const struct ph_record_kind *other = ph_record_kinds; other < end; other++) {
             assert_true(other == kind || strcmp(other->name, kind->name) != 0);
             /* A partial backup selects whole partitions. */
@@ -72,7 +74,8 @@ static void every_kind_has_one_place_and_a_name_of_its_own(void **state)
                 assert_int_equal(kind->copy, other->copy);
                 assert_non_null(kind->partition.prefix);
                 assert_non_null(other->partition.prefix);
-                assert_false(ph_bytes_starts(ph_bytes_str(kind->partition.prefix), ph_bytes_str(other->partition.prefix)));
+                assert_false(ph_bytes_starts(ph_bytes_str(kind->partition.prefix),
+                                             ph_bytes_str(other->partition.prefix)));
             }
         }
     }
@@ -83,8 +86,10 @@ static void every_kind_has_one_place_and_a_name_of_its_own(void **state)
 static void what_a_name_owns_leaves_the_name(void **state)
 {
     (void)state;
-    for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count; kind++) {
-        const unsigned events = kind->events | (kind->part_of == 0 ? 0 : ph_record_kind(kind->part_of)->events);
+    for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count;
+         kind++) {
+        const unsigned events =
+            kind->events | (kind->part_of == 0 ? 0 : ph_record_kind(kind->part_of)->events);
         if (kind->owner == PH_OWNER_NAME && kind->partition.space != NULL) {
             assert_int_not_equal(events & PH_ACCOUNT_PURGE, 0);
             assert_int_not_equal(events & (PH_ACCOUNT_RENAME_FIRST | PH_ACCOUNT_RENAME_LAST), 0);
@@ -109,7 +114,8 @@ static void assert_counts(struct ph_account_states *states, size_t all, size_t o
     assert_int_equal(counts[1], of_subject);
     assert_int_equal(counts[2], of_key);
     assert_int_equal(ph_account_state_is_used(states, PH_RULE_SENDER), all > 0);
-    assert_int_equal(ph_account_state_has_subject(states, PH_RULE_SENDER, PH_BYTES("@spam"), PH_BYTES("")), of_subject > 0);
+    assert_int_equal(ph_account_state_has_subject(states, PH_RULE_SENDER, PH_BYTES("@spam"), PH_BYTES("")),
+                     of_subject > 0);
 }
 
 static void states_are_listed_by_kind_subject_and_key(void **state)

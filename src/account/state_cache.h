@@ -29,7 +29,8 @@ struct ph_state_cache {
 };
 
 void ph_state_cache_fini(struct ph_state_cache *cache);
-struct ph_state_item *ph_state_cache_find(const struct ph_state_cache *cache, int state, struct ph_bytes name);
+struct ph_state_item *ph_state_cache_find(const struct ph_state_cache *cache, int state,
+                                          struct ph_bytes name);
 /* Adds an item whose name is not there yet. */
 struct ph_state_item *ph_state_cache_add(struct ph_state_cache *cache, int state, struct ph_bytes name,
                                          struct ph_bytes value);

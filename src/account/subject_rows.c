@@ -61,8 +61,7 @@ static int add_candidate(const struct ph_record_entry *row, void *ctx)
 {
     struct listing *listing = ctx;
     struct ph_subject_candidate *one = ph_arena_alloc(listing->arena, sizeof *one);
-    *one = (struct ph_subject_candidate){ph_arena_bytes(listing->arena, row->key),
-                                         listing->first};
+    *one = (struct ph_subject_candidate){ph_arena_bytes(listing->arena, row->key), listing->first};
     listing->first = one;
     return 0;
 }
@@ -71,8 +70,8 @@ int ph_subject_index_get(struct ph_accounts *accounts, struct ph_bytes subject, 
                          struct ph_subject_candidate **out_first, struct ph_error *err)
 {
     struct listing listing = {arena, NULL};
-    const int result =
-        ph_records_list(accounts->db, PH_RECORD_OIDC_INDEX, subject, PH_BYTES(""), add_candidate, &listing, err);
+    const int result = ph_records_list(accounts->db, PH_RECORD_OIDC_INDEX, subject, PH_BYTES(""),
+                                       add_candidate, &listing, err);
     *out_first = listing.first;
     return result;
 }
@@ -92,13 +91,16 @@ static int fill_page(struct ph_accounts *accounts, const struct ph_store_names *
         keys[i] = ph_identity_key(accounts->states, users->list[i], arena);
     }
     /* A binding has the empty key, which is what SUBJECTS holds so far. */
-    int result = ph_records_get(accounts->db, PH_RECORD_OIDC_SUBJECT, keys, subjects, users->count, arena, values, err);
+    int result = ph_records_get(accounts->db, PH_RECORD_OIDC_SUBJECT, keys, subjects, users->count, arena,
+                                values, err);
     for (size_t i = 0; result == PH_OK && i < users->count; i++) {
         keys[count] = keys[i];
         subjects[count] = parse_note(values[i]).subject;
         count += subjects[count].len > 0 ? 1 : 0;
     }
-    result = result == PH_OK ? ph_records_get(accounts->db, PH_RECORD_OIDC_INDEX, subjects, keys, count, arena, values, err) : result;
+    result = result == PH_OK ? ph_records_get(accounts->db, PH_RECORD_OIDC_INDEX, subjects, keys, count,
+                                              arena, values, err)
+                             : result;
     for (size_t i = 0; result == PH_OK && i < count; i++) {
         if (values[i].len == 0) {
             ph_record_put(&plan, PH_RECORD_OIDC_INDEX, subjects[i], keys[i], PH_BYTES("1"));

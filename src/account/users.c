@@ -11,10 +11,10 @@
 #include "account/domain_settings.h"
 #include "account/identity.h"
 #include "account/listing.h"
+#include "account/unicode.h"
 #include "account/user_name.h"
 #include "net/pool.h"
 #include "store/account/mapping.h"
-#include "account/unicode.h"
 
 enum { PREPARED_NAME_MAX = 4 * PH_ADDRESS_MAX };
 

@@ -12,13 +12,13 @@
 #include "auth/auth.h"
 #include "auth/credential_cache.h"
 #include "auth/delay.h"
+#include "auth/password/james_password.h"
 #include "auth/password/password.h"
 #include "auth/sasl/scram.h"
 #include "auth/support_login.h"
 #include "auth/throttle.h"
 #include "directory/oidc.h"
 #include "store/account/user.h"
-#include "auth/password/james_password.h"
 
 enum { PH_AUTH_SECRET_BYTES = 32, PH_AUTH_GENERATIONS = 1024 };
 
@@ -36,8 +36,8 @@ struct ph_auth {
     pthread_mutex_t code_lock; /* held while the code of a second factor is checked */
     atomic_bool is_hurried;
     atomic_uint generations[PH_AUTH_GENERATIONS]; /* of users, by a hash of the name */
-    atomic_uint_fast64_t unavailable_us;    /* monotonic: when the store last gave a hash thread no answer */
-    struct ph_bytes nobody_alg;             /* of what new passwords have */
+    atomic_uint_fast64_t unavailable_us; /* monotonic: when the store last gave a hash thread no answer */
+    struct ph_bytes nobody_alg;          /* of what new passwords have */
     char nobody_alg_text[PH_JAMES_PASSWORD_ALGORITHM_MAX];
     char nobody_hash[PH_PASSWORD_HASH_MAX]; /* of a password that nobody has */
     uint8_t nobody_secret[PH_AUTH_SECRET_BYTES];

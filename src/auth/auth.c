@@ -9,13 +9,13 @@
 #include <sodium.h>
 #include <stdlib.h>
 
+#include "account/directory/directory.h"
 #include "account/user_name.h"
 #include "auth/password/james_password.h"
+#include "auth/password/user_password.h"
 #include "auth/sasl/sasl.h"
 #include "base/mem.h"
 #include "store/account/secret.h"
-#include "auth/password/user_password.h"
-#include "account/directory/directory.h"
 
 enum { DEFAULT_HASH_THREADS = 2, DEFAULT_HASH_QUEUE = 1000 };
 
@@ -31,7 +31,8 @@ static int start(struct ph_auth *auth, struct ph_error *err)
     struct ph_arena arena;
     struct ph_bytes alg;
     ph_arena_init(&arena, 0);
-    int result = ph_accounts_hash(options->accounts, (struct ph_bytes){0}, nobody, &arena, &alg, auth->nobody_hash, err);
+    int result = ph_accounts_hash(options->accounts, (struct ph_bytes){0}, nobody, &arena, &alg,
+                                  auth->nobody_hash, err);
     auth->nobody_alg = ph_bytes_of(memcpy(auth->nobody_alg_text, alg.ptr, alg.len), alg.len);
     ph_arena_fini(&arena);
     _Static_assert(sizeof auth->nobody_secret == PH_STORE_FIRST_SECRET_BYTES, "backups read it too");
@@ -110,7 +111,8 @@ void ph_auth_hurry(struct ph_auth *auth)
 static const char *password_mechanisms(const struct ph_auth *auth, bool may_plaintext)
 {
     /* Directory users have no SCRAM keys, and clients do not fall back after a failure. */
-    if (ph_accounts_options(auth->options.accounts)->is_shared_with_james || ph_accounts_directory(auth->options.accounts) != NULL) {
+    if (ph_accounts_options(auth->options.accounts)->is_shared_with_james ||
+        ph_accounts_directory(auth->options.accounts) != NULL) {
         return may_plaintext ? "PLAIN LOGIN" : "";
     }
     return ph_sasl_names(may_plaintext);
@@ -246,7 +248,8 @@ static void renew(struct ph_auth *auth, const char *protocol, const struct ph_us
 {
     struct ph_accounts *accounts = auth->options.accounts;
     struct ph_error err = {0};
-    if (ph_accounts_options(accounts)->is_shared_with_james || ph_bytes_eq(seen->alg, ph_bytes_str(ph_password_alg))) {
+    if (ph_accounts_options(accounts)->is_shared_with_james ||
+        ph_bytes_eq(seen->alg, ph_bytes_str(ph_password_alg))) {
         return;
     }
     struct ph_log_line line;

@@ -22,6 +22,7 @@
 #include <stdlib.h>
 
 #include "account/address.h"
+#include "account/directory/directory.h"
 #include "account/last_login.h"
 #include "account/user_name.h"
 #include "auth/access.h"
@@ -35,7 +36,6 @@
 #include "auth/support.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "account/directory/directory.h"
 
 enum { CLAIMED_NAME_MAX = 1024, PREPARED_NAME_MAX = 4 * PH_ADDRESS_MAX };
 
@@ -296,7 +296,8 @@ static int complete_name(struct ph_login *login)
 static int find_in_directory(struct ph_login *login)
 {
     struct ph_error err = {0};
-    const struct ph_directory_lookup lookup = {ph_accounts_directory(login->auth->options.accounts), &login->arena, &err};
+    const struct ph_directory_lookup lookup = {ph_accounts_directory(login->auth->options.accounts),
+                                               &login->arena, &err};
     const int result =
         lookup.directory == NULL ? PH_OK : ph_directory_login(&lookup, login->user, &login->entry);
     if (result == PH_ENOTFOUND) {
@@ -357,8 +358,8 @@ static bool has_waited_in_vain(const struct ph_login *login)
 /* Verifies the password of a directory user. */
 static int bind_as_user(struct ph_login *login)
 {
-    const struct ph_directory_lookup lookup = {ph_accounts_directory(login->auth->options.accounts), &login->arena,
-                                               &login->error};
+    const struct ph_directory_lookup lookup = {ph_accounts_directory(login->auth->options.accounts),
+                                               &login->arena, &login->error};
     return ph_directory_verify(&lookup, &login->entry, ph_buf_view(&login->password));
 }
 
@@ -440,7 +441,8 @@ static void hash(struct ph_job *job)
     if (result == PH_EDENIED) {
         if (login->refusal != NULL) {
             ph_fail(&login->error, result, "%s", login->refusal);
-        } else if (!is_bind && password.prepared.len == 0 && !ph_accounts_options(auth->options.accounts)->is_shared_with_james) {
+        } else if (!is_bind && password.prepared.len == 0 &&
+                   !ph_accounts_options(auth->options.accounts)->is_shared_with_james) {
             ph_fail(&login->error, result, "the password contains characters that SASLprep prohibits");
         }
         ph_throttle_failed(auth->throttle, &login->attempt);
@@ -654,7 +656,8 @@ static bool is_offered(const struct ph_login *login, const struct ph_sasl_mechan
         return login->certified.len > 0;
     }
     return (!ph_sasl_carries_token(mechanism) || ph_auth_has_oidc(login->auth)) &&
-           (ph_sasl_shows_password(mechanism) || !ph_accounts_options(login->auth->options.accounts)->is_shared_with_james);
+           (ph_sasl_shows_password(mechanism) ||
+            !ph_accounts_options(login->auth->options.accounts)->is_shared_with_james);
 }
 
 void ph_login_sasl(struct ph_login *login, struct ph_bytes mechanism, bool has_initial,

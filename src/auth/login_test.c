@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "auth/password/james_password.h"
+#include "auth/password/user_password.h"
 #include "auth/sasl/scram.h"
 #include "auth/test_logins.h"
-#include "auth/password/user_password.h"
 
 static struct ph_test_logins t;
 

@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "auth/auth.h"
+#include "auth/password/user_password.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/cluster/mend.h"
 #include "mailbox/mailbox-private.h"
@@ -23,7 +24,6 @@
 #include "store/message/id.h"
 #include "store/message/imap_uid.h"
 #include "store/message/pop3_metadata.h"
-#include "auth/password/user_password.h"
 
 enum { NODES = 4 };
 

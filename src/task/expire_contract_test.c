@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "auth/password/user_password.h"
 #include "mailbox/message/copy.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/manage.h"
@@ -18,7 +19,6 @@
 #include "mailbox/user/quota.h"
 #include "migrate/import_store.h"
 #include "migrate/import_wire.h"
-#include "auth/password/user_password.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"

@@ -345,7 +345,8 @@ int ph_directory_open(struct ph_accounts *accounts, const struct ph_ldap_options
     directory->accounts = accounts;
     directory->options = *options;
     directory->hooks = *hooks;
-    directory->found = ph_name_cache_new(options->clock, accounts->options.rand, entries, options->cache_seconds);
+    directory->found =
+        ph_name_cache_new(options->clock, accounts->options.rand, entries, options->cache_seconds);
     directory->missing =
         ph_name_cache_new(options->clock, accounts->options.rand, entries, options->negative_cache_seconds);
     pthread_mutex_init(&directory->account_lock, NULL);

@@ -6,9 +6,9 @@
 
 #include "account/identity.h"
 #include "account/mapping/james_mappings.h"
-#include "store/account/user.h"
 #include "account/records.h"
 #include "admin/account/rule_types.h"
+#include "store/account/user.h"
 
 int ph_kind_put(struct ph_kind_run *run, json_t *value)
 {
@@ -33,17 +33,22 @@ static struct ph_bytes owner_of(const struct ph_kind_run *run)
         return run->user;
     }
     const struct ph_bytes latest = ph_identity_latest(states, run->user, run->arena);
-    return ph_identity_was_removed(states, latest, run->arena) ? latest : ph_identity_key(states, run->user, run->arena);
+    return ph_identity_was_removed(states, latest, run->arena)
+               ? latest
+               : ph_identity_key(states, run->user, run->arena);
 }
 
 static bool get_state(const struct ph_kind_run *run, struct ph_bytes *out_value)
 {
-    return ph_account_state_get(ph_accounts_states(run->admin->accounts), (enum ph_account_state)run->member.kind->id, owner_of(run), run->arena, out_value);
+    return ph_account_state_get(ph_accounts_states(run->admin->accounts),
+                                (enum ph_account_state)run->member.kind->id, owner_of(run), run->arena,
+                                out_value);
 }
 
 static int set_state(const struct ph_kind_run *run, struct ph_bytes owner, struct ph_bytes value)
 {
-    return ph_account_state_set(ph_accounts_states(run->admin->accounts), (enum ph_account_state)run->member.kind->id, owner, value, run->err);
+    return ph_account_state_set(ph_accounts_states(run->admin->accounts),
+                                (enum ph_account_state)run->member.kind->id, owner, value, run->err);
 }
 
 static int list_flag(struct ph_kind_run *run)
@@ -80,7 +85,8 @@ static int move_partition(struct ph_kind_run *run)
 {
     return run->member.kind->ends_with_name
                ? remove_partition(run)
-               : ph_records_move(run->admin->db, run->admin->clock, (enum ph_record)run->member.kind->id, run->user, run->to, run->err);
+               : ph_records_move(run->admin->db, run->admin->clock, (enum ph_record)run->member.kind->id,
+                                 run->user, run->to, run->err);
 }
 
 /* ---- Visiting the members ---- */
@@ -93,10 +99,14 @@ bool ph_account_next_member(size_t *at, struct ph_account_member *out_member)
         const unsigned part = (unsigned)(*at % PH_RULE_PARTS);
         (*at)++;
         if (kind->is_rule) {
-            const struct ph_rule_field *field = &ph_rule_type_of((enum ph_account_state)kind->id)->fields[part];
-            *out_member = (struct ph_account_member){kind, part, field->member, PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | field->events, field->restore};
+            const struct ph_rule_field *field =
+                &ph_rule_type_of((enum ph_account_state)kind->id)->fields[part];
+            *out_member = (struct ph_account_member){kind, part, field->member,
+                                                     PH_ACCOUNT_SHOW | PH_ACCOUNT_REMOVE | field->events,
+                                                     field->restore};
         } else {
-            *out_member = (struct ph_account_member){kind, 0, part == 0 ? kind->name : NULL, kind->events, kind->restore};
+            *out_member = (struct ph_account_member){kind, 0, part == 0 ? kind->name : NULL, kind->events,
+                                                     kind->restore};
         }
         if (out_member->name != NULL && out_member->events != 0) {
             return true;

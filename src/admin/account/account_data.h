@@ -8,8 +8,8 @@
 #ifndef PH_ADMIN_ACCOUNT_DATA_H
 #define PH_ADMIN_ACCOUNT_DATA_H
 
-#include "admin/operations/operations.h"
 #include "account/record_kinds.h"
+#include "admin/operations/operations.h"
 
 /* A kind of record of an account, or a field of a rule that can name one. */
 struct ph_account_member {

@@ -6,14 +6,14 @@
 #include "account/user_move.h"
 #include "account/user_name.h"
 #include "admin/account/account_kind-private.h"
+#include "admin/operations/accounts/administrators.h"
 #include "admin/operations/accounts/support.h"
 #include "admin/operations/operations-private.h"
 #include "auth/access.h"
 #include "auth/credential/app_passwords.h"
+#include "auth/credential/second_factor.h"
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
-#include "admin/operations/accounts/administrators.h"
-#include "auth/credential/second_factor.h"
 
 /* ---- Display name ---- */
 
@@ -272,7 +272,9 @@ static int find_references(struct ph_kind_run *run)
 
 static bool is_of_member(const struct ph_kind_run *run, const struct ph_mapping *mapping)
 {
-    static const int kinds[] = {[PH_MAPPING_ALIAS] = PH_RECORD_ALIASES, [PH_MAPPING_GROUP] = PH_RECORD_GROUPS, [PH_MAPPING_FORWARD] = PH_RECORD_FORWARDED_BY};
+    static const int kinds[] = {[PH_MAPPING_ALIAS] = PH_RECORD_ALIASES,
+                                [PH_MAPPING_GROUP] = PH_RECORD_GROUPS,
+                                [PH_MAPPING_FORWARD] = PH_RECORD_FORWARDED_BY};
     return kinds[mapping->type] == run->member.kind->id;
 }
 

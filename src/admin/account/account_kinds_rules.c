@@ -112,7 +112,8 @@ static int copy_rules(struct ph_kind_run *run)
 {
     const struct selection s = selection_of(run);
     int result = PH_OK;
-    for (struct ph_rule *rule = ph_rules_with(&s.job, s.type->kind, PH_RULE_SUBJECT, run->user); result == PH_OK && rule != NULL; rule = rule->next) {
+    for (struct ph_rule *rule = ph_rules_with(&s.job, s.type->kind, PH_RULE_SUBJECT, run->user);
+         result == PH_OK && rule != NULL; rule = rule->next) {
         rule->subject = run->to;
         result = ph_rule_set(run->admin->accounts, s.type->kind, rule, run->err);
     }

@@ -13,9 +13,9 @@
 #include "account/identity.h"
 #include "account/user_move.h"
 #include "admin/account/account_data.h"
+#include "auth/password/user_password.h"
 #include "mailbox/user/move.h"
 #include "store/account/user.h"
-#include "auth/password/user_password.h"
 
 struct renaming {
     const struct ph_admin *admin;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Describes the changes that are not recovered in the terms of the commands that make them. */
-#include "account/record_rows.h"
 #include "account/holds.h"
 #include "account/identity.h"
+#include "account/record_rows.h"
 #include "admin/account/rule_types.h"
 #include "admin/recovery/recovery-private.h"
 #include "store/account/user.h"
@@ -211,7 +211,8 @@ static int describe(void *ctx, const char *table, const struct ph_flat_row *old,
         describe_mapping(d, row, verb_of(old, live));
         return PH_OK;
     }
-    const struct ph_record_kind *kind = ph_account_state_row_parse(row->at[1].bytes, &state, &name) ? ph_record_kind((int)state) : NULL;
+    const struct ph_record_kind *kind =
+        ph_account_state_row_parse(row->at[1].bytes, &state, &name) ? ph_record_kind((int)state) : NULL;
     if (kind == NULL) {
         report(d, "unknown setting", text_of(d->run, row->at[1].bytes), verb_of(old, live));
     } else if (state == PH_RULE_HOLD) {

@@ -134,8 +134,9 @@ static void observe(void *ctx, enum ph_account_state state, struct ph_bytes user
         /* Refused logins cache a correct password too, and another node may have changed it or removed the user since. */
         ph_auth_forget(admin->auth, user);
     }
-    const bool ends_access = (effects & PH_ENDS_SESSIONS) != 0 ||
-                             ((effects & PH_ENDS_SESSIONS_IF_VACANT) != 0 && ph_identity_is_vacant(watch->states, user));
+    const bool ends_access =
+        (effects & PH_ENDS_SESSIONS) != 0 ||
+        ((effects & PH_ENDS_SESSIONS_IF_VACANT) != 0 && ph_identity_is_vacant(watch->states, user));
     if (!is_set || !ends_access) {
         return;
     }

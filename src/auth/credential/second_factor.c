@@ -9,12 +9,12 @@
 #include <stdio.h>
 
 #include "account/identity.h"
+#include "account/records.h"
 #include "auth/access.h"
 #include "auth/auth-private.h"
 #include "auth/credential/totp.h"
 #include "auth/credential/web_sessions.h"
 #include "base/mem.h"
-#include "account/records.h"
 
 #define SECRET_NOTE "secret"
 #define USE_NOTE "use"             /* the members of struct use, separated by spaces */
@@ -114,8 +114,8 @@ static int plan_removal(const struct ph_record_entry *row, void *ctx)
 /* Counts the notes that start with PREFIX, and adds their removal to the plan. */
 static int list_notes(struct job *job, const char *prefix)
 {
-    return ph_records_list(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key, ph_bytes_str(prefix), plan_removal, job,
-                                    job->err);
+    return ph_records_list(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key,
+                           ph_bytes_str(prefix), plan_removal, job, job->err);
 }
 
 static int set_state(struct job *job, enum ph_second_factor factor)
@@ -128,9 +128,9 @@ static int replace(struct job *job, enum ph_second_factor factor)
 {
     int result = list_notes(job, "");
     /* The notes show a factor that this server has not heard of yet. */
-    if (result == PH_OK &&
-        (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
-         ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR, job->key, NULL, NULL))) {
+    if (result == PH_OK && (job->count > 0 || factor != PH_SECOND_FACTOR_NONE ||
+                            ph_account_state_get(ph_accounts_states(job->accounts), PH_ACCOUNT_SECOND_FACTOR,
+                                                 job->key, NULL, NULL))) {
         result = set_state(job, factor);
     }
     return result == PH_OK ? apply(job) : result;
@@ -260,7 +260,8 @@ int ph_recovery_codes_count(struct ph_accounts *accounts, struct ph_bytes user, 
 
 static int get_note(struct job *job, const char *name, struct ph_bytes *out_value)
 {
-    return ph_record_get(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key, ph_bytes_str(name), &job->arena, out_value, job->err);
+    return ph_record_get(ph_accounts_db(job->accounts), PH_RECORD_FACTOR_SECRETS, job->key,
+                         ph_bytes_str(name), &job->arena, out_value, job->err);
 }
 
 /* These two plan what is to be recorded, and return the verdict. A recovery code needs no wait, so the owner can always get in. */

@@ -12,15 +12,21 @@
 #include "store/account/admin_token.h"
 
 /* X(NAME, "name", "what it allows") */
-#define PH_TOKEN_SCOPES(X)                                                                               \
-    X(METRICS, "metrics", "metrics and health checks") \
-    X(READ, "read", "reading everything except messages") \
-    X(ACCOUNTS, "accounts", "managing domains, DKIM keys, users, passwords, addresses, quotas, vacation replies and Sieve scripts") \
-    X(MAIL, "mail", "access to the mailboxes and messages of all users, to their retention rules, and to the outbound queue") \
-    X(SERVER, "server", "managing tasks, connections and certificates") \
-    X(MIRROR, "mirror", "only the requests of a mirror, over TLS; they read the whole store, with password hashes and keys") \
-    X(HELPDESK, "helpdesk", "passwords, suspension, lockdown, lockouts, revoking app passwords, vacation replies, " "restoring deleted mail, retrying queued mail") \
-    X(COMPLIANCE, "compliance", "searching, reading and exporting mail; legal holds, retention rules and the audit log")
+#define PH_TOKEN_SCOPES(X)                                                                                      \
+    X(METRICS, "metrics", "metrics and health checks")                                                          \
+    X(READ, "read", "reading everything except messages")                                                       \
+    X(ACCOUNTS, "accounts",                                                                                     \
+      "managing domains, DKIM keys, users, passwords, addresses, quotas, vacation replies and Sieve scripts")   \
+    X(MAIL, "mail",                                                                                             \
+      "access to the mailboxes and messages of all users, to their retention rules, and to the outbound queue") \
+    X(SERVER, "server", "managing tasks, connections and certificates")                                         \
+    X(MIRROR, "mirror",                                                                                         \
+      "only the requests of a mirror, over TLS; they read the whole store, with password hashes and keys")      \
+    X(HELPDESK, "helpdesk",                                                                                     \
+      "passwords, suspension, lockdown, lockouts, revoking app passwords, vacation replies, "                   \
+      "restoring deleted mail, retrying queued mail")                                                           \
+    X(COMPLIANCE, "compliance",                                                                                 \
+      "searching, reading and exporting mail; legal holds, retention rules and the audit log")
 
 enum ph_token_scope {
 #define PH_TOKEN_SCOPE_INDEX(name, text, doc) PH_TOKEN_SCOPE_INDEX_##name,

@@ -4,10 +4,10 @@
 
 #include <sodium.h>
 
+#include "account/records.h"
 #include "auth/auth.h"
 #include "base/utf8.h"
 #include "store/account/user.h"
-#include "account/records.h"
 
 enum { RANDOM_BYTES = 32, TOKEN_BYTES_MAX = 2048 };
 
@@ -21,7 +21,8 @@ static struct ph_record_mark mark_of(const struct ph_web_session *session, struc
     crypto_hash_sha256_update(&state, session->token.ptr, session->token.len);
     crypto_hash_sha256_final(&state, hash);
     sodium_bin2hex(text, sizeof text, hash, sizeof hash);
-    return (struct ph_record_mark){PH_RECORD_WEB_SESSIONS, session->user, ph_arena_bytes(arena, ph_bytes_str(text))};
+    return (struct ph_record_mark){PH_RECORD_WEB_SESSIONS, session->user,
+                                   ph_arena_bytes(arena, ph_bytes_str(text))};
 }
 
 int ph_password_stamp_get(struct ph_db *db, struct ph_bytes user, struct ph_password_stamp *out_stamp,

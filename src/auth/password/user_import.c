@@ -5,8 +5,8 @@
 
 #include "auth/password/foreign_hash.h"
 #include "auth/password/james_password.h"
-#include "base/utf8.h"
 #include "auth/password/password.h"
+#include "base/utf8.h"
 
 #define JAMES_PREFIX "{JAMES}"
 

@@ -62,7 +62,8 @@ static int hash_prepared(const struct ph_accounts *accounts, struct ph_bytes pre
 int ph_user_hash_password(struct ph_accounts *accounts, struct ph_bytes password, struct ph_arena *arena,
                           struct ph_user_row *row, struct ph_error *err)
 {
-    if (ph_accounts_options(accounts)->is_shared_with_james) { /* James hashes the bytes that the client sends */
+    if (ph_accounts_options(accounts)
+            ->is_shared_with_james) { /* James hashes the bytes that the client sends */
         const int result = ph_james_password_check_new(password, err);
         return result == PH_OK ? hash_prepared(accounts, password, arena, row, err) : result;
     }
@@ -128,7 +129,8 @@ int ph_user_set_password(struct ph_accounts *accounts, struct ph_bytes user, str
     int result = ph_user_canonical(accounts, user, &arena, &row.name, err);
     result = result == PH_OK ? check_has_local_password(accounts, row.name, err) : result;
     result = result == PH_OK ? ph_user_hash_password(accounts, password, &arena, &row, err) : result;
-    result = result == PH_OK ? ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err) : result;
+    result =
+        result == PH_OK ? ph_store_user_set_password(ph_accounts_db(accounts), &row, &arena, err) : result;
     ph_arena_fini(&arena);
     return result;
 }
@@ -149,7 +151,8 @@ int ph_user_check_hash_moves(struct ph_accounts *accounts, struct ph_bytes user,
     ph_arena_init(&arena, 0);
     int result = ph_store_user_get(ph_accounts_db(accounts), user, &arena, &row, err);
     if (result == PH_OK && depends_on_name(row.alg)) {
-        result = ph_fail(err, PH_EINVALID,
+        result =
+            ph_fail(err, PH_EINVALID,
                     "the password hash is from James and depends on the user name: let the user log in once, "
                     "or run `posthouse user passwd`, before the rename");
     }

@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
+#include "auth/password/user_password.h"
 #include "store/account/mapping.h"
 #include "store/account/user.h"
 #include "store/store_fixture.h"
-#include "auth/password/user_password.h"
 
 static struct ph_store_fixture f;
 static struct ph_accounts *accounts;

@@ -38,14 +38,16 @@ struct decision {
 
 static bool has_rule(const struct ph_delivery *delivery, struct ph_bytes subject, struct ph_bytes value)
 {
-    return ph_account_state_has_subject(ph_accounts_states(delivery->shared->options.accounts), PH_RULE_SENDER, subject, value);
+    return ph_account_state_has_subject(ph_accounts_states(delivery->shared->options.accounts),
+                                        PH_RULE_SENDER, subject, value);
 }
 
 static void add_matches(struct ph_delivery *delivery, struct ph_bytes subject, enum identity identity,
                         size_t rank)
 {
     if (has_rule(delivery, subject, PH_BYTES(""))) {
-        const struct ph_access_match match = {ph_arena_bytes(&delivery->arena, subject), identity, rank, delivery->matches};
+        const struct ph_access_match match = {ph_arena_bytes(&delivery->arena, subject), identity, rank,
+                                              delivery->matches};
         delivery->matches = ph_arena_copy(&delivery->arena, &match, sizeof match);
     }
 }
@@ -126,7 +128,8 @@ static void match_authors(struct ph_delivery *delivery, struct ph_bytes header)
 }
 
 /* Returns the most specific rule of SCOPE that counts. With ONLY_ALLOW, only full allow entries count. */
-static struct decision best_of(const struct ph_delivery *delivery, struct ph_bytes scope, bool is_early, bool only_allow)
+static struct decision best_of(const struct ph_delivery *delivery, struct ph_bytes scope, bool is_early,
+                               bool only_allow)
 {
     struct decision best = {0};
     struct ph_arena arena;
@@ -135,10 +138,14 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
                                 [AUTHOR] = delivery->verdict.is_author_verified};
     ph_arena_init(&arena, 0);
     for (const struct ph_access_match *match = delivery->matches; match != NULL; match = match->next) {
-        const struct ph_bytes value = ph_rule_get(delivery->shared->options.accounts, PH_RULE_SENDER, match->subject, scope, &arena);
-        const struct decision one = {match, scope, ph_bytes_eq(value, PH_BYTES("block")), ph_bytes_eq(value, PH_BYTES(PH_SENDER_NOT_SPAM))};
-        if (value.len > 0 && (one.blocks || is_verified[match->identity]) && !(only_allow && (one.blocks || one.is_limited)) &&
-            (best.match == NULL || match->rank > best.match->rank || (match->rank == best.match->rank && one.blocks))) {
+        const struct ph_bytes value =
+            ph_rule_get(delivery->shared->options.accounts, PH_RULE_SENDER, match->subject, scope, &arena);
+        const struct decision one = {match, scope, ph_bytes_eq(value, PH_BYTES("block")),
+                                     ph_bytes_eq(value, PH_BYTES(PH_SENDER_NOT_SPAM))};
+        if (value.len > 0 && (one.blocks || is_verified[match->identity]) &&
+            !(only_allow && (one.blocks || one.is_limited)) &&
+            (best.match == NULL || match->rank > best.match->rank ||
+             (match->rank == best.match->rank && one.blocks))) {
             best = one;
         }
     }
@@ -147,8 +154,8 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
 }
 
 /* Returns the rule that decides for USER or ADDRESS. IS_EARLY: the sender may yet be verified. */
-static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user,
-                                            struct ph_bytes address, bool is_early)
+static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,
+                              bool is_early)
 {
     struct decision best = {0};
     struct decision limited = {0};

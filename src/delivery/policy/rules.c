@@ -43,7 +43,8 @@ struct ph_rule *ph_rules_of(struct ph_accounts *accounts, enum ph_account_state 
     return listing.first;
 }
 
-struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes key, struct ph_arena *arena)
+struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_state kind,
+                                  struct ph_bytes key, struct ph_arena *arena)
 {
     struct listing listing = {.arena = arena};
     ph_account_state_each_with_key(ph_accounts_states(accounts), kind, key, add_rule, &listing);

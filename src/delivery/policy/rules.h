@@ -43,7 +43,8 @@ bool ph_rules_exist(struct ph_accounts *accounts, enum ph_account_state kind);
 /* Lists the rules of SUBJECT, or all rules of KIND if it is empty, in no order. */
 struct ph_rule *ph_rules_of(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
                             struct ph_arena *arena);
-struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes key, struct ph_arena *arena);
+struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_state kind,
+                                  struct ph_bytes key, struct ph_arena *arena);
 /* Returns the value, which is empty if there is no such rule. */
 struct ph_bytes ph_rule_get(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
                             struct ph_bytes key, struct ph_arena *arena);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "account/records.h"
 #include "base/array.h"
 #include "base/mem.h"
 #include "mailbox/acl/acl.h"
@@ -18,7 +19,6 @@
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/move-private.h"
 #include "store/account/created.h"
-#include "account/records.h"
 
 #define MARKER "/default/"
 
@@ -235,7 +235,8 @@ int ph_defaults_will_create(struct ph_mailboxes *mailboxes, struct ph_bytes user
     struct account account = {
         .defaults = mailboxes->defaults, .user = user, .is_applied = ph_zalloc(count * sizeof(bool))};
     ph_arena_init(&account.arena, 0);
-    int result = ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_entry, &account, err);
+    int result =
+        ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_entry, &account, err);
     result =
         result == PH_OK ? ph_store_mailbox_list(mailboxes->db, user, take_mailbox, &account, err) : result;
     *out_will_create = result == PH_OK && !account.is_applied[index] &&
@@ -256,8 +257,8 @@ int ph_defaults_find_pending(struct ph_mailboxes *mailboxes, struct ph_bytes use
             (use == 0 || out_mailbox->use == use)) {
             struct account account = {.defaults = mailboxes->defaults,
                                       .is_applied = ph_zalloc(count * sizeof(bool))};
-            const int result =
-                ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES(MARKER), take_entry, &account, err);
+            const int result = ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES(MARKER),
+                                               take_entry, &account, err);
             const bool is_applied = account.is_applied[i];
             free(account.is_applied);
             return result == PH_OK && is_applied ? PH_ENOTFOUND : result;
@@ -346,8 +347,7 @@ static void add_markers(struct account *account)
             struct ph_bytes name = account->defaults->items[i].name;
             char *key =
                 ph_arena_printf(&account->arena, MARKER "%.*s", (int)name.len, (const char *)name.ptr);
-            ph_record_put(&account->plan, PH_RECORD_USES, account->user,
-                                    ph_bytes_str(key), PH_BYTES("1"));
+            ph_record_put(&account->plan, PH_RECORD_USES, account->user, ph_bytes_str(key), PH_BYTES("1"));
         }
     }
 }
@@ -396,7 +396,8 @@ static int attempt(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct 
     struct account account = {.mailboxes = mailboxes, .defaults = mailboxes->defaults, .user = user};
     ph_arena_init(&account.arena, 0);
     account.is_applied = ph_zalloc(count * sizeof *account.is_applied);
-    int result = ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_entry, &account, err);
+    int result =
+        ph_records_list(mailboxes->db, PH_RECORD_USES, user, PH_BYTES("/"), take_entry, &account, err);
     if (result == PH_OK && account.applied_count < count) {
         result = apply_missing(&account, err);
     }

@@ -2,12 +2,12 @@
 /* The key of a record is the time of deletion and the mailbox id; the value is that id. */
 #include "mailbox/tree/deleted_logs.h"
 
+#include "account/records.h"
 #include "base/array.h"
 #include "mailbox/hidden.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "store/mailbox/expunged.h"
-#include "account/records.h"
 
 enum { SECONDS_DIGITS = 12, DAY_SECONDS = 86400 };
 
@@ -30,7 +30,8 @@ static struct ph_bytes key_of(const struct record *record, struct ph_arena *aren
 {
     char id[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&record->mailbox, id);
-    return ph_bytes_str(ph_arena_printf(arena, "%0*llu%s", SECONDS_DIGITS, (unsigned long long)record->seconds, id));
+    return ph_bytes_str(
+        ph_arena_printf(arena, "%0*llu%s", SECONDS_DIGITS, (unsigned long long)record->seconds, id));
 }
 
 static int take_record(const struct ph_record_entry *annotation, void *ctx)
@@ -51,8 +52,8 @@ static int take_record(const struct ph_record_entry *annotation, void *ctx)
 static int read_records(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct records *records,
                         struct ph_error *err)
 {
-    const int result = keeps_logs(mailboxes) ? ph_records_list(mailboxes->db, PH_RECORD_DELETED_LOGS, user, PH_BYTES(""),
-                                                                        take_record, records, err)
+    const int result = keeps_logs(mailboxes) ? ph_records_list(mailboxes->db, PH_RECORD_DELETED_LOGS, user,
+                                                               PH_BYTES(""), take_record, records, err)
                                              : PH_OK;
     return result < 0 ? result : PH_OK;
 }

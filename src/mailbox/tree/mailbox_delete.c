@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "account/records.h"
 #include "base/mem.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/shares.h"
@@ -34,7 +35,6 @@
 #include "store/mailbox/status.h"
 #include "store/mailbox/subscription.h"
 #include "store/message/id.h"
-#include "account/records.h"
 
 enum { REMOVE_TRIES_MAX = 16 };
 

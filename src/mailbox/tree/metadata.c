@@ -8,6 +8,8 @@
 
 #include <limits.h>
 
+#include "account/record_rows.h"
+#include "account/records.h"
 #include "base/array.h"
 #include "base/utf8.h"
 #include "mailbox/acl/shares.h"
@@ -16,8 +18,6 @@
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/move-private.h"
 #include "store/mailbox/annotation.h"
-#include "account/records.h"
-#include "account/record_rows.h"
 
 static const struct ph_bytes private_scope = {(const uint8_t *)"/private", 8};
 static const struct ph_bytes shared_scope = {(const uint8_t *)"/shared", 7};
@@ -463,13 +463,13 @@ int ph_metadata_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, 
     struct shared_ids ids = {0};
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    int result =
-        ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err);
+    int result = ph_records_move(mailboxes->db, mailboxes->clock, PH_RECORD_METADATA, from, to, err);
     result =
         result == PH_OK ? ph_mailbox_list_maybe_shared(mailboxes, from, add_shared_id, &ids, err) : result;
     for (size_t i = 0; result == PH_OK && i < ids.list.count; i++) {
-        result = ph_store_annotation_move(mailboxes->db, mailboxes->clock, private_range(mailboxes, from, &ids.list.items[i], &arena),
-                                     private_range(mailboxes, to, &ids.list.items[i], &arena), err);
+        result = ph_store_annotation_move(mailboxes->db, mailboxes->clock,
+                                          private_range(mailboxes, from, &ids.list.items[i], &arena),
+                                          private_range(mailboxes, to, &ids.list.items[i], &arena), err);
     }
     ph_array_fini(&ids.list);
     ph_arena_fini(&arena);

@@ -13,11 +13,11 @@
 
 #include <cmocka.h>
 
+#include "account/records.h"
 #include "mailbox/test_mail.h"
 #include "mailbox/tree/manage.h"
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/move.h"
-#include "account/records.h"
 
 #define ALICE "alice@example.org"
 #define BOB "bob@example.org"

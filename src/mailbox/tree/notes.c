@@ -2,9 +2,9 @@
 /* A key is "!", the kind, and the mailbox's id. */
 #include "mailbox/tree/notes.h"
 
+#include "account/records.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/tree/uses.h"
-#include "account/records.h"
 
 static struct ph_bytes key_of(enum ph_note_kind kind, const struct ph_uuid *mailbox, struct ph_arena *arena)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/tree/overview.h"
 
+#include "account/records.h"
 #include "base/array.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
@@ -8,7 +9,6 @@
 #include "mailbox/name.h"
 #include "mailbox/tree/defaults.h"
 #include "mailbox/tree/subscriptions.h"
-#include "account/records.h"
 
 enum { USES, MAILBOXES, SUBSCRIPTIONS, READS };
 

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/tree/retired_ids.h"
 
+#include "account/records.h"
 #include "mailbox/hidden.h"
 #include "mailbox/name.h"
-#include "account/records.h"
 
 static void put(struct ph_mailboxes *mailboxes, struct ph_bytes user, const struct ph_uuid *id,
                 struct ph_plan *plan)
@@ -41,7 +41,8 @@ int ph_retired_ids_follow(struct ph_mailboxes *mailboxes, struct ph_mailbox_row 
     char key[PH_UUID_TEXT_LEN + 1];
     ph_uuid_format(&row->id, key);
     ph_arena_init(&arena, 0);
-    int result = ph_record_get(mailboxes->db, PH_RECORD_RETIRED_IDS, row->user, ph_bytes_str(key), &arena, &value, err);
+    int result = ph_record_get(mailboxes->db, PH_RECORD_RETIRED_IDS, row->user, ph_bytes_str(key), &arena,
+                               &value, err);
     if (result == PH_OK && ph_uuid_parse(value, &successor) == PH_OK) {
         row->id = successor;
         result = 1;

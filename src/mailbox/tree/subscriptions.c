@@ -2,6 +2,7 @@
 #include "mailbox/tree/subscriptions.h"
 
 #include "account/account_state.h"
+#include "account/records.h"
 #include "base/array.h"
 #include "mailbox/acl/acl.h"
 #include "mailbox/acl/other_users.h"
@@ -12,7 +13,6 @@
 #include "mailbox/tree/james_names.h"
 #include "mailbox/tree/uses.h"
 #include "store/mailbox/subscription.h"
-#include "account/records.h"
 
 /* Followed by the id of a mailbox of a shared mailbox. It is stored with the user's special uses, and so follows the account. */
 #define UNSUBSCRIBED "/unsubscribed/"
@@ -154,8 +154,8 @@ static int list_automatic(const struct ph_mailbox *mailbox, void *ctx)
     }
     if (!automatic->has_read) {
         automatic->has_read = true;
-        result = ph_records_list(automatic->mailboxes->db, PH_RECORD_USES, automatic->reader->user, PH_BYTES(UNSUBSCRIBED),
-                                          add_unsubscribed, automatic, automatic->err);
+        result = ph_records_list(automatic->mailboxes->db, PH_RECORD_USES, automatic->reader->user,
+                                 PH_BYTES(UNSUBSCRIBED), add_unsubscribed, automatic, automatic->err);
     }
     for (size_t i = 0; i < automatic->unsubscribed.count; i++) {
         if (ph_uuid_eq(&automatic->unsubscribed.items[i], &mailbox->id)) {

@@ -5,10 +5,10 @@
  */
 #include "mailbox/tree/uses.h"
 
+#include "account/records.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/name.h"
 #include "mailbox/tree/notes.h"
-#include "account/records.h"
 
 static const struct {
     const char *name;
@@ -350,7 +350,7 @@ int ph_uses_set_order(struct ph_mailboxes *mailboxes, const struct ph_access *ac
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     const struct ph_record_entry entry = {key_of_order(&mailbox->id, &arena),
-                                        ph_bytes_str(ph_arena_printf(&arena, "%u", order))};
+                                          ph_bytes_str(ph_arena_printf(&arena, "%u", order))};
     ph_record_put(&plan, PH_RECORD_USES, mailbox->user, entry.key, entry.value);
     result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);

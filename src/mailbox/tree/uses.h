@@ -84,6 +84,7 @@ void ph_uses_take(const struct ph_record_entry *entry, struct ph_uses *uses);
 bool ph_uses_is_settled(const struct ph_uses *uses, unsigned use);
 /* Adds to PLAN that MAILBOX has this one USE. Checks nothing, and leaves its other uses alone. */
 void ph_uses_put(struct ph_bytes user, unsigned use, const struct ph_uuid *mailbox, struct ph_plan *plan);
-bool ph_uses_take_order(const struct ph_record_entry *entry, struct ph_uuid *out_mailbox, uint32_t *out_order);
+bool ph_uses_take_order(const struct ph_record_entry *entry, struct ph_uuid *out_mailbox,
+                        uint32_t *out_order);
 
 #endif

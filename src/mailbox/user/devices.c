@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "mailbox/user/devices.h"
 
+#include "account/records.h"
 #include "db/optional.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/move-private.h"
 #include "store/cluster/node_list.h"
-#include "account/records.h"
 
 static struct ph_bytes key_of(struct ph_bytes name, struct ph_arena *arena)
 {
@@ -48,7 +48,8 @@ int ph_devices_list_users(struct ph_mailboxes *mailboxes, int (*each)(struct ph_
                           void *ctx, struct ph_error *err)
 {
     struct listing listing = {.each_user = each, .ctx = ctx};
-    return ph_records_list(mailboxes->db, PH_RECORD_PUSH_INDEX, PH_BYTES(""), PH_BYTES(""), give_user, &listing, err);
+    return ph_records_list(mailboxes->db, PH_RECORD_PUSH_INDEX, PH_BYTES(""), PH_BYTES(""), give_user,
+                           &listing, err);
 }
 
 int ph_devices_list_changed(struct ph_mailboxes *mailboxes, int (*each)(struct ph_bytes user, void *ctx),
@@ -108,7 +109,8 @@ int ph_device_get_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    int result = ph_record_get_number(mailboxes->db, PH_RECORD_PUSH, user, told_key(id, &arena), out_told, err);
+    int result =
+        ph_record_get_number(mailboxes->db, PH_RECORD_PUSH, user, told_key(id, &arena), out_told, err);
     ph_arena_fini(&arena);
     return result;
 }
@@ -120,7 +122,8 @@ int ph_device_put_told(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
     struct ph_plan plan;
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
-    ph_record_put(&plan, PH_RECORD_PUSH, user, told_key(id, &arena), ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)told)));
+    ph_record_put(&plan, PH_RECORD_PUSH, user, told_key(id, &arena),
+                  ph_bytes_str(ph_arena_printf(&arena, "%llu", (unsigned long long)told)));
     int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;
@@ -160,7 +163,8 @@ int ph_devices_move_user(struct ph_mailboxes *mailboxes, struct ph_bytes from, s
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
     ph_plan_init(&moving.plan, &arena);
-    int result = ph_records_list(mailboxes->db, PH_RECORD_PUSH, from, PH_BYTES("/"), copy_device, &moving, err);
+    int result =
+        ph_records_list(mailboxes->db, PH_RECORD_PUSH, from, PH_BYTES("/"), copy_device, &moving, err);
     if (moving.plan.count > 0) {
         ph_record_put(&moving.plan, PH_RECORD_PUSH_INDEX, to, to, PH_BYTES("1"));
         result = result == PH_OK ? record_change(mailboxes, to, err) : result;

@@ -18,5 +18,6 @@ int ph_duplicates_find(struct ph_mailboxes *mailboxes, struct ph_bytes user, str
 void ph_duplicates_add(struct ph_mailboxes *mailboxes, struct ph_bytes user, struct ph_bytes key,
                        uint64_t seconds, struct ph_plan *plan)
 {
-    ph_record_mark(mailboxes->db, mailboxes->clock, plan, (struct ph_record_mark){PH_RECORD_DUPLICATES, user, key}, seconds);
+    ph_record_mark(mailboxes->db, mailboxes->clock, plan,
+                   (struct ph_record_mark){PH_RECORD_DUPLICATES, user, key}, seconds);
 }

@@ -27,5 +27,4 @@ int ph_james_vacation_has_replied(struct ph_db *db, struct ph_bytes user, struct
 void ph_james_vacation_record_reply(struct ph_plan *plan, struct ph_bytes user, struct ph_bytes sender,
                                     int64_t seconds);
 
-
 #endif

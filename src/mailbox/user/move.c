@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "account/account_state.h"
+#include "account/records.h"
 #include "mailbox/acl/shares.h"
 #include "mailbox/changes/log.h"
 #include "mailbox/counts/counts.h"
@@ -19,7 +20,6 @@
 #include "mailbox/tree/uses.h"
 #include "mailbox/user/quotas.h"
 #include "store/cluster/catch_up.h"
-#include "account/records.h"
 
 enum { MAILBOXES_PER_PLAN = 64 };
 static const char *const owner_suffixes[] = {"", PH_HIDDEN_VAULT, PH_HIDDEN_UPLOADS};

@@ -26,9 +26,8 @@ int ph_user_move_mailboxes(struct ph_mailboxes *mailboxes, struct ph_bytes from,
 /* Each of these moves one kind of data, after ph_user_move_mailboxes. Call ph_mailboxes_forget_user for both names afterwards. */
 typedef int ph_user_move_step(struct ph_mailboxes *mailboxes, struct ph_bytes from, struct ph_bytes to,
                               struct ph_error *err);
-ph_user_move_step ph_devices_move_user, ph_metadata_move_user, ph_quota_move_user,
-    ph_shares_move_user, ph_subscriptions_move_user, ph_uses_move_user,
-    ph_vacation_move_user;
+ph_user_move_step ph_devices_move_user, ph_metadata_move_user, ph_quota_move_user, ph_shares_move_user,
+    ph_subscriptions_move_user, ph_uses_move_user, ph_vacation_move_user;
 
 /* Drops what this process has cached about USER. Never blocks. */
 void ph_mailboxes_forget_user(struct ph_mailboxes *mailboxes, struct ph_bytes user);

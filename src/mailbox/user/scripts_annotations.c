@@ -11,9 +11,9 @@
  */
 #include <xxhash.h>
 
+#include "account/records.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/scripts-private.h"
-#include "account/records.h"
 
 #define CONTENT_PREFIX "/content/"
 #define INDEX_PREFIX "/index/"
@@ -33,7 +33,8 @@ static struct ph_bytes key_of(struct ph_script_catalog *catalog, const char *pre
 static int is_in_use(struct ph_db *db, bool *out_is_in_use, struct ph_error *err)
 {
     uint64_t flag = 0;
-    const int result = ph_record_get_number(db, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""), &flag, err);
+    const int result =
+        ph_record_get_number(db, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""), &flag, err);
     *out_is_in_use = flag != 0;
     return result;
 }
@@ -66,14 +67,15 @@ static int take_index_entry(const struct ph_record_entry *entry, void *ctx)
 static int read_index(struct ph_script_catalog *catalog, struct ph_error *err)
 {
     struct index_reader reader = {catalog, err};
-    return ph_records_list(catalog->mailboxes->db, PH_RECORD_SCRIPTS, catalog->user, PH_BYTES(INDEX_PREFIX), take_index_entry,
-                                    &reader, err);
+    return ph_records_list(catalog->mailboxes->db, PH_RECORD_SCRIPTS, catalog->user, PH_BYTES(INDEX_PREFIX),
+                           take_index_entry, &reader, err);
 }
 
 static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct ph_bytes *out_content,
                struct ph_error *err)
 {
-    return ph_record_get_bytes(catalog->mailboxes->db, PH_RECORD_SCRIPTS, catalog->user, key_of(catalog, CONTENT_PREFIX, name), catalog->arena, out_content, err);
+    return ph_record_get_bytes(catalog->mailboxes->db, PH_RECORD_SCRIPTS, catalog->user,
+                               key_of(catalog, CONTENT_PREFIX, name), catalog->arena, out_content, err);
 }
 
 /* ---- Writing ---- */
@@ -81,7 +83,8 @@ static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct p
 /* Content too large for a batch is written first, so that a node that reads the new version also reads the new content. */
 static void put_entry(struct ph_script_catalog *catalog, struct ph_bytes key, struct ph_bytes value)
 {
-    ph_record_change(&catalog->plan, value.len > BATCHED_BYTES_MAX ? PH_STAGE_CONTENT : PH_STAGE_PROJECTION, PH_RECORD_SCRIPTS, catalog->user, key, &value);
+    ph_record_change(&catalog->plan, value.len > BATCHED_BYTES_MAX ? PH_STAGE_CONTENT : PH_STAGE_PROJECTION,
+                     PH_RECORD_SCRIPTS, catalog->user, key, &value);
 }
 
 static void remove_entry(struct ph_script_catalog *catalog, struct ph_bytes key)
@@ -98,7 +101,8 @@ static void put(struct ph_script_catalog *catalog, const struct ph_script_info *
         XXH3_64bits(content.len > 0 ? content.ptr : (const void *)"", content.len);
     ph_uuid_format(&script->id, id);
     /* In an earlier stage, so that no script exists without the flag. */
-    ph_record_change(&catalog->plan, PH_STAGE_CONTENT, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""), &PH_BYTES("1"));
+    ph_record_change(&catalog->plan, PH_STAGE_CONTENT, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""),
+                     &PH_BYTES("1"));
     put_entry(catalog, key_of(catalog, CONTENT_PREFIX, script->name), content);
     put_entry(catalog, key_of(catalog, SCRIPT_PREFIX, script->name),
               ph_bytes_str(ph_arena_printf(catalog->arena, "%s %llu %zu", id, version, content.len)));

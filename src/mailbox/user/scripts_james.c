@@ -6,9 +6,9 @@
  * the write time of its content. James has no script ids: those of scripts that Posthouse wrote are records (PH_RECORD_SCRIPT_IDS),
  * and the others are derived from the name.
  */
+#include "account/records.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/scripts-private.h"
-#include "account/records.h"
 
 enum { USAGE_CHECK_SECONDS = 5 };
 
@@ -79,8 +79,7 @@ static int take_id(const struct ph_record_entry *entry, void *ctx)
     for (size_t i = 0; i < catalog->scripts.count; i++) {
         struct ph_script_info *script = &catalog->scripts.items[i];
         struct ph_uuid id;
-        if (ph_bytes_eq(script->name, entry->key) &&
-            ph_uuid_parse(entry->value, &id) == PH_OK) {
+        if (ph_bytes_eq(script->name, entry->key) && ph_uuid_parse(entry->value, &id) == PH_OK) {
             script->id = id;
         }
     }
@@ -111,7 +110,8 @@ static int read_catalog(struct ph_script_catalog *catalog, struct ph_error *err)
     const struct ph_value user = ph_text(catalog->user);
     result = read_text(catalog, PH_STMT_SCRIPT_JAMES_ACTIVE_GET, &user, 1, &catalog->active, err);
     if (result == PH_OK || result == PH_ENOTFOUND) {
-        result = ph_records_list(catalog->mailboxes->db, PH_RECORD_SCRIPT_IDS, catalog->user, PH_BYTES(""), take_id, catalog, err);
+        result = ph_records_list(catalog->mailboxes->db, PH_RECORD_SCRIPT_IDS, catalog->user, PH_BYTES(""),
+                                 take_id, catalog, err);
     }
     derive_ids(catalog);
     return result;

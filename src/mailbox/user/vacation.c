@@ -15,11 +15,11 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "account/records.h"
 #include "base/mem.h"
 #include "mailbox/mailbox-private.h"
 #include "mailbox/user/james_vacation.h"
 #include "mailbox/user/move-private.h"
-#include "account/records.h"
 
 enum { AWAY_MAX = 1000000 };
 /* James's table is scanned again after this long, or after so many times the duration of the last scan. */
@@ -134,7 +134,8 @@ int ph_vacation_get(struct ph_mailboxes *mailboxes, const struct ph_access *acce
     return result == PH_OK ? read_settings(mailboxes, user, arena, out_vacation, &is_annotated, err) : result;
 }
 
-static void put(struct ph_plan *plan, struct ph_bytes user, const char *key, struct ph_bytes value, bool is_there)
+static void put(struct ph_plan *plan, struct ph_bytes user, const char *key, struct ph_bytes value,
+                bool is_there)
 {
     if (is_there) {
         ph_record_put(plan, PH_RECORD_VACATION, user, ph_bytes_str(key), value);
@@ -155,7 +156,8 @@ static struct ph_bytes key_of_user(struct ph_bytes user, struct ph_arena *arena)
 
 static void add_to_list(struct ph_bytes user, const struct ph_vacation *vacation, struct ph_plan *plan)
 {
-    const char *period = ph_arena_printf(plan->arena, "%lld %lld", (long long)vacation->from_ms, (long long)vacation->to_ms);
+    const char *period =
+        ph_arena_printf(plan->arena, "%lld %lld", (long long)vacation->from_ms, (long long)vacation->to_ms);
     ph_record_put(plan, PH_RECORD_VACATION_INDEX, user, user, ph_bytes_str(period));
 }
 
@@ -289,7 +291,8 @@ int ph_vacation_move_to_james(struct ph_mailboxes *mailboxes, struct ph_bytes us
     int result = read_settings(mailboxes, user, &arena, &vacation, out_is_found, err);
     if (result == PH_OK && *out_is_found && !is_dry_run) {
         ph_james_vacation_put(&moving.plan, user, &vacation);
-        result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, PH_BYTES("/"), move_reply, &moving, err);
+        result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, PH_BYTES("/"), move_reply,
+                                 &moving, err);
         result = result == PH_OK ? ph_db_apply(mailboxes->db, &moving.plan, err) : result;
         ph_plan_init(&moving.plan, &arena); /* the annotations go only after the copy is durable */
         result = result == PH_OK ? remove_annotations(mailboxes, user, &moving.plan, err) : result;
@@ -337,7 +340,8 @@ static void look(struct ph_mailboxes *mailboxes, unsigned generation)
     struct ph_vacations fresh = {0};
     const uint64_t started_us = ph_mono_us(mailboxes->clock);
     ph_arena_init(&fresh.arena, 0);
-    int result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_INDEX, PH_BYTES(""), PH_BYTES(""), take_away, &fresh, &ignored);
+    int result = ph_records_list(mailboxes->db, PH_RECORD_VACATION_INDEX, PH_BYTES(""), PH_BYTES(""),
+                                 take_away, &fresh, &ignored);
     if (result == PH_OK && uses_james(mailboxes)) {
         result = ph_james_vacation_list(mailboxes->db, add_away, &fresh, &ignored);
     }
@@ -433,7 +437,8 @@ static int is_due_by_annotations(struct ph_mailboxes *mailboxes, struct ph_bytes
     struct ph_bytes last;
     int64_t now_ms = (int64_t)(ph_real_us(mailboxes->clock) / 1000);
     ph_arena_init(&arena, 0);
-    int result = ph_record_get(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, key_of_user(reader, &arena), &arena, &last, err);
+    int result = ph_record_get(mailboxes->db, PH_RECORD_VACATION_REPLIES, user, key_of_user(reader, &arena),
+                               &arena, &last, err);
     *out_is_due = result == PH_OK && now_ms - take_ms(last) >= PH_VACATION_ANSWER_DAYS * DAY_MS;
     ph_arena_fini(&arena);
     return result;
@@ -491,10 +496,11 @@ static int note_by_settings(struct ph_mailboxes *mailboxes, struct ph_bytes user
     return result;
 }
 
-static struct ph_record_mark mark_of(const struct ph_vacation_reply *reply, struct ph_bytes handle, struct ph_arena *arena)
+static struct ph_record_mark mark_of(const struct ph_vacation_reply *reply, struct ph_bytes handle,
+                                     struct ph_arena *arena)
 {
     const char *name = ph_arena_printf(arena, "%s%s%s", ph_arena_strdup(arena, reply->reader),
-                                        handle.len > 0 ? " " : "", ph_arena_strdup(arena, handle));
+                                       handle.len > 0 ? " " : "", ph_arena_strdup(arena, handle));
     return (struct ph_record_mark){PH_RECORD_VACATION_REPLIES, reply->user, ph_bytes_str(name)};
 }
 
@@ -508,7 +514,8 @@ int ph_vacation_is_due(struct ph_mailboxes *mailboxes, const struct ph_vacation_
         return PH_OK;
     }
     ph_arena_init(&arena, 0);
-    int result = ph_record_is_marked(mailboxes->db, mailboxes->clock, mark_of(reply, reply->handle, &arena), err);
+    int result =
+        ph_record_is_marked(mailboxes->db, mailboxes->clock, mark_of(reply, reply->handle, &arena), err);
     ph_arena_fini(&arena);
     *out_is_due = result == 0;
     result = result < 0 ? result : PH_OK;
@@ -532,9 +539,9 @@ int ph_vacation_note(struct ph_mailboxes *mailboxes, const struct ph_vacation_re
     ph_arena_init(&arena, 0);
     ph_plan_init(&plan, &arena);
     ph_record_mark(mailboxes->db, mailboxes->clock, &plan, mark_of(reply, reply->handle, &arena),
-                      reply->seconds);
+                   reply->seconds);
     ph_record_mark(mailboxes->db, mailboxes->clock, &plan, mark_of(reply, PH_BYTES(""), &arena),
-                      reply->seconds);
+                   reply->seconds);
     const int result = ph_db_apply(mailboxes->db, &plan, err);
     ph_arena_fini(&arena);
     return result;

@@ -5,11 +5,11 @@
  */
 #include <stdlib.h>
 
+#include "account/record_rows.h"
 #include "db/james_tables.h"
 #include "mailbox/user/vacation.h"
 #include "migrate/store/migration-private.h"
 #include "store/account/user.h"
-#include "account/record_rows.h"
 
 enum { MARK_SECONDS_MAX = 2 * 366 * 86400, MARK_MARGIN_SECONDS = 86400 };
 

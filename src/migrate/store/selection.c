@@ -5,9 +5,9 @@
  * Rows are keyed by name, and a name can pass to another person while a long pass copies mail. The names are therefore resolved
  * after the list of mailboxes was read, and again after the list of users, in both cases before the list is used.
  */
-#include "account/record_rows.h"
 #include "account/address.h"
 #include "account/identity.h"
+#include "account/record_rows.h"
 #include "delivery/policy/rules.h"
 #include "mailbox/hidden.h"
 #include "migrate/store/selection-private.h"

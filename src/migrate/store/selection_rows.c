@@ -7,9 +7,9 @@
 
 #include "account/record_rows.h"
 #include "base/mem.h"
+#include "delivery/policy/rules.h"
 #include "migrate/store/selection-private.h"
 #include "store/account/quota_limit.h"
-#include "delivery/policy/rules.h"
 
 /* ---- The sets ---- */
 
@@ -107,7 +107,8 @@ void ph_selection_add_account(struct ph_selection *s, struct ph_bytes name, stru
     for (size_t i = 0; i < ph_record_kind_count; i++) {
         const struct ph_record_kind *kind = &ph_record_kinds[i];
         if (is_copied(kind, PH_OWNER_NAME) || is_copied(kind, PH_OWNER_KEY)) {
-            add_partition(ph_record_rows_id((enum ph_record)kind->id, kind->owner == PH_OWNER_KEY ? key : name), s);
+            add_partition(
+                ph_record_rows_id((enum ph_record)kind->id, kind->owner == PH_OWNER_KEY ? key : name), s);
         }
     }
     add_id(s, PH_SELECTED_READER, ph_record_reader_id(name));
@@ -121,7 +122,8 @@ static struct ph_bytes after(struct ph_bytes text, const char *prefix)
 
 /* ---- Annotations ---- */
 
-static bool has_owner(const struct ph_selection *s, const struct ph_record_kind *kind, const struct ph_rule *state)
+static bool has_owner(const struct ph_selection *s, const struct ph_record_kind *kind,
+                      const struct ph_rule *state)
 {
     if (kind->owner == PH_OWNER_NAME || kind->owner == PH_OWNER_VALUE) {
         return ph_selection_has_name(s, kind->owner == PH_OWNER_NAME ? state->subject : state->value);
@@ -138,7 +140,8 @@ static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct 
 {
     enum ph_account_state letter = PH_ACCOUNT_END_SESSIONS;
     struct ph_bytes name = {0};
-    const struct ph_record_kind *kind = ph_account_state_row_parse(key, &letter, &name) ? ph_record_kind((int)letter) : NULL;
+    const struct ph_record_kind *kind =
+        ph_account_state_row_parse(key, &letter, &name) ? ph_record_kind((int)letter) : NULL;
     const size_t tab = ph_bytes_find(name, '\t');
     const struct ph_rule state = {ph_bytes_first(name, tab), ph_bytes_from(name, tab + 1), value, NULL};
     bool is_included = false;
@@ -146,9 +149,13 @@ static bool has_state(const struct ph_selection *s, struct ph_bytes key, struct 
     case PH_COPY_NEVER: return false;
     case PH_COPY_ALWAYS: return true;
     case PH_COPY_WITH_OWNER: break;
-    case PH_COPY_WITH_MEMBER: is_included = ph_selection_has(s, PH_SELECTED_HOME, after(state.subject, "@")); break;
+    case PH_COPY_WITH_MEMBER:
+        is_included = ph_selection_has(s, PH_SELECTED_HOME, after(state.subject, "@"));
+        break;
     case PH_COPY_WITH_FORMER: is_included = ph_selection_has(s, PH_SELECTED_FORMER_NAME, name); break;
-    case PH_COPY_WITH_VALUE_DOMAIN: is_included = ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(value), 1)); break;
+    case PH_COPY_WITH_VALUE_DOMAIN:
+        is_included = ph_selection_has(s, PH_SELECTED_DOMAIN, ph_bytes_from(ph_term_domain(value), 1));
+        break;
     }
     return is_included || has_owner(s, kind, &state);
 }

@@ -44,7 +44,8 @@ int ph_store_annotation_list(struct ph_db *db, const struct ph_uuid *id, struct 
     return result > 0 ? PH_OK : result;
 }
 
-void ph_store_annotation_change(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *id, struct ph_bytes key, const struct ph_bytes *value)
+void ph_store_annotation_change(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *id,
+                                struct ph_bytes key, const struct ph_bytes *value)
 {
     if (value == NULL) {
         ph_plan_add(plan, stage, PH_STMT_ANNOTATION_DELETE, ph_uuid_value(id), ph_text(key));

@@ -32,7 +32,8 @@ void ph_store_annotation_put_expiring(struct ph_db *db, struct ph_plan *plan, co
                                       const struct ph_annotation *annotation, unsigned seconds);
 void ph_store_annotation_remove(struct ph_plan *plan, const struct ph_uuid *id, struct ph_bytes key);
 /* Puts VALUE in STAGE, or removes the entry if VALUE is NULL. */
-void ph_store_annotation_change(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *id, struct ph_bytes key, const struct ph_bytes *value);
+void ph_store_annotation_change(struct ph_plan *plan, enum ph_plan_stage stage, const struct ph_uuid *id,
+                                struct ph_bytes key, const struct ph_bytes *value);
 void ph_store_annotation_remove_all(struct ph_plan *plan, const struct ph_uuid *id);
 
 /* The annotations of ID whose keys start with PREFIX. */
@@ -42,7 +43,7 @@ struct ph_annotation_range {
 };
 /* Copies the annotations of FROM to TO, replacing the prefix, and then removes them. Marks keep their expiry. */
 int ph_store_annotation_move(struct ph_db *db, const struct ph_clock *clock, struct ph_annotation_range from,
-                        struct ph_annotation_range to, struct ph_error *err) PH_MUST_USE;
+                             struct ph_annotation_range to, struct ph_error *err) PH_MUST_USE;
 
 /* A mark is an entry that expires. Its key starts with "#", and its value is the Unix time of its expiry in milliseconds.
  * Sets the mark for SECONDS, but for a year at most. Without transactions, it is written after the rest of PLAN. */

@@ -20,8 +20,9 @@ static int add_entry(const struct ph_annotation *entry, void *ctx)
     return 0;
 }
 
-static void plan_copy(struct ph_db *db, const struct ph_clock *clock, struct ph_plan *plan, const struct ph_annotation *entry,
-                      size_t old_prefix_len, const struct ph_annotation_range *to)
+static void plan_copy(struct ph_db *db, const struct ph_clock *clock, struct ph_plan *plan,
+                      const struct ph_annotation *entry, size_t old_prefix_len,
+                      const struct ph_annotation_range *to)
 {
     const struct ph_bytes key = ph_bytes_str(ph_arena_printf(
         plan->arena, "%.*s%.*s", (int)to->prefix.len, (const char *)to->prefix.ptr,
@@ -36,7 +37,7 @@ static void plan_copy(struct ph_db *db, const struct ph_clock *clock, struct ph_
 }
 
 int ph_store_annotation_move(struct ph_db *db, const struct ph_clock *clock, struct ph_annotation_range from,
-                        struct ph_annotation_range to, struct ph_error *err)
+                             struct ph_annotation_range to, struct ph_error *err)
 {
     struct entries entries = {0};
     struct ph_plan plan;

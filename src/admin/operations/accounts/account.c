@@ -13,8 +13,8 @@
 #include "admin/operations/permission.h"
 #include "admin/operations/policy/rules.h"
 #include "auth/access.h"
-#include "base/mem.h"
 #include "auth/password/user_password.h"
+#include "base/mem.h"
 
 enum { PASSWORD_MAX = 4096 };
 

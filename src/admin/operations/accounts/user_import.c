@@ -13,11 +13,11 @@
 #include "admin/operations/accounts/lifecycle.h"
 #include "auth/access.h"
 #include "auth/password/foreign_hash.h"
+#include "auth/password/user_password.h"
 #include "base/crew.h"
 #include "delivery/expand/recipient.h"
 #include "mailbox/user/quota.h"
 #include "store/account/james_limit.h"
-#include "auth/password/user_password.h"
 
 enum { HASH_HELPERS = 3 };
 

@@ -11,9 +11,9 @@
 /* ---- Records ---- */
 
 static const char *const owners[] = {
-    [PH_OWNER_SITE] = "site",     [PH_OWNER_NAME] = "name",  [PH_OWNER_KEY] = "account",
-    [PH_OWNER_SUBJECT] = "subject", [PH_OWNER_RULE_KEY] = "scope", [PH_OWNER_VALUE] = "new name",
-    [PH_OWNER_INDEX] = "name",    [PH_OWNER_OTHER] = "other party",
+    [PH_OWNER_SITE] = "site",       [PH_OWNER_NAME] = "name",         [PH_OWNER_KEY] = "account",
+    [PH_OWNER_SUBJECT] = "subject", [PH_OWNER_RULE_KEY] = "scope",    [PH_OWNER_VALUE] = "new name",
+    [PH_OWNER_INDEX] = "name",      [PH_OWNER_OTHER] = "other party",
 };
 static const char *const copies[] = {
     [PH_COPY_NEVER] = "no",
@@ -57,13 +57,15 @@ static void print_lifecycle(const struct ph_account_member *member)
         printf("%srename", separator);
     }
     const bool follows = is_renamed || kind->is_rule || kind->owner == PH_OWNER_KEY;
-    printf(" | %s | %s | %s |\n", follows && !kind->ends_with_name ? "yes" : "no", copies[kind->copy], restores[member->restore]);
+    printf(" | %s | %s | %s |\n", follows && !kind->ends_with_name ? "yes" : "no", copies[kind->copy],
+           restores[member->restore]);
 }
 
 void ph_docs_lifecycle(void)
 {
     puts("| kind | removed by | follows a rename | in a partial backup | restored |\n|---|---|---|---|---|");
-    for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count; kind++) {
+    for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count;
+         kind++) {
         struct ph_account_member member;
         if (!kind->is_rule && kind->what != NULL) {
             printf("| `%s` | ", kind->name);
@@ -94,7 +96,8 @@ static void print_fields(const struct ph_record_kind *kind)
 void ph_docs_records(void)
 {
     puts("| kind | holds | fields | owner | stored in |\n|---|---|---|---|---|");
-    for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count; kind++) {
+    for (const struct ph_record_kind *kind = ph_record_kinds; kind < ph_record_kinds + ph_record_kind_count;
+         kind++) {
         if (kind->what == NULL) {
             continue;
         }
@@ -139,7 +142,10 @@ void ph_docs_tables(void)
 #define SENDING "all, for sending"
 #define OPTIONAL "all, optional"
 #define TABLE(name, where, options) {#name, where, options,
-#define ABOUT(holds, advice) holds, advice},
+#define ABOUT(holds, advice) \
+    holds, advice            \
+    }                        \
+    ,
 #define TYPE(name, where)
 #define COLUMN(name, type)
 #define PARTITION COLUMN

@@ -137,14 +137,16 @@ static void report_omissions(struct account *a, const json_t *skipped)
     const char *domain = a->r->domain;
     struct ph_account_member member;
     for (size_t at = 0; ph_account_next_member(&at, &member);) {
-        const json_t *list = member.restore >= PH_RESTORE_REPORTED ? json_object_get(a->settings, member.name) : NULL;
+        const json_t *list =
+            member.restore >= PH_RESTORE_REPORTED ? json_object_get(a->settings, member.name) : NULL;
         for (size_t k = 0; k < json_array_size(list); k++) {
             const json_t *item = json_array_get(list, k);
             const char *name =
                 json_is_string(item) ? json_string_value(item) : ph_restore_text(item, "owner");
-            const bool follows = name == NULL || (domain != NULL && member.restore != PH_RESTORE_REPORTED &&
-                                                  (member.restore == PH_RESTORE_WITH_DOMAIN || strcmp(name, domain) == 0 ||
-                                                   ph_restore_is_in_domain(a->r, name)));
+            const bool follows =
+                name == NULL || (domain != NULL && member.restore != PH_RESTORE_REPORTED &&
+                                 (member.restore == PH_RESTORE_WITH_DOMAIN || strcmp(name, domain) == 0 ||
+                                  ph_restore_is_in_domain(a->r, name)));
             if (!follows) {
                 report_omitted(a, member.name, name, item);
             }

@@ -5,8 +5,8 @@
  */
 #include "app/cli/restore/holds.h"
 
-#include "account/record_rows.h"
 #include "account/holds.h"
+#include "account/record_rows.h"
 #include "app/cli/output/terminal.h"
 #include "app/cli/transfer/old_store.h"
 #include "app/cli/transfer/remote.h"
