@@ -14,7 +14,7 @@ enum ph_account_state {
 #include "account/records.def"
 };
 
-enum ph_record {
+enum ph_record_id {
     PH_RECORD_LAST_LETTER = 127,
 #define RECORD(id, ...) id,
 #define STATE(...)
@@ -83,7 +83,7 @@ struct ph_record_partition {
 };
 
 struct ph_record_kind {
-    int id;           /* an enum ph_account_state or an enum ph_record */
+    int id;           /* an enum ph_account_state or an enum ph_record_id */
     const char *name; /* its member in `user show`, or a rule's command */
     enum ph_record_owner owner;
     enum ph_record_copy copy;

@@ -16,7 +16,7 @@ static struct ph_uuid site_id(const struct ph_record_partition *partition, unsig
                              partition->shards > 0 ? ph_bytes_of(&letter, 1) : ph_bytes_str(partition->part));
 }
 
-struct ph_uuid ph_record_rows_id(enum ph_record kind, struct ph_bytes owner)
+struct ph_uuid ph_record_rows_id(enum ph_record_id kind, struct ph_bytes owner)
 {
     const struct ph_record_kind *row = ph_record_kind((int)kind);
     const struct ph_record_partition *partition = &row->partition;
@@ -47,12 +47,12 @@ static struct ph_bytes join(const char *prefix, struct ph_bytes key, struct ph_a
                           : ph_bytes_str(ph_arena_printf(arena, "%s%s", prefix, ph_arena_strdup(arena, key)));
 }
 
-static struct ph_bytes stored_key(enum ph_record kind, struct ph_bytes key, struct ph_arena *arena)
+static struct ph_bytes stored_key(enum ph_record_id kind, struct ph_bytes key, struct ph_arena *arena)
 {
     return join(ph_record_kind((int)kind)->partition.prefix, key, arena);
 }
 
-static struct ph_db_read read_of(enum ph_stmt stmt, enum ph_record kind, struct ph_bytes owner,
+static struct ph_db_read read_of(enum ph_stmt stmt, enum ph_record_id kind, struct ph_bytes owner,
                                  struct ph_bytes key, struct ph_arena *arena)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
@@ -78,7 +78,7 @@ static int visit(const struct ph_annotation *row, void *ctx)
     return result;
 }
 
-int ph_records_list(struct ph_db *db, enum ph_record kind, struct ph_bytes owner, struct ph_bytes prefix,
+int ph_records_list(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes prefix,
                     ph_record_visitor *each, void *ctx, struct ph_error *err)
 {
     const struct ph_record_partition *partition = &ph_record_kind((int)kind)->partition;
@@ -97,7 +97,7 @@ int ph_records_list(struct ph_db *db, enum ph_record kind, struct ph_bytes owner
     return result;
 }
 
-struct ph_db_read ph_records_read(enum ph_record kind, struct ph_bytes owner, struct ph_bytes prefix,
+struct ph_db_read ph_records_read(enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes prefix,
                                   struct ph_arena *arena)
 {
     return read_of(PH_STMT_ANNOTATION_LIST, kind, owner, prefix, arena);
@@ -125,7 +125,7 @@ static int take_value(struct ph_rows *rows, size_t index, void *ctx, struct ph_e
     return result < 0 ? result : PH_OK;
 }
 
-int ph_records_get(struct ph_db *db, enum ph_record kind, const struct ph_bytes *owners,
+int ph_records_get(struct ph_db *db, enum ph_record_id kind, const struct ph_bytes *owners,
                    const struct ph_bytes *keys, size_t count, struct ph_arena *arena,
                    struct ph_bytes *out_values, struct ph_error *err)
 {
@@ -139,13 +139,13 @@ int ph_records_get(struct ph_db *db, enum ph_record kind, const struct ph_bytes 
                                          &(struct reading){arena, out_values}, err);
 }
 
-int ph_record_get(struct ph_db *db, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
                   struct ph_arena *arena, struct ph_bytes *out_value, struct ph_error *err)
 {
     return ph_records_get(db, kind, &owner, &key, 1, arena, out_value, err);
 }
 
-int ph_record_get_number(struct ph_db *db, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get_number(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
                          uint64_t *out_number, struct ph_error *err)
 {
     struct ph_arena arena;
@@ -166,7 +166,7 @@ static int take_bytes(const struct ph_annotation *row, void *ctx)
     return 1;
 }
 
-int ph_record_get_bytes(struct ph_db *db, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key,
+int ph_record_get_bytes(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
                         struct ph_arena *arena, struct ph_bytes *out_value, struct ph_error *err)
 {
     const struct ph_db_read read = read_of(PH_STMT_SCRIPT_CONTENT_GET, kind, owner, key, arena);
@@ -184,8 +184,8 @@ int ph_record_get_bytes(struct ph_db *db, enum ph_record kind, struct ph_bytes o
     return result < 0 ? result : PH_OK;
 }
 
-int ph_records_written(struct ph_db *db, enum ph_record kind, struct ph_bytes owner, int64_t *out_written_us,
-                       struct ph_error *err)
+int ph_records_written(struct ph_db *db, enum ph_record_id kind, struct ph_bytes owner,
+                       int64_t *out_written_us, struct ph_error *err)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     struct ph_rows *rows;
@@ -208,25 +208,26 @@ int ph_records_written(struct ph_db *db, enum ph_record kind, struct ph_bytes ow
 
 /* ---- Writing ---- */
 
-void ph_record_change(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record kind,
-                      struct ph_bytes owner, struct ph_bytes key, const struct ph_bytes *value)
+void ph_record_write(struct ph_plan *plan, enum ph_plan_stage stage, enum ph_record_id kind,
+                     struct ph_bytes owner, struct ph_bytes key, const struct ph_bytes *value)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     ph_store_annotation_change(plan, stage, &id, stored_key(kind, key, plan->arena), value);
 }
 
-void ph_record_put(struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key,
+void ph_record_put(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
                    struct ph_bytes value)
 {
-    ph_record_change(plan, PH_STAGE_TRUTH, kind, owner, key, &value);
+    ph_record_write(plan, PH_STAGE_TRUTH, kind, owner, key, &value);
 }
 
-void ph_record_remove(struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key)
+void ph_record_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner,
+                      struct ph_bytes key)
 {
-    ph_record_change(plan, PH_STAGE_REMOVE_TRUTH, kind, owner, key, NULL);
+    ph_record_write(plan, PH_STAGE_REMOVE_TRUTH, kind, owner, key, NULL);
 }
 
-void ph_record_set(struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner, struct ph_bytes key,
+void ph_record_set(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner, struct ph_bytes key,
                    struct ph_bytes value)
 {
     if (value.len > 0) {
@@ -236,7 +237,7 @@ void ph_record_set(struct ph_plan *plan, enum ph_record kind, struct ph_bytes ow
     }
 }
 
-void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record kind,
+void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind,
                             struct ph_bytes owner, const struct ph_record_entry *entry, unsigned seconds)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
@@ -244,13 +245,13 @@ void ph_record_put_expiring(struct ph_db *db, struct ph_plan *plan, enum ph_reco
     ph_store_annotation_put_expiring(db, plan, &id, &row, seconds);
 }
 
-void ph_records_remove(struct ph_plan *plan, enum ph_record kind, struct ph_bytes owner)
+void ph_records_remove(struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes owner)
 {
     const struct ph_uuid id = ph_record_rows_id(kind, owner);
     ph_store_annotation_remove_all(plan, &id);
 }
 
-int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record kind, struct ph_bytes user,
+int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record_id kind, struct ph_bytes user,
                      struct ph_error *err)
 {
     struct ph_bytes value;
@@ -262,8 +263,8 @@ int ph_record_unlist(struct ph_db *db, struct ph_plan *plan, enum ph_record kind
     return 1;
 }
 
-int ph_records_move(struct ph_db *db, const struct ph_clock *clock, enum ph_record kind, struct ph_bytes from,
-                    struct ph_bytes to, struct ph_error *err)
+int ph_records_move(struct ph_db *db, const struct ph_clock *clock, enum ph_record_id kind,
+                    struct ph_bytes from, struct ph_bytes to, struct ph_error *err)
 {
     return ph_store_annotation_move(
         db, clock, (struct ph_annotation_range){ph_record_rows_id(kind, from), PH_BYTES("")},

@@ -13,7 +13,7 @@
 static void released_records_stay_where_they_are(void **state)
 {
     static const struct {
-        enum ph_record kind;
+        enum ph_record_id kind;
         const char *space;
         const char *owner;
         const char *part;
@@ -54,8 +54,8 @@ static bool share_partition(const struct ph_record_kind *a, const struct ph_reco
     if (a == b || a->partition.space == NULL || b->partition.space == NULL) {
         return false;
     }
-    const struct ph_uuid one = ph_record_rows_id((enum ph_record)a->id, PH_BYTES("a@b"));
-    const struct ph_uuid other = ph_record_rows_id((enum ph_record)b->id, PH_BYTES("a@b"));
+    const struct ph_uuid one = ph_record_rows_id((enum ph_record_id)a->id, PH_BYTES("a@b"));
+    const struct ph_uuid other = ph_record_rows_id((enum ph_record_id)b->id, PH_BYTES("a@b"));
     return ph_uuid_eq(&one, &other);
 }
 

@@ -77,7 +77,7 @@ static int restore_flag(struct ph_kind_run *run, const json_t *value)
 
 static int remove_partition(struct ph_kind_run *run)
 {
-    ph_records_remove(&run->plan, (enum ph_record)run->member.kind->id, owner_of(run));
+    ph_records_remove(&run->plan, (enum ph_record_id)run->member.kind->id, owner_of(run));
     return PH_OK;
 }
 
@@ -85,7 +85,7 @@ static int move_partition(struct ph_kind_run *run)
 {
     return run->member.kind->ends_with_name
                ? remove_partition(run)
-               : ph_records_move(run->admin->db, run->admin->clock, (enum ph_record)run->member.kind->id,
+               : ph_records_move(run->admin->db, run->admin->clock, (enum ph_record_id)run->member.kind->id,
                                  run->user, run->to, run->err);
 }
 

@@ -83,13 +83,13 @@ static int get(struct ph_script_catalog *catalog, struct ph_bytes name, struct p
 /* Content too large for a batch is written first, so that a node that reads the new version also reads the new content. */
 static void put_entry(struct ph_script_catalog *catalog, struct ph_bytes key, struct ph_bytes value)
 {
-    ph_record_change(&catalog->plan, value.len > BATCHED_BYTES_MAX ? PH_STAGE_CONTENT : PH_STAGE_PROJECTION,
-                     PH_RECORD_SCRIPTS, catalog->user, key, &value);
+    ph_record_write(&catalog->plan, value.len > BATCHED_BYTES_MAX ? PH_STAGE_CONTENT : PH_STAGE_PROJECTION,
+                    PH_RECORD_SCRIPTS, catalog->user, key, &value);
 }
 
 static void remove_entry(struct ph_script_catalog *catalog, struct ph_bytes key)
 {
-    ph_record_change(&catalog->plan, PH_STAGE_PROJECTION, PH_RECORD_SCRIPTS, catalog->user, key, NULL);
+    ph_record_write(&catalog->plan, PH_STAGE_PROJECTION, PH_RECORD_SCRIPTS, catalog->user, key, NULL);
 }
 
 static void put(struct ph_script_catalog *catalog, const struct ph_script_info *script,
@@ -101,8 +101,8 @@ static void put(struct ph_script_catalog *catalog, const struct ph_script_info *
         XXH3_64bits(content.len > 0 ? content.ptr : (const void *)"", content.len);
     ph_uuid_format(&script->id, id);
     /* In an earlier stage, so that no script exists without the flag. */
-    ph_record_change(&catalog->plan, PH_STAGE_CONTENT, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""),
-                     &PH_BYTES("1"));
+    ph_record_write(&catalog->plan, PH_STAGE_CONTENT, PH_RECORD_SCRIPTS_IN_USE, PH_BYTES(""), PH_BYTES(""),
+                    &PH_BYTES("1"));
     put_entry(catalog, key_of(catalog, CONTENT_PREFIX, script->name), content);
     put_entry(catalog, key_of(catalog, SCRIPT_PREFIX, script->name),
               ph_bytes_str(ph_arena_printf(catalog->arena, "%s %llu %zu", id, version, content.len)));

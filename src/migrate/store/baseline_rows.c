@@ -134,7 +134,7 @@ static void note_owners(struct comparing *c, const struct ph_flat_rows *users)
         for (size_t i = 0; kind->owner == PH_OWNER_NAME && kind->label != NULL && i < users->list.count;
              i++) {
             const struct ph_bytes name = ph_flat_rows_at(users, i).at[0].bytes;
-            ph_array_push(&c->owners, (struct owner){ph_record_rows_id((enum ph_record)kind->id, name),
+            ph_array_push(&c->owners, (struct owner){ph_record_rows_id((enum ph_record_id)kind->id, name),
                                                      kind->label, ph_arena_strdup(&c->arena, name)});
         }
     }

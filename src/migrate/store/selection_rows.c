@@ -108,7 +108,7 @@ void ph_selection_add_account(struct ph_selection *s, struct ph_bytes name, stru
         const struct ph_record_kind *kind = &ph_record_kinds[i];
         if (is_copied(kind, PH_OWNER_NAME) || is_copied(kind, PH_OWNER_KEY)) {
             add_partition(
-                ph_record_rows_id((enum ph_record)kind->id, kind->owner == PH_OWNER_KEY ? key : name), s);
+                ph_record_rows_id((enum ph_record_id)kind->id, kind->owner == PH_OWNER_KEY ? key : name), s);
         }
     }
     add_id(s, PH_SELECTED_READER, ph_record_reader_id(name));
