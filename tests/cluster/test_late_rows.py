@@ -19,6 +19,7 @@ from scenario import DOMAIN
 
 from support.account import Account
 from support.jmap import Jmap
+from support.process import until
 
 KEYSPACE = "late"
 LISTS = ("pop3metadata", "messageidtable")
@@ -85,13 +86,14 @@ def repair(place, command):
 def test_a_lock_whose_release_has_not_arrived_refuses_nobody(cluster, session, accounts):
     here, there = accounts
     with contextlib.ExitStack() as first:
+        others = {row.session for row in spread(session, "maildroplock")}
         first.enter_context(here.pop3())
-        assert spread(session, "maildroplock")
+        (lock,) = {row.session for row in spread(session, "maildroplock")} - others
         with pytest.raises(poplib.error_proto, match="IN-USE"), there.pop3():
             pass
         with only_arrive(cluster, session):
             first.close()
-            time.sleep(1)  # nobody waits for the release
+            until(lambda: lock not in {row.session for row in spread(session, "maildroplock")})
     with there.pop3() as client:
         assert client.stat()[0] == 1
 
