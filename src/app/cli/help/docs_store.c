@@ -43,8 +43,9 @@ static void print_lifecycle(const struct ph_account_member *member)
                     {PH_ACCOUNT_REVOKE, "revoke-tokens"}};
     const struct ph_record_kind *kind = member->kind;
     const unsigned inherited = kind->part_of == 0 ? 0 : ph_record_kind(kind->part_of)->events;
-    /* A kind with a removal of its own does not follow its parent's. */
-    const unsigned events = member->events | ((member->events & PH_ACCOUNT_REMOVE) == 0 ? inherited : 0);
+    /* A kind with a removal of its own does not follow its parent's. ph_account_remove removes the user's row itself. */
+    const unsigned events = member->events | ((member->events & PH_ACCOUNT_REMOVE) == 0 ? inherited : 0) |
+                            (kind->id == PH_RECORD_USER ? PH_ACCOUNT_REMOVE : 0);
     const bool is_renamed = ((events | inherited) & (PH_ACCOUNT_RENAME_FIRST | PH_ACCOUNT_RENAME_LAST)) != 0;
     const char *separator = "";
     for (size_t i = 0; i < sizeof removals / sizeof removals[0]; i++) {
