@@ -115,11 +115,24 @@ bool ph_account_next_member(size_t *at, struct ph_account_member *out_member)
     return false;
 }
 
+static int lack_step(struct ph_kind_run *run)
+{
+    return ph_fail(run->err, PH_EBUG, "the kind %s has no step for this command", run->member.name);
+}
+
+static int lack_restore(struct ph_kind_run *run, const json_t *value)
+{
+    (void)value;
+    return lack_step(run);
+}
+
 static struct ph_kind_steps steps_of(const struct ph_record_kind *kind)
 {
     static const struct ph_kind_steps *const lists[] = {ph_login_steps, ph_mail_steps};
     static const struct ph_kind_steps of_state = {0, list_flag, remove_state, move_state, NULL, restore_flag};
-    static const struct ph_kind_steps of_partition = {0, NULL, remove_partition, move_partition};
+    static const struct ph_kind_steps of_partition = {0,    NULL,        remove_partition, move_partition,
+                                                      NULL, lack_restore};
+    static const struct ph_kind_steps of_tables = {0, NULL, lack_step, lack_step, NULL, lack_restore};
     struct ph_kind_steps own = {0};
     if (kind->is_rule) {
         return ph_rule_steps;
@@ -129,10 +142,8 @@ static struct ph_kind_steps steps_of(const struct ph_record_kind *kind)
             own = steps->id == kind->id ? *steps : own;
         }
     }
-    if (kind->tables != NULL) {
-        return own;
-    }
     const struct ph_kind_steps *generic = ph_record_is_state(kind) ? &of_state : &of_partition;
+    generic = kind->tables != NULL ? &of_tables : generic;
     own.list = own.list != NULL ? own.list : generic->list;
     own.remove = own.remove != NULL ? own.remove : generic->remove;
     own.move = own.move != NULL ? own.move : generic->move;
