@@ -49,7 +49,7 @@ enum ph_record_restore {
     PH_RESTORE_NEVER,
     PH_RESTORE_SETTING, /* a user who is added again gets it */
     PH_RESTORE_OWN_STEP,
-    PH_RESTORE_REPORTED,          /* from here on, the operator is told if it is left out */
+    PH_RESTORE_REPORTED,          /* from here on, a restore reports what it leaves out */
     PH_RESTORE_WITH_DOMAIN,       /* restored with the account's domain, and reported otherwise */
     PH_RESTORE_WITH_OTHER_DOMAIN, /* the same, but with the domain of the other party */
 };
@@ -58,7 +58,7 @@ enum ph_record_restore {
 enum ph_account_event {
     PH_ACCOUNT_SHOW = 1 << 0,
     PH_ACCOUNT_REMOVE = 1 << 1, /* while the user exists, so that an interrupted removal can be repeated */
-    PH_ACCOUNT_PURGE = 1 << 2,  /* when the user is gone: what arrived meanwhile, and what had to last */
+    PH_ACCOUNT_PURGE = 1 << 2,  /* after the user is gone: late arrivals, and what had to last */
     PH_ACCOUNT_RENAME_FIRST = 1 << 3, /* before the other servers drop their caches */
     PH_ACCOUNT_RENAME_LAST = 1 << 4,
     PH_ACCOUNT_REVOKE = 1 << 5,
