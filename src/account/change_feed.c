@@ -425,6 +425,10 @@ static void add_reads(const struct ph_change_feed *feed, const struct ph_account
     if (change->state == PH_ACCOUNT_DOMAIN_CHANGED) {
         add_read(reads, PH_STMT_DOMAIN_GET, ph_text(name), ph_null());
     }
+    struct ph_uuid mailbox;
+    if (change->state == PH_ACCOUNT_RIGHTS_CHANGED && ph_uuid_parse(name, &mailbox) == PH_OK) {
+        add_read(reads, PH_STMT_ACL_LIST, ph_uuid_value(&mailbox), ph_null());
+    }
     if (change->state == PH_ACCOUNT_SCRIPTS_CHANGED) {
         ph_array_push(&reads->list, ph_records_read(PH_RECORD_SCRIPTS, name, PH_BYTES(""), reads->arena));
     }

@@ -212,28 +212,12 @@ int ph_user_list(struct ph_accounts *accounts, struct ph_bytes domain_or_empty,
 int ph_user_list_after(struct ph_accounts *accounts, struct ph_bytes domain_or_empty, struct ph_bytes after,
                        int (*each)(struct ph_bytes user, void *ctx), void *ctx, struct ph_error *err)
 {
-    struct ph_store_names page;
-    struct ph_arena arenas[3]; /* of this page, of the one before, where AFTER lies; of the domain */
-    unsigned turn = 0;
-    int result = PH_OK;
-    for (unsigned i = 0; i < 3; i++) {
-        ph_arena_init(&arenas[i], 0);
-    }
-    if (domain_or_empty.len > 0) {
-        result = ph_domain_canonical(domain_or_empty, &arenas[2], &domain_or_empty, err);
-    }
-    page.count = PH_STORE_PAGE_ROWS;
-    while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS) {
-        ph_arena_reset(&arenas[turn]);
-        result = ph_store_user_page(accounts->db, domain_or_empty, after, &arenas[turn], &page, err);
-        for (size_t i = 0; result == PH_OK && i < page.count; i++) {
-            after = page.list[i];
-            result = each(page.list[i], ctx);
-        }
-        turn = 1 - turn;
-    }
-    for (unsigned i = 0; i < 3; i++) {
-        ph_arena_fini(&arenas[i]);
-    }
+    struct ph_arena arena;
+    ph_arena_init(&arena, 0);
+    int result =
+        domain_or_empty.len > 0 ? ph_domain_canonical(domain_or_empty, &arena, &domain_or_empty, err) : PH_OK;
+    result =
+        result == PH_OK ? ph_store_user_each(accounts->db, domain_or_empty, after, each, ctx, err) : result;
+    ph_arena_fini(&arena);
     return result;
 }

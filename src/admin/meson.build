@@ -141,6 +141,7 @@ sources = files(
   'operations/time_range.c',
   'recovery/access_items.c',
   'recovery/access_write.c',
+  'recovery/lost_access.c',
   'recovery/person.c',
   'recovery/recovery.c',
   'recovery/recovery_accounts.c',

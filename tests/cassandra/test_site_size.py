@@ -40,6 +40,7 @@ COMMANDS = {
     "token create": ("token", "create", "phone", "--user", ANN),
     "token revoke": ("token", "revoke", f"of-user3@{DOMAIN}"),
     "backup --user": ("backup", "{backup}", "--keep", "1", "--user", ANN),
+    "backup --domain": ("backup", "{backup}-domain", "--keep", "1", "--domain", DOMAIN),
     "user rename": ("user", "rename", ANN, DEE),
     "user lockdown": ("user", "lockdown", BOB),
     "user remove": ("user", "remove", DEE),

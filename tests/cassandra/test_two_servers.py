@@ -8,6 +8,7 @@ import json
 import smtplib
 import subprocess
 import threading
+import time
 import uuid
 
 import pytest
@@ -25,6 +26,7 @@ MAIL = b"Subject: tea\r\n\r\nAssam\r\n"
 FILING = b'require ["fileinto", "mailbox"]; fileinto :create "Lists";'
 # Less than the 30 seconds for which a name is cached, so that only the feed can explain a change.
 SOON = 20
+SHARES_CACHE_SECONDS = 10
 numbers = itertools.count(1)
 
 
@@ -78,6 +80,27 @@ def test_a_new_user_and_a_changed_alias_reach_the_other_server(pair):
     one.alias_add(alias, second)
     one.cli("alias", "remove", alias, first)
     until(lambda: offer(other, alias) and folders(one, second), SOON)
+
+
+def test_a_revoked_right_ends_on_the_other_server_before_its_cache_expires(pair):
+    one, other = pair
+
+    def sees_share(client):
+        client.command(b'LIST "" *')
+        return any(line.words[-1].endswith(b"Plans") for line in client.lines)
+
+    def is_ended_by_the_feed():
+        owner, reader = new_user(one), new_user(one)
+        one.cli("mailbox", "create", owner, "Plans")
+        one.cli("mailbox", "grant", owner, "Plans", reader, "lr")
+        cached_at = time.monotonic()
+        with Client(other.address("imap", "none"), reader, PASSWORD) as client:
+            assert sees_share(client)
+            one.cli("mailbox", "revoke", owner, "Plans", reader)
+            until(lambda: not sees_share(client))
+        return time.monotonic() - cached_at < SHARES_CACHE_SECONDS
+
+    assert any(is_ended_by_the_feed() for _ in range(5))
 
 
 def test_a_first_script_reaches_the_other_server(pair):

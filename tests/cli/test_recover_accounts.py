@@ -9,7 +9,7 @@ import pytest
 from support.certificates import Authority
 from support.process import until
 from support.queue_admin import cancel, draft, envelope, send, submission_of
-from support.release import CAROL, account, jmap, queued, recover, release, start_site, subjects
+from support.release import CAROL, account, imap, jmap, queued, recover, release, start_site, subjects
 from support.site import Relay
 from support.slapd import BASE, Slapd
 from support.store_migration import ALICE, BOB, DOMAIN, PASSWORD, letter, migrate, store
@@ -202,3 +202,36 @@ def test_a_recovered_user_stays_the_same_person_with_a_new_password(pair):
     assert recover(target, source.data_dir)["messages"] == 1
     target.cli("user", "passwd", DAVE, "--password-stdin", stdin=b"another-long-password\n")
     assert recover(target, source.data_dir)["problems"] == []
+
+
+def test_a_recovered_user_keeps_a_negative_right(pair):
+    source, target = pair
+    source.cli("mailbox", "create", CAROL, "Board")
+    source.cli("mailbox", "grant", CAROL, "Board", "anyone", "lr")
+    migrate(source, target)
+    source.user_add(DAVE, PASSWORD)
+    source.cli("mailbox", "grant", "--", CAROL, "Board", f"-{DAVE}", "lr")
+    account(source, DAVE).deliver(letter("new"))
+    fail_over(source, target)
+    assert recover(target, source.data_dir)["messages"] == 1
+    for user, expected in (BOB, True), (DAVE, False):
+        with imap(target, user) as client:
+            client.command(b'LIST "" *')
+            assert any(line.words[-1].endswith(b"Board") for line in client.lines) == expected
+
+
+def test_revocations_are_listed_after_a_rename_on_the_new_primary(pair):
+    source, target = pair
+    source.cli("app-password", "create", CAROL, "phone")
+    source.cli("mailbox", "create", BOB, "Board")
+    for user in CAROL, ALICE:
+        source.cli("mailbox", "grant", BOB, "Board", user, "lr")
+    migrate(source, target)
+    source.cli("app-password", "revoke", CAROL, "phone")
+    source.cli("mailbox", "revoke", BOB, "Board", CAROL)
+    fail_over(source, target)
+    target.cli("user", "rename", CAROL, CAROL2, "--no-alias")
+    target.cli("app-password", "create", CAROL2, "tablet")
+    target.cli("mailbox", "grant", BOB, "INBOX", ALICE, "lr")
+    assert sorted(changes(recover(target, source.data_dir))) == [f"app password phone of {CAROL2}: revoked",
+                                                                 f"share Board of {BOB} with {CAROL2}: revoked"]

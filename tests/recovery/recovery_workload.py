@@ -144,6 +144,7 @@ class Workload:
         old, person.address = person.address, None
         self.model.detach(person)
         self.model.set(("address", person.number), None)
+        self.model.set(("role", person.number), None)
         return old
 
     def reuse_after_rename(self):

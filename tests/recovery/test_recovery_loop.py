@@ -10,6 +10,7 @@ HISTORIES = 4  # they differ in their staff changes, and cover each combination 
 # Three events for each command, and three commands for each event.
 SAMPLE = [101005, 2018, 4014, 10020, 13032, 115018, 120150, 22052, 123110]
 SAMPLE += [131014, 34009, 135026, 40006, 143060, 145024, 151041, 52012, 154047]
+SAMPLE += [255005, 53017]  # each has found a fault
 
 
 @pytest.fixture(scope="module")

@@ -5,6 +5,7 @@
 #include "admin/account/account_data.h"
 #include "admin/account/user_rename.h"
 #include "admin/operations/store/store_read.h"
+#include "admin/recovery/lost_access.h"
 #include "base/array.h"
 #include "db/optional.h"
 #include "mailbox/user/move.h"
@@ -205,12 +206,21 @@ int ph_copy_release(const struct ph_admin *admin, const struct ph_copy_release *
         complete_all(&s, PH_ACCOUNT_REMOVING);
         complete_all(&s, PH_ACCOUNT_MOVING_TO);
     }
+    struct ph_buf access = PH_BUF(SIZE_MAX);
+    if (result == PH_OK && is_copy && !options->is_for_cluster) {
+        struct ph_error cause = {0};
+        if (ph_lost_access_keys(admin, &access, &cause) != PH_OK) {
+            warn(&s, "`mirror recover` will not list the shares that the source has revoked: %s", cause.text);
+        }
+        s.store.baseline_keys = ph_buf_view(&access);
+    }
     if (result == PH_OK) {
         result = options->is_for_cluster ? ph_migration_release_for_cluster(&s.store, err)
                                          : ph_migration_release(&s.store, err);
     } else if (result == PH_ENOTFOUND) {
         result = PH_EUNAVAILABLE;
     }
+    ph_buf_fini(&access);
     ph_array_fini(&s.names.list);
     ph_arena_fini(&s.arena);
     return result;

@@ -79,36 +79,30 @@ int ph_person_find(const struct ph_admin *admin, const struct ph_person *person,
     return result;
 }
 
-static int skip_key(const struct ph_admin *admin, struct ph_bytes key, struct ph_arena *arena,
-                    struct ph_error *err)
+struct skipping {
+    const struct ph_admin *admin;
+    const struct ph_admin *other;
+    struct ph_error *err;
+};
+
+static int skip_key(struct ph_bytes other_name, void *ctx)
 {
-    struct ph_account_states *states = ph_accounts_states(admin->accounts);
+    const struct skipping *s = ctx;
+    struct ph_account_states *states = ph_accounts_states(s->admin->accounts);
+    struct ph_arena arena;
     struct ph_bytes name;
-    const int result =
-        ph_identity_find(states, key, arena, &name) ? ph_store_user_check(admin->db, name, err) : PH_OK;
-    return result == PH_ENOTFOUND ? ph_identity_skip_key(states, name, err) : result;
+    ph_arena_init(&arena, 0);
+    const struct ph_bytes key = ph_identity_key(ph_accounts_states(s->other->accounts), other_name, &arena);
+    int result = ph_identity_find(states, key, &arena, &name)
+                     ? ph_store_user_check(s->admin->db, name, s->err)
+                     : PH_OK;
+    result = result == PH_ENOTFOUND ? ph_identity_skip_key(states, name, s->err) : result;
+    ph_arena_fini(&arena);
+    return result;
 }
 
 int ph_person_skip_keys(const struct ph_admin *admin, const struct ph_admin *other, struct ph_error *err)
 {
-    struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
-    struct ph_buf after = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS) {
-        ph_arena_reset(&arena);
-        result = ph_store_user_page(other->db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena, &page,
-                                    err);
-        for (size_t i = 0; result == PH_OK && i < page.count; i++) {
-            result =
-                skip_key(admin, ph_identity_key(ph_accounts_states(other->accounts), page.list[i], &arena),
-                         &arena, err);
-            ph_buf_clear(&after);
-            ph_buf_bytes(&after, page.list[i]);
-        }
-    }
-    ph_buf_fini(&after);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_store_user_each(other->db, PH_BYTES(""), PH_BYTES(""), skip_key,
+                              &(struct skipping){admin, other, err}, err);
 }

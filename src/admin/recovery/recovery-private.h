@@ -62,5 +62,6 @@ bool ph_recovery_is_local_error(int result);
 int ph_recovery_mail(struct ph_recovery_run *run) PH_MUST_USE;
 int ph_recovery_queue(struct ph_recovery_run *run) PH_MUST_USE;
 int ph_recovery_changes(struct ph_recovery_run *run) PH_MUST_USE;
+int ph_recovery_lost_access(struct ph_recovery_run *run) PH_MUST_USE;
 
 #endif

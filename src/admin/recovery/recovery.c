@@ -114,6 +114,7 @@ int ph_recovery_run(const struct ph_recovery *recovery, struct ph_error *err)
     result = result == PH_OK ? ph_recovery_mail(&run) : result;
     result = result == PH_OK ? ph_recovery_queue(&run) : result;
     result = result == PH_OK ? ph_recovery_changes(&run) : result;
+    result = result == PH_OK && run.restore == NULL ? ph_recovery_lost_access(&run) : result;
     json_decref(run.added);
     ph_buf_fini(&run.baseline);
     ph_buf_fini(&run.recovered);

@@ -6,6 +6,7 @@
 #include "admin/recovery/person.h"
 #include "admin/recovery/recovery-private.h"
 #include "store/account/user.h"
+#include "store/mailbox/acl.h"
 
 const char *ph_recovery_text(struct ph_recovery_run *run, const json_t *object, const char *name)
 {
@@ -56,6 +57,57 @@ int ph_recovery_locate(struct ph_recovery_run *run, struct ph_bytes key,
     return result;
 }
 
+struct denying {
+    struct ph_recovery_run *run;
+    const char *identifier;
+    PH_ARRAY(struct ph_uuid) mailboxes;
+    const char *rights;
+};
+
+static int note_mailbox(const struct ph_uuid *mailbox, void *ctx)
+{
+    ph_array_push(&((struct denying *)ctx)->mailboxes, *mailbox);
+    return PH_OK;
+}
+
+static int take_mailboxes(struct ph_rows *rows, size_t index, void *ctx, struct ph_error *err)
+{
+    (void)index;
+    return ph_store_acl_mailboxes_take(rows, note_mailbox, ctx, err);
+}
+
+static int note_rights(const struct ph_acl_row *row, void *ctx)
+{
+    struct denying *d = ctx;
+    if (ph_bytes_eq(row->identifier, ph_bytes_str(d->identifier))) {
+        d->rights = ph_arena_strdup(d->run->arena, row->rights);
+    }
+    return PH_OK;
+}
+
+/* Copies the negative rights of NAME before the user is added. Without them, a share with anyone would open more than it did. */
+static int copy_denials(struct ph_recovery_run *run, const char *name)
+{
+    struct denying d = {run, ph_arena_printf(run->arena, "-%s", name)};
+    struct ph_value params[1];
+    const struct ph_db_read read = ph_store_acl_mailboxes_read(ph_bytes_str(d.identifier), params);
+    int result = ph_db_query_each(run->old.db, &read, 1, NULL, take_mailboxes, &d, run->err);
+    for (size_t i = 0; result == PH_OK && i < d.mailboxes.count; i++) {
+        char id[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(&d.mailboxes.items[i], id);
+        d.rights = NULL;
+        result = ph_store_acl_list(run->old.db, &d.mailboxes.items[i], note_rights, &d, run->err);
+        if (result == PH_OK && d.rights != NULL) {
+            result = ph_recovery_ask(
+                run,
+                json_pack("{s:s, s:s, s:s, s:s}", "step", "deny", "id", id, "name", name, "rights", d.rights),
+                NULL, NULL, NULL);
+        }
+    }
+    ph_array_fini(&d.mailboxes);
+    return result;
+}
+
 int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
                         struct ph_recovery_account *out_account)
 {
@@ -74,6 +126,7 @@ int ph_recovery_provide(struct ph_recovery_run *run, struct ph_bytes key,
     json_t *settings = json_object();
     json_t *answer = NULL;
     result = ph_store_user_get(run->old.db, ph_bytes_str(name), run->arena, &row, run->err);
+    result = result == PH_OK ? copy_denials(run, name) : result;
     if (result == PH_OK) {
         result = ph_account_restore_login(&restore, recovery->old, &row, ph_arena_strdup(run->arena, key),
                                           settings, &answer, run->err);

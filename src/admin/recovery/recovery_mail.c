@@ -25,6 +25,7 @@ static const struct ph_access administrator = {.is_administrator = true};
 struct missing {
     uint64_t uid; /* first, for compare_uids */
     struct ph_uuid id;
+    struct ph_uuid first_id; /* under which an earlier store had it; else the same */
     bool has_failed;
 };
 
@@ -62,22 +63,19 @@ static int note_row(size_t index, const struct ph_message_state *state, void *ha
     return PH_OK;
 }
 
-/* Reports whether the live store had the message ID, perhaps under FIRST_ID, which may be NULL. If the old store has a message with
- * that id too, this one is a copy that an import made. */
-static int is_in_baseline(struct account *a, const struct ph_uuid *id, const struct ph_uuid *first_id,
-                          bool *out_is_in)
+/* If the old store also has a message with FIRST_ID, the one with that UIDL is a copy that an import made, and no recovered one. */
+static int check_first_id(struct account *a, const struct ph_uuid *first_id, struct missing *message)
 {
-    const struct ph_recovery_run *run = a->run;
-    *out_is_in = ph_baseline_has(&run->baseline, PH_BASELINE_MESSAGE, ph_baseline_name(id));
-    if (*out_is_in || first_id == NULL ||
-        !ph_baseline_has(&run->baseline, PH_BASELINE_MESSAGE, ph_baseline_name(first_id))) {
-        return PH_OK;
-    }
     bool has_row = false;
     const int result =
-        ph_store_message_state_view(run->old.db, first_id, 1, &a->arena, note_row, &has_row, run->err);
-    *out_is_in = !has_row;
+        ph_store_message_state_view(a->run->old.db, first_id, 1, &a->arena, note_row, &has_row, a->run->err);
+    message->first_id = has_row ? message->id : *first_id;
     return result;
+}
+
+static bool is_in_baseline(const struct account *a, const struct ph_uuid *id)
+{
+    return ph_baseline_has(&a->run->baseline, PH_BASELINE_MESSAGE, ph_baseline_name(id));
 }
 
 static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
@@ -91,15 +89,17 @@ static int note_folder(const struct ph_mailbox *mailbox, void *ctx)
     int result =
         ph_listing_read(run->old.mailboxes, &mailbox->id, SIZE_MAX, &entries, &count, &uidls, NULL, run->err);
     for (size_t i = 0; result == PH_OK && i < count; i++) {
-        const struct ph_uuid *id = &entries[i].message_id;
+        struct missing one = {
+            .id = entries[i].message_id, .first_id = entries[i].message_id, .has_failed = true};
         struct ph_message message = {0};
         struct ph_uuid first_id;
-        bool is_known = false;
-        result =
-            is_in_baseline(a, id, ph_baseline_first_id(&uidls, i, &first_id) ? &first_id : NULL, &is_known);
-        if (result == PH_OK && !is_known) {
-            result = ph_message_get(run->old.mailboxes, &administrator, mailbox, id, &message, run->err);
-            ph_array_push(&folder.missing, (struct missing){message.uid, *id, true});
+        if (!is_in_baseline(a, &one.id) && ph_baseline_first_id(&uidls, i, &first_id)) {
+            result = check_first_id(a, &first_id, &one);
+        }
+        if (result == PH_OK && !is_in_baseline(a, &one.first_id)) {
+            result = ph_message_get(run->old.mailboxes, &administrator, mailbox, &one.id, &message, run->err);
+            one.uid = message.uid;
+            ph_array_push(&folder.missing, one);
         }
     }
     ph_pop3_uidls_free(&uidls);
@@ -290,17 +290,21 @@ static int recover_folders(struct account *a)
         const struct folder *folder = &a->folders.items[i];
         result = recover_folder(a, &a->folders.items[i]);
         for (size_t k = 0; k < folder->missing.count; k++) {
-            if (!folder->missing.items[k].has_failed) {
-                ph_baseline_put(&run->recovered, PH_BASELINE_MESSAGE,
-                                ph_baseline_name(&folder->missing.items[k].id));
+            const struct missing *one = &folder->missing.items[k];
+            if (!one->has_failed) {
+                ph_baseline_put(&run->recovered, PH_BASELINE_MESSAGE, ph_baseline_name(&one->id));
+            }
+            if (!one->has_failed && !ph_uuid_eq(&one->id, &one->first_id)) {
+                ph_baseline_put(&run->recovered, PH_BASELINE_MESSAGE, ph_baseline_name(&one->first_id));
             }
         }
     }
     return result;
 }
 
-static int recover_account(struct ph_recovery_run *run, struct ph_bytes user)
+static int recover_account(struct ph_bytes user, void *ctx)
 {
+    struct ph_recovery_run *run = ctx;
     const struct ph_recovery *recovery = run->recovery;
     struct account a = {.run = run};
     ph_arena_init(&a.arena, 0);
@@ -337,22 +341,5 @@ static int recover_account(struct ph_recovery_run *run, struct ph_bytes user)
 
 int ph_recovery_mail(struct ph_recovery_run *run)
 {
-    struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
-    struct ph_buf after = PH_BUF(SIZE_MAX);
-    struct ph_arena arena;
-    int result = PH_OK;
-    ph_arena_init(&arena, 0);
-    while (result == PH_OK && page.count == PH_STORE_PAGE_ROWS) {
-        ph_arena_reset(&arena);
-        result = ph_store_user_page(run->old.db, PH_BYTES(""), ph_bytes_str(ph_buf_cstr(&after)), &arena,
-                                    &page, run->err);
-        for (size_t i = 0; result == PH_OK && i < page.count; i++) {
-            result = recover_account(run, page.list[i]);
-            ph_buf_clear(&after);
-            ph_buf_bytes(&after, page.list[i]);
-        }
-    }
-    ph_buf_fini(&after);
-    ph_arena_fini(&arena);
-    return result;
+    return ph_store_user_each(run->old.db, PH_BYTES(""), PH_BYTES(""), recover_account, run, run->err);
 }

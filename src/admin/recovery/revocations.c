@@ -8,7 +8,6 @@
 #include "account/domain_settings.h"
 #include "account/identity.h"
 #include "admin/account/user_rename.h"
-#include "admin/recovery/access_items.h"
 #include "admin/recovery/recovery-private.h"
 #include "base/mem.h"
 #include "store/account/user.h"
@@ -364,15 +363,24 @@ static json_t *describe(const struct comparison *c, const struct difference *d, 
     return entry;
 }
 
-void ph_revocations_list(struct ph_revocations *r, json_t *found)
+void ph_revocations_compare(const struct ph_access_items *own, const struct ph_access_items *latest,
+                            ph_revocation_filter *filter, void *ctx, struct ph_arena *arena, json_t *found)
 {
-    struct comparison c = {&r->items, &r->latest, .arena = &r->arena};
-    merge(r);
+    struct comparison c = {own, latest, .arena = arena};
     compare(&c);
     for (size_t i = 0; i < c.differences.count; i++) {
-        (void)describe(&c, &c.differences.items[i], found);
+        const struct difference *d = &c.differences.items[i];
+        if (filter == NULL || filter(ctx, d->own, d->latest)) {
+            (void)describe(&c, d, found);
+        }
     }
     ph_array_fini(&c.differences);
+}
+
+void ph_revocations_list(struct ph_revocations *r, json_t *found)
+{
+    merge(r);
+    ph_revocations_compare(&r->items, &r->latest, NULL, NULL, &r->arena, found);
 }
 
 /* ---- Names ---- */

@@ -10,7 +10,7 @@
 #ifndef PH_ADMIN_RECOVERY_REVOCATIONS_H
 #define PH_ADMIN_RECOVERY_REVOCATIONS_H
 
-#include "admin/operations/operations.h"
+#include "admin/recovery/access_items.h"
 
 struct ph_revocations;
 
@@ -34,6 +34,12 @@ bool ph_revocations_are_complete(const struct ph_revocations *revocations);
 
 /* FOUND is an object whose values are {kind, name, text, kept}, and for a legal hold also id and reason. */
 
+/* One of the two items may be NULL. */
+typedef bool ph_revocation_filter(void *ctx, const struct ph_access_item *own,
+                                  const struct ph_access_item *latest);
+/* Adds to FOUND the access that OWN gives and LATEST does not, as far as FILTER accepts it. FILTER may be NULL. */
+void ph_revocations_compare(const struct ph_access_items *own, const struct ph_access_items *latest,
+                            ph_revocation_filter *filter, void *ctx, struct ph_arena *arena, json_t *found);
 /* Adds the access that the backup gives back to FOUND. */
 void ph_revocations_list(struct ph_revocations *revocations, json_t *found);
 /* Applies the revocations to RESTORED, compares again, and sets "kept" in FOUND by the result. One that the store refuses gets the

@@ -200,6 +200,10 @@ static int set_once(const struct setting *setting, struct ph_error *err)
             const struct ph_acl_row row = {setting->identifier, write_rights(rights, &arena)};
             ph_store_acl_put(&plan, &setting->row.id, &row, was);
         }
+        char id[PH_UUID_TEXT_LEN + 1];
+        ph_uuid_format(&setting->row.id, id);
+        ph_account_announce_with(setting->mailboxes->account_states, &plan, PH_ACCOUNT_RIGHTS_CHANGED,
+                                 ph_bytes_str(id));
         result = ph_db_apply(db, &plan, err);
     }
     free(reading.rows);

@@ -8,7 +8,7 @@
  * The owner has no entry, and always has all rights. A list goes with its mailbox: kept when that is renamed, deleted when it is
  * deleted, and what was given to a user when the user is removed.
  *
- * Changes take effect at once in this process, for mailboxes that are selected too; on other nodes within PH_SHARES_KEPT_MS.
+ * Changes take effect at once in this process, for mailboxes that are selected too; other nodes follow the feed of changes.
  * In a keyspace that an Apache James works on lists are read and not changed (PH_EINVALID): there they follow from its events.
  * Threads: any. Blocking: yes. Errors, of each: as ph_rights_check says.
  */

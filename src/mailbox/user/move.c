@@ -105,6 +105,8 @@ void ph_mailboxes_note_change(struct ph_mailboxes *mailboxes, enum ph_account_st
 {
     if (state == PH_ACCOUNT_SCRIPTS_CHANGED) {
         ph_scripts_note_change(mailboxes, user);
+    } else if (state == PH_ACCOUNT_RIGHTS_CHANGED) {
+        ph_shares_forget(mailboxes);
     } else if (state == PH_ACCOUNT_VACATION_CHANGED) {
         ph_vacation_forget_cached(mailboxes);
     } else if (state == PH_ACCOUNT_QUOTA_CHANGED) {

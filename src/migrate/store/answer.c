@@ -7,6 +7,7 @@
 #include "migrate/store/source_check.h"
 #include "migrate/store/standby.h"
 #include "store/account/account_index.h"
+#include "store/account/user.h"
 #include "store/mailbox/counter.h"
 
 static int describe(const struct ph_migration_store *store, struct ph_buf *out, struct ph_error *err)
@@ -97,6 +98,33 @@ static int read_rows(const struct ph_table *table, const struct ph_table_reading
     return result == PH_OK ? ph_mailboxes_read(r->store, true, r->out, r->err) : result;
 }
 
+struct member_reading {
+    const struct ph_table *table;
+    struct ph_table_reading reading;
+};
+
+static int read_member(struct ph_bytes user, void *ctx)
+{
+    const struct member_reading *member = ctx;
+    const struct ph_flat_row key = {.at = {ph_text(user)}, .count = 1};
+    struct ph_table_reading reading = member->reading;
+    reading.key = &key;
+    return read_rows(member->table, &reading);
+}
+
+/* In place of a user, "@domain" stands for the rows of the domain itself and of all its users. */
+static int read_key(const struct ph_table *table, enum ph_table_key kind, const struct ph_table_reading *r)
+{
+    if (kind != PH_KEY_USER || !ph_bytes_starts(r->key->at[0].bytes, PH_BYTES("@"))) {
+        return read_rows(table, r);
+    }
+    const int result = table != NULL && table->has_domain_rows ? read_rows(table, r) : PH_OK;
+    return result == PH_OK
+               ? ph_store_user_each(r->store->db, ph_bytes_from(r->key->at[0].bytes, 1), PH_BYTES(""),
+                                    read_member, &(struct member_reading){table, *r}, r->err)
+               : result;
+}
+
 /* Some rows can be found by their keys only through the account index. */
 static int read_list(const struct ph_table *table, struct ph_bytes keys, struct ph_table_reading reading)
 {
@@ -121,7 +149,7 @@ static int read_list(const struct ph_table *table, struct ph_bytes keys, struct 
     while (result == PH_OK && keys.len > 0) {
         result = ph_flat_row_decode(ph_flat_row_take(&keys), kind == PH_KEY_ANNOTATIONS ? "utt" : "t", &key,
                                     reading.err);
-        result = result == PH_OK ? read_rows(table, &reading) : result;
+        result = result == PH_OK ? read_key(table, kind, &reading) : result;
     }
     return result;
 }

@@ -265,6 +265,7 @@ static int record(const struct ph_migration_store *store, struct head head,
     struct ph_buf keys = PH_BUF(SIZE_MAX);
     const size_t count = mailboxes->list.count;
     *out_newest_us = 0;
+    ph_buf_bytes(&keys, store->baseline_keys);
     int result = put_queue(store, strcmp(head.name, RESTORE_HEAD_NAME) == 0, &keys, err);
     result = result == PH_OK ? ph_baseline_put_rows(store, &keys, err) : result;
     for (size_t i = 0; result == PH_OK && i <= count; i++) {

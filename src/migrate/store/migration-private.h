@@ -173,6 +173,7 @@ struct ph_table {
     int (*read)(const struct ph_table *table, const struct ph_table_reading *reading);
     /* For one key, READ_KEY replaces READ, and SCAN_KEY replaces SCAN. On SQLite, only annotations have one. */
     enum ph_table_key key;
+    bool has_domain_rows; /* `read_key` also takes "@domain" */
     enum ph_stmt scan_key;
     int (*read_key)(const struct ph_table_reading *reading);
     enum ph_stmt put_stmt;

@@ -10,6 +10,7 @@ enum ph_selected {
     PH_SELECTED_DOMAIN,      /* with all that it has */
     PH_SELECTED_HOME,        /* a selected domain, or that of a selected user */
     PH_SELECTED_USER,        /* the present name of a chosen user */
+    PH_SELECTED_NAME,        /* of a selected account */
     PH_SELECTED_KEY,         /* of an account (account/identity.h) */
     PH_SELECTED_FORMER_NAME, /* of an account */
     PH_SELECTED_MAILBOX,     /* an id, like the next three */

@@ -5,7 +5,7 @@
  * Rows are keyed by name, and a name can pass to another person while a long pass copies mail. The names are therefore resolved
  * after the list of mailboxes was read, and again after the list of users, in both cases before the list is used.
  *
- * If only users are chosen, each request names the keys that it needs, so that the cost does not depend on the size of the site.
+ * Each request names the keys that it needs, so that the cost does not depend on the size of the site.
  */
 #include "account/address.h"
 #include "account/identity.h"
@@ -25,6 +25,7 @@ struct resolving {
     struct ph_migration *m;
     struct ph_selection *s;
     struct listing domains;
+    struct listing members; /* the users of the chosen domains */
     struct listing users;
     bool has_all_users;               /* otherwise USERS has at most the one that was looked up last */
     struct ph_account_states *states; /* the source's */
@@ -98,18 +99,32 @@ static int read_states(struct resolving *r)
 
 /* ---- The chosen names ---- */
 
-static int choose_domain(struct resolving *r, const char *text)
+static int read_chosen(struct resolving *r, const char *table, enum ph_table_key kind, struct listing *out)
 {
-    struct ph_bytes domain = {0};
-    const int result = ph_domain_canonical(ph_bytes_str(text), &r->s->arena, &domain, r->m->err);
-    if (result != PH_OK) {
-        return result;
+    struct ph_buf keys = PH_BUF(SIZE_MAX);
+    ph_selection_put_keys(r->s, kind, &keys);
+    const int result = read_listing(r->m, table, &keys, out);
+    ph_buf_fini(&keys);
+    return result;
+}
+
+static int choose_domains(struct resolving *r, const struct ph_migration_selection *chosen)
+{
+    struct ph_bytes *domains = ph_arena_zalloc(&r->s->arena, chosen->domain_count * sizeof *domains);
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < chosen->domain_count; i++) {
+        result = ph_domain_canonical(ph_bytes_str(chosen->domains[i]), &r->s->arena, &domains[i], r->m->err);
+        ph_selection_add(r->s, PH_SELECTED_DOMAIN, domains[i]);
+        ph_selection_add(r->s, PH_SELECTED_HOME, domains[i]);
     }
-    ph_selection_add(r->s, PH_SELECTED_DOMAIN, domain);
-    ph_selection_add(r->s, PH_SELECTED_HOME, domain);
-    return is_listed(&r->domains, domain) ? PH_OK
-                                          : ph_fail(r->m->err, PH_ENOTFOUND, "no such domain: %s",
-                                                    ph_arena_strdup(&r->s->arena, domain));
+    result = result == PH_OK ? read_chosen(r, "domains", PH_KEY_DOMAIN, &r->domains) : result;
+    for (size_t i = 0; result == PH_OK && i < chosen->domain_count; i++) {
+        if (!is_listed(&r->domains, domains[i])) {
+            result = ph_fail(r->m->err, PH_ENOTFOUND, "no such domain: %s",
+                             ph_arena_strdup(&r->s->arena, domains[i]));
+        }
+    }
+    return result == PH_OK ? read_chosen(r, "user", PH_KEY_USER, &r->members) : result;
 }
 
 /* Returns the key of the account that had NAME in the first pass that chose it. */
@@ -196,8 +211,8 @@ static void add_accounts(struct resolving *r, const struct ph_flat_rows *mailbox
     for (size_t i = 0; i < r->s->users.count; i++) {
         (void)add_account(r, r->s->users.items[i]);
     }
-    for (size_t i = 0; i < r->users.rows.list.count; i++) {
-        (void)add_account(r, ph_flat_rows_at(&r->users.rows, i).at[0].bytes);
+    for (size_t i = 0; i < r->members.rows.list.count; i++) {
+        (void)add_account(r, ph_flat_rows_at(&r->members.rows, i).at[0].bytes);
     }
     for (size_t i = 0; i < mailboxes->list.count; i++) {
         const struct ph_flat_row record = ph_flat_rows_at(mailboxes, i);
@@ -246,14 +261,10 @@ static int resolve(struct ph_migration *m, const struct ph_flat_rows *mailboxes)
                           .s = m->selection,
                           .domains.list = PH_BUF(SIZE_MAX),
                           .users.list = PH_BUF(SIZE_MAX),
-                          .has_all_users = chosen->domain_count > 0,
+                          .members.list = PH_BUF(SIZE_MAX),
                           .states = ph_account_states_new(NULL, m->target->clock)};
-    int result = chosen->domain_count > 0 ? read_listing(m, "domains", NULL, &r.domains) : PH_OK;
-    result = result == PH_OK && r.has_all_users ? read_listing(m, "user", NULL, &r.users) : result;
+    int result = chosen->domain_count > 0 ? choose_domains(&r, chosen) : PH_OK;
     result = result == PH_OK ? read_states(&r) : result;
-    for (size_t i = 0; result == PH_OK && i < chosen->domain_count; i++) {
-        result = choose_domain(&r, chosen->domains[i]);
-    }
     for (size_t i = 0; result == PH_OK && i < chosen->user_count; i++) {
         result = choose_user(&r, chosen->users[i], i);
     }
@@ -263,6 +274,7 @@ static int resolve(struct ph_migration *m, const struct ph_flat_rows *mailboxes)
     }
     ph_account_states_free(&r.states);
     free_listing(&r.domains);
+    free_listing(&r.members);
     free_listing(&r.users);
     return result;
 }
@@ -299,7 +311,7 @@ static int ask(struct ph_migration *m, enum ph_request_kind kind, int64_t number
 int ph_selection_read_mailboxes(struct ph_migration *m, struct ph_buf *list)
 {
     const struct ph_migration_selection *chosen = &m->options->selection;
-    const bool needs_names = m->selection == NULL && chosen->user_count > 0 && chosen->domain_count == 0;
+    const bool needs_names = m->selection == NULL && ph_selection_is_partial(chosen);
     int result = needs_names ? resolve(m, &(struct ph_flat_rows){0}) : PH_OK;
     result = result == PH_OK ? ask(m, PH_REQUEST_MAILBOXES, 0, "", PH_KEY_USER, list) : result;
     if (result != PH_OK || !ph_selection_is_partial(chosen)) {

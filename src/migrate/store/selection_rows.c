@@ -100,6 +100,7 @@ bool ph_selection_has_name(const struct ph_selection *s, struct ph_bytes name)
 
 void ph_selection_add_account(struct ph_selection *s, struct ph_bytes name, struct ph_bytes key)
 {
+    ph_selection_add(s, PH_SELECTED_NAME, name);
     if (ph_selection_has(s, PH_SELECTED_KEY, key)) {
         return;
     }
@@ -295,14 +296,21 @@ void ph_selection_put_state_keys(const struct ph_selection *s, struct ph_buf *ke
     put_partition(ph_uuid_value(&s->states_id), keys);
 }
 
-static void put_index_keys(const struct ph_selection *s, struct ph_value id, struct ph_buf *keys)
+/* Appends a key for each name in SET, after PREFIX. With ID, it is the key of an annotation. */
+static void put_names(const struct ph_selection *s, enum ph_selected set, const char *prefix,
+                      const struct ph_value *id, struct ph_buf *keys)
 {
     struct ph_buf key = PH_BUF(SIZE_MAX);
-    for (size_t i = 0; i < s->users.count; i++) {
+    for (const struct member *at = ph_map_first(&s->sets[set]); at != NULL;
+         at = ph_map_next(&s->sets[set], &at->node)) {
         ph_buf_clear(&key);
-        ph_buf_byte(&key, '/');
-        ph_buf_bytes(&key, s->users.items[i]);
-        ph_flat_row_put(keys, id, ph_text(ph_buf_view(&key)), ph_text(ph_buf_view(&key)));
+        ph_buf_str(&key, prefix);
+        ph_buf_bytes(&key, at->value);
+        if (id == NULL) {
+            ph_flat_row_put(keys, ph_text(ph_buf_view(&key)));
+        } else {
+            ph_flat_row_put(keys, *id, ph_text(ph_buf_view(&key)), ph_text(ph_buf_view(&key)));
+        }
     }
     ph_buf_fini(&key);
 }
@@ -311,23 +319,24 @@ static void put_set(const struct ph_selection *s, enum ph_selected set, struct p
 {
     for (const struct member *at = ph_map_first(&s->sets[set]); at != NULL;
          at = ph_map_next(&s->sets[set], &at->node)) {
+        const struct ph_value id = id_value(at);
         if (set == PH_SELECTED_USER_INDEX) {
-            put_index_keys(s, id_value(at), keys);
-        } else if (set == PH_SELECTED_MAILBOX || set == PH_SELECTED_ANNOTATIONS) {
-            put_partition(id_value(at), keys);
+            put_names(s, PH_SELECTED_NAME, "/", &id, keys);
         } else {
-            ph_flat_row_put(keys, ph_text(at->value));
+            put_partition(id, keys);
         }
     }
 }
 
-/* A whole domain also has the rows of names that are no users, and only a scan finds those. */
 void ph_selection_put_keys(const struct ph_selection *s, enum ph_table_key kind, struct ph_buf *keys)
 {
-    switch (s->sets[PH_SELECTED_DOMAIN].count > 0 ? PH_KEY_NONE : kind) {
+    switch (kind) {
     case PH_KEY_NONE: break;
-    case PH_KEY_DOMAIN: put_set(s, PH_SELECTED_HOME, keys); break;
-    case PH_KEY_USER: put_set(s, PH_SELECTED_USER, keys); break;
+    case PH_KEY_DOMAIN: put_names(s, PH_SELECTED_HOME, "", NULL, keys); break;
+    case PH_KEY_USER:
+        put_names(s, PH_SELECTED_USER, "", NULL, keys);
+        put_names(s, PH_SELECTED_DOMAIN, "@", NULL, keys);
+        break;
     case PH_KEY_ANNOTATIONS:
         ph_selection_put_state_keys(s, keys);
         put_set(s, PH_SELECTED_USER_INDEX, keys);

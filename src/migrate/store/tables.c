@@ -136,6 +136,10 @@ static int add_mapping(const struct ph_mapping_row *row, struct ph_arena *arena,
 
 static int read_mappings_of(const struct ph_table_reading *r)
 {
+    if (ph_bytes_starts(r->key->at[0].bytes, PH_BYTES("@"))) {
+        const struct ph_mapping_search own = {.from_domain = ph_bytes_from(r->key->at[0].bytes, 1)};
+        return ph_store_mapping_search(r->store->db, &own, add_mapping, r->out, r->err);
+    }
     const struct ph_mapping_search search = {.to = r->key->at[0].bytes};
     const int result = ph_store_mapping_each(r->store->db, search.to, add_mapping, r->out, r->err);
     return result == PH_OK ? ph_store_mapping_search(r->store->db, &search, add_mapping, r->out, r->err)
@@ -146,12 +150,12 @@ static int read_limits_of(const struct ph_table_reading *r)
 {
     struct ph_quota_limits limits[PH_QUOTA_SCOPE_COUNT];
     const struct ph_bytes user = r->key->at[0].bytes;
+    const enum ph_quota_scope scope = ph_bytes_starts(user, PH_BYTES("@")) ? PH_QUOTA_DOMAIN : PH_QUOTA_USER;
+    const struct ph_bytes name = ph_bytes_from(user, scope == PH_QUOTA_DOMAIN ? 1 : 0);
     const int result = ph_store_quota_limits_get(r->store->db, user, limits, r->err);
     for (enum ph_quota_type type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
-        if (limits[PH_QUOTA_USER].is_set[type]) {
-            (void)add_limit(
-                &(struct ph_quota_limit_row){PH_QUOTA_USER, user, type, limits[PH_QUOTA_USER].max[type]},
-                r->out);
+        if (limits[scope].is_set[type]) {
+            (void)add_limit(&(struct ph_quota_limit_row){scope, name, type, limits[scope].max[type]}, r->out);
         }
     }
     return result;
@@ -250,9 +254,9 @@ const struct ph_table ph_store_tables[] = {
      .key = PH_KEY_USER, .scan_key = PH_STMT_MIGRATE_USER_OF},
     {"rrt", "ttt", 3, .scan = PH_STMT_MIGRATE_MAPPINGS, .put = put_mapping,
      .remove_stmt = PH_STMT_MAPPING_DELETE, .remove_fields = "012",
-     .key = PH_KEY_USER, .read_key = read_mappings_of},
+     .key = PH_KEY_USER, .read_key = read_mappings_of, .has_domain_rows = true},
     {"quotaLimit", "itii", 3, .read = read_limits, .put = put_limit, .remove = remove_limit,
-     .key = PH_KEY_USER, .read_key = read_limits_of},
+     .key = PH_KEY_USER, .read_key = read_limits_of, .has_domain_rows = true},
     {"secret", "tb", 1, .scan = PH_STMT_MIGRATE_SECRETS, .read = read_secrets,
      .put_stmt = PH_STMT_MIGRATE_SECRET_PUT, .put_fields = "01", .only_adds = true, .is_bookkeeping = true},
     {"admintoken", "ttmmb", 5, .scan = PH_STMT_ADMIN_TOKEN_LIST, .put_stmt = PH_STMT_ADMIN_TOKEN_PUT,
@@ -277,7 +281,8 @@ const struct ph_table ph_store_tables[] = {
      .put_fields = "012", .remove_stmt = PH_STMT_ACME_STATE_DELETE, .remove_fields = "01", .is_optional = true,
      .is_bookkeeping = true},
     {"outboundDkimKey", "ttttmbb", 2, .scan = PH_STMT_MIGRATE_DKIM_KEYS, .put_stmt = PH_STMT_DKIM_KEY_PUT,
-     .put_fields = "0123456", .remove_stmt = PH_STMT_DKIM_KEY_DELETE, .remove_fields = "01", .is_for_sending = true},
+     .put_fields = "0123456", .remove_stmt = PH_STMT_DKIM_KEY_DELETE, .remove_fields = "01", .is_for_sending = true,
+     .key = PH_KEY_DOMAIN, .scan_key = PH_STMT_MIGRATE_DKIM_KEYS_OF},
     {"outboundSubmissions", "tuuut", 3, .scan = PH_STMT_MIGRATE_SUBMISSIONS, .put_stmt = PH_STMT_SUBMISSION_PUT,
      .put_fields = "01234", .remove_stmt = PH_STMT_MIGRATE_SUBMISSION_DELETE, .remove_fields = "012",
      .is_for_sending = true,

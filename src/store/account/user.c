@@ -187,3 +187,24 @@ void ph_store_user_remove(struct ph_plan *plan, struct ph_bytes name)
 {
     ph_plan_require(plan, PH_ENOTFOUND, PH_STAGE_REMOVE_TRUTH, PH_STMT_USER_DELETE, ph_text(name));
 }
+
+int ph_store_user_each(struct ph_db *db, struct ph_bytes domain, struct ph_bytes after,
+                       int (*each)(struct ph_bytes name, void *ctx), void *ctx, struct ph_error *err)
+{
+    struct ph_store_names page = {.count = PH_STORE_PAGE_ROWS};
+    struct ph_arena arenas[2]; /* of this page, and of the previous one, which holds AFTER */
+    int result = PH_OK;
+    ph_arena_init(&arenas[0], 0);
+    ph_arena_init(&arenas[1], 0);
+    for (unsigned turn = 0; result == PH_OK && page.count == PH_STORE_PAGE_ROWS; turn = 1 - turn) {
+        ph_arena_reset(&arenas[turn]);
+        result = ph_store_user_page(db, domain, after, &arenas[turn], &page, err);
+        for (size_t i = 0; result == PH_OK && i < page.count; i++) {
+            after = page.list[i];
+            result = each(after, ctx);
+        }
+    }
+    ph_arena_fini(&arenas[0]);
+    ph_arena_fini(&arenas[1]);
+    return result;
+}

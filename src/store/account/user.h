@@ -38,6 +38,10 @@ struct ph_db_read ph_store_user_check_read(struct ph_bytes name, struct ph_value
 int ph_store_user_page(struct ph_db *db, struct ph_bytes domain, struct ph_bytes after,
                        struct ph_arena *arena, struct ph_store_names *out_names,
                        struct ph_error *err) PH_MUST_USE;
+/* Calls EACH for the names of all those pages. It may use the store. A result other than PH_OK ends the list and is returned. */
+int ph_store_user_each(struct ph_db *db, struct ph_bytes domain, struct ph_bytes after,
+                       int (*each)(struct ph_bytes name, void *ctx), void *ctx,
+                       struct ph_error *err) PH_MUST_USE;
 
 /* The plan fails with PH_ECONFLICT where the user exists or the domain does not. */
 void ph_store_user_add(struct ph_plan *plan, const struct ph_user_row *row, struct ph_bytes domain);

@@ -7,6 +7,7 @@
 #include "account/identity.h"
 #include "admin/operations/operations-private.h"
 #include "admin/operations/store/store_read.h"
+#include "admin/recovery/lost_access.h"
 #include "admin/recovery/person.h"
 #include "admin/recovery/revocations.h"
 #include "delivery/expand/queued_names.h"
@@ -15,6 +16,7 @@
 #include "migrate/store/baseline.h"
 #include "migrate/store/queued.h"
 #include "store/account/user.h"
+#include "store/mailbox/acl.h"
 #include "store/task_progress.h"
 
 enum { PIECE_BYTES = 65536, CONTENT_BYTES_MAX = 1 << 30 };
@@ -201,6 +203,26 @@ static int list_mailboxes(struct ph_operation *op, const struct ph_migration_sto
                            : result;
 }
 
+/* A conflict means that the mailbox is gone, or has the entry already. */
+static int deny(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    struct ph_acl_row row = {0};
+    struct ph_bytes name = {0};
+    struct ph_uuid mailbox;
+    struct ph_plan plan;
+    int result = ph_op_id(op, json_object_get(op->request->arguments, "id"), &mailbox);
+    result = result == PH_OK ? ph_op_user_name(op, "name", &name) : result;
+    result = result == PH_OK ? ph_op_text(op, "rights", &row.rights) : result;
+    if (result != PH_OK) {
+        return result;
+    }
+    row.identifier = ph_bytes_str(ph_arena_printf(&op->arena, "-%s", ph_arena_strdup(&op->arena, name)));
+    ph_plan_init(&plan, &op->arena);
+    ph_store_acl_put(&plan, &mailbox, &row, (struct ph_bytes){0});
+    result = ph_db_apply(store->db, &plan, op->err);
+    return result == PH_ECONFLICT ? PH_OK : result;
+}
+
 static int read_table(struct ph_operation *op, const struct ph_migration_store *store)
 {
     struct ph_buf rows = PH_BUF(SIZE_MAX);
@@ -209,6 +231,16 @@ static int read_table(struct ph_operation *op, const struct ph_migration_store *
     result = result == PH_OK ? ph_baseline_read_table(store, table, &rows, op->err) : result;
     result = result == PH_OK ? write_content(op, ph_buf_view(&rows)) : result;
     ph_buf_wipe(&rows);
+    return result;
+}
+
+static int list_access(struct ph_operation *op, const struct ph_migration_store *store)
+{
+    (void)store;
+    struct ph_buf rows = PH_BUF(SIZE_MAX);
+    int result = ph_lost_access_rows(op->admin, &rows, op->err);
+    result = result == PH_OK ? write_content(op, ph_buf_view(&rows)) : result;
+    ph_buf_fini(&rows);
     return result;
 }
 
@@ -292,6 +324,7 @@ int ph_op_mirror_recover(struct ph_operation *op)
         {"begin", begin},          {"mailboxes", list_mailboxes}, {"table", read_table},
         {"queued", list_queued},   {"queue", add_queued, true},   {"note", note_keys, true},
         {"account", find_account}, {"holder", find_holder},       {"domain", add_domain, true},
+        {"deny", deny, true},      {"access", list_access},
     };
     const struct ph_migration_store store = ph_admin_migration_store(op->admin, &op->arena);
     struct ph_bytes name = {0};

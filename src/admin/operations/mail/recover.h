@@ -14,7 +14,9 @@
  *                               "was_given_up", and whether the name "is_user" now
  *     mailboxes {user}          returns the stored name of each mailbox, by its id, and in "shared" the id and UIDVALIDITY
  *                               of each one that has an ACL, by its name
+ *     deny {id, name, rights}   gives the mailbox a negative right for a user who is about to be added
  *     table {table}             returns the rows of ph_baseline_read_table as content
+ *     access                    returns the rows of ph_lost_access_rows as content
  *     queued                    returns the ids of the queued messages as content
  *     queue {events, names?}    adds the message in the content (migrate/store/queued.h), on hold, and the events of its JMAP
  *                               submission. With "names", it replaces those addresses, and counts as queued now

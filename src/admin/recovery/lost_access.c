@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0 */
+/*
+ * The comparison of rows (recovery_changes.c) misses two things, and only those are listed here: shares, which the baseline has no
+ * rows of, and the rows that a rename in the live store has moved.
+ */
+#include "admin/recovery/lost_access.h"
+
+#include "admin/recovery/access_items.h"
+#include "admin/recovery/recovery-private.h"
+#include "admin/recovery/revocations.h"
+#include "base/json.h"
+
+#define MARK "access" /* the baseline has these keys; those of 0.2.0 have not */
+
+/* Returns a text that changes when a user whom ITEM concerns is renamed. */
+static struct ph_bytes names_of(const struct ph_access_items *items, const struct ph_access_item *item,
+                                struct ph_arena *arena)
+{
+    const struct ph_access_item *owner = ph_access_items_find(items, item->owner);
+    return ph_bytes_str(
+        ph_arena_printf(arena, "%s\n%s\n%s", item->id, item->name, owner == NULL ? "" : owner->name));
+}
+
+static int put_items(const struct ph_admin *admin, bool as_keys, struct ph_buf *out, struct ph_error *err)
+{
+    struct ph_arena arena;
+    struct ph_access_items items = {0};
+    ph_arena_init(&arena, 0);
+    const int result = ph_access_items_read(&(struct ph_access_job){admin, &arena, err}, NULL, &items);
+    for (size_t i = 0; result == PH_OK && i < items.list.count; i++) {
+        const struct ph_access_item *item = &items.list.items[i];
+        if (!as_keys) {
+            ph_flat_row_put(out, ph_text_str(item->id), ph_i64(item->kind->id), ph_i64(item->effect),
+                            ph_text_str(item->name),
+                            item->owner == NULL ? ph_null() : ph_text_str(item->owner));
+        } else if (item->effect != 0) {
+            ph_baseline_put(out, PH_BASELINE_ROW, ph_bytes_str(item->id));
+            ph_baseline_put(out, PH_BASELINE_ROW, names_of(&items, item, &arena));
+        }
+    }
+    if (result == PH_OK && as_keys) {
+        ph_baseline_put(out, PH_BASELINE_ROW, PH_BYTES(MARK));
+    }
+    ph_array_fini(&items.list);
+    ph_arena_fini(&arena);
+    return result;
+}
+
+int ph_lost_access_keys(const struct ph_admin *admin, struct ph_buf *keys, struct ph_error *err)
+{
+    return put_items(admin, true, keys, err);
+}
+
+int ph_lost_access_rows(const struct ph_admin *admin, struct ph_buf *out, struct ph_error *err)
+{
+    return put_items(admin, false, out, err);
+}
+
+static int read_live(struct ph_recovery_run *run, struct ph_access_items *items)
+{
+    struct ph_buf rows = PH_BUF(SIZE_MAX);
+    int result = ph_recovery_ask(run, json_pack("{s:s}", "step", "access"), NULL, &rows, NULL);
+    for (struct ph_bytes rest = ph_buf_view(&rows); result == PH_OK && rest.len > 0;) {
+        struct ph_flat_row row = {0};
+        result = ph_flat_row_decode(ph_flat_row_take(&rest), "tiitt", &row, run->err);
+        const struct ph_access_item item = {
+            .id = ph_arena_strdup(run->arena, row.at[0].bytes),
+            .kind = ph_record_kind((int)row.at[1].i64),
+            .effect = (unsigned)row.at[2].i64,
+            .name = ph_arena_strdup(run->arena, row.at[3].bytes),
+            .owner = row.at[4].type == PH_VALUE_NULL ? NULL : ph_arena_strdup(run->arena, row.at[4].bytes)};
+        if (result == PH_OK && item.kind != NULL) {
+            ph_array_push(&items->list, item);
+        }
+    }
+    ph_access_items_sort(items);
+    ph_buf_fini(&rows);
+    return result;
+}
+
+struct comparing {
+    const struct ph_recovery_run *run;
+    struct ph_access_items live;
+};
+
+static bool is_lost(void *ctx, const struct ph_access_item *live, const struct ph_access_item *old)
+{
+    const struct comparing *c = ctx;
+    const struct ph_buf *baseline = &c->run->baseline;
+    if (live == NULL) {
+        return old->kind->id == PH_RECORD_SHARES &&
+               !ph_baseline_has(baseline, PH_BASELINE_ROW, ph_bytes_str(old->id));
+    }
+    const int kind = live->kind->id;
+    return old == NULL && kind != PH_RECORD_USER && kind != PH_ACCOUNT_NAME &&
+           ph_baseline_has(baseline, PH_BASELINE_ROW, ph_bytes_str(live->id)) &&
+           (kind == PH_RECORD_SHARES ||
+            !ph_baseline_has(baseline, PH_BASELINE_ROW, names_of(&c->live, live, c->run->arena)));
+}
+
+int ph_recovery_lost_access(struct ph_recovery_run *run)
+{
+    if (!ph_baseline_has(&run->baseline, PH_BASELINE_ROW, PH_BYTES(MARK))) {
+        return PH_OK;
+    }
+    struct comparing c = {run};
+    struct ph_access_items old = {0};
+    json_t *found = json_object();
+    int result = read_live(run, &c.live);
+    result = result == PH_OK
+                 ? ph_access_items_read(&(struct ph_access_job){run->recovery->old, run->arena, run->err},
+                                        NULL, &old)
+                 : result;
+    if (result == PH_OK) {
+        ph_revocations_compare(&c.live, &old, is_lost, &c, run->arena, found);
+    }
+    for (void *at = json_object_iter(found); at != NULL; at = json_object_iter_next(found, at)) {
+        const json_t *entry = json_object_iter_value(at);
+        run->recovery->change(run->recovery->ctx, ph_json_text(entry, "kind"), ph_json_text(entry, "name"),
+                              ph_json_text(entry, "text"));
+    }
+    json_decref(found);
+    ph_array_fini(&old.list);
+    ph_array_fini(&c.live.list);
+    return result;
+}
