@@ -106,9 +106,10 @@ int ph_change_window_settle(struct ph_change_log *log, const struct ph_uuid *acc
 
 /* ---- remote.c ---- */
 
-/* Makes sure that the primary rows show the changes from other datacenters, or that those will be logged again. */
+/* Makes sure that the primary rows show the changes of PAGE from other datacenters, or that those will be reported again. SINCE
+ * precedes them. It may change the page's next position. */
 int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid *account,
-                                 const struct ph_change_page *page, struct ph_arena *arena,
-                                 struct ph_error *err) PH_MUST_USE;
+                                 const struct ph_change_position *since, struct ph_change_page *page,
+                                 struct ph_arena *arena, struct ph_error *err) PH_MUST_USE;
 
 #endif

@@ -290,7 +290,7 @@ int ph_change_log_read(struct ph_mailboxes *mailboxes, struct ph_bytes owner,
         out_page->count_with_later = reading.changes.count;
         out_page->changes = ph_arena_copy(arena, reading.changes.items,
                                           reading.changes.count * sizeof *reading.changes.items);
-        result = ph_change_log_confirm_remote(reading.log, &reading.account, out_page, arena, err);
+        result = ph_change_log_confirm_remote(reading.log, &reading.account, &from, out_page, arena, err);
     }
     ph_array_fini(&reading.entries);
     ph_array_fini(&reading.changes);

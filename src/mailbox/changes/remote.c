@@ -68,9 +68,23 @@ static bool has_remote(const struct ph_change_page *page)
     return false;
 }
 
+/* A digest that explains no entries makes the next read repeat the window. Unlike a follow-up, that survives a restart. */
+static void repeat_remote(const struct ph_change_log *log, const struct ph_change_position *since,
+                          struct ph_change_position *next)
+{
+    for (size_t i = 0; i < next->lane_count; i++) {
+        struct ph_change_lane *lane = &next->lanes[i];
+        const uint64_t floor_us = ph_change_position_lane(since, lane->id).floor_us;
+        if (lane->id != log->local_lane && lane->top_us != 0) {
+            lane->floor_us = floor_us < lane->floor_us ? floor_us : lane->floor_us;
+            lane->digest++;
+        }
+    }
+}
+
 int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid *account,
-                                 const struct ph_change_page *page, struct ph_arena *arena,
-                                 struct ph_error *err)
+                                 const struct ph_change_position *since, struct ph_change_page *page,
+                                 struct ph_arena *arena, struct ph_error *err)
 {
     if (!has_remote(page)) {
         return PH_OK;
@@ -94,6 +108,9 @@ int ph_change_log_confirm_remote(struct ph_change_log *log, const struct ph_uuid
     struct ph_error ignored = {0};
     if (ph_store_change_log_catch_up(db, ids, lagging, NULL, &ignored) != PH_OK) {
         ph_change_followup_add(log, PH_FOLLOWUP_REPLICATION, account, 0, changes, lagging);
+        if (!page->has_more) {
+            repeat_remote(log, since, &page->next);
+        }
     }
     return result;
 }
@@ -143,7 +160,7 @@ int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_bytes o
     struct covered covered = {0};
     bool has_remote_lane = false;
     int result = PH_OK;
-    *out_page = (struct ph_change_page){0};
+    *out_page = (struct ph_change_page){.next = *position};
     for (size_t i = 0; i < position->lane_count; i++) {
         has_remote_lane |= position->lanes[i].id != log->local_lane && position->lanes[i].top_us != 0;
     }
@@ -157,7 +174,7 @@ int ph_change_log_read_covered(struct ph_mailboxes *mailboxes, struct ph_bytes o
         out_page->count = keep_last_remote(covered.changes.items, covered.changes.count);
         out_page->changes =
             ph_arena_copy(arena, covered.changes.items, covered.changes.count * sizeof *out_page->changes);
-        result = ph_change_log_confirm_remote(log, &account, out_page, arena, err);
+        result = ph_change_log_confirm_remote(log, &account, position, out_page, arena, err);
     }
     ph_array_fini(&covered.changes);
     return result;

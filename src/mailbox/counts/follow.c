@@ -163,6 +163,9 @@ int ph_count_snapshot_confirm(struct ph_count_snapshot *snapshot, struct ph_erro
                                                                                     : PAGE_MESSAGES};
         result = apply_page(snapshot, &page, &arena, err);
     }
+    if (result == PH_OK) {
+        set_position(snapshot, &all.next);
+    }
     ph_arena_fini(&arena);
     return result;
 }

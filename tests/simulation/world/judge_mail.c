@@ -279,6 +279,13 @@ static void judge_only_copy(const struct sim_event *origin, sim_set person, stru
     }
 }
 
+/* A closed mailbox gets no bounce, so the failed mail is held for the operator. */
+static bool may_have_closed(const struct sim_event *origin)
+{
+    const struct sim_event since = {.start = origin->start, .end = INT64_MAX / 2, .server = origin->server};
+    return sim_values(SIM_CLOSED, "", origin->people, &since) != SIM_OFF;
+}
+
 /* Reports whether the relay got the message, its sender was told, or an administrator may have deleted it. */
 static bool is_settled_outside(const struct sim_event *origin, const struct sim_event *now,
                                int64_t audit_start)
@@ -301,7 +308,8 @@ static bool is_settled_outside(const struct sim_event *origin, const struct sim_
     }
     const struct sighting found = look_for(origin->message, origin->people, audit_start);
     return found.audit == NULL || found.has_notice || may_be_deleted(origin, origin->people, now) ||
-           !sim_is_one(origin->people) || sim_values(SIM_FORWARDS, "", origin->people, origin) != SIM_OFF;
+           !sim_is_one(origin->people) || sim_values(SIM_FORWARDS, "", origin->people, origin) != SIM_OFF ||
+           may_have_closed(origin);
 }
 
 static void judge_fate(const struct sim_event *origin, struct sim_recipients to, int64_t audit_start)

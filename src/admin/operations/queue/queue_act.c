@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* `queue retry`, `hold`, `release` and `delete`, for messages named by id or selected by a filter. Each page is one batch. */
 #include "admin/operations/queue/queue-private.h"
+#include "base/future.h"
 #include "delivery/expand/queued_names.h"
 #include "delivery/outgoing/sending.h"
 #include "jmap/account/submission_track.h"
@@ -45,13 +46,21 @@ static void refuse(struct run *run, const struct ph_uuid *id, int result, const 
     }
 }
 
+/* Released mail that fails again is held again, as a new message. One command must not release that too. */
+static bool was_held_meanwhile(const struct run *run, const struct ph_queue_message *message)
+{
+    const uint64_t held_us = ph_uuid_unix_us(&message->id);
+    return !run->has_ids && message->hold == PH_HOLD_UNDELIVERABLE && held_us > run->filter.now_us &&
+           !ph_is_future((int64_t)(held_us / 1000), ph_real_ms(run->op->admin->clock));
+}
+
 static bool has_effect(const struct run *run, const struct ph_queue_message *message)
 {
     switch (run->action) {
     case PH_QUEUE_RETRY: return !message->is_held && message->not_before_us <= run->filter.now_us;
     case PH_QUEUE_HOLD:
     case PH_QUEUE_HOLD_ACCOUNT: return !message->is_held;
-    case PH_QUEUE_RELEASE: return message->is_held;
+    case PH_QUEUE_RELEASE: return message->is_held && !was_held_meanwhile(run, message);
     default: return true;
     }
 }
