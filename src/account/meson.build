@@ -8,6 +8,7 @@ sources = files(
   'address.c',
   'attributes.c',
   'change_feed.c',
+  'customers.c',
   'directory/directory.c',
   'directory/directory_account.c',
   'directory/directory_group.c',
