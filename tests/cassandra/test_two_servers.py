@@ -94,7 +94,7 @@ def test_a_revoked_right_ends_on_the_other_server_before_its_cache_expires(pair)
         one.cli("mailbox", "create", owner, "Plans")
         one.cli("mailbox", "grant", owner, "Plans", reader, "lr")
         cached_at = time.monotonic()
-        with Client(other.address("imap", "none"), reader, PASSWORD) as client:
+        with Client(other.address("imap"), reader, PASSWORD) as client:
             assert sees_share(client)
             one.cli("mailbox", "revoke", owner, "Plans", reader)
             until(lambda: not sees_share(client))

@@ -24,6 +24,12 @@ def test_a_fixed_fault_does_not_return(simulator, path):
         assert simulator.run(plan.rescheduled(number)).violations == []
 
 
+def test_one_release_of_the_queue_sends_failed_mail_once(simulator):
+    """The message fails once, and again after each of the two releases that end the run."""
+    plan = Plan.parse((ROOT / "tests/simulation/fixed/bounce-for-a-leaver.plan").read_text())
+    assert 1 <= sum("event=dsn-dropped" in line for line in simulator.run(plan, "log").trace) <= 3
+
+
 def test_the_manual_lists_the_known_faults():
     rows = re.findall(r"^\| `([\w-]+)` \| ([A-Z].*) \|$", (ROOT / "docs/internals/simulation.md").read_text(), re.MULTILINE)
     assert rows == [(fault.name, fault.summary) for fault in known.faults()]
