@@ -14,7 +14,6 @@
 #include "account/identity.h"
 #include "account/record_rows.h"
 #include "base/array.h"
-#include "store/mailbox/annotation.h"
 
 #define ACCOUNT_PREFIX "u:"
 #define DELEGATED_MARK "delegated"
@@ -282,20 +281,4 @@ int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_bytes from, s
     }
     ph_arena_fini(&arena);
     return result;
-}
-
-static int note_row(const struct ph_annotation *row, void *ctx)
-{
-    (void)row;
-    *(bool *)ctx = true;
-    return 1;
-}
-
-int ph_holds_protect_copy(struct ph_db *db, struct ph_error *err)
-{
-    static const char prefix[] = {PH_RULE_HOLD, '/', '\0'};
-    const struct ph_uuid id = ph_record_rows_id(PH_RECORD_STATES, PH_BYTES(""));
-    bool has_any = false;
-    const int result = ph_store_annotation_list(db, &id, ph_bytes_str(prefix), note_row, &has_any, err);
-    return result == PH_OK && has_any ? ph_db_admit_holds(db, err) : result;
 }

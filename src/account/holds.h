@@ -57,7 +57,4 @@ int ph_hold_remove(struct ph_accounts *accounts, const struct ph_legal_hold *hol
 int ph_holds_follow_rename(struct ph_accounts *accounts, struct ph_bytes from, struct ph_bytes to,
                            struct ph_error *err) PH_MUST_USE;
 
-/* Calls ph_db_admit_holds if DB has a hold. For a store whose rows were copied from another. */
-int ph_holds_protect_copy(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
-
 #endif

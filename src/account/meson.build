@@ -15,6 +15,7 @@ sources = files(
   'directory/directory_search.c',
   'domain_settings.c',
   'domain_tenure.c',
+  'guards.c',
   'holds.c',
   'identity.c',
   'last_login.c',

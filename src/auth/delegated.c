@@ -11,6 +11,7 @@
 #include "auth/auth-private.h"
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/tokens.h"
+#include "auth/credential/valid_after.h"
 #include "base/mem.h"
 
 void ph_auth_set_oidc(struct ph_auth *auth, struct ph_oidc *oidc)
@@ -151,6 +152,9 @@ int ph_auth_verify_token(struct ph_auth *auth, struct ph_token_login *login, str
         result = check_claimed(accounts, login, arena, err);
     }
     if (result == PH_OK) {
+        result = ph_valid_after_check(accounts, user, "token", (uint64_t)verdict.issued_seconds, err);
+    }
+    if (result == PH_OK) {
         result = ph_subject_check(accounts, user, &verdict, err);
     }
     return classify(result, err);
@@ -202,6 +206,9 @@ int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses,
         }
         if (result == PH_OK) {
             result = check_certified(ph_accounts_states(accounts), *out_user, since_s, arena, err);
+        }
+        if (result == PH_OK) { /* a certificate always has a date, even if that is before 1970 */
+            result = ph_valid_after_check(accounts, *out_user, "certificate", since_s > 0 ? since_s : 1, err);
         }
     }
     return result;

@@ -40,7 +40,7 @@ bool ph_auth_admits_certificate(struct ph_auth *auth, struct ph_bytes user);
  * SINCE_S is its notBefore, in Unix seconds. */
 void ph_login_set_certificate(struct ph_login *login, struct ph_bytes addresses, uint64_t since_s);
 /* Finds the account of the first of ADDRESSES that is a user's, or with a CLAIMED name checks that it is the account of one of them.
- * Shared mailboxes do not count, nor does an address that another account had after SINCE_S. */
+ * Shared mailboxes do not count, nor does an address that another account had after SINCE_S, or whose account was locked down since. */
 int ph_auth_find_certified_user(struct ph_auth *auth, struct ph_bytes addresses, uint64_t since_s,
                                 struct ph_bytes claimed, struct ph_arena *arena, struct ph_bytes *out_user,
                                 struct ph_error *err) PH_MUST_USE;

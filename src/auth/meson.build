@@ -9,6 +9,7 @@ sources = files(
   'credential/tokens.c',
   'credential/totp.c',
   'credential/user_tokens.c',
+  'credential/valid_after.c',
   'credential/web_sessions.c',
   'credential_cache.c',
   'delay.c',

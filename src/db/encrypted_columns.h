@@ -10,15 +10,24 @@
 #include "base/bytes.h"
 #include "db/statement.h"
 
-struct ph_encrypted_column {
-    /* "table.column", or "column" if SQL copies it between tables. It is the cipher's context, so it must never change. */
-    const char *name;
-    bool is_text;             /* in CQL, which accepts only UTF-8 there, so the value is stored in base64 */
-    bool is_empty_if_damaged; /* its readers validate it, and skip or report a damaged row on their own */
-    bool (*stays_readable)(struct ph_bytes key); /* selects rows that are not encrypted; NULL: none */
+enum { PH_ENCRYPTED_PLACES_MAX = 3, PH_ROW_KEYS_MAX = 3 };
+
+/* A column that identifies a row. */
+struct ph_row_key {
+    const char *name; /* NULL: unused */
+    bool is_text;     /* otherwise a UUID */
 };
 
-enum { PH_ENCRYPTED_PLACES_MAX = 3 };
+struct ph_encrypted_column {
+    /* "table.column", or "column" if SQL copies it between tables. The name and the values of the keys are the cipher's
+     * context, so neither may ever change. No statement may copy a value to a row with other keys. */
+    const char *name;
+    struct ph_row_key keys[PH_ROW_KEYS_MAX];
+    bool is_text;             /* in CQL, which accepts only UTF-8 there, so the value is stored in base64 */
+    bool is_empty_if_damaged; /* its readers validate it, and skip or report a damaged row on their own */
+    bool (*stays_readable)(
+        struct ph_bytes key); /* by the last key, selects rows that are not encrypted; NULL: none */
+};
 
 /* Positions count from 1. They are parameters in a write, and result columns in a read. */
 struct ph_encrypted_statement {
@@ -26,9 +35,11 @@ struct ph_encrypted_statement {
         const struct ph_encrypted_column *column; /* NULL: unused */
         unsigned position;
     } places[PH_ENCRYPTED_PLACES_MAX];
-    /* The argument of stays_readable is in one of these; 0: not there. */
-    unsigned key_param;
-    unsigned key_column;
+    /* Where the keys of those columns are. One of the two positions is 0. */
+    struct ph_key_place {
+        unsigned param;
+        unsigned column;
+    } keys[PH_ROW_KEYS_MAX];
 };
 
 /* Returns NULL if STMT neither binds nor returns an encrypted value. */

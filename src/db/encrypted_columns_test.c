@@ -297,6 +297,36 @@ static struct ph_bytes last_condition(struct ph_bytes text)
     return condition;
 }
 
+/* Reports whether TEXT has "NAME = ?NUMBER". */
+static bool is_equated(struct ph_bytes text, struct ph_bytes name, unsigned number)
+{
+    while ((text = after_word(text, name)).ptr != NULL) {
+        if (ph_bytes_starts(text, PH_BYTES(" = ?")) && param_in(text) == 1U << number) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A wrong position would bind a value to something else than its row, and other statements could not read it. */
+static void check_keys(enum ph_stmt stmt, struct ph_bytes text, const struct ph_encrypted_column *column)
+{
+    const struct ph_encrypted_statement *statement = ph_encrypted_statement(stmt);
+    for (size_t i = 0; statement != NULL && i < PH_ROW_KEYS_MAX && column->keys[i].name != NULL; i++) {
+        const struct ph_bytes name = ph_bytes_str(column->keys[i].name);
+        const struct ph_key_place place = statement->keys[i];
+        /* The message id is no key of messageIdTable, and this statement leaves it as it is. */
+        const bool is_implied = stmt == PH_STMT_METADATA_FILL_PROJECTION && !has_word(text, name);
+        const bool is_there = place.param != 0 ? is_equated(text, name, place.param) ||
+                                                     written_from(text, name) == 1U << place.param
+                                               : (selected_at(text, name) & 1U << place.column) != 0;
+        if (!is_there && !is_implied) {
+            fail_msg("%s does not have the key %s where encrypted_columns.c says", ph_stmt_info(stmt)->name,
+                     column->keys[i].name);
+        }
+    }
+}
+
 /* Returns the positions of COLUMN in SQL, a text of STMT. Bit 0 says that SQL names it. */
 static uint32_t found_in(enum ph_stmt stmt, const char *sql, const struct ph_encrypted_column *column)
 {
@@ -307,6 +337,7 @@ static uint32_t found_in(enum ph_stmt stmt, const char *sql, const struct ph_enc
     if (has_word(last_condition(text), name_of(column))) {
         fail_msg("%s compares the encrypted column %s", ph_stmt_info(stmt)->name, column->name);
     }
+    check_keys(stmt, text, column);
     return 1U |
            (ph_stmt_info(stmt)->kind == PH_STMT_READ ? selected_at : written_from)(text, name_of(column));
 }
@@ -318,8 +349,6 @@ static void check_statement(enum ph_stmt stmt, const struct ph_encrypted_column 
     for (size_t i = 0; statement != NULL && i < PH_ENCRYPTED_PLACES_MAX; i++) {
         if (statement->places[i].column == column) {
             declared |= 1U | 1U << statement->places[i].position;
-            assert_int_equal(column->stays_readable != NULL,
-                             statement->key_param + statement->key_column > 0);
         }
     }
     uint32_t found = found_in(stmt, ph_stmt_info(stmt)->sql, column);

@@ -2,10 +2,15 @@
 /*
  * A row is decrypted by ph_rows_next, because ph_row_bytes has no way to fail: its caller would take a damaged value for null.
  *
+ * A value is bound to its row once the store has locked out 0.2.0, which cannot read such a value. Nothing marks the two forms, so a reader
+ * tries both, and starts with the one that fitted last.
+ *
  * SQLite keeps a blob unchanged in a TEXT column, so only Cassandra needs base64.
  */
 #include "db/encrypted_values.h"
 
+#include <assert.h>
+#include <endian.h>
 #include <sodium.h>
 #include <stdlib.h>
 
@@ -17,6 +22,9 @@ enum { BASE64 = sodium_base64_VARIANT_ORIGINAL_NO_PADDING };
 struct ph_decrypted_row {
     const struct ph_encrypted_statement *statement;
     bool is_skipped;
+    bool was_bound;                        /* the last value */
+    struct ph_value keys[PH_ROW_KEYS_MAX]; /* of the current row */
+    struct ph_arena params_arena;          /* of the keys that are parameters */
     struct ph_arena arena;
     struct ph_value values[PH_ENCRYPTED_PLACES_MAX]; /* of the statement's places */
 };
@@ -37,51 +45,106 @@ static int find_place(const struct ph_encrypted_statement *statement, unsigned p
     return -1;
 }
 
-static bool is_readable_by_param(const struct ph_encrypted_statement *statement,
-                                 const struct ph_value *params)
+/* Sets the keys that are parameters, and makes the others null. */
+static void take_key_params(const struct ph_encrypted_statement *statement, const struct ph_value *params,
+                            struct ph_value out_keys[PH_ROW_KEYS_MAX])
 {
-    return statement->key_param != 0 &&
-           statement->places[0].column->stays_readable(params[statement->key_param - 1].bytes);
+    for (size_t i = 0; i < PH_ROW_KEYS_MAX; i++) {
+        out_keys[i] = statement->keys[i].param == 0 ? ph_null() : params[statement->keys[i].param - 1];
+    }
+}
+
+static bool stays_readable(const struct ph_encrypted_column *column, const struct ph_value *keys)
+{
+    size_t last = PH_ROW_KEYS_MAX - 1;
+    while (column->keys[last].name == NULL) {
+        last--;
+    }
+    return column->stays_readable != NULL && column->stays_readable(keys[last].bytes);
+}
+
+/* Returns the name of COLUMN, and then each of KEYS after its length. */
+static struct ph_bytes bound_context(const struct ph_encrypted_column *column, const struct ph_value *keys,
+                                     struct ph_arena *arena)
+{
+    struct ph_bytes parts[PH_ROW_KEYS_MAX];
+    size_t count = 0;
+    size_t len = strlen(column->name);
+    size_t at = len;
+    for (; count < PH_ROW_KEYS_MAX && column->keys[count].name != NULL; count++) {
+        assert(column->keys[count].is_text || keys[count].type == PH_VALUE_UUID);
+        parts[count] =
+            column->keys[count].is_text ? keys[count].bytes : ph_bytes_of(keys[count].uuid.b, PH_UUID_BYTES);
+        len += sizeof(uint32_t) + parts[count].len;
+    }
+    uint8_t *context = memcpy(ph_arena_alloc(arena, len), column->name, at);
+    for (size_t i = 0; i < count; i++) {
+        const uint32_t prefix = htobe32((uint32_t)parts[i].len);
+        memcpy(context + at, &prefix, sizeof prefix);
+        if (parts[i].len > 0) {
+            memcpy(context + at + sizeof prefix, parts[i].ptr, parts[i].len);
+        }
+        at += sizeof prefix + parts[i].len;
+    }
+    return ph_bytes_of(context, len);
+}
+
+static bool binds_values(const struct ph_db *db)
+{
+    return ph_db_oldest_release(db) > PH_RELEASE_0_2;
 }
 
 /* ---- Writing ---- */
 
-const struct ph_encrypted_column *ph_encrypted_param(enum ph_stmt stmt, const struct ph_value *params,
-                                                     unsigned number)
+bool ph_encrypt_param(const struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
+                      unsigned number, struct ph_arena *arena, struct ph_value *out_stored)
 {
     const struct ph_encrypted_statement *statement = ph_encrypted_statement(stmt);
     const int place =
         statement != NULL && ph_stmt_info(stmt)->kind == PH_STMT_WRITE ? find_place(statement, number) : -1;
-    if (place < 0 || params[number - 1].type == PH_VALUE_NULL || is_readable_by_param(statement, params)) {
-        return NULL;
+    if (place < 0 || params[number - 1].type == PH_VALUE_NULL) {
+        return false;
     }
-    return statement->places[place].column;
-}
-
-struct ph_value ph_encrypted_value(const struct ph_db *db, const struct ph_encrypted_column *column,
-                                   struct ph_bytes plain, struct ph_arena *arena)
-{
+    const struct ph_encrypted_column *column = statement->places[place].column;
+    struct ph_value keys[PH_ROW_KEYS_MAX];
+    take_key_params(statement, params, keys);
+    if (stays_readable(column, keys)) {
+        return false;
+    }
+    const struct ph_bytes plain = params[number - 1].bytes;
     const size_t len = plain.len + PH_CIPHER_OVERHEAD;
     uint8_t *encrypted = ph_arena_alloc(arena, len);
-    ph_cipher_encrypt(db->cipher, ph_bytes_str(column->name), plain, encrypted);
-    if (!is_base64(db, column)) {
-        return ph_blob(ph_bytes_of(encrypted, len));
+    ph_cipher_encrypt(db->cipher,
+                      binds_values(db) ? bound_context(column, keys, arena) : ph_bytes_str(column->name),
+                      plain, encrypted);
+    *out_stored = ph_blob(ph_bytes_of(encrypted, len));
+    if (is_base64(db, column)) {
+        const size_t size = sodium_base64_encoded_len(len, BASE64);
+        *out_stored =
+            ph_text_str(sodium_bin2base64(ph_arena_alloc(arena, size), size, encrypted, len, BASE64));
     }
-    const size_t size = sodium_base64_encoded_len(len, BASE64);
-    return ph_text_str(sodium_bin2base64(ph_arena_alloc(arena, size), size, encrypted, len, BASE64));
+    return true;
 }
 
 /* ---- Reading ---- */
 
-struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db_read *read)
+struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db *db, const struct ph_db_read *read)
 {
     const struct ph_encrypted_statement *statement = ph_encrypted_statement(read->stmt);
-    if (statement == NULL || is_readable_by_param(statement, read->params)) {
+    if (statement == NULL) {
         return NULL;
     }
     struct ph_decrypted_row *row = ph_zalloc(sizeof *row);
     row->statement = statement;
+    row->was_bound = binds_values(db);
     ph_arena_init(&row->arena, 0);
+    ph_arena_init(&row->params_arena, 0);
+    take_key_params(statement, read->params, row->keys);
+    for (size_t i = 0; i < PH_ROW_KEYS_MAX; i++) {
+        if (statement->places[0].column->keys[i].is_text && statement->keys[i].param != 0) {
+            row->keys[i].bytes = ph_arena_bytes(&row->params_arena, row->keys[i].bytes);
+        }
+    }
     return row;
 }
 
@@ -89,6 +152,7 @@ void ph_decrypted_row_free(struct ph_decrypted_row **row)
 {
     if (*row != NULL) {
         ph_arena_fini(&(*row)->arena);
+        ph_arena_fini(&(*row)->params_arena);
         free(*row);
         *row = NULL;
     }
@@ -101,25 +165,36 @@ void ph_rows_skip_encrypted(struct ph_rows *rows)
     }
 }
 
-static bool is_readable_by_column(const struct ph_rows *rows)
+/* Returns false if the row lacks an id. On Cassandra, a late update of a deleted row leaves such a row. */
+static bool take_key_columns(struct ph_rows *rows)
 {
-    const struct ph_encrypted_statement *statement = rows->decrypted->statement;
-    struct ph_bytes key = {0};
-    return statement->key_column != 0 &&
-           rows->db->engine->cell_bytes(rows, statement->key_column - 1, &key) &&
-           statement->places[0].column->stays_readable(key);
+    struct ph_decrypted_row *row = rows->decrypted;
+    for (size_t i = 0; i < PH_ROW_KEYS_MAX; i++) {
+        const unsigned position = row->statement->keys[i].column;
+        struct ph_value *key = &row->keys[i];
+        if (position != 0 && row->statement->places[0].column->keys[i].is_text) {
+            *key = ph_text(PH_BYTES(""));
+            (void)rows->db->engine->cell_bytes(rows, position - 1, &key->bytes);
+        } else if (position != 0) {
+            key->type = PH_VALUE_UUID;
+            if (!rows->db->engine->cell_uuid(rows, position - 1, &key->uuid)) {
+                return false;
+            }
+        }
+    }
+    return true;
 }
 
-/* Replaces the stored *VALUE with its plaintext. Returns false if it is damaged. */
-static bool decrypt(const struct ph_db *db, const struct ph_encrypted_column *column, struct ph_arena *arena,
-                    struct ph_bytes *value)
+/* Replaces the stored *VALUE with its plaintext. Returns false if it is damaged, or belongs to another row. */
+static bool decrypt(const struct ph_db *db, const struct ph_encrypted_column *column,
+                    struct ph_decrypted_row *row, struct ph_bytes *value)
 {
     struct ph_bytes stored = *value;
     if (stored.len < PH_CIPHER_OVERHEAD) {
         return false;
     }
-    uint8_t *buffer = ph_arena_alloc(arena, stored.len);
     if (is_base64(db, column)) {
+        uint8_t *buffer = ph_arena_alloc(&row->arena, stored.len);
         size_t len = 0;
         if (sodium_base642bin(buffer, stored.len, (const char *)stored.ptr, stored.len, NULL, &len, NULL,
                               BASE64) != 0) {
@@ -127,27 +202,33 @@ static bool decrypt(const struct ph_db *db, const struct ph_encrypted_column *co
         }
         stored = ph_bytes_of(buffer, len);
     }
-    uint8_t *plain = buffer + PH_CIPHER_HEAD_BYTES;
-    if (ph_cipher_decrypt(db->cipher, ph_bytes_str(column->name), stored, plain, NULL) != PH_OK) {
-        return false;
+    uint8_t *plain = ph_arena_alloc(&row->arena, stored.len);
+    for (unsigned attempt = 0; attempt < 2; attempt++) {
+        const struct ph_bytes context =
+            row->was_bound ? bound_context(column, row->keys, &row->arena) : ph_bytes_str(column->name);
+        if (ph_cipher_decrypt(db->cipher, context, stored, plain, NULL) == PH_OK) {
+            *value = ph_bytes_of(plain, stored.len - PH_CIPHER_OVERHEAD);
+            return true;
+        }
+        row->was_bound = !row->was_bound;
     }
-    *value = ph_bytes_of(plain, stored.len - PH_CIPHER_OVERHEAD);
-    return true;
+    return false;
 }
 
 int ph_decrypted_row_fill(struct ph_rows *rows, struct ph_error *err)
 {
     struct ph_decrypted_row *row = rows->decrypted;
     const struct ph_encrypted_place *places = row->statement->places;
-    const bool is_readable = is_readable_by_column(rows);
+    const bool is_skipped = row->is_skipped || !take_key_columns(rows);
+    const bool is_readable = !is_skipped && stays_readable(places[0].column, row->keys);
     ph_arena_reset(&row->arena);
     for (size_t i = 0; i < PH_ENCRYPTED_PLACES_MAX && places[i].column != NULL; i++) {
         struct ph_bytes value = {0};
         row->values[i] = ph_null();
-        if (row->is_skipped || !rows->db->engine->cell_bytes(rows, places[i].position - 1, &value)) {
+        if (is_skipped || !rows->db->engine->cell_bytes(rows, places[i].position - 1, &value)) {
             continue;
         }
-        if (is_readable || decrypt(rows->db, places[i].column, &row->arena, &value)) {
+        if (is_readable || decrypt(rows->db, places[i].column, row, &value)) {
             row->values[i] = ph_blob(value);
         } else if (places[i].column->is_empty_if_damaged) {
             row->values[i] = ph_blob(PH_BYTES(""));

@@ -13,17 +13,14 @@
 
 /* ---- Writing ---- */
 
-/* Returns the column of parameter NUMBER (from 1) of STMT if its value must be encrypted, or NULL. */
-const struct ph_encrypted_column *ph_encrypted_param(enum ph_stmt stmt, const struct ph_value *params,
-                                                     unsigned number);
-/* Returns the stored form of PLAIN, which lives in ARENA. DB has a cipher. */
-struct ph_value ph_encrypted_value(const struct ph_db *db, const struct ph_encrypted_column *column,
-                                   struct ph_bytes plain, struct ph_arena *arena);
+/* Returns false unless parameter NUMBER (from 1) of STMT must be encrypted. The stored form lives in ARENA. DB has a cipher. */
+bool ph_encrypt_param(const struct ph_db *db, enum ph_stmt stmt, const struct ph_value *params,
+                      unsigned number, struct ph_arena *arena, struct ph_value *out_stored);
 
 /* ---- Reading ---- */
 
 /* Returns NULL if READ returns nothing encrypted. */
-struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db_read *read);
+struct ph_decrypted_row *ph_decrypted_row_new(const struct ph_db *db, const struct ph_db_read *read);
 /* NULL inside is allowed. */
 void ph_decrypted_row_free(struct ph_decrypted_row **row);
 

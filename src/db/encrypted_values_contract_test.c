@@ -147,6 +147,34 @@ static void a_damaged_value_is_an_error_that_names_its_column(void **state)
     assert_true(is(annotation("/good", TEXT), PLAIN));
 }
 
+static void a_value_is_bound_to_its_row(void **state)
+{
+    (void)state;
+    put_annotation("/secret", ph_text_str(PLAIN), ph_null());
+    use_cipher(false);
+    const struct ph_value stored = ph_text(annotation("/secret", TEXT).bytes);
+    put_annotation("/other key", stored, ph_null());
+    use_cipher(true);
+    assert_damaged("/other key", "annotation.value");
+
+    id = ph_uuid_gen_next(&store.ids);
+    use_cipher(false);
+    put_annotation("/secret", stored, ph_null());
+    use_cipher(true);
+    assert_damaged("/secret", "annotation.value");
+}
+
+static void a_value_of_0_2_0_stays_readable(void **state)
+{
+    uint8_t stored[sizeof PLAIN - 1 + PH_CIPHER_OVERHEAD];
+    (void)state;
+    ph_cipher_encrypt(store.cipher, PH_BYTES("annotation.octets"), PH_BYTES(PLAIN), stored);
+    use_cipher(false);
+    put_annotation("/old", ph_null(), ph_blob(ph_bytes_of(stored, sizeof stored)));
+    use_cipher(true);
+    assert_true(is(annotation("/old", BYTES), PLAIN));
+}
+
 static void skipped_columns_are_not_decrypted(void **state)
 {
     struct ph_rows *rows = NULL;
@@ -258,6 +286,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(values_are_stored_encrypted_and_read_as_written, set_up),
         cmocka_unit_test_setup(a_damaged_value_is_an_error_that_names_its_column, set_up),
+        cmocka_unit_test_setup(a_value_is_bound_to_its_row, set_up),
+        cmocka_unit_test_setup(a_value_of_0_2_0_stays_readable, set_up),
         cmocka_unit_test_setup(skipped_columns_are_not_decrypted, set_up),
         cmocka_unit_test_setup(a_mark_stays_readable_for_its_purge, set_up),
         cmocka_unit_test_setup(rows_that_are_needed_without_the_key_stay_readable, set_up),

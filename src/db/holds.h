@@ -5,8 +5,7 @@
 
 #include "db/db.h"
 
-/* Permanently locks out the releases that ignore holds. It can be repeated.
- * PH_EDENIED: the store is not finalized, or is shared with James. PH_EBUSY: such a release has the keyspace open. */
+/* Must precede the storing of a hold. Locks out the releases that ignore holds, with the errors of ph_db_lock_out (db/lock_out.h). */
 int ph_db_admit_holds(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
 
 enum ph_db_reach {

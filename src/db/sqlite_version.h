@@ -4,7 +4,5 @@
 #define PH_DB_SQLITE_VERSION_H
 
 enum { PH_SQLITE_FINALIZED_VERSION = 7 };
-/* An encrypted store, which is also finalized. */
-enum { PH_SQLITE_ENCRYPTED_VERSION = 8 };
 
 #endif

@@ -14,6 +14,7 @@
 
 #include "db/cassandra/test_keyspace.h"
 #include "db/encryption.h"
+#include "db/lock_out.h"
 #include "db/sqlite/sqlite.h"
 
 static int open_sqlite(struct ph_test_store *store, struct ph_error *err)
@@ -89,13 +90,22 @@ static __attribute__((constructor)) void look_for_cassandra(void)
     }
 }
 
+/* Like a new encrypted store, it binds its values to their rows. */
+static void use_cipher(struct ph_test_store *store)
+{
+    ph_db_set_cipher(store->db, store->cipher);
+    if (store->cipher != NULL && ph_db_traits(store->db)->is_local) {
+        assert_int_equal(ph_db_lock_out(store->db, PH_RELEASE_AFTER_0_2, NULL), PH_OK);
+    }
+}
+
 static void open_store(struct ph_test_store *store)
 {
     struct ph_error err = {0};
     if (store->engine->open(store, &err) != PH_OK) {
         fail_msg("%s: %s", store->engine->name, err.text);
     }
-    ph_db_set_cipher(store->db, store->cipher);
+    use_cipher(store);
 }
 
 static struct ph_cipher *new_cipher(void)
@@ -114,7 +124,7 @@ void ph_test_store_encrypt(struct ph_test_store *store)
     if (store->cipher == NULL) {
         store->cipher = new_cipher();
     }
-    ph_db_set_cipher(store->db, store->cipher);
+    use_cipher(store);
 }
 
 void ph_test_store_init(struct ph_test_store *store, const struct ph_test_engine *engine)

@@ -3,6 +3,7 @@
 sources = files(
   'counting.c',
   'delivery.c',
+  'expand/former_holders.c',
   'expand/queued_names.c',
   'expand/recipient.c',
   'expand/remote.c',

@@ -11,6 +11,7 @@
  */
 #include "base/wait.h"
 #include "delivery/counting.h"
+#include "delivery/expand/former_holders.h"
 #include "delivery/filing/filing.h"
 #include "delivery/filter/run.h"
 #include "delivery/intake/intake.h"
@@ -53,6 +54,7 @@ static int admit(struct ph_delivery *delivery, const struct ph_trace *trace)
     }
     int rc = as_temporary(delivery, ph_intake_refresh(delivery));
     rc = rc == PH_OK ? ph_intake_accept_header(delivery) : rc;
+    rc = rc == PH_OK ? ph_former_check_bounce(delivery) : rc;
     if (rc != PH_OK) {
         return rc;
     }

@@ -320,7 +320,17 @@ def test_a_certificate_does_not_open_a_shared_mailbox(serve, ca):
 def test_the_review_of_an_account_mentions_certificates(serve, ca, is_offered):
     server = serve([listener("imap", sasl_external=is_offered, **rule(ca))]).add_alice()
     assert server.json("user", "show", USER).get("certificate_login", False) == is_offered
-    assert b"client certificate, revoke it" in server.cli("user", "lockdown", USER).stdout
+    assert b"Client certificates and OIDC tokens issued until now stay invalid" in server.cli("user", "lockdown", USER).stdout
+
+
+def test_a_certificate_from_before_a_lockdown_stays_invalid(serve, ca):
+    server = serve([listener("imap", sasl_external=True, **rule(ca))]).add_alice()
+    old = ca.issue("old", USER)
+    assert external(server, "imap", old) == logins.OK
+    server.cli("user", "lockdown", USER)
+    server.cli("user", "resume", USER)
+    assert external(server, "imap", old) == logins.DENIED and "before the account was locked down" in str(server.events("login")[-1])
+    until(lambda: external(server, "imap", ca.issue("new", USER, since=0)) == logins.OK)  # from the next second on
 
 
 def test_external_is_throttled(serve, ca):

@@ -60,7 +60,7 @@ def test_a_hold_in_an_encrypted_store(stack, tmp_path):
     place(site, ANN)
     site.server.restart()
     holds.delete_by(site, ANN, ["by_pop3"])
-    assert vault(site, ANN) == ["by_pop3"] and rows(site.server, "PRAGMA user_version") == [(8,)]
+    assert vault(site, ANN) == ["by_pop3"] and rows(site.server, "PRAGMA user_version") == [(11,)]
 
 
 def test_only_known_code_removes_message_rows():

@@ -139,6 +139,7 @@ def test_changes_are_named_as_commands_make_them(pair):
         f"user {CAROL}: renamed to {CAROL2}",
         f"user {CAROL}: added; the address belongs to another account here",
         f"user {ALICE}: SUSPENDED or LOCKED DOWN; repeat `user suspend` or `user lockdown` now",
+        f"lockdown of {ALICE}: added",
         f"user {BOB}: LEFT; repeat `user leave` now",
         f"forward {BOB} to {CAROL2}: added",
         "sender rule (pattern evil.test, scope all, action block): added",

@@ -106,7 +106,7 @@ def grant_and_revoke(site):
         f"alias sales@{DOMAIN} to {ANN}: revoked", f"user {BOB}: removed", f"suspension {CY}: added", f"closed mailbox {CY}: added",
         f"suspension {DEE}: added", f"Sieve redirect {DEE} to thief@example.net: revoked", f"second factor {FAY}: added",
         f"login limits {EVE}: added", "domain gone.example: removed", "domain suspension late.example: added",
-        f"password {EVE}: changed", f"legal hold {EVE}: added",
+        f"password {EVE}: changed", f"legal hold {EVE}: added", f"lockdown {DEE}: added",
     ])
 
 
@@ -117,7 +117,7 @@ def test_a_restore_names_all_access_that_it_gives_back(site):
     assert entries(restore(site, "--dry-run")) == expected
     result = site.server.cli("restore", site.backups / "all", "--force", "--dry-run")
     assert b"undoes        token ci: revoked\n" in result.stdout
-    assert b"undoes 20 changes of access" in result.stderr
+    assert b"undoes 21 changes of access" in result.stderr
     assert entries(restore(site, "--dry-run", KEEP, MAIL)) == expected
     assert tree(site.server.data_dir) == before
     report = restore(site)

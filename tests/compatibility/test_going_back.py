@@ -16,7 +16,7 @@ from scenario import ALICE, PASSWORD, message
 from support.account import Account
 from support.mirror import relaying
 from support.posthouse import BINARY, ROOT
-from support.releases import FIRST, RELEASES, SECOND, release_binary
+from support.releases import FIRST, RELEASES, SECOND, THIRD, release_binary
 
 pytestmark = pytest.mark.long
 
@@ -120,7 +120,7 @@ def test_queued_mail_locks_out_only_the_first_release_and_only_until_it_is_gone(
     Account(switch(server, old_binary).start(), ALICE, PASSWORD).assert_holds(BEFORE)
 
 
-def test_finalizing_locks_out_the_first_release_and_a_hold_both_builds_of_0_1_0(release, server, old_binary):
+def test_finalizing_locks_out_the_first_release_a_hold_0_1_0_and_a_lockdown_all(release, server, old_binary):
     switch(server, BINARY).cli("schema", "finalize")
     server.deliver(AFTER, ALICE)
     if release == FIRST:
@@ -132,10 +132,12 @@ def test_finalizing_locks_out_the_first_release_and_a_hold_both_builds_of_0_1_0(
         assert_refused(server, old_binary, 9)
     else:
         assert [hold["name"] for hold in features.ask(switch(server, old_binary), "hold", "list")] == [ALICE]
+    switch(server, BINARY).cli("user", "lockdown", ALICE)
+    assert_refused(server, old_binary, 10)
 
 
 @pytest.mark.parametrize("is_encrypted", [False, True], ids=["plain", "encrypted"])
-def test_a_new_store_opens_from_the_second_release_on_and_an_encrypted_one_from_the_third(release, old_binary, is_encrypted, tmp_path):
+def test_a_new_store_opens_from_the_second_release_on_and_an_encrypted_one_in_none(release, old_binary, is_encrypted, tmp_path):
     key = tmp_path / "key"
     key.touch(0o600)
     key.write_text("5a" * 32)
@@ -147,7 +149,26 @@ def test_a_new_store_opens_from_the_second_release_on_and_an_encrypted_one_from_
             server.config.pop("store", None)
         server.config["auth"] = {"plaintext_networks": ["127.0.0.0/8"]}
         switch(server, old_binary).write_config()
-        if release == FIRST or (release == SECOND and is_encrypted):
-            assert_refused(server, old_binary, 8 if is_encrypted else 7)
+        if release == FIRST or is_encrypted:
+            assert_refused(server, old_binary, 11 if is_encrypted else 7)
         else:
             Account(server.start(), ALICE, PASSWORD).assert_holds(AFTER)
+
+
+def test_0_2_0_reads_its_encrypted_store_until_that_is_finalized(tmp_path):
+    key = tmp_path / "key"
+    key.touch(0o600)
+    key.write_text("5a" * 32)
+    old_binary = release_binary(THIRD)
+    with stores.make_server({"store": {"encryption_key_file": str(key)}}, old_binary) as server:
+        server.domain_add("example.org")
+        server.user_add(ALICE, PASSWORD)
+        server.deliver(BEFORE, ALICE)
+        switch(server, BINARY).deliver(AFTER, ALICE)
+        server.cli("sieve", "put", ALICE, "rules", "--activate", stdin=b"keep;")
+        assert switch(server, old_binary).cli("sieve", "get", ALICE, "rules").stdout == b"keep;"
+        Account(server.start(), ALICE, PASSWORD).assert_holds(BEFORE, AFTER)
+        switch(server, BINARY).cli("schema", "finalize")
+        assert_refused(server, old_binary, 11)
+        Account(switch(server, BINARY).start(), ALICE, PASSWORD).assert_holds(BEFORE, AFTER)
+        server.cli("check", "--full")

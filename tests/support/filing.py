@@ -140,6 +140,22 @@ def check_errors_keep_the_message(server):
     assert len([one for one in server.events("sieve-error") if one["user"] == user.user]) == len(causes)
 
 
+def check_errors_log_no_text_of_the_message(server):
+    user = User(
+        server,
+        """
+        if header :matches "subject" "address *" { redirect "${1} @@"; }
+        elsif header :matches "subject" "folder *" { fileinto "${1}"; }""",
+    )
+    for subject in ("address diagnosis", "folder diagnosis"):
+        user.receive(subject)
+    assert ["diagnosis" in one[ERROR] for one in user.mail()] == [True, True]
+    logged = [one["reason"] for one in server.events("sieve-error") if one["user"] == user.user]
+    assert len(logged) == 2 and all(one.startswith('script "main", line') and "diagnosis" not in one for one in logged)
+    history = server.cli("history", user.user).stdout
+    assert history.count(b"filter-error") == 2 and b"diagnosis" not in history
+
+
 def check_edited_headers(server):
     user = User(
         server, 'fileinto :create "Before"; deleteheader "subject"; addheader "Subject" "édité"; addheader :last "X-Tag" "one"; keep;'
@@ -269,6 +285,7 @@ CHECKS = [
     check_fileinto_keep_and_discard,
     check_mailbox_ids,
     check_errors_keep_the_message,
+    check_errors_log_no_text_of_the_message,
     check_edited_headers,
     check_junk_and_subaddresses,
     check_duplicates_and_changed_scripts,

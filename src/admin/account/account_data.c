@@ -7,6 +7,7 @@
 #include "account/records.h"
 #include "account/unclaimed.h"
 #include "admin/account/rule_types.h"
+#include "auth/credential/valid_after.h"
 #include "base/thread.h"
 #include "store/account/user.h"
 
@@ -233,7 +234,10 @@ int ph_account_clear(const struct ph_account_job *job, enum ph_account_event eve
 {
     struct ph_kind_run run = run_of(job, event);
     struct ph_kind_steps steps;
-    int result = list_members(&run, out);
+    int result = event == PH_ACCOUNT_LOCKDOWN && !job->is_dry_run
+                     ? ph_valid_after_set_now(job->admin->accounts, job->user, job->err)
+                     : PH_OK;
+    result = result == PH_OK ? list_members(&run, out) : result;
     for (size_t at = 0; result == PH_OK && !job->is_dry_run && select_next(&run, &at, &steps);) {
         result = apply_plan(&run, steps.remove(&run));
     }

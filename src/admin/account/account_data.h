@@ -40,7 +40,8 @@ int ph_account_show_kind(const struct ph_account_job *job, int kind, json_t **ou
  * The array OUT_SKIPPED gets a text for each setting that is no longer valid. */
 int ph_account_restore_settings(const struct ph_account_job *job, const json_t *shown,
                                 json_t *out_skipped) PH_MUST_USE;
-/* Removes the kinds that end with EVENT. OUT, unless it is NULL, gets those that are lists and were not empty. */
+/* Removes the kinds that end with EVENT. OUT, unless it is NULL, gets those that are lists and were not empty.
+ * A lockdown also invalidates the credentials that it cannot remove (auth/credential/valid_after.h). */
 int ph_account_clear(const struct ph_account_job *job, enum ph_account_event event, json_t *out) PH_MUST_USE;
 /* Moves the kinds of one of the two passes of a rename (admin/account/user_rename.h). */
 int ph_account_move(const struct ph_account_job *job, enum ph_account_event pass,

@@ -9,11 +9,13 @@
 #include "admin/operations/accounts/administrators.h"
 #include "admin/operations/accounts/support.h"
 #include "admin/operations/operations-private.h"
+#include "admin/operations/time_range.h"
 #include "auth/access.h"
 #include "auth/credential/app_passwords.h"
 #include "auth/credential/second_factor.h"
 #include "auth/credential/tokens.h"
 #include "auth/credential/user_tokens.h"
+#include "auth/credential/valid_after.h"
 
 /* ---- Display name ---- */
 
@@ -77,6 +79,22 @@ static int restore_subject(struct ph_kind_run *run, const json_t *value)
     result = ph_subject_get(accounts, run->user, run->arena, &present, run->err);
     return result == PH_OK && ph_bytes_eq(present.subject, bound.subject)
                ? ph_subject_set(accounts, run->user, &(struct ph_subject){0}, run->err)
+               : result;
+}
+
+static int list_valid_after(struct ph_kind_run *run)
+{
+    const uint64_t after_s = ph_valid_after_get(run->admin->accounts, run->user);
+    return ph_kind_put(run, after_s == 0 ? json_null() : ph_op_date((int64_t)after_s * 1000));
+}
+
+static int restore_valid_after(struct ph_kind_run *run, const json_t *value)
+{
+    uint64_t after_us = 0;
+    const int result = ph_time_parse(run->member.name, ph_arena_strdup(run->arena, ph_kind_text(value)),
+                                     run->admin->clock, false, &after_us, run->err);
+    return result == PH_OK
+               ? ph_valid_after_restore(run->admin->accounts, run->user, after_us / 1000000, run->err)
                : result;
 }
 
@@ -304,6 +322,7 @@ const struct ph_kind_steps ph_login_steps[] = {
     {PH_RECORD_DISPLAY_NAME, list_display_name, .restore = restore_display_name},
     {PH_ACCOUNT_LIMITS, list_limits, .restore = restore_limits},
     {PH_RECORD_OIDC_SUBJECT, list_subject, .restore = restore_subject},
+    {PH_ACCOUNT_VALID_AFTER, list_valid_after, .restore = restore_valid_after},
     {PH_RULE_ADMINISTRATOR, list_role, remove_role},
     {PH_ACCOUNT_SECOND_FACTOR, list_second_factor, remove_second_factor, .restore = restore_second_factor},
     {PH_RECORD_LAST_LOGIN, list_last_login, remove_last_login},

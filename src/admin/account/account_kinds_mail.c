@@ -180,21 +180,33 @@ static int remove_scripts(struct ph_kind_run *run)
     return ph_scripts_remove_user(run->admin->mailboxes, run->user, run->err);
 }
 
-struct redirects {
+struct finding {
     const struct ph_script_info *script;
     json_t *list;
 };
 
 static void add_redirect(struct ph_bytes destination, void *ctx)
 {
-    const struct redirects *found = ctx;
+    const struct finding *found = ctx;
     json_array_append_new(found->list,
                           json_pack("{s:o, s:o, s:b}", "to", ph_op_string(destination), "script",
                                     ph_op_string(found->script->name), "active", found->script->is_active));
 }
 
-/* A script that is not active counts too: the active one may include it. */
-static int find_redirects(struct ph_kind_run *run, json_t *out)
+/* A rejection that SMTP cannot carry is sent as a message, with the script's text. */
+static void add_replies(const struct ph_sieve_script *script, const struct finding *found)
+{
+    static const char *const replies[] = {"vacation", "vacation-seconds", "reject", "ereject"};
+    for (size_t i = 0; i < sizeof replies / sizeof replies[0]; i++) {
+        if (ph_sieve_script_uses(script, replies[i])) {
+            json_array_append_new(found->list, json_pack("{s:s, s:o}", "kind", replies[i], "script",
+                                                         ph_op_string(found->script->name)));
+        }
+    }
+}
+
+/* Finds the redirects or the replies, by the kind of RUN. A script that is not active counts too: the active one may include it. */
+static int find_in_scripts(struct ph_kind_run *run, json_t *out)
 {
     struct ph_mailboxes *mailboxes = run->admin->mailboxes;
     struct ph_script_list list = {0};
@@ -203,10 +215,16 @@ static int find_redirects(struct ph_kind_run *run, json_t *out)
         struct ph_bytes text;
         struct ph_sieve_script *script = NULL;
         struct ph_sieve_diagnostic ignored;
+        struct finding found = {&list.items[i], out};
         result = ph_scripts_get(mailboxes, &run->access, run->user, list.items[i].name, run->arena, &text,
                                 run->err);
-        if (result == PH_OK && ph_sieve_compile(text, &script, &ignored) == PH_OK) {
-            ph_sieve_script_destinations(script, add_redirect, &(struct redirects){&list.items[i], out});
+        if (result != PH_OK || ph_sieve_compile(text, &script, &ignored) != PH_OK) {
+            continue;
+        }
+        if (run->member.kind->id == PH_RECORD_REDIRECTS) {
+            ph_sieve_script_destinations(script, add_redirect, &found);
+        } else {
+            add_replies(script, &found);
         }
         ph_sieve_script_unref(&script);
     }
@@ -215,19 +233,42 @@ static int find_redirects(struct ph_kind_run *run, json_t *out)
 
 static int list_redirects(struct ph_kind_run *run)
 {
-    return find_redirects(run, run->value);
+    return find_in_scripts(run, run->value);
 }
 
 /* The scripts are kept as evidence. */
-static int stop_redirects(struct ph_kind_run *run)
+static int stop_scripts(struct ph_kind_run *run)
 {
     json_t *found = json_array();
-    int result = find_redirects(run, found);
+    int result = find_in_scripts(run, found);
     if (result == PH_OK && json_array_size(found) > 0) {
         result = ph_scripts_activate(run->admin->mailboxes, &run->access, run->user, PH_BYTES(""), run->err);
     }
     json_decref(found);
     return result;
+}
+
+static int list_auto_replies(struct ph_kind_run *run)
+{
+    struct ph_vacation vacation = {0};
+    const int result =
+        ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err);
+    if (result == PH_OK && vacation.is_enabled) {
+        json_array_append_new(run->value, json_pack("{s:s}", "kind", "vacation"));
+    }
+    return result == PH_OK ? find_in_scripts(run, run->value) : result;
+}
+
+static int stop_auto_replies(struct ph_kind_run *run)
+{
+    struct ph_vacation vacation = {0};
+    int result =
+        ph_vacation_get(run->admin->mailboxes, &run->access, run->user, run->arena, &vacation, run->err);
+    if (result == PH_OK && vacation.is_enabled) {
+        vacation.is_enabled = false;
+        result = ph_vacation_set(run->admin->mailboxes, &run->access, run->user, &vacation, run->err);
+    }
+    return result == PH_OK ? stop_scripts(run) : result;
 }
 
 /* ---- JMAP ---- */
@@ -303,7 +344,8 @@ const struct ph_kind_steps ph_mail_steps[] = {
     {PH_RECORD_SUBSCRIPTIONS, .remove = remove_subscriptions, .move_mail = ph_subscriptions_move_user},
     {PH_RECORD_QUOTA, list_quota, remove_quota, .move_mail = ph_quota_move_user, .restore = restore_quota},
     {PH_RECORD_VACATION, list_vacation, remove_vacation, .move_mail = ph_vacation_move_user},
-    {PH_RECORD_REDIRECTS, list_redirects, stop_redirects},
+    {PH_RECORD_REDIRECTS, list_redirects, stop_scripts},
+    {PH_RECORD_AUTO_REPLIES, list_auto_replies, stop_auto_replies},
     {PH_RECORD_SCRIPTS, .remove = remove_scripts},
     {PH_RECORD_PUSH, list_devices, remove_devices, .move_mail = ph_devices_move_user},
     {PH_RECORD_SUBMISSIONS, .remove = remove_submissions, .move = move_submissions},

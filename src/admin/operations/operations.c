@@ -2,6 +2,7 @@
 #include "admin/operations/operations.h"
 
 #include "account/address.h"
+#include "account/guards.h"
 #include "account/unclaimed.h"
 #include "account/user_name.h"
 #include "admin/account/interrupted.h"
@@ -100,7 +101,12 @@ int ph_admin_run(struct ph_admin *admin, const struct ph_admin_request *request,
     result = result == PH_OK ? ph_op_check_standby(&op) : result;
     result = result == PH_OK ? check_empty_arguments(declaration, &op) : result;
     result = result == PH_OK ? check_settled(declaration, &op) : result;
+    const uint64_t mark =
+        admin->accounts == NULL ? 0 : ph_account_states_mark(ph_accounts_states(admin->accounts));
     result = result == PH_OK ? declaration->run(&op) : result;
+    if (result == PH_OK && admin->accounts != NULL) {
+        ph_op_warn(&op, ph_guards_warning(admin->accounts, mark));
+    }
     ph_audit_end(admin, &entry, result, op.result);
     if (ph_grant_is_limited(request->grant)) {
         redact_answer(&op, result);

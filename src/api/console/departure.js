@@ -31,11 +31,11 @@ export function departure(context, account) {
       : ["Block logins for a while", "Their mail still arrives.", action(context, "user suspend", "Suspend user", {
         isGrave: true, verb: "Suspend", text: `The logins and sessions of ${name} stop. Their mail still arrives.`, run: () => ask("PUT", suspended),
       })],
-    ["The account was stolen", "Ends all access, holds queued mail and stops forwarding.", procedure(context, "user lockdown", "Lock down", {
+    ["The account was stolen", "Ends all access, holds queued mail, and stops forwarding and automatic replies.", procedure(context, "user lockdown", "Lock down", {
       route: "lockdown",
       title: `Lock down ${name}`,
       effect: () => "The user will be suspended, and their sessions end.",
-      afterwards: "Set a new password, and review this page and the queue, before you resume the user. Revoke their client certificate if they have one.",
+      afterwards: "Set a new password, and review this page and the queue, before you resume the user. End their sessions at the OpenID Connect provider, if you have one.",
     })],
     ["The person is leaving", "Keeps their mail, ends all access, and forwards or refuses new mail.", procedure(context, "user leave", "Close account", {
       route: "leave",

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "account/account_state.h"
+#include "account/guards.h"
 #include "admin/audit/audit.h"
 #include "admin/health/disk_holders.h"
 #include "app/config/sender_auth.h"
@@ -285,6 +286,10 @@ static int open_accounts(struct ph_layers *layers, struct ph_error *err)
     }
     if (result != PH_OK) {
         return result;
+    }
+    if (!layers->is_brief &&
+        !is_cassandra(layers)) { /* for guards that 0.2.0 stored; the next start tries again */
+        (void)!ph_guards_protect(layers->db, &(struct ph_error){0});
     }
     const struct ph_auth_options auth = {
         .accounts = layers->accounts,

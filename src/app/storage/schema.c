@@ -1,21 +1,53 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "app/storage/schema.h"
 
+#include <unistd.h>
+
+#include "account/guards.h"
 #include "app/storage/layers.h"
 #include "db/sqlite/sqlite.h"
 
-static int finalize_sqlite(const char *directory, ph_sqlite_schema_each *each, void *ctx,
+static bool is_encrypted(const char *directory)
+{
+    struct ph_db_key_row row = {0};
+    return ph_sqlite_key_row(directory, &row, &(struct ph_error){0}) == PH_OK && row.is_encrypted;
+}
+
+/* Locks out for the guards that were stored before the store was finalized. */
+static int protect_guards(const struct ph_config *config, const char **out_text, struct ph_error *err)
+{
+    static const char *const texts[] = {
+        [PH_RELEASE_ANY] = "the store is finalized: build 65c5c32 of 0.1.0 can no longer open it",
+        [PH_RELEASE_0_2] = "the store is finalized: 0.1.0 can no longer open it",
+        [PH_RELEASE_AFTER_0_2] = "the store is finalized: 0.2.0 and earlier releases can no longer open it"};
+    struct ph_layers layers;
+    struct ph_log log;
+    if (is_encrypted(config->root->data_dir)) {
+        *out_text = texts[PH_RELEASE_AFTER_0_2];
+        return PH_OK;
+    }
+    ph_log_init(&log, STDERR_FILENO, PH_LOG_KV, PH_LOG_WARNING, &ph_clock_system);
+    int result = ph_layers_open(&layers, config, &log, true, err);
+    if (result == PH_OK) {
+        result = ph_guards_protect(layers.db, err);
+        *out_text = texts[ph_db_oldest_release(layers.db)];
+        ph_layers_close(&layers);
+    }
+    return result;
+}
+
+static int finalize_sqlite(const struct ph_config *config, ph_sqlite_schema_each *each, void *ctx,
                            struct ph_error *err)
 {
+    const char *text = "the store is already finalized";
     bool was_finalized = false;
-    int result = ph_sqlite_is_finalized(directory, &was_finalized, err);
+    int result = ph_sqlite_is_finalized(config->root->data_dir, &was_finalized, err);
     if (result == PH_OK && !was_finalized) {
-        result = ph_sqlite_finalize(directory, err);
+        result = ph_sqlite_finalize(config->root->data_dir, err);
+        result = result == PH_OK ? protect_guards(config, &text, err) : result;
     }
     if (result == PH_OK) {
-        each(was_finalized ? "the store is already finalized"
-                           : "the store is finalized: build 65c5c32 of 0.1.0 can no longer open it",
-             NULL, ctx);
+        each(text, NULL, ctx);
     }
     return result;
 }
@@ -26,8 +58,11 @@ static void advise_on_sqlite(const char *directory, const struct ph_app_schema_r
     struct ph_error ignored = {0}; /* the check has reported what the store lacks */
     if (ph_sqlite_is_finalized(directory, &is_finalized, &ignored) == PH_OK && !is_finalized) {
         request->advise(
-            "the store is not finalized, so large attachments take more CPU: once you will not go back to build "
-            "65c5c32 of 0.1.0, stop the server and run `posthouse schema finalize` (docs/start/upgrade.md)",
+            is_encrypted(directory)
+                ? "the store is not finalized, so new encrypted values are not bound to their rows: once you will not go "
+                  "back to 0.2.0, stop the server and run `posthouse schema finalize` (docs/start/upgrade.md)"
+                : "the store is not finalized, so large attachments take more CPU: once you will not go back to build "
+                  "65c5c32 of 0.1.0, stop the server and run `posthouse schema finalize` (docs/start/upgrade.md)",
             ctx);
     }
 }
@@ -51,7 +86,7 @@ int ph_app_schema(const struct ph_config *config, const struct ph_app_schema_req
                        "a SQLite store has no derived tables to stop: it builds its indexes on first use");
     }
     if (request->work == PH_APP_SCHEMA_FINALIZE) {
-        return finalize_sqlite(config->root->data_dir, each, ctx, err);
+        return finalize_sqlite(config, each, ctx, err);
     }
     /* Deployment scripts run an upgrade before the first start too. It then does nothing. */
     const bool is_upgrade = request->work == PH_APP_SCHEMA_UPGRADE;

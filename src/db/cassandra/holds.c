@@ -23,13 +23,17 @@ static int check_processes(const struct ph_cassandra *engine, struct ph_error *e
                : result;
 }
 
-int ph_cassandra_admit_holds(struct ph_db *db, struct ph_error *err)
+/* Only `schema finalize` locks out 0.2.0, because the servers must first agree on the new tables. */
+int ph_cassandra_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_error *err)
 {
     const struct ph_cassandra *engine = (const struct ph_cassandra *)db;
     struct ph_cassandra_remembered remembered;
     if (engine->keyspace.is_shared) {
         return ph_fail(err, PH_EDENIED,
                        "holds are not possible in a keyspace shared with James, which ignores them");
+    }
+    if (oldest > PH_RELEASE_0_2) {
+        return ph_fail(err, PH_EDENIED, "0.2.0 can open the keyspace: run `posthouse schema finalize`");
     }
     int result = ph_cassandra_remembered_read(engine->session, engine->keyspace.name, &remembered, err);
     if (result == PH_OK && remembered.finalized_us == 0) {
@@ -45,9 +49,16 @@ int ph_cassandra_admit_holds(struct ph_db *db, struct ph_error *err)
                                  : result;
     }
     result = result == PH_OK ? check_processes(engine, err) : result;
-    return result == PH_OK
-               ? ph_cassandra_setting_put(engine->session, engine->keyspace.name, USED_SETTING, "true", err)
-               : result;
+    if (result == PH_OK) {
+        atomic_store(&db->oldest_release, oldest);
+    }
+    return result;
+}
+
+int ph_cassandra_admit_holds(struct ph_db *db, struct ph_error *err)
+{
+    const struct ph_cassandra *engine = (const struct ph_cassandra *)db;
+    return ph_cassandra_setting_put(engine->session, engine->keyspace.name, USED_SETTING, "true", err);
 }
 
 static int choose_consistency(const struct ph_cassandra *engine, enum ph_db_reach reach,

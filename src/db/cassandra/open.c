@@ -113,8 +113,9 @@ static void close_engine(struct ph_db *db)
         .message_clock_offset_us = (is_lwt) ? ph_cassandra_clock_offset_us : NULL,                       \
         .clock_offset_us = ph_cassandra_clock_offset_us, .datacenters = ph_cassandra_datacenters,        \
         .skip_numbers = skip_numbers, .grace_seconds = ph_cassandra_grace_seconds,                       \
-        .admit_holds = ph_cassandra_admit_holds, .find_annotation = ph_cassandra_find_annotation,        \
-        .key_row_get = ph_cassandra_key_row_get, .key_row_replace = ph_cassandra_key_row_replace,        \
+        .lock_out = ph_cassandra_lock_out, .admit_holds = ph_cassandra_admit_holds,                      \
+        .find_annotation = ph_cassandra_find_annotation, .key_row_get = ph_cassandra_key_row_get,        \
+        .key_row_replace = ph_cassandra_key_row_replace,                                                 \
     }
 
 /* By profile, then by whether it is shared; the last is a keyspace of profile lwt that was of another. */

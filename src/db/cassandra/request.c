@@ -137,9 +137,8 @@ static int fill_values(struct ph_cassandra_request *request, const struct ph_val
             request->ttl_seconds = value.i64;
         }
         if (result == PH_OK && db->cipher != NULL) {
-            const struct ph_encrypted_column *column =
-                ph_encrypted_param(statement->info->stmt, params, statement->ready.params[i].number);
-            value = column == NULL ? value : ph_encrypted_value(db, column, value.bytes, &request->arena);
+            (void)ph_encrypt_param(db, statement->info->stmt, params, statement->ready.params[i].number,
+                                   &request->arena, &value);
         }
         if (result == PH_OK) {
             result =

@@ -72,7 +72,10 @@ int ph_sqlite_schema_look(struct ph_sqlite_connection *connection, bool is_upgra
 int ph_sqlite_schema_is_finalized(struct ph_sqlite_connection *connection, bool *out_is_finalized,
                                   struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_schema_finalize(struct ph_sqlite_connection *connection, struct ph_error *err) PH_MUST_USE;
-int ph_sqlite_admit_holds(struct ph_db *db, struct ph_error *err) PH_MUST_USE;
+/* Like ph_db_lock_out, for the thread that has the writer's connection. With PH_RELEASE_ANY it only reads the oldest release. */
+struct ph_sqlite;
+int ph_sqlite_schema_lock_out(struct ph_sqlite *engine, enum ph_release oldest,
+                              struct ph_error *err) PH_MUST_USE;
 
 /* ---- reader.c: the connections that read ---- */
 
@@ -191,6 +194,7 @@ int ph_sqlite_change_journal_drop(struct ph_sqlite_connection *connection, struc
 
 /* ---- key_row.c ---- */
 
+int ph_sqlite_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_key_row_get(struct ph_db *db, struct ph_db_key_row *out_row, struct ph_error *err) PH_MUST_USE;
 int ph_sqlite_key_row_replace(struct ph_db *db, const char *before, const char *after, bool *out_is_applied,
                               struct ph_error *err) PH_MUST_USE;

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* The key row (db/key_row.h). Not every store has the table `settings`, so its queries are not named statements. */
+/* The key row (db/key_row.h) and the lock-out (db/lock_out.h). Neither is a named statement: not every store has the table `settings`,
+ * and a pragma takes no parameter. */
 #include "db/sqlite/engine.h"
 
 int ph_sqlite_key_row_get(struct ph_db *db, struct ph_db_key_row *out_row, struct ph_error *err)
@@ -18,44 +19,59 @@ int ph_sqlite_key_row_get(struct ph_db *db, struct ph_db_key_row *out_row, struc
 }
 
 /* The hook of an empty plan: it runs on the writer's thread, between two transactions. */
-struct replacement {
+struct change {
     struct ph_plan_hook hook;
-    struct ph_sqlite_connection *connection;
-    char *sql;
-    bool *is_applied;
+    struct ph_sqlite *engine;
+    char *sql; /* NULL: a lock-out */
+    enum ph_release oldest;
+    bool is_applied;
     int result;
     struct ph_error *err;
 };
 
-static void replace(struct ph_plan *plan, struct ph_plan_hook *hook, int plan_result)
+static void run_change(struct ph_plan *plan, struct ph_plan_hook *hook, int plan_result)
 {
     (void)plan;
-    struct replacement *r = (struct replacement *)hook;
+    struct change *change = (struct change *)hook;
+    struct ph_sqlite_connection *connection = &change->engine->writer.connection;
     if (plan_result == PH_OK) {
-        r->result = ph_sqlite_exec(r->connection, r->sql, r->err);
-        *r->is_applied = r->result == PH_OK && sqlite3_changes(r->connection->handle) == 1;
+        change->result = change->sql != NULL
+                             ? ph_sqlite_exec(connection, change->sql, change->err)
+                             : ph_sqlite_schema_lock_out(change->engine, change->oldest, change->err);
+        change->is_applied = change->result == PH_OK && sqlite3_changes(connection->handle) == 1;
     }
+}
+
+static int apply_change(struct ph_db *db, struct change *change)
+{
+    struct ph_arena arena;
+    struct ph_plan plan;
+    change->hook.done = run_change;
+    change->engine = (struct ph_sqlite *)db;
+    ph_arena_init(&arena, 0);
+    ph_plan_init(&plan, &arena);
+    ph_plan_hook_add(&plan, &change->hook);
+    const int result = ph_db_apply(db, &plan, change->err);
+    ph_arena_fini(&arena);
+    return result == PH_OK ? change->result : result;
 }
 
 int ph_sqlite_key_row_replace(struct ph_db *db, const char *before, const char *after, bool *out_is_applied,
                               struct ph_error *err)
 {
-    struct replacement r = {
-        .hook.done = replace,
-        .connection = &((struct ph_sqlite *)db)->writer.connection,
+    struct change change = {
         .sql = sqlite3_mprintf("UPDATE settings SET value = %Q WHERE name = %Q AND value = %Q", after,
                                PH_DB_KEY_SETTING, before),
-        .is_applied = out_is_applied,
         .err = err,
     };
-    struct ph_arena arena;
-    struct ph_plan plan;
-    *out_is_applied = false;
-    ph_arena_init(&arena, 0);
-    ph_plan_init(&plan, &arena);
-    ph_plan_hook_add(&plan, &r.hook);
-    const int result = ph_db_apply(db, &plan, err);
-    ph_arena_fini(&arena);
-    sqlite3_free(r.sql);
-    return result == PH_OK ? r.result : result;
+    const int result =
+        change.sql == NULL ? ph_fail(err, PH_EUNAVAILABLE, "out of memory") : apply_change(db, &change);
+    *out_is_applied = change.is_applied;
+    sqlite3_free(change.sql);
+    return result;
+}
+
+int ph_sqlite_lock_out(struct ph_db *db, enum ph_release oldest, struct ph_error *err)
+{
+    return apply_change(db, &(struct change){.oldest = oldest, .err = err});
 }

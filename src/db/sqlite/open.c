@@ -126,6 +126,7 @@ static int open_writer(struct ph_sqlite *engine, const struct ph_sqlite_options 
     if (result == PH_OK) {
         result = ph_sqlite_schema(connection, options, err);
     }
+    result = result == PH_OK ? ph_sqlite_schema_lock_out(engine, PH_RELEASE_ANY, err) : result;
     if (result == PH_OK) {
         struct ph_db_key_row row;
         result = ph_sqlite_schema_key_row(connection, &row, err);
@@ -191,7 +192,7 @@ static const struct ph_db_engine functions = {
     .wipe = ph_sqlite_wipe,
     .skip_numbers = ph_sqlite_skip_numbers,
     .last_activity = ph_sqlite_last_activity,
-    .admit_holds = ph_sqlite_admit_holds,
+    .lock_out = ph_sqlite_lock_out,
     .key_row_get = ph_sqlite_key_row_get,
     .key_row_replace = ph_sqlite_key_row_replace,
     .close = close_engine,

@@ -15,10 +15,10 @@
  * Version 7 is a finalized store: its segments may hold base64 frames (blob/format/base64_frame.h), which an older program would report as
  * damage. A new store starts at version 7. An existing one reaches it only through `schema finalize`, and the queue then leaves it alone.
  *
- * Version 8 is version 7 with encrypted values, which an older program would report as damage. Only a new store gets it.
+ * Version 8 is version 7 with encrypted values, which an older program would report as damage. Only 0.2.0 created such stores.
  *
- * Version 9 is version 7 that has, or had, a legal hold. An older program would purge held mail. Every program that can open
- * a version above 7 enforces holds.
+ * Versions 9 and 10 are version 7 that has, or had, a guard (db/lock_out.h): one that needs 0.2.0, and one that needs a later release.
+ * Version 11 is version 8 that 0.2.0 cannot open, so its new values are bound to their rows. A new encrypted store starts there.
  *
  * Only a store that is encrypted or was created with the separator '/' has the table `settings`. The separator does not change the version:
  * names are stored alike with both, so an older program serves the same hierarchy with '.'.
@@ -30,7 +30,24 @@
 #include "db/sqlite/engine.h"
 #include "db/sqlite_version.h"
 
-enum { APPLICATION_ID = 0x506F7374 /* "Post" */, SCHEMA_VERSION = 5, HOLDS_VERSION = 9 };
+enum { APPLICATION_ID = 0x506F7374 /* "Post" */, SCHEMA_VERSION = 5, NEWEST_VERSION = 11 };
+
+/* The versions of finalized stores, by the oldest release that opens them. */
+static const int plain_versions[] = {PH_SQLITE_FINALIZED_VERSION, 9, 10};
+static const int encrypted_versions[] = {[PH_RELEASE_0_2] = 8, [PH_RELEASE_AFTER_0_2] = NEWEST_VERSION};
+
+static bool is_encrypted(int64_t version)
+{
+    return version == encrypted_versions[PH_RELEASE_0_2] ||
+           version == encrypted_versions[PH_RELEASE_AFTER_0_2];
+}
+
+static enum ph_release oldest_release_of(int64_t version)
+{
+    return version >= plain_versions[PH_RELEASE_AFTER_0_2] ? PH_RELEASE_AFTER_0_2
+           : version > PH_SQLITE_FINALIZED_VERSION         ? PH_RELEASE_0_2
+                                                           : PH_RELEASE_ANY;
+}
 
 static const char *const tables[] = {
 #define X(sql) sql,
@@ -98,7 +115,8 @@ static int make_tables(struct ph_sqlite_connection *connection, const struct ph_
 {
     char ids[96];
     snprintf(ids, sizeof ids, "PRAGMA application_id = %d; PRAGMA user_version = %d", APPLICATION_ID,
-             options->new_key_row == NULL ? PH_SQLITE_FINALIZED_VERSION : PH_SQLITE_ENCRYPTED_VERSION);
+             options->new_key_row == NULL ? PH_SQLITE_FINALIZED_VERSION
+                                          : encrypted_versions[PH_RELEASE_AFTER_0_2]);
     int result = ph_sqlite_exec(connection, "BEGIN IMMEDIATE", err);
     for (size_t i = 0; result == PH_OK && i < sizeof tables / sizeof tables[0]; i++) {
         result = ph_sqlite_exec(connection, tables[i], err);
@@ -286,11 +304,11 @@ static int read_version(struct ph_sqlite_connection *connection, bool *out_is_em
     if (application_id != APPLICATION_ID) {
         return ph_fail(err, PH_EINVALID, "the file is not a Posthouse database");
     }
-    return *out_version >= 1 && *out_version <= HOLDS_VERSION
+    return *out_version >= 1 && *out_version <= NEWEST_VERSION
                ? PH_OK
                : ph_fail(err, PH_EINVALID,
                          "the database has schema version %lld, but this program supports version %d",
-                         (long long)*out_version, HOLDS_VERSION);
+                         (long long)*out_version, NEWEST_VERSION);
 }
 
 int ph_sqlite_schema_look(struct ph_sqlite_connection *connection, bool is_upgrade,
@@ -372,38 +390,44 @@ int ph_sqlite_schema_is_finalized(struct ph_sqlite_connection *connection, bool 
     bool is_empty = false;
     int64_t version = 0;
     int result = read_version(connection, &is_empty, &version, err);
-    *out_is_finalized = is_empty || version >= PH_SQLITE_FINALIZED_VERSION;
+    *out_is_finalized =
+        is_empty || (version >= PH_SQLITE_FINALIZED_VERSION && version != encrypted_versions[PH_RELEASE_0_2]);
     return result == PH_OK && !*out_is_finalized ? check_complete(connection, version, err) : result;
 }
 
 static int set_version(struct ph_sqlite_connection *connection, int version, struct ph_error *err)
 {
     char sql[64];
-    snprintf(sql, sizeof sql, "PRAGMA synchronous = FULL; PRAGMA user_version = %d", version);
+    snprintf(sql, sizeof sql, "PRAGMA user_version = %d", version);
     return ph_sqlite_exec(connection, sql, err);
 }
 
 int ph_sqlite_schema_finalize(struct ph_sqlite_connection *connection, struct ph_error *err)
 {
-    return set_version(connection, PH_SQLITE_FINALIZED_VERSION, err);
+    int64_t version = 0;
+    const int result = read_number(connection, "PRAGMA user_version", &version, err);
+    const int finalized =
+        is_encrypted(version) ? encrypted_versions[PH_RELEASE_AFTER_0_2] : PH_SQLITE_FINALIZED_VERSION;
+    return result == PH_OK && version < finalized ? set_version(connection, finalized, err) : result;
 }
 
-int ph_sqlite_admit_holds(struct ph_db *db, struct ph_error *err)
+int ph_sqlite_schema_lock_out(struct ph_sqlite *engine, enum ph_release oldest, struct ph_error *err)
 {
-    struct ph_sqlite_connection connection;
+    struct ph_sqlite_connection *connection = &engine->writer.connection;
     int64_t version = 0;
-    int result = ph_sqlite_connect(&connection, ((struct ph_sqlite *)db)->path, PH_SQLITE_WRITER, err);
-    if (result != PH_OK) {
-        return result;
+    int result = read_number(connection, "PRAGMA user_version", &version, err);
+    if (result == PH_OK && oldest > oldest_release_of(version)) {
+        if (version < PH_SQLITE_FINALIZED_VERSION) {
+            return ph_fail(
+                err, PH_EDENIED,
+                "this needs a finalized store: stop the server and run `posthouse schema finalize`");
+        }
+        version = (is_encrypted(version) ? encrypted_versions : plain_versions)[oldest];
+        result = set_version(connection, (int)version, err);
     }
-    result = read_number(&connection, "PRAGMA user_version", &version, err);
-    if (result == PH_OK && version < PH_SQLITE_FINALIZED_VERSION) {
-        result = ph_fail(err, PH_EDENIED,
-                         "holds need a finalized store: stop the server and run `posthouse schema finalize`");
-    } else if (result == PH_OK && version == PH_SQLITE_FINALIZED_VERSION) {
-        result = set_version(&connection, HOLDS_VERSION, err);
+    if (result == PH_OK) {
+        atomic_store(&engine->db.oldest_release, oldest_release_of(version));
     }
-    ph_sqlite_disconnect(&connection);
     return result;
 }
 
@@ -414,7 +438,7 @@ int ph_sqlite_schema_key_row(struct ph_sqlite_connection *connection, struct ph_
     bool is_empty = false;
     int64_t version = 0;
     int result = read_version(connection, &is_empty, &version, err);
-    *out_row = (struct ph_db_key_row){.is_encrypted = version == PH_SQLITE_ENCRYPTED_VERSION};
+    *out_row = (struct ph_db_key_row){.is_encrypted = is_encrypted(version)};
     if (result != PH_OK || !out_row->is_encrypted) {
         return is_empty ? ph_fail(err, PH_ENOTFOUND, "the database has no tables") : result;
     }

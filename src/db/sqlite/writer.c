@@ -41,14 +41,12 @@ static int bind_encrypted(struct ph_sqlite_writer *writer, const struct ph_plan_
 {
     ph_arena_reset(&writer->encrypted_arena);
     for (unsigned number = 1; number <= entry->param_count; number++) {
-        const struct ph_encrypted_column *column = ph_encrypted_param(entry->stmt, entry->params, number);
-        if (column == NULL || sqlite3_bind_parameter_name(stmt, (int)number) == NULL) {
-            continue;
-        }
-        const struct ph_bytes stored =
-            ph_encrypted_value(writer->db, column, entry->params[number - 1].bytes, &writer->encrypted_arena)
-                .bytes;
-        if (sqlite3_bind_blob64(stmt, (int)number, stored.ptr, stored.len, SQLITE_STATIC) != SQLITE_OK) {
+        struct ph_value stored;
+        if (sqlite3_bind_parameter_name(stmt, (int)number) != NULL &&
+            ph_encrypt_param(writer->db, entry->stmt, entry->params, number, &writer->encrypted_arena,
+                             &stored) &&
+            sqlite3_bind_blob64(stmt, (int)number, stored.bytes.ptr, stored.bytes.len, SQLITE_STATIC) !=
+                SQLITE_OK) {
             return ph_sqlite_fail(&writer->connection, err, ph_stmt_info(entry->stmt)->name);
         }
     }

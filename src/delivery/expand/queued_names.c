@@ -57,8 +57,7 @@ static int follow_name(struct ph_account_states *states, uint64_t at_us, struct 
     return ph_identity_find(states, holder.key, arena, name) ? PH_OK : PH_ENOTFOUND;
 }
 
-/* A subaddress of an account that has another name now loses its tag. */
-static int follow_address(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
+int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us, struct ph_bytes *address)
 {
     const struct ph_deliveries_options *options = &delivery->shared->options;
     struct ph_account_states *states = ph_accounts_states(options->accounts);
@@ -90,7 +89,7 @@ int ph_delivery_add_queued_recipient(struct ph_delivery *delivery, const struct 
     struct ph_bytes present = ph_bytes_str(address);
     static const char reason[] = "the user who had this address was removed";
     if (ph_deliveries_check_local(delivery->shared, address, err) != PH_OK ||
-        follow_address(delivery, message->queued_us, &present) == PH_OK) {
+        ph_delivery_follow_address(delivery, message->queued_us, &present) == PH_OK) {
         return ph_delivery_add_address(delivery, present, true, out_index, err);
     }
     ph_outcome_refuse(delivery, present, PH_BYTES(""), reason);

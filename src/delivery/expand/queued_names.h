@@ -18,6 +18,11 @@ bool ph_queued_user(struct ph_accounts *accounts, const struct ph_queue_message 
 int ph_queued_check_user(struct ph_accounts *accounts, const struct ph_queue_message *message,
                          struct ph_error *err) PH_MUST_USE;
 
+/* Replaces the local *ADDRESS with the present name of the account that had it at AT_US, if that differs; it then loses its subaddress.
+ * PH_ENOTFOUND: that account was removed. */
+int ph_delivery_follow_address(struct ph_delivery *delivery, uint64_t at_us,
+                               struct ph_bytes *address) PH_MUST_USE;
+
 /* Like ph_delivery_add_recipient, for a local recipient of MESSAGE. PH_ENOTFOUND also if that account was removed. */
 int ph_delivery_add_queued_recipient(struct ph_delivery *delivery, const struct ph_queue_message *message,
                                      const char *address, unsigned *out_index,

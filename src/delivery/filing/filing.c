@@ -7,6 +7,7 @@
 
 #include "account/address.h"
 #include "auth/access.h"
+#include "delivery/expand/former_holders.h"
 #include "delivery/filing/compiled.h"
 #include "delivery/filing/folders.h"
 #include "delivery/header_text.h"
@@ -158,6 +159,19 @@ static void add_error_field(struct decision *d, struct ph_filed_copy *copy)
     ph_buf_fini(&text);
 }
 
+/* Returns the error for the log and the history. A script with variables can put the message's text into the cause, so only the
+ * user's copy has that. */
+static const char *loggable_error(const struct decision *d)
+{
+    const char *error = d->filing->error;
+    const char *position = strstr(error, "\", line ");
+    const int len = position == NULL ? 0 : (int)(strchrnul(position, ':') - error);
+    return ph_filter_has_variables(d->filter)
+               ? ph_arena_printf(&d->delivery->arena, "%.*s: see X-Sieve-Error in the user's copy", len,
+                                 error)
+               : error;
+}
+
 static int keep(struct decision *d)
 {
     struct ph_folder_place place = {.owner = d->user, .rights = PH_RIGHTS_ALL};
@@ -169,7 +183,7 @@ static int keep(struct decision *d)
     copy->reason = d->is_tagged ? "tagged as spam" : d->is_spam ? "spam" : NULL;
     if (d->filing->error != NULL) {
         add_error_field(d, copy);
-        ph_filing_add_event(d->delivery, d->filing, "filter-error", d->filing->error, NULL);
+        ph_filing_add_event(d->delivery, d->filing, "filter-error", loggable_error(d), NULL);
     }
     return PH_OK;
 }
@@ -216,7 +230,10 @@ static int file_into(struct decision *d, const struct ph_sieve_action *action)
 
 static int redirect(struct decision *d, const struct ph_sieve_action *action)
 {
-    const int result = ph_redirect_prepare(d->delivery, d->index, action, d->header, d->input);
+    struct ph_sieve_action present = *action;
+    int result = ph_former_follow_action(d->delivery, d->user, &present);
+    result =
+        result == PH_OK ? ph_redirect_prepare(d->delivery, d->index, &present, d->header, d->input) : result;
     d->is_redirected = true;
     d->must_keep = d->must_keep || result == PH_ECONFLICT;
     return result == PH_EDENIED     ? fail_action(d, action, "redirect")
@@ -235,7 +252,11 @@ static void track_duplicate(struct decision *d, const struct ph_sieve_action *ac
 
 static int notify(struct decision *d, const struct ph_sieve_action *action)
 {
-    const int result = ph_notice_add_notification(d->delivery, d->index, action, header_of(d, action));
+    struct ph_sieve_action present = *action;
+    int result = ph_former_follow_action(d->delivery, d->user, &present);
+    result = result == PH_OK
+                 ? ph_notice_add_notification(d->delivery, d->index, &present, header_of(d, action))
+                 : result;
     return result == PH_EDENIED ? fail_action(d, action, "notify") : result;
 }
 
@@ -263,7 +284,7 @@ static void log_error(const struct decision *d)
     ph_log_begin(&line, d->delivery->shared->options.log, PH_LOG_WARNING, "sieve-error");
     ph_log_str(&line, "id", d->delivery->id_text);
     ph_log_bytes(&line, "user", d->user);
-    ph_log_str(&line, "reason", d->filing->error);
+    ph_log_str(&line, "reason", loggable_error(d));
     ph_log_end(&line);
 }
 

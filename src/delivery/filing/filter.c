@@ -28,6 +28,7 @@ struct ph_filter {
     struct ph_sieve_env env;
     struct ph_sieve_run *run;
     const char *runtime_error;
+    bool has_variables;
     struct ph_error error; /* of a callback */
     char delimiters[2];
     char remote_ip[PH_ADDRESS_TEXT_MAX];
@@ -43,6 +44,7 @@ static void reset(struct ph_filter *filter)
     filter->folders =
         (struct ph_folders){.deliveries = filter->deliveries, .user = filter->user, .arena = &filter->arena};
     filter->runtime_error = NULL;
+    filter->has_variables = false;
 }
 
 struct ph_filter *ph_filter_new(struct ph_deliveries *deliveries, struct ph_bytes user)
@@ -133,10 +135,9 @@ static int find_duplicate(void *context, struct ph_bytes key)
                : ph_duplicates_find(filter->deliveries->options.mailboxes, filter->user, key, &filter->error);
 }
 
-static int load_script(void *context, struct ph_bytes name, bool is_global,
+static int find_script(struct ph_filter *filter, struct ph_bytes name, bool is_global,
                        struct ph_sieve_script **out_script, struct ph_sieve_diagnostic *out_diagnostic)
 {
-    struct ph_filter *filter = context;
     struct ph_compiled_scripts *cache = filter->deliveries->scripts;
     if (!is_global) {
         return ph_compiled_scripts_get(cache, filter->user, &filter->active, name, out_script, out_diagnostic,
@@ -150,6 +151,20 @@ static int load_script(void *context, struct ph_bytes name, bool is_global,
         }
     }
     return PH_ENOTFOUND;
+}
+
+static int load_script(void *context, struct ph_bytes name, bool is_global,
+                       struct ph_sieve_script **out_script, struct ph_sieve_diagnostic *out_diagnostic)
+{
+    struct ph_filter *filter = context;
+    const int result = find_script(filter, name, is_global, out_script, out_diagnostic);
+    filter->has_variables |= result == PH_OK && ph_sieve_script_uses(*out_script, "variables");
+    return result;
+}
+
+bool ph_filter_has_variables(const struct ph_filter *filter)
+{
+    return filter->has_variables;
 }
 
 static void trace(void *context, const char *script_name, unsigned line, unsigned depth, const char *text)
@@ -238,6 +253,7 @@ static void note_error(struct ph_filter *filter, const char *name,
 static int run_script(struct ph_filter *filter, struct ph_sieve_script *script, const char *name)
 {
     struct ph_sieve_diagnostic diagnostic = {0};
+    filter->has_variables |= ph_sieve_script_uses(script, "variables");
     const int result = ph_sieve_run_continues(filter->run)
                            ? ph_sieve_run_script(filter->run, script, name, &diagnostic)
                            : PH_OK;

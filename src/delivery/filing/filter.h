@@ -49,6 +49,9 @@ int ph_filter_run(struct ph_filter *filter, struct ph_sieve_script *script, cons
                   const struct ph_filter_message *message, struct ph_filter_result *out_result,
                   struct ph_error *err) PH_MUST_USE;
 
+/* Reports whether a script of the last run uses variables, so that its errors may quote the message. */
+bool ph_filter_has_variables(const struct ph_filter *filter);
+
 /* Finds the mailbox of a PH_SIEVE_FILEINTO action, by its id, special use or name. Unless the run was a dry run, it creates one of
  * the user's own if it is a default mailbox or the action has :create. PH_ENOTFOUND, with a text for the user: there is no such
  * mailbox, the name is invalid, or the user may not file into it. The result is in ARENA. */

@@ -313,9 +313,10 @@ int ph_scripts_put(struct ph_mailboxes *mailboxes, const struct ph_access *acces
     }
     if (result == PH_OK) {
         const struct ph_script_info *old = ph_script_list_find(&change.list, name);
-        const struct ph_script_info script =
+        struct ph_script_info script =
             old != NULL ? *old
                         : (struct ph_script_info){.id = ph_uuid_gen_next(mailboxes->ids), .name = name};
+        script.stored_us = ph_real_us(mailboxes->clock);
         change.layout->put(&change.catalog, &script, content, script.size_bytes);
         /* A race between nodes can leave a deleted script's name as the active one. A new script must not inherit that. */
         if (old == NULL && ph_bytes_eq(change.catalog.active, name)) {

@@ -4,7 +4,7 @@
  *
  *     /content/NAME        the script
  *     /index/active        the name of the active script
- *     /index/script/NAME   "id version size"
+ *     /index/script/NAME   "id version size time"; 0.2.0 neither writes nor reads the time
  *
  * The index sorts last, so a listing reads no content. All writes of a change have one partition key and one stage, so Cassandra
  * applies them as one batch. One more row, under an id of its own, records that any script was ever stored.
@@ -59,6 +59,9 @@ static int take_index_entry(const struct ph_record_entry *entry, void *ctx)
             !ph_bytes_to_u64(ph_bytes_next_word(&rest), &script.size_bytes)) {
             return ph_fail(reader->err, PH_ECORRUPT, "annotation: the index of a Sieve script is malformed");
         }
+        if (!ph_bytes_to_u64(ph_bytes_next_word(&rest), &script.stored_us)) {
+            script.stored_us = ph_uuid_unix_us(&script.id);
+        }
         ph_array_push(&catalog->scripts, script);
     }
     return 0;
@@ -105,7 +108,8 @@ static void put(struct ph_script_catalog *catalog, const struct ph_script_info *
                     &PH_BYTES("1"));
     put_entry(catalog, key_of(catalog, CONTENT_PREFIX, script->name), content);
     put_entry(catalog, key_of(catalog, SCRIPT_PREFIX, script->name),
-              ph_bytes_str(ph_arena_printf(catalog->arena, "%s %llu %zu", id, version, content.len)));
+              ph_bytes_str(ph_arena_printf(catalog->arena, "%s %llu %zu %llu", id, version, content.len,
+                                           (unsigned long long)script->stored_us)));
 }
 
 static void remove_script(struct ph_script_catalog *catalog, const struct ph_script_info *script)

@@ -65,6 +65,7 @@ static int read_scripts(struct ph_script_catalog *catalog, struct ph_error *err)
             ph_array_push(&catalog->scripts, (struct ph_script_info){
                                                  .name = ph_arena_bytes(catalog->arena, name),
                                                  .version = (uint64_t)written_us,
+                                                 .stored_us = (uint64_t)written_us,
                                                  .size_bytes = size > 0 ? (uint64_t)size : 0,
                                              });
         }

@@ -172,7 +172,7 @@ static void resume(const struct sim_step *step)
     (void)sim_user_resume(step->server, step->words[0]);
 }
 
-enum { SUSPENDS = 1, REVOKES = 2, STOPS_FORWARDS = 4, CLOSES = 8 };
+enum { SUSPENDS = 1, REVOKES = 2, STOPS_FORWARDS = 4, CLOSES = 8, STOPS_REPLIES = 16 };
 
 static void end_access(const struct sim_step *step)
 {
@@ -190,6 +190,9 @@ static void end_access(const struct sim_step *step)
         sim_effect(event, SIM_REDIRECTS, "", SIM_OFF);
         sim_possible_effect(event, SIM_FILES, "", SIM_OFF);
         sim_possible_effect(event, SIM_SETTING, "role", SIM_OFF);
+    }
+    if ((what & STOPS_REPLIES) != 0) {
+        sim_effect(event, SIM_SETTING, "vacation", SIM_OFF);
     }
     if ((what & CLOSES) != 0) {
         sim_effect(event, SIM_CLOSED, "", SIM_ON);
@@ -305,7 +308,8 @@ const struct sim_action sim_account_actions[] = {
     {"passwd-and-revoke", "u", SIM_ACCESS, 3, change_password, .variant = true},
     {"revoke-tokens", "u", SIM_ACCESS, 2, end_access, "user revoke-tokens", REVOKES},
     {"suspend", "u", SIM_ACCESS, 4, end_access, "user suspend", SUSPENDS},
-    {"lockdown", "u", SIM_ACCESS, 3, end_access, "user lockdown", SUSPENDS | REVOKES | STOPS_FORWARDS},
+    {"lockdown", "u", SIM_ACCESS, 3, end_access, "user lockdown",
+     SUSPENDS | REVOKES | STOPS_FORWARDS | STOPS_REPLIES},
     {"leave", "u", SIM_ACCESS, 1, end_access, "user leave", SUSPENDS | REVOKES | STOPS_FORWARDS | CLOSES},
     {"resume", "u", SIM_ACCESS, 6, resume},
     {"create-app-password", "u", SIM_ACCESS, 4, create_app_password, "app-password create"},

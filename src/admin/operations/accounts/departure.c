@@ -314,6 +314,6 @@ int ph_op_user_lockdown(struct ph_operation *op)
     put_notice(
         op,
         "The user is suspended. Set a new password, and review `user show` and `queue list --user`, before `user resume`. "
-        "If the user has a client certificate, revoke it too, or it logs in again.");
+        "Client certificates and OIDC tokens issued until now stay invalid. End the user's sessions at the OIDC provider, or they get new tokens.");
     return result;
 }

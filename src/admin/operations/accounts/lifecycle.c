@@ -15,6 +15,7 @@
 #include "admin/operations/mail/expire.h"
 #include "admin/operations/queue/queue-private.h"
 #include "auth/access.h"
+#include "auth/credential/valid_after.h"
 #include "auth/delegated.h"
 #include "auth/grant.h"
 #include "store/account/user.h"
@@ -299,6 +300,9 @@ int ph_op_user_resume(struct ph_operation *op)
         result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user, PH_BYTES(""), op->err);
         ph_op_warn(op,
                    "what `user leave` removed does not come back, and its forward stays: see `user show`");
+    }
+    if (result == PH_OK && ph_valid_after_has_old_password(op->admin->accounts, user)) {
+        ph_op_warn(op, "the password from before the lockdown works again: set a new one with `user passwd`");
     }
     return result == PH_OK ? ph_user_set_suspended(op->admin->accounts, user, false, op->err) : result;
 }

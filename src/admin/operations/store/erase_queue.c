@@ -1,49 +1,94 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* Reports the mail that removed users still have in the outbound queue. An erasure deletes none of it. */
+/* Reports the mail from and for removed users that is still in the outbound queue or the quarantine. An erasure deletes none of it. */
+#include "account/address.h"
 #include "account/identity.h"
 #include "admin/operations/queue/queue-private.h"
 #include "admin/operations/store/erase.h"
 #include "delivery/expand/queued_names.h"
+#include "delivery/expand/recipient.h"
+#include "delivery/policy/policy.h"
 
 struct tally {
-    struct ph_accounts *accounts;
+    const struct ph_admin *admin;
     struct ph_arena arena;
-    json_t *users; /* by account id, because the address may have a new holder */
+    json_t *users;      /* the senders by account id, because the address may have a new holder */
+    json_t *recipients; /* by address */
 };
+
+static void count(json_t *all, const char *key, struct ph_bytes name, const struct ph_queue_message *message)
+{
+    const json_t *user = json_object_get(all, key);
+    const json_int_t messages = json_integer_value(json_object_get(user, "messages")) + 1;
+    const json_int_t held = json_integer_value(json_object_get(user, "held")) + (message->is_held ? 1 : 0);
+    json_object_set_new_nocheck(
+        all, key,
+        json_pack("{s:o, s:I, s:I}", "name", ph_op_string(name), "messages", messages, "held", held));
+}
+
+static bool was_removed(struct tally *tally, struct ph_bytes name, uint64_t at_us)
+{
+    struct ph_account_states *states = ph_accounts_states(tally->admin->accounts);
+    const struct ph_holder holder = ph_identity_at(states, name, at_us, &tally->arena);
+    return !holder.is_vacant && ph_identity_was_removed(states, holder.key, &tally->arena);
+}
+
+/* Quarantined and scheduled mail has its local recipients as they were named. An alias ends with its user. */
+static void count_recipients(struct tally *tally, const struct ph_queue_message *message)
+{
+    const char separator = tally->admin->subaddress_separator;
+    for (unsigned i = 0; (message->marks & PH_QUEUE_UNEXPANDED) != 0 && i < message->recipient_count; i++) {
+        const struct ph_queue_recipient *recipient = &message->recipients[i];
+        struct ph_bytes name;
+        if (recipient->result.state == PH_QUEUE_PENDING &&
+            ph_address_canonical(ph_bytes_str(recipient->address), &tally->arena, &name, NULL) == PH_OK &&
+            (was_removed(tally, name, message->queued_us) ||
+             was_removed(tally, ph_policy_base_address(name, separator, &tally->arena), message->queued_us) ||
+             ph_recipient_is_missing(tally->admin->accounts, separator, name))) {
+            count(tally->recipients, recipient->address, ph_bytes_str(recipient->address), message);
+        }
+    }
+}
 
 static int count_message(const struct ph_queue_message *message, const char *owner, void *ctx,
                          struct ph_error *err)
 {
     struct tally *tally = ctx;
+    struct ph_accounts *accounts = tally->admin->accounts;
     struct ph_bytes name;
     (void)owner;
     (void)err;
     ph_arena_reset(&tally->arena);
-    if (ph_queued_user(tally->accounts, message, &tally->arena, &name)) {
+    count_recipients(tally, message);
+    if (ph_queued_user(accounts, message, &tally->arena, &name)) {
         return PH_OK;
     }
     char id[PH_UUID_TEXT_LEN + 1];
     const struct ph_uuid account = ph_identity_id(
-        ph_identity_at(ph_accounts_states(tally->accounts), name, message->queued_us, &tally->arena).key);
+        ph_identity_at(ph_accounts_states(accounts), name, message->queued_us, &tally->arena).key);
     ph_uuid_format(&account, id);
-    const json_t *user = json_object_get(tally->users, id);
-    const json_int_t messages = json_integer_value(json_object_get(user, "messages")) + 1;
-    const json_int_t held = json_integer_value(json_object_get(user, "held")) + (message->is_held ? 1 : 0);
-    json_object_set_new(
-        tally->users, id,
-        json_pack("{s:o, s:I, s:I}", "name", ph_op_string(name), "messages", messages, "held", held));
+    count(tally->users, id, name, message);
     return PH_OK;
 }
 
-/* Mail that is not on hold leaves the queue without an administrator. */
-static int report_user(struct ph_erasure *erasure, const char *id, const json_t *user)
+/* Mail that is not on hold leaves the queue without an administrator. A message may have other recipients, so it needs a review. */
+static int report_all(struct ph_erasure *erasure, json_t *all, bool are_senders)
 {
-    const long long messages = json_integer_value(json_object_get(user, "messages"));
-    const long long held = json_integer_value(json_object_get(user, "held"));
-    return ph_erasure_report(
-        erasure, held > 0 ? PH_ERASE_LEFT : PH_ERASE_KEPT,
-        "%lld message%s of the removed user %.200s, %lld on hold: remove with `posthouse queue delete --user %s`",
-        messages, messages == 1 ? "" : "s", json_string_value(json_object_get(user, "name")), held, id);
+    int result = PH_OK;
+    for (void *at = json_object_iter(all); result == PH_OK && at != NULL;
+         at = json_object_iter_next(all, at)) {
+        const json_t *user = json_object_iter_value(at);
+        const long long messages = json_integer_value(json_object_get(user, "messages"));
+        const long long held = json_integer_value(json_object_get(user, "held"));
+        result = ph_erasure_report(
+            erasure, held > 0 ? PH_ERASE_LEFT : PH_ERASE_KEPT,
+            "%lld message%s %s %.140s, %lld on hold: %s %.140s`", messages, messages == 1 ? "" : "s",
+            are_senders ? "of the removed user" : "for the removed recipient",
+            json_string_value(json_object_get(user, "name")), held,
+            are_senders ? "remove with `posthouse queue delete --user"
+                        : "delete or release what is in `posthouse queue list --recipient",
+            json_object_iter_key(at));
+    }
+    return result;
 }
 
 int ph_erasure_report_queue(struct ph_erasure *erasure)
@@ -52,7 +97,7 @@ int ph_erasure_report_queue(struct ph_erasure *erasure)
     if (op->admin->queue == NULL || ph_erasure_is_of_copy(erasure)) {
         return PH_OK;
     }
-    struct tally tally = {.accounts = op->admin->accounts, .users = json_object()};
+    struct tally tally = {.admin = op->admin, .users = json_object(), .recipients = json_object()};
     const struct ph_op_queue_filter all = {0};
     struct ph_op_queue_cursor cursor = {0};
     int result = PH_OK;
@@ -62,11 +107,10 @@ int ph_erasure_report_queue(struct ph_erasure *erasure)
         result = ph_op_queue_next_page(op, &all, &cursor, count_message, &tally);
         result = result == PH_OK ? erasure->pace.worked(erasure->pace.ctx, 0, op->err) : result;
     }
-    for (void *at = json_object_iter(tally.users); result == PH_OK && at != NULL;
-         at = json_object_iter_next(tally.users, at)) {
-        result = report_user(erasure, json_object_iter_key(at), json_object_iter_value(at));
-    }
+    result = result == PH_OK ? report_all(erasure, tally.users, true) : result;
+    result = result == PH_OK ? report_all(erasure, tally.recipients, false) : result;
     json_decref(tally.users);
+    json_decref(tally.recipients);
     ph_arena_fini(&tally.arena);
     return result;
 }

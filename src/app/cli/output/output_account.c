@@ -47,6 +47,7 @@ void ph_output_account(FILE *out, const json_t *result, const char *heading)
     json_t *held = json_object_get(result, "held_messages");
     const json_t *stopped =
         notice == NULL ? NULL : json_object_get(result, "redirects"); /* `user show` has no notice */
+    const json_t *replies = json_object_get(result, "auto_replies");
     const char *name;
     json_t *value;
     if (notice != NULL) {
@@ -56,8 +57,8 @@ void ph_output_account(FILE *out, const json_t *result, const char *heading)
     json_object_foreach((json_t *)result, name, value)
     {
         const bool is_empty = json_is_null(value) || (json_is_object(value) && json_object_size(value) == 0);
-        if (is_empty || value == held || value == stopped || strcmp(name, "notice") == 0 ||
-            strcmp(name, "warning") == 0) {
+        if (is_empty || value == held || value == stopped || value == replies ||
+            strcmp(name, "notice") == 0 || strcmp(name, "warning") == 0) {
             continue;
         }
         const size_t count = json_is_array(value) ? json_array_size(value) : 1;
@@ -69,6 +70,10 @@ void ph_output_account(FILE *out, const json_t *result, const char *heading)
     }
     if (json_array_size(stopped) > 0) {
         print_stopped_redirects(out, stopped);
+    }
+    for (size_t i = 0; i < json_array_size(replies); i++) {
+        fputs(i == 0 ? "Automatic replies and their scripts are kept but turned off:\n" : "", out);
+        print_line(out, "auto_replies", json_array_get(replies, i));
     }
     if (held != NULL) {
         fputs("Kept in the outbound queue until `queue delete` or `queue release`:\n", out);

@@ -358,6 +358,7 @@ static int finish_export(const struct command *command, struct ph_error *err)
         "started", ph_search_text(command->header, "started"), "criteria", criteria, "scope", command->scopes,
         "accounts", (json_int_t)run->accounts, "searched", (json_int_t)run->searched, "found",
         (json_int_t)run->matches, "unreadable", (json_int_t)json_array_size(run->unreadable));
+    json_object_set(description, "not_searched", json_object_get(run->summary, "not_searched"));
     const int result = ph_search_export_finish(run->export, description, err);
     json_decref(description);
     return result;
@@ -382,6 +383,9 @@ static int search(struct command *command, struct ph_error *err)
         save(run, command->header);
     }
     result = result == PH_OK ? search_accounts(command, err) : result;
+    if (result == PH_OK) {
+        json_object_set_new(run->summary, "not_searched", ph_search_count_not_searched(run));
+    }
     return result == PH_OK && run->export != NULL ? finish_export(command, err) : result;
 }
 

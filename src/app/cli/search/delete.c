@@ -85,39 +85,6 @@ static int delete_batch(struct ph_search_run *run, const json_t *batch, struct o
     return result;
 }
 
-/* Returns the number of queued messages in STATE, or of all for NULL. Returns -1 if the queue cannot be read. */
-static json_int_t count_queued(const struct ph_search_run *run, const char *state)
-{
-    json_t *arguments = json_pack("{s:b, s:s*}", "count", 1, "state", state);
-    json_t *answer = NULL;
-    struct ph_error ignored = {0};
-    const json_int_t count = ph_search_ask(run, "queue list", arguments, NULL, &answer, &ignored) == PH_OK
-                                 ? json_integer_value(json_object_get(answer, "messages"))
-                                 : -1;
-    json_decref(answer);
-    json_decref(arguments);
-    return count;
-}
-
-static void report_queue(struct ph_search_run *run)
-{
-    const json_int_t quarantined = count_queued(run, "quarantined");
-    const json_int_t all = quarantined < 0 ? -1 : count_queued(run, NULL);
-    const json_int_t outbound = all > quarantined ? all - quarantined : 0;
-    if (all >= 0) {
-        json_object_set_new(run->summary, "not_searched",
-                            json_pack("{s:I, s:I}", "quarantine", quarantined, "outbound_queue", outbound));
-    }
-    if (ph_cli_has(run->call, PH_CLI_JSON)) {
-        return;
-    }
-    fputs("The quarantine and the outbound queue were not searched or changed.", stderr);
-    if (all >= 0) {
-        fprintf(stderr, " Quarantined: %lld, outbound: %lld.", (long long)quarantined, (long long)outbound);
-    }
-    fputs(all == 0 ? "\n" : " Remove copies there with `posthouse queue list` and `queue delete`.\n", stderr);
-}
-
 static void print_outcomes(const struct ph_search_run *run, const struct outcomes *outcomes)
 {
     for (size_t i = 0; i < json_array_size(outcomes->held); i++) {
@@ -160,7 +127,7 @@ int ph_search_delete(struct ph_search_run *run, struct ph_error *err)
     json_object_update_new(run->summary, json_pack("{s:I, s:o, s:o}", "deleted", (json_int_t)run->deleted,
                                                    "held", outcomes.held, "missing", outcomes.missing));
     if (result == PH_OK) {
-        report_queue(run);
+        ph_search_print_not_searched(run, true);
     }
     return result;
 }

@@ -115,6 +115,29 @@ void ph_search_print_totals(struct ph_search_run *run)
     if (ph_cli_has(run->call, PH_CLI_TEXT)) {
         fputs("The content of PDF and Office files, archives and encrypted mail was not searched.\n", stderr);
     }
+    if (!ph_cli_has(run->call, PH_CLI_DELETE) || ph_cli_has(run->call, PH_CLI_DRY_RUN)) {
+        ph_search_print_not_searched(run, false);
+    }
+}
+
+void ph_search_print_not_searched(const struct ph_search_run *run, bool has_deleted)
+{
+    const json_t *counts = json_object_get(run->summary, "not_searched");
+    const json_t *quarantine = json_object_get(counts, "quarantine");
+    const long long quarantined = json_integer_value(quarantine);
+    const long long outbound = json_integer_value(json_object_get(counts, "outbound_queue"));
+    if (is_json(run)) {
+        return;
+    }
+    fprintf(stderr, "The quarantine and the outbound queue were not searched%s.",
+            has_deleted ? " or changed" : "");
+    if (json_is_integer(quarantine)) {
+        fprintf(stderr, " Quarantined: %lld, outbound: %lld.", quarantined, outbound);
+    }
+    fputs(json_is_integer(quarantine) && quarantined + outbound == 0 ? "\n"
+          : has_deleted ? " Remove copies there with `posthouse queue list` and `queue delete`.\n"
+                        : " See `posthouse queue list`.\n",
+          stderr);
 }
 
 void ph_search_print_end(struct ph_search_run *run, bool is_complete)

@@ -51,6 +51,8 @@ int ph_search_ask_sink(const struct ph_search_run *run, const char *operation, c
 json_t *ph_search_batches(const json_t *items, size_t max);
 /* Returns a new item {user, mailbox, vault, id} for the message ID of BATCH. */
 json_t *ph_search_name(const json_t *batch, const char *id);
+/* Returns a new object with the numbers of quarantined and of other queued messages. They are null if the queue cannot be read. */
+json_t *ph_search_count_not_searched(const struct ph_search_run *run);
 
 enum { PH_SEARCH_DIGEST_LEN = 64 };
 /* Writes the SHA-256 digest of TEXT, or of the rest of the file FD, in hexadecimal. The second fails with errno set. */
@@ -101,6 +103,7 @@ void ph_search_print_remark(const json_t *item, const char *text);
 void ph_search_print_progress(struct ph_search_run *run);
 void ph_search_clear_progress(struct ph_search_run *run);
 void ph_search_print_totals(struct ph_search_run *run);
+void ph_search_print_not_searched(const struct ph_search_run *run, bool has_deleted);
 /* Ends the JSON output, if there is any. */
 void ph_search_print_end(struct ph_search_run *run, bool is_complete);
 
