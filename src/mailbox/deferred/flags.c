@@ -38,6 +38,8 @@ int ph_deferred_recheck_flags(struct ph_mailboxes *mailboxes, const struct ph_uu
         const struct ph_allotment_row *listed =
             states[i].exists ? ph_allot_rows_find(&rows, states[i].row.uid) : NULL;
         if (listed != NULL && !listed->is_mark) {
+            /* The interrupted change had the timestamp that this one would get, and a tie goes to the greater value. */
+            states[i].row.written_us++;
             states[i].kept.flags = listed->message.flags;
             states[i].kept.keywords = listed->message.keywords;
         }

@@ -43,9 +43,12 @@ struct looking {
     struct ph_allot_rows marks; /* that nobody has counted */
     bool has_new;               /* messages without a UID */
     bool has_last_everywhere;
-    bool has_timed_out;         /* an assignment of this look had an unknown outcome */
-    size_t random_count;        /* of strays that have a UID, and a random MODSEQ */
-    bool has_strays;            /* ph_allot_is_stray; only who reads all finds them */
+    bool has_timed_out;  /* an assignment of this look had an unknown outcome */
+    size_t random_count; /* of strays that have a UID, and a random MODSEQ */
+    bool has_strays;     /* ph_allot_is_stray; only who reads all finds them */
+    bool
+        lacks_batch; /* a full read had the own row without its batch, so a row may have a UID that it did not show */
+    bool has_read_again;        /* because of that */
     bool is_behind;             /* the mailbox's own row is older than what was read beside it */
     bool is_complete;           /* no message or change record is waiting for a batch */
     uint64_t counter;           /* the list has all up to this MODSEQ */
@@ -235,6 +238,7 @@ static int load_all(struct looking *looking, struct ph_error *err)
     looking->list = ph_view_list_new();
     looking->has_last_everywhere = false;
     looking->has_strays = false;
+    looking->lacks_batch = false;
     looking->random_count = 0;
     int result = look_before(looking, true, err);
     if (result == PH_OK && restore(looking)) {
@@ -247,7 +251,12 @@ static int load_all(struct looking *looking, struct ph_error *err)
                                         .last = INT64_MAX,
                                         .each = load_one,
                                         .ctx = looking};
-    return result == PH_OK ? ph_lists_read(looking->mailboxes, &all, 1, &looking->arena, err) : result;
+    result = result == PH_OK ? ph_lists_read(looking->mailboxes, &all, 1, &looking->arena, err) : result;
+    const struct ph_allotment *known = &looking->known;
+    looking->lacks_batch = looking->has_new && known->modseq != 0 && !looking->has_read_again &&
+                           (known->batch_count == 0 || known->batches[0].modseq != known->modseq);
+    looking->has_read_again |= looking->lacks_batch;
+    return result;
 }
 
 /* ---- What batches changed ---- */
@@ -550,7 +559,7 @@ static enum outcome settle(struct looking *looking)
         if (allot->now.batch_count > 0) {
             looking->known = allot->now;
         }
-        if (allot->has_more || looking->has_strays) {
+        if (allot->has_more || looking->has_strays || looking->lacks_batch) {
             return HAS_MORE;
         }
         pass_floor(looking);
@@ -629,7 +638,7 @@ static int look(struct looking *looking, bool is_new, struct ph_error *err)
             return fail_random(err);
         }
         outcome = looking->is_behind ? IS_BEHIND : settle(looking);
-        is_new = looking->has_strays;
+        is_new = looking->has_strays || looking->lacks_batch;
         looking->counter = looking->known.modseq;
         looking->since_ms = looking->known.since_ms;
         /* The second: others do it all the time, and the next look goes on. */
@@ -666,7 +675,7 @@ static void take_list(struct ph_view *view, struct looking *looking)
     looking->list = NULL;
     view->counter = known->modseq;
     state->cluster.is_settled = !looking->has_strays && !looking->is_behind;
-    state->has_strays = looking->has_strays;
+    state->has_strays = looking->has_strays || looking->lacks_batch;
     state->since_ms = looking->since_ms;
     state->passed_ms = looking->passed_ms;
     state->floor_us = looking->floor_us;
