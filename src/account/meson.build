@@ -7,6 +7,7 @@ sources = files(
   'accounts.c',
   'address.c',
   'attributes.c',
+  'authors.c',
   'change_feed.c',
   'customers.c',
   'directory/directory.c',

@@ -115,6 +115,8 @@ struct ph_record_kind {
     unsigned effects;
     const char *label;              /* precedes the user's name when `mirror recover` reports a change */
     struct ph_record_access access; /* that of a rule is in its struct ph_rule_type */
+    bool has_author;                /* see admin/account/account_authors.h; every rule has one */
+    const char *unset; /* of such a kind: what `user show` has for a setting without a value; NULL: no text */
 };
 
 extern const struct ph_record_kind ph_record_kinds[];

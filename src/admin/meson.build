@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 
 sources = files(
+  'account/account_authors.c',
   'account/account_data.c',
   'account/account_export.c',
   'account/account_import.c',
@@ -93,6 +94,7 @@ sources = files(
   'operations/operations.c',
   'operations/permission.c',
   'operations/permission_limits.c',
+  'operations/policy/binding.c',
   'operations/policy/hold.c',
   'operations/policy/next_hop.c',
   'operations/policy/retention.c',

@@ -81,8 +81,7 @@ static int sink_octets(void *ctx, struct ph_bytes octets, struct ph_error *err)
 /* Reports whether the audit log skips OPERATION although it is only a step towards what the request asks for. */
 static bool is_lookup(const char *operation)
 {
-    return ph_audit_type_of(operation, NULL) == PH_AUDIT_NONE && strcmp(operation, "user verify") != 0 &&
-           strcmp(operation, "sieve test") != 0;
+    return ph_audit_type_of(operation, NULL) == PH_AUDIT_NONE && strcmp(operation, "user verify") != 0;
 }
 
 /* Reports whether OPERATION is only a step towards OF_ROUTE, which is NULL for a public route. */

@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#include "admin/operations/permission.h"
 #include "api/api-private.h"
 #include "base/rfc3339.h"
 
@@ -189,10 +190,17 @@ static int check_criteria(struct ph_api_call *call, const json_t *criteria)
                 call->err, PH_EINVALID,
                 "criteria: expected fieldName (subject, sender, recipients, deliveryDate, deletionDate, originMailboxes, messageId), operator and value");
         }
+        const bool is_date =
+            strcmp(item_field(criterion), "deleted") == 0 || strcmp(item_field(criterion), "delivered") == 0;
+        /* Whether any message matches would reveal the text of mail. */
+        if (!is_date && ph_admin_check_scopes(&call->grant, "deleted list", NULL) != PH_OK) {
+            return ph_fail(
+                call->err, PH_EDENIED,
+                "criteria: without the right to read mail, use only deletionDate and deliveryDate");
+        }
         int64_t ignored;
         if (strstr(how, "OrEquals") != NULL &&
-            ((strcmp(item_field(criterion), "deleted") != 0 &&
-              strcmp(item_field(criterion), "delivered") != 0) ||
+            (!is_date ||
              !ph_rfc3339_parse(json_string_value(json_object_get(criterion, "value")), &ignored, NULL))) {
             return ph_fail(
                 call->err, PH_EINVALID,

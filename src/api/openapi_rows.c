@@ -41,7 +41,11 @@ json_t *ph_api_body_schema(const struct ph_api_route *route)
 json_t *ph_api_list_schema(const struct ph_api_route *route)
 {
     json_t *properties = json_object();
-    for (struct ph_bytes rest = ph_bytes_str(ph_op_declaration(route->operation)->columns); rest.len > 0;) {
+    const struct ph_op_declaration *declaration = ph_op_declaration(route->operation);
+    if (declaration->shows_author) {
+        json_object_set_new(properties, "author", json_pack("{s:s}", "type", "string"));
+    }
+    for (struct ph_bytes rest = ph_bytes_str(declaration->columns); rest.len > 0;) {
         const struct ph_bytes column = ph_bytes_next_word(&rest);
         json_object_setn_new(properties, (const char *)column.ptr, column.len,
                              json_pack("{s:s}", "type", "string"));

@@ -80,22 +80,34 @@ static int put_list(struct ph_bytes list,
     return result;
 }
 
+int ph_access_parse_limits(struct ph_login_limits *limits, struct ph_arena *arena, struct ph_error *err)
+{
+    struct ph_buf text = PH_BUF(SIZE_MAX);
+    int result = put_list(limits->protocols, check_protocol, arena, &text, err);
+    const size_t end = text.len;
+    result = result == PH_OK ? put_list(limits->networks, check_network, arena, &text, err) : result;
+    const struct ph_bytes both = ph_bytes_str(ph_arena_strdup(arena, ph_buf_view(&text)));
+    *limits = (struct ph_login_limits){ph_bytes_first(both, end), ph_bytes_from(both, end)};
+    ph_buf_fini(&text);
+    return result;
+}
+
 int ph_access_set_limits(struct ph_accounts *accounts, struct ph_bytes user,
                          const struct ph_login_limits *limits, struct ph_error *err)
 {
     struct ph_account_states *states = ph_accounts_states(accounts);
+    struct ph_login_limits parsed = *limits;
     struct ph_arena arena;
-    struct ph_buf text = PH_BUF(SIZE_MAX);
     ph_arena_init(&arena, 0);
-    int result = put_list(limits->protocols, check_protocol, &arena, &text, err);
-    ph_buf_byte(&text, '\n');
-    result = result == PH_OK ? put_list(limits->networks, check_network, &arena, &text, err) : result;
+    int result = ph_access_parse_limits(&parsed, &arena, err);
+    const struct ph_bytes text =
+        ph_bytes_str(ph_arena_printf(&arena, "%s\n%s", ph_arena_strdup(&arena, parsed.protocols),
+                                     ph_arena_strdup(&arena, parsed.networks)));
     if (result == PH_OK &&
         (text.len > 1 || ph_account_state_get(states, PH_ACCOUNT_LIMITS, user, NULL, NULL))) {
-        result = ph_account_state_set(states, PH_ACCOUNT_LIMITS, user,
-                                      text.len > 1 ? ph_buf_view(&text) : PH_BYTES(""), err);
+        result =
+            ph_account_state_set(states, PH_ACCOUNT_LIMITS, user, text.len > 1 ? text : PH_BYTES(""), err);
     }
-    ph_buf_fini(&text);
     ph_arena_fini(&arena);
     return result;
 }

@@ -37,6 +37,9 @@ struct ph_login_limits ph_access_limits(struct ph_accounts *accounts, struct ph_
 /* The lists may also have commas, or be "all". Sessions are not ended. PH_EINVALID names the bad word. */
 int ph_access_set_limits(struct ph_accounts *accounts, struct ph_bytes user,
                          const struct ph_login_limits *limits, struct ph_error *err) PH_MUST_USE;
+/* Checks LIMITS as that function does, and replaces them with their stored form, in ARENA. */
+int ph_access_parse_limits(struct ph_login_limits *limits, struct ph_arena *arena,
+                           struct ph_error *err) PH_MUST_USE;
 
 /* Like ph_user_check_active, and applies the user's limits; the console also needs a role.
  * PEER NULL: only the protocol is checked. Every ph_login does this. */

@@ -5,6 +5,7 @@ sources = files(
   'delivery.c',
   'expand/former_holders.c',
   'expand/queued_names.c',
+  'expand/postmaster.c',
   'expand/recipient.c',
   'expand/remote.c',
   'expand/targets.c',

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* Users are known by number only, because the sandbox does not allow the name service to load its modules. */
 #include "smtp/local.h"
+#include "account/domain_settings.h"
+#include "delivery/expand/postmaster.h"
 
 #include <idn2.h>
 
@@ -65,20 +67,21 @@ static const char *to_ascii(const char *name, struct ph_arena *arena)
     return name;
 }
 
-/* Finds the nearest parent of the host name that is a local domain, or else the first local domain, or else the host name. */
+/* Finds the site's own domain, or else the first local domain unless that is isolated, or else the host name. */
 static int choose_domain(const struct ph_smtp_context *context, struct ph_arena *arena,
                          const char **out_domain, struct ph_error *err)
 {
-    for (const char *dot = strchr(context->hostname, '.'); dot != NULL; dot = strchr(dot + 1, '.')) {
-        int result = ph_domain_check(context->accounts, ph_bytes_str(dot + 1), err);
-        if (result != PH_ENOTFOUND && result != PH_EINVALID) {
-            *out_domain = dot + 1;
-            return result;
-        }
+    struct ph_bytes own = PH_BYTES("");
+    int result = ph_site_domain(context->deliveries, arena, &own, err);
+    if (result != PH_ENOTFOUND) {
+        *out_domain = to_ascii(ph_arena_strdup(arena, own), arena);
+        return result;
     }
     struct first_domain first = {.arena = arena};
-    int result = ph_domain_list(context->accounts, keep_first, &first, err);
-    *out_domain = first.name == NULL ? context->hostname : to_ascii(first.name, first.arena);
+    result = ph_domain_list(context->accounts, keep_first, &first, err);
+    *out_domain = first.name == NULL || ph_domain_is_isolated(context->accounts, ph_bytes_str(first.name))
+                      ? context->hostname
+                      : to_ascii(first.name, first.arena);
     return result;
 }
 

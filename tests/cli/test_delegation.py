@@ -71,7 +71,7 @@ def test_limits_of_the_site_cannot_be_raised(hosting):
     assert put("limit-per-hour", "0") == put("total-per-day", "0", OWN) == put("outside-forwarding", "allow") == 403
     assert put("spam-forwarding", "always") == put("journal", SLOW) == put("journal", hosting.other["user"]) == 403
     assert put("outside-forwarding", "deny") == put("journal", hosting.own["target"]) == 200
-    assert caller.status("DELETE", f"/policy/settings/{user}/outside-forwarding") == 403
+    assert caller.status("DELETE", f"/policy/settings/{user}/outside-forwarding") == 200
     assert caller.status("DELETE", f"/policy/settings/{user}/journal") == 200
     hosting.site.run("policy", "set", OWN, "journal", hosting.other["target"])
     assert put("journal", "none") == put("%20journal", "none") == caller.status("DELETE", f"/policy/settings/{OWN}/journal") == 403

@@ -104,7 +104,7 @@ def test_rules_that_send_mail_need_sending(offline):
         result = offline.cli(*command.split(), check=False)
         assert result.returncode == DENIED and b"outbound.mode" in result.stderr
     offline.cli("--set", "outbound.mode=direct", "route", "add", "example.net", "default")
-    assert offline.json("route", "list") == [{"pattern": "example.net", "hop": "default"}]
+    assert offline.json("route", "list") == [{"pattern": "example.net", "hop": "default", "author": "site"}]
     offline.cli("route", "remove", "example.net")
 
 
@@ -116,7 +116,7 @@ def test_lists_are_sorted_and_filtered_and_only_changes_are_audited(site):
     assert rows(server, "relay-recipient list") == ["a@example.com", "b@example.com", "example.net", "zed@example.com"]
     run(server, f"sender allow example.net --user {ANN}")
     assert rows(server, "sender list") == ["192.0.2.0/24 allow all"]
-    assert site.json("sender", "list", "--user", ANN) == [{"pattern": "example.net", "scope": ANN, "action": "allow"}]
+    assert site.json("sender", "list", "--user", ANN) == [{"pattern": "example.net", "scope": ANN, "action": "allow", "author": "site"}]
     assert rows(server, f"send-as list {ANN}") == [f"{ANN} {STAFF}"]
     assert rows(server, f"policy list {DOMAIN}") == [f"{DOMAIN} journal {ANN}"]
     assert len(all_rules(server)) == 13
@@ -146,7 +146,7 @@ def test_only_the_last_poster_stays_as_removed(site):
     site.run("user", "remove", ANN)
     assert rows(server, "poster list") == [f"{NEWS} {CY} active"]
     site.run("user", "remove", CY)
-    assert site.json("poster", "list", NEWS) == [{"group": NEWS, "who": CY, "state": "removed"}]
+    assert site.json("poster", "list", NEWS) == [{"group": NEWS, "who": CY, "state": "removed", "author": "site"}]
     run(server, f"poster add {NEWS} {BOB}")
     assert rows(server, "poster list") == [f"{NEWS} {BOB} active"]
 
@@ -225,7 +225,7 @@ def test_restore_of_a_user_brings_back_settings_but_no_grants(site, is_journal_r
         site.add(BOB)
     report = site.run("restore", backup, "--user", ANN)
     assert f"not restored: send_as {INFO}" in report and ("not restored: policy journal" in report) == is_journal_replaced
-    journal = [] if is_journal_replaced else [{"key": "journal", "value": BOB}]
+    journal = [] if is_journal_replaced else [{"key": "journal", "value": BOB, "author": "site"}]
     expected = {name: OF_ANN[name] for name in ("sender_rules", "may_forward_to")} | {"policy": journal + OF_ANN["policy"]}
     assert rules_in(site.json("user", "show", ANN)) == expected
 
@@ -259,7 +259,7 @@ def test_the_api_keeps_every_kind_of_rule(site):
     ]:
         scope = {name: value for name, value in request.items() if name != "body"}
         assert api.request("PUT", "policy", *path, **request) == {}
-        assert api.get("policy", path[0]) == api.get("policy", *path[:-1], **scope) == [item]
+        assert api.get("policy", path[0]) == api.get("policy", *path[:-1], **scope) == [item | {"author": "site"}]
         assert api.get("policy", path[0], offset=1) == []
         assert [api.status("DELETE", "policy", *path, **scope) for _ in range(2)] == [None, 404]
     assert "bounced later" in api.request("PUT", "policy", "relay-recipients", "example.com")["warning"]

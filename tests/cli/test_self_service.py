@@ -135,10 +135,11 @@ def test_a_user_has_a_limited_number_of_sender_rules(server):
     page.call("POST", "senders", {"pattern": "last.example", "block": True})
     assert page.refusal("POST", "senders", {"pattern": "more.example", "block": False}).startswith("409 you can block and allow at most")
     page.call("POST", "senders", {"pattern": "LAST.example", "block": False})
-    page.call("POST", "senders/remove", {"pattern": "192.0.2.0/24"})
+    assert page.refusal("POST", "senders/remove", {"pattern": "192.0.2.0/24"}).startswith("403 ")
+    page.call("POST", "senders/remove", {"pattern": "last.example"})
     page.call("POST", "senders", {"pattern": "more.example", "block": True})
     records = [one["operation"] for one in server.json("audit") if one["actor"] == f"user:{user}"]
-    assert sorted(records) == ["sender allow", "sender block", "sender block", "sender remove"]
+    assert sorted(records) == ["sender allow", "sender block", "sender block", "sender remove", "sender remove"]
 
 
 def test_the_cost_of_junk_does_not_grow_with_the_folder(server):

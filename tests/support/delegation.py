@@ -151,6 +151,7 @@ def populate(site, host, domain, stem):
     values = values_of(domain, stem)
     user, target, group = values["user"], values["target"], values["group"]
     site.add(user, target)
+    owner = client(site.server, f"{stem}-owner", domains=[domain])
     for path, body in [
         (f"/address/groups/{group}/{target}", None), (f"/address/aliases/{target}/sources/{values['alias']}", None),
         (f"/shared-mailboxes/{values['shared']}/groups/{group}", None), (f"/users/{user}/mailboxes/Work", None),
@@ -160,13 +161,12 @@ def populate(site, host, domain, stem):
         (f"/quota/users/{user}", {"count": 90}), (f"/quota/domains/{domain}", {"count": 100}), (f"/sieve/{user}/scripts/spare", b"keep;"),
         (f"/sieve/{user}/scripts/{stem}?activate", b'require "fileinto"; fileinto "Work";'),
     ]:  # fmt: skip
-        assert host.status("PUT", path, body) < 300, path
+        assert (owner if re.match("/policy/(?!forwarding)|/quota/users", path) else host).status("PUT", path, body) < 300, path
     for path, body in [
         (f"/domains/{domain}/dkim", {"selector": "first", "algorithm": "ed25519"}), (f"/users/{user}/app-passwords", {"name": "phone"}),
         (f"/vacation/{user}", {"enabled": False, "textBody": stem}),
     ]:  # fmt: skip
         assert host.status("POST", path, body) < 300, path
-    owner = client(site.server, f"{stem}-holds", "compliance", [domain])
     values["hold"] = json.loads(owner.send("POST", f"/holds/{target}", {"reason": stem})[1])["id"]
     assert [site.receive(user, f"{stem} {number}") for number in range(3)] == [250] * 3
     values["id"], *deleted = (one["messageId"] for one in host.get(f"/users/{user}/mailboxes/Work/messages"))
@@ -256,8 +256,9 @@ def check_another_domain_is_closed(hosting):
     assert is_open(hosting.session) and hosting.site.login(hosting.other["user"]) == logins.OK
 
 
-# Their operation suits a domain, but the route is about the whole site, or about the domain's own quota.
-OF_THE_SITE = re.compile(r"(GET|PUT|DELETE) /quota(/\{part\})?|(PUT|DELETE) /quota/domains/.*|DELETE /(deletedMessages|servers/lockouts)")
+# Their operation suits a domain, but the route is about the whole site, the domain's own quota, or a rule that only the site makes.
+OF_THE_SITE = re.compile(r"(GET|PUT|DELETE) /quota(/\{part\})?|(PUT|DELETE) /quota/domains/.*|"
+                         r"DELETE /(deletedMessages|servers/lockouts|policy/forwarding/.*)")
 # These get a user of their own.
 ENDS_A_USER = re.compile(r"DELETE /users/\{user\}(/mailboxes|/tokens)?|.*/(leave|lockdown|suspended|second-factor/oidc|rename/\{address\})")
 

@@ -25,8 +25,9 @@ RULES = f"""send-as grant {INFO} {ANN}
     route add {ANN} smtp:old.example.net
     relay-recipient add zed@example.com"""
 OF_ANN = {
-    "send_as": [INFO], "delegates": [STAFF], "poster_of": [NEWS], "sender_rules": [{"pattern": "example.net", "action": "block"}],
-    "policy": [{"key": "spam", "value": "tag"}], "may_forward_to": ["home@example.net"], "journal_of": [DOMAIN],
+    "send_as": [INFO], "delegates": [STAFF], "poster_of": [NEWS],
+    "sender_rules": [{"pattern": "example.net", "action": "block", "author": "site"}],
+    "policy": [{"key": "spam", "value": "tag", "author": "site"}], "may_forward_to": ["home@example.net"], "journal_of": [DOMAIN],
     "route": ["smtp:old.example.net:25"],
 }
 

@@ -6,6 +6,7 @@
 #include "account/mapping/james_mappings.h"
 #include "account/records.h"
 #include "account/unclaimed.h"
+#include "admin/account/account_authors.h"
 #include "admin/account/rule_types.h"
 #include "auth/credential/valid_after.h"
 #include "base/thread.h"
@@ -202,7 +203,9 @@ static int list_members(struct ph_kind_run *run, json_t *out)
 int ph_account_show(const struct ph_account_job *job, json_t *out)
 {
     struct ph_kind_run run = run_of(job, PH_ACCOUNT_SHOW);
-    return list_members(&run, out);
+    const int result = list_members(&run, out);
+    ph_account_show_authors(job, out);
+    return result;
 }
 
 int ph_account_show_kind(const struct ph_account_job *job, int kind, json_t **out_value)
@@ -227,7 +230,7 @@ int ph_account_restore_settings(const struct ph_account_job *job, const json_t *
             result = apply_plan(&run, steps.restore(&run, value));
         }
     }
-    return result;
+    return result == PH_OK ? ph_account_restore_authors(job, shown) : result;
 }
 
 int ph_account_clear(const struct ph_account_job *job, enum ph_account_event event, json_t *out)

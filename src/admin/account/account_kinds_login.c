@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* The kinds of account data that concern logins and addresses. */
+#include "account/authors.h"
 #include "account/directory/directory.h"
+#include "account/identity.h"
 #include "account/last_login.h"
 #include "account/subject.h"
 #include "account/user_move.h"
@@ -113,6 +115,16 @@ static int list_last_login(struct ph_kind_run *run)
 static int remove_last_login(struct ph_kind_run *run)
 {
     return ph_last_login_remove(run->admin->accounts, run->user, run->err);
+}
+
+static int remove_authors(struct ph_kind_run *run)
+{
+    struct ph_account_states *states = ph_accounts_states(run->admin->accounts);
+    const struct ph_bytes key = ph_identity_latest(states, run->user, run->arena);
+    const char *owner = ph_arena_printf(run->arena, "u:%s", ph_arena_strdup(run->arena, key));
+    return ph_identity_was_removed(states, key, run->arena)
+               ? ph_authors_forget(run->admin->accounts, ph_bytes_str(owner), run->err)
+               : PH_OK;
 }
 
 /* ---- Role ---- */
@@ -334,5 +346,6 @@ const struct ph_kind_steps ph_login_steps[] = {
     {PH_RECORD_ALIASES, list_references, remove_references},
     {PH_RECORD_GROUPS, list_references, remove_references},
     {PH_RECORD_FORWARDED_BY, list_references, remove_references},
+    {PH_RULE_AUTHOR, .remove = remove_authors},
     {0},
 };

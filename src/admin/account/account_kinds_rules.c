@@ -35,7 +35,7 @@ static struct ph_rule *find_rules(const struct ph_kind_run *run, const struct se
     return first;
 }
 
-/* An item lacks the user's own name. If one member is left, the item is its text. */
+/* An item lacks the user's own name. If only one field is left, the item is its text. */
 static int list_rules(struct ph_kind_run *run)
 {
     const struct selection s = selection_of(run);
@@ -47,8 +47,8 @@ static int list_rules(struct ph_kind_run *run)
         if (s.part == PH_RULE_VALUE) {
             json_object_del(item, s.type->fields[PH_RULE_KEY].name);
         }
-        json_array_append(
-            run->value, json_object_size(item) == 1 ? json_object_iter_value(json_object_iter(item)) : item);
+        const bool is_text = json_object_size(item) == 2; /* "author" comes last */
+        json_array_append(run->value, is_text ? json_object_iter_value(json_object_iter(item)) : item);
     }
     json_decref(items);
     return PH_OK;
@@ -70,7 +70,8 @@ static int restore_rule(const struct selection *s, const json_t *item)
     const bool is_subject = s->part == PH_RULE_SUBJECT;
     const enum ph_rule_part other = is_subject ? PH_RULE_KEY : PH_RULE_SUBJECT;
     struct ph_accounts *accounts = s->job.admin->accounts;
-    struct ph_rule rule = {s->account, s->account, PH_BYTES(PH_RULE_YES), NULL};
+    struct ph_rule rule = {s->account, s->account, PH_BYTES(PH_RULE_YES),
+                           .author = ph_author_parse(ph_kind_text(json_object_get(item, "author")))};
     struct ph_former_holders former;
     int result = ph_rule_parse(&s->job, &s->type->fields[other], member(s, item, other),
                                is_subject ? &rule.key : &rule.subject);

@@ -11,7 +11,8 @@ static void add_name(struct ph_bytes name, void *names)
     json_object_setn_new(names, (const char *)name.ptr, name.len, json_true());
 }
 
-static int visit(const struct ph_rule_job *job, const char *address, json_t *addresses, json_t *owners)
+static int visit(const struct ph_rule_job *job, const char *address, bool with_subaddresses,
+                 json_t *addresses, json_t *owners)
 {
     const struct ph_bytes group = ph_bytes_str(ph_arena_printf(job->arena, "g:%s", address));
     for (const struct ph_rule *rule = ph_rules_with(job, PH_RULE_SEND_AS, PH_RULE_KEY, group); rule != NULL;
@@ -19,8 +20,12 @@ static int visit(const struct ph_rule_job *job, const char *address, json_t *add
         add_name(ph_rule_name_of(job, rule->subject), owners);
     }
     struct ph_reference *reference = NULL;
-    const int result = ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena,
-                                                &reference, job->err);
+    const int result =
+        with_subaddresses
+            ? ph_references_find(job->admin->accounts, ph_bytes_str(address),
+                                 job->admin->subaddress_separator, job->arena, &reference, job->err)
+            : ph_references_find_exact(job->admin->accounts, ph_bytes_str(address), job->arena, &reference,
+                                       job->err);
     for (; result == PH_OK && reference != NULL; reference = reference->next) {
         if (reference->mapping.type != PH_MAPPING_FORWARD) {
             add_name(reference->mapping.source, addresses);
@@ -31,8 +36,8 @@ static int visit(const struct ph_rule_job *job, const char *address, json_t *add
                            : result;
 }
 
-int ph_group_reach(const struct ph_admin *admin, struct ph_bytes address, json_t *addresses, json_t *owners,
-                   struct ph_error *err)
+int ph_group_reach(const struct ph_admin *admin, struct ph_bytes address, bool with_subaddresses,
+                   json_t *addresses, json_t *owners, struct ph_error *err)
 {
     struct ph_arena arena;
     const struct ph_rule_job job = {admin, &arena, err};
@@ -44,7 +49,7 @@ int ph_group_reach(const struct ph_admin *admin, struct ph_bytes address, json_t
     /* Keys keep the order of their first insertion, so the loop visits each address once, also in a cycle. */
     for (void *at = json_object_iter(addresses); result == PH_OK && at != NULL;
          at = json_object_iter_next(addresses, at)) {
-        result = visit(&job, json_object_iter_key(at), addresses, owners);
+        result = visit(&job, json_object_iter_key(at), with_subaddresses, addresses, owners);
     }
     ph_arena_fini(&arena);
     return result;

@@ -329,6 +329,29 @@ static int parse_hop(const struct ph_rule_job *job, struct ph_bytes text, struct
 
 /* ---- The table ---- */
 
+static bool is_block(const struct ph_rule *rule)
+{
+    return ph_bytes_eq(rule->value, PH_BYTES("block"));
+}
+
+/* The limits of a domain as a whole do not follow a user. */
+static bool is_strict_setting(const struct ph_rule *rule)
+{
+    const struct ph_setting_info *setting = find_setting(rule->key);
+    return setting != NULL && !setting->is_of_domain && !ph_policy_is_weakest(rule);
+}
+
+static bool has_period(const struct ph_rule *rule)
+{
+    return ph_retention_days(rule) > 0;
+}
+
+/* The route of a domain covers only its unknown users. */
+static bool has_hop(const struct ph_rule *rule)
+{
+    return !ph_bytes_starts(rule->subject, PH_BYTES("@"));
+}
+
 enum {
     SCOPE = PH_FORM_USER | PH_FORM_DOMAIN | PH_FORM_SITE | PH_FORM_LOCAL,
     MEMBERS = PH_FORM_USER | PH_FORM_GROUP | PH_FORM_LOCAL,
@@ -393,6 +416,7 @@ bool ph_rule_is_removed(const struct ph_rule_job *job, struct ph_bytes term)
 struct row {
     const char *names[PH_RULE_PARTS];
     bool is_removed;
+    enum ph_rule_author author;
 };
 
 static int compare_rows(const void *a, const void *b)
@@ -410,7 +434,7 @@ json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *
     PH_ARRAY(struct row) rows = {0};
     json_t *items = json_array();
     for (; rules != NULL; rules = rules->next) {
-        struct row row = {0};
+        struct row row = {.author = rules->author};
         for (unsigned part = 0; part < PH_RULE_PARTS; part++) {
             row.names[part] = text_of(job, ph_rule_name_of(job, ph_rule_term(rules, part)));
             row.is_removed |= ph_rule_is_removed(job, ph_rule_term(rules, part));
@@ -431,6 +455,7 @@ json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *
         if (rows.items[i].is_removed || type->kind == PH_RULE_POSTER) {
             json_object_set_new(item, "state", json_string(rows.items[i].is_removed ? "removed" : "active"));
         }
+        json_object_set_new(item, "author", json_string(ph_author_name(rows.items[i].author)));
         json_array_append_new(items, item);
     }
     ph_array_fini(&rows);

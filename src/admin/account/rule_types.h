@@ -55,6 +55,9 @@ struct ph_rule_type {
     int (*parse_value)(const struct ph_rule_job *job, struct ph_bytes text, struct ph_rule *rule);
     bool needs_sending;
     struct ph_record_access access;
+    /* Reports whether RULE restricts its owner, who would escape it as a new account or in another domain. NULL: none does. */
+    bool (*restricts)(const struct ph_rule *rule);
+    bool is_revocable; /* a customer may remove the site's rule */
 };
 
 enum {
@@ -91,7 +94,7 @@ struct ph_bytes ph_rule_name_of(const struct ph_rule_job *job, struct ph_bytes t
 /* Returns an ACCOUNT that matches nobody and is listed as NAME. */
 struct ph_bytes ph_rule_removed_term(const struct ph_rule_job *job, struct ph_bytes name);
 bool ph_rule_is_removed(const struct ph_rule_job *job, struct ph_bytes term);
-/* Returns RULES as a new sorted array of objects, with a member for each field, and "state" for a poster. */
+/* Returns RULES as a new sorted array of objects, with a member for each field, "author", and "state" for a poster. */
 json_t *ph_rule_items(const struct ph_rule_job *job, const struct ph_rule_type *type,
                       const struct ph_rule *rules);
 

@@ -46,7 +46,7 @@ json_t *ph_audit_users(const struct ph_admin *admin, const char *operation, cons
     } else if (strcmp(operation, "alias add") == 0 && ph_groups_may_have_rights(admin) &&
                !ph_bytes_eq(ph_op_bytes_of(json_object_get(arguments, "type")), PH_BYTES("forward"))) {
         json_t *addresses = json_object();
-        (void)!ph_group_reach(admin, ph_op_bytes_of(json_object_get(arguments, "address")), addresses,
+        (void)!ph_group_reach(admin, ph_op_bytes_of(json_object_get(arguments, "address")), false, addresses,
                               finding.users, &ignored);
         json_decref(addresses);
     }

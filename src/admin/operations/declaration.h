@@ -28,6 +28,7 @@ enum ph_op_flag {
     PH_OP_ON_MIRROR = 1 << 8, /* a mirror accepts it although it is a change */
     /* A caller with limited domains needs to name nothing: the operation itself leaves out the rest (ph_op_covers). */
     PH_OP_NARROWS = 1 << 9,
+    PH_OP_REPLIES = 1 << 10, /* it decides what is sent in the user's name, and is refused like the next */
     /* It removes, locks or unlocks an account, or all of a domain. Like PH_OP_ACCESS, it is refused if that user's role is wider than the caller's grant. */
     PH_OP_CONTROLS = 1 << 14,
     PH_OP_DRY_RUN_READS = 1 << 15, /* with "dry-run" it changes nothing, but can show mail */
@@ -117,6 +118,7 @@ struct ph_op_declaration {
     const char *summary;
     const char *text;    /* more for the manual; NULL: nothing */
     const char *example; /* a whole command line, without the program's name */
+    bool shows_author;   /* the items have "author": a last column on a terminal, but not in a pipe */
 };
 
 /* The declarations that have a command, in the order of the help and the manual. */

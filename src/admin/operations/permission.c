@@ -211,7 +211,7 @@ static int check_role(const struct ph_admin *admin, const struct ph_admin_reques
                       struct ph_error *err)
 {
     const struct ph_op_declaration *declaration = ph_op_declaration(request->operation);
-    if ((declaration->flags & (PH_OP_ACCESS | PH_OP_CONTROLS)) == 0) {
+    if ((declaration->flags & (PH_OP_ACCESS | PH_OP_CONTROLS | PH_OP_REPLIES)) == 0) {
         return PH_OK;
     }
     const json_t *user = ph_op_first_name(declaration, request->arguments);
@@ -372,6 +372,16 @@ int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *
     result = result == PH_OK ? check_closed(admin, &checked, err) : result;
     result = result == PH_OK ? check_own_factor(admin, &checked, err) : result;
     return result == PH_OK ? check_role(admin, &checked, err) : result;
+}
+
+enum ph_rule_author ph_op_author(const struct ph_admin_request *request)
+{
+    if (ph_grant_is_limited(request->grant)) {
+        return PH_AUTHOR_CUSTOMER;
+    }
+    const bool is_user =
+        request->actor != NULL && ph_bytes_starts(ph_bytes_str(request->actor), PH_BYTES("user:"));
+    return is_user ? PH_AUTHOR_USER : PH_AUTHOR_SITE;
 }
 
 bool ph_op_covers(const struct ph_admin_request *request, struct ph_bytes name)

@@ -8,6 +8,7 @@
 #ifndef PH_ADMIN_OPERATIONS_PERMISSION_H
 #define PH_ADMIN_OPERATIONS_PERMISSION_H
 
+#include "account/authors.h"
 #include "admin/operations/operations.h"
 #include "auth/grant.h"
 
@@ -24,6 +25,9 @@ int ph_admin_check_names(const struct ph_grant *grant, const char *operation, co
 /* Checks everything. `task submit` is checked as the operation that it submits. Returns PH_OK, PH_EDENIED or an error of the store. */
 int ph_admin_check(const struct ph_admin *admin, const struct ph_admin_request *request,
                    struct ph_error *err) PH_MUST_USE;
+
+/* Returns whom the caller acts for. */
+enum ph_rule_author ph_op_author(const struct ph_admin_request *request);
 
 /* For mail that a request names by id: returns why GRANT may neither read nor change that of ADDRESS, which it covers, or NULL. */
 const char *ph_admin_mail_refusal(const struct ph_admin *admin, const struct ph_grant *grant,

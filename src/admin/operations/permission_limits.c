@@ -2,11 +2,12 @@
 #include "admin/operations/permission_limits.h"
 
 #include "account/address.h"
+#include "account/user_name.h"
 #include "admin/account/group_reach.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/accounts/quota.h"
 #include "admin/operations/permission.h"
-#include "delivery/policy/policy.h"
+#include "admin/operations/policy/binding.h"
 
 struct check {
     const struct ph_admin *admin;
@@ -59,38 +60,10 @@ static int check_quota(struct check *check, const char *key)
 
 /* ---- Policy settings ---- */
 
-/* A setting for a user or a domain replaces the wider one, so it could end a journal that the site keeps. */
-static int check_journal(struct check *check, const char *key, bool is_removal)
-{
-    struct ph_accounts *accounts = check->admin->accounts;
-    const struct ph_grant *grant = check->request->grant;
-    const struct ph_bytes name = argument(check, key);
-    const struct ph_bytes value = argument(check, "value");
-    struct ph_bytes user = {0};
-    struct ph_bytes domain = {0};
-    const int result = ph_domain_canonical(ph_grant_domain_of(name), &check->arena, &domain, check->err);
-    if (result != PH_OK) {
-        return result;
-    }
-    if (ph_address_canonical(name, &check->arena, &user, NULL) != PH_OK) {
-        user = PH_BYTES("");
-    }
-    const struct ph_bytes present =
-        ph_policy_get(accounts, PH_SETTING_JOURNAL, user,
-                      ph_address_join(PH_BYTES("x"), domain, &check->arena), &check->arena);
-    /* Rules accept other spellings of a user, whose journal was then not looked up. */
-    const bool is_plain = user.len > 0 || ph_bytes_find(name, '@') == name.len;
-    const bool is_own = present.len == 0 || ph_bytes_eq(present, PH_BYTES("none")) ||
-                        ph_grant_covers_text(grant, ph_term_name(accounts, present, &check->arena));
-    const bool stays_inside =
-        is_removal || ph_bytes_ieq(value, PH_BYTES("none")) || ph_grant_covers_text(grant, value);
-    return is_plain && is_own && stays_inside ? PH_OK : refuse(check, "a journal outside your domains");
-}
-
 /* Any other setting belongs to the site. */
 static const struct {
     enum ph_setting setting;
-    const char *only_value; /* the strictest, which then only the site can lift; NULL: any, or none */
+    const char *only_value; /* the strictest; NULL: any */
 } own_settings[] = {
     {PH_SETTING_SPAM, NULL},
     {PH_SETTING_HOLD_NOTICE, NULL},
@@ -105,13 +78,17 @@ static bool names_setting(const struct check *check, enum ph_setting setting)
 
 static int check_setting(struct check *check, const char *key)
 {
+    const struct ph_bytes value = argument(check, "value");
+    (void)key;
     if (names_setting(check, PH_SETTING_JOURNAL)) {
-        return check_journal(check, key, strcmp(check->request->operation, "policy unset") == 0);
+        return ph_bytes_ieq(value, PH_BYTES("none")) || ph_grant_covers_text(check->request->grant, value)
+                   ? PH_OK
+                   : refuse(check, "a journal outside your domains");
     }
     for (size_t i = 0; i < sizeof own_settings / sizeof own_settings[0]; i++) {
         const char *only_value = own_settings[i].only_value;
         if (names_setting(check, own_settings[i].setting) &&
-            (only_value == NULL || ph_bytes_ieq(argument(check, "value"), ph_bytes_str(only_value)))) {
+            (only_value == NULL || ph_bytes_ieq(value, ph_bytes_str(only_value)))) {
             return PH_OK;
         }
     }
@@ -141,7 +118,7 @@ static int check_reach(struct check *check, const char *key)
     }
     json_t *addresses = json_object();
     json_t *owners = json_object();
-    int result = ph_group_reach(check->admin, argument(check, key), addresses, owners, check->err);
+    int result = ph_group_reach(check->admin, argument(check, key), true, addresses, owners, check->err);
     if (result == PH_OK && (!covers_keys(check, addresses) || !covers_keys(check, owners))) {
         result = ph_fail(check->err, PH_EDENIED,
                          "%s: this address has rights in another domain, or gets its mail: ask the "
@@ -151,6 +128,22 @@ static int check_reach(struct check *check, const char *key)
     json_decref(addresses);
     json_decref(owners);
     return result;
+}
+
+/* ---- Users whom the site restricts ---- */
+
+/* The operation itself reports a name that is not valid. */
+static int check_departure(struct check *check, const char *key)
+{
+    const struct ph_rule_job job = {check->admin, &check->arena, check->err};
+    struct ph_bytes user = {0};
+    struct ph_bytes new_name = {0};
+    if (ph_address_canonical(argument(check, "address"), job.arena, &new_name, NULL) != PH_OK) {
+        new_name = PH_BYTES("");
+    }
+    return ph_user_canonical(check->admin->accounts, argument(check, key), job.arena, &user, NULL) == PH_OK
+               ? ph_rules_check_departure(&job, user, new_name)
+               : PH_OK;
 }
 
 /* ---- The audit log ---- */
@@ -172,31 +165,28 @@ int ph_admin_check_limits(const struct ph_admin *admin, const struct ph_admin_re
         int (*run)(struct check *check, const char *key);
         const char *key; /* of the name that it is about */
     } checks[] = {
-        {"quota set", check_quota, "name"},
-        {"policy set", check_setting, "name"},
-        {"policy unset", check_setting, "name"},
-        {"alias add", check_reach, "address"},
-        {"user add", check_reach, "user"},
-        {"user rename", check_reach, "address"},
-        {"shared-mailbox create", check_reach, "address"},
+        {"quota set", check_quota, "name"},       {"policy set", check_setting, "name"},
+        {"alias add", check_reach, "address"},    {"user add", check_reach, "user"},
+        {"user rename", check_reach, "address"},  {"user rename", check_departure, "user"},
+        {"user remove", check_departure, "user"}, {"shared-mailbox create", check_reach, "address"},
         {"audit", check_actor, "actor"},
     };
     /* A slow task would keep those of other domains waiting, and a fast one would load the store. */
     if (json_object_get(request->arguments, "rate") != NULL) {
         return refuse(&(struct check){.request = request, .err = err}, "a rate");
     }
-    for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {
+    int result = PH_OK;
+    for (size_t i = 0; result == PH_OK && i < sizeof checks / sizeof checks[0]; i++) {
         const json_t *name = json_object_get(request->arguments, checks[i].key);
         const bool is_optional = checks[i].run == check_actor;
         if (strcmp(checks[i].operation, request->operation) == 0 && (name != NULL || !is_optional)) {
             struct check check = {.admin = admin, .request = request, .err = err};
             ph_arena_init(&check.arena, 0);
             /* The checks of a list would see none of its names. */
-            const int result = json_is_string(name) ? checks[i].run(&check, checks[i].key)
-                                                    : refuse(&check, "a list of names");
+            result = json_is_string(name) ? checks[i].run(&check, checks[i].key)
+                                          : refuse(&check, "a list of names");
             ph_arena_fini(&check.arena);
-            return result;
         }
     }
-    return PH_OK;
+    return result;
 }

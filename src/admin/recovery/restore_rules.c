@@ -76,9 +76,9 @@ static int follow_term(const struct restoring *s, enum ph_rule_part part, const 
 static void import(const struct restoring *s, const char *what, const char *const *terms, bool if_first)
 {
     json_t *arguments =
-        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "type", "rule", "domain", s->r->domain, "name",
+        json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:s}", "type", "rule", "domain", s->r->domain, "name",
                   s->type->command, "subject", terms[PH_RULE_SUBJECT], "key", terms[PH_RULE_KEY], "value",
-                  terms[PH_RULE_VALUE], "if_first", if_first);
+                  terms[PH_RULE_VALUE], "if_first", if_first, "author", ph_author_name(s->rule->author));
     (void)ph_restore_import(s->r, &(struct ph_restore_change){s->r->domain, what, arguments, {0}});
 }
 

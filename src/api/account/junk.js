@@ -62,7 +62,7 @@ export async function junk() {
 }
 
 function ruleCard(title, rules, change) {
-  const row = ({ pattern }) => element("li", {}, element("div", {}, pattern), named(button("Remove", () => change(async () => {
+  const row = ({ pattern, author }) => element("li", {}, element("div", {}, pattern), author !== "user" ? "Set by an administrator" : named(button("Remove", () => change(async () => {
     await request("POST", "senders/remove", { pattern });
     return `Removed ${pattern}.`;
   })), `Remove ${pattern}`));

@@ -22,9 +22,6 @@ const SETTINGS = [
 const settingOptions = () => SETTINGS.map(([key, title, ...values]) => [key, title, values[isLimited() ? 1 : 0]])
   .filter(([, , values]) => values).map(([key, title, values]) => [key, `${title} (${values})`]);
 
-// Removing a setting restores the wider one, so a limited caller may remove only those that they may set freely.
-const mayUnset = (key) => !isLimited() || ["spam", "hold-notice", "journal"].includes(key);
-
 const settings = ruleList({
   caption: "Settings",
   route: "/policy/settings",
@@ -36,7 +33,7 @@ const settings = ruleList({
     fields: [scopeField("name"), ["key", "Setting", { options: settingOptions() }], ["value", "Value"]],
     run: ({ name, key, value }) => ask("PUT", path("policy", "settings", name, key), { value }),
   }],
-  remove: ({ name, key }) => mayUnset(key) && removal("policy unset", `Remove ${key} for ${name}? The wider setting or the default applies again.`, () => path("policy", "settings", name, key)),
+  remove: ({ name, key }) => removal("policy unset", `Remove ${key} for ${name}? The wider setting or the default applies again.`, () => path("policy", "settings", name, key)),
 });
 
 const senders = ruleList({

@@ -11,6 +11,8 @@ export const scopeText = (name) => (name === "all" ? "Everyone" : name);
 export const scopeParameters = (name) => (name === "all" ? {} : { [name.includes("@") ? "user" : "domain"]: name });
 export const scopeField = (key) => [key, "Applies to", isLimited() ? { hint: "A user or a domain." } : { value: "all", hint: "A user, a domain, or all." }];
 
+const AUTHORS = { site: "Site", customer: "Customer", user: "User" };
+
 // Returns the usual `remove` of a rule. PLACE returns its route.
 export const removal = (operation, text, place) => [operation, "Remove", { text, run: () => ask("DELETE", place()) }];
 
@@ -21,6 +23,8 @@ export const ruleList = ({ caption, route, help, whenEmpty, columns, add, remove
   const [operation, label, options] = add();
   const removeButton = (rule) => {
     const [needed, text, more] = remove(rule) || [];
+    // The site's rules bind a customer, except for send-as grants.
+    if (isLimited() && rule.author === "site" && needed !== "send-as revoke") return null;
     return action(context, needed, text, { isGrave: true, ...more });
   };
   return [
@@ -30,7 +34,7 @@ export const ruleList = ({ caption, route, help, whenEmpty, columns, add, remove
       search: rules.length > 10 ? "Any part of a rule" : undefined,
       whenEmpty,
       load: local(rules, (rule) => Object.values(rule).join("\n")),
-      columns: [...columns, ["", removeButton, "control"]],
+      columns: [...columns, ...(rules.some((rule) => rule.author in AUTHORS) ? [["Made by", (rule) => AUTHORS[rule.author], "word"]] : []), ["", removeButton, "control"]],
     }),
   ];
 };

@@ -344,54 +344,6 @@ static int resolve(struct expansion *x, struct item *item)
     return result;
 }
 
-/* ---- postmaster without a domain, RFC 5321 section 4.5.1 ---- */
-
-struct postmaster {
-    struct expansion *x;
-    struct ph_bytes address;
-    bool is_there;
-};
-
-static int is_alias(const struct ph_mapping *mapping, void *ctx)
-{
-    (void)mapping;
-    *(bool *)ctx = true;
-    return PH_OK;
-}
-
-static int try_domain(struct ph_bytes domain, void *ctx)
-{
-    struct postmaster *postmaster = ctx;
-    struct expansion *x = postmaster->x;
-    if (postmaster->is_there) {
-        return PH_OK;
-    }
-    postmaster->address =
-        ph_bytes_str(ph_arena_printf(x->arena, "postmaster@%.*s", (int)domain.len, (const char *)domain.ptr));
-    struct ph_bytes user;
-    int result = ph_user_of_address(x->accounts, postmaster->address, &user, x->err);
-    if (result == PH_OK) {
-        postmaster->is_there = true;
-    } else if (result == PH_ENOTFOUND) {
-        result = ph_mapping_list(x->accounts, postmaster->address, is_alias, &postmaster->is_there, x->err);
-    }
-    return result;
-}
-
-/* The postmaster of the first domain that has one. */
-static int find_postmaster(struct expansion *x, struct ph_bytes *out_address)
-{
-    struct postmaster postmaster = {.x = x};
-    int result = ph_domain_list(x->accounts, try_domain, &postmaster, x->err);
-    if (result == PH_OK && !postmaster.is_there) {
-        result = ph_fail(x->err, PH_ENOTFOUND, "no domain has a postmaster address");
-    }
-    *out_address = postmaster.address;
-    return result;
-}
-
-/* ---- */
-
 static bool can_keep(const struct expansion *x, const struct item *item)
 {
     return item != NULL && item->user.len > 0 && !is_closed(x, item->user);
@@ -589,9 +541,7 @@ static void begin(struct expansion *x, struct ph_bytes canonical)
 static int expand_once(struct expansion *x, struct ph_bytes address, struct ph_targets *out_targets)
 {
     struct ph_bytes canonical;
-    const bool is_postmaster = ph_bytes_ieq(address, PH_BYTES("postmaster"));
-    int result = is_postmaster ? find_postmaster(x, &canonical)
-                               : ph_address_canonical_in_envelope(address, x->arena, &canonical, x->err);
+    int result = ph_address_canonical_in_envelope(address, x->arena, &canonical, x->err);
     if (result != PH_OK) {
         return result;
     }
@@ -609,7 +559,7 @@ static int expand_once(struct expansion *x, struct ph_bytes address, struct ph_t
                                        .owner = find_owner(x),
                                        .restricted = x->restricted,
                                        .is_discarded = is_empty && x->has_discard};
-    x->first->address = is_postmaster ? canonical : address; /* a next hop gets it as the client wrote it */
+    x->first->address = address; /* a next hop gets it as the client wrote it */
     fill_targets(x, out_targets);
     return PH_OK;
 }

@@ -282,18 +282,10 @@ static void members_that_do_not_exist_do_not_block_a_group(void **state)
     assert_users("all@example.org", "bob ");
 }
 
-static void postmaster_needs_no_domain(void **state)
+static void an_address_needs_a_domain(void **state)
 {
     (void)state;
-    assert_fails("postmaster", PH_ENOTFOUND);
-    add_domain("example.net");
-    add(PH_MAPPING_ALIAS, "postmaster@example.org", "alice@example.org");
-    assert_users("postmaster", "alice ");
-    assert_users("PostMaster", "alice ");
     assert_fails("abuse", PH_EINVALID);
-    /* The first domain by name that has one. */
-    add_user("postmaster@example.net");
-    assert_users("POSTMASTER", "postmaster ");
 }
 
 static void warm_expansion_costs_no_statement(void **state)
@@ -329,7 +321,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_long_chain_of_aliases_is_followed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(nested_groups_may_exceed_the_member_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(members_that_do_not_exist_do_not_block_a_group, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(postmaster_needs_no_domain, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_address_needs_a_domain, set_up, tear_down),
         cmocka_unit_test_setup_teardown(warm_expansion_costs_no_statement, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -8,6 +8,7 @@
  * would show the recipients of one message to each other.
  */
 #include "account/address.h"
+#include "delivery/expand/postmaster.h"
 #include "delivery/intake/intake.h"
 #include "delivery/policy/policy.h"
 
@@ -33,19 +34,33 @@ static int expand(struct ph_delivery *delivery, struct ph_bytes address, struct 
                    ph_arena_strdup(&delivery->lookup, out_targets->restricted));
 }
 
+static int expand_site_postmaster(struct ph_delivery *delivery, struct ph_targets *out_targets,
+                                  struct ph_error *err)
+{
+    const struct ph_deliveries_options *options = &delivery->shared->options;
+    struct ph_bytes domain = {0};
+    if (options->postmaster != NULL) {
+        return expand(delivery, ph_bytes_str(options->postmaster), out_targets, err);
+    }
+    const int result = ph_site_domain(delivery->shared, &delivery->lookup, &domain, err);
+    return result == PH_OK
+               ? expand(delivery, ph_address_join(PH_BYTES("postmaster"), domain, &delivery->lookup),
+                        out_targets, err)
+               : result;
+}
+
 /* The configured postmaster has the bare <postmaster>, and those of domains that have none. */
 static int resolve_local(struct ph_delivery *delivery, struct ph_bytes address,
                          struct ph_targets *out_targets, struct ph_error *err)
 {
     const char *postmaster = delivery->shared->options.postmaster;
-    const struct ph_bytes of_site = ph_bytes_str(postmaster != NULL ? postmaster : "postmaster");
     if (ph_bytes_ieq(address, PH_BYTES("postmaster"))) {
-        return expand(delivery, of_site, out_targets, err);
+        return expand_site_postmaster(delivery, out_targets, err);
     }
     int rc = expand(delivery, address, out_targets, err);
     if (rc == PH_EDENIED && delivery->refusal == PH_REFUSAL_NONE &&
         ph_deliveries_is_host_postmaster(delivery->shared, address)) {
-        return expand(delivery, of_site, out_targets, err);
+        return expand_site_postmaster(delivery, out_targets, err);
     }
     if (rc == PH_ENOTFOUND && postmaster != NULL && ph_bytes_istarts(address, PH_BYTES("postmaster@"))) {
         rc = expand(delivery, ph_bytes_str(postmaster), out_targets, err);

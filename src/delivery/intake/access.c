@@ -6,6 +6,8 @@
  * domain, a domain beats a network, and the longer one wins. An allow entry for an address or a domain counts only if that
  * identity was verified, so a forged sender gains nothing from it.
  *
+ * A block also applies if it decides among the site's own rules, so no entry of a customer or a user lifts it.
+ *
  * An entry that users make themselves (PH_SENDER_NOT_SPAM) is an exception to their own blocks, and keeps mail out of their Junk.
  * Everything else is decided as if it did not exist: the blocks of the domain and the site, sender checks, and spam forwarding.
  */
@@ -129,7 +131,7 @@ static void match_authors(struct ph_delivery *delivery, struct ph_bytes header)
 
 /* Returns the most specific rule of SCOPE that counts. With ONLY_ALLOW, only full allow entries count. */
 static struct decision best_of(const struct ph_delivery *delivery, struct ph_bytes scope, bool is_early,
-                               bool only_allow)
+                               bool only_allow, enum ph_rule_author last_author)
 {
     struct decision best = {0};
     struct ph_arena arena;
@@ -138,8 +140,9 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
                                 [AUTHOR] = delivery->verdict.is_author_verified};
     ph_arena_init(&arena, 0);
     for (const struct ph_access_match *match = delivery->matches; match != NULL; match = match->next) {
-        const struct ph_bytes value =
-            ph_rule_get(delivery->shared->options.accounts, PH_RULE_SENDER, match->subject, scope, &arena);
+        const struct ph_rule rule =
+            ph_rule_find(delivery->shared->options.accounts, PH_RULE_SENDER, match->subject, scope, &arena);
+        const struct ph_bytes value = rule.author <= last_author ? rule.value : PH_BYTES("");
         const struct decision one = {match, scope, ph_bytes_eq(value, PH_BYTES("block")),
                                      ph_bytes_eq(value, PH_BYTES(PH_SENDER_NOT_SPAM))};
         if (value.len > 0 && (one.blocks || is_verified[match->identity]) &&
@@ -153,9 +156,9 @@ static struct decision best_of(const struct ph_delivery *delivery, struct ph_byt
     return best;
 }
 
-/* Returns the rule that decides for USER or ADDRESS. IS_EARLY: the sender may yet be verified. */
-static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,
-                              bool is_early)
+/* The rules of the authors after LAST_AUTHOR are left out. */
+static struct decision decide_among(struct ph_delivery *delivery, struct ph_bytes user,
+                                    struct ph_bytes address, bool is_early, enum ph_rule_author last_author)
 {
     struct decision best = {0};
     struct decision limited = {0};
@@ -170,13 +173,24 @@ static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user
     const struct ph_bytes terms[] = {scope.terms[PH_SCOPE_USER], ph_term_domain(address),
                                      scope.terms[PH_SCOPE_DOMAIN], scope.terms[PH_SCOPE_SITE]};
     for (size_t level = 0; level < sizeof terms / sizeof terms[0] && best.match == NULL; level++) {
-        best = best_of(delivery, terms[level], is_early, false);
+        best = best_of(delivery, terms[level], is_early, false, last_author);
         if (best.is_limited) {
             limited = best;
-            best = best_of(delivery, terms[level], is_early, true);
+            best = best_of(delivery, terms[level], is_early, true, last_author);
         }
     }
     return best.match != NULL ? best : limited;
+}
+
+/* Returns the rule that decides for USER or ADDRESS. IS_EARLY: the sender may yet be verified. */
+static struct decision decide(struct ph_delivery *delivery, struct ph_bytes user, struct ph_bytes address,
+                              bool is_early)
+{
+    const struct decision best = decide_among(delivery, user, address, is_early, PH_AUTHOR_USER);
+    const struct decision of_site = best.match == NULL || best.blocks
+                                        ? best
+                                        : decide_among(delivery, user, address, is_early, PH_AUTHOR_SITE);
+    return of_site.blocks ? of_site : best;
 }
 
 /* Returns the description of the rule that blocks the message for USER or ADDRESS, in the lookup arena, or NULL. */

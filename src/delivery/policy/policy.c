@@ -6,15 +6,15 @@
 #include "account/user_name.h"
 
 const struct ph_setting_info ph_settings[PH_SETTING_COUNT] = {
-    [PH_SETTING_SPAM] = {"spam", "file tag"},
-    [PH_SETTING_SPAM_FORWARDING] = {"spam-forwarding", "keep always never"},
-    [PH_SETTING_OUTSIDE_FORWARDING] = {"outside-forwarding", "allow deny"},
-    [PH_SETTING_LIMIT_PER_HOUR] = {"limit-per-hour", PH_SETTING_NUMBER},
-    [PH_SETTING_LIMIT_PER_DAY] = {"limit-per-day", PH_SETTING_NUMBER},
-    [PH_SETTING_TOTAL_PER_HOUR] = {"total-per-hour", PH_SETTING_NUMBER, .is_of_domain = true},
-    [PH_SETTING_TOTAL_PER_DAY] = {"total-per-day", PH_SETTING_NUMBER, .is_of_domain = true},
-    [PH_SETTING_JOURNAL] = {"journal", PH_SETTING_ADDRESS},
-    [PH_SETTING_HOLD_NOTICE] = {"hold-notice", "on off"},
+    [PH_SETTING_SPAM] = {"spam", "file tag", .weakest = "tag"},
+    [PH_SETTING_SPAM_FORWARDING] = {"spam-forwarding", "keep always never", .weakest = "always"},
+    [PH_SETTING_OUTSIDE_FORWARDING] = {"outside-forwarding", "allow deny", .weakest = "allow"},
+    [PH_SETTING_LIMIT_PER_HOUR] = {"limit-per-hour", PH_SETTING_NUMBER, .weakest = "0"},
+    [PH_SETTING_LIMIT_PER_DAY] = {"limit-per-day", PH_SETTING_NUMBER, .weakest = "0"},
+    [PH_SETTING_TOTAL_PER_HOUR] = {"total-per-hour", PH_SETTING_NUMBER, .is_of_domain = true, .weakest = "0"},
+    [PH_SETTING_TOTAL_PER_DAY] = {"total-per-day", PH_SETTING_NUMBER, .is_of_domain = true, .weakest = "0"},
+    [PH_SETTING_JOURNAL] = {"journal", PH_SETTING_ADDRESS, .weakest = "none"},
+    [PH_SETTING_HOLD_NOTICE] = {"hold-notice", "on off", .weakest = "off"},
 };
 
 struct ph_scope ph_scope_of(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
@@ -40,6 +40,45 @@ static struct ph_bytes most_specific(struct ph_accounts *accounts, enum ph_accou
     return value;
 }
 
+/* Returns the site's most specific setting. *OUT_FIRST is the most specific one of any author. */
+static struct ph_rule find_settings(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                    struct ph_bytes key, struct ph_arena *arena, struct ph_rule *out_first)
+{
+    *out_first = (struct ph_rule){0};
+    for (unsigned level = 0; level < PH_SCOPE_LEVELS; level++) {
+        const struct ph_rule rule = ph_rule_find(accounts, PH_RULE_SETTING, scope->terms[level], key, arena);
+        *out_first = out_first->value.len == 0 ? rule : *out_first;
+        if (rule.value.len > 0 && rule.author == PH_AUTHOR_SITE) {
+            return rule;
+        }
+    }
+    return (struct ph_rule){0};
+}
+
+bool ph_policy_is_weakest(const struct ph_rule *setting)
+{
+    for (size_t i = 0; i < PH_SETTING_COUNT; i++) {
+        if (ph_bytes_eq(setting->key, ph_bytes_str(ph_settings[i].name))) {
+            return ph_settings[i].weakest != NULL &&
+                   ph_bytes_eq(setting->value, ph_bytes_str(ph_settings[i].weakest));
+        }
+    }
+    return false;
+}
+
+static bool restricts(const struct ph_rule *setting)
+{
+    return setting->value.len > 0 && !ph_policy_is_weakest(setting);
+}
+
+const struct ph_rule *ph_policy_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                              const struct ph_rule *setting, struct ph_arena *arena)
+{
+    struct ph_rule first;
+    const struct ph_rule of_site = find_settings(accounts, scope, setting->key, arena, &first);
+    return restricts(&of_site) && !restricts(setting) ? ph_arena_copy(arena, &of_site, sizeof of_site) : NULL;
+}
+
 struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting setting, struct ph_bytes user,
                               struct ph_bytes address, struct ph_arena *arena)
 {
@@ -47,7 +86,12 @@ struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting sett
         return PH_BYTES("");
     }
     const struct ph_scope scope = ph_scope_of(accounts, user, address, arena);
-    return most_specific(accounts, PH_RULE_SETTING, &scope, ph_bytes_str(ph_settings[setting].name), arena);
+    struct ph_rule first;
+    const struct ph_rule of_site =
+        find_settings(accounts, &scope, ph_bytes_str(ph_settings[setting].name), arena, &first);
+    const bool yields = first.author != PH_AUTHOR_SITE && restricts(&of_site) &&
+                        (setting == PH_SETTING_JOURNAL || !restricts(&first));
+    return yields ? of_site.value : first.value;
 }
 
 bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,

@@ -29,8 +29,9 @@ enum ph_scope_level { PH_SCOPE_USER, PH_SCOPE_DOMAIN, PH_SCOPE_SITE, PH_SCOPE_LE
 
 struct ph_setting_info {
     const char *name;
-    const char *values; /* one of the two above, or the allowed words */
-    bool is_of_domain;  /* it can be set only for a domain */
+    const char *values;  /* one of the two above, or the allowed words */
+    bool is_of_domain;   /* it can be set only for a domain */
+    const char *weakest; /* the value that restricts nothing */
 };
 extern const struct ph_setting_info ph_settings[PH_SETTING_COUNT];
 
@@ -43,9 +44,16 @@ struct ph_scope {
 struct ph_scope ph_scope_of(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,
                             struct ph_arena *arena);
 
-/* Returns the most specific value of SETTING in that scope, or nothing if it is not set. */
+/* Returns the most specific value of SETTING in that scope, or nothing if it is not set. A customer's value yields to a
+ * wider one of the site that it would weaken, and a customer's journal to any journal of the site. */
 struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting setting, struct ph_bytes user,
                               struct ph_bytes address, struct ph_arena *arena);
+
+/* Reports whether SETTING, a PH_RULE_SETTING, restricts nothing. */
+bool ph_policy_is_weakest(const struct ph_rule *setting);
+/* Returns the site's setting in SCOPE that SETTING would weaken, or NULL. */
+const struct ph_rule *ph_policy_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                              const struct ph_rule *setting, struct ph_arena *arena);
 
 /* Reports whether USER's forwards and scripts may send mail to the outside ADDRESS. IS_ALLOWED applies if nothing is set. */
 bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 #include "delivery/policy/retention.h"
 
-#include "delivery/policy/policy.h"
 #include "mailbox/separator.h"
 #include "mailbox/tree/uses.h"
 
@@ -65,21 +64,46 @@ static const struct ph_rule *rules_of(struct ph_accounts *accounts, struct ph_by
     return scope.len == 0 ? NULL : ph_rules_of(accounts, PH_RULE_RETENTION, scope, arena);
 }
 
+/* The rules of the authors after LAST_AUTHOR are left out. */
+static const struct ph_rule *find(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                  const struct ph_mailbox_level *mailbox, const struct ph_rule *change,
+                                  enum ph_rule_author last_author, struct ph_arena *arena)
+{
+    const struct ph_rule *best = NULL;
+    for (unsigned level = 0; best == NULL && level < PH_SCOPE_LEVELS; level++) {
+        const bool has_change = change != NULL && ph_bytes_eq(change->subject, scope->terms[level]);
+        if (has_change && change->value.len > 0 && change->author <= last_author) {
+            best = better(NULL, change, mailbox);
+        }
+        for (const struct ph_rule *rule = rules_of(accounts, scope->terms[level], arena); rule != NULL;
+             rule = rule->next) {
+            const bool is_replaced = has_change && ph_bytes_eq(rule->key, change->key);
+            best = is_replaced || rule->author > last_author ? best : better(best, rule, mailbox);
+        }
+    }
+    return best;
+}
+
 const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_bytes user,
                                         const struct ph_mailbox_level *mailbox, const struct ph_rule *change,
                                         struct ph_arena *arena)
 {
     const struct ph_scope scope = ph_scope_of(accounts, user, user, arena);
-    const struct ph_rule *best = NULL;
-    for (unsigned level = 0; best == NULL && level < PH_SCOPE_LEVELS; level++) {
-        const bool has_change = change != NULL && ph_bytes_eq(change->subject, scope.terms[level]);
-        best = has_change && change->value.len > 0 ? better(NULL, change, mailbox) : NULL;
-        for (const struct ph_rule *rule = rules_of(accounts, scope.terms[level], arena); rule != NULL;
-             rule = rule->next) {
-            best = has_change && ph_bytes_eq(rule->key, change->key) ? best : better(best, rule, mailbox);
-        }
-    }
-    return best;
+    const struct ph_rule *best = find(accounts, &scope, mailbox, change, PH_AUTHOR_USER, arena);
+    const struct ph_rule *of_site = best == NULL || best->author == PH_AUTHOR_SITE
+                                        ? NULL
+                                        : find(accounts, &scope, mailbox, change, PH_AUTHOR_SITE, arena);
+    return keeps_longer(best, of_site) ? of_site : best;
+}
+
+const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                                 const struct ph_rule *rule, struct ph_arena *arena)
+{
+    const struct ph_bytes target = target_of(rule);
+    const struct ph_mailbox_level mailbox = {
+        target, ph_bytes_starts(target, PH_BYTES("\\")) ? ph_use_find(ph_bytes_from(target, 1)) : 0};
+    const struct ph_rule *of_site = find(accounts, scope, &mailbox, NULL, PH_AUTHOR_SITE, arena);
+    return keeps_longer(rule, of_site) ? of_site : NULL;
 }
 
 bool ph_retention_covers(struct ph_accounts *accounts, struct ph_bytes user, struct ph_arena *arena)
@@ -92,7 +116,7 @@ bool ph_retention_covers(struct ph_accounts *accounts, struct ph_bytes user, str
             if (ph_retention_days(rule) > 0) {
                 return true;
             }
-            is_last_scope |= is_for_all(rule);
+            is_last_scope |= is_for_all(rule) && rule->author == PH_AUTHOR_SITE;
         }
         if (is_last_scope) {
             return false;

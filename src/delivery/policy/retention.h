@@ -3,7 +3,8 @@
  * Which retention rule (delivery/policy/rules.h) applies to a mailbox.
  *
  * The user's rules are tried first, then the domain's, then the site's. The first scope with a matching rule decides. Within a scope,
- * the mailbox comes before its parents, a name before a special use, and the rule for all mailboxes last.
+ * the mailbox comes before its parents, a name before a special use, and the rule for all mailboxes last. A customer's rule applies only
+ * if the site's rules alone would not delete the mail sooner.
  *
  * Names are canonical. Results are in ARENA or borrowed from the arguments. Threads: any. Nothing here blocks.
  */
@@ -12,7 +13,7 @@
 
 #include <stdatomic.h>
 
-#include "delivery/policy/rules.h"
+#include "delivery/policy/policy.h"
 
 #define PH_RETENTION_PREFIX "m:" /* of a key; a stored name, a special use such as "\Trash", or "*" follows */
 #define PH_RETENTION_ALL "*"
@@ -32,6 +33,9 @@ struct ph_mailbox_level {
 const struct ph_rule *ph_retention_find(struct ph_accounts *accounts, struct ph_bytes user,
                                         const struct ph_mailbox_level *mailbox, const struct ph_rule *change,
                                         struct ph_arena *arena);
+/* Returns the site's rule in SCOPE that deletes mail sooner than RULE would in the mailbox that RULE names, or NULL. */
+const struct ph_rule *ph_retention_find_weakened(struct ph_accounts *accounts, const struct ph_scope *scope,
+                                                 const struct ph_rule *rule, struct ph_arena *arena);
 /* Returns the period of RULE, or 0 if it is NULL or deletes nothing. */
 unsigned ph_retention_days(const struct ph_rule *rule);
 /* Reports whether any rule of USER, their domain or the site deletes mail. */

@@ -19,6 +19,28 @@ bool ph_rules_exist(struct ph_accounts *accounts, enum ph_account_state kind)
     return ph_account_state_is_used(ph_accounts_states(accounts), kind);
 }
 
+/* What users can store on their own page counts as theirs, so that they keep the entries of an earlier release. */
+static struct ph_authored authored_of(enum ph_account_state kind, const struct ph_rule *rule)
+{
+    const struct ph_record_kind *record = ph_record_kind((int)kind);
+    const bool is_of_user = kind == PH_RULE_SENDER && ph_bytes_starts(rule->key, PH_BYTES("u:")) &&
+                            ph_bytes_find(rule->subject, '@') < rule->subject.len &&
+                            !ph_bytes_eq(rule->value, PH_BYTES("allow"));
+    return (struct ph_authored){ph_rule_owner(kind, rule), record->name,
+                                record->owner == PH_OWNER_RULE_KEY ? rule->subject : rule->key, rule->value,
+                                is_of_user ? PH_AUTHOR_USER : PH_AUTHOR_SITE};
+}
+
+static struct ph_rule *with_authors(struct ph_accounts *accounts, enum ph_account_state kind,
+                                    struct ph_rule *first, struct ph_arena *arena)
+{
+    for (struct ph_rule *rule = first; rule != NULL; rule = rule->next) {
+        const struct ph_authored authored = authored_of(kind, rule);
+        rule->author = ph_author_get(accounts, &authored, arena);
+    }
+    return first;
+}
+
 struct listing {
     struct ph_arena *arena;
     struct ph_rule *first;
@@ -40,7 +62,7 @@ struct ph_rule *ph_rules_of(struct ph_accounts *accounts, enum ph_account_state 
 {
     struct listing listing = {.arena = arena};
     ph_account_state_each(ph_accounts_states(accounts), kind, subject, add_rule, &listing);
-    return listing.first;
+    return with_authors(accounts, kind, listing.first, arena);
 }
 
 struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_state kind,
@@ -48,7 +70,7 @@ struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_
 {
     struct listing listing = {.arena = arena};
     ph_account_state_each_with_key(ph_accounts_states(accounts), kind, key, add_rule, &listing);
-    return listing.first;
+    return with_authors(accounts, kind, listing.first, arena);
 }
 
 struct ph_bytes ph_rule_get(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
@@ -62,13 +84,31 @@ struct ph_bytes ph_rule_get(struct ph_accounts *accounts, enum ph_account_state 
     return value;
 }
 
+struct ph_rule ph_rule_find(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
+                            struct ph_bytes key, struct ph_arena *arena)
+{
+    struct ph_rule rule = {subject, key, ph_rule_get(accounts, kind, subject, key, arena)};
+    return rule.value.len == 0 ? rule : *with_authors(accounts, kind, &rule, arena);
+}
+
+/* The author's record is written before the rule and removed after it, so no interruption makes a customer's rule the site's. */
 int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                 struct ph_error *err)
 {
     struct ph_arena arena;
     ph_arena_init(&arena, 0);
-    const int result = ph_account_state_set(ph_accounts_states(accounts), kind,
-                                            join(rule->subject, '\t', rule->key, &arena), rule->value, err);
+    const struct ph_authored authored = authored_of(kind, rule);
+    const struct ph_rule old = ph_rule_find(accounts, kind, rule->subject, rule->key, &arena);
+    const struct ph_bytes own_value = old.author == rule->author ? old.value : PH_BYTES("");
+    const bool is_recorded = ph_author_is_recorded(&authored, rule->author);
+    int result = is_recorded ? ph_author_set(accounts, &authored, rule->author, own_value, err) : PH_OK;
+    if (result == PH_OK) {
+        result = ph_account_state_set(ph_accounts_states(accounts), kind,
+                                      join(rule->subject, '\t', rule->key, &arena), rule->value, err);
+    }
+    if (result == PH_OK && !is_recorded) {
+        result = ph_author_set(accounts, &authored, rule->author, own_value, err);
+    }
     ph_arena_fini(&arena);
     return result;
 }

@@ -24,7 +24,7 @@
 #ifndef PH_DELIVERY_POLICY_RULES_H
 #define PH_DELIVERY_POLICY_RULES_H
 
-#include "account/account_state.h"
+#include "account/authors.h"
 #include "net/address.h"
 
 #define PH_RULE_SITE "*"
@@ -37,6 +37,7 @@ struct ph_rule {
     struct ph_bytes key;
     struct ph_bytes value;
     struct ph_rule *next;
+    enum ph_rule_author author;
 };
 
 bool ph_rules_exist(struct ph_accounts *accounts, enum ph_account_state kind);
@@ -48,7 +49,10 @@ struct ph_rule *ph_rules_with_key(struct ph_accounts *accounts, enum ph_account_
 /* Returns the value, which is empty if there is no such rule. */
 struct ph_bytes ph_rule_get(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
                             struct ph_bytes key, struct ph_arena *arena);
-/* Stores RULE. An empty value removes it. */
+/* The same, but returns the whole rule. */
+struct ph_rule ph_rule_find(struct ph_accounts *accounts, enum ph_account_state kind, struct ph_bytes subject,
+                            struct ph_bytes key, struct ph_arena *arena);
+/* Stores RULE with its author. An empty value removes it. */
 int ph_rule_set(struct ph_accounts *accounts, enum ph_account_state kind, const struct ph_rule *rule,
                 struct ph_error *err) PH_MUST_USE;
 /* Returns the ACCOUNT, ADDRESS, DOMAIN or PH_RULE_SITE that owns RULE, as account/records.def says. */

@@ -87,6 +87,10 @@ static int set_second_factor(struct ph_operation *op, enum ph_second_factor fact
 {
     struct ph_bytes user = {0};
     int result = take_user(op, &user);
+    if (result == PH_OK) {
+        result = ph_op_claim_settings(op, user, PH_ACCOUNT_SECOND_FACTOR,
+                                      json_string(ph_second_factor_name(factor)));
+    }
     result = result == PH_OK ? ph_second_factor_set(op->admin->accounts, user, factor, op->err) : result;
     return result == PH_OK ? ph_second_factor_end_sessions(op->admin->auth, user, op->err) : result;
 }

@@ -11,8 +11,10 @@
 #include "account/identity.h"
 #include "account/subject.h"
 #include "account/unclaimed.h"
+#include "admin/account/account_authors.h"
 #include "admin/account/user_adding.h"
 #include "admin/operations/mail/expire.h"
+#include "admin/operations/permission.h"
 #include "admin/operations/queue/queue-private.h"
 #include "auth/access.h"
 #include "auth/credential/valid_after.h"
@@ -24,6 +26,12 @@ struct ph_account_job ph_op_account_job(struct ph_operation *op, struct ph_bytes
 {
     return (struct ph_account_job){op->admin,  op->request->by, user,
                                    &op->arena, op->err,         ph_op_flag(op, "dry-run")};
+}
+
+int ph_op_claim_settings(struct ph_operation *op, struct ph_bytes user, int kind, json_t *wanted)
+{
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    return ph_account_claim_settings(&job, kind, wanted, ph_op_author(op->request));
 }
 
 int ph_op_adding(struct ph_operation *op, struct ph_bytes user, bool allows_unclaimed,
@@ -190,9 +198,18 @@ static int set_limits(struct ph_operation *op, struct ph_bytes user)
                            i == 0 ? "protocols" : "networks");
         }
     }
+    /* The list that is not given is written again, so it must be the current one. */
+    int result = ph_account_learn_changes(op->admin, op->err);
     struct ph_login_limits limits = ph_access_limits(op->admin->accounts, user, &op->arena);
-    int result = ph_op_text_or(op, "protocols", limits.protocols, &limits.protocols);
+    result = result == PH_OK ? ph_op_text_or(op, "protocols", limits.protocols, &limits.protocols) : result;
     result = result == PH_OK ? ph_op_text_or(op, "networks", limits.networks, &limits.networks) : result;
+    result = result == PH_OK ? ph_access_parse_limits(&limits, &op->arena, op->err) : result;
+    if (result == PH_OK) {
+        result = ph_op_claim_settings(
+            op, user, PH_ACCOUNT_LIMITS,
+            json_pack("{s:o*, s:o*}", "protocols", given[0] == NULL ? NULL : ph_op_string(limits.protocols),
+                      "networks", given[1] == NULL ? NULL : ph_op_string(limits.networks)));
+    }
     return result == PH_OK ? ph_access_set_limits(op->admin->accounts, user, &limits, op->err) : result;
 }
 
@@ -228,40 +245,10 @@ int ph_op_user_set(struct ph_operation *op)
 
 /* ---- Suspension ---- */
 
-/* The value of PH_ACCOUNT_SUSPENDED if a caller with limited domains set it. Any other value is the site's. */
-#define DELEGATED "delegated"
-
-static bool is_suspended_by_site(struct ph_operation *op, struct ph_bytes user)
-{
-    struct ph_bytes value = {0};
-    return ph_account_state_get(ph_accounts_states(op->admin->accounts), PH_ACCOUNT_SUSPENDED, user,
-                                &op->arena, &value) &&
-           !ph_bytes_eq(value, PH_BYTES(DELEGATED));
-}
-
 int ph_op_suspend(struct ph_operation *op, struct ph_bytes user)
 {
-    struct ph_accounts *accounts = op->admin->accounts;
-    const bool is_limited = ph_grant_is_limited(op->request->grant);
-    int result = is_limited ? ph_account_learn_changes(op->admin, op->err) : PH_OK;
-    const bool is_delegated = is_limited && !is_suspended_by_site(op, user);
-    result = result == PH_OK ? ph_user_set_suspended(accounts, user, true, op->err) : result;
-    return result == PH_OK && is_delegated
-               ? ph_account_state_set(ph_accounts_states(accounts), PH_ACCOUNT_SUSPENDED, user,
-                                      PH_BYTES(DELEGATED), op->err)
-               : result;
-}
-
-static int check_may_resume(struct ph_operation *op, struct ph_bytes user)
-{
-    if (!ph_grant_is_limited(op->request->grant)) {
-        return PH_OK;
-    }
-    const int result = ph_account_learn_changes(op->admin, op->err);
-    return result == PH_OK && is_suspended_by_site(op, user)
-               ? ph_fail(op->err, PH_EDENIED,
-                         "the site suspended this user, so resuming needs rights for all domains")
-               : result;
+    const struct ph_account_job job = ph_op_account_job(op, user);
+    return ph_account_suspend(&job, ph_op_author(op->request));
 }
 
 int ph_op_hold_mail(struct ph_operation *op, struct ph_bytes user, const char *state)
@@ -295,7 +282,11 @@ int ph_op_user_resume(struct ph_operation *op)
     struct ph_account_states *states = ph_accounts_states(op->admin->accounts);
     struct ph_bytes user = {0};
     int result = ph_op_settled_user(op, &user);
-    result = result == PH_OK ? check_may_resume(op, user) : result;
+    result = result == PH_OK ? ph_op_claim_settings(op, user, PH_ACCOUNT_SUSPENDED, json_false()) : result;
+    /* A write would also end a suspension by the site that has not reached this datacenter yet. */
+    if (ph_op_author(op->request) != PH_AUTHOR_SITE && !ph_user_is_suspended(op->admin->accounts, user)) {
+        return result;
+    }
     if (result == PH_OK && ph_account_state_get(states, PH_ACCOUNT_CLOSED, user, NULL, NULL)) {
         result = ph_account_state_set(states, PH_ACCOUNT_CLOSED, user, PH_BYTES(""), op->err);
         ph_op_warn(op,

@@ -36,6 +36,8 @@ void ph_op_warn_of_earlier_holders(struct ph_operation *op, struct ph_bytes user
 /* Completes `user passwd`: revokes USER's tokens and app passwords if "revoke-tokens" is given, or lists those that remain. */
 int ph_op_after_new_password(struct ph_operation *op, struct ph_bytes user) PH_MUST_USE;
 
+/* Calls ph_account_claim_settings for the caller. */
+int ph_op_claim_settings(struct ph_operation *op, struct ph_bytes user, int kind, json_t *wanted) PH_MUST_USE;
 /* Suspends USER. A caller with limited domains can later resume them only if the site has not suspended them too. */
 int ph_op_suspend(struct ph_operation *op, struct ph_bytes user) PH_MUST_USE;
 

@@ -3,6 +3,8 @@
 #include "admin/operations/accounts/quota.h"
 
 #include "account/address.h"
+#include "admin/account/account_authors.h"
+#include "admin/operations/accounts/lifecycle.h"
 #include "admin/operations/narrowing.h"
 #include "admin/operations/permission.h"
 #include "base/quantity.h"
@@ -44,49 +46,61 @@ bool ph_op_quota_parse(struct ph_bytes text, enum ph_quota_type type, uint64_t *
     return ph_bytes_eq(text, PH_BYTES("none")) || parse_amount(text, type == PH_QUOTA_OCTETS, out_max);
 }
 
-static int set_one(struct ph_operation *op, const struct ph_op_whose *whose, enum ph_quota_type type,
-                   const char *key, bool *is_said)
+/* As in `user show`. */
+static const char *const limit_names[] = {[PH_QUOTA_MESSAGES] = "messages", [PH_QUOTA_OCTETS] = "bytes"};
+
+static json_t *limit(uint64_t max)
 {
-    struct ph_bytes text;
-    uint64_t max = PH_QUOTA_UNLIMITED;
-    int result = ph_op_text_or(op, key, PH_BYTES(""), &text);
+    return max == PH_QUOTA_UNLIMITED ? json_string("none") : json_integer((json_int_t)max);
+}
+
+/* Adds the limit of TYPE to WANTED if it is given. The default is a null. */
+static int read_limit(struct ph_operation *op, enum ph_quota_type type, json_t *wanted, uint64_t *out_max)
+{
+    struct ph_bytes text = {0};
+    const int result =
+        ph_op_text_or(op, type == PH_QUOTA_OCTETS ? "octets" : "messages", PH_BYTES(""), &text);
+    const bool is_default = ph_bytes_eq(text, PH_BYTES("default"));
     if (result != PH_OK || text.len == 0) {
         return result;
     }
-    *is_said = true;
-    if (ph_bytes_eq(text, PH_BYTES("default"))) {
-        return ph_quota_set(op->admin->mailboxes, &administrator, whose->scope, whose->name, type, NULL,
-                            op->err);
-    }
-    if (!ph_op_quota_parse(text, type, &max)) {
+    if (!is_default && !ph_op_quota_parse(text, type, out_max)) {
         return ph_fail(op->err, PH_EINVALID, "--%s: expected a number%s, none or default, found \"%.*s\"",
-                       type == PH_QUOTA_OCTETS ? "bytes" : key,
-                       type == PH_QUOTA_OCTETS ? " such as 500M or 10G" : "",
+                       limit_names[type], type == PH_QUOTA_OCTETS ? " such as 500M or 10G" : "",
                        (int)(text.len > 60 ? 60 : text.len), (const char *)text.ptr);
     }
-    return ph_quota_set(op->admin->mailboxes, &administrator, whose->scope, whose->name, type, &max, op->err);
+    json_object_set_new(wanted, limit_names[type], is_default ? json_null() : limit(*out_max));
+    return PH_OK;
 }
 
 int ph_op_quota_set(struct ph_operation *op)
 {
-    struct ph_bytes name;
-    struct ph_op_whose whose;
-    bool is_said = false;
+    struct ph_bytes name = {0};
+    struct ph_op_whose whose = {0};
+    uint64_t max[PH_QUOTA_TYPE_COUNT] = {0};
+    json_t *wanted = json_object();
     int result = ph_op_text(op, "name", &name);
-    if (result == PH_OK) {
-        result = ph_op_find_whose(op, name, &whose);
+    result = result == PH_OK ? ph_op_find_whose(op, name, &whose) : result;
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        result = read_limit(op, type, wanted, &max[type]);
     }
-    if (result == PH_OK) {
-        result = set_one(op, &whose, PH_QUOTA_MESSAGES, "messages", &is_said);
+    if (result == PH_OK && json_object_size(wanted) == 0) {
+        result = ph_fail(op->err, PH_EINVALID, "expected --messages or --bytes");
     }
-    if (result == PH_OK) {
-        result = set_one(op, &whose, PH_QUOTA_OCTETS, "octets", &is_said);
+    if (result == PH_OK && whose.scope == PH_QUOTA_USER) {
+        result = ph_op_claim_settings(op, whose.name, PH_RECORD_QUOTA, json_incref(wanted));
     }
-    if (result == PH_OK && is_said && whose.scope == PH_QUOTA_USER) {
+    for (unsigned type = 0; result == PH_OK && type < PH_QUOTA_TYPE_COUNT; type++) {
+        const json_t *given = json_object_get(wanted, limit_names[type]);
+        result = given == NULL ? PH_OK
+                               : ph_quota_set(op->admin->mailboxes, &administrator, whose.scope, whose.name,
+                                              type, json_is_null(given) ? NULL : &max[type], op->err);
+    }
+    if (result == PH_OK && whose.scope == PH_QUOTA_USER) {
         ph_counts_prepare(op->admin->mailboxes, whose.name); /* so that the next RCPT need not count */
     }
-    return result != PH_OK || is_said ? result
-                                      : ph_fail(op->err, PH_EINVALID, "expected --messages or --bytes");
+    json_decref(wanted);
+    return result;
 }
 
 int ph_op_quota_remove(struct ph_operation *op, enum ph_quota_scope scope, struct ph_bytes name)
@@ -99,11 +113,6 @@ int ph_op_quota_remove(struct ph_operation *op, enum ph_quota_scope scope, struc
 }
 
 /* ---- quota list ---- */
-
-static json_t *limit(uint64_t max)
-{
-    return max == PH_QUOTA_UNLIMITED ? json_string("none") : json_integer((json_int_t)max);
-}
 
 /* What is set for one name, until the next comes. */
 struct listing {
@@ -118,6 +127,19 @@ static int put_item(struct listing *listing)
     return item == NULL ? PH_OK : ph_op_item(listing->op, item);
 }
 
+static bool is_of_site(struct ph_operation *op, const struct ph_quota_limit_row *row)
+{
+    if (row->scope != PH_QUOTA_USER ||
+        !ph_account_state_is_used(ph_accounts_states(op->admin->accounts), PH_RULE_AUTHOR)) {
+        return true;
+    }
+    const struct ph_account_job job = ph_op_account_job(op, row->name);
+    const char *value =
+        row->max == PH_QUOTA_UNLIMITED ? "none" : ph_arena_printf(&op->arena, "%lld", (long long)row->max);
+    return ph_account_author(&job, ph_arena_printf(&op->arena, "quota_%s", limit_names[row->type]), value) ==
+           PH_AUTHOR_SITE;
+}
+
 static int each_limit(const struct ph_quota_limit_row *row, void *ctx)
 {
     struct listing *listing = ctx;
@@ -130,8 +152,11 @@ static int each_limit(const struct ph_quota_limit_row *row, void *ctx)
         result = put_item(listing);
     }
     if (listing->item == NULL) {
-        listing->item =
-            json_pack("{s:O, s:s, s:s}", "name", name, "messages", "default", "octets", "default");
+        listing->item = json_pack("{s:O, s:s, s:s, s:s}", "name", name, "messages", "default", "octets",
+                                  "default", "author", ph_author_name(PH_AUTHOR_CUSTOMER));
+    }
+    if (is_of_site(listing->op, row)) {
+        json_object_set_new(listing->item, "author", json_string(ph_author_name(PH_AUTHOR_SITE)));
     }
     json_decref(name);
     json_object_set_new(listing->item, row->type == PH_QUOTA_MESSAGES ? "messages" : "octets",

@@ -3,6 +3,8 @@
 #include "account/domain_settings.h"
 #include "account/mapping/groups.h"
 #include "admin/operations/accounts/lifecycle.h"
+#include "admin/operations/permission.h"
+#include "admin/operations/policy/binding.h"
 #include "auth/password/foreign_hash.h"
 #include "auth/password/user_import.h"
 #include "base/array.h"
@@ -143,8 +145,12 @@ int ph_op_shared_mailbox_create(struct ph_operation *op)
     result = result == PH_OK ? provide_account(op, address) : result;
     result = result == PH_OK ? create_mailboxes(op, address) : result;
     result = result == PH_OK ? grant_mailboxes(op, address, grantee.identifier) : result;
-    const struct ph_rule rule = {.subject = ph_term_account(accounts, address, &op->arena),
-                                 .key = grantee.term,
-                                 .value = PH_BYTES(PH_RULE_YES)};
+    struct ph_rule rule = {.subject = ph_term_account(accounts, address, &op->arena),
+                           .key = grantee.term,
+                           .value = PH_BYTES(PH_RULE_YES)};
+    const struct ph_rule_job job = {op->admin, &op->arena, op->err};
+    if (result == PH_OK) {
+        result = ph_rule_claim(&job, ph_rule_type_of(PH_RULE_SEND_AS), &rule, ph_op_author(op->request));
+    }
     return result == PH_OK ? ph_rule_set(accounts, PH_RULE_SEND_AS, &rule, op->err) : result;
 }

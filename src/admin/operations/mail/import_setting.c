@@ -51,6 +51,9 @@ static int read_rule(struct ph_operation *op, enum ph_account_state *out_kind, s
     result = result == PH_OK ? ph_op_text(op, "subject", &out_rule->subject) : result;
     result = result == PH_OK ? ph_op_text(op, "key", &out_rule->key) : result;
     result = result == PH_OK ? ph_op_text(op, "value", &out_rule->value) : result;
+    struct ph_bytes author = {0};
+    result = result == PH_OK ? ph_op_text_or(op, "author", PH_BYTES(""), &author) : result;
+    out_rule->author = ph_author_parse(author);
     for (size_t i = 0; result == PH_OK && i < PH_RULE_TYPE_COUNT; i++) {
         if (ph_bytes_eq(name, ph_bytes_str(ph_rule_types[i].command)) && out_rule->subject.len > 0) {
             *out_kind = ph_rule_types[i].kind;

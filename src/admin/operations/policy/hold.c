@@ -176,9 +176,8 @@ int ph_op_hold_remove(struct ph_operation *op)
     const struct ph_legal_hold *hold = NULL;
     struct ph_bytes name = {0};
     int result = find_hold(op, &name, &hold);
-    if (result == PH_OK && !hold->is_delegated && ph_grant_is_limited(op->request->grant)) {
-        return ph_fail(op->err, PH_EDENIED,
-                       "the site placed that hold, so ending it needs rights for all domains");
+    if (result == PH_OK && !hold->is_delegated && ph_op_author(op->request) != PH_AUTHOR_SITE) {
+        return ph_author_refuse(PH_AUTHOR_SITE, "legal hold", op->err);
     }
     result = result == PH_OK ? ph_hold_remove(op->admin->accounts, hold, op->err) : result;
     if (result == PH_OK) {

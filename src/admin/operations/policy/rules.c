@@ -11,6 +11,7 @@
 #include "admin/account/account_data.h"
 #include "admin/operations/accounts/account_list-private.h"
 #include "admin/operations/permission.h"
+#include "admin/operations/policy/binding.h"
 #include "delivery/policy/retention.h"
 
 enum { SUBJECTS_MAX = 4096 };
@@ -171,6 +172,9 @@ static int select_new(struct request *request)
     if (result == PH_OK && request->type->parse_value != NULL) {
         result = request->type->parse_value(&request->job, request->texts[PH_RULE_VALUE], &rule);
     }
+    if (result == PH_OK) {
+        result = ph_rule_claim(&request->job, request->type, &rule, ph_op_author(request->op->request));
+    }
     select_rule(request, rule);
     return result;
 }
@@ -215,7 +219,11 @@ static int select_stored(struct request *request)
 static int select_existing(struct request *request)
 {
     const struct ph_rule *before = request->rules;
-    const int result = select_stored(request);
+    int result = select_stored(request);
+    for (const struct ph_rule *rule = request->rules; result == PH_OK && rule != before; rule = rule->next) {
+        result =
+            ph_rule_check_removal(&request->job, request->type, rule, ph_op_author(request->op->request));
+    }
     if (result != PH_OK || request->rules != before) {
         return result;
     }
@@ -248,7 +256,8 @@ static int drop_removed_posters(struct request *request)
 {
     const struct ph_rule *rule = posters_of(request);
     for (request->rules = NULL; rule != NULL; rule = rule->next) {
-        if (ph_rule_is_removed(&request->job, rule->key)) {
+        if (ph_rule_is_removed(&request->job, rule->key) &&
+            !ph_author_binds(rule->author, ph_op_author(request->op->request))) {
             select_rule(request, *rule);
         }
     }
@@ -278,6 +287,9 @@ int ph_op_rule_add(struct ph_operation *op)
     }
     result = result == PH_OK ? each_subject(&request, select_new) : result;
     result = result == PH_OK ? store_selected(&request, false) : result;
+    if (result == PH_OK && request.rules != NULL && ph_op_author(op->request) == PH_AUTHOR_SITE) {
+        ph_op_warn(op, ph_rule_exceptions(&request.job, request.type, request.rules));
+    }
     if (result == PH_OK && request.type->kind == PH_RULE_RELAY) {
         warn_of_relay_domain(&request);
     }

@@ -11,6 +11,7 @@
 #include "auth/grant.h"
 #include "base/array.h"
 #include "base/json.h"
+#include "delivery/expand/postmaster.h"
 
 void ph_attention_add(struct ph_attention *attention, struct ph_attention_item item)
 {
@@ -273,6 +274,20 @@ static int keep_domain(struct ph_bytes domain, void *ctx)
     return PH_OK;
 }
 
+/* If the site has a domain of its own, the DNS check reports a missing postmaster there. */
+static void add_postmaster(struct ph_attention *attention)
+{
+    struct ph_operation *op = attention->op;
+    struct ph_bytes domain = {0};
+    struct ph_error err = {0};
+    if (attention->is_of_site && json_object_size(attention->domains) > 0 && op->admin->deliveries != NULL &&
+        ph_site_domain(op->admin->deliveries, &op->arena, &domain, &err) == PH_ENOTFOUND) {
+        ph_attention_add(attention, (struct ph_attention_item){"postmaster", PH_SEVERITY_WARNING,
+                                                               ph_arena_printf(&op->arena, "%s", err.text),
+                                                               "posthouse doctor", ""});
+    }
+}
+
 static void add_all(struct ph_attention *attention, struct ph_bytes only_domain)
 {
     struct ph_operation *op = attention->op;
@@ -287,6 +302,7 @@ static void add_all(struct ph_attention *attention, struct ph_bytes only_domain)
     if (result != PH_OK) {
         ph_attention_add_failure(attention, "store", "the domains", &err);
     }
+    add_postmaster(attention);
     add_accounts(attention);
     ph_attention_of_queue(attention);
     ph_attention_of_limits(attention);

@@ -351,7 +351,11 @@ void ph_output_end(struct ph_output *output, const json_t *result)
     if (is_list_of(output->call->command) && is_json(output)) {
         fputs(output->count > 0 ? "\n]\n" : result != NULL ? "[]\n" : "", output->out);
     } else if (output->is_table && json_array_size(output->rows) > 0) {
-        ph_output_table(output->out, output->call->command->columns, output->rows);
+        const struct ph_op_declaration *command = output->call->command;
+        struct ph_buf columns = PH_BUF(SIZE_MAX);
+        ph_buf_printf(&columns, "%s%s", command->columns, command->shows_author ? " author" : "");
+        ph_output_table(output->out, ph_buf_cstr(&columns), output->rows);
+        ph_buf_fini(&columns);
     } else if (result != NULL && is_json(output) && kind != PH_CLI_OUTPUT_OCTETS) {
         json_dumpf(result, output->out, JSON_INDENT(2) | json_flags(output));
         fputc('\n', output->out);
