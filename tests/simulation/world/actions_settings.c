@@ -130,6 +130,22 @@ static void do_chore(const struct sim_step *step)
     }
 }
 
+/* The site is the author of every rule and suspension here, so a customer's request has no effect in the model. Only the resumption of
+ * a user who is not suspended succeeds. */
+static void undo_as_customer(const struct sim_step *step)
+{
+    static unsigned tokens;
+    const char *create = sim_printf("token create customer%u --scope all --domain " SIM_DOMAIN, ++tokens);
+    const char *token = ph_json_text(sim_admin(step->server, create, NULL).result, "token");
+    const char *route = step->action->command;
+    const int user = (int)strcspn(route, "@");
+    const char *path = sim_printf("%.*s%s%s", user, route, sim_address(step->words[0]), route + user + 1);
+    json_t *answer = NULL;
+    if (token != NULL && sim_http(step->server, "DELETE", path, sim_printf("Bearer %s", token), NULL, &answer) == 200) {
+        sim_violation("site-rule-removed", 0, "a customer's DELETE %s on %c succeeds", path, 'a' + step->server);
+    }
+}
+
 static bool was_set(const struct setting *setting)
 {
     for (size_t i = 0; i < sim_history.effects.count; i++) {
@@ -166,5 +182,8 @@ const struct sim_action sim_setting_actions[] = {
     {"unset", "uk", SIM_UPKEEP, 4, turn_off},
     {"set-and-unset", "uk", SIM_UPKEEP, 8, turn_on_and_off},
     {"maintain", "um", SIM_UPKEEP, 8, do_chore},
+    {"customer-unsets-policy", "u", SIM_UPKEEP, 2, undo_as_customer, "/policy/settings/@/limit-per-day"},
+    {"customer-unsets-retention", "u", SIM_UPKEEP, 2, undo_as_customer, "/policy/retention/@"},
+    {"customer-resumes", "u", SIM_ACCESS, 2, undo_as_customer, "/users/@/suspended"},
     {0},
 };

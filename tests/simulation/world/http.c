@@ -18,20 +18,20 @@ struct listener {
 
 struct call {
     struct listener *listener;
-    const char *path, *authorization, *body;
+    const char *method, *path, *authorization, *body;
     unsigned status;
     json_t *answer;
     struct sim_waiters done;
 };
 
-static struct listener *listeners[SIM_SERVERS_MAX];
+static struct listener *listeners[SIM_SERVERS_MAX][2]; /* JMAP, and the admin API */
 
 WRAP(int, ph_http_server_new, const struct ph_http_options *options, struct listener **out_listener,
      char *out_bound, struct ph_error *err)
 {
     (void)err;
     const struct listener listener = {*options, sim_current_process()};
-    *out_listener = listeners[listener.process->host[0] - 'a'] =
+    *out_listener = listeners[listener.process->host[0] - 'a'][strcmp(options->address, SIM_ADMIN_ADDRESS) == 0] =
         ph_arena_copy(sim_arena(), &listener, sizeof listener);
     memcpy(out_bound, options->address, strlen(options->address) + 1);
     return PH_OK;
@@ -109,7 +109,7 @@ static json_t *read_answer(struct ph_http_response *response)
                              response->content.size, NULL) == PH_OK) {
         text.len = response->content.size;
     }
-    sim_show(SIM_SHOW_WIRE, "%s:jmap < %u %s", sim_current_process()->host, response->status,
+    sim_show(SIM_SHOW_WIRE, "%s:http < %u %s", sim_current_process()->host, response->status,
              ph_buf_cstr(&text));
     sim_digest_add(ph_buf_view(&text));
     json_t *answer = json_loads(ph_buf_cstr(&text), 0, NULL);
@@ -123,7 +123,7 @@ static void answer_call(void *ctx)
     const struct ph_http_options *options = &call->listener->options;
     const struct sockaddr_in peer = {AF_INET, htons(40000), {htonl(0xCB007101)}};
     struct ph_http_request request = {
-        .method = call->body != NULL ? "POST" : "GET", .path = call->path, .connection = call};
+        .method = call->method, .path = call->path, .connection = call};
     struct ph_http_response response;
     struct ph_spool content;
     uint64_t content_max = 0;
@@ -146,18 +146,18 @@ static void answer_call(void *ctx)
     sim_wake_all(&call->done);
 }
 
-unsigned sim_http(unsigned server, const char *path, const char *authorization, const char *body,
+unsigned sim_http(unsigned server, const char *method, const char *path, const char *authorization, const char *body,
                   json_t **out_answer)
 {
-    struct listener *listener = listeners[server];
+    struct listener *listener = listeners[server][!sim_starts(path, "/jmap/")];
     const int64_t deadline = sim_now() + PATIENCE;
     *out_answer = NULL;
     if (listener == NULL || !listener->is_started || listener->process->is_dead) {
         return 0;
     }
-    sim_show(SIM_SHOW_WIRE, "%c:jmap > %s", 'a' + server, body != NULL ? body : path);
+    sim_show(SIM_SHOW_WIRE, "%c:http > %s", 'a' + server, body != NULL ? body : path);
     struct call *call =
-        ph_arena_copy(sim_arena(), &(struct call){listener, path, authorization, body}, sizeof *call);
+        ph_arena_copy(sim_arena(), &(struct call){listener, method, path, authorization, body}, sizeof *call);
     listener->active++;
     (void)sim_spawn(listener->process, answer_call, call);
     while (call->status == 0 && !listener->process->is_dead && sim_now() < deadline) {

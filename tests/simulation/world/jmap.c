@@ -19,7 +19,7 @@ static json_t *call(struct sim_client *client, const char *method, const char *a
     }
     json_t *answer;
     const unsigned status =
-        sim_http(client->login->server, "/jmap/api", client->authorization, body, &answer);
+        sim_http(client->login->server, "POST", "/jmap/api", client->authorization, body, &answer);
     const json_t *response = json_array_get(json_object_get(answer, "methodResponses"), 0);
     const bool is_error =
         status != 200 || !sim_starts(json_string_value(json_array_get(response, 0)), method);
@@ -37,7 +37,7 @@ static enum sim_outcome log_in(struct sim_client *client)
     client->authorization = sim_printf(
         "Basic %s",
         sim_base64(ph_bytes_str(sim_printf("%s:%s", sim_address(login->name), login->source->secret))));
-    const unsigned status = sim_http(login->server, "/jmap/session", client->authorization, NULL, &session);
+    const unsigned status = sim_http(login->server, "GET", "/jmap/session", client->authorization, NULL, &session);
     client->account = ph_json_text(json_object_get(session, "primaryAccounts"), "urn:ietf:params:jmap:mail");
     client->reply = status == 200 ? "" : text_of(session);
     return status == 200 && client->account != NULL ? SIM_DONE : status == 401 ? SIM_REFUSED : SIM_UNKNOWN;

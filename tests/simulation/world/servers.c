@@ -63,6 +63,7 @@ static void write_config(unsigned number)
         "auth: {plaintext_networks: [203.0.113.0/24], trusted_networks: [203.0.113.0/24], argon2_memory_kib: 64,\n"
         "  argon2_passes: 1, pbkdf2_iterations: 1000, failures_before_delay: 10000, failures: 1000000}\n");
     fprintf(file, "listeners:\n  - {protocol: jmap, address: '127.0.0.1:80', tls: none}\n");
+    fprintf(file, "  - {protocol: admin, address: '" SIM_ADMIN_ADDRESS "', tls: none}\n");
     const char *const listeners[] = {"smtp:25", "submission:587", "pop3:110",
                                      sim_has_imap() ? "imap:143" : NULL};
     for (size_t i = 0; i < sizeof listeners / sizeof listeners[0] && listeners[i] != NULL; i++) {

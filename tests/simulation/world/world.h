@@ -10,6 +10,7 @@
 #include "base/buf.h"
 #include "simulation/cassandra/cluster.h"
 
+#define SIM_ADMIN_ADDRESS "127.0.0.1:8000"
 #define SIM_DOMAIN "example.org"
 #define SIM_OUTSIDE_DOMAIN "example.net"
 #define SIM_RELAY_ADDRESS 0xCB007119 /* 203.0.113.25 */
@@ -62,7 +63,7 @@ void sim_server_stop(unsigned server, int signal, int64_t downtime);
 const char *sim_server_socket(unsigned server);
 
 /* Runs a JMAP request on a thread of the server. Returns the HTTP status, or 0 if there is no answer. BODY may be NULL. */
-unsigned sim_http(unsigned server, const char *path, const char *authorization, const char *body,
+unsigned sim_http(unsigned server, const char *method, const char *path, const char *authorization, const char *body,
                   json_t **out_answer);
 
 /* Starts the relay. It refuses gone@, defers each message for busy@ once, and accepts the rest. */
