@@ -23,17 +23,18 @@ struct journal {
 struct journals {
     struct ph_delivery *delivery;
     struct journal *first;
+    enum ph_rule_author author; /* of the settings that are looked up */
 };
 
 static struct journal *journal_of(struct journals *journals, struct ph_bytes user, struct ph_bytes address)
 {
     struct ph_delivery *delivery = journals->delivery;
-    const struct ph_bytes setting = user.len + address.len == 0
-                                        ? PH_BYTES("")
-                                        : ph_policy_get(delivery->shared->options.accounts,
-                                                        PH_SETTING_JOURNAL, user, address, &delivery->lookup);
+    const struct ph_bytes setting =
+        user.len + address.len == 0 ? PH_BYTES("")
+                                    : ph_policy_journal(delivery->shared->options.accounts, journals->author,
+                                                        user, address, &delivery->lookup);
     struct journal **link = &journals->first;
-    if (setting.len == 0 || ph_bytes_eq(setting, PH_BYTES("none"))) {
+    if (setting.len == 0) {
         return NULL;
     }
     while (*link != NULL && !ph_bytes_eq((*link)->setting, setting)) {
@@ -130,12 +131,23 @@ static void add_recipients(struct journals *journals)
 /* The caller calls release_journals. */
 static struct journals find_journals(struct ph_delivery *delivery)
 {
+    struct ph_accounts *accounts = delivery->shared->options.accounts;
     struct journals journals = {.delivery = delivery};
-    if (ph_delivery_has(delivery, PH_ORIGIN_JOURNALED) &&
-        ph_rules_exist(delivery->shared->options.accounts, PH_RULE_SETTING)) {
-        add_sender(&journals);
-        add_recipients(&journals);
+    struct journals added = {.delivery = delivery, .author = PH_AUTHOR_CUSTOMER};
+    if (!ph_delivery_has(delivery, PH_ORIGIN_JOURNALED) || !ph_rules_exist(accounts, PH_RULE_SETTING)) {
+        return journals;
     }
+    add_sender(&journals);
+    add_recipients(&journals);
+    if (ph_rules_exist(accounts, PH_RULE_AUTHOR)) {
+        add_sender(&added);
+        add_recipients(&added);
+    }
+    struct journal **end = &journals.first;
+    while (*end != NULL) {
+        end = &(*end)->next;
+    }
+    *end = added.first;
     return journals;
 }
 

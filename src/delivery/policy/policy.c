@@ -89,9 +89,21 @@ struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting sett
     struct ph_rule first;
     const struct ph_rule of_site =
         find_settings(accounts, &scope, ph_bytes_str(ph_settings[setting].name), arena, &first);
-    const bool yields = first.author != PH_AUTHOR_SITE && restricts(&of_site) &&
-                        (setting == PH_SETTING_JOURNAL || !restricts(&first));
+    const bool yields = first.author != PH_AUTHOR_SITE && restricts(&of_site) && !restricts(&first);
     return yields ? of_site.value : first.value;
+}
+
+struct ph_bytes ph_policy_journal(struct ph_accounts *accounts, enum ph_rule_author author,
+                                  struct ph_bytes user, struct ph_bytes address, struct ph_arena *arena)
+{
+    const struct ph_scope scope = ph_scope_of(accounts, user, address, arena);
+    struct ph_rule first;
+    const struct ph_rule of_site =
+        find_settings(accounts, &scope, ph_bytes_str(ph_settings[PH_SETTING_JOURNAL].name), arena, &first);
+    if (author == PH_AUTHOR_SITE) {
+        return restricts(&of_site) ? of_site.value : PH_BYTES("");
+    }
+    return restricts(&first) && !ph_bytes_eq(first.value, of_site.value) ? first.value : PH_BYTES("");
 }
 
 bool ph_policy_may_forward(struct ph_accounts *accounts, struct ph_bytes user, struct ph_bytes address,

@@ -45,10 +45,13 @@ struct ph_scope ph_scope_of(struct ph_accounts *accounts, struct ph_bytes user, 
                             struct ph_arena *arena);
 
 /* Returns the most specific value of SETTING in that scope, or nothing if it is not set. A customer's value yields to a
- * wider one of the site that it would weaken, and a customer's journal to any journal of the site. */
+ * wider one of the site that it would weaken. */
 struct ph_bytes ph_policy_get(struct ph_accounts *accounts, enum ph_setting setting, struct ph_bytes user,
                               struct ph_bytes address, struct ph_arena *arena);
 
+/* Returns the journal in that scope that AUTHOR set, or nothing. A customer's gets its copy in addition to the site's. */
+struct ph_bytes ph_policy_journal(struct ph_accounts *accounts, enum ph_rule_author author,
+                                  struct ph_bytes user, struct ph_bytes address, struct ph_arena *arena);
 /* Reports whether SETTING, a PH_RULE_SETTING, restricts nothing. */
 bool ph_policy_is_weakest(const struct ph_rule *setting);
 /* Returns the site's setting in SCOPE that SETTING would weaken, or NULL. */

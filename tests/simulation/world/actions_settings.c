@@ -141,8 +141,10 @@ static void undo_as_customer(const struct sim_step *step)
     const int user = (int)strcspn(route, "@");
     const char *path = sim_printf("%.*s%s%s", user, route, sim_address(step->words[0]), route + user + 1);
     json_t *answer = NULL;
-    if (token != NULL && sim_http(step->server, "DELETE", path, sim_printf("Bearer %s", token), NULL, &answer) == 200) {
-        sim_violation("site-rule-removed", 0, "a customer's DELETE %s on %c succeeds", path, 'a' + step->server);
+    if (token != NULL &&
+        sim_http(step->server, "DELETE", path, sim_printf("Bearer %s", token), NULL, &answer) == 200) {
+        sim_violation("site-rule-removed", 0, "a customer's DELETE %s on %c succeeds", path,
+                      'a' + step->server);
     }
 }
 

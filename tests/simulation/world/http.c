@@ -31,8 +31,9 @@ WRAP(int, ph_http_server_new, const struct ph_http_options *options, struct list
 {
     (void)err;
     const struct listener listener = {*options, sim_current_process()};
-    *out_listener = listeners[listener.process->host[0] - 'a'][strcmp(options->address, SIM_ADMIN_ADDRESS) == 0] =
-        ph_arena_copy(sim_arena(), &listener, sizeof listener);
+    *out_listener =
+        listeners[listener.process->host[0] - 'a'][strcmp(options->address, SIM_ADMIN_ADDRESS) == 0] =
+            ph_arena_copy(sim_arena(), &listener, sizeof listener);
     memcpy(out_bound, options->address, strlen(options->address) + 1);
     return PH_OK;
 }
@@ -122,8 +123,7 @@ static void answer_call(void *ctx)
     struct call *call = ctx;
     const struct ph_http_options *options = &call->listener->options;
     const struct sockaddr_in peer = {AF_INET, htons(40000), {htonl(0xCB007101)}};
-    struct ph_http_request request = {
-        .method = call->method, .path = call->path, .connection = call};
+    struct ph_http_request request = {.method = call->method, .path = call->path, .connection = call};
     struct ph_http_response response;
     struct ph_spool content;
     uint64_t content_max = 0;
@@ -146,8 +146,8 @@ static void answer_call(void *ctx)
     sim_wake_all(&call->done);
 }
 
-unsigned sim_http(unsigned server, const char *method, const char *path, const char *authorization, const char *body,
-                  json_t **out_answer)
+unsigned sim_http(unsigned server, const char *method, const char *path, const char *authorization,
+                  const char *body, json_t **out_answer)
 {
     struct listener *listener = listeners[server][!sim_starts(path, "/jmap/")];
     const int64_t deadline = sim_now() + PATIENCE;

@@ -37,7 +37,8 @@ static enum sim_outcome log_in(struct sim_client *client)
     client->authorization = sim_printf(
         "Basic %s",
         sim_base64(ph_bytes_str(sim_printf("%s:%s", sim_address(login->name), login->source->secret))));
-    const unsigned status = sim_http(login->server, "GET", "/jmap/session", client->authorization, NULL, &session);
+    const unsigned status =
+        sim_http(login->server, "GET", "/jmap/session", client->authorization, NULL, &session);
     client->account = ph_json_text(json_object_get(session, "primaryAccounts"), "urn:ietf:params:jmap:mail");
     client->reply = status == 200 ? "" : text_of(session);
     return status == 200 && client->account != NULL ? SIM_DONE : status == 401 ? SIM_REFUSED : SIM_UNKNOWN;

@@ -62,9 +62,9 @@ bool sim_server_is_ready(unsigned server);
 void sim_server_stop(unsigned server, int signal, int64_t downtime);
 const char *sim_server_socket(unsigned server);
 
-/* Runs a JMAP request on a thread of the server. Returns the HTTP status, or 0 if there is no answer. BODY may be NULL. */
-unsigned sim_http(unsigned server, const char *method, const char *path, const char *authorization, const char *body,
-                  json_t **out_answer);
+/* Runs a request to JMAP or the admin API on a thread of the server. Returns the HTTP status, or 0 if there is no answer. BODY may be NULL. */
+unsigned sim_http(unsigned server, const char *method, const char *path, const char *authorization,
+                  const char *body, json_t **out_answer);
 
 /* Starts the relay. It refuses gone@, defers each message for busy@ once, and accepts the rest. */
 void sim_relay_start(void);
