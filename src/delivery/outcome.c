@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "account/domain_settings.h"
 #include "delivery/counting.h"
 #include "delivery/intake/intake.h"
 #include "mailbox/history.h"
@@ -26,6 +27,9 @@ static void write_outcome(struct ph_delivery *delivery, const struct ph_outcome 
     struct ph_by by = delivery->origin.by;
     const struct ph_access access = {.user = outcome->user, .is_administrator = true, .by = &by};
     const bool has_id = strcmp(outcome->event, "refused") != 0;
+    const struct ph_bytes domain = ph_domain_of(outcome->user.len > 0 ? outcome->user : outcome->to);
+    const bool has_other_owner =
+        ph_domain_of(outcome->owner).len > 0 && !ph_bytes_ieq(ph_domain_of(outcome->owner), domain);
     const struct ph_history_event event = {
         .name = outcome->event,
         .user = outcome->user,
@@ -35,6 +39,7 @@ static void write_outcome(struct ph_delivery *delivery, const struct ph_outcome 
         .reason = outcome->reason,
         .recipient = outcome->recipient,
         .remote_host = "",
+        .owner = has_other_owner ? outcome->owner : PH_BYTES(""),
         .ids = {outcome->id != NULL ? outcome->id : &delivery->id, 0, has_id ? 1 : 0},
     };
     char *to =

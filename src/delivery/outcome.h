@@ -20,6 +20,7 @@ struct ph_outcome {
     const char *route_sender; /* of the queued message: see ph_queue_route_sender */
     bool is_final;            /* it holds even if the delivery fails */
     struct ph_outcome *next;
+    struct ph_bytes owner; /* the user or "@domain" that chose RECIPIENT, or PH_RULE_SITE for a journal */
 };
 
 struct ph_outcomes {

@@ -129,6 +129,9 @@ static void put_head(struct ph_log_line *line, const struct ph_history *history,
     }
     if (event->recipient != NULL) {
         ph_log_str(line, "recipient", event->recipient);
+        if (event->owner.len > 0) {
+            ph_log_bytes(line, "owner", event->owner);
+        }
         if (event->remote_host[0] != '\0') {
             ph_log_str(line, "remote", event->remote_host);
         }

@@ -50,6 +50,7 @@ struct ph_history_event {
     const char *remote_host; /* of outbound mail; may be empty */
     struct ph_history_ids ids;
     struct ph_history_same *same; /* NULL: of a line by itself */
+    struct ph_bytes owner; /* the user or "@domain" in another domain that chose RECIPIENT; else empty */
 };
 
 /* Writes EVENT once PLAN is done; PLAN NULL: now. ACCESS says by whom. */

@@ -5,7 +5,6 @@
 
 #include "admin/operations/accounts/account_list-private.h"
 
-static const char HIDDEN[] = "(another domain)";
 /* What the domain's own users have written or received. */
 static const char KEPT[] =
     "from header html mailbox message_id name pattern script sender subject text to_mailbox";
@@ -58,7 +57,7 @@ static void redact_text(const struct redaction *redaction, struct ph_bytes text,
         const bool is_foreign = start < at && ph_grant_is_foreign(redaction->grant, redaction->accounts,
                                                                   ph_bytes_of(text.ptr + at, end - at));
         ph_buf_bytes(out, ph_bytes_first(text, is_foreign ? start : end));
-        ph_buf_str(out, is_foreign ? HIDDEN : "");
+        ph_buf_str(out, is_foreign ? PH_REDACTED : "");
         text = ph_bytes_from(text, end);
     }
     ph_buf_bytes(out, text);
@@ -72,7 +71,7 @@ static json_t *redact_domains(const struct redaction *redaction, struct ph_bytes
         const struct ph_bytes domain = ph_bytes_trim(ph_bytes_first(list, end));
         const bool is_foreign = !ph_bytes_eq(domain, PH_BYTES("all")) &&
                                 ph_grant_is_foreign(redaction->grant, redaction->accounts, domain);
-        ph_buf_bytes(&text, is_foreign ? ph_bytes_str(HIDDEN) : domain);
+        ph_buf_bytes(&text, is_foreign ? ph_bytes_str(PH_REDACTED) : domain);
         ph_buf_str(&text, end < list.len ? "," : "");
         list = ph_bytes_from(list, end + 1);
     }
@@ -92,7 +91,7 @@ static void hide_dependents(const struct redaction *redaction, const json_t *obj
         for (struct ph_bytes rest = ph_bytes_str(owners[i].dependents); rest.len > 0;) {
             const struct ph_bytes key = ph_bytes_next_word(&rest);
             if (json_string_length(json_object_getn(object, (const char *)key.ptr, key.len)) > 0) {
-                json_object_setn_new(copy, (const char *)key.ptr, key.len, json_string(HIDDEN));
+                json_object_setn_new(copy, (const char *)key.ptr, key.len, json_string(PH_REDACTED));
             }
         }
     }

@@ -10,6 +10,8 @@
 
 #include "admin/operations/permission.h"
 
+#define PH_REDACTED "(another domain)"
+
 /* Returns a new reference. Members that hold a user's own mail or text are copied unchanged. */
 json_t *ph_redact_value(const struct ph_grant *grant, struct ph_accounts *accounts, const json_t *value);
 void ph_redact_error(const struct ph_grant *grant, struct ph_accounts *accounts, struct ph_error *err);

@@ -259,8 +259,9 @@ static int add_copy(struct ph_delivery *delivery, const struct journal *journal)
     delivery->outgoing.has_queued = delivery->outgoing.has_queued || copy->outgoing.has_queued;
     for (const struct ph_outcome *one = ph_delivery_outcomes(copy); delivery->is_dry_run && one != NULL;
          one = one->next) {
-        ph_outcome_add(delivery, (struct ph_outcome){one->event, address, one->user, one->mailbox,
-                                                     one->recipient, "journal copy"});
+        ph_outcome_add(delivery,
+                       (struct ph_outcome){one->event, address, one->user, one->mailbox, one->recipient,
+                                           "journal copy", .owner = PH_BYTES(PH_RULE_SITE)});
     }
     return result == PH_OK ? PH_OK : fail(delivery, address, &reason);
 }

@@ -24,6 +24,11 @@ bool ph_history_is_visible(const struct ph_grant *grant, struct ph_accounts *acc
     if (!ph_grant_is_limited(grant)) {
         return true;
     }
+    /* Where another customer sends mail on is private, even if the mail came through one of the caller's addresses. */
+    const struct ph_bytes owner = ph_history_text(event, "owner");
+    if (owner.len > 0 && !ph_grant_covers_text(grant, owner)) {
+        return false;
+    }
     const uint64_t at_us = arrival_of(event);
     const struct ph_bytes user = ph_history_text(event, "user");
     if (user.len > 0) {

@@ -3,6 +3,8 @@
 #include "account/unicode.h"
 #include "account/user_name.h"
 #include "admin/operations/operations-private.h"
+#include "admin/operations/permission.h"
+#include "admin/operations/redaction.h"
 #include "delivery/filter/edit.h"
 #include "delivery/outcome.h"
 
@@ -99,6 +101,8 @@ static json_t *text_of(const char *text)
 static int put_outcome(struct ph_operation *op, const struct test *test, const struct ph_outcome *one)
 {
     const bool is_stored = strcmp(one->event, "stored") == 0;
+    const bool is_private = one->owner.len > 0 && !ph_grant_covers_text(op->request->grant, one->owner);
+    const char *recipient = is_private && one->recipient != NULL ? PH_REDACTED : one->recipient;
     const char *next_hop = "";
     const int result = one->route_sender == NULL
                            ? PH_OK
@@ -110,8 +114,8 @@ static int put_outcome(struct ph_operation *op, const struct test *test, const s
                                     ph_entry_info(test->origin.entry)->name, "event", one->event, "user",
                                     ph_op_string(one->user), "mailbox",
                                     ph_op_mailbox_string(op, is_stored ? one->mailbox : PH_BYTES("")),
-                                    "recipient", text_of(one->recipient), "next_hop", text_of(next_hop),
-                                    "reason", text_of(one->reason)));
+                                    "recipient", text_of(recipient), "next_hop", text_of(next_hop), "reason",
+                                    text_of(one->reason)));
 }
 
 int ph_op_route_test(struct ph_operation *op)
