@@ -76,6 +76,8 @@ def test_a_hold_needs_a_keyspace_that_older_releases_cannot_use(make_keyspace, s
                         [old])
         assert "mx9 (42) runs a release that ignores holds" in refusal(server) and profile() == "lwt-free/finalized"
         session.execute(f"DELETE FROM {keyspace}.tasks WHERE kind = 'presence' AND id = %s", [old])
+        server.user_add(f"stolen@{DOMAIN}", "correct-horse-battery")
+        assert b"schema finalize" in server.cli("user", "lockdown", f"stolen@{DOMAIN}").stderr and profile() == "lwt-free/finalized"
         server.cli("hold", "add", DOMAIN, "--reason", "case 1")
         server.cli("schema", "upgrade", timeout=300)
         assert profile() == "lwt-free/finalized/holds" and b"case 1" in server.cli("hold", "list").stdout

@@ -106,7 +106,7 @@ void ph_docs_records(void)
         print_fields(kind);
         printf(" | %s | ", owners[kind->owner]);
         if (ph_record_is_state(kind)) {
-            printf("state `%c` |\n", kind->id);
+            printf("state `%c`%s |\n", kind->id, (kind->effects & PH_IS_GUARD) != 0 ? ", a guard" : "");
         } else if (kind->tables == NULL) {
             printf("partition `%s` |\n", kind->partition.space);
         } else {
